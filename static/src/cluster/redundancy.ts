@@ -55,7 +55,7 @@ export function isNonvoting({ state, votes }: Member): boolean {
 }
 
 /** Describes the redundancy of a cluster. `sharding` is null if the user may not read `table_status`. */
-export function describeRedundancy(members: readonly Member[], sharding: Sharding | null): Redundancy {
+export function describeRedundancy(members: readonly Member[], sharding: Sharding | null, hasGroups = false): Redundancy {
   if (!members.some(({ state }) => state === "leader")) return { text: NO_LEADER, tooSmall: false };
   const current = members.filter(({ state }) => state === "leader" || state === "ready");
   const voting = members.filter((member) => !isNonvoting(member));
@@ -63,7 +63,7 @@ export function describeRedundancy(members: readonly Member[], sharding: Shardin
   // The number of servers that can fail while a majority remains.
   const spare = current.filter((member) => !isNonvoting(member)).length - (Math.floor(voters / 2) + 1);
   const tooSmall = voting.length < SERVERS_MIN;
-  const sentences = [describeCopies(current.length, sharding)];
+  const sentences = [describeCopies(current.length, sharding, hasGroups ? "unpartitioned table" : "table")];
   if (spare > 0) {
     const survived = Math.min(spare, spareReplicas(sharding));
     if (survived > 0) sentences.push(`The cluster survives the failure of ${plural(survived, "server")}.`);
@@ -71,6 +71,7 @@ export function describeRedundancy(members: readonly Member[], sharding: Shardin
   } else if (!tooSmall) {
     sentences.push("If another server fails, the cluster stops.");
   }
+  if (hasGroups) sentences.push("A partitioned table also needs a majority in each of its groups.");
   return { text: sentences.join(" "), tooSmall };
 }
 
@@ -80,14 +81,14 @@ function spareReplicas(sharding: Sharding | null): number {
   return (sharding.ready_min ?? Infinity) - 1;
 }
 
-function describeCopies(copies: number, sharding: Sharding | null): string {
+function describeCopies(copies: number, sharding: Sharding | null, table: string): string {
   const amount = copies === 1 ? "a single copy" : `${copies} current copies`;
-  const unsharded = `Every table with one shard has ${amount}.`;
+  const unsharded = `Every ${table} with one shard has ${amount}.`;
   if (sharding === null) return `${unsharded} Checking sharded tables needs permission to read table_status.`;
   const { ready_min, unavailable } = sharding;
   if (unavailable) return `Some shards are unavailable, because no reachable server has their documents. ${unsharded}`;
-  if (ready_min === null || ready_min >= copies) return `Every table has ${amount}.`;
+  if (ready_min === null || ready_min >= copies) return `Every ${table} has ${amount}.`;
   if (ready_min === 0) return `Some shards have no ready replica. ${unsharded}`;
   if (ready_min === 1) return `Some shards have only one ready replica, so a single failure can make them unavailable. ${unsharded}`;
-  return `Every table has at least ${ready_min} current copies.`;
+  return `Every ${table} has at least ${ready_min} current copies.`;
 }

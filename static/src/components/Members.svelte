@@ -2,7 +2,7 @@
   import { describeRedundancy, isNonvoting, type Member, type Sharding } from "../cluster/redundancy";
   import { formatCount, formatMilliseconds } from "../lib/format";
 
-  let { members, sharding }: { members: Member[]; sharding: Sharding | null } = $props();
+  let { members, sharding, hasGroups }: { members: Member[]; sharding: Sharding | null; hasGroups: boolean } = $props();
 
   const STATES: Record<Member["state"], [label: string, tone: string]> = {
     leader: ["Leader", "accent"],
@@ -12,7 +12,7 @@
     unreachable: ["Unreachable", "bad"],
   };
 
-  const redundancy = $derived(describeRedundancy(members, sharding));
+  const redundancy = $derived(describeRedundancy(members, sharding, hasGroups));
   const hasShards = $derived(members.some(({ shards }) => (shards ?? 0) > 0));
 </script>
 

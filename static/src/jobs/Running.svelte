@@ -29,6 +29,7 @@
       index?: string;
       source_server?: string;
       destination_server?: string;
+      error?: string | null;
       progress?: number | null;
     };
   }
@@ -47,7 +48,8 @@
   async function kill(job: Job): Promise<void> {
     try {
       const { deleted } = await write(reql`${systemTable("jobs")}.get(${job.id as Json}).delete()`);
-      if (deleted === 0) toasts.say(`The ${job.type} had already ended.`);
+      if (deleted === 0) toasts.say(`The ${job.type.replaceAll("_", " ")} had already ended.`);
+      else if (job.type === "table_move") toasts.say("The move is being cancelled.");
       else toasts.say(job.type === "query" ? "The query is being stopped." : "The transaction is being rolled back.");
       await jobs.refresh();
     } catch (error) {
@@ -76,6 +78,9 @@
                   <p class="soft figures">{plural(job.info.queries ?? 0, "query", "queries")}, {plural(job.info.changes ?? 0, "uncommitted change")}, idle for {formatSeconds(job.info.idle_sec ?? 0)}</p>
                 {:else if job.type === "view_construction"}
                   <p>Building view <strong>{job.info.db}.{job.info.table}</strong></p>
+                {:else if job.type === "table_move"}
+                  <p>Moving <strong>{job.info.db}.{job.info.table}</strong></p>
+                  {#if job.info.error}<p class="soft">The move will be tried again: {job.info.error}</p>{/if}
                 {:else if job.type === "backfill"}
                   <p>Copying <strong>{job.info.db}.{job.info.table}</strong> {#if job.info.source_server}from {job.info.source_server}{/if} to {job.info.destination_server}</p>
                 {:else if job.type === "index_construction"}
@@ -94,6 +99,8 @@
                   <button class="button danger" type="button" onclick={() => kill(job)}><OctagonX />Stop</button>
                 {:else if stoppable && job.type === "transaction"}
                   <button class="button danger" type="button" onclick={() => kill(job)}><Undo />Roll back</button>
+                {:else if stoppable && job.type === "table_move"}
+                  <button class="button danger" type="button" onclick={() => kill(job)}><Undo />Cancel move</button>
                 {/if}
               </td>
             </tr>

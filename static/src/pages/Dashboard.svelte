@@ -15,6 +15,7 @@
   import CircleCheck from "@lucide/svelte/icons/circle-check";
   import Plug from "@lucide/svelte/icons/plug";
   import TriangleAlert from "@lucide/svelte/icons/triangle-alert";
+  import Groups from "../cluster/Groups.svelte";
   import Access from "../components/Access.svelte";
   import Members from "../components/Members.svelte";
   import PollFailure from "../components/PollFailure.svelte";
@@ -126,7 +127,8 @@
       <div class="tile card"><span>Disk</span><strong>{now?.storage ? formatBytes(diskBytes(now.storage)) : "–"}</strong><small>{now?.storage ? formatBytes(now.storage.metadata_bytes) : "–"} of log</small></div>
     </div>
 
-    {#if now && now.members.length > 0}<Members members={now.members} sharding={now.sharding} />{/if}
+    {#if now && now.members.length > 0}<Members members={now.members} sharding={now.sharding} hasGroups={now.groups.length > 0} />{/if}
+    {#if now && now.groups.length > 0}<div class="groups"><Groups groups={now.groups} /></div>{/if}
 
     <Load {columns} span_s={SPAN_S} />
 
@@ -166,6 +168,10 @@
 {#if connecting}<ConnectDialog onclose={() => (connecting = false)} />{/if}
 
 <style>
+  .groups {
+    margin-top: var(--space-4);
+  }
+
   .tiles {
     display: grid;
     grid-template-columns: repeat(4, minmax(0, 1fr));

@@ -1,6 +1,7 @@
 import { fetchMetrics, run } from "../api/client";
 import { reql, systemTable, type Query } from "../api/reql";
 import type { Document, Json } from "../api/types";
+import { fetchGroups, type Group } from "../cluster/groups";
 import { shardingQuery, type Member, type Sharding } from "../cluster/redundancy";
 import { histogram, parseMetrics, total, type Buckets, type Metrics } from "../lib/metrics";
 import { session } from "../lib/session.svelte";
@@ -47,6 +48,8 @@ export interface Snapshot {
   servers: number;
   /** The servers of the cluster; none on a single server. */
   members: Member[];
+  /** The groups of partitioned tables. */
+  groups: Group[];
   /** The state of sharded tables; null on a single server, and without permission. */
   sharding: Sharding | null;
   /** Figures that only the metrics contain; null without permission. */
@@ -91,10 +94,11 @@ export async function fetchSnapshot(): Promise<Snapshot> {
       status: r.expr(${rows("server_status")}).coerceTo("array")
     })`,
   );
+  const groups = answer.members.some(({ state }) => state === "leader") ? await fetchGroups() : [];
   const text = await metrics;
   const metered = text === null ? null : meter(parseMetrics(text));
   const status = answer.status.find(({ id }) => id === session.server.id) ?? answer.status[0] ?? null;
-  return { ...digest(answer.stats, status?.id), issues: answer.issues, logs: answer.logs, status, servers: answer.status.length, members: answer.members, sharding: answer.sharding, metered };
+  return { ...digest(answer.stats, status?.id), issues: answer.issues, logs: answer.logs, status, servers: answer.status.length, members: answer.members, groups, sharding: answer.sharding, metered };
 }
 
 export function meter(metrics: Metrics): Metered {
@@ -115,7 +119,7 @@ export const REMEDIES: Record<string, { page: string; label: string }> = {
   admin_without_password: { page: "#/users", label: "Set a password" },
 };
 
-type Digest = Omit<Snapshot, "issues" | "logs" | "status" | "servers" | "members" | "sharding" | "metered">;
+type Digest = Omit<Snapshot, "issues" | "logs" | "status" | "servers" | "members" | "groups" | "sharding" | "metered">;
 
 /** The figures of a server in the rows of `stats`; those of the first one without an id. */
 export function digest(stats: Document[], server?: string): Digest {

@@ -1,9 +1,12 @@
 <script lang="ts">
+  import Groups from "../cluster/Groups.svelte";
   import Loading from "../components/Loading.svelte";
   import { formatCount } from "../lib/format";
   import { Poll } from "../lib/poll.svelte";
   import type { TableName } from "./edits";
-  import { fetchLayout } from "./shards";
+  import Move from "./Move.svelte";
+  import Partitioning from "./Partitioning.svelte";
+  import { fetchLayout, type Placement } from "./shards";
 
   let { place }: { place: TableName } = $props();
 
@@ -14,16 +17,26 @@
   const poll = new Poll(() => fetchLayout(place), PERIOD_MS);
   /** Undefined while the server does not respond, so that no outdated states are shown. */
   const layout = $derived(poll.failure ? undefined : poll.value);
+  /** A single server stores the setting, but has no groups. */
+  const partition = $derived(layout?.servers === 0 ? null : layout?.placement?.partition);
+  let edited = $state.raw<Placement | null>(null);
 </script>
 
 <div class="page stack">
   {#if poll.failure}<p class="notice" role="alert">{poll.failure}</p>{/if}
+  {#if layout?.move}<Move {place} job={layout.move} onchange={() => poll.reload()} />{/if}
+  {#if partition}
+    <p class="soft">This table is partitioned by a hash of {partition === "key" ? "the primary key" : "the primary key's first element"}. Each shard is a Raft group with its own leader.</p>
+  {/if}
   {#if poll.loading}
     <Loading />
-  {:else if layout?.shards.length === 1}
+  {:else if layout && layout.groups.length > 0}
+    {#if layout.groups.some(({ state }) => state === "unavailable")}<p class="notice" role="alert">Some groups have no leader. Queries that need them fail.</p>{/if}
+    <Groups groups={layout.groups} />
+  {:else if layout?.shards.length === 1 && partition === null}
     <p class="soft">This table has one shard, so every server stores all of its documents.</p>
   {:else if layout}
-    <p class="soft">Each shard is a range of primary keys. Its documents are stored on the servers of its replicas.</p>
+    {#if partition === null}<p class="soft">Each shard is a range of primary keys. Its documents are stored on the servers of its replicas.</p>{/if}
     {#if !layout.available}<p class="notice" role="alert">No reachable server has the documents of some shards. Queries that need them fail.</p>{/if}
     <div class="card">
       <table class="table" aria-label="Shards">
@@ -52,7 +65,14 @@
       </table>
     </div>
   {/if}
+  {#if layout?.placement && layout.servers !== 0}
+    <div><button class="button" type="button" onclick={() => (edited = layout.placement)}>Change partitioning</button></div>
+  {/if}
 </div>
+
+{#if edited}
+  <Partitioning {place} current={edited} servers={poll.value?.servers ?? null} onchange={() => poll.reload()} onclose={() => (edited = null)} />
+{/if}
 
 <style>
   .tight {

@@ -1,5 +1,6 @@
 import { run } from "../api/client";
 import { reql, systemTable, tableQuery } from "../api/reql";
+import { fetchGroups, type Group } from "../cluster/groups";
 import { session } from "../lib/session.svelte";
 import type { TableName } from "./edits";
 
@@ -10,13 +11,36 @@ export interface ShardStatus {
 }
 
 interface TableStatus {
+  id: string;
   shards: ShardStatus[];
   raft_leader: string | null;
-  status: { ready_for_outdated_reads: boolean };
+  status: { ready_for_outdated_reads: boolean; ready_for_reads: boolean };
+}
+
+/** The settings of a table, as the options of `reconfigure`. */
+export interface Placement {
+  partition: "key" | "prefix" | null;
+  shards: number;
+  replicas: number;
+}
+
+/** A job of the type `table_move`. */
+export interface MoveJob {
+  id: [string, string];
+  info: { progress: number; error: string | null };
+}
+
+/** How a table is partitioned. Each part is null or empty without its permission. */
+interface Partitions {
+  placement: Placement | null;
+  groups: Group[];
+  move: MoveJob | null;
+  /** The number of members; 0 outside of a cluster. */
+  servers: number | null;
 }
 
 /** The shards of a table. */
-export interface Layout {
+export interface Layout extends Partitions {
   shards: ShardStatus[];
   /** The estimated number of documents in each shard; null without a leader, or without permission to read the table. */
   estimates: number[] | null;
@@ -29,11 +53,25 @@ const SERVER_TABLES = ["replication", "server_config", "server_status"];
 
 export async function fetchLayout(place: TableName): Promise<Layout> {
   const table = tableQuery(place.database, place.table);
-  const { shards, raft_leader, status } = await run<TableStatus>(reql`${table}.status()`);
+  const { id, shards, raft_leader, status } = await run<TableStatus>(reql`${table}.status()`);
+  const partitions = await fetchPartitions(place, id, raft_leader !== null);
   // A separate query, because `info` waits for a leader, while `status` works without one.
-  const countable = raft_leader !== null && session.may("read", place);
+  const countable = raft_leader !== null && status.ready_for_reads && partitions.groups.length === 0 && session.may("read", place);
   const estimates = countable ? await run<number[]>(reql`${table}.info()("doc_count_estimates")`) : null;
-  return { shards, estimates, available: status.ready_for_outdated_reads };
+  return { ...partitions, shards, estimates, available: status.ready_for_outdated_reads };
+}
+
+async function fetchPartitions(place: TableName, id: string, hasLeader: boolean): Promise<Partitions> {
+  const placement = reql`${tableQuery(place.database, place.table)}.config().do(config => ({
+    partition: config("partition").default(null), shards: config("shards").count(), replicas: config("shards")(0)("replicas").count()
+  }))`;
+  const found = await run<Omit<Partitions, "groups">>(reql`r.expr({
+    placement: ${hasLeader && session.may("config", place) ? placement : null},
+    move: ${hasLeader && session.sees("jobs") ? reql`${systemTable("jobs")}.get(["table_move", ${id}])` : null},
+    servers: ${session.sees("replication") ? reql`${systemTable("replication")}.count()` : null}
+  })`);
+  const groups = hasLeader && found.servers !== 0 ? await fetchGroups() : [];
+  return { ...found, groups: groups.filter(({ db, tables }) => db === place.database && tables.includes(place.table)) };
 }
 
 /** Returns whether a table has several shards or, as far as the user may see, is stored on several servers. */

@@ -9,7 +9,7 @@ use std::time::Duration;
 use photondb_admin::{Browser, Specs};
 use photondb_test_support::redis_program;
 use photondb_test_support::{
-    JavascriptClient, PythonClient, Server, ServerOptions, free_port, server_binary, workspace_root,
+    Cluster, JavascriptClient, PythonClient, Server, ServerOptions, free_port, server_binary, workspace_root,
 };
 
 const TIMEOUT: Duration = Duration::from_secs(1800);
@@ -152,6 +152,24 @@ fn keyboard() {
 #[ignore = "long run; needs Chromium"]
 fn operations() {
     run("operations.spec.ts");
+}
+
+#[test]
+#[ignore = "long run; needs Chromium"]
+fn groups() {
+    let browser = Browser::find().unwrap_or_else(|error| panic!("{error}"));
+    let specs = Specs::open(browser).expect("Playwright can be fetched");
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let flags = ["--cluster-timeout-factor=5"];
+    let cluster = Cluster::start_with_http_and(folder.path(), &flags, |_| {}).expect("a cluster");
+    let [first, _, follower] = &cluster.members;
+    let port = first.server.as_ref().and_then(Server::http_port).expect("HTTP was asked for");
+    let pid = follower.server.as_ref().expect("it runs").process_id().to_string();
+    let variables =
+        [("PHOTONDB_FOLLOWER_NAME", follower.name.as_ref()), ("PHOTONDB_FOLLOWER_PID", pid.as_ref())];
+    let output = specs.run("groups.spec.ts", &format!("http://127.0.0.1:{port}"), &variables, TIMEOUT);
+    let output = output.expect("Playwright can be started");
+    assert!(output.success, "{}\n{}", output.stdout, output.stderr);
 }
 
 #[test]
