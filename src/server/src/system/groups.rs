@@ -72,7 +72,7 @@ impl Group<'_> {
             _ if !self.is_home => "filling",
             None => "unavailable",
             Some(_) if !wanted.iter().all(|server| state.is_connected(*server)) => "degraded",
-Some(_) if !has_members => "moving",
+            Some(_) if !has_members => "moving",
             Some(_) if members.iter().all(|(_, is_ready)| *is_ready) => "ready",
             Some(_) => "degraded",
         };
