@@ -394,7 +394,13 @@
     }
   }
 
-  @media (width < 700px) {
+  @media (width >= 600px) {
+    .bar {
+      flex-wrap: wrap;
+    }
+  }
+
+  @media (width < 600px) {
     /* The first word of a query selects its language, too. */
     .segments {
       display: none;
