@@ -162,7 +162,7 @@ impl<D: Destination> Restorer<'_, D> {
     fn place_partitions(&mut self, target: &Target) -> Result<(), D::Error> {
         let shards = Datum::object(target.saved_config("shards").map(|shards| ("shards", shards)));
         let wait = Term::call(TermType::Wait, &[target.term()], &[])
-            .option("timeout", &Datum::Number(PLACEMENT_SECONDS_MAX));
+            .option("timeout", Datum::Number(PLACEMENT_SECONDS_MAX));
         match configure(self.destination, &target.term(), &shards).and_then(|()| self.destination.run(&wait))
         {
             Err(error) if D::cause(&error) == Cause::Fatal => return Err(error),

@@ -121,12 +121,9 @@ impl SystemTable for JobsTable {
             (Some(MOVE), Some(id)) => {
                 let state = self.0.catalog.state();
                 let Some(table) = state.table_by_id(TableId(id.as_u128())) else { return Ok(()) };
-                super::table_permissions::require(
-                    &state,
-                    write,
-                    Permission::Config,
-                    Scope::Table(table.database, table.id),
-                )?;
+                state
+                    .check_access(write.principal, Permission::Config, Scope::Table(table.database, table.id))
+                    .map_err(|error| super::refused(&error))?;
                 self.0.catalog.stay_home(table, write.principal).map_err(|error| super::refused(&error))
             }
             (Some(kind), Some(_)) => {
