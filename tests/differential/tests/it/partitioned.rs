@@ -48,5 +48,5 @@ fn partitions_by_key_equal_one_server() {
 #[test]
 #[ignore = "needs a cluster"]
 fn partitions_by_prefix_equal_one_server() {
-    compare("prefix", 500_000);
+    compare("prefix", 500_001);
 }
