@@ -14,6 +14,8 @@ const FOLDER: &str = "rethinkdbdash-2.3.31-mocha-10.8.2";
 const SLOW: [&str; 2] = ["transform-stream.js", "writable-stream.js"];
 /// Part of the names of the tests that would make the server contact a host in the internet.
 const ONLINE: &str = "`http` should work";
+/// Part of the names of the tests that look up another host, and use no database.
+const UNKNOWN_HOST: &str = "If the pool cannot create a connection";
 /// A test that uses no database, and fails if the port that it picks at random is in use.
 const RANDOM_PORT: &str = "^Test timeout$";
 /// The time limit of the suite itself.
@@ -33,7 +35,7 @@ fn own_suite() {
     redirect_default_port(&mut node, server.port());
     // The variables in the suite's configuration.
     node.env("WERCKER_RETHINKDB_HOST", "127.0.0.1").env("WERCKER_RETHINKDB_PORT", server.port().to_string());
-    let left_out = format!("{ONLINE}|{RANDOM_PORT}");
+    let left_out = format!("{ONLINE}|{UNKNOWN_HOST}|{RANDOM_PORT}");
     let report = run_mocha(node, client.folder(), &files, &left_out, TEST_TIMEOUT, TIMEOUT, folder.path())
         .expect("the suite runs");
     let expected = ExpectedFailures::load(&file("expected_failures/rethinkdbdash.txt")).expect("a list");
