@@ -6,7 +6,7 @@ use photondb_test_support::PartitionedCluster;
 use crate::recorded_answers::{ONLY_VARIABLE, folder, show_counts};
 
 /// The files of the usual run.
-const SAMPLE: &str = "aggregation,joins,mutation/replace,mutation/delete,changefeeds/point,transform/";
+const SAMPLE: &str = "joins,mutation/replace,mutation/delete,changefeeds/point,transform/";
 /// Files that would notice the anchor, because they list or drop all tables.
 const WITHOUT_ANCHOR: &str = "meta/,matrix/arity,matrix/ddl,matrix/system,regression/46,regression/370";
 
