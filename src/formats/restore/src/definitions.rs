@@ -16,6 +16,8 @@ use crate::restorer::{Destination, Restorer};
 use crate::server::{Cause, configure, items, text};
 use crate::target::{Target, UNFINISHED};
 
+const GRAPHQL: &str = "graphql";
+
 /// The fields of `table_config` that belong to one server, or have a step of their own.
 const SPECIAL_SETTINGS: [&str; 15] = [
     "partition",
@@ -155,6 +157,35 @@ impl<D: Destination> Restorer<'_, D> {
         Ok(())
     }
 
+    /// Leaves out the relations whose table or index is missing.
+    fn set_graphql(&mut self, target: &Target, saved: &Datum) -> Result<(), D::Error> {
+        const RELATIONS: &str = "relations";
+        let setting = |fields: Vec<(Text, Datum)>| Datum::object([(GRAPHQL, Datum::object(fields))]);
+        let fields = |value: &Datum| -> Vec<_> {
+            value.as_object().into_iter().flat_map(|object| object.iter()).collect()
+        };
+        let (relations, rest): (Vec<_>, _) =
+            fields(saved).into_iter().partition(|(name, _)| name.as_str() == RELATIONS);
+        if !self.set(target, "`graphql`", &setting(rest))? {
+            return Ok(());
+        }
+        for relation in relations.iter().flat_map(|(_, all)| fields(all)) {
+            match configure(
+                self.destination,
+                &target.term(),
+                &setting(vec![(RELATIONS.into(), Datum::object([relation]))]),
+            ) {
+                Err(error) if D::cause(&error) == Cause::Fatal => return Err(error),
+                Err(error) => {
+                    let text = format!("table {} lacks a relation of GraphQL: {error}", self.label(target));
+                    self.report.add(Severity::Warning, text);
+                }
+                Ok(()) => {}
+            }
+        }
+        Ok(())
+    }
+
     /// Sets the last settings of a new table, and removes its mark.
     pub(crate) fn open(&mut self, target: &Target) -> Result<(), D::Error> {
         if !target.is_new() {
@@ -176,6 +207,10 @@ impl<D: Destination> Restorer<'_, D> {
         let data =
             last.iter().position(|(name, _)| name.as_str() == "data").map(|position| last.remove(position).1);
         for (setting, value) in last {
+            if setting.as_str() == GRAPHQL {
+                self.set_graphql(target, &value)?;
+                continue;
+            }
             let value = match value {
                 // A copy cannot have the GraphQL name of its original.
                 Datum::Object(graphql) if setting == *"graphql" && target.is_renamed() => {

@@ -114,9 +114,11 @@ impl<'a> Access<'a> {
         let choices = choices.and_then(|list| Some(list.as_array()?.iter().collect()));
         // An index omits the rows whose value is null or cannot be a key.
         let is_listed = |column: &Text| {
-            self.source.column(column).is_some_and(is_indexable)
-                && (self.source.is_required(column)
-                    || self.conditions.iter().any(|it| it.excludes_null(column)))
+            self.source.column(column).is_some_and(|field| {
+                is_indexable(field)
+                    && (self.source.is_required(column)
+                        || self.conditions.iter().any(|it| it.implies_key(field)))
+            })
         };
         let is_complete = index.is_primary || choices.is_some() || rest.iter().all(is_listed);
         is_complete.then(|| Range {

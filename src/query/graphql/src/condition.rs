@@ -7,6 +7,7 @@ use photondb_table::ScalarType;
 
 use crate::arguments::{Arguments, entries, items};
 use crate::error::{Error, Result};
+use crate::rows::KEY_TYPES;
 use crate::scalars::{is_indexable, is_ordered, to_operand};
 use crate::source::Source;
 use crate::tree::{Tree, Variable};
@@ -39,12 +40,17 @@ impl ConditionReader<'_> {
             refuse_null(&name, &value)?;
             match name.as_str() {
                 "and" => {
-                    for item in items(&value) {
-                        all.extend(self.read(&item)?);
-                    }
+                    let parts: Vec<_> = items(&value)
+                        .iter()
+                        .map(|item| self.read_part(&name, item))
+                        .collect::<Result<_>>()?;
+                    self.refuse_empty(&name, parts.is_empty())?;
+                    all.extend(parts.into_iter().flatten());
                 }
                 "or" => {
-                    let branches = items(&value).into_iter().map(|item| self.read(&item).map(Condition::All));
+                    let branches = items(&value)
+                        .into_iter()
+                        .map(|item| self.read_part(&name, &item).map(Condition::All));
                     all.push(Condition::Any(branches.collect::<Result<_>>()?));
                 }
                 "not" => all.push(Condition::All(self.read(&value)?).negated()),
@@ -54,19 +60,33 @@ impl ConditionReader<'_> {
         Ok(all)
     }
 
-    fn read_comparisons(&self, field: &ExposedField, filter: &Datum, all: &mut Vec<Condition>) -> Result<()> {
-        // This is what JavaScript sends for `{eq: undefined}`.
-        if self.is_for_write && entries(filter).next().is_none() {
+    fn read_part(&self, connective: &str, part: &Datum) -> Result<Vec<Condition>> {
+        self.refuse_empty(connective, entries(part).next().is_none())?;
+        self.read(part)
+    }
+
+    /// JavaScript sends an empty object for `{eq: undefined}`.
+    fn refuse_empty(&self, name: &str, is_empty: bool) -> Result<()> {
+        if self.is_for_write && is_empty {
             return Err(Error::Invalid(format!(
-                "In `where`, `{}` has no comparison, so it would match all rows.",
-                field.name
+                "In `where`, `{name}` has an empty condition, which would match all rows."
             )));
         }
+        Ok(())
+    }
+
+    fn read_comparisons(&self, field: &ExposedField, filter: &Datum, all: &mut Vec<Condition>) -> Result<()> {
+        self.refuse_empty(&field.name, entries(filter).next().is_none())?;
         let column = || field.column.clone();
         for (operator, value) in entries(filter) {
             self.arguments.count_condition()?;
             refuse_null(&operator, &value)?;
             let relation = match operator.as_str() {
+                // An object or an array is returned as null there.
+                "isNull" if !value.is_truthy() && !field.is_declared && is_indexable(field) => {
+                    all.push(Condition::Any(KEY_TYPES.map(|name| Condition::HasType(column(), name)).into()));
+                    continue;
+                }
                 "isNull" => {
                     let present = Condition::Present(column());
                     all.push(if value.is_truthy() { present.negated() } else { present });
@@ -115,13 +135,14 @@ impl Condition {
         Self::Not(Box::new(self))
     }
 
-    /// Whether it is false for all rows without a value in a column.
-    pub(crate) fn excludes_null(&self, column: &Text) -> bool {
+    /// Whether it only holds for rows whose value in an indexable field can be a key.
+    pub(crate) fn implies_key(&self, field: &ExposedField) -> bool {
         match self {
-            Self::All(parts) => parts.iter().any(|part| part.excludes_null(column)),
-            Self::Any(parts) => parts.iter().all(|part| part.excludes_null(column)),
+            Self::All(parts) => parts.iter().any(|part| part.implies_key(field)),
+            Self::Any(parts) => parts.iter().all(|part| part.implies_key(field)),
             Self::Not(_) => false,
-            Self::Present(name) | Self::Compare(name, ..) | Self::HasType(name, _) => name == column,
+            Self::HasType(name, _) | Self::Compare(name, T::Eq | T::Contains, _) => *name == field.column,
+            Self::Present(name) | Self::Compare(name, ..) => field.is_declared && *name == field.column,
         }
     }
 

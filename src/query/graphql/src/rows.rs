@@ -17,7 +17,7 @@ use crate::source::Source;
 use crate::tree::{Tree, Variable};
 
 /// The types of ReQL that can be looked up, also as the elements of an array.
-const KEY_TYPES: [&str; 5] = ["NUMBER", "STRING", "BOOL", "PTYPE<TIME>", "PTYPE<BINARY>"];
+pub(crate) const KEY_TYPES: [&str; 5] = ["NUMBER", "STRING", "BOOL", "PTYPE<TIME>", "PTYPE<BINARY>"];
 
 /// What is needed of each row of a table.
 pub(crate) struct Projection<'a> {

@@ -145,7 +145,10 @@ fn input_types(source: &Source) -> String {
             order += &format!("{name}: OrderDirection\n");
         }
         if source.table().declarations().table_type.is_none() || field.column != *UPDATED_COLUMN {
-            insert += &field_line(field, !field.is_nullable && !is_filled_in(source, field));
+            insert += &field_line(
+                field,
+                !field.is_nullable && !is_filled_in(source, field) || is_unfit_for_uuid(source, field),
+            );
             set += &field_line(field, false);
         }
     }
@@ -156,6 +159,13 @@ fn input_types(source: &Source) -> String {
         text += &definition(&format!("input {row}Set"), &set);
     }
     text
+}
+
+/// Whether a field is an undeclared primary key whose type a generated key would not have.
+fn is_unfit_for_uuid(source: &Source, field: &ExposedField) -> bool {
+    !field.is_declared
+        && field.column == source.table().primary_key
+        && !matches!(field_type(field).as_str(), "String" | "JSON")
 }
 
 /// Whether the server may give a new document a value for a field.

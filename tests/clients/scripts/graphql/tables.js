@@ -20,6 +20,12 @@ test("one sample gives the types, and a wrong value fails only its field", async
   assert.deepEqual(errors.map(({ path, locations }) => [path, locations]), [[["loose", "nodes", 2, "n"], [{ line: 1, column: 19 }]]]);
   assert.equal(await value("{ looseCount(where: {n: {gt: 0}}) }"), 1);
   assert.deepEqual(await value("{ looseByKey(key: 3) { n: other { id } _doc } }"), { n: null, _doc: { id: 3, n: "text", later: 1, mixed: { a: 1 } } });
+  await refused(/^BadRequest/, "mutation { insertLoose(rows: {n: 1}) { count } }");
+  await reql('[r.table("loose").insert({id: 4, n: {a: 1}}), r.table("loose").indexCreate("n"), r.table("loose").indexWait()]');
+  for (const where of ["{n: {isNull: false}}", "{n: {ne: 1}}"]) {
+    assert.equal(await value(`{ looseCount(where: ${where}) }`), 2);
+    assert.equal((await value(`{ loose(where: ${where}, orderBy: [{n: ASC}]) { nodes { id } } }`)).nodes.length, 2);
+  }
   await configure("loose", { graphql: { fields: null } });
   assert.ok((await fieldsOf("Loose")).includes("later"));
   await configure("loose", { graphql: null });
@@ -87,7 +93,7 @@ test("no accident widens a write", async () => {
   const byWhere = "mutation ($where: TasksWhere = {id: {eq: 0}}) { deleteTasks(where: $where) { count } }";
   await refused(/has no value/, byId);
   await refused(/isNull/, byId, { id: null });
-  for (const where of [null, { id: {} }, { id: null }, { and: null }, { di: { eq: 1 } }, []]) await refused(/^BadRequest/, byWhere, { where });
+  for (const where of [null, { id: {} }, { id: null }, { and: null }, { and: [] }, { or: [{}] }, { di: { eq: 1 } }, []]) await refused(/^BadRequest/, byWhere, { where });
   for (const where of [{ or: [] }, { id: { in: [] } }, { not: {} }]) assert.deepEqual(await value(byWhere, { where }), { count: 0 });
   await refused(/where/, "mutation { deleteTasks { count } }");
   const query = "mutation { deleteTasks(where: {}) { count } }";

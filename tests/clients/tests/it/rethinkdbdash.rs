@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use photondb_clients::{ExpectedFailures, file, redirect_default_port, run_mocha};
-use photondb_test_support::{JavascriptClient, Script, Server};
+use photondb_test_support::{JavascriptClient, PartitionedCluster, Script, Server};
 
 use crate::omits;
 
@@ -26,17 +26,28 @@ const PASSED_PERCENT_MIN: f64 = 98.0;
 
 #[test]
 fn own_suite() {
-    let client = JavascriptClient::fetch_packages(FOLDER, &PACKAGES).expect("rethinkdbdash can be fetched");
     let folder = tempfile::tempdir().expect("a temporary folder");
     let server = Server::start(&folder.path().join("data")).expect("the server starts");
-    let whole = !omits("the slow tests of streams");
+    run_suite(server.port(), folder.path(), !omits("the slow tests of streams"));
+}
+
+#[test]
+#[ignore = "long run; needs a cluster"]
+fn own_suite_on_partitioned_tables() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let cluster = PartitionedCluster::start_for_many_databases(folder.path()).expect("the cluster starts");
+    run_suite(cluster.port(), folder.path(), false);
+}
+
+fn run_suite(port: u16, folder: &Path, whole: bool) {
+    let client = JavascriptClient::fetch_packages(FOLDER, &PACKAGES).expect("rethinkdbdash can be fetched");
     let files = files(&client.folder().join("node_modules/rethinkdbdash/test"), whole);
     let mut node = client.command();
-    redirect_default_port(&mut node, server.port());
+    redirect_default_port(&mut node, port);
     // The variables in the suite's configuration.
-    node.env("WERCKER_RETHINKDB_HOST", "127.0.0.1").env("WERCKER_RETHINKDB_PORT", server.port().to_string());
+    node.env("WERCKER_RETHINKDB_HOST", "127.0.0.1").env("WERCKER_RETHINKDB_PORT", port.to_string());
     let left_out = format!("{ONLINE}|{UNKNOWN_HOST}|{RANDOM_PORT}");
-    let report = run_mocha(node, client.folder(), &files, &left_out, TEST_TIMEOUT, TIMEOUT, folder.path())
+    let report = run_mocha(node, client.folder(), &files, &left_out, TEST_TIMEOUT, TIMEOUT, folder)
         .expect("the suite runs");
     let expected = ExpectedFailures::load(&file("expected_failures/rethinkdbdash.txt")).expect("a list");
     println!("rethinkdbdash: {} tests pass, {} fail", report.passed, report.failed.len());

@@ -18,10 +18,17 @@ const PATIENCE: Duration = Duration::from_secs(180);
 const POLL_PAUSE: Duration = Duration::from_millis(50);
 /// The tag of the servers with replicas.
 const TAG: &str = "data";
-const SHARDS: usize = 3;
-const REPLICAS: usize = 2;
+
 /// The name of the server to which clients connect.
 const ENTRY: &str = "entry";
+
+/// The options that each new table gets.
+#[derive(Clone, Copy)]
+struct Placement {
+    partition: &'static str,
+    shards: usize,
+    replicas: usize,
+}
 
 /// Two servers with the replicas of all tables, and a third for the clients.
 #[derive(Debug)]
@@ -36,6 +43,15 @@ impl PartitionedCluster {
 
     /// Starts the servers in a folder, with additional command line arguments. `partition` is `key` or `prefix`.
     pub fn start(folder: &Path, partition: &'static str, arguments: &[&str]) -> Result<Self, Failure> {
+        Self::start_with(folder, Placement { partition, shards: 3, replicas: 2 }, arguments)
+    }
+
+    /// The same with only one group of a database on each server, which leaves room for 32 databases.
+    pub fn start_for_many_databases(folder: &Path) -> Result<Self, Failure> {
+        Self::start_with(folder, Placement { partition: "key", shards: 2, replicas: 1 }, &[])
+    }
+
+    fn start_with(folder: &Path, placement: Placement, arguments: &[&str]) -> Result<Self, Failure> {
         let start = |name: &str, more: &[&str]| {
             let arguments =
                 [&["-n", name], more, arguments].concat().into_iter().map(str::to_owned).collect();
@@ -47,9 +63,9 @@ impl PartitionedCluster {
         let (first, address) = start("first", &["--server-tag", TAG])?;
         let (second, _) = start("second", &["--server-tag", TAG, "--join", &address])?;
         let (entry, _) = start(ENTRY, &["--join", &address])?;
-        let relay = Relay::start(entry.port(), partition).map_err(while_doing("start the relay"))?;
+        let relay = Relay::start(entry.port(), placement).map_err(while_doing("start the relay"))?;
         let cluster = Self { relay, servers: vec![first, second, entry] };
-        cluster.create_anchor()?;
+        cluster.create_anchor(placement.shards)?;
         Ok(cluster)
     }
 
@@ -73,7 +89,7 @@ impl PartitionedCluster {
     }
 
     /// Also checks that tables are placed as promised.
-    fn create_anchor(&self) -> Result<(), Failure> {
+    fn create_anchor(&self, shards: usize) -> Result<(), Failure> {
         let mut connection = self.connect()?;
         let end = Instant::now() + PATIENCE;
         // This is refused until the leader knows the tags and versions of all servers.
@@ -86,7 +102,7 @@ impl PartitionedCluster {
         let replicas = connection.value(r#"[31,[[15,[[14,["rethinkdb"]],"groups"]],"replicas"]]"#)?;
         let is_elsewhere = |replicas: &&Value| !replicas.to_string().contains(ENTRY);
         let groups = replicas.as_array().into_iter().flatten().filter(is_elsewhere);
-        assert_eq!(groups.count(), SHARDS, "the groups are on {replicas}");
+        assert_eq!(groups.count(), shards, "the groups are on {replicas}");
         Ok(())
     }
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
+use super::Placement;
 use super::rewrite::with_partitions;
 
 /// The first bytes of the handshake with users.
@@ -20,13 +21,13 @@ pub(super) struct Relay {
 }
 
 impl Relay {
-    pub(super) fn start(server_port: u16, partition: &'static str) -> io::Result<Self> {
+    pub(super) fn start(server_port: u16, placement: Placement) -> io::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let relay = Self { port: listener.local_addr()?.port(), is_stopped: Arc::default() };
         let is_stopped = Arc::clone(&relay.is_stopped);
         thread::spawn(move || {
             for client in listener.incoming().take_while(|_| !is_stopped.load(Ordering::SeqCst)).flatten() {
-                thread::spawn(move || serve(&client, server_port, partition));
+                thread::spawn(move || serve(&client, server_port, placement));
             }
         });
         Ok(relay)
@@ -46,7 +47,7 @@ impl Drop for Relay {
 }
 
 /// When either connection ends, for any reason, the other one is closed.
-fn serve(client: &TcpStream, server_port: u16, partition: &str) -> io::Result<()> {
+fn serve(client: &TcpStream, server_port: u16, placement: Placement) -> io::Result<()> {
     let server = TcpStream::connect((Ipv4Addr::LOCALHOST, server_port))?;
     server.set_nodelay(true)?;
     client.set_nodelay(true)?;
@@ -55,17 +56,17 @@ fn serve(client: &TcpStream, server_port: u16, partition: &str) -> io::Result<()
             io::copy(&mut &server, &mut &*client).ok();
             client.shutdown(Shutdown::Both)
         });
-        forward(&mut BufReader::new(client), &server, partition).ok();
+        forward(&mut BufReader::new(client), &server, placement).ok();
         server.shutdown(Shutdown::Write)
     })
 }
 
-fn forward(client: &mut impl BufRead, mut server: &TcpStream, partition: &str) -> io::Result<()> {
+fn forward(client: &mut impl BufRead, mut server: &TcpStream, placement: Placement) -> io::Result<()> {
     forward_handshake(client, server)?;
     loop {
         let token: [u8; TOKEN_BYTES] = read_array(client)?;
         let query = read_sized(client)?;
-        let rewritten = str::from_utf8(&query).ok().and_then(|query| with_partitions(query, partition));
+        let rewritten = str::from_utf8(&query).ok().and_then(|query| with_partitions(query, placement));
         let query = rewritten.map_or(query, String::into_bytes);
         server.write_all(&[&token[..], &sized(&query)].concat())?;
     }
