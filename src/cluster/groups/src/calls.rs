@@ -16,7 +16,7 @@ use photondb_table::{ByteForm, ByteReader, ByteWriter, PartitionLayout, TableErr
 use crate::Result;
 use crate::environment::Lane;
 use crate::groups::Groups;
-use crate::message::{CommitRequest, Frame, Request, decoded, encoded};
+use crate::message::{CommitRequest, Frame, Recipient, Request, decoded, encoded};
 
 /// How long a request waits for a leader.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -69,13 +69,18 @@ pub(crate) struct Call {
     request: Bytes,
     /// Whether it must not be repeated after its answer was lost.
     writes: bool,
+    root_term: Option<u64>,
 }
 
 impl Call {
     pub(crate) fn new(group: u64, target: Target, request: &Request) -> Self {
         let writes =
             matches!(request, Request::Write(_) | Request::Commit(CommitRequest { joint: None, .. }));
-        Self { group, target, request: encoded(request), writes }
+        Self { group, target, request: encoded(request), writes, root_term: None }
+    }
+
+    pub(crate) fn in_root_term(self, root_term: Option<u64>) -> Self {
+        Self { root_term, ..self }
     }
 }
 
@@ -141,16 +146,19 @@ impl Groups {
     }
 
     fn begin(self: &Arc<Self>, call: &Call, is_first: bool) -> Option<Sent> {
+        let leader = self.leader(call.group);
+        let term = leader.as_ref().filter(|_| call.writes).map(|(_, report)| report.last.0);
         let server = match call.target {
             Target::Server(server) => server,
             Target::Nearest if is_first && self.hosted(call.group).is_some() => self.own,
-            Target::Nearest => self.leader(call.group).or_else(|| self.replicas(call.group).pop())?.0,
-            Target::Leader => self.leader(call.group)?.0,
+            Target::Nearest => leader.or_else(|| self.replicas(call.group).pop())?.0,
+            Target::Leader => leader?.0,
         };
         let id = self.new_id();
         let (waiter, reply) = mpsc::sync_channel(1);
         self.calls.waiting.lock().insert(id, waiter);
-        self.send(server, Lane::Calls, Frame::Call((id, call.group, call.request.clone())));
+        let recipient = Recipient { group: call.group, term, root_term: call.root_term };
+        self.send(server, Lane::Calls, Frame::Call((id, recipient, call.request.clone())));
         Some(Sent { server, id, reply })
     }
 
@@ -248,12 +256,12 @@ impl Groups {
     }
 
     /// Runs the request of a server on another thread, and replies to it.
-    pub(crate) fn accept(self: &Arc<Self>, from: ServerId, id: u64, group: u64, request: Bytes) {
+    pub(crate) fn accept(self: &Arc<Self>, from: ServerId, id: u64, to: Recipient, request: Bytes) {
         let cancel = Cancel::default();
         self.calls.running.lock().insert((from, id), cancel.clone());
         self.in_background(move |groups| {
             let answer = catch_unwind(AssertUnwindSafe(|| {
-                cancel.scope(|| crate::host::answer(groups, from, group, decoded(request)?))
+                cancel.scope(|| crate::host::answer(groups, from, to, decoded(request)?))
             }));
             let mut reply = ByteWriter::default();
             match (answer, groups.root_tables()) {

@@ -190,7 +190,7 @@ impl Groups {
                     hosted.receive(from, messages);
                 }
             }
-            Frame::Call((id, group, request)) => self.accept(from, id, group, request),
+            Frame::Call((id, to, request)) => self.accept(from, id, to, request),
             Frame::Reply((id, reply)) => self.calls.finish(id, Some(reply)),
             Frame::Lost(id) => self.calls.finish(id, None),
             Frame::Probe(id) if self.calls.running(from, id).is_none() => {

@@ -20,8 +20,8 @@ use crate::ranked::{RankedRow, Scan};
 pub(crate) enum Frame {
     /// The group, its epoch, and messages of Raft.
     Raft((u64, u64, Vec<Bytes>)),
-    /// The id of a call, its group, and an encoded [`Request`].
-    Call((u64, u64, Bytes)),
+    /// The id of a call, its recipient, and an encoded [`Request`].
+    Call((u64, Recipient, Bytes)),
     Reply((u64, Bytes)),
     /// Asks whether a call is still running. If not, [`Frame::Lost`] follows its reply.
     Probe(u64),
@@ -37,6 +37,16 @@ pub(crate) enum Frame {
     Report(Report),
     Follow(FollowRequest),
     Changes(ChangeBatch),
+}
+
+/// The group that a call is for. A write names the terms in which it was sent. After these, its client may have given it up and
+/// written again, so it must not take effect.
+#[derive(Clone, Copy)]
+pub(crate) struct Recipient {
+    pub(crate) group: u64,
+    pub(crate) term: Option<u64>,
+    /// Only if the root's leader has sent it.
+    pub(crate) root_term: Option<u64>,
 }
 
 /// A table as the sender knows it.
@@ -169,6 +179,7 @@ pub(crate) struct ChangeBatch {
 }
 
 byte_form_of_fields! {
+    Recipient { group, term, root_term }
     TableVersion { id, version }
     ReadRequest { view, pinning, table, query }
     Pinning { freshness, decided, catalog, records_reads }

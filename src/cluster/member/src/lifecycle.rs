@@ -254,7 +254,7 @@ impl<'a> RunningMember<'a> {
         let leases = LeaseGrantor::new(&self.mesh, &self.replica)?;
         let engine =
             ReplicatedEngine::new(Arc::clone(&self.replica), term).with_admission(Arc::clone(&leases) as _);
-        let router = self.backend.peers.partitions.router();
+        let router = self.backend.peers.partitions.router(Some(term));
         let engine = engine.with_external_trees(Arc::clone(&router) as _);
         let (database, tables) = self
             .open(move |replica, options, process, own| {
@@ -319,7 +319,7 @@ impl<'a> RunningMember<'a> {
         if !self.engine.snapshot().trees()?.iter().any(|(tree, _)| *tree == METADATA) {
             return Ok(());
         }
-        let router = self.backend.peers.partitions.router();
+        let router = self.backend.peers.partitions.router(None);
         let read_replica = self
             .open(|replica, options, process, own| ReadReplica::open(replica, options, process, own, router))
             .await?;

@@ -88,8 +88,8 @@ impl Partitions {
         }
     }
 
-    pub(crate) fn router(&self) -> Arc<Router> {
-        Arc::new(Router(Arc::clone(&self.groups)))
+    pub(crate) fn router(&self, root_term: Option<u64>) -> Arc<Router> {
+        Arc::new(Router::new(&self.groups, root_term))
     }
 
     pub(crate) fn accepts_writes(&self) -> Option<AcceptsWrites<'_>> {

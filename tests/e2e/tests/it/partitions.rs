@@ -121,6 +121,11 @@ fn indexes_survive_moves_restarts_backups_and_dumps() {
 fn a_missing_group_is_an_error_until_it_returns_or_is_given_up() {
     let _turn = crate::cluster_turn();
     let mut site = Site::start(1);
+    // The hash is a part of the stored format.
+    eventually(|| {
+        let rows = run(site.server(1), "r.db('rethinkdb').table('groups').orderBy('shard')('rows')");
+        if rows == json!([106, 91, 103]) { Ok(()) } else { Err(rows.to_string()) }
+    });
     site.kill(2);
     for query in [
         "r.table('t').count()",
@@ -213,7 +218,7 @@ fn what_needs_one_log_is_refused_and_changes_nothing() {
     for query in [
         "r.table('plain').reconfigure({shards: 2, replicas: 1, partition: 'key'})",
         "r.table('t').config().update({change_log: {}})",
-        "r.table('t').config().update({rollups: [{into: 'plain', time: 'n', every: 60, fields: ['id']}]})",
+        "r.table('t').config().update({rollups: [{into: 'plain', time: 'n', every: 60, fields: ['value']}]})",
     ] {
         let error = refusal(site.server(2), query);
         assert!(error.contains("across partitions"), "{query}: {error}");

@@ -46,6 +46,12 @@ fn is_at(set: Option<&Arc<GroupSet>>, destination: &Destination) -> bool {
     set.map(|set| (&set.by, &set.shards)) == destination.as_ref().map(|(by, shards)| (by, shards))
 }
 
+/// Whether the database of a table has groups on these servers, which it should share.
+fn has_set(state: &State, table: &Table, shards: &[ShardConfig]) -> bool {
+    let others = state.partitioned_tables().filter(|other| other.database == table.database);
+    others.flat_map(|other| other.partitioning.sets()).any(|set| set.shards == shards)
+}
+
 impl Groups {
     /// Must be called when this server begins or ceases to lead the root.
     pub fn set_director(&self, root: Option<RootLeader>) {
@@ -104,7 +110,10 @@ impl Director {
         for table in state.partitioned_tables() {
             for set in table.partitioning.sets() {
                 let is_enough = |(by, shards): &(PartitionBy, Vec<ShardConfig>)| {
-                    *by == set.by && shards.len() == set.shards.len() && *shards != set.shards
+                    *by == set.by
+                        && shards.len() == set.shards.len()
+                        && *shards != set.shards
+                        && !(moves.leaving.is_empty() && has_set(&state, table, shards))
                 };
                 let wish = destination(&state, table)
                     .filter(is_enough)

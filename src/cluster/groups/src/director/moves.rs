@@ -344,7 +344,7 @@ impl TableCopy<'_> {
                 continue;
             }
             if let Some(target) = target_of(table).filter(|_| progress.ready) {
-                progress = Router(Arc::clone(self.groups)).index_progress(&target, index)?;
+                progress = Router::new(self.groups, None).index_progress(&target, index)?;
             }
             if !progress.ready {
                 return progress.error.map_or(Ok(false), |error| Err(TableError::unavailable(error)));

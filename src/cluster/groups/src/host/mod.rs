@@ -14,16 +14,23 @@ mod turns;
 use std::sync::Arc;
 
 use photondb_catalog::ServerId;
+use photondb_storage::StorageError;
 use photondb_table::{ByteForm, TableError};
 
 use crate::calls::{Answer, Declined};
 use crate::groups::Groups;
 use crate::host::keeper::Keeper;
-use crate::message::{Request, encoded};
+use crate::message::{Recipient, Request, encoded};
 
-pub(crate) fn answer(groups: &Arc<Groups>, from: ServerId, group: u64, request: Request) -> Answer {
+pub(crate) fn answer(groups: &Arc<Groups>, from: ServerId, to: Recipient, request: Request) -> Answer {
+    if to.root_term.is_some_and(|sent| sent < groups.env.root_status().last.term) {
+        return Err(StorageError::LeadershipLost.into());
+    }
+    let group = to.group;
     let hosted = || groups.hosted(group).ok_or(Declined::Retry);
-    let term = || hosted()?.term().ok_or(Declined::Retry);
+    let term = || {
+        hosted()?.term().filter(|term| to.term.is_none_or(|sent| sent == term.number)).ok_or(Declined::Retry)
+    };
     let answer = match request {
         Request::Write((table, op)) => reply(term()?.write(groups, table, op)),
         Request::Read(read) => reads::answer(groups, &*hosted()?, from, read),

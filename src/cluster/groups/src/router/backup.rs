@@ -33,7 +33,8 @@ fn read_failure(error: TableError) -> StorageError {
 
 impl ExternalTrees for Router {
     fn exist(&self) -> bool {
-        may_have_partitions(self.0.env.root_snapshot().as_ref()) && !self.0.load_directory().groups.is_empty()
+        may_have_partitions(self.groups.env.root_snapshot().as_ref())
+            && !self.groups.load_directory().groups.is_empty()
     }
 
     fn gather(&self, root: &dyn Snapshot) -> Result<Option<Gathered>, StorageError> {
@@ -41,7 +42,7 @@ impl ExternalTrees for Router {
             return Ok(None);
         }
         let (changes, tables) = gather_partitions(root).map_err(failure)?;
-        let view = Arc::new(View::new(&self.0, ViewKind::Snapshot, root));
+        let view = Arc::new(View::new(&self.groups, ViewKind::Snapshot, root));
         let groups: BTreeSet<_> = tables.iter().flat_map(|table| table.layout.groups()).collect();
         view.pin_groups(None, groups.into_iter()).map_err(read_failure)?;
         let mut trees = Vec::new();

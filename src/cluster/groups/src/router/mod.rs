@@ -27,19 +27,32 @@ use crate::router::following::Following;
 use crate::router::view::View;
 
 /// The way from the tables of a server to their groups.
-pub struct Router(pub Arc<Groups>);
+pub struct Router {
+    groups: Arc<Groups>,
+    root_term: Option<u64>,
+}
+
+impl Router {
+    /// `root_term` is the term of the root in which its tables are the leader's. Its writes are refused after that.
+    pub fn new(groups: &Arc<Groups>, root_term: Option<u64>) -> Self {
+        Self { groups: Arc::clone(groups), root_term }
+    }
+}
 
 impl Partitions for Router {
     fn view(&self, root: Arc<dyn Snapshot>, kind: ViewKind) -> Arc<dyn PartitionView> {
-        Arc::new(View::new(&self.0, kind, root.as_ref()))
+        Arc::new(View::new(&self.groups, kind, root.as_ref()).in_root_term(self.root_term))
     }
 
     fn write(&self, table: &PartitionedTable, parts: Vec<(u64, Bytes)>) -> Vec<Result<PartSummary>> {
         let calls: Vec<_> = parts
             .into_iter()
-            .map(|(group, op)| Call::new(group, Target::Leader, &Request::Write((table.into(), op))))
+            .map(|(group, op)| {
+                Call::new(group, Target::Leader, &Request::Write((table.into(), op)))
+                    .in_root_term(self.root_term)
+            })
             .collect();
-        self.0.call_all(&calls).into_iter().map(|result| Ok(result?.1)).collect()
+        self.groups.call_all(&calls).into_iter().map(|result| Ok(result?.1)).collect()
     }
 
     fn subscribe(
@@ -47,19 +60,19 @@ impl Partitions for Router {
         table: &PartitionedTable,
         subscriber: Arc<dyn Subscriber>,
     ) -> Result<(Arc<dyn PartitionView>, Box<dyn Any + Send + Sync>)> {
-        self.0.call_each::<()>(table.layout, &Request::Watch(table.into()))?;
-        let view = View::newest(&self.0);
+        self.groups.call_each::<()>(table.layout, &Request::Watch(table.into()))?;
+        let view = View::newest(&self.groups);
         let positions = view.pin(table)?;
         // Later snapshots of this server must not be older than these positions.
-        if !self.0.env.catch_up() {
+        if !self.groups.env.catch_up() {
             return Err(TableError::unavailable("Cannot subscribe: the cluster has no leader. Try again."));
         }
-        Ok((Arc::new(view), Box::new(Following::start(&self.0, table, &positions, subscriber))))
+        Ok((Arc::new(view), Box::new(Following::start(&self.groups, table, &positions, subscriber))))
     }
 
     fn wait_for_delivery(&self, table: TableId, positions: &LogPositions) -> Result<()> {
         let followings: Vec<_> = self
-            .0
+            .groups
             .followings
             .lock()
             .values()
@@ -70,9 +83,9 @@ impl Partitions for Router {
     }
 
     fn fence(&self, table: &PartitionedTable) -> Result<WritePause> {
-        let pending = decisions::Pending::begin(&self.0);
+        let pending = decisions::Pending::begin(&self.groups);
         let request = Request::Fence((table.into(), pending.id));
-        let groups = Arc::clone(&self.0);
+        let groups = Arc::clone(&self.groups);
         let layout = table.layout;
         let pause = WritePause::new(move || {
             drop(pending);
@@ -80,12 +93,13 @@ impl Partitions for Router {
                 groups.send(leader, Lane::Calls, Frame::Thaw(report.id));
             }
         });
-        self.0.call_each::<()>(layout, &request).map(|_| pause)
+        self.groups.call_each::<()>(layout, &request).map(|_| pause)
     }
 
     fn index_progress(&self, table: &PartitionedTable, index: IndexId) -> Result<IndexProgress> {
-        let parts =
-            self.0.call_each::<IndexProgress>(table.layout, &Request::Progress((table.into(), index)))?;
+        let parts = self
+            .groups
+            .call_each::<IndexProgress>(table.layout, &Request::Progress((table.into(), index)))?;
         let sum = parts.into_iter().reduce(|all, part| IndexProgress {
             ready: all.ready && part.ready,
             rows_processed: all.rows_processed + part.rows_processed,
@@ -99,7 +113,7 @@ impl Partitions for Router {
 
     fn sizes(&self, table: &PartitionedTable) -> TableSizes {
         let mut sum = TableSizes::default();
-        for (_, report) in table.layout.groups().filter_map(|group| self.0.leader(group)) {
+        for (_, report) in table.layout.groups().filter_map(|group| self.groups.leader(group)) {
             for (_, sizes) in report.figures.iter().filter(|(id, _)| *id == table.id) {
                 sum.rows += sizes.rows;
                 sum.document_bytes += sizes.document_bytes;

@@ -33,6 +33,7 @@ pub(crate) struct View {
     lease: Option<Lease>,
     pinning: Pinning,
     target: Target,
+    root_term: Option<u64>,
     pins: Mutex<BTreeMap<u64, Pinned>>,
 }
 
@@ -66,7 +67,11 @@ impl View {
             catalog,
             records_reads: matches!(kind, ViewKind::Transaction | ViewKind::Write),
         };
-        Self { groups: Arc::clone(groups), lease, pinning, target, pins: Mutex::default() }
+        Self { groups: Arc::clone(groups), lease, pinning, target, root_term: None, pins: Mutex::default() }
+    }
+
+    pub(super) fn in_root_term(self, root_term: Option<u64>) -> Self {
+        Self { root_term, ..self }
     }
 
     /// The newest state of each group.
@@ -262,7 +267,7 @@ impl PartitionView for View {
     fn estimate(&self, table: &PartitionedTable, op: &ReadOp) -> Result<u64> {
         match &op.source {
             Source::Primary(DatumRange { left: Bound::Unbounded, right: Bound::Unbounded }) => {
-                Ok(super::Router(Arc::clone(&self.groups)).sizes(table).rows)
+                Ok(super::Router::new(&self.groups, None).sizes(table).rows)
             }
             Source::PrimaryKeys(keys) => Ok(keys.len() as u64),
             _ => self.sum(table, op, Query::Estimate),
@@ -323,7 +328,7 @@ impl PartitionView for View {
     }
 
     fn holding(&self) -> Arc<dyn PartitionView> {
-        let next = Self::with(&self.groups, ViewKind::Write, None);
+        let next = Self::with(&self.groups, ViewKind::Write, None).in_root_term(self.root_term);
         // In ascending order, like joint commits. A group that fails here is read without a hold.
         for (group, _) in self.read_groups() {
             drop(next.ask_with::<()>(
@@ -364,7 +369,8 @@ impl PartitionView for View {
                 joint,
                 passes_fences: commit.passes_fences,
             };
-            self.groups.call::<()>(group, target, &Request::Commit(request))
+            let call = Call::new(group, target, &Request::Commit(request)).in_root_term(self.root_term);
+            self.groups.call_all::<()>(&[call]).swap_remove(0).map(drop)
         };
         if let ([only], false) = (&groups[..], commit.uses_root) {
             return send(*only, None).map(|()| None);
