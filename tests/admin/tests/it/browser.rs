@@ -166,7 +166,7 @@ fn groups() {
     let browser = Browser::find().unwrap_or_else(|error| panic!("{error}"));
     let specs = Specs::open(browser).expect("Playwright can be fetched");
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let flags = ["--cluster-timeout-factor=5"];
+    let flags = ["--cluster-timeout-factor=5".to_owned()];
     let cluster = Cluster::start_with_http_and(folder.path(), &flags, |_| {}).expect("a cluster");
     let [first, _, follower] = &cluster.members;
     let port = first.server.as_ref().and_then(Server::http_port).expect("HTTP was asked for");

@@ -100,7 +100,12 @@ impl Feed {
             let at = seen.iter().zip(&expected).take_while(|(seen, expected)| seen == expected).count();
             let part =
                 |all: &[u64]| all.iter().skip(at.saturating_sub(3)).take(6).copied().collect::<Vec<_>>();
-            panic!("writer {writer}: a feed has {:?} instead of {:?}", part(&seen), part(&expected));
+            let is_late = expected.get(at).is_some_and(|number| seen.contains(number));
+            panic!(
+                "writer {writer}: a feed has {:?} instead of {:?}; it comes later: {is_late}",
+                part(&seen),
+                part(&expected)
+            );
         }
     }
 }
