@@ -115,6 +115,8 @@ function randomValues(table) {
 
 async function randomUpdate(table, uid) {
   const where = { and: [randomWhere(table), { id: { in: times(4, () => pick(COLUMNS[table].id)) } }] };
+  // Writes refuse empty conditions.
+  if (/\{\}|"and":\[\]/.test(JSON.stringify(where))) return randomUpdate(table, uid);
   const set = randomValues(table);
   const found = select(table, uid, { where });
   const query = `mutation { update${typeOf(table)}(where: ${literal(where)}, set: ${literal(set)}) { count } }`;

@@ -218,7 +218,7 @@ fn what_needs_one_log_is_refused_and_changes_nothing() {
     for query in [
         "r.table('plain').reconfigure({shards: 2, replicas: 1, partition: 'key'})",
         "r.table('t').config().update({change_log: {}})",
-        "r.table('t').config().update({rollups: [{into: 'plain', time: 'n', every: 60, fields: ['value']}]})",
+        "r.table('t').config().update({rollups: [{into: 'minutes', time: 'n', every: 60, fields: ['value']}]})",
     ] {
         let error = refusal(site.server(2), query);
         assert!(error.contains("across partitions"), "{query}: {error}");

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand, value_parser};
 use photondb_client::Term;
 use photondb_datum::Datum;
-use photondb_reql::{ErrorKind, TermType};
+use photondb_reql::{ErrorKind, Reason, TermType};
 
 use crate::admin::jobs::{self, MOVE};
 use crate::admin::status::{field, system_rows};
@@ -84,9 +84,8 @@ pub fn run(arguments: &GroupsArguments) -> ExitCode {
 pub fn optional_rows(session: &mut Session, table: &str) -> Result<Option<Vec<Datum>>, CommandError> {
     match system_rows(session, table) {
         Err(error)
-            if error.query().is_some_and(|error| {
-                error.kind == ErrorKind::Permission || error.message.ends_with("does not exist.")
-            }) =>
+            if matches!(error.reason(), Reason::Missing(_))
+                || error.query().is_some_and(|error| error.kind == ErrorKind::Permission) =>
         {
             Ok(None)
         }

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand};
 use photondb_client::Term;
 use photondb_datum::Datum;
-use photondb_reql::{ErrorKind, TermType};
+use photondb_reql::{ErrorKind, Reason, TermType};
 use photondb_table::Declarations;
 
 use crate::admin::groups::{Partitioning, move_table};
@@ -195,10 +195,10 @@ fn work_on_tables(session: &mut Session, arguments: &TableArguments) -> Result<(
                 Ok(count) => counted(count.as_number().unwrap_or_default() as u64, "document"),
                 // Dropping needs neither permission to read, nor available groups.
                 Err(error)
-                    if error.query().is_some_and(|error| {
-                        error.kind == ErrorKind::Permission
-                            || error.message.starts_with("Cannot perform read")
-                    }) =>
+                    if !matches!(error.reason(), Reason::Missing(_))
+                        && error.query().is_some_and(|error| {
+                            matches!(error.kind, ErrorKind::Permission | ErrorKind::OpFailed)
+                        }) =>
                 {
                     "all its documents".to_owned()
                 }
