@@ -21,7 +21,7 @@ test.each([
   ["{ unknown { ", ""],
 ])("after %s", (text, names) => expect(membersAfter(text, SCHEMA).map(({ name }) => name).join()).toBe(names));
 
-test("documents are told from objects of ReQL", () => {
+test("documents are distinguished from objects of ReQL", () => {
   for (const text of ["{ films { id } }", "{ filmsCount }", "# a", "mutation Add"]) expect(languageOf(text), text).toBe("GraphQL");
   for (const text of ["{ a: r.now() }", "{ name", "query.limit(1)"]) expect(languageOf(text), text).toBeNull();
 });

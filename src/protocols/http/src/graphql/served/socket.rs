@@ -67,7 +67,7 @@ struct Connection {
 
 /// Dropping it ends its task.
 struct Running {
-    /// Tells it from earlier operations with the same id, whose messages may still be queued.
+    /// Distinguishes it from earlier operations with the same id, whose messages may still be queued.
     number: u64,
     task: AbortHandle,
 }
