@@ -66,7 +66,7 @@ fn groups() -> Vec<GroupState> {
                     replica,
                     is_majority_lost,
                     is_cut_off,
-                    has_catalog_lease: !is_cut_off,
+                    has_catalog_lease: !(is_cut_off || is_majority_lost),
                 });
             }
         }

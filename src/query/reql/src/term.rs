@@ -455,6 +455,7 @@ pub static GLOBAL_OPTARGS: &[&str] = &[
     "page",
     "page_limit",
     "params",
+    "partition",
     "primary_key",
     "primary_replica_tag",
     "profile",
