@@ -166,17 +166,18 @@ impl<D: Destination> Restorer<'_, D> {
         };
         let (relations, rest): (Vec<_>, _) =
             fields(saved).into_iter().partition(|(name, _)| name.as_str() == RELATIONS);
-        if !self.set(target, "`graphql`", &setting(rest))? {
+        if !self.set(target, "`graphql`", &setting(rest.clone()))? {
             return Ok(());
         }
+        let mut accepted = Vec::new();
         for relation in relations.iter().flat_map(|(_, all)| fields(all)) {
-            match configure(
-                self.destination,
-                &target.term(),
-                &setting(vec![(RELATIONS.into(), Datum::object([relation]))]),
-            ) {
+            accepted.push(relation);
+            let mut all = rest.clone();
+            all.push((RELATIONS.into(), Datum::object(accepted.iter().cloned())));
+            match configure(self.destination, &target.term(), &setting(all)) {
                 Err(error) if D::cause(&error) == Cause::Fatal => return Err(error),
                 Err(error) => {
+                    accepted.pop();
                     let text = format!("table {} lacks a relation of GraphQL: {error}", self.label(target));
                     self.report.add(Severity::Warning, text);
                 }

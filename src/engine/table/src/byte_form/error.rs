@@ -55,7 +55,9 @@ impl TableError {
             Self::Conflict => 9_u64.write(out),
             Self::Moved => 10_u64.write(out),
             Self::Storage(StorageError::LeadershipLost) => 11_u64.write(out),
-            Self::Storage(StorageError::Full { file, .. }) => (12_u64, file.clone()).write(out),
+            Self::Storage(StorageError::Full { file, operation: "add data to" }) => {
+                (12_u64, file.clone()).write(out)
+            }
             other => {
                 out.byte(8);
                 RemoteError { kind: kind_of(other), message: other.to_string() }.write(out)

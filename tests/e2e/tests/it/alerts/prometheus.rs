@@ -110,8 +110,11 @@ fn check_dashboards(prometheus: &Prometheus) {
             }
         }
     }
-    // A rule with a misspelt metric would never fire.
-    for word in read(RULES).split([' ', '(', '{']).filter(|word| word.starts_with("photondb_")) {
+    // A rule with a misspelt metric would never fire. A cluster with a continuous backup has no groups; `group_tools` checks theirs.
+    for word in read(RULES)
+        .split([' ', '(', '{'])
+        .filter(|word| word.starts_with("photondb_") && *word != "photondb_group_unavailable")
+    {
         prometheus.wait_for_data(word);
     }
 }
