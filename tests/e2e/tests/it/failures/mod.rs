@@ -128,7 +128,12 @@ impl Trial<'_> {
         self.cluster.wait_until_ready(SERVERS).expect("all servers return");
         // Each change of the leader can interrupt one write of each client, unless the leader has finished them.
         let interrupted = changes.max(leaderships(&self.cluster) - leaderships_before);
-        let allowed = interrupted.saturating_sub(usize::from(kind == Kind::Stopped)) * clients.len();
+        let each = match self.servers.is_partitioned {
+            // A write can pass two leaders, and a group that ends in a move gets no next one.
+            true => 2 * interrupted + 1,
+            false => interrupted.saturating_sub(usize::from(kind == Kind::Stopped)),
+        };
+        let allowed = each * clients.len();
         let unknown = unknown() - unknown_before;
         assert!(unknown as usize <= allowed, "{kind:?}: {unknown} unknown outcomes, {interrupted} leaders");
         clients.iter().map(|client| client.longest_pause()).max().unwrap_or_default()

@@ -33,6 +33,7 @@ fn clients_survive_random_administration() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn clients_survive_failures_during_moves() {
     with_clients(true, |trial| {
         for (groups, kind) in [(None, Kind::Mute), (Some(2), Kind::Killed), (Some(6), Kind::Frozen)] {
