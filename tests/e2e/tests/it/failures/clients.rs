@@ -24,6 +24,8 @@ pub struct Servers {
     pub is_partitioned: bool,
     /// Whether it moves to other groups, which ends its feeds.
     pub is_moving: AtomicBool,
+    /// Number of changefeeds that are open.
+    pub open_feeds: AtomicU64,
     /// Whether the writers should end.
     pub is_over: AtomicBool,
     /// Whether the test has failed, so that all clients should end.

@@ -36,6 +36,7 @@ pub fn follow(server: usize, servers: &Servers, writers: &[Progress]) -> Vec<Fee
             feed.seen.len()
         );
         if !feed.from.is_empty() {
+            servers.open_feeds.fetch_sub(1, Ordering::SeqCst);
             feeds.push(feed);
         }
     }
@@ -62,6 +63,7 @@ fn receive(
             return Some(response.message().to_owned());
         }
         if feed.from.is_empty() {
+            servers.open_feeds.fetch_add(1, Ordering::SeqCst);
             // The first response arrives when the feed is open. The next write of each writer may be under way.
             feed.from = writers.iter().map(|writer| writer.next.load(Ordering::SeqCst) + 1).collect();
         }

@@ -156,6 +156,8 @@ impl Trial<'_> {
 
     /// Ends the changefeeds, and returns the numbers of all stored documents by their writer.
     fn finish(&self) -> Vec<BTreeSet<u64>> {
+        // A feed that began after the last documents would never end.
+        clients::wait("all feeds", || self.servers.open_feeds.load(Ordering::SeqCst) == SERVERS as u64);
         let mut connection = self.servers.connect(0).expect("a connection");
         connection.timeout = PATIENCE;
         connection
