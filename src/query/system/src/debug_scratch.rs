@@ -13,6 +13,7 @@ use super::SystemTable;
 /// Maximum number of rows.
 const SCRATCH_ROWS_MAX: usize = 10_000;
 
+/// The table `_debug_scratch`.
 #[derive(Default)]
 pub struct DebugScratch {
     rows: Mutex<BTreeMap<Datum, Datum>>,
