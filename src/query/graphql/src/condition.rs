@@ -18,7 +18,7 @@ pub(crate) enum Condition {
     Not(Box<Self>),
     /// A column is neither null nor missing.
     Present(Text),
-    /// A column stands in a relation to a value. For `Contains`, it is an element of that.
+    /// Compares a column with a value. For `Contains`, the value is a list that contains it.
     Compare(Text, T, Datum),
     /// A column has this type of ReQL.
     HasType(Text, &'static str),
