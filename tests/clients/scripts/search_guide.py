@@ -42,7 +42,8 @@ def text_examples():
     show(films.get_all('"in space"', index="words").count())
     show(films.get_all("par* amelie", index="words")["title"])
     decades = films.get_all("a", index="words").group(lambda film: (film["year"] / 10).floor() * 10).count()
-    show(decades.ungroup().map(lambda decade: [decade["group"], decade["reduction"]]))
+    facets = decades.ungroup().map(lambda decade: [decade["group"], decade["reduction"]])
+    expect(facets, [[1970, 1], [1980, 1], [2000, 1]])
     show(films.get_nearest("paris waitress", index="words", max_results=10)["doc"]["title"])
     query = {"text": "creatures in space", "highlight": True, "where": lambda film: film["year"] < 1980}
     show(films.get_nearest(query, index="words")["highlights"])
@@ -59,7 +60,7 @@ def option_examples():
     show(films.get_nearest("city of light", index="tuned")["doc"]["title"])
     show(films.get_nearest({"text": "paris", "weights": [5, 1]}, index="tuned")["doc"]["title"])
     query = {"text": "waitress", "highlight": {"length": 3, "tags": ["**", "**"], "escape": False}}
-    show(films.get_nearest(query, index="words")["highlights"])
+    expect(films.get_nearest(query, index="words")["highlights"], [[None, "…**waitress** in Paris…"]])
 
 
 def vector_examples():
@@ -71,12 +72,12 @@ def vector_examples():
     show(colors.index_create("look", lambda row: {"vector": row["rgb"], "dimensions": 3, "metric": "l2"})["created"])
     show(colors.index_wait("look")["ready"])
     show(colors.get_nearest([255, 200, 0], index="look", max_results=2))
-    show(r.distance([255, 200, 0], [255, 215, 0], unit="l2"))
+    expect(r.distance([255, 200, 0], [255, 215, 0], unit="l2"), [15])
     query = {"vector": [255, 200, 0], "where": lambda color: color["id"] != "gold", "effort": 200}
-    show(colors.get_nearest(query, index="look", max_results=2)["doc"]["id"])
-    show(colors.get_nearest([255, 200, 0], index="look", max_dist=50)["doc"]["id"])
+    expect(colors.get_nearest(query, index="look", max_results=2)["doc"]["id"], ["orange", "red"])
+    expect(colors.get_nearest([255, 200, 0], index="look", max_dist=50)["doc"]["id"], ["gold", "orange"])
     query = {"vector": [255, 200, 0], "group": lambda color: color["rgb"][0]}
-    show(colors.get_nearest(query, index="look")["doc"]["id"])
+    expect(colors.get_nearest(query, index="look")["doc"]["id"], ["gold", "navy"])
     show(colors.index_create("names", lambda color: {"text": color["id"]})["created"])
     show(colors.index_wait("names")["ready"])
     query = {"text": "blue", "vector": [0, 0, 130]}

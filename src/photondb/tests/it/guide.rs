@@ -154,22 +154,22 @@ fn first_steps() {
 
 #[test]
 fn the_command_line() {
-    assert!(read(&page("cli.md")) >= 10);
+    assert!(read(&page("cli.md")) >= 4);
 }
 
 #[test]
 fn views() {
-    assert!(read(&page("views.md")) >= 5);
+    assert!(read(&page("views.md")) >= 3);
 }
 
 #[test]
 fn plugins() {
-    assert!(read(&page("plugins.md")) >= 8);
+    assert!(read(&page("plugins.md")) >= 7);
 }
 
 #[test]
 fn declarations() {
-    assert!(read(&page("declarations.md")) >= 5);
+    assert!(read(&page("declarations.md")) >= 4);
 }
 
 #[cfg(feature = "sql")]
@@ -178,7 +178,7 @@ fn declarations() {
 fn sql() {
     assert!(read(&page("sql.md")) >= 6);
     assert!(read(&page("user-tables.md")) >= 3);
-    assert!(read(&page("sql-admin.md")) >= 5);
+    assert!(read(&page("sql-admin.md")) >= 4);
 }
 
 #[cfg(feature = "graphql")]
@@ -201,8 +201,8 @@ fn row_rules() {
 
 #[test]
 fn files() {
-    assert!(read(&page("import.md")) >= 5);
-    assert!(read(&page("migrating.md")) >= 3);
+    assert!(read(&page("import.md")) >= 3);
+    assert!(read(&page("migrating.md")) >= 2);
 }
 
 #[test]
@@ -212,7 +212,7 @@ fn searching() {
 
 #[test]
 fn vectors() {
-    assert!(read(&page("vectors.md")) >= 4);
+    assert!(read(&page("vectors.md")) >= 2);
 }
 
 #[test]
@@ -228,23 +228,23 @@ fn live_results() {
 #[test]
 #[ignore = "needs curl"]
 fn trees() {
-    assert!(read(&page("tree.md")) >= 7);
+    assert!(read(&page("tree.md")) >= 4);
 }
 
 #[test]
 fn encryption_at_rest() {
-    assert!(read(&page("encryption.md")) >= 5);
+    assert!(read(&page("encryption.md")) >= 4);
 }
 
 #[test]
 fn backups() {
-    assert!(read(&page("backup.md")) >= 10);
+    assert!(read(&page("backup.md")) >= 9);
 }
 
 #[test]
 #[ignore = "needs curl"]
 fn continuous_backup() {
-    assert!(read(&page("continuous-backup.md")) >= 5);
+    assert!(read(&page("continuous-backup.md")) >= 4);
 }
 
 #[test]

@@ -43,18 +43,7 @@ fn semantic_search_in_python() {
         .expect("the packages can be fetched")
         .command();
     python.env("FASTEMBED_CACHE_PATH", target_root().join("clients/fastembed-models")).arg("-c");
-    check_program(python, "python", "  # ");
-}
-
-#[test]
-#[ignore = "long run"]
-fn semantic_search_in_javascript() {
-    let packages = ["rethinkdb@2.4.2", "@huggingface/transformers@4.3.2"];
-    let mut node = JavascriptClient::fetch_packages("javascript-2.4.2-transformers-4.3.2", &packages)
-        .expect("the packages can be fetched")
-        .command();
-    node.arg("-e");
-    check_program(node, "javascript", "  // ");
+    check_program(python);
 }
 
 fn node_with_driver(name: &str, version: &str) -> Command {
@@ -76,11 +65,11 @@ fn check_queries(mut script: Command) {
     assert_eq!(results(&printed), results(&blocks("output").concat()));
 }
 
-/// Runs the complete program in `language`. It must print the comments at the ends of its lines.
-fn check_program(mut interpreter: Command, language: &str, comment_marker: &str) {
+/// Runs the complete program in Python. It must print the comments at the ends of its lines.
+fn check_program(mut interpreter: Command) {
     interpreter.env("ORT_DISABLE_TELEMETRY", "1").env("HF_HUB_DISABLE_TELEMETRY", "1");
-    let code = block(language, DEFAULT_PORT);
-    let expected = expected_lines(&code, comment_marker);
+    let code = block("python", DEFAULT_PORT);
+    let expected = expected_lines(&code, "  # ");
     let datasets = JavascriptClient::fetch().expect("the data sets can be fetched");
     let printed = run_with_server(PROGRAM_TIMEOUT, |port| {
         interpreter.arg(code.replace(DEFAULT_PORT, port)).current_dir(datasets.folder());

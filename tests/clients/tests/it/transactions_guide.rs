@@ -1,4 +1,4 @@
-//! Runs the programs of `docs/guide/transactions.md` with four drivers, and compares their output with the page.
+//! Runs the program of `docs/guide/transactions.md` with three drivers, and its translation with Python's.
 
 use std::process::Command;
 use std::time::Duration;
@@ -11,22 +11,7 @@ const PAGE: &str = "transactions.md";
 const TIMEOUT: Duration = Duration::from_secs(120);
 const OFFICIAL_IMPORT: &str = r#"require("rethinkdb")"#;
 
-/// Follow the programs. A write between the read and the commit must make the function run again.
-const PYTHON_CONFLICT: &str = r#"
-conn.reconnect()
-accounts.delete().run(conn)
-accounts.insert([{"id": "ann", "sum": 0}, {"id": "cy", "sum": 20}]).run(conn)
-seen = []
-
-def disturbed(run):
-    seen.append(run(accounts.get("cy")["sum"]))
-    accounts.get("cy").update({"sum": 8}).run(conn)
-    run(accounts.get("ann").update({"sum": seen[-1]}))
-
-in_transaction(disturbed)
-print(*seen)  # 20 8
-show()  # 8 8
-"#;
+/// Follows the program. A write between the read and the commit must make the function run again.
 const JAVASCRIPT_CONFLICT: &str = r#"
 await accounts.delete().run(conn);
 await accounts.insert([{ id: "ann", sum: 0 }, { id: "cy", sum: 20 }]).run(conn);
@@ -45,7 +30,7 @@ await conn.close();
 fn the_python_driver() {
     let mut python = PythonClient::fetch().expect("the driver can be fetched").command();
     python.arg("-c");
-    check(python, &(blocks(&[PAGE], "python").join("\n") + PYTHON_CONFLICT), "  # ");
+    check(python, include_str!("../../scripts/transactions.py"), "  # ");
 }
 
 #[test]

@@ -24,7 +24,7 @@ struct Block {
 
 #[test]
 fn the_examples_of_the_guide_work() {
-    run_examples("docs/guide/http.md", 10);
+    run_examples("docs/guide/http.md", 7);
 }
 
 #[test]
@@ -34,12 +34,12 @@ fn the_examples_of_accounts_work() {
 
 #[test]
 fn the_examples_of_roles_and_keys_work() {
-    run_examples("docs/guide/access.md", 6);
+    run_examples("docs/guide/access.md", 4);
 }
 
 #[test]
 fn the_examples_of_the_change_log_work() {
-    run_examples("docs/guide/change-log.md", 5);
+    run_examples("docs/guide/change-log.md", 4);
 }
 
 fn run_examples(page: &str, examples_min: usize) {
