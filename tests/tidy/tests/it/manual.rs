@@ -6,6 +6,7 @@ use photondb_tidy::{Source, root, sources};
 
 const GUIDE: &str = "docs/guide/";
 const WORDS_MAX: usize = 2500;
+const GUIDE_WORDS_LIMIT: usize = 70_000;
 
 fn guide() -> impl Iterator<Item = Source> {
     sources().into_iter().filter(|source| source.path.starts_with(GUIDE))
@@ -18,6 +19,12 @@ fn guide_pages_are_short_and_in_the_index() {
         assert!(text.split_whitespace().count() <= WORDS_MAX, "{path} has more than {WORDS_MAX} words");
         assert!(index.contains(&format!("({})", path.trim_start_matches("docs/"))), "the index lacks {path}");
     }
+}
+
+#[test]
+fn the_whole_guide_is_short() {
+    let words: usize = guide().map(|page| page.text.split_whitespace().count()).sum();
+    assert!(words < GUIDE_WORDS_LIMIT, "{GUIDE} has {words} words; it must stay below {GUIDE_WORDS_LIMIT}");
 }
 
 #[test]
