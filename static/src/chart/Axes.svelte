@@ -1,26 +1,29 @@
 <script lang="ts">
   import { formatDate, formatMark, formatNumber } from "../lib/format";
-  import { ticks } from "./chart";
+  import { ticks, type Series } from "./chart";
 
   interface Props {
     shape: "line" | "points" | "histogram";
-    points: [number, number][];
+    series: Series[];
     bins: { from: number; to: number; count: number }[];
     /** Whether the horizontal axis is time, in milliseconds. */
     isTime: boolean;
     names: [string, string];
   }
 
-  let { shape, points, bins, isTime, names }: Props = $props();
+  let { shape, series, bins, isTime, names }: Props = $props();
 
   const [LEFT_PX, RIGHT_PX, TOP_PX, BOTTOM_PX] = [56, 16, 26, 30];
   /** Maximum number of points on a line that are marked. */
   const MARKED_MAX = 60;
   /** Maximum number of points that are elements with a tooltip. More points are drawn as one path. */
   const CIRCLES_MAX = 2000;
+  /** When the colours are used up, they repeat with dashes. */
+  const COLOURS = ["--accent", "--writes", "--reads", "--code-atom", "--good", "--ink-soft"];
   let width_px = $state(600);
   let height_px = $state(300);
 
+  const points = $derived(series.flatMap((each) => each.points));
   const across = $derived(shape === "histogram" ? bins.flatMap(({ from, to }) => [from, to]) : points.map(([x]) => x));
   const up = $derived(shape === "histogram" ? bins.map(({ count }) => count) : points.map(([, y]) => y));
   const [left, right] = $derived(rangeOf(across));
@@ -31,8 +34,9 @@
   });
   const x = (value: number): number => LEFT_PX + ((value - left) / (right - left || 1)) * (width_px - LEFT_PX - RIGHT_PX);
   const y = (value: number): number => height_px - BOTTOM_PX - ((value - low) / (high - low || 1)) * (height_px - TOP_PX - BOTTOM_PX);
-  const path = $derived(points.map(([at, value], index) => `${index === 0 ? "M" : "L"}${x(at).toFixed(1)} ${y(value).toFixed(1)}`).join(""));
-  const dots = $derived([...new Set(points.map(([at, value]) => `M${x(at).toFixed(0)} ${y(value).toFixed(0)}h0`))].join(""));
+  const pathOf = ({ points }: Series): string => points.map(([at, value], index) => `${index === 0 ? "M" : "L"}${x(at).toFixed(1)} ${y(value).toFixed(1)}`).join("");
+  const dotsOf = ({ points }: Series): string => [...new Set(points.map(([at, value]) => `M${x(at).toFixed(0)} ${y(value).toFixed(0)}h0`))].join("");
+  const colourOf = (position: number): string => `var(${COLOURS[position % COLOURS.length]})`;
   const across_ticks = $derived(ticks(left, right, Math.max(Math.floor((width_px - LEFT_PX) / (isTime ? 130 : 90)), 2)));
 
   function rangeOf(values: readonly number[]): [number, number] {
@@ -48,6 +52,12 @@
   const exact = (value: number): string => (isTime ? formatDate(new Date(value)) : formatNumber(value));
 </script>
 
+<div class="axes">
+{#if series.length > 1}
+  <ul aria-label="Series">
+    {#each series as { label }, position (position)}<li style:--colour={colourOf(position)} class:dashed={position >= COLOURS.length}>{label}</li>{/each}
+  </ul>
+{/if}
 <div class="frame" bind:clientWidth={width_px} bind:clientHeight={height_px}>
   <svg width={width_px} height={height_px} role="img" aria-label="{names[1]} by {names[0]}">
     {#each ticks(low, high) as value (value)}
@@ -61,20 +71,63 @@
         <rect x={x(from) + 0.5} y={y(count)} width={Math.max(x(to) - x(from) - 1, 1)} height={y(0) - y(count)}><title>{exact(from)} – {exact(to)}: {formatNumber(count)}</title></rect>
       {/each}
     {:else}
-      {#if shape === "line"}<path d={path} />{/if}
-      {#if shape === "points" && points.length > CIRCLES_MAX}
-        <path class="dots" d={dots} />
-      {:else if shape === "points" || points.length <= MARKED_MAX}
-        {#each points as [at, value], index (index)}<circle class={shape} cx={x(at)} cy={y(value)} r={shape === "line" ? 3 : 4}><title>{exact(at)}: {formatNumber(value)}</title></circle>{/each}
-      {/if}
+      {#each series as each, position (position)}
+        <g style:--colour={colourOf(position)} class:dashed={position >= COLOURS.length}>
+          {#if shape === "line"}<path d={pathOf(each)} />{/if}
+          {#if shape === "points" && points.length > CIRCLES_MAX}
+            <path class="dots" d={dotsOf(each)} />
+          {:else if shape === "points" || points.length <= MARKED_MAX}
+            {#each each.points as [at, value], index (index)}
+              <circle class={shape} cx={x(at)} cy={y(value)} r={shape === "line" ? 3 : 4}><title>{each.label && `${each.label}, `}{exact(at)}: {formatNumber(value)}</title></circle>
+            {/each}
+          {/if}
+        </g>
+      {/each}
     {/if}
   </svg>
 </div>
+</div>
 
 <style>
-  .frame {
-    width: 100%;
+  .axes {
+    --colour: var(--accent);
+    display: flex;
+    flex-direction: column;
     height: 100%;
+  }
+
+  ul {
+    display: flex;
+    flex-wrap: wrap;
+    gap: 0 var(--space-4);
+    font-size: var(--text-small);
+  }
+
+  li::before {
+    display: inline-block;
+    width: 16px;
+    margin-right: 6px;
+    border-top: 3px solid var(--colour);
+    vertical-align: middle;
+    content: "";
+  }
+
+  li.dashed::before {
+    border-top-style: dotted;
+  }
+
+  .dashed path:not(.dots) {
+    stroke-dasharray: 3 3;
+  }
+
+  .dashed circle {
+    fill: none;
+    stroke: var(--colour);
+  }
+
+  .frame {
+    flex: 1 1 0;
+    width: 100%;
     min-height: 200px;
     overflow: hidden;
   }
@@ -108,14 +161,14 @@
 
   path {
     fill: none;
-    stroke: var(--accent);
+    stroke: var(--colour);
     stroke-linejoin: round;
     stroke-width: 2;
   }
 
   rect,
   circle {
-    fill: var(--accent);
+    fill: var(--colour);
   }
 
   circle.points {

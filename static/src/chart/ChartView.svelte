@@ -4,7 +4,7 @@
   import { formatCount, plural } from "../lib/format";
   import Axes from "./Axes.svelte";
   import Bars from "./Bars.svelte";
-  import { barsOf, binsOf, fieldsOf, pointsOf, suggest, tableOf, type Chart, type ChartKind } from "./chart";
+  import { barsOf, binsOf, fieldsOf, SERIES_MAX, seriesOf, suggest, tableOf, type Chart, type ChartKind } from "./chart";
 
   /** `missing` is a sentence about the rows of the result that are not in `rows`. */
   let { rows, missing }: { rows: readonly Json[]; missing: string | null } = $props();
@@ -22,14 +22,17 @@
 
   const bars = $derived(chart?.kind === "bars" ? barsOf(table, chart) : null);
   const bins = $derived(chart?.kind === "histogram" ? binsOf(table, chart) : []);
-  const points = $derived(chart?.kind === "line" || chart?.kind === "points" ? pointsOf(table, chart) : []);
+  const hasSeries = $derived(chart?.kind === "line" || chart?.kind === "points");
+  const series = $derived(chart && hasSeries ? seriesOf(table, chart) : []);
+  const splitting = $derived(fields.filter(({ name, type }) => type !== "time" && name !== chart?.x && name !== chart?.y));
   const notes = $derived.by(() => {
-    const undrawn = table.length - (bars?.rows ?? bins.reduce((sum, { count }) => sum + count, points.length));
+    const undrawn = table.length - (bars?.rows ?? bins.reduce((sum, { count }) => sum + count, 0) + series.reduce((sum, { points }) => sum + points.length, 0));
     const names = [...new Set([chart?.x, chart?.kind === "histogram" ? null : chart?.y])].filter((name) => typeof name === "string");
     return [
       missing,
       undrawn > 0 ? `Left out: ${formatCount(undrawn)} of ${plural(table.length, "row")} without a usable value in ${names.map((name) => `“${name}”`).join(" or ")}.` : null,
       bars && bars.left_out > 0 ? `Only the ${bars.bars.length} highest of ${formatCount(bars.bars.length + bars.left_out)} bars are shown.` : null,
+      series.length > SERIES_MAX ? `Only the ${SERIES_MAX} longest of ${formatCount(series.length)} series are shown.` : null,
     ];
   });
 
@@ -54,16 +57,24 @@
           <button type="button" aria-pressed={chart.kind === kind} disabled={!isPossible(kind)} onclick={() => choose(kind)}>{label}</button>
         {/each}
       </div>
-      <label class="row"><span class="soft">of</span>
+      {#if chart.kind !== "histogram"}
+        <label class="row"><span class="soft">of</span>
+          <select class="input" aria-label="Measured field" bind:value={() => chart.y, (y) => (changes = { ...changes, y })}>
+            {#if chart.kind === "bars"}<option value={null}>number of rows</option>{/if}
+            {#each measures as { name } (name)}<option value={name}>{name}</option>{/each}
+          </select>
+        </label>
+      {/if}
+      <label class="row"><span class="soft">{chart.kind === "histogram" ? "of" : "by"}</span>
         <select class="input" aria-label="Field along the chart" value={chart.x} onchange={(event) => (changes = { ...changes, x: event.currentTarget.value })}>
           {#each along as { name } (name)}<option value={name}>{name}</option>{/each}
         </select>
       </label>
-      {#if chart.kind !== "histogram"}
-        <label class="row"><span class="soft">by</span>
-          <select class="input" aria-label="Measured field" bind:value={() => chart.y, (y) => (changes = { ...changes, y })}>
-            {#if chart.kind === "bars"}<option value={null}>number of rows</option>{/if}
-            {#each measures as { name } (name)}<option value={name}>{name}</option>{/each}
+      {#if hasSeries && (splitting.length > 0 || typeof chart.series === "string")}
+        <label class="row"><span class="soft">split by</span>
+          <select class="input" aria-label="Field of the series" bind:value={() => chart.series ?? null, (series) => (changes = { ...changes, series })}>
+            <option value={null}>nothing</option>
+            {#each fields.filter((field) => splitting.includes(field) || field.name === chart.series) as { name } (name)}<option value={name}>{name}</option>{/each}
           </select>
         </label>
       {/if}
@@ -77,7 +88,7 @@
           isTime={fields.find(({ name }) => name === chart.x)?.type === "time"}
           names={[chart.x, chart.kind === "histogram" ? "rows" : (chart.y ?? "")]}
           shape={chart.kind}
-          {points}
+          series={series.slice(0, SERIES_MAX)}
           {bins}
         />
       {/if}
@@ -99,6 +110,10 @@
   .segments button:disabled {
     cursor: default;
     opacity: 0.45;
+  }
+
+  label span {
+    white-space: nowrap;
   }
 
   select {

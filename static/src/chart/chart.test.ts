@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import type { Json } from "../api/types";
-import { barsOf, binsOf, pointsOf, suggest, tableOf, ticks, type Chart } from "./chart";
+import { barsOf, binsOf, pointsOf, seriesOf, suggest, tableOf, ticks, type Chart } from "./chart";
 
 const time = (epoch_time: number): Json => ({ $reql_type$: "TIME", epoch_time, timezone: "+00:00" });
 const chartOf = (rows: Json[]): Chart | null => suggest(tableOf(rows));
@@ -38,6 +38,17 @@ it("orders points and fills ranges", () => {
   const bins = binsOf(tableOf([0, 10, 10, 5]), { kind: "histogram", x: "value", y: null });
   expect([bins.length, bins[0]?.count, bins.at(-1)?.count]).toEqual([20, 1, 2]);
   expect(binsOf(tableOf([3, 3]), { kind: "histogram", x: "value", y: null })).toHaveLength(1);
+});
+
+it("draws a line for each share instead of one zigzag", () => {
+  const table = tableOf([0, 1, 2].flatMap((day) => ["A", "B"].map((symbol, at) => ({ date: time(day), market: "X", price: day + 10 * at, symbol }))));
+  const chart: Chart = { kind: "line", x: "date", y: "price", series: "symbol" };
+  expect(suggest(table)).toEqual(chart);
+  expect(seriesOf(table, chart)).toEqual([
+    { label: "A", points: [[0, 0], [1000, 1], [2000, 2]] },
+    { label: "B", points: [[0, 10], [1000, 11], [2000, 12]] },
+  ]);
+  expect(seriesOf(table, { ...chart, series: null })).toHaveLength(1);
 });
 
 it("marks axes with round numbers", () => {

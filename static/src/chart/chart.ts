@@ -10,6 +10,8 @@ export interface Chart {
   x: string;
   /** The field on the vertical axis; null to count rows. */
   y: string | null;
+  /** The field whose values get a line or a colour each. */
+  series?: string | null;
 }
 
 /** A field and the type of nearly all of its values. */
@@ -22,6 +24,8 @@ export interface Field {
 
 /** Maximum number of bars. Smaller ones are omitted. */
 export const BARS_MAX = 40;
+/** Maximum number of lines. Those with the fewest points are omitted. */
+export const SERIES_MAX = 12;
 const BINS = 20;
 /** Minimum average number of rows for each name. With fewer, names are not useful as categories. */
 const ROWS_PER_CATEGORY = 1.5;
@@ -67,7 +71,10 @@ export function suggest(table: readonly Document[], fields = fieldsOf(table)): C
   const measures = numbers.filter(({ name }) => name !== "id" || numbers.length === 1);
   const measure = measures.find(({ name }) => name === "reduction") ?? measures[0];
   const [time] = times;
-  if (time && measure) return { kind: "line", x: time.name, y: measure.name };
+  if (time && measure) {
+    const series = seriesField(table, time, [...texts, ...numbers.filter((field) => field !== measure)]);
+    return { kind: "line", x: time.name, y: measure.name, ...(series && { series: series.name }) };
+  }
   const label = texts.find(({ name }) => name === "group") ?? texts.find(({ name }) => name !== "id") ?? texts[0];
   // One row may lack a name, such as the group of null.
   const unnamed = Number(table.some((row) => label && fieldOf(row, label.name) === null));
@@ -80,6 +87,15 @@ export function suggest(table: readonly Document[], fields = fieldsOf(table)): C
   const [first, second] = measures;
   if (first && second) return { kind: "points", x: first.name, y: second.name };
   return first ? { kind: "histogram", x: first.name, y: null } : null;
+}
+
+/** Returns the field that tells apart the rows of the same time, such as the symbol of a share. */
+function seriesField(table: readonly Document[], time: Field, candidates: readonly Field[]): Field | undefined {
+  const isNearlyUnique = (count: number): boolean => count >= table.length * 0.9;
+  if (isNearlyUnique(time.distinct)) return undefined;
+  const pairs = ({ name }: Field): number => new Set(table.map((row) => JSON.stringify([fieldOf(row, time.name), fieldOf(row, name)]))).size;
+  const repeating = candidates.filter(({ distinct }) => distinct > 1 && distinct * ROWS_PER_CATEGORY <= table.length);
+  return repeating.sort((left, right) => left.distinct - right.distinct).find((field) => isNearlyUnique(pairs(field)));
 }
 
 /** A bar: a name or a range, and its value. */
@@ -125,6 +141,28 @@ export function pointsOf(table: readonly Document[], { x, y }: Chart): [number, 
     .map((row): [number, number] => [numberOf(fieldOf(row, x)), y === null ? NaN : numberOf(fieldOf(row, y))])
     .filter(([at, value]) => Number.isFinite(at) && Number.isFinite(value))
     .sort(([left], [right]) => left - right);
+}
+
+/** The points that belong together. */
+export interface Series {
+  label: string;
+  points: [number, number][];
+}
+
+/** Returns the points for each value of the field `series`, those with the most points first. */
+export function seriesOf(table: readonly Document[], chart: Chart): Series[] {
+  const { series } = chart;
+  if (typeof series !== "string") return [{ label: "", points: pointsOf(table, chart) }];
+  const groups = new Map<string, { label: string; rows: Document[] }>();
+  for (const row of table) {
+    const name = fieldOf(row, series) ?? null;
+    const key = JSON.stringify(name);
+    const group = groups.get(key) ?? { label: printShort(name, 40), rows: [] };
+    group.rows.push(row);
+    groups.set(key, group);
+  }
+  const all = [...groups.values()].map(({ label, rows }) => ({ label, points: pointsOf(rows, chart) }));
+  return all.filter(({ points }) => points.length > 0).sort((left, right) => right.points.length - left.points.length);
 }
 
 /** Counts the values in ranges of equal width. */

@@ -133,7 +133,7 @@
         plot.valueless > 0 ? `Left out: ${plural(plot.valueless, "document")} without a number in “${plot.value}”.` : null,
       ]}
     />
-    <div class="canvas"><Axes shape="line" points={plot.points} bins={[]} isTime names={[plot.time, plot.value]} /></div>
+    <div class="canvas"><Axes shape="line" series={[{ label: "", points: plot.points }]} bins={[]} isTime names={[plot.time, plot.value]} /></div>
   {:else if !failure}
     <Loading />
   {/if}
