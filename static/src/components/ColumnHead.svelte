@@ -13,6 +13,12 @@
     oncellmenu: (box: DOMRect) => void;
     /** Called for Enter or a double click on the selected cell. */
     onedit: () => void;
+    /** The columns of foreign keys. */
+    linked: readonly string[];
+    /** Returns the link to the row that a cell refers to. */
+    linkOf: (index: number, column: string) => { label: string; href: string } | undefined;
+    /** Called before such a link is followed. */
+    onleave: () => void;
   }
 
   const DRAG_TYPE = "application/x-photondb-column";

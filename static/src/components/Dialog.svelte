@@ -8,11 +8,13 @@
     onclose: () => void;
     /** Whether the dialog is a panel at the right edge. */
     side?: boolean;
+    /** Whether the dialog has room for a table of inputs. */
+    wide?: boolean;
     children: Snippet;
     footer?: Snippet;
   }
 
-  let { title, onclose, side = false, children, footer }: Props = $props();
+  let { title, onclose, side = false, wide = false, children, footer }: Props = $props();
 
   /** Keys scroll only what has the focus, so a body without controls takes it itself. */
   function scrollByKeys(body: HTMLElement): void {
@@ -41,6 +43,7 @@
 
 <dialog
   class:side
+  class:wide
   aria-label={title}
   {@attach openModal}
   {onpointerdown}
@@ -77,6 +80,11 @@
 
   dialog::backdrop {
     background: var(--scrim);
+  }
+
+  dialog.wide {
+    width: min(980px, calc(100vw - 24px));
+    max-width: none;
   }
 
   dialog.side {

@@ -9,12 +9,13 @@
     dirty: boolean;
     onclose: () => void;
     side?: boolean;
+    wide?: boolean;
     children: Snippet;
     /** Receives the function for a button that closes the dialog. */
     buttons: Snippet<[cancel: () => void]>;
   }
 
-  let { title, dirty, onclose, side = false, children, buttons }: Props = $props();
+  let { title, dirty, onclose, side = false, wide = false, children, buttons }: Props = $props();
 
   let asking = $state(false);
   guardUnsaved(() => dirty);
@@ -25,7 +26,7 @@
   }
 </script>
 
-<Dialog {title} {side} onclose={cancel}>
+<Dialog {title} {side} {wide} onclose={cancel}>
   {@render children()}
   {#snippet footer()}{@render buttons(cancel)}{/snippet}
 </Dialog>

@@ -16,10 +16,11 @@
     disabled?: boolean;
     /** Whether the action destroys something. */
     danger?: boolean;
+    wide?: boolean;
     children: Snippet;
   }
 
-  let { title, action, onsubmit, onclose, dirty = false, disabled = false, danger = false, children }: Props = $props();
+  let { title, action, onsubmit, onclose, dirty = false, disabled = false, danger = false, wide = false, children }: Props = $props();
 
   const id = $props.id();
   let busy = $state(false);
@@ -40,7 +41,7 @@
   }
 </script>
 
-<EditDialog {title} {dirty} {onclose}>
+<EditDialog {title} {dirty} {wide} {onclose}>
   <form {id} class="stack" onsubmit={submit}>
     {@render children()}
     {#if failure}<p class="notice" role="alert" {@attach (notice) => notice.scrollIntoView({ block: "nearest" })}>{failure}</p>{/if}

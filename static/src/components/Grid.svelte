@@ -1,11 +1,12 @@
 <script lang="ts">
+  import ArrowUpRight from "@lucide/svelte/icons/arrow-up-right";
   import Maximize from "@lucide/svelte/icons/maximize-2";
   import { flushSync, onMount, untrack } from "svelte";
   import { SvelteMap } from "svelte/reactivity";
   import type { Json } from "../api/types";
   import { fitWidths, textWidth } from "../lib/columns";
   import { fieldOf, isDocument, printShort } from "../lib/values";
-  import { rowWindow, scrollToRow } from "../lib/window";
+  import { rowWindow, scrollScale, scrollToRow } from "../lib/window";
   import ColumnHead, { type GridTools } from "./ColumnHead.svelte";
   import Value from "./Value.svelte";
 
@@ -51,6 +52,8 @@
   const CONTROL_PX = 28;
   /** The arrow and the menu in the head of a column. */
   const TOOLS_PX = 32;
+  /** The arrow in a cell that refers to another row. */
+  const LINK_PX = 18;
   /** Pinned columns scroll with the others if they would leave less than this. */
   const UNPINNED_MIN_PX = 100;
   /** Number of rows that determine the width of a column, and whether it contains numbers. */
@@ -133,7 +136,8 @@
       // Digits and signs of numbers all have one width, a little more than that of an ordinary zero.
       return textWidth(isNumber(value, name) ? "0".repeat(text.length + 1) : text, typeof value === "object" ? fonts.code : fonts.text);
     });
-    return Math.min(Math.max(head_px, ...cells) + PADDING_PX, COLUMN_MAX_PX);
+    const link_px = tools?.linked.includes(name) ? LINK_PX : 0;
+    return Math.min(Math.max(head_px, Math.max(0, ...cells) + link_px) + PADDING_PX, COLUMN_MAX_PX);
   }
 
   function isNumber(value: Json | undefined, name: string): boolean {
@@ -168,6 +172,25 @@
     const cell = document.getElementById(cellId(cursor.row, cursor.column));
     if (cursor.column >= pins.lefts.length) cell?.scrollIntoView({ block: "nearest", inline: "nearest" });
     return cell?.getBoundingClientRect();
+  }
+
+  /** Returns the position of the selected cell in the window, if it is drawn. */
+  export function cursorBox(): DOMRect | undefined {
+    return document.getElementById(cellId(cursor.row, cursor.column))?.getBoundingClientRect();
+  }
+
+  /** Keeps the same rows in view after they have moved by some positions. At the top, new first rows come into view instead. */
+  export function follow(shift: number): void {
+    const before_px = viewport.scrollTop;
+    flushSync();
+    if (before_px > 0 && shift !== 0) viewport.scrollTop = before_px + (shift * ROW_PX) / scrollScale(count, ROW_PX, body_px);
+    flushSync(() => (scroll_px = viewport.scrollTop));
+  }
+
+  /** Selects a cell, and takes the focus. */
+  export function select(row: number, column: number): void {
+    move(row, column);
+    viewport.focus({ preventScroll: true });
   }
 
   /** Returns to the first row. */
@@ -281,9 +304,11 @@
           {/if}
           {#each columns as name, column (name)}
             {@const cell = cellOf(value, name)}
+            {@const link = tools?.linkOf(index, name)}
             <span
               class="cell"
               class:number={cell === null ? isNumeric(name) : isNumber(cell, name)}
+              class:linked={link}
               class:cursor={cursor.row === index && cursor.column === column}
               class:pinned={pins.lefts[column]}
               style:left={pins.lefts[column]}
@@ -291,7 +316,8 @@
               tabindex="-1"
               onpointerdown={() => (cursor = { row: index, column })}
               ondblclick={() => tools?.onedit()}
-              id={cellId(index, column)}>{#if value === undefined}<span class="waiting"></span>{:else}<Value value={cell} isNumber={isNumber(cell, name)} />{/if}</span
+              id={cellId(index, column)}>{#if value === undefined}<span class="waiting"></span>{:else}<Value value={cell} isNumber={isNumber(cell, name)} />{/if}{#if link}<a
+                  href={link.href} tabindex="-1" title="{link.label} (>)" aria-label={link.label} onclick={tools?.onleave}><ArrowUpRight size={13} /></a>{/if}</span
             >
           {/each}
         </div>
@@ -305,6 +331,7 @@
     position: relative;
     height: 100%;
     overflow: auto;
+    overflow-anchor: none;
     background: var(--surface);
   }
 
@@ -403,6 +430,22 @@
 
   .lead button:hover {
     color: var(--accent-ink);
+  }
+
+  .linked {
+    padding-right: 28px;
+  }
+
+  .linked a {
+    position: absolute;
+    inset: 0 0 0 auto;
+    display: grid;
+    place-items: center;
+    width: 26px;
+  }
+
+  .linked a:hover {
+    background: var(--surface-selected);
   }
 
   .selecting {

@@ -15,7 +15,7 @@
 
 <Overlay {label} {at} {onclose}>
   <div class="menu" role="menu" aria-label={label} tabindex="-1" onkeydown={stepThroughMenu}>
-    {#each actions as action, index (action.label)}
+    {#each actions as action, index (index)}
       <!-- svelte-ignore a11y_autofocus -->
       <button type="button" role="menuitem" autofocus={index === 0} onclick={() => choose(action)}><action.icon />{action.label}</button>
     {/each}

@@ -48,7 +48,7 @@
       throw new Error(`Another user has ${seen === undefined ? "removed this field" : `changed this value to “${printShort(seen)}”`}. Save again to overwrite it.`);
     }
     const edit = { before, after: { ...before, [column]: value } };
-    const [made] = await editing.make({ label: `Changed ${column}.`, place, edits: [edit] }, moves);
+    const [made] = await editing.make({ label: `Changed ${column} in ${place.table}.`, place, edits: [edit] }, moves);
     if (made?.after) rows.replace(made.after);
   }
 

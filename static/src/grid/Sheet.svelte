@@ -1,10 +1,15 @@
 <script lang="ts">
+  import ArrowUpRight from "@lucide/svelte/icons/arrow-up-right";
+  import ClipboardPaste from "@lucide/svelte/icons/clipboard-paste";
+  import Waypoints from "@lucide/svelte/icons/waypoints";
   import { untrack, type Snippet } from "svelte";
   import type { Document, Json } from "../api/types";
   import Grid from "../components/Grid.svelte";
+  import { catalog } from "../lib/catalog.svelte";
   import { plural } from "../lib/format";
   import { isCommand } from "../lib/keys";
-  import { fieldOf, printShort } from "../lib/values";
+  import { router } from "../lib/router.svelte";
+  import { fieldOf, identityOf, printShort } from "../lib/values";
   import { holdsNumbers, isFixed, shownValue } from "../table/declarations";
   import { editing } from "../table/editing.svelte";
   import ActionMenu from "./ActionMenu.svelte";
@@ -12,7 +17,10 @@
   import { isFiltering, nextSort } from "./address";
   import CellEditor from "./CellEditor.svelte";
   import { arrange, move } from "./layout";
-  import type { TableRows } from "./rows.svelte";
+  import LiveStatus from "./LiveStatus.svelte";
+  import Paste from "./Paste.svelte";
+  import { incoming, linkFrom, linkTo, outgoing, type Link } from "./references";
+  import type { Movement, TableRows } from "./rows.svelte";
   import type { GridSettings } from "./settings.svelte";
 
   /** The grid of a table, with the actions on its cells and columns. */
@@ -20,9 +28,9 @@
     rows: TableRows;
     settings: GridSettings;
     /** The selected rows; undefined if the user cannot write. */
-    chosen: ReadonlyMap<number, Document> | undefined;
-    /** The row that is open next to the grid. */
-    active: number;
+    chosen: { has(index: number): boolean } | undefined;
+    /** Whether the document of the selected cell is open next to the grid. */
+    isOpen: boolean;
     onchoose: (index: number) => void;
     onopen: (index: number) => void;
     onfilter: (column: string) => void;
@@ -30,13 +38,16 @@
     children: Snippet;
   }
 
-  let { rows, settings, chosen, active, onchoose, onopen, onfilter, children }: Props = $props();
+  let { rows, settings, chosen, isOpen, onchoose, onopen, onfilter, children }: Props = $props();
 
   /** Documents that are used as dictionaries can have any number of fields. */
   const COLUMNS_MAX = 200;
 
   let grid = $state<Grid>();
+  let paste = $state<Paste>();
   let cursor = $state.raw({ row: 0, column: 0 });
+  /** Until the user has been in the grid, the first cell is selected, whichever row comes first. */
+  let hasChosenCell = $state(false);
   let menu = $state.raw<{ label: string; at: { x: number; y: number }; actions: Action[] } | null>(null);
   let edited = $state.raw<{ document: Document; column: string; box: DOMRect; moves: boolean } | null>(null);
 
@@ -51,7 +62,9 @@
   const value = $derived(current && column !== undefined ? fieldOf(current, column) : undefined);
   const shown = $derived(value && shownValue(table, column ?? "", value));
   const isEditable = $derived(chosen !== undefined && !isFixed(table, column ?? ""));
-  const actions = $derived(current && column !== undefined ? cellActions(settings, column, value, shown, isEditable ? edit : null) : []);
+  const referenced = $derived(outgoing(rows.place, catalog.tables));
+  const referring = $derived(incoming(rows.place, catalog.tables));
+  const actions = $derived(current && column !== undefined ? [...cellActions(settings, column, value, shown, isEditable ? edit : null), ...jumps(current, column)] : []);
   const status = $derived.by(() => {
     if (editing.progress) return editing.progress;
     if (rows.loading) return rows.count > 0 ? "Loading…" : "";
@@ -66,6 +79,61 @@
     untrack(() => grid?.rewind());
   });
 
+  // After a jump, the browser's back button returns to the cell.
+  let returning = $derived.by(() => {
+    void [settings.filter, settings.sort];
+    return (router.note as { cursor?: typeof cursor } | null)?.cursor;
+  });
+  $effect(() => {
+    if (!returning || rows.loading || !grid) return;
+    const { row, column } = returning;
+    // The rows of the new address may only begin to load after this effect.
+    const frame = requestAnimationFrame(() => {
+      returning = undefined;
+      grid?.select(row, column);
+    });
+    return () => cancelAnimationFrame(frame);
+  });
+
+  $effect(() => {
+    rows.cursor = hasChosenCell ? cursor.row : -1;
+    rows.onmove = follow;
+  });
+
+  function follow(movement: Movement): void {
+    if (hasChosenCell) cursor = { ...cursor, row: movement.cursor };
+    grid?.follow(movement.shift);
+    const isAtCursor = edited && current && identityOf(current, rows.primaryKey) === identityOf(edited.document, rows.primaryKey);
+    const box = isAtCursor ? grid?.cursorBox() : undefined;
+    if (edited && box && box.y !== edited.box.y) edited = { ...edited, box };
+  }
+
+  function linkOf(document: Document | undefined, name: string): Link | undefined {
+    return document && referenced.filter(({ key }) => key.columns.includes(name)).map((reference) => linkFrom(reference, document)).find((link) => link !== undefined);
+  }
+
+  function noteCursor(): void {
+    router.note = { cursor };
+  }
+
+  function jumpAction({ label, href }: Link): Action {
+    const run = (): void => {
+      noteCursor();
+      location.hash = href;
+    };
+    return { label, icon: ArrowUpRight, run };
+  }
+
+  function jumps(document: Document, name: string): Action[] {
+    const link = linkOf(document, name);
+    const back = referring.map((reference) => linkTo(reference, document)).filter((each) => each !== undefined);
+    const choose = (): void => {
+      const box = grid?.revealCursor();
+      if (box) menu = { label: "Referring rows", at: { x: box.x, y: box.bottom }, actions: back.map(jumpAction) };
+    };
+    return [...(link ? [{ ...jumpAction(link), key: ">" }] : []), ...(back.length > 0 ? [{ label: "Referring rows", icon: Waypoints, key: "<", run: choose }] : [])];
+  }
+
   function edit(): void {
     const box = grid?.revealCursor();
     if (!isEditable || column === undefined) onopen(cursor.row);
@@ -79,7 +147,8 @@
   }
 
   function openCellMenu({ x, bottom }: DOMRect): void {
-    if (actions.length > 0) menu = { label: "Cell", at: { x, y: bottom }, actions };
+    const pasting = paste ? [{ label: "Paste", icon: ClipboardPaste, run: paste.fromClipboard }] : [];
+    if (actions.length > 0) menu = { label: "Cell", at: { x, y: bottom }, actions: [...actions, ...pasting] };
   }
 
   function pressed(event: KeyboardEvent): void {
@@ -95,7 +164,7 @@
   }
 </script>
 
-<div class="sheet" aria-busy={rows.loading}>
+<div class="sheet" aria-busy={rows.loading} onfocusin={() => (hasChosenCell = true)}>
   {#if rows.count === 0}
     {@render children()}
   {:else}
@@ -116,17 +185,23 @@
         oncolumnmenu: openColumnMenu,
         oncellmenu: openCellMenu,
         onedit: edit,
+        linked: referenced.flatMap(({ key }) => key.columns),
+        linkOf: (index, name) => linkOf(rows.row(index), name),
+        onleave: noteCursor,
       }}
       onkeydown={pressed}
       {onopen}
       {chosen}
       {onchoose}
-      {active}
+      active={isOpen ? cursor.row : -1}
     />
   {/if}
 </div>
 <div class="foot">
-  <p class="figures label" role="status">{status}</p>
+  <div class="row">
+    <LiveStatus {rows} />
+    <p class="figures label" role="status">{status}</p>
+  </div>
   {#if actions.length > 0}
     <p class="soft cell">{column}: {shown === undefined ? "(missing)" : printShort(shown)}</p>
     <div class="actions" role="group" aria-label="Selected cell">
@@ -136,6 +211,7 @@
     </div>
   {/if}
 </div>
+{#if chosen}<Paste bind:this={paste} {rows} {columns} {cursor} />{/if}
 {#if menu}<ActionMenu {...menu} onclose={() => (menu = null)} />{/if}
 {#if edited}<CellEditor {rows} {...edited} onclose={() => (edited = null)} />{/if}
 
@@ -171,6 +247,7 @@
 
   .actions {
     display: flex;
+    flex-wrap: wrap;
   }
 
   @media (width < 760px) {

@@ -25,14 +25,21 @@ export interface Action {
   run: () => void;
 }
 
+let copied: string | null = null;
+
+/** The text of the cell that was copied last. */
+export const lastCopied = (): string | null => copied;
+
 /** What can be done with a cell. `edit` is null if it cannot be changed. */
 export function cellActions(settings: GridSettings, column: string, value: Json | undefined, shown: Json | undefined, edit: (() => void) | null): Action[] {
   const narrow = (keeps: boolean): void => settings.setFilter(settings.narrowed(conditionOfCell(column, value, keeps)));
-  const copy = (): void =>
-    void copyText(typeof shown === "string" ? shown : draftOf(shown).text).then(
+  const copy = (): void => {
+    copied = typeof shown === "string" ? shown : draftOf(shown).text;
+    copyText(copied).then(
       () => toasts.say("Copied the value."),
       (error: unknown) => toasts.fail(error),
     );
+  };
   return [
     { label: "Only this value", icon: Funnel, key: "f", run: () => narrow(true) },
     { label: "Exclude", icon: FunnelX, key: "x", run: () => narrow(false) },

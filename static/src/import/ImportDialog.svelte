@@ -3,6 +3,7 @@
   import { messageOf, run, upload } from "../api/client";
   import { reql } from "../api/reql";
   import { PhotonError } from "../api/sdk";
+  import type { Document } from "../api/types";
   import Dialog from "../components/Dialog.svelte";
   import Grid from "../components/Grid.svelte";
   import { rankColumns } from "../grid/layout";
@@ -133,7 +134,9 @@
     abort = new AbortController();
     try {
       if (isNew) {
-        await run(reql`r.db(${database}).tableCreate(${table}, ${{ primaryKey }})`);
+        // Documents do not keep the order of their fields.
+        const options = described.length > 0 ? { primaryKey, data: { column_order: columns } } : { primaryKey };
+        await run(reql`r.db(${database}).tableCreate(${table}, ${options as Document})`);
         await catalog.load();
       }
       const done = await upload<Summary>(address({ conflict }), ANY_FILE, file, (part) => (sent = part), abort.signal);

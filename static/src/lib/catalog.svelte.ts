@@ -159,6 +159,11 @@ export function isWritable(table: TableInfo): boolean {
   return !table.view && !isPlainView(table) && session.may("write", { database: table.db, table: table.name });
 }
 
+/** Whether a table has columns and keys of its own, unlike a view or what stands for a type or a sequence of SQL. */
+export function isDesignable({ view, sql }: TableInfo): boolean {
+  return !view && !sql?.view && !sql?.enumeration && !sql?.sequence;
+}
+
 function mayUse(database: string, table?: string): boolean {
   const scope = table === undefined ? { database } : { database, table };
   return (["read", "write", "config"] as const).some((right) => session.may(right, scope));

@@ -18,6 +18,15 @@ class Router {
     this.route = parseRoute(location.hash);
   }
 
+  /** What a page has noted about this step of the browser's history. */
+  get note(): unknown {
+    return history.state;
+  }
+
+  set note(note: unknown) {
+    history.replaceState(note, "");
+  }
+
   go(path: string[], parameters: RouteParameters = {}): void {
     location.hash = href(path, parameters);
   }

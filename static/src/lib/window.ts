@@ -30,11 +30,16 @@ export function rowWindow(count: number, row_px: number, scroll_px: number, view
   return { first, end, top_px: first * row_px - virtual_px + scroll_px, height_px };
 }
 
-/** Returns the scroll position at which a row is visible, or null if it already is. */
-export function scrollToRow(row: number, count: number, row_px: number, scroll_px: number, view_px: number): number | null {
+/** Returns by how many pixels the rows move for each pixel of scrolling. */
+export function scrollScale(count: number, row_px: number, view_px: number): number {
   const full_px = count * row_px;
   const height_px = Math.min(full_px, CONTENT_HEIGHT_MAX_PX);
-  const scale = full_px > height_px ? (full_px - view_px) / Math.max(height_px - view_px, 1) : 1;
+  return full_px > height_px ? (full_px - view_px) / Math.max(height_px - view_px, 1) : 1;
+}
+
+/** Returns the scroll position at which a row is visible, or null if it already is. */
+export function scrollToRow(row: number, count: number, row_px: number, scroll_px: number, view_px: number): number | null {
+  const scale = scrollScale(count, row_px, view_px);
   const virtual_px = scroll_px * scale;
   if (row * row_px < virtual_px) return (row * row_px) / scale;
   if ((row + 1) * row_px > virtual_px + view_px) return ((row + 1) * row_px - view_px) / scale;

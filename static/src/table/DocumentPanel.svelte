@@ -111,7 +111,7 @@
     const after = typed.document;
     await attempt(async () => {
       const name = printShort(fieldOf(after, primaryKey) ?? "a document", 40);
-      await editing.make({ label: `${shown ? "Changed" : "Inserted"} ${name}.`, place, edits: [{ before: shown, after }] });
+      await editing.make({ label: `${shown ? "Changed" : "Inserted"} ${name} in ${place.table}.`, place, edits: [{ before: shown, after }] });
     });
   }
 

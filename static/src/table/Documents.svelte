@@ -28,7 +28,7 @@
   import DropArea from "../import/DropArea.svelte";
   import Deletion from "./Deletion.svelte";
   import DocumentPanel from "./DocumentPanel.svelte";
-  import { deletion, editing } from "./editing.svelte";
+  import { deletion, editing, rereadAll } from "./editing.svelte";
   import type { TableName } from "./edits";
   import type { IndexStatus } from "./indexes";
 
@@ -39,9 +39,11 @@
     /** Some documents of the table, whatever the filter is. */
     sample: Document[];
     indexes: IndexStatus[];
+    /** Receives the number of all documents, or undefined while the grid does not show it. */
+    oncount: (count: number | undefined) => void;
   }
 
-  let { place, info, settings, sample, indexes }: Props = $props();
+  let { place, info, settings, sample, indexes, oncount }: Props = $props();
 
   // svelte-ignore state_referenced_locally
   const rows = new TableRows(place, info.primary_key);
@@ -50,9 +52,10 @@
   let remover: Deletion;
   let bar = $state<FilterBar>();
   let dialog = $state<"Columns" | "Change" | "Delete" | null>(null);
-  /** The selected documents by position. They are kept even if their rows are no longer loaded. */
-  let chosen = $state.raw<ReadonlyMap<number, Document>>(new Map());
-  let opened = $state.raw<{ document: Document | null; index: number } | null>(null);
+  /** The selected documents by their identities. They are kept even if their rows are no longer loaded. */
+  let chosen = $state.raw<ReadonlyMap<string, Document>>(new Map());
+  let opened = $state.raw<{ document: Document | null; isAtCursor?: true } | null>(null);
+  const identity = (document: Document): string => identityOf(document, info.primary_key);
   const filtering = $derived(isFiltering(settings.filter));
   const writable = $derived(isWritable(info));
   const exported = $derived.by(() => {
@@ -71,10 +74,32 @@
     if (editing.version !== firstVersion) untrack(() => void rows.reload());
   });
 
-  // The positions of the selected documents change with each reload, order and filter.
+  // The selected documents may not be among the rows of another filter.
   $effect(() => {
     void rows.loading;
     chosen = new Map();
+  });
+
+  $effect(() => {
+    void rows.refreshes;
+    untrack(() => void deselectDeleted().catch(() => null));
+  });
+
+  $effect(() => {
+    oncount(filtering || rows.loading || rows.failure ? undefined : rows.count);
+    return () => oncount(undefined);
+  });
+
+  // A new field may be a column that someone has added or renamed.
+  const declared = $derived(JSON.stringify(info.columns?.map(({ name }) => name) ?? []));
+  const fieldCount = $derived(rows.columns.length);
+  $effect(() => {
+    void fieldCount;
+    untrack(() => rows.refreshes > 0 && info.columns && void catalog.load());
+  });
+  $effect(() => {
+    void declared;
+    untrack(() => rows.loading || void rows.reload());
   });
 
   $effect(() => {
@@ -84,24 +109,36 @@
   function choose(index: number): void {
     const next = new Map(chosen);
     const document = rows.row(index);
-    if (!next.delete(index) && document) next.set(index, document);
+    if (document && !next.delete(identity(document))) next.set(identity(document), document);
     chosen = next;
+  }
+
+  function isChosen(index: number): boolean {
+    const document = rows.row(index);
+    return document !== undefined && chosen.has(identity(document));
+  }
+
+  const loadedRows = (): Map<string, Document> => new Map(rows.loaded().map((document) => [identity(document), document]));
+
+  async function deselectDeleted(): Promise<void> {
+    if (chosen.size === 0) return;
+    const loaded = loadedRows();
+    const unseen = [...chosen.values()].filter((document) => !loaded.has(identity(document)));
+    const stored = unseen.length > 0 ? await rereadAll(place, unseen) : [];
+    const deleted = new Set(unseen.filter((_, at) => stored[at] === null).map(identity));
+    if (deleted.size > 0) chosen = new Map([...chosen].filter(([key]) => !deleted.has(key)));
   }
 
   function open(index: number): void {
     const document = rows.row(index);
-    if (document) opened = { document, index };
-  }
-
-  /** A cell of a selected document may have been edited since. */
-  function currentVersion(index: number, ticked: Document): Document {
-    const shown = rows.row(index);
-    return shown && identityOf(shown, info.primary_key) === identityOf(ticked, info.primary_key) ? shown : ticked;
+    if (document) opened = { document, isAtCursor: true };
   }
 
   async function remove(): Promise<void> {
+    // A selected document may have been edited since.
+    const loaded = loadedRows();
     try {
-      await editing.make(deletion(place, [...chosen].map(([index, ticked]) => currentVersion(index, ticked))));
+      await editing.make(deletion(place, [...chosen].map(([key, ticked]) => loaded.get(key) ?? ticked)));
     } catch (error) {
       toasts.fail(error);
       void rows.reload();
@@ -112,10 +149,10 @@
     if (!writable || isTyping(event) || document.querySelector("dialog[open]")) return;
     if (isCommand(event) && event.key.toLowerCase() === "z") {
       event.preventDefault();
-      void (event.shiftKey ? editing.redo() : editing.undo());
+      void (event.shiftKey ? editing.redo(place) : editing.undo(place));
     } else if (event.key === "n" && !isCommand(event) && !event.altKey) {
       event.preventDefault();
-      opened = { document: null, index: -1 };
+      opened = { document: null };
     } else if ((event.key === "Delete" || event.key === "Backspace") && chosen.size > 0) remover.start();
   }
 </script>
@@ -132,8 +169,8 @@
         <button class="button" type="button" onclick={() => (chosen = new Map())}>Deselect</button>
       {/if}
       {#if writable}
-        <button class="button quiet tool" type="button" aria-label="Undo" title="Undo (Ctrl Z)" disabled={!editing.canUndo} onclick={() => editing.undo()}><Undo /><span>Undo</span></button>
-        <button class="button quiet tool" type="button" aria-label="Redo" title="Redo (Ctrl Shift Z)" disabled={!editing.canRedo} onclick={() => editing.redo()}><Redo /><span>Redo</span></button>
+        <button class="button quiet tool" type="button" aria-label="Undo" title="Undo (Ctrl Z)" disabled={!editing.canUndo(place)} onclick={() => editing.undo(place)}><Undo /><span>Undo</span></button>
+        <button class="button quiet tool" type="button" aria-label="Redo" title="Redo (Ctrl Shift Z)" disabled={!editing.canRedo(place)} onclick={() => editing.redo(place)}><Redo /><span>Redo</span></button>
       {/if}
       <button class="button quiet tool" type="button" aria-label="Reload" title="Reload" onclick={() => rows.reload()}><RefreshCw /><span>Reload</span></button>
       <!-- These do not act on the selected rows. -->
@@ -149,13 +186,13 @@
         {/if}
         <ExportMenu bare what={exported} name={place.table} rows={() => rows.everything()} />
         {#if writable}
-          <button class="button primary tool" type="button" aria-label="New document" title="Insert a document (n)" onclick={() => (opened = { document: null, index: -1 })}><Plus /><span>New <span class="noun">document</span></span></button>
+          <button class="button primary tool" type="button" aria-label="New document" title="Insert a document (n)" onclick={() => (opened = { document: null })}><Plus /><span>New <span class="noun">document</span></span></button>
         {/if}
       </div>
     </div>
   </FilterBar>
   {#if rows.failure}<p class="notice" role="alert">{rows.failure}</p>{/if}
-  <Sheet {rows} {settings} chosen={writable ? chosen : undefined} active={opened?.index ?? -1} onchoose={choose} onopen={open} onfilter={(column) => bar?.addCondition(column)}>
+  <Sheet {rows} {settings} chosen={writable ? { has: isChosen } : undefined} isOpen={opened?.isAtCursor ?? false} onchoose={choose} onopen={open} onfilter={(column) => bar?.addCondition(column)}>
     <div class="empty">
       {#if rows.loading}
         <Loading text={filtering ? "Searching…" : "Loading…"} />
@@ -165,7 +202,7 @@
         <p class="soft">No documents match this filter.</p>
       {:else}
         <p class="soft">No documents yet.</p>
-        {#if writable}<button class="button" type="button" onclick={() => (opened = { document: null, index: -1 })}><Plus />Insert the first one</button>{/if}
+        {#if writable}<button class="button" type="button" onclick={() => (opened = { document: null })}><Plus />Insert the first one</button>{/if}
       {/if}
     </div>
   </Sheet>
@@ -180,7 +217,7 @@
 {/if}
 {#if opened}
   {#key opened}
-    <DocumentPanel {place} {indexes} primaryKey={info.primary_key} document={opened.document} readOnly={!writable} onclose={() => (opened = null)} onopen={(document) => (opened = { document, index: -1 })} />
+    <DocumentPanel {place} {indexes} primaryKey={info.primary_key} document={opened.document} readOnly={!writable} onclose={() => (opened = null)} onopen={(document) => (opened = { document })} />
   {/key}
 {/if}
 

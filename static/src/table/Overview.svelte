@@ -1,4 +1,5 @@
 <script lang="ts">
+  import Network from "@lucide/svelte/icons/network";
   import Plus from "@lucide/svelte/icons/plus";
   import Trash from "@lucide/svelte/icons/trash-2";
   import Upload from "@lucide/svelte/icons/upload";
@@ -9,6 +10,8 @@
   import Confirm from "../components/Confirm.svelte";
   import Loading from "../components/Loading.svelte";
   import Tour from "../components/Tour.svelte";
+  import NewTable from "../design/NewTable.svelte";
+  import { diagramAddress } from "../diagram/address";
   import { catalog, likelyDatabase, type TableInfo } from "../lib/catalog.svelte";
   import DropArea from "../import/DropArea.svelte";
   import { formatBytes, formatCount, formatShort, plural } from "../lib/format";
@@ -18,7 +21,6 @@
   import { toasts } from "../lib/toasts.svelte";
   import { isPlainView } from "./declarations";
   import NewDatabase from "./NewDatabase.svelte";
-  import NewTable from "./NewTable.svelte";
   import { diskBytes, fetchSizes } from "./sizes";
 
   const PERIOD_MS = 3000;
@@ -108,6 +110,7 @@
           <h2>{database}</h2>
           <span class="tag figures">{tables.length}</span>
           <span class="spacer"></span>
+          {#if tables.length > 0}<a class="button quiet" href={diagramAddress(database)}><Network />Diagram</a>{/if}
           {#if configurable.includes(database)}
             <button class="button quiet" type="button" onclick={() => (creating = { database })}><Plus />Table</button>
             <button class="button quiet icon" type="button" aria-label="Drop database {database}" title="Drop database" onclick={() => (dropping = { database, table: null })}><Trash /></button>
@@ -206,6 +209,12 @@
 
   .groups {
     gap: var(--space-4);
+  }
+
+  h2 {
+    overflow: hidden;
+    text-overflow: ellipsis;
+    white-space: nowrap;
   }
 
   .name {

@@ -5,9 +5,11 @@
   import { reql, tableQuery } from "../api/reql";
   import type { Document } from "../api/types";
   import Loading from "../components/Loading.svelte";
+  import Design from "../design/Design.svelte";
+  import { diagramAddress } from "../diagram/address";
   import { filtered, sorted } from "../grid/queries";
   import { GridSettings } from "../grid/settings.svelte";
-  import { catalog } from "../lib/catalog.svelte";
+  import { catalog, isDesignable } from "../lib/catalog.svelte";
   import { formatCount } from "../lib/format";
   import { Poll } from "../lib/poll.svelte";
   import { href } from "../lib/route";
@@ -41,6 +43,7 @@
     ["documents", "Documents", "read"],
     ["search", "Search", "read"],
     ["schema", "Schema", "read"],
+    ["design", "Design", "config"],
     ["series", "Series", "read"],
     ["map", "Map", "read"],
     ["indexes", "Indexes", null],
@@ -67,6 +70,13 @@
   /** Whether the names have been reloaded since this page was opened. */
   let looked = $state(false);
   const count = new Poll(async () => (info && !isView && session.may("read", place) ? await run<number>(reql`${tableQuery(place.database, place.table)}.count()`) : undefined), PERIOD_MS);
+  /** The count of the grid, with which the heading must agree. */
+  let listed = $state<number>();
+  const total = $derived(listed ?? count.value);
+  // The table may also be dropped while its page is open.
+  $effect(() => {
+    if (info) looked = true;
+  });
   // The table may have been created in the meantime.
   if (!catalog.find(place.database, place.table)) void look();
 
@@ -93,10 +103,11 @@
     series: seriesFields(sample ?? []).numbers.length > 0,
     search: indexes?.some(({ kind }) => kind === "text") ?? false,
     shards: distributed,
+    design: info !== undefined && isDesignable(info),
   });
   const id = $derived(info?.id);
   const names = $derived(info?.indexes.join("\n"));
-  const isEmpty = $derived((count.value ?? 0) === 0);
+  const isEmpty = $derived((total ?? 0) === 0);
   $effect(() => {
     // Also after edits, and when the first documents arrive.
     void [editing.version, isEmpty];
@@ -149,11 +160,11 @@
   <header>
     <div class="title">
       <nav aria-label="Place" class="row">
-        <a href="#/tables">Tables</a><ChevronRight /><span class="soft">{database}</span><ChevronRight />
+        <a href="#/tables">Tables</a><ChevronRight /><a href={diagramAddress(database, table)} title="Diagram of {database}">{database}</a><ChevronRight />
       </nav>
       <h1>{table}</h1>
       {#if isView}<span class="tag accent">SQL view</span>{/if}
-      {#if count.value !== undefined}<span class="tag figures">{formatCount(count.value)}</span>{/if}
+      {#if total !== undefined}<span class="tag figures">{formatCount(total)}</span>{/if}
       <span class="spacer"></span>
       <a class="button" href={href(["explorer"], { query })}><Terminal />Open as query</a>
     </div>
@@ -176,6 +187,7 @@
       {:else if tab === "search"}
         {#if indexes}<Search {place} {info} {indexes} />{:else}{@render pending(indexFailure)}{/if}
       {:else if tab === "schema"}<Schema {place} {info} {settings} />
+      {:else if tab === "design"}<Design {place} {info} />
       {:else if tab === "series"}
         {#if sample && indexes && count.value !== undefined}<Series {place} {sample} {indexes} count={count.value} />
         {:else}{@render pending(sampleFailure ?? indexFailure ?? count.failure)}{/if}
@@ -187,7 +199,9 @@
       {:else if tab === "changes"}<Changes {place} {info} />
       {:else if tab === "settings"}<TableSettings {place} {info} />
       {:else if isView}<PlainView {query} {database} />
-      {:else}<Documents {place} {info} {settings} sample={sample ?? []} indexes={indexes ?? []} />{/if}
+      {:else}
+        {#key info.primary_key}<Documents {place} {info} {settings} sample={sample ?? []} indexes={indexes ?? []} oncount={(counted) => (listed = counted)} />{/key}
+      {/if}
     {:else if looked && !catalog.failure}
       <div class="page"><p class="notice info">There is no table “{table}” in the database “{database}”.<a href="#/tables">All tables</a></p></div>
     {:else}

@@ -21,12 +21,27 @@ export interface ForeignKey {
   references: string[];
   on_delete: string;
   on_update: string;
+  deferred?: { initially: boolean };
+}
+
+export interface UniqueKey {
+  name: string;
+  columns: string[];
 }
 
 /** What only SQL knows about a table. */
 export interface SqlNotes {
   view?: { query: string; is_materialized: boolean };
   columns?: Record<string, { default?: { sql: string; reql: string } }>;
+  /** The name of the constraint. */
+  primary_key?: string;
+  /** The keys and indexes that SQL has named. A unique key has `false` if it is only an index. */
+  unique_keys?: Record<string, boolean>;
+  foreign_keys?: Record<string, Json>;
+  indexes?: Record<string, Json>;
+  /** Present if the table only stands for such an object. */
+  enumeration?: Json;
+  sequence?: Json;
 }
 
 /** What the configuration of a table says about its documents. */
@@ -35,12 +50,16 @@ export interface Declarations {
   columns?: DeclaredColumn[];
   /** The columns from which the server forms the primary key. */
   key_columns?: string[];
-  unique_keys?: { columns: string[] }[];
+  unique_keys?: UniqueKey[];
   foreign_keys?: ForeignKey[];
   sql?: SqlNotes;
   table_type?: { kind: "user" | "shared" | "stream" | "deleted_rows" };
+  /** Free for applications. The import of a file notes the order of its columns here. */
+  data?: { column_order?: Json };
 }
 
+/** The field for a primary key that is not a column. */
+export const HIDDEN_KEY = "_key";
 const UPDATED = "_updated";
 /** The settings of a column by which the server fills it in. */
 const DEFAULTS = ["default", "default_function", "generator", "identity"];
@@ -56,6 +75,12 @@ const NUMBER_DIGITS_MAX = 15;
 const DECIMAL = /^([+-]?)(?=\.?\d)(\d*)(?:\.(\d*))?(?:e([+-]?\d{1,3}))?$/i;
 
 export const typeOfColumn = ({ columns }: Declarations, name: string): string => columns?.find((column) => column.name === name)?.type ?? "";
+
+/** The columns of the primary key. There are none if the server generates a hidden key, as for a table of SQL without one. */
+export function primaryColumns(table: Declarations): string[] {
+  const isHidden = table.primary_key === HIDDEN_KEY && !typeOfColumn(table, HIDDEN_KEY);
+  return table.key_columns ?? (isHidden ? [] : [table.primary_key]);
+}
 
 /** Whether a table only stands for a view, whose rows SQL computes. ReQL can neither read nor count them. */
 export const isPlainView = ({ sql }: Declarations): boolean => sql?.view?.is_materialized === false;
@@ -87,10 +112,13 @@ export const computedFields = (table: Declarations): string[] => [...stampedFiel
 /** Whether users cannot change a field of a stored document. */
 export const isFixed = (table: Declarations, name: string): boolean => [table.primary_key, ...(table.key_columns ?? []), ...stampedFields(table)].includes(name);
 
-/** Returns the declared columns in their order, then other fields, then the computed ones. */
+/** Returns the declared columns in their order, then those of an imported file, then other fields, then the computed ones. */
 export function inDeclaredOrder(table: Declarations, fields: readonly string[]): string[] {
   const computed = computedFields(table);
-  const all = new Set([...(table.columns ?? []).map(({ name }) => name), ...fields]);
+  const noted = table.data?.column_order;
+  const present = new Set<Json>(fields);
+  const imported = Array.isArray(noted) ? noted.filter((name): name is string => present.has(name)) : [];
+  const all = new Set([...(table.columns ?? []).map(({ name }) => name), ...imported, ...fields]);
   return [...all].sort((left, right) => computed.indexOf(left) - computed.indexOf(right));
 }
 

@@ -1,5 +1,5 @@
 import { messageOf, run, write, type WriteSummary } from "../api/client";
-import { reql } from "../api/reql";
+import { Query, reql } from "../api/reql";
 import type { Document } from "../api/types";
 import { catalog } from "../lib/catalog.svelte";
 import { formatCount, plural } from "../lib/format";
@@ -10,19 +10,32 @@ import { EditHistory, type Step } from "./history";
 /** The server has refused one document, as opposed to the whole request. */
 class Refusal extends Error {}
 
-/** Applies and undoes edits. Shared by all tables, so that edits can still be undone after leaving a page. */
+/** A table that was dropped and created again has another id, and so another history. */
+const historyName = ({ database, table }: TableName): string => JSON.stringify([database, table, catalog.find(database, table)?.id]);
+
+/** Applies and undoes edits. Each table has a history of its own, which stays when its page is left. */
 class Editing {
-  canUndo = $state(false);
-  canRedo = $state(false);
   /** Increases with each change, so that pages know when to reload their rows. */
   version = $state(0);
   /** How far a step with several edits is; null if none is running. */
   progress = $state<string | null>(null);
-  #history = new EditHistory();
+  #histories = new Map<string, EditHistory>();
+  /** Increases when a history has changed. */
+  #revision = $state(0);
   /** The notification with the button to undo the last step. */
   #offer = 0;
   /** Whether a step is being undone or redone, which can take a while. */
   #isStepping = false;
+
+  canUndo(place: TableName): boolean {
+    void this.#revision;
+    return this.#history(place).canUndo;
+  }
+
+  canRedo(place: TableName): boolean {
+    void this.#revision;
+    return this.#history(place).canRedo;
+  }
 
   /** Applies a step and returns the stored edits. Stops at the first edit that the server refuses. */
   async make(step: Step, reloads = true): Promise<Edit[]> {
@@ -38,13 +51,22 @@ class Editing {
     return edits;
   }
 
+  /** Applies a step as one transaction: if the server refuses an edit, it stores none. */
+  async makeAtomically(step: Step): Promise<void> {
+    const table = catalog.declarations(step.place);
+    const writes = step.edits.map((edit) => editQuery(step.place, table, edit));
+    const summaries = await run<WriteSummary[]>(new Query(`r.expr([${writes.join(",\n")}])`), { read_mode: "serializable" });
+    this.record({ ...step, edits: summaries.flatMap(editsOf) });
+    this.refresh();
+  }
+
   /** Offers to undo a step that has been applied. */
   record(step: Step): void {
-    this.#history.add(step);
-    this.#changed();
+    this.#history(step.place).add(step);
+    this.#revision += 1;
     // It always undoes the last step.
     toasts.dismiss(this.#offer);
-    this.#offer = toasts.say(step.label, { label: "Undo", run: () => void this.undo() });
+    this.#offer = toasts.say(step.label, { label: "Undo", run: () => void this.undo(step.place) });
   }
 
   /** Makes pages reload rows after other changes. */
@@ -52,12 +74,19 @@ class Editing {
     this.version += 1;
   }
 
-  async undo(): Promise<void> {
-    await this.#step("Undone", (apply) => this.#history.undo(apply));
+  async undo(place: TableName): Promise<void> {
+    await this.#step("Undone", (apply) => this.#history(place).undo(apply));
   }
 
-  async redo(): Promise<void> {
-    await this.#step("Redone", (apply) => this.#history.redo(apply));
+  async redo(place: TableName): Promise<void> {
+    await this.#step("Redone", (apply) => this.#history(place).redo(apply));
+  }
+
+  /** Forgets the steps of a table, whose documents no longer fit its columns. */
+  forget(place: TableName): void {
+    this.#histories.delete(historyName(place));
+    this.#revision += 1;
+    toasts.dismiss(this.#offer);
   }
 
   async #step(word: string, move: (apply: (step: Step) => Promise<void>) => Promise<Step | null>): Promise<void> {
@@ -71,7 +100,7 @@ class Editing {
       toasts.fail(error);
     }
     this.#isStepping = false;
-    this.#changed();
+    this.#revision += 1;
     this.refresh();
   }
 
@@ -116,9 +145,11 @@ class Editing {
     }
   }
 
-  #changed(): void {
-    this.canUndo = this.#history.canUndo;
-    this.canRedo = this.#history.canRedo;
+  #history(place: TableName): EditHistory {
+    const name = historyName(place);
+    const history = this.#histories.get(name) ?? new EditHistory();
+    this.#histories.set(name, history);
+    return history;
   }
 }
 
@@ -139,6 +170,12 @@ async function store(place: TableName, edit: Edit): Promise<Edit[]> {
 /** Reads a document again. Null if it has been deleted. */
 export function reread(place: TableName, document: Document): Promise<Document | null> {
   return run<Document | null>(reql`${storedQuery(place, catalog.declarations(place), document)}.default(null)`);
+}
+
+/** Like `reread`, for several documents. */
+export function rereadAll(place: TableName, documents: readonly Document[]): Promise<(Document | null)[]> {
+  const reads = documents.map((document) => reql`${storedQuery(place, catalog.declarations(place), document)}.default(null)`);
+  return run<(Document | null)[]>(new Query(`r.expr([${reads.join(",")}])`));
 }
 
 /** Returns a step that deletes some documents. */

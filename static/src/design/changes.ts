@@ -1,0 +1,94 @@
+/** Compares two designs of a table. */
+import { valueOfType } from "../grid/conversion";
+import { equalJson } from "../lib/values";
+import { columnOf, namesOf, needsValue, type Column, type Design, type Foreign, type Unique } from "./model";
+import { fullType, isValidSize, sizeExample } from "./types";
+
+export type Language = "SQL" | "ReQL";
+
+/** A column that both designs have. */
+export interface Kept {
+  old: Column;
+  column: Column;
+  isRenamed: boolean;
+  isRetyped: boolean;
+  hasNewDefault: boolean;
+}
+
+/** A key that has changed counts as dropped and added. */
+export interface Changes {
+  dropped: Column[];
+  added: Column[];
+  kept: Kept[];
+  hasNewPrimary: boolean;
+  uniques: { dropped: Unique[]; added: Unique[] };
+  foreigns: { dropped: Foreign[]; added: Foreign[] };
+}
+
+export function changesOf(before: Design, after: Design): Changes {
+  return {
+    dropped: before.columns.filter(({ id }) => !columnOf(after, id)),
+    added: after.columns.filter(({ id }) => !columnOf(before, id)),
+    kept: after.columns.flatMap((column) => {
+      const old = columnOf(before, column.id);
+      return old ? [compare(old, column)] : [];
+    }),
+    hasNewPrimary: !equalJson(before.primary, after.primary),
+    uniques: differingKeys(before.uniques, after.uniques),
+    foreigns: differingKeys(before.foreigns, after.foreigns),
+  };
+}
+
+function compare(old: Column, column: Column): Kept {
+  const isRetyped = fullType(old) !== fullType(column);
+  // The same text can be another value of another type.
+  const hasNewValue = column.defaultKind === "value" && (isRetyped || old.defaultText !== column.defaultText);
+  return { old, column, isRenamed: old.name !== column.name, isRetyped, hasNewDefault: old.defaultKind !== column.defaultKind || hasNewValue };
+}
+
+function differingKeys<Key>(before: Key[], after: Key[]): { dropped: Key[]; added: Key[] } {
+  const lacking = (keys: Key[], others: Key[]): Key[] => keys.filter((key) => !others.some((other) => JSON.stringify(other) === JSON.stringify(key)));
+  return { dropped: lacking(before, after), added: lacking(after, before) };
+}
+
+/** Returns what must be put right before there is a statement. The server checks the rest. */
+export function problemsOf(design: Design): string[] {
+  const names = design.columns.map(({ name }) => name);
+  const problems = [
+    ...(names.includes("") ? ["Give each column a name."] : []),
+    ...names.filter((name, at) => name !== "" && names.indexOf(name) < at).map((name) => `Two columns have the name “${name}”.`),
+    ...design.columns.flatMap(columnProblems),
+    ...(design.uniques.some(({ columns }) => columns.length === 0) ? ["Choose the columns of each unique key."] : []),
+    ...design.foreigns.flatMap((key) => foreignProblems(design, key)),
+  ];
+  return [...new Set(problems)];
+}
+
+function columnProblems(column: Column): string[] {
+  const { name, type, defaultKind, defaultText } = column;
+  if (!isValidSize(column)) return [`Write the size of “${name}” like ${sizeExample(type)}, or leave it empty.`];
+  try {
+    if (defaultKind === "value") valueOfType(type, defaultText);
+    return [];
+  } catch (error) {
+    return [`The default of “${name}” does not suit its type. ${(error as Error).message}`];
+  }
+}
+
+function foreignProblems(design: Design, { columns, references, onDelete }: Foreign): string[] {
+  if (references.length === 0) return ["Choose the table and the key that each foreign key refers to."];
+  if (columns.includes("")) return ["Choose the columns of each foreign key."];
+  const required = design.columns.find((column) => columns.includes(column.id) && needsValue(design, column));
+  return onDelete === "set_null" && required ? [`SET NULL is impossible, because “${required.name}” must have a value.`] : [];
+}
+
+/** Returns what a change in SQL does to stored values that cannot be taken back. ReQL's declarations rewrite nothing. */
+export function lossesOf(before: Design, after: Design): string[] {
+  const { dropped, kept, hasNewPrimary } = changesOf(before, after);
+  const key = after.primary.length > 0 ? `becomes ${namesOf(after, after.primary).join(", ")}` : "is replaced by a hidden one";
+  return [
+    ...dropped.map(({ name }) => `All values of “${name}” are deleted.`),
+    ...kept.filter(({ isRetyped }) => isRetyped).map(({ column }) => `The values of “${column.name}” are converted to ${fullType(column)}, which may round them. The table may be copied.`),
+    ...(hasNewPrimary ? [`The primary key ${key}. The table is copied, and its changefeeds end.`] : []),
+  ];
+}

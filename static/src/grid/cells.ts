@@ -1,0 +1,46 @@
+/** Reads the text that a spreadsheet puts on the clipboard. */
+
+const SEPARATOR = /[\t\n]/g;
+
+/**
+ * Returns the rows of tab-separated text. Spreadsheets quote a cell that has a tab or a line break, and some also one that has
+ * a quote. Other quotes are part of the value, as in `"Heroes"` or `5" disk`.
+ */
+export function parseCells(clipboard: string): string[][] {
+  const text = withLineFeeds(clipboard);
+  const rows: string[][] = [];
+  let row: string[] = [];
+  for (let start = 0; ; ) {
+    const { value, end } = quotedCell(text, start) ?? plainCell(text, start);
+    row.push(value);
+    start = end + 1;
+    if (text[end] === "\t") continue;
+    rows.push(row);
+    row = [];
+    // A line break at the end begins no further row.
+    if (start >= text.length) return rows;
+  }
+}
+
+export const withLineFeeds = (text: string): string => text.replaceAll(/\r\n?/g, "\n");
+
+interface Cell {
+  value: string;
+  /** The position of the separator after it. */
+  end: number;
+}
+
+function plainCell(text: string, start: number): Cell {
+  SEPARATOR.lastIndex = start;
+  const end = SEPARATOR.exec(text)?.index ?? text.length;
+  return { value: text.slice(start, end), end };
+}
+
+function quotedCell(text: string, start: number): Cell | null {
+  if (text[start] !== '"') return null;
+  let closing = text.indexOf('"', start + 1);
+  while (closing >= 0 && text[closing + 1] === '"') closing = text.indexOf('"', closing + 2);
+  const content = text.slice(start + 1, closing);
+  const isWhole = closing >= 0 && ["\t", "\n", undefined].includes(text[closing + 1]);
+  return isWhole && /["\t\n]/.test(content) ? { value: content.replaceAll('""', '"'), end: closing + 1 } : null;
+}
