@@ -14,6 +14,8 @@
   let { shape, series, bins, isTime, names }: Props = $props();
 
   const [LEFT_PX, RIGHT_PX, TOP_PX, BOTTOM_PX] = [56, 16, 26, 30];
+  /** A date nearer to the edge would be cut off. */
+  const DATE_HALF_PX = 36;
   /** Maximum number of points on a line that are marked. */
   const MARKED_MAX = 60;
   /** Maximum number of points that are elements with a tooltip. More points are drawn as one path. */
@@ -37,7 +39,7 @@
   const pathOf = ({ points }: Series): string => points.map(([at, value], index) => `${index === 0 ? "M" : "L"}${x(at).toFixed(1)} ${y(value).toFixed(1)}`).join("");
   const dotsOf = ({ points }: Series): string => [...new Set(points.map(([at, value]) => `M${x(at).toFixed(0)} ${y(value).toFixed(0)}h0`))].join("");
   const colourOf = (position: number): string => `var(${COLOURS[position % COLOURS.length]})`;
-  const across_ticks = $derived(ticks(left, right, Math.max(Math.floor((width_px - LEFT_PX) / (isTime ? 130 : 90)), 2)));
+  const across_ticks = $derived(ticks(left, right, Math.max(Math.floor((width_px - LEFT_PX) / (isTime ? 130 : 90)), 2)).filter((value) => !isTime || x(value) < width_px - DATE_HALF_PX));
 
   function rangeOf(values: readonly number[]): [number, number] {
     return [values.reduce((least, value) => Math.min(least, value), Infinity), values.reduce((most, value) => Math.max(most, value), -Infinity)];

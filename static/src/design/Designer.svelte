@@ -47,7 +47,7 @@
 
 <div class="designer" role="presentation" bind:this={root} {onkeydown}>
   <div class="list" data-list="columns">
-    <h3>Columns</h3>
+    <h2>Columns</h2>
     <div class="heads soft" aria-hidden="true"><span>Name</span><span>Type</span><span>Default</span><span>NOT NULL</span><span>Primary key</span></div>
     {#each design.columns as { id }, at (id)}
       <ColumnRow bind:design bind:column={design.columns[at]!} position={at + 1} old={before && columnOf(before, id)} {onlyDeclares} onremove={() => change("columns", () => (design = withoutColumn(design, id)), false)} />
@@ -57,7 +57,7 @@
   </div>
 
   <div class="list" data-list="uniques">
-    <h3>Unique keys</h3>
+    <h2>Unique keys</h2>
     {#each design.uniques as key, at (key.id)}
       <div class="key" role="group" aria-label="Unique key {at + 1}">
         <div class="parts">
@@ -77,7 +77,7 @@
   </div>
 
   <div class="list" data-list="foreigns">
-    <h3>Foreign keys</h3>
+    <h2>Foreign keys</h2>
     {#each design.foreigns as { id }, at (id)}
       <div class="key" role="group" aria-label="Foreign key {at + 1}">
         <div class="parts"><ForeignKeyRow {place} {design} bind:key={design.foreigns[at]!} /></div>
@@ -101,11 +101,6 @@
     display: flex;
     flex-direction: column;
     gap: var(--space-2);
-  }
-
-  h3 {
-    font-size: inherit;
-    font-weight: 600;
   }
 
   .heads {

@@ -12,7 +12,7 @@
 
 <div role="group" aria-label="Statement">
   <div class="row">
-    <h3 class="label">Statement</h3>
+    <h2>Statement</h2>
     <span class="tag">{language}</span>
     <span class="spacer"></span>
     {#if text}<button class="button quiet icon" type="button" aria-label="Copy the statement" title="Copy" onclick={copy}><Copy /></button>{/if}
@@ -27,11 +27,6 @@
 <style>
   .row {
     min-height: var(--control-height);
-  }
-
-  h3 {
-    font-size: inherit;
-    font-weight: 600;
   }
 
   pre {

@@ -1,6 +1,7 @@
 /** The columns and keys of a table while they are edited. Keys name columns by ids, so that renaming keeps them. */
 import { draftOf } from "../grid/draft";
 import { targetOf } from "../grid/references";
+import { fieldOf } from "../lib/values";
 import { defaultOf, primaryColumns, shownValue, type Declarations, type DeclaredColumn, type ForeignKey, type UniqueKey } from "../table/declarations";
 import type { TableName } from "../table/edits";
 import { splitType } from "./types";
@@ -77,7 +78,7 @@ export function designOf(place: TableName, table: Declarations, fields: readonly
   const names = new Set([...primary.filter((name) => !isDeclared(name)), ...declared.map(({ name }) => name), ...keyed, ...free]);
   const columns = ownColumns(table, [...names]).map((name) => {
     const stored = declared.find((column) => column.name === name);
-    return newColumn(stored ? { name, ...splitType(stored.type), isRequired: stored.nullable === false, ...storedDefault(table, stored), stored } : { name, type: "" });
+    return newColumn(stored ? { name, ...storedType(table, stored), isRequired: stored.nullable === false, ...storedDefault(table, stored), stored } : { name, type: "" });
   });
   const ids = (key: string[]): string[] => ownColumns(table, key).map((name) => columns.find((column) => column.name === name)?.id ?? "");
   const foreigns = foreign_keys.map((stored): Foreign => {
@@ -87,6 +88,12 @@ export function designOf(place: TableName, table: Declarations, fields: readonly
     return { id: newId(), columns: ids(stored.columns), target: isOwn ? null : target, references, onDelete: stored.on_delete, stored };
   });
   return { columns, primary: ids(primary), uniques: unique_keys.map((stored) => ({ id: newId(), columns: ids(stored.columns), stored })), foreigns };
+}
+
+/** An enum of SQL is declared as a text. */
+function storedType({ sql }: Declarations, { name, type }: DeclaredColumn): Pick<Column, "type" | "size"> {
+  const enumeration = fieldOf(sql?.columns ?? {}, name)?.enumeration;
+  return enumeration ? { type: `enum ${enumeration.name}${type.endsWith("[]") ? "[]" : ""}`, size: "" } : splitType(type);
 }
 
 function storedDefault(table: Declarations, column: DeclaredColumn): Pick<Column, "defaultKind" | "defaultText"> {

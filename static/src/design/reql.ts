@@ -42,9 +42,10 @@ function listsOf(place: TableName, before: Design, after: Design, indexes: reado
     return { name: stored && equalJson(stored.columns, columns) ? stored.name : unusedName(columns), columns };
   };
   const columns = after.columns.filter(({ type }) => type !== "").map((column) => {
-    const keepsDefault = column.stored && changes.kept.some((kept) => kept.column.id === column.id && !kept.hasNewDefault);
-    const initial = keepsDefault ? withoutFields({ ...column.stored } as Document, ["name", "type", "nullable"]) : defaultOf(column);
-    return { name: column.name, type: fullType(column), ...(needsValue(after, column) && { nullable: false }), ...initial };
+    const { stored } = column;
+    const kept = changes.kept.find(({ old }) => old.id === column.id);
+    const initial = stored && !kept?.hasNewDefault ? withoutFields({ ...stored } as Document, ["name", "type", "nullable"]) : defaultOf(column);
+    return { name: column.name, type: stored && !kept?.isRetyped ? stored.type : fullType(column), ...(needsValue(after, column) && { nullable: false }), ...initial };
   });
   const unique_keys = after.uniques.map((key) => named(key.columns, key.stored));
   const foreign_keys = after.foreigns.map((key) => {

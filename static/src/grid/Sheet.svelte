@@ -198,7 +198,7 @@
   {/if}
 </div>
 <div class="foot">
-  <div class="row">
+  <div class="row state">
     <LiveStatus {rows} />
     <p class="figures label" role="status">{status}</p>
   </div>
@@ -235,6 +235,11 @@
     min-height: 39px;
     padding: var(--space-1) var(--space-3);
     border-top: 1px solid var(--line);
+  }
+
+  .state {
+    flex-wrap: wrap;
+    row-gap: 0;
   }
 
   .cell {

@@ -211,10 +211,9 @@
     gap: var(--space-4);
   }
 
-  h2 {
-    overflow: hidden;
-    text-overflow: ellipsis;
-    white-space: nowrap;
+  .card > header {
+    flex-wrap: wrap;
+    row-gap: 0;
   }
 
   .name {

@@ -32,7 +32,7 @@ export interface UniqueKey {
 /** What only SQL knows about a table. */
 export interface SqlNotes {
   view?: { query: string; is_materialized: boolean };
-  columns?: Record<string, { default?: { sql: string; reql: string } }>;
+  columns?: Record<string, { default?: { sql: string; reql: string }; enumeration?: { name: string } }>;
   /** The name of the constraint. */
   primary_key?: string;
   /** The keys and indexes that SQL has named. A unique key has `false` if it is only an index. */
