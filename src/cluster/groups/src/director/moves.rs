@@ -312,6 +312,10 @@ impl TableCopy<'_> {
         let _shape = catalog.lock_shape(id).map_err(failure)?;
         loop {
             let table = catalog.state().table_by_id(id).cloned().ok_or(TableError::NoTable(id))?;
+            // After a repair, the target may lack rows, and the notes may lack changes.
+            if epochs(&table) != epochs(self.table) {
+                return Err(TableError::unavailable("One of its partitions was repaired meanwhile."));
+            }
             if !self.has_indexes(&table)? {
                 self.changed_rows()?;
                 sleep(POLL);
@@ -352,6 +356,10 @@ impl TableCopy<'_> {
         }
         Ok(true)
     }
+}
+
+fn epochs(table: &Table) -> Vec<u64> {
+    table.partitioning.sets().flat_map(|set| set.epochs.iter().copied()).collect()
 }
 
 fn target_of(table: &Table) -> Option<PartitionedTable> {

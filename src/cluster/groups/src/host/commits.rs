@@ -10,7 +10,7 @@ use photondb_storage::{Acknowledgement, Direction, Fork, KeyRange, Purpose, Stor
 use photondb_table::{PartSummary, ReturnChanges, Shards, StoredRow, TableError, WriteOp, WriteSummary};
 
 use crate::Result;
-use crate::calls::Answer;
+use crate::calls::{Answer, Declined};
 use crate::groups::Groups;
 use crate::host::reads::Pin;
 use crate::host::term::Term;
@@ -57,11 +57,17 @@ impl Term {
     }
 
     /// Stores or prepares the rows of a transaction, unless something that it has read has changed.
-    pub(super) fn commit(&self, groups: &Groups, pin: &Pin, request: &CommitRequest) -> Answer<()> {
+    pub(super) fn commit(&self, groups: &Arc<Groups>, pin: &Pin, request: &CommitRequest) -> Answer<()> {
         let fork = pin.fork.clone().ok_or(TableError::Conflict)?;
-        let turn = match pin.take_turn().filter(|turn| self.turns.has_granted(turn)) {
+        let is_fenced = !request.passes_fences
+            && request.tables.iter().any(|(table, _)| self.store.records().is_fenced(table.id));
+        let turn = match pin.take_turn().filter(|turn| self.turns.has_granted(turn) && !is_fenced) {
             Some(held) => held,
             None => {
+                if is_fenced {
+                    // Its owner does not wait until a fence is lifted, and a transaction has only a few attempts.
+                    self.lift_fences(groups)?;
+                }
                 request.tables.iter().try_for_each(|(table, _)| self.catch_up(groups, Some(*table), 0))?;
                 self.turn(request.joint.is_some())?
             }
@@ -105,6 +111,10 @@ impl Term {
         let mut prepared = self.prepared.lock();
         if prepared.as_ref().is_none_or(|(known, ..)| *known != id) {
             drop(prepared);
+            if self.store.prepared() == Some(id) {
+                // This term is ending. After a confirmation, the root would forget the decision that the next one needs.
+                return Err(Declined::Retry);
+            }
             // A later leader may have prepared it.
             return self.confirm();
         }

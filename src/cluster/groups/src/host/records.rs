@@ -135,8 +135,12 @@ impl Records {
         self.tables.get(&table.id).is_some_and(|record| record.version >= table.version)
     }
 
+    pub(super) fn is_fenced(&self, table: TableId) -> bool {
+        self.fences.iter().any(|(fenced, _)| *fenced == table)
+    }
+
     pub(super) fn check_writable(&self, table: TableVersion, passes_fences: bool) -> Result<()> {
-        let is_fenced = !passes_fences && self.fences.iter().any(|(fenced, _)| *fenced == table.id);
+        let is_fenced = !passes_fences && self.is_fenced(table.id);
         if is_fenced || self.served(table.id)?.version != table.version {
             Err(TableError::Moved)
         } else {
