@@ -77,12 +77,7 @@ impl Progress {
         if is_deferred {
             return Ok(());
         }
-        // The keys that were deferred so far must not be checked by a rebase, which would quote no values.
-        if self.attempt.fork().has_deferred() && self.is_behind(runner) {
-            self.advance(runner)?;
-        }
-        Runner { overlay: self.overlay.as_ref(), ..runner }.set_deferrals(&self.attempt);
-        super::commit::check_on_fork(runner, &self.attempt, false)
+        self.check_skipped(runner, false)
     }
 }
 

@@ -4,6 +4,7 @@ use photondb_catalog::{CatalogBranch, CatalogError, Permission, Scope};
 use photondb_exec::{StatementTransaction, TransactionEntry};
 use photondb_sql_schema::table_error;
 use photondb_sql_value::{Error, Result, SqlState};
+use photondb_table::limits::TRANSACTION_ATTEMPTS_MAX;
 use photondb_table::{Acknowledgement, RebaseError, TableError};
 
 use super::progress::{Progress, branch_error};
@@ -124,10 +125,25 @@ impl Progress {
         if !self.attempt.fork().has_deferred() {
             return Ok(());
         }
-        if self.is_behind(runner) {
-            self.advance(runner)?;
+        self.check_skipped(runner, true)
+    }
+
+    /// Makes up for all skipped checks of foreign keys, or for those of the keys that are no longer deferred.
+    pub(super) fn check_skipped(&mut self, runner: Runner<'_>, checks_all: bool) -> Result<()> {
+        for _ in 0..TRANSACTION_ATTEMPTS_MAX {
+            // The keys that were deferred so far must not be checked by a rebase, which would quote no values.
+            if self.attempt.fork().has_deferred() && self.is_behind(runner) {
+                self.advance(runner)?;
+            }
+            Runner { overlay: self.overlay.as_ref(), ..runner }.set_deferrals(&self.attempt);
+            let checked = check_on_fork(runner, &self.attempt, checks_all);
+            // Without any other writer, a partition has a conflict if the server with its pinned state does not answer.
+            if checked.is_ok() || !self.attempt.fork().has_conflict() || !self.is_behind(runner) {
+                return checked;
+            }
+            self.is_intact = false;
         }
-        check_on_fork(runner, &self.attempt, true)
+        Err(conflict())
     }
 
     /// Fails if a writer has lost its permission, or if the rules under which it has written were replaced.
