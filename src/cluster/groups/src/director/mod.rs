@@ -46,9 +46,9 @@ fn is_at(set: Option<&Arc<GroupSet>>, destination: &Destination) -> bool {
     set.map(|set| (&set.by, &set.shards)) == destination.as_ref().map(|(by, shards)| (by, shards))
 }
 
-/// Whether the database of a table has groups on these servers, which it should share.
+/// Whether there are groups on these servers which a table should share.
 fn has_set(state: &State, table: &Table, shards: &[ShardConfig]) -> bool {
-    let others = state.partitioned_tables().filter(|other| other.database == table.database);
+    let others = state.sharing_tables(table.database, shards).into_iter();
     others.flat_map(|other| other.partitioning.sets()).any(|set| set.shards == shards)
 }
 

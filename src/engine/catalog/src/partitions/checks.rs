@@ -6,7 +6,8 @@ use std::sync::Arc;
 use photondb_table::{PartitionBy, TableType};
 
 use super::Result;
-use crate::{AUTH_DATABASE, CatalogError, Index, State, TREE_DATABASE, Table};
+use super::servers::group_counts;
+use crate::{AUTH_DATABASE, CatalogError, Index, ShardConfig, State, TREE_DATABASE, Table};
 
 /// Maximum number of groups on one server. Each has its own threads and files.
 const GROUPS_PER_SERVER_MAX: usize = 32;
@@ -104,22 +105,22 @@ fn check_keys(state: &State, table: &Table) -> Result<()> {
 }
 
 fn check_group_count(state: &State) -> Result<()> {
-    let mut sets = Vec::new();
-    let mut counts = BTreeMap::<_, usize>::new();
-    for table in state.partitioned_tables().filter(|table| table.partitioning.by.is_some()) {
-        if !sets.contains(&(table.database, &table.shards)) {
-            sets.push((table.database, &table.shards));
-            table
-                .shards
-                .iter()
-                .flat_map(|shard| &shard.replicas)
-                .for_each(|server| *counts.entry(*server).or_default() += 1);
+    let tables = || state.partitioned_tables().filter(|table| table.partitioning.by.is_some());
+    let homes = tables()
+        .filter_map(|table| table.partitioning.home.as_ref().filter(|home| home.shards == table.shards));
+    let homes: BTreeMap<u64, &[ShardConfig]> =
+        homes.map(|home| (home.first, home.shards.as_slice())).collect();
+    let mut sets: Vec<&[ShardConfig]> = homes.into_values().collect();
+    for table in tables() {
+        // Near the limit, a table shares any set with its shards.
+        if !sets.contains(&table.shards.as_slice()) {
+            sets.push(table.shards.as_slice());
         }
     }
-    match counts.into_values().max().filter(|count| *count > GROUPS_PER_SERVER_MAX) {
+    match group_counts(sets.into_iter()).into_values().max().filter(|count| *count > GROUPS_PER_SERVER_MAX) {
         None => Ok(()),
         Some(count) => Err(CatalogError::Partitions(format!(
-            "A server would have {count} Raft groups, and the limit is {GROUPS_PER_SERVER_MAX}. Use fewer shards or more servers. The tables of a database share their groups if they have the same shards and replicas."
+            "A server would have {count} Raft groups, and the limit is {GROUPS_PER_SERVER_MAX}. Use fewer shards or more servers. Tables can share their groups if they have the same shards and replicas."
         ))),
     }
 }

@@ -1,7 +1,8 @@
 //! Which Raft groups have the rows of a table.
 //!
 //! Users only set `partition` and `shards`. The leader of the cluster compares them with the table's *home*, and takes the
-//! [steps](PartitionStep) that lead there. Tables of a database with the same shards share a set of groups.
+//! [steps](PartitionStep) that lead there. Tables of a database with the same shards share a set of groups,
+//! and so do those of different databases once a server has many.
 
 mod checks;
 mod servers;

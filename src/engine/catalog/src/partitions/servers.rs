@@ -6,11 +6,54 @@ use std::sync::Arc;
 use photondb_base::DatabaseId;
 use photondb_datum::Text;
 
-use crate::{DEFAULT_TAG, Replicas, Server, ServerId, ShardConfig, State};
+use crate::{DEFAULT_TAG, Replicas, Server, ServerId, ShardConfig, State, Table};
+
+/// Beyond so many groups on a server, databases share theirs. That leaves room for tables with other shards and replicas.
+const UNSHARED_GROUPS_MAX: usize = 16;
+
+/// The number of groups that some sets have on each server.
+pub(super) fn group_counts<'a>(sets: impl Iterator<Item = &'a [ShardConfig]>) -> BTreeMap<ServerId, usize> {
+    let mut counts = BTreeMap::new();
+    for server in sets.flatten().flat_map(|shard| &shard.replicas) {
+        *counts.entry(*server).or_default() += 1;
+    }
+    counts
+}
 
 impl State {
-    /// Replaces the shards that were `chosen` for some replicas by those of another partitioned table of the database, if these fit as
-    /// well. `current` are the shards that the table is meant to leave.
+    /// The tables whose groups a table of a database should use if they fit, instead of new groups for some shards. Those of the
+    /// database come first. The others only follow if a server would have too many groups.
+    pub fn sharing_tables(&self, database: DatabaseId, shards: &[ShardConfig]) -> Vec<&Arc<Table>> {
+        let sets = self.partitioned_tables().flat_map(|table| table.partitioning.sets());
+        let sets: BTreeMap<u64, &[ShardConfig]> =
+            sets.map(|set| (set.first, set.shards.as_slice())).collect();
+        let counts = group_counts(sets.into_values().chain([shards]));
+        let is_crowded = shards
+            .iter()
+            .flat_map(|shard| &shard.replicas)
+            .any(|server| counts[server] > UNSHARED_GROUPS_MAX);
+        let mut tables: Vec<&Arc<Table>> =
+            self.partitioned_tables().filter(|table| is_crowded || table.database == database).collect();
+        // New databases go to the groups with the fewest tables.
+        let first_group = |table: &Table| table.partitioning.home.as_ref().map(|home| home.first);
+        let mut table_counts = BTreeMap::<Option<u64>, usize>::new();
+        for table in &tables {
+            *table_counts.entry(first_group(table)).or_default() += 1;
+        }
+        tables.sort_by_key(|table| (table.database != database).then(|| table_counts[&first_group(table)]));
+        tables
+    }
+
+    /// Whether the groups of a table also have tables of other databases.
+    pub fn shares_groups_across_databases(&self, table: &Table) -> bool {
+        let Some(home) = &table.partitioning.home else { return false };
+        self.partitioned_tables()
+            .filter(|other| other.database != table.database)
+            .any(|other| other.partitioning.sets().any(|set| set.first == home.first))
+    }
+
+    /// Replaces the shards that were `chosen` for some replicas by those of one of the [sharing tables](Self::sharing_tables), if these
+    /// fit as well. `current` are the shards that the table is meant to leave.
     pub fn shared_shards(
         &self,
         database: DatabaseId,
@@ -18,9 +61,6 @@ impl State {
         replicas: &Replicas,
         current: &[ShardConfig],
     ) -> Vec<ShardConfig> {
-        let others = self.partitioned_tables().filter(|other| {
-            other.database == database && other.partitioning.by.is_some() && other.shards != current
-        });
         let shape = |shards: &[ShardConfig]| -> Vec<_> {
             shards
                 .iter()
@@ -28,6 +68,13 @@ impl State {
                 .collect()
         };
         let wanted = shape(&chosen);
+        // Asking for the same shape again spreads a table over the present servers, which the groups of others would not do.
+        let is_spread = shape(current) == wanted;
+        let others = self.sharing_tables(database, &chosen).into_iter().filter(|other| {
+            other.partitioning.by.is_some()
+                && other.shards != current
+                && (other.database == database || !is_spread)
+        });
         let shared = others.map(|other| &other.shards).find(|shards| shape(shards) == wanted);
         shared.cloned().unwrap_or_else(|| self.evened_out(chosen, replicas))
     }

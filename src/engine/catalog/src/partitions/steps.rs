@@ -100,7 +100,7 @@ pub(crate) fn adopt_sets(old: &State, mut edit: Edit) -> Edit {
     edit
 }
 
-/// A set of the table's database with these shards, other than its home.
+/// A set with these shards that the table should share, other than its home.
 fn existing_set(
     state: &State,
     table: &Table,
@@ -108,7 +108,7 @@ fn existing_set(
     with_targets: bool,
 ) -> Option<GroupSet> {
     let others =
-        state.partitioned_tables().filter(|other| other.database == table.database && other.id != table.id);
+        state.sharing_tables(table.database, shards).into_iter().filter(|other| other.id != table.id);
     let mut sets = others.flat_map(|other| {
         other.partitioning.home.iter().chain(other.partitioning.target().filter(|_| with_targets))
     });
