@@ -19,6 +19,7 @@ mod redis_queues;
 mod rethinkdb_go;
 mod rethinkdbdash;
 mod search_guide;
+mod thinky;
 mod transactions_guide;
 mod typescript;
 
