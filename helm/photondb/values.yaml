@@ -190,6 +190,12 @@ alertWebhook:
   # A secret with a URL in the key `url`, to which the servers post their issues.
   existingSecret: ""
 
+mail:
+  # A secret with the URL of a mail server in the key `url`, for the mails of accounts.
+  existingSecret: ""
+  # Their sender, such as "Shop <no-reply@example.com>".
+  from: ""
+
 podAnnotations: {}
 priorityClassName: ""
 nodeSelector: {}

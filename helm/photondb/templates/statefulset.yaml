@@ -143,6 +143,11 @@ spec:
             - name: PHOTONDB_ALERT_WEBHOOK
               valueFrom: {secretKeyRef: {name: {{ quote . }}, key: url}}
             {{- end }}
+            {{- with (.Values.mail).existingSecret }}
+            - name: PHOTONDB_SMTP_URL
+              valueFrom: {secretKeyRef: {name: {{ quote . }}, key: url}}
+            - {name: PHOTONDB_MAIL_FROM, value: {{ required "mail.existingSecret needs mail.from" $.Values.mail.from | quote }}}
+            {{- end }}
             {{- with $ports.postgres }}
             - {name: PHOTONDB_POSTGRES_PORT, value: "{{ . }}"}
             {{- end }}

@@ -9,6 +9,7 @@ use photondb_storage::{DiskSpace, Health, StorageError};
 use photondb_system::{ViewStatus, skipped_documents};
 use photondb_table::ReadOp;
 
+use crate::auth::mail_issue;
 use crate::backups::{Finished, Outcome};
 use crate::system::{Sources, current_issues};
 
@@ -49,6 +50,7 @@ pub fn issues(sources: &Sources) -> Vec<Issue> {
     issues.extend(sources.cold.issues());
     issues.extend(sources.backups.as_ref().and_then(|backups| of_backups(&backups.last()?)));
     issues.extend(sources.backups.as_ref().and_then(|backups| backups.continuous()?.issue()));
+    issues.extend(mail_issue(&sources.process));
     issues.sort_by_key(|issue| !issue.is_critical);
     issues
 }

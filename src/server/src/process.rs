@@ -14,7 +14,7 @@ use photondb_table::Shards;
 use crate::SERVER_VERSION;
 use crate::access::{AccessOptions, Network};
 use crate::audit::AuditLog;
-use crate::auth::Revocations;
+use crate::auth::{Mailer, Revocations};
 use crate::box_future::BoxFuture;
 use crate::connections::Connections;
 use crate::context::Context;
@@ -96,6 +96,8 @@ pub struct ProcessState {
     pub extensions: OnceLock<photondb_exec::plugin::Registry>,
     /// Runs SQL for HTTP and the command line, if the build has it.
     pub sql: OnceLock<SqlService>,
+    /// Sends the mails of accounts, if the server has a way to.
+    pub mailer: OnceLock<Arc<Mailer>>,
     /// The databases for which there are internal sessions.
     pub(crate) internal_databases: Arc<Registry<()>>,
     /// The leases of logins.
@@ -192,6 +194,7 @@ impl ProcessState {
             tasks: Registry::default(),
             extensions: OnceLock::new(),
             sql: OnceLock::new(),
+            mailer: OnceLock::new(),
             internal_databases: Arc::default(),
             revocations: Arc::default(),
             log_waits: LogWaits::default(),
@@ -202,6 +205,7 @@ impl ProcessState {
         process.reports.register(LIVE_QUERIES_REPORT, Arc::new(move |request| live_queries.report(request)));
         process.procedures.register(ALL_REPORTS, Arc::new(AllReports(Arc::downgrade(&process))));
         process.register_disconnections();
+        process.register_account_calls();
         process.register_sync();
         process.leader_calls.register(CALLER_LIMITS, Arc::new(CallerLimits));
         process

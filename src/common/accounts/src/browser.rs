@@ -16,6 +16,7 @@ use url::Url;
 use url::form_urlencoded::{self, byte_serialize};
 
 use crate::Accounts;
+use crate::codes::Code;
 use crate::error::{AccountError, Result, invalid, unavailable};
 use crate::host::{ProviderRequest, ProviderResponse};
 use crate::jwt::Jwt;
@@ -101,9 +102,7 @@ impl Accounts {
     /// server; the setting `public_url` overrides it.
     pub async fn begin_browser_login(&self, login: BrowserLogin, own_url: &str) -> Result<String> {
         let settings = self.settings().await?;
-        if !settings.redirect_urls.contains(&login.redirect_uri) {
-            return Err(invalid("`redirect_uri` is not listed in the setting `redirect_urls`."));
-        }
+        settings.check_page(Some(&login.redirect_uri))?;
         let is_s256 = login.code_challenge_method.is_none_or(|method| method == "S256");
         if !is_s256 || decode(&login.code_challenge).is_none_or(|hash| hash.len() != 32) {
             return Err(invalid(
@@ -221,7 +220,8 @@ impl Accounts {
             }
         };
         let account = self.account_of(&provider, &subject).await?;
-        self.issue_code(&account, Some(pending.challenge.clone()), Time(self.host.now_ms() + CODE_MS)).await
+        let expires_at = Time(self.host.now_ms() + CODE_MS);
+        self.issue_code(Code::new(&account, Some(pending.challenge.clone()), expires_at)).await
     }
 
     async fn token_request(

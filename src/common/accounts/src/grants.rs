@@ -4,17 +4,45 @@ use std::net::IpAddr;
 
 use serde::Deserialize;
 
-use crate::Accounts;
 use crate::codes::WRONG_CODE;
 use crate::error::{AccountError, Result, invalid};
 use crate::jwt::Jwt;
+use crate::mail::{Letter, Order};
+use crate::password::{Checked, PasswordHash};
 use crate::provider::Provider;
 use crate::provider_claims::{Purpose, Subject};
-use crate::rows::{Account, login_of};
+use crate::rate_limit::network_of;
+use crate::rows::{Account, check_email, normalized};
 use crate::sessions::Tokens;
+use crate::{Accounts, Settings};
 
 /// Maximum length of the name under which failed logins are counted, in characters.
 const NAME_CHARACTERS_MAX: usize = 254;
+/// Maximum length of the description of a device, in characters.
+const USER_AGENT_CHARACTERS_MAX: usize = 300;
+
+/// Who asks for tokens.
+#[derive(Clone, Debug)]
+pub struct Client {
+    pub(crate) address: IpAddr,
+    pub(crate) user_agent: Option<String>,
+}
+
+impl Client {
+    /// A client with the value of its header `User-Agent`.
+    pub fn new(address: IpAddr, user_agent: Option<&str>) -> Self {
+        Self {
+            address,
+            user_agent: user_agent.map(|text| text.chars().take(USER_AGENT_CHARACTERS_MAX).collect()),
+        }
+    }
+}
+
+impl From<IpAddr> for Client {
+    fn from(address: IpAddr) -> Self {
+        Self::new(address, None)
+    }
+}
 
 /// A request for a new account: an address and a password, or a guest.
 #[derive(Default, Deserialize)]
@@ -23,6 +51,7 @@ pub struct Signup {
     email: Option<String>,
     password: Option<String>,
     guest: bool,
+    redirect_uri: Option<String>,
 }
 
 /// A credential that is exchanged for tokens.
@@ -65,36 +94,68 @@ pub enum Grant {
 }
 
 impl Accounts {
-    /// Creates an account and logs it in, if the settings allow that.
-    pub async fn sign_up(&self, signup: Signup, client: IpAddr) -> Result<Tokens> {
-        let (settings, now_ms) = (self.settings().await?, self.host.now_ms());
-        let (is_allowed, setting) =
-            if signup.guest { (settings.guests, "guests") } else { (settings.signup, "signup") };
-        if !is_allowed {
-            return Err(AccountError::Forbidden(format!(
-                "Signing up is switched off by the setting `{setting}`."
-            )));
-        }
-        self.signups.count(client, now_ms)?;
-        let mut account = Account::guest(now_ms);
-        match signup {
-            Signup { email: Some(email), password: Some(password), guest: false } => {
+    /// Creates an account and logs it in, if the settings allow that. Returns no tokens if the address has to be confirmed first.
+    pub async fn sign_up(&self, signup: Signup, client: impl Into<Client>) -> Result<Option<Tokens>> {
+        let client = client.into();
+        let settings = self.settings().await?;
+        settings.require_signup(signup.guest)?;
+        self.count_signup(client.address)?;
+        let mut account = Account::guest(self.host.now_ms());
+        self.admit(&account, None)?;
+        let page = signup.redirect_uri;
+        match (signup.email, signup.password, signup.guest) {
+            (Some(email), Some(password), false) => {
+                let password = self.first_password(&settings, &email, password, page.as_ref()).await?;
+                if settings.verify_email {
+                    let letter = Letter::SignUp { password, guest: None };
+                    let order = Order { letter, to: &email, page, client: Some(client.address) };
+                    return self.queue_mail(order).await.map(|()| None);
+                }
                 account.set_email(&email)?;
-                account.password = Some(self.passwords.hash(password).await?);
+                account.password = Some(password);
             }
-            Signup { email: None, password: None, guest: true } => {}
+            (None, None, true) => {}
             _ => return Err(invalid("Expected either `email` and `password`, or `guest: true`.")),
         }
-        self.admit(&account, None)?;
         self.store.insert(&account).await?;
-        self.begin_session(&account).await
+        self.welcome(&account, page, client.address).await;
+        self.begin_session(&account, client).await.map(Some)
+    }
+
+    pub(crate) fn count_signup(&self, client: IpAddr) -> Result<()> {
+        self.signups.count(network_of(client), self.host.now_ms())
+    }
+
+    /// Checks the fields of a sign-up, and hashes its password.
+    pub(crate) async fn first_password(
+        &self,
+        settings: &Settings,
+        email: &str,
+        password: String,
+        page: Option<&String>,
+    ) -> Result<PasswordHash> {
+        check_email(email)?;
+        settings.check_page(page)?;
+        settings.check_chosen_password(&password, email)?;
+        self.passwords.hash(password).await
+    }
+
+    /// Asks a new member to confirm the address, if the server sends mail.
+    pub(crate) async fn welcome(&self, account: &Account, page: Option<String>, client: IpAddr) {
+        if let Some(to) = &account.email {
+            let letter = Letter::Address { account: account.id.clone(), epoch: account.epoch };
+            self.try_to_queue_mail(Order { letter, to, page, client: Some(client) }).await;
+        }
     }
 
     /// Exchanges a credential for tokens.
-    pub async fn log_in(&self, grant: Grant, client: IpAddr) -> Result<Tokens> {
+    pub async fn log_in(&self, grant: Grant, client: impl Into<Client>) -> Result<Tokens> {
+        let client = client.into();
         let account = match grant {
             Grant::RefreshToken { refresh_token } => return self.refresh(&refresh_token).await,
-            Grant::Password { email, password } => self.check_password(&email, password, client).await?,
+            Grant::Password { email, password } => {
+                self.check_password(&email, password, client.address).await?
+            }
             Grant::AuthorizationCode { code, code_verifier } => {
                 self.redeem_code(&code, &code_verifier).await?
             }
@@ -107,27 +168,41 @@ impl Accounts {
                 self.account_of(&provider, &subject).await?
             }
         };
-        self.begin_session(&account).await
+        self.begin_session(&account, client).await
     }
 
     async fn check_password(&self, email: &str, password: String, client: IpAddr) -> Result<Account> {
-        let account = self.store.find::<Account>(&login_of(email)).await?;
-        let account = account.filter(|account| account.deleted_at.is_none());
+        const WRONG: AccountError = AccountError::Refused("Wrong e-mail address or password.");
+        let account = self.account_with_address(email).await?.filter(|account| account.deleted_at.is_none());
         let stored = account.as_ref().and_then(|account| account.password.clone());
-        let name = email.to_lowercase().chars().take(NAME_CHARACTERS_MAX).collect();
-        let is_right = self.passwords.check(password, stored, client, name).await?;
-        account.filter(|_| is_right).ok_or(AccountError::Refused("Wrong e-mail address or password."))
+        let name = normalized(email).chars().take(NAME_CHARACTERS_MAX).collect();
+        let checked = self.passwords.check(password, stored.clone(), client, name).await?;
+        let account = account.filter(|_| !matches!(checked, Checked::Wrong)).ok_or(WRONG)?;
+        if let Checked::Rehashed(hash) = checked {
+            let replace = |mut row: Option<Account>| {
+                if let Some(row) = row.as_mut().filter(|row| row.password == stored) {
+                    row.password = Some(hash.clone());
+                }
+                Ok((row, ()))
+            };
+            self.store.change(&account.id, replace).await?;
+        }
+        Ok(account)
     }
 
-    /// The new epoch of the account uses up the code, together with all its other codes.
+    /// The new epoch of the account uses up the code, together with all its other codes. One that came by mail also
+    /// verifies the address.
     async fn reset_password(&self, code: &str, password: String) -> Result<Account> {
         let code = self.check_reset_code(code).await?;
-        let is_current = |account: &Account| account.epoch == code.epoch && account.deleted_at.is_none();
-        self.store.read(&code.account).await?.filter(is_current).ok_or(WRONG_CODE)?;
+        let account = self.store.read(&code.account).await?.filter(|account| code.fits(account));
+        let email = account.ok_or(WRONG_CODE)?.email.unwrap_or_default();
+        self.settings().await?.check_chosen_password(&password, &email)?;
         let password = self.passwords.hash(password).await?;
         let reset = |account: Option<Account>| {
-            let account = account.filter(is_current).ok_or(WRONG_CODE)?;
-            let account = Account { password: Some(password.clone()), epoch: account.epoch + 1, ..account };
+            let mut account = account.filter(|account| code.fits(account)).ok_or(WRONG_CODE)?;
+            account.password = Some(password.clone());
+            account.email_verified |= code.sent_to.is_some();
+            account.epoch += 1;
             Ok((Some(account.clone()), account))
         };
         let account = self.store.change(&code.account, reset).await?;

@@ -2,10 +2,12 @@
 
 use std::net::IpAddr;
 use std::pin::Pin;
+use std::sync::Arc;
 
 use serde_json::Value;
 
 use crate::error::AccountError;
+use crate::mail::Mailer;
 
 /// The result of work that a host does asynchronously.
 pub type HostFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, AccountError>> + Send + 'a>>;
@@ -16,8 +18,11 @@ pub trait Host: Send + Sync {
     /// Milliseconds since 1970.
     fn now_ms(&self) -> u64;
 
-    /// Whether all servers can read providers with scopes, a response mode or several audiences.
+    /// Whether all servers know mails, imported hashes, and providers with scopes, a response mode or several audiences.
     fn is_upgraded(&self) -> bool;
+
+    /// Whether the tables have been created.
+    fn has_tables(&self) -> HostFuture<'_, bool>;
 
     /// Creates the tables and their indexes, unless they exist.
     fn prepare(&self) -> HostFuture<'_, ()>;
@@ -39,11 +44,23 @@ pub trait Host: Send + Sync {
         limit: usize,
     ) -> HostFuture<'a, Vec<Value>>;
 
+    /// Counts the rows whose ids follow a text.
+    fn count<'a>(&'a self, table: Table, after: &'a str) -> HostFuture<'a, usize>;
+
+    /// Reads the sessions whose `account` is a uid, those with the latest `expires_at` first.
+    fn sessions_of<'a>(&'a self, uid: &'a str, limit: usize) -> HostFuture<'a, Vec<Value>>;
+
     /// Atomically replaces a row if it equals `old`. `null` stands for a missing row.
     fn swap<'a>(&'a self, table: Table, id: &'a str, old: &'a Value, new: &'a Value) -> HostFuture<'a, Swap>;
 
     /// Deletes the sessions whose `account` is a uid, and whose `epoch` is lower than the given one.
     fn delete_sessions<'a>(&'a self, uid: &'a str, epoch: u64) -> HostFuture<'a, ()>;
+
+    /// Erases now what belongs to an account that counts as deleted in 1970. The server also does that by itself, later.
+    fn erase<'a>(&'a self, uid: &'a str, extent: Erasure) -> HostFuture<'a, ()>;
+
+    /// Where mails go, if anywhere.
+    fn mailer(&self) -> Option<Arc<Mailer>>;
 
     /// How much a database user may do. `None` if there is no such user.
     fn standing(&self, user: &str) -> Option<Standing>;
@@ -67,6 +84,15 @@ pub trait Host: Send + Sync {
     fn send(&self, request: &ProviderRequest) -> Result<ProviderResponse, String>;
 }
 
+/// How much of an account is erased at once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Erasure {
+    /// The rows that it owns. This takes time in proportion to them, so anybody may ask for it.
+    Rows,
+    /// Also their copies in logs, views and cold files, its keys, and the account itself.
+    Everything,
+}
+
 /// A table of this crate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Table {
@@ -74,7 +100,7 @@ pub enum Table {
     Accounts,
     /// The sessions, which are deleted at `expires_at`.
     Sessions,
-    /// Codes that can be used once, and are deleted at `expires_at`.
+    /// Codes that can be used once, and queued mails. Both are deleted at `expires_at`.
     Codes,
     /// The identity providers by their names.
     Providers,

@@ -1,4 +1,4 @@
-//! The accounts of an application's users: passwords, sessions, JSON Web Tokens and identity providers.
+//! The accounts of an application's users: passwords, sessions, mails, JSON Web Tokens and identity providers.
 //!
 //! Everything is a method of [`Accounts`]. Its [`Host`] stores the rows and sends the requests.
 //!
@@ -7,53 +7,68 @@
 //! * A token proves only who its bearer is. The claims and the database user come from the account as it is now.
 //! * The key decides the algorithm of a signature, and the configuration decides the keys. A token decides neither.
 //! * Passwords, refresh tokens and codes are stored as hashes, and appear in no error and no log.
+//! * No answer reveals whether an address has an account, unless the settings let anybody sign up without a mail.
 //! * A row is changed only if it is still as it was read, so several servers can work at the same time.
 //! * A uid belongs to one provider, and is never the name of a database user. Such a user has sessions but no account.
 //!
 //! Does not know about: queries, HTTP routes, connections, clusters.
 
+mod addresses;
 mod browser;
 mod claims;
 mod codes;
+mod common_passwords;
 mod error;
 mod grants;
 mod host;
+mod import;
 mod jwk;
 mod jwt;
 mod key_cache;
+mod mail;
 mod management;
+mod own_account;
 mod password;
 mod port_tokens;
 mod provider;
 mod provider_claims;
 mod providers;
+mod rate_limit;
 mod rows;
 mod secret;
 mod sessions;
 mod settings;
 mod signing_keys;
-mod signup_limit;
 mod store;
 mod verification;
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
+pub use addresses::ResetRequest;
 pub use browser::{BrowserLogin, Callback};
 pub use error::AccountError;
-pub use grants::{Grant, Signup};
-pub use host::{Host, HostFuture, ProviderRequest, ProviderResponse, Standing, Swap, Table};
+pub use grants::{Client, Grant, Signup};
+pub use host::{Erasure, Host, HostFuture, ProviderRequest, ProviderResponse, Standing, Swap, Table};
+pub use import::{Import, ImportReport, NewAccount};
 pub use jwk::KeySet;
 pub use jwt::{Jwt, TOKEN_BYTES_MAX};
-pub use management::{AccountChange, AccountView, Manager, NewAccount, Page, PageRequest, ResetCode};
+pub use mail::{KeptMail, MailStatus, Mailer, MailerError, QUEUE_PREFIX};
+pub use management::{AccountChange, AccountView, Manager, Page, PageRequest, ResetCode};
+pub use own_account::{NewAddress, PasswordChange, SessionList, SessionView};
 pub use port_tokens::PORT_ISSUER;
 pub use sessions::{SESSION_MS, Tokens, User};
 pub use settings::Settings;
 pub use verification::{OWN_ISSUER, Verified};
 
 use key_cache::KeyCache;
+use mail::MailLimits;
 use password::Passwords;
-use signup_limit::SignupLimit;
+use rate_limit::RateLimit;
 use store::Store;
+
+/// Maximum number of sign-ups of one client in a minute.
+const SIGNUPS_MAX: u32 = 60;
 
 /// A JSON object.
 pub type Object = serde_json::Map<String, serde_json::Value>;
@@ -64,7 +79,8 @@ pub struct Accounts {
     store: Store,
     passwords: Passwords,
     provider_keys: KeyCache,
-    signups: SignupLimit,
+    signups: RateLimit<IpAddr>,
+    mail_limits: MailLimits,
 }
 
 impl Accounts {
@@ -74,8 +90,17 @@ impl Accounts {
             store: Store::new(Arc::clone(&host)),
             passwords: Passwords::new(Arc::clone(&host)),
             provider_keys: KeyCache::new(Arc::clone(&host)),
-            signups: SignupLimit::default(),
+            signups: RateLimit::new(SIGNUPS_MAX, 60_000),
+            mail_limits: MailLimits::default(),
             host,
         }
+    }
+
+    /// Fails while a server of an earlier version could not read, or would drop, what a feature stores. `feature` is a plural.
+    fn require_upgrade(&self, feature: &str) -> error::Result<()> {
+        if self.host.is_upgraded() {
+            return Ok(());
+        }
+        Err(AccountError::Conflict(format!("{feature} need `photondb cluster finish-upgrade` first.")))
     }
 }

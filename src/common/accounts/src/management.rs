@@ -5,8 +5,9 @@
 
 use serde::{Deserialize, Deserializer, Serialize};
 
-use crate::error::{AccountError, Result, invalid};
-use crate::host::Standing;
+use crate::codes::{Code, RESET_CODE_MS};
+use crate::error::{AccountError, Result, invalid, unavailable};
+use crate::host::{Erasure, Standing};
 use crate::provider::Provider;
 use crate::rows::{Account, PASSWORD, Time};
 use crate::sessions::User;
@@ -16,8 +17,6 @@ use crate::{Accounts, Object, claims};
 
 const PAGE_DEFAULT: usize = 100;
 const PAGE_MAX: usize = 1000;
-/// For how long a reset code is valid.
-const RESET_CODE_MS: u64 = 3600 * 1000;
 
 /// The role of a user who manages accounts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,21 +29,12 @@ pub enum Manager {
     System,
 }
 
-/// A request for an account with a password.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct NewAccount {
-    email: String,
-    password: String,
-    claims: Option<Object>,
-    user: Option<String>,
-}
-
 /// The fields of an account that are to be replaced.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AccountChange {
     email: Option<String>,
+    email_verified: Option<bool>,
     password: Option<String>,
     claims: Option<Object>,
     /// `null` restores the default.
@@ -57,6 +47,7 @@ impl AccountChange {
     pub fn field_names(&self) -> Vec<&'static str> {
         let fields = [
             ("email", self.email.is_some()),
+            ("email_verified", self.email_verified.is_some()),
             ("password", self.password.is_some()),
             ("claims", self.claims.is_some()),
             ("user", self.user.is_some()),
@@ -90,8 +81,9 @@ impl AccountView {
 
 impl From<Account> for AccountView {
     fn from(account: Account) -> Self {
-        let Account { id, provider, email, claims, user, created_at, deleted_at, .. } = account;
-        let owner = User { uid: id, provider, email, claims };
+        let Account { id, provider, email, email_verified, claims, user, created_at, deleted_at, .. } =
+            account;
+        let owner = User { uid: id, provider, email, email_verified, claims };
         Self {
             owner,
             user,
@@ -145,26 +137,13 @@ impl Accounts {
         self.store.read::<Account>(uid).await?.map(AccountView::from).ok_or_else(|| no_account(uid))
     }
 
-    /// Creates an account, whether or not signing up is allowed.
-    pub async fn create(&self, manager: Manager, new: NewAccount) -> Result<AccountView> {
-        let mut account = Account {
-            claims: new.claims.unwrap_or_default(),
-            user: new.user,
-            ..Account::guest(self.host.now_ms())
-        };
-        account.set_email(&new.email)?;
-        claims::check(&account.claims)?;
-        self.host.prepare().await?;
-        self.check_assignment(manager, account.user.as_deref())?;
-        account.password = Some(self.passwords.hash(new.password).await?);
-        self.store.insert(&account).await?;
-        Ok(account.into())
-    }
-
     /// Changes an account. A new address, password or database user ends its sessions. A guest that gets an address and a
     /// password keeps its uid.
     pub async fn change(&self, manager: Manager, uid: &str, change: AccountChange) -> Result<AccountView> {
-        let AccountChange { email, password, claims, user } = change;
+        let AccountChange { email, email_verified, password, claims, user } = change;
+        if email_verified == Some(true) {
+            self.require_upgrade("Verified addresses")?;
+        }
         claims.as_ref().map_or(Ok(()), claims::check)?;
         self.check_assignment(manager, user.as_ref().and_then(Option::as_deref))?;
         let password = match password {
@@ -172,9 +151,10 @@ impl Accounts {
             None => None,
         };
         let change = |account: &mut Account| {
-            if account.is_external() && (email.is_some() || password.is_some()) {
+            if account.is_external() && (email.is_some() || email_verified.is_some() || password.is_some()) {
                 return Err(invalid("The address and the password of this account belong to its provider."));
             }
+            refuse_purged(account)?;
             let old_login = account.login.clone();
             email.as_ref().map_or(Ok(()), |email| account.set_email(email))?;
             // Reset codes may have been sent to the old address.
@@ -184,10 +164,13 @@ impl Accounts {
             {
                 account.epoch += 1;
             }
+            account.email_verified = email_verified.unwrap_or(account.email_verified);
             account.password = password.clone().or(account.password.take());
             account.claims = claims.clone().unwrap_or(std::mem::take(&mut account.claims));
             account.user = user.clone().unwrap_or(account.user.take());
-            if account.login.is_some() != account.password.is_some() {
+            if account.login.is_some() != account.password.is_some()
+                || account.email_verified && account.login.is_none()
+            {
                 return Err(invalid("A guest needs both `email` and `password`."));
             }
             Ok(())
@@ -206,9 +189,24 @@ impl Accounts {
         self.manage(manager, uid, delete).await.map(drop)
     }
 
+    /// Erases an account now, with the rows that it owns. It stays deleted if that fails.
+    pub async fn purge(&self, manager: Manager, uid: &str) -> Result<()> {
+        let purge = |account: &mut Account| {
+            account.purge();
+            Ok(())
+        };
+        self.manage(manager, uid, purge).await?;
+        self.host.erase(uid, Erasure::Everything).await.map_err(|error| {
+            unavailable(format!(
+                "The account is deleted, and the server tries to erase the rest every minute. {error}"
+            ))
+        })
+    }
+
     /// Lets a deleted account log in again.
     pub async fn restore(&self, manager: Manager, uid: &str) -> Result<AccountView> {
         let restore = |account: &mut Account| {
+            refuse_purged(account)?;
             account.deleted_at = None;
             Ok(())
         };
@@ -233,7 +231,7 @@ impl Accounts {
         }
         let expires_at = Time(self.host.now_ms() + RESET_CODE_MS);
         Ok(ResetCode {
-            code: self.issue_code(&account, None, expires_at).await?,
+            code: self.issue_code(Code::new(&account, None, expires_at)).await?,
             expires_at: expires_at.to_iso8601(),
         })
     }
@@ -290,6 +288,13 @@ impl Accounts {
             None => Ok(()),
         }
     }
+}
+
+fn refuse_purged(account: &Account) -> Result<()> {
+    if account.is_purged() {
+        return Err(AccountError::Conflict("The account is being erased.".to_owned()));
+    }
+    Ok(())
 }
 
 fn no_account(uid: &str) -> AccountError {

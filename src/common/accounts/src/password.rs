@@ -2,12 +2,16 @@
 
 use std::net::IpAddr;
 use std::num::NonZeroU32;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use aws_lc_rs::pbkdf2::{self, PBKDF2_HMAC_SHA256};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
+use unicode_normalization::UnicodeNormalization;
 
 use crate::error::{AccountError, Result, invalid, unavailable};
 use crate::host::Host;
@@ -19,21 +23,75 @@ const PASSWORD_CHARACTERS_MIN: usize = 8;
 const PASSWORD_BYTES_MAX: usize = 1024;
 /// Maximum number of hashes that are being computed or wait for that.
 const PENDING_MAX: usize = 128;
+/// Each step doubles the time. The last one takes seconds.
+const BCRYPT_COSTS: RangeInclusive<u32> = 4..=15;
 
-/// PBKDF2-HMAC-SHA-256 of a password.
-#[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct PasswordHash {
-    rounds: NonZeroU32,
-    salt: String,
-    hash: String,
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub(crate) enum PasswordHash {
+    /// PBKDF2-HMAC-SHA-256.
+    Pbkdf2 { rounds: NonZeroU32, salt: String, hash: String },
+    /// From another system. The first login replaces it.
+    Imported { bcrypt: String },
 }
 
 impl PasswordHash {
-    fn derive(password: &str, salt: String, rounds: NonZeroU32) -> Self {
-        let mut hash = [0; 32];
-        pbkdf2::derive(PBKDF2_HMAC_SHA256, rounds, salt.as_bytes(), password.as_bytes(), &mut hash);
-        Self { rounds, salt, hash: encode(hash) }
+    fn new(password: &str) -> Self {
+        let salt = random_text();
+        Self::Pbkdf2 { rounds: ROUNDS, hash: derive(password, &salt, ROUNDS), salt }
     }
+
+    /// A hash that no password has.
+    pub(crate) fn unusable() -> Self {
+        Self::Pbkdf2 { rounds: ROUNDS, salt: random_text(), hash: random_text() }
+    }
+
+    /// Checks the form of a bcrypt hash.
+    pub(crate) fn imported(text: String) -> Result<Self> {
+        // `$2x$` marks the hashes of an implementation that misread other characters than ASCII.
+        let has_version = ["$2a$", "$2b$", "$2y$"].iter().any(|version| text.starts_with(version));
+        let parts = text.parse::<bcrypt::HashParts>().ok().filter(|_| has_version);
+        if parts.is_some_and(|parts| BCRYPT_COSTS.contains(&parts.get_cost())) {
+            return Ok(Self::Imported { bcrypt: text });
+        }
+        Err(invalid(format!(
+            "`password_hash` must be a bcrypt hash: 60 characters that begin with $2a$, $2b$ or $2y$, with a cost from {} to {}.",
+            BCRYPT_COSTS.start(),
+            BCRYPT_COSTS.end()
+        )))
+    }
+
+    fn matches(&self, password: &str) -> bool {
+        match self {
+            Self::Pbkdf2 { rounds, salt, hash } => is_same(&derive(password, salt, *rounds), hash),
+            Self::Imported { bcrypt } => bcrypt::verify(password, bcrypt).unwrap_or(false),
+        }
+    }
+}
+
+fn derive(password: &str, salt: &str, rounds: NonZeroU32) -> String {
+    let mut hash = [0; 32];
+    pbkdf2::derive(PBKDF2_HMAC_SHA256, rounds, salt.as_bytes(), password.as_bytes(), &mut hash);
+    encode(hash)
+}
+
+/// The ways in which keyboards send the same characters. New hashes are of the first, and others of whichever was sent.
+fn unicode_forms(password: String) -> Vec<String> {
+    let mut forms = vec![password.nfc().collect()];
+    for form in [password.nfd().collect(), password] {
+        if !forms.contains(&form) {
+            forms.push(form);
+        }
+    }
+    forms
+}
+
+/// The outcome of checking a password.
+pub(crate) enum Checked {
+    Wrong,
+    Right,
+    /// It is right, and this should replace its imported hash.
+    Rehashed(PasswordHash),
 }
 
 /// Computes hashes off the threads of the network, on at most half of the processors.
@@ -41,22 +99,27 @@ pub(crate) struct Passwords {
     host: Arc<dyn Host>,
     turns: Arc<Semaphore>,
     pending: Semaphore,
+    /// How long the last check against one of our own hashes took.
+    usual_time: Arc<Mutex<Option<Duration>>>,
 }
 
 impl Passwords {
     pub(crate) fn new(host: Arc<dyn Host>) -> Self {
         let turns = std::thread::available_parallelism().map_or(1, |count| count.get().div_ceil(2));
-        Self { host, turns: Arc::new(Semaphore::new(turns)), pending: Semaphore::new(PENDING_MAX) }
+        Self {
+            host,
+            turns: Arc::new(Semaphore::new(turns)),
+            pending: Semaphore::new(PENDING_MAX),
+            usual_time: Arc::default(),
+        }
     }
 
     /// Checks the length of a new password, and hashes it.
     pub(crate) async fn hash(&self, password: String) -> Result<PasswordHash> {
-        if password.len() > PASSWORD_BYTES_MAX || password.chars().count() < PASSWORD_CHARACTERS_MIN {
-            return Err(invalid(format!(
-                "A password has at least {PASSWORD_CHARACTERS_MIN} characters and at most {PASSWORD_BYTES_MAX} bytes."
-            )));
-        }
-        self.in_turn(move || PasswordHash::derive(&password, random_text(), ROUNDS)).await
+        check_length(&password)?;
+        // Older servers compare the bytes that the client has sent.
+        let password = if self.host.is_upgraded() { password.nfc().collect() } else { password };
+        self.in_turn(move || PasswordHash::new(&password)).await
     }
 
     /// Checks the password of a login, and counts a failure. Takes as long without a stored hash, so that the time does
@@ -67,26 +130,26 @@ impl Passwords {
         stored: Option<PasswordHash>,
         client: IpAddr,
         name: String,
-    ) -> Result<bool> {
+    ) -> Result<Checked> {
         let wait = move |host: &dyn Host, name: &str| {
             host.login_wait(client, name).map_or(Ok(()), |seconds| Err(AccountError::TooMany(seconds)))
         };
         wait(&*self.host, &name)?;
         let host = Arc::clone(&self.host);
+        let usual_time = Arc::clone(&self.usual_time);
         let check = move || {
             // Guesses that were sent together have all passed the first check.
             wait(&*host, &name)?;
-            let stored = stored.unwrap_or_else(|| PasswordHash {
-                rounds: ROUNDS,
-                salt: random_text(),
-                hash: random_text(),
-            });
-            let is_right =
-                is_same(&PasswordHash::derive(&password, stored.salt, stored.rounds).hash, &stored.hash);
-            if !is_right {
+            let stored = stored.unwrap_or_else(PasswordHash::unusable);
+            let forms = unicode_forms(password);
+            if !forms.iter().any(|form| matches_in_usual_time(&stored, form, &usual_time)) {
                 host.note_failed_login(client, &name);
+                return Ok(Checked::Wrong);
             }
-            Ok(is_right)
+            Ok(match stored {
+                PasswordHash::Pbkdf2 { .. } => Checked::Right,
+                PasswordHash::Imported { .. } => Checked::Rehashed(PasswordHash::new(&forms[0])),
+            })
         };
         self.in_turn(check).await?
     }
@@ -102,4 +165,31 @@ impl Passwords {
         };
         spawn_blocking(work).await.map_err(|_| busy())
     }
+}
+
+pub(crate) fn check_length(password: &str) -> Result<()> {
+    if password.len() > PASSWORD_BYTES_MAX || password.chars().count() < PASSWORD_CHARACTERS_MIN {
+        return Err(invalid(format!(
+            "A password has at least {PASSWORD_CHARACTERS_MIN} characters and at most {PASSWORD_BYTES_MAX} bytes."
+        )));
+    }
+    Ok(())
+}
+
+/// An imported hash that is quicker than ours would reveal its account, so a wrong password waits for the difference.
+fn matches_in_usual_time(
+    stored: &PasswordHash,
+    password: &str,
+    usual_time: &Mutex<Option<Duration>>,
+) -> bool {
+    let began = Instant::now();
+    let is_right = stored.matches(password);
+    let known_time = *usual_time.lock();
+    match (stored, known_time) {
+        (PasswordHash::Pbkdf2 { .. }, _) => *usual_time.lock() = Some(began.elapsed()),
+        _ if is_right => {}
+        (_, Some(time)) => std::thread::sleep(time.saturating_sub(began.elapsed())),
+        (_, None) => return matches_in_usual_time(&PasswordHash::unusable(), password, usual_time),
+    }
+    is_right
 }

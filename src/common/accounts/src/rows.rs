@@ -3,6 +3,7 @@
 use chrono::{DateTime, SecondsFormat};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::json;
+use unicode_normalization::UnicodeNormalization;
 use uuid::Uuid;
 
 use crate::Object;
@@ -53,6 +54,9 @@ pub(crate) struct Account {
     pub provider: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub email: Option<String>,
+    /// Whether its user has shown that the address is theirs.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub email_verified: bool,
     /// [`login_of`] the address, if the account has a password.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub login: Option<String>,
@@ -90,6 +94,7 @@ impl Account {
             id: uid,
             provider: provider.to_owned(),
             email: None,
+            email_verified: false,
             login: None,
             password: None,
             claims: Object::new(),
@@ -112,22 +117,53 @@ impl Account {
 
     /// Checks an address, and makes it the name under which the account logs in.
     pub(crate) fn set_email(&mut self, email: &str) -> Result<()> {
-        let has_parts =
-            email.rsplit_once('@').is_some_and(|(name, domain)| !name.is_empty() && !domain.is_empty());
-        let is_odd = |character: char| character.is_whitespace() || character.is_control();
-        if !has_parts || email.len() > EMAIL_BYTES_MAX || email.contains(is_odd) {
-            return Err(invalid(format!(
-                "An e-mail address has the form name@domain, without spaces, and at most {EMAIL_BYTES_MAX} bytes."
-            )));
-        }
+        check_email(email)?;
+        let login = Some(login_of(email));
+        self.email_verified &= self.login == login;
         self.provider = PASSWORD.to_owned();
         self.email = Some(email.to_owned());
-        self.login = Some(login_of(email));
+        self.login = login;
         Ok(())
+    }
+
+    /// Leaves only what the erasure needs. The account counts as deleted in 1970, so that is due, and its address is free.
+    pub(crate) fn purge(&mut self) {
+        *self = Self {
+            epoch: self.epoch + 1,
+            user: self.user.take(),
+            deleted_at: Some(Time(0)),
+            ..Self::new(self.id.clone(), &self.provider, self.created_at.0)
+        };
+    }
+
+    pub(crate) fn is_purged(&self) -> bool {
+        self.deleted_at == Some(Time(0))
     }
 }
 
-/// The key under which an address is unique, whatever its case. It is a hash because keys are shorter than addresses.
+pub(crate) fn check_email(email: &str) -> Result<()> {
+    let has_parts =
+        email.rsplit_once('@').is_some_and(|(name, domain)| !name.is_empty() && !domain.is_empty());
+    let is_odd = |character: char| character.is_whitespace() || character.is_control();
+    if !has_parts || email.len() > EMAIL_BYTES_MAX || email.contains(is_odd) {
+        return Err(invalid(format!(
+            "An e-mail address has the form name@domain, without spaces, and at most {EMAIL_BYTES_MAX} bytes."
+        )));
+    }
+    Ok(())
+}
+
+/// An address in the form that is compared: in lower case, with composed characters.
+pub(crate) fn normalized(email: &str) -> String {
+    email.to_lowercase().nfc().collect()
+}
+
+/// The key under which an address is unique. It is a hash because keys are shorter than addresses.
 pub(crate) fn login_of(email: &str) -> String {
+    hash(normalized(email))
+}
+
+/// The key of an address in rows of version 0.1.0, which did not compose characters.
+pub(crate) fn former_login_of(email: &str) -> String {
     hash(email.to_lowercase())
 }

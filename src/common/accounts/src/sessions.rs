@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::error::{AccountError, Result};
+use crate::grants::Client;
 use crate::host::Table;
 use crate::provider::Provider;
 use crate::rows::{Account, Time};
@@ -46,13 +47,16 @@ pub struct User {
     pub provider: String,
     /// The e-mail address.
     pub email: Option<String>,
+    /// Whether the user of an account with a password has confirmed it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub email_verified: bool,
     /// The other fields of `auth`.
     pub claims: Object,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Session {
-    id: String,
+    pub id: String,
     /// The uid of an account, or the name of a database user.
     pub account: String,
     /// That of the account when its credential was checked.
@@ -63,8 +67,11 @@ pub(crate) struct Session {
     /// The hash of the newest secret, which has not been used yet.
     current: String,
     previous: Option<Rotation>,
-    created_at: Time,
-    expires_at: Time,
+    /// By which its owner recognizes the device.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user_agent: Option<String>,
+    pub created_at: Time,
+    pub expires_at: Time,
 }
 
 /// How the newest secret was made.
@@ -110,14 +117,21 @@ fn split(refresh_token: &str) -> Result<(&str, &str)> {
 
 impl Accounts {
     /// Begins a session for an account whose credential has been checked against this version of its row.
-    pub(crate) async fn begin_session(&self, account: &Account) -> Result<Tokens> {
-        self.store_session(&account.id, self.admitted_user(account).await?, account.epoch, None).await
+    pub(crate) async fn begin_session(&self, account: &Account, client: Client) -> Result<Tokens> {
+        let user = self.admitted_user(account).await?;
+        self.store_session(&account.id, user, account.epoch, None, client.user_agent).await
     }
 
     /// Begins a session for a database user who has proved the password with this [version](crate::Host::password_version).
     pub async fn begin_user_session(&self, name: &str, password_version: String) -> Result<Tokens> {
-        self.store_session(name, self.database_user(name, &password_version)?, 0, Some(password_version))
-            .await
+        self.store_session(
+            name,
+            self.database_user(name, &password_version)?,
+            0,
+            Some(password_version),
+            None,
+        )
+        .await
     }
 
     async fn store_session(
@@ -126,6 +140,7 @@ impl Accounts {
         user: User,
         epoch: u64,
         password_version: Option<String>,
+        user_agent: Option<String>,
     ) -> Result<Tokens> {
         let (family, secret, now_ms) = (random_text(), random_text(), self.host.now_ms());
         let session = Session {
@@ -135,6 +150,7 @@ impl Accounts {
             password_version,
             current: hash(&secret),
             previous: None,
+            user_agent,
             created_at: Time(now_ms),
             expires_at: Time(now_ms + SESSION_MS),
         };
@@ -174,10 +190,16 @@ impl Accounts {
     /// Describes a database user, unless its password has changed.
     pub(crate) fn database_user(&self, name: &str, password_version: &str) -> Result<User> {
         self.host.password_version(name).filter(|current| is_same(current, password_version)).ok_or(ENDED)?;
-        Ok(User { uid: name.to_owned(), provider: "database".to_owned(), email: None, claims: Object::new() })
+        Ok(User {
+            uid: name.to_owned(),
+            provider: "database".to_owned(),
+            email: None,
+            email_verified: false,
+            claims: Object::new(),
+        })
     }
 
-    async fn admitted_user(&self, account: &Account) -> Result<User> {
+    pub(crate) async fn admitted_user(&self, account: &Account) -> Result<User> {
         let provider = match account.is_external() {
             true => self.store.read::<Provider>(&account.provider).await?,
             false => None,

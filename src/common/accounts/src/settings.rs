@@ -4,8 +4,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use url::Url;
 
-use crate::error::{Result, invalid};
+use crate::common_passwords::is_common;
+use crate::error::{AccountError, Result, invalid};
 use crate::host::Table;
+use crate::password::check_length;
 use crate::store::{Row, damaged};
 use crate::{Accounts, Object};
 
@@ -26,12 +28,26 @@ pub struct Settings {
     pub signup: bool,
     /// Whether anybody may create an account without one.
     pub guests: bool,
-    /// The URLs at which a browser login may end.
+    /// The URLs at which a browser login may end, and to which links in mails may lead.
     pub redirect_urls: Vec<String>,
     /// The URL under which browsers reach the HTTP port.
     pub public_url: Option<String>,
     /// For how long an access token is valid.
     pub token_lifetime_sec: u64,
+    // Servers of version 0.1.0 refuse rows with the following fields, so these are left out while they have their defaults.
+    /// Whether a sign-up takes effect only when the link in its mail is opened.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub verify_email: bool,
+    /// Whether users may change their address and password, ask for a reset, and delete their account.
+    #[serde(skip_serializing_if = "is_true")]
+    pub self_service: bool,
+    /// Whether users may choose passwords that are easy to guess.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub allow_common_passwords: bool,
+}
+
+fn is_true(flag: &bool) -> bool {
+    *flag
 }
 
 impl Default for Settings {
@@ -42,6 +58,9 @@ impl Default for Settings {
             redirect_urls: Vec::new(),
             public_url: None,
             token_lifetime_sec: 900,
+            verify_email: false,
+            self_service: true,
+            allow_common_passwords: false,
         }
     }
 }
@@ -50,6 +69,21 @@ impl Default for Settings {
 struct SettingsRow {
     id: String,
     settings: Settings,
+    /// Stands for `allow_common_passwords`. Rows of version 0.1.0 lack it, so their applications go on accepting the passwords that they did.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    refuses_common_passwords: bool,
+}
+
+impl SettingsRow {
+    fn into_settings(self) -> Settings {
+        Settings { allow_common_passwords: !self.refuses_common_passwords, ..self.settings }
+    }
+
+    fn of(settings: Settings) -> Self {
+        let refuses_common_passwords = !settings.allow_common_passwords;
+        let settings = Settings { allow_common_passwords: false, ..settings };
+        Self { id: ID.to_owned(), settings, refuses_common_passwords }
+    }
 }
 
 impl Row for SettingsRow {
@@ -61,6 +95,25 @@ impl Row for SettingsRow {
 }
 
 impl Settings {
+    pub(crate) fn require_signup(&self, is_guest: bool) -> Result<()> {
+        let (is_allowed, setting) = if is_guest { (self.guests, "guests") } else { (self.signup, "signup") };
+        if is_allowed {
+            return Ok(());
+        }
+        Err(AccountError::Forbidden(format!("Signing up is switched off by the setting `{setting}`.")))
+    }
+
+    /// Checks a password that a user has chosen. Those of managers only need the length.
+    pub(crate) fn check_chosen_password(&self, password: &str, email: &str) -> Result<()> {
+        check_length(password)?;
+        if !self.allow_common_passwords && is_common(password, email) {
+            return Err(invalid(
+                "This password is too easy to guess. Choose another, such as a few unrelated words.",
+            ));
+        }
+        Ok(())
+    }
+
     fn with(&self, changes: &Object) -> Result<Self> {
         let Ok(Value::Object(mut fields)) = serde_json::to_value(self) else {
             return Err(damaged::<SettingsRow>());
@@ -100,14 +153,21 @@ impl Settings {
 impl Accounts {
     /// Returns the settings.
     pub async fn settings(&self) -> Result<Settings> {
-        Ok(self.store.read::<SettingsRow>(ID).await?.map(|row| row.settings).unwrap_or_default())
+        Ok(self.store.read::<SettingsRow>(ID).await?.map(SettingsRow::into_settings).unwrap_or_default())
     }
 
     /// Replaces some fields of the settings, and returns all of them.
     pub async fn change_settings(&self, changes: &Object) -> Result<Settings> {
         let change = |row: Option<SettingsRow>| {
-            let settings = row.map(|row| row.settings).unwrap_or_default().with(changes)?;
-            Ok((Some(SettingsRow { id: ID.to_owned(), settings: settings.clone() }), settings))
+            let former = row.map(SettingsRow::into_settings).unwrap_or_default();
+            let settings = former.with(changes)?;
+            if settings.verify_email && !former.verify_email {
+                self.mailer()?;
+            }
+            if !settings.self_service {
+                self.require_upgrade("Settings for `self_service`")?;
+            }
+            Ok((Some(SettingsRow::of(settings.clone())), settings))
         };
         self.store.change(ID, change).await
     }

@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use crate::error::{AccountError, Result, unavailable};
 use crate::host::{Host, Swap, Table};
+use crate::sessions::Session;
 
 /// Maximum length of a primary key in bytes.
 pub(crate) const ID_BYTES_MAX: usize = 127;
@@ -49,6 +50,10 @@ impl Store {
 
     pub(crate) async fn list<R: Row>(&self, after: &str, search: &str, limit: usize) -> Result<Vec<R>> {
         self.0.list(R::TABLE, after, search, limit).await?.iter().map(parse).collect()
+    }
+
+    pub(crate) async fn sessions_of(&self, uid: &str, limit: usize) -> Result<Vec<Session>> {
+        self.0.sessions_of(uid, limit).await?.iter().map(parse).collect()
     }
 
     /// Stores a row with a random id.

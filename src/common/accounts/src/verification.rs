@@ -8,7 +8,7 @@ use crate::host::Standing;
 use crate::jwt::{Jwt, MALFORMED, WRONG_SIGNATURE};
 use crate::provider::Provider;
 use crate::provider_claims::Purpose;
-use crate::rows::Account;
+use crate::rows::{Account, normalized};
 use crate::sessions::{ENDED, Session, User};
 use crate::{Accounts, Object};
 
@@ -46,11 +46,15 @@ impl User {
         // The list may have become shorter since the last login.
         let mut claims =
             select(&account.provider_claims, provider.into_iter().flat_map(Provider::claim_names));
+        if let Some(email) = account.email.as_deref().filter(|_| account.email_verified) {
+            claims.insert("email".to_owned(), normalized(email).into());
+        }
         claims.extend(account.claims.clone());
         Self {
             uid: account.id.clone(),
             provider: account.provider.clone(),
             email: account.email.clone(),
+            email_verified: account.email_verified,
             claims,
         }
     }
@@ -92,10 +96,12 @@ impl Accounts {
         })
     }
 
-    /// The e-mail address of a provider's account.
-    pub async fn email_of(&self, uid: &str, provider: &str) -> Result<Option<String>> {
+    /// The e-mail address of a provider's account, and whether it was verified here.
+    pub async fn email_of(&self, uid: &str, provider: &str) -> Result<Option<(String, bool)>> {
         let account = self.store.peek::<Account>(uid).await?;
-        Ok(account.filter(|account| account.provider == provider).and_then(|account| account.email))
+        Ok(account
+            .filter(|account| account.provider == provider)
+            .and_then(|account| Some((account.email?, account.email_verified))))
     }
 
     /// When an account was created, in milliseconds since 1970.

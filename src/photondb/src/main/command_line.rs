@@ -33,6 +33,7 @@ use crate::plugin::{self, PluginArguments};
 use crate::serve::access_arguments::AccessArguments;
 use crate::serve::alert_arguments::AlertArguments;
 use crate::serve::continuous_backup::ContinuousBackupArguments;
+use crate::serve::mail_arguments::MailArguments;
 use crate::serve::protocol_arguments::ProtocolArguments;
 use crate::serve::protocol_limit_arguments::ProtocolLimitArguments;
 use crate::serve::proxy::{self, ProxyArguments};
@@ -249,8 +250,8 @@ pub struct ServeArguments {
     #[arg(long, env = "PHOTONDB_NO_DEFAULT_BIND", value_parser = FalseyValueParser::new())]
     pub no_default_bind: bool,
 
-    /// Serve for development: listen only on the loopback addresses, log each query, and allow HTTP
-    /// requests from pages on localhost; cannot be used with --bind
+    /// Serve for development: listen only on the loopback addresses, log each query, show the mails of accounts
+    /// in the admin interface, and allow HTTP requests from pages on localhost; cannot be used with --bind
     #[arg(long, env = "PHOTONDB_DEV_MODE", value_parser = FalseyValueParser::new())]
     pub dev_mode: bool,
 
@@ -422,6 +423,9 @@ pub struct ServeArguments {
 
     #[command(flatten)]
     pub alerts: AlertArguments,
+
+    #[command(flatten)]
+    pub mail: MailArguments,
 
     #[command(flatten)]
     pub access: AccessArguments,

@@ -6,6 +6,8 @@ use std::time::Duration;
 pub const BODY_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Maximum size of a body for the routes of accounts, some of which need no login, in bytes.
 pub(crate) const AUTH_BODY_BYTES_MAX: usize = 64 * 1024;
+/// Maximum size of an import of accounts, in bytes.
+pub(crate) const ACCOUNT_IMPORT_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Maximum number of values in a JSON body that is parsed as a whole.
 pub const BODY_VALUES_MAX: usize = 8_000_000;
 /// Maximum number of values in a JSON document of a file.

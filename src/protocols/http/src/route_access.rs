@@ -36,6 +36,14 @@ const RESTRICTED: &[(Method, &str)] = &[
     (Method::GET, "/api/session"),
     (Method::POST, "/api/logout"),
     (Method::GET, "/api/auth/me"),
+    (Method::POST, "/api/auth/me/password"),
+    (Method::POST, "/api/auth/me/email"),
+    (Method::POST, "/api/auth/me/verification"),
+    (Method::POST, "/api/auth/me/signup"),
+    (Method::GET, "/api/auth/me/sessions"),
+    (Method::DELETE, "/api/auth/me/sessions"),
+    (Method::DELETE, "/api/auth/me/sessions/{id}"),
+    (Method::POST, "/api/auth/me/delete"),
     (Method::POST, "/api/auth/logout"),
 ];
 
@@ -43,6 +51,8 @@ const RESTRICTED: &[(Method, &str)] = &[
 const PUBLIC: &[&str] = &[
     "/api/auth/signup",
     "/api/auth/token",
+    "/api/auth/verify",
+    "/api/auth/password-reset",
     "/api/auth/logout",
     "/api/auth/jwks",
     "/v1/api/auth/login",

@@ -13,12 +13,13 @@ use photondb_datum::{Datum, Text, packed};
 use photondb_reql::ReqlError;
 use tokio::time::sleep;
 
+use super::leader_calls::require_server;
 use super::{SessionLease, Subject, now_ms};
 use crate::box_future::BoxFuture;
 use crate::context::Context;
 use crate::procedures::{Call, LeaderCall};
 use crate::process::ProcessState;
-use crate::protocol::{ClientSession, Ticket, is_internal};
+use crate::protocol::{ClientSession, Ticket};
 
 /// The name of the call, and of the task that makes it.
 const DISCONNECTIONS: &str = "disconnections";
@@ -81,9 +82,7 @@ impl LeaderCall for Disconnections {
         request: Bytes,
     ) -> BoxFuture<'a, Result<Bytes, ReqlError>> {
         Box::pin(async move {
-            if !is_internal(principal, SYSTEM_DATABASE) {
-                return Err(ReqlError::permission("Only servers may make this call."));
-            }
+            require_server(principal)?;
             let Ok(Datum::Array(users)) = packed::decode(request) else {
                 return Err(ReqlError::client("Expected the names of users."));
             };

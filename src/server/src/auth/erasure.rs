@@ -5,6 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use photondb_accounts::Erasure;
 use photondb_base::Cancel;
 use photondb_catalog::{AUTH_DATABASE, State, Table, User};
 use photondb_datum::pseudo::time;
@@ -60,6 +61,44 @@ pub fn erase_users(database: &Arc<OpenDatabase>, names: &[Text], cancel: &Cancel
         .cloned()
         .collect();
     eraser.erase_users(&state, due)?.into_iter().next().map_or(Ok(()), Err)
+}
+
+/// Deletes accounts for good, and erases them. If that fails, they stay deleted and the next rounds go on. Blocks.
+pub fn purge_accounts(database: &Arc<OpenDatabase>, uids: &[Text], cancel: &Cancel) -> Result<(), ReqlError> {
+    let eraser = Eraser::new(database, cancel);
+    let mark = "uid => r.table('accounts').get(uid).replace(row => r.branch(row.eq(null), null, \
+                row.pluck('id', 'provider', 'user', 'created_at').merge({epoch: row('epoch').default(0).add(1), deleted_at: r.epochTime(0)})))";
+    let end_sessions = "uid => r.table('sessions').getAll(uid, {index: 'account'}).delete()";
+    for uid in uids {
+        for function in [mark, end_sessions] {
+            eraser.query(function, &[Datum::String(uid.clone())])?;
+        }
+    }
+    uids.iter().try_for_each(|uid| erase_account(database, uid, Erasure::Everything, cancel))
+}
+
+/// Erases an account now, if its time is over. Blocks.
+pub(super) fn erase_account(
+    database: &Arc<OpenDatabase>,
+    uid: &Text,
+    extent: Erasure,
+    cancel: &Cancel,
+) -> Result<(), ReqlError> {
+    let eraser = Eraser::new(database, cancel);
+    let is_due = "(uid, due) => r.table('accounts').get(uid)('deleted_at').default(due).lt(due)";
+    if eraser.query(is_due, &[Datum::String(uid.clone()), eraser.due()])? != Datum::Bool(true) {
+        return Ok(());
+    }
+    match extent {
+        Erasure::Rows => {
+            cancel.scope(|| erase_owned(&database.sources, &database.catalog.state(), uid, |_| true))
+        }
+        Erasure::Everything => {
+            let mut failures = Vec::new();
+            eraser.erase_due_accounts(vec![uid.clone()], &mut failures)?;
+            failures.pop().map_or(Ok(()), Err)
+        }
+    }
 }
 
 /// Deletes a user's rows in all USER tables, so that a later user of that name does not get them. Blocks.
@@ -146,15 +185,21 @@ impl Eraser {
             if ids.is_empty() {
                 return Ok(failures);
             }
-            let erased = self.erase_data(&self.database.catalog.state(), ids, &mut failures)?;
-            let count = erased.len();
-            let delete = "(ids, due) => r.table('accounts').getAll(r.args(ids))\
-                          .replace(row => r.branch(row('deleted_at').default(due).lt(due), null, row), {ignoreWriteHook: true})";
-            if count > 0 {
-                self.query(delete, &[Datum::array(erased), due.clone()])?;
-                tracing::info!(count, "deleted accounts were erased");
-            }
+            self.erase_due_accounts(ids, &mut failures)?;
         }
+    }
+
+    /// Adds an error for each account that stays.
+    fn erase_due_accounts(&self, uids: Vec<Text>, failures: &mut Vec<ReqlError>) -> Result<(), ReqlError> {
+        let erased = self.erase_data(&self.database.catalog.state(), uids, failures)?;
+        let count = erased.len();
+        let delete = "(ids, due) => r.table('accounts').getAll(r.args(ids))\
+                      .replace(row => r.branch(row('deleted_at').default(due).lt(due), null, row), {ignoreWriteHook: true})";
+        if count > 0 {
+            self.query(delete, &[Datum::array(erased), self.due()])?;
+            tracing::info!(count, "deleted accounts were erased");
+        }
+        Ok(())
     }
 
     /// Deletes the rows that these uids own with their copies, and the keys that act for them. Returns the uids for which

@@ -252,11 +252,21 @@ fn revoked_by(table: &str, old: Option<&Datum>, new: Option<&Datum>) -> Option<(
         ACCOUNTS if old.is_some() && differs("provider_claims") => {
             Some((Subject::Account(id), ACCOUNT_CHANGED))
         }
+        // Rules see a verified address, and whether the account is a guest.
+        ACCOUNTS
+            if old.is_some() && (differs("provider") || verified_address(old) != verified_address(new)) =>
+        {
+            Some((Subject::Account(id), ACCOUNT_CHANGED))
+        }
         PROVIDERS if new.is_none() || differs("claims") || differs("user") => {
             Some((Subject::Provider(id), PROVIDER_CHANGED))
         }
         _ => None,
     }
+}
+
+fn verified_address(account: Option<&Datum>) -> Option<Datum> {
+    account.filter(|account| account.get("email_verified") == Some(Datum::Bool(true)))?.get("email")
 }
 
 #[cfg(test)]
@@ -282,6 +292,18 @@ mod tests {
             (SESSIONS, Some(""), None, Some(SESSION_ENDED)),
             (ACCOUNTS, None, Some(r#","claims":{},"deleted_at":null"#), None),
             (ACCOUNTS, Some(""), Some(r#","email":"a@example.com""#), None),
+            (
+                ACCOUNTS,
+                Some(r#","email":"a@b""#),
+                Some(r#","email":"a@b","email_verified":true"#),
+                Some(ACCOUNT_CHANGED),
+            ),
+            (
+                ACCOUNTS,
+                Some(r#","provider":"guest""#),
+                Some(r#","provider":"password""#),
+                Some(ACCOUNT_CHANGED),
+            ),
             (ACCOUNTS, None, Some(r#","deleted_at":1"#), Some(ACCOUNT_DELETED)),
             (ACCOUNTS, Some(""), None, Some(ACCOUNT_DELETED)),
             (ACCOUNTS, Some(r#","claims":{"tenant":1}"#), Some(r#","claims":{}"#), Some(ACCOUNT_CHANGED)),

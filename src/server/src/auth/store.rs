@@ -29,8 +29,8 @@ pub const SESSIONS: &str = "sessions";
 pub const PROVIDERS: &str = "providers";
 /// The table of settings.
 pub const SETTINGS: &str = "settings";
-/// The table of codes that can be used once.
-const CODES: &str = "codes";
+/// The table of codes that can be used once, and of queued mails.
+pub(super) const CODES: &str = "codes";
 
 /// All tables. Their primary key is `id`.
 const TABLES: &[&str] = &[KEYS, ACCOUNTS, SESSIONS, PROVIDERS, SETTINGS, CODES];

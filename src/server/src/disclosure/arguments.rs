@@ -3,7 +3,7 @@
 /// Replaces a secret.
 const HIDDEN: &str = "(hidden)";
 /// Flags with these words take a secret, unless they take a file.
-const SECRET_WORDS: [&str; 5] = ["credentials", "password", "secret", "token", "webhook"];
+const SECRET_WORDS: [&str; 6] = ["credentials", "password", "secret", "smtp", "token", "webhook"];
 
 /// Replaces the passwords, secrets and tokens in a command line.
 pub fn without_secrets(arguments: impl Iterator<Item = String>) -> Vec<String> {
@@ -41,6 +41,7 @@ mod tests {
             ("photondb --initial-password=a=b -o 1", "photondb --initial-password=(hidden) -o 1"),
             ("photondb --initial-password --initial-password", "photondb --initial-password (hidden)"),
             ("photondb --initial-password-file x", "photondb --initial-password-file x"),
+            ("photondb --smtp-url smtp://a:b@c", "photondb --smtp-url (hidden)"),
             ("photondb --directory=/secrets -o 1", "photondb --directory=/secrets -o 1"),
             (
                 "photondb --cluster-secret a --join-token=b",

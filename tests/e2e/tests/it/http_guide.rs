@@ -29,7 +29,12 @@ fn the_examples_of_the_guide_work() {
 
 #[test]
 fn the_examples_of_accounts_work() {
-    run_examples("docs/guide/accounts.md", 8);
+    run_examples_with("docs/guide/accounts.md", 6, &["--dev-mode"]);
+}
+
+#[test]
+fn the_examples_of_providers_work() {
+    run_examples("docs/guide/providers.md", 2);
 }
 
 #[test]
@@ -43,10 +48,15 @@ fn the_examples_of_the_change_log_work() {
 }
 
 fn run_examples(page: &str, examples_min: usize) {
+    run_examples_with(page, examples_min, &[]);
+}
+
+fn run_examples_with(page: &str, examples_min: usize, flags: &[&str]) {
     let guide = workspace_root().join(page);
     let blocks = blocks(&std::fs::read_to_string(guide).expect("the guide can be read"));
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let options = ServerOptions { http: true, ..ServerOptions::default() };
+    let arguments = flags.iter().map(|flag| (*flag).to_owned()).collect();
+    let options = ServerOptions { http: true, arguments, ..ServerOptions::default() };
     let server = Server::start_with(&folder.path().join("data"), &options).expect("the server starts");
     let address = format!("localhost:{}", server.http_port().expect("HTTP is on"));
     let mut examples = 0;

@@ -35,6 +35,7 @@ mod partitions;
 mod plugins;
 mod process;
 mod proxy;
+mod queued_mails;
 mod readme;
 mod regions;
 mod reql;

@@ -105,6 +105,25 @@ class Users(Case):
         sql("DROP USER 'otto' PURGE")
         self.assertEqual(sql("SELECT author FROM drafts WHERE _deleted"), [("otis",)])
 
+    def test_an_account_is_erased_by_its_uid(self) -> None:
+        admin = basic("admin", password_of("admin"))
+        account = {"email": "pia@example.com", "password": "a long secret"}
+        uid = post("/api/auth/accounts", account, admin)["uid"]
+        root = post("/api/auth/accounts", {**account, "email": "root@example.com", "user": "admin"}, admin)["uid"]
+        login = basic(account["email"], account["password"])
+        sql("CREATE USER TABLE diary (id int PRIMARY KEY)")
+        over_http("INSERT INTO diary VALUES (1)", login=login)
+        create_users("dora", role="dba")
+        create_users("sven", role="service")
+        self.refused("42501", f"DROP USER '{uid}' PURGE", login=basic("sven", password_of("sven")))
+        self.refused("42501", f"DROP USER '{root}' PURGE", login=basic("dora", password_of("dora")))
+        self.refused("42704", f"DROP USER '{uid}', 'nobody' PURGE", login=basic("dora", password_of("dora")))
+        self.assertEqual(over_http("SELECT id FROM diary", login=login), [[1]])
+        sql(f"DROP USER '{uid}' PURGE", "dora")
+        self.refused("401", "SELECT 1", login=login)
+        self.assertEqual(command("query", "r.table('diary').count()").strip(), "0")
+        self.assertEqual(post("/api/auth/accounts", {**account, "uid": uid}, admin)["uid"], uid)
+
     def test_concurrent_erasures_of_a_long_cycle_succeed(self) -> None:
         create_users("cyril", role="service")
         sql("CREATE USER TABLE ring (id int PRIMARY KEY, next int NOT NULL REFERENCES ring)")

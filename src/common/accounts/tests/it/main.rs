@@ -2,7 +2,10 @@
 
 mod browser;
 mod key_cache;
+mod mail;
 mod management;
+mod own_account;
+mod passwords;
 mod providers;
 mod sessions;
 mod support;

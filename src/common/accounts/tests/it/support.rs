@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use aws_lc_rs::hmac;
 use aws_lc_rs::rand::SystemRandom;
@@ -12,8 +12,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use parking_lot::Mutex;
 use photondb_accounts::{
-    AccountError, Accounts, Host, HostFuture, Manager, Object, ProviderRequest, ProviderResponse, Standing,
-    Swap, Table, Tokens,
+    AccountError, Accounts, Erasure, Host, HostFuture, KeptMail, Mailer, Manager, Object, ProviderRequest,
+    ProviderResponse, Standing, Swap, Table, Tokens,
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -22,6 +22,7 @@ use tokio::task::yield_now;
 pub const CLIENT: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 pub const ISSUER: &str = "https://login.example";
 pub const JWKS_URL: &str = "https://login.example/keys";
+pub const PASSWORD: &str = "correct horse";
 pub const SECRET: &str = "a secret of at least thirty-two bytes";
 pub const START_SEC: u64 = 1_800_000_000;
 
@@ -33,6 +34,8 @@ pub struct MemoryHost {
     /// What providers answer, by URL. A number is a status. Other URLs cannot be reached.
     pub documents: Mutex<BTreeMap<String, Value>>,
     pub requests: Mutex<Vec<String>>,
+    pub erasures: Mutex<Vec<(String, Erasure)>>,
+    mailer: OnceLock<Arc<Mailer>>,
 }
 
 impl MemoryHost {
@@ -58,6 +61,10 @@ impl Host for MemoryHost {
 
     fn is_upgraded(&self) -> bool {
         !self.has_older_servers.load(Ordering::Relaxed)
+    }
+
+    fn has_tables(&self) -> HostFuture<'_, bool> {
+        interleaved(|| true)
     }
 
     fn prepare(&self) -> HostFuture<'_, ()> {
@@ -88,6 +95,18 @@ impl Host for MemoryHost {
         interleaved(move || self.rows_of(table).into_iter().filter(is_later).take(limit).collect())
     }
 
+    fn count<'a>(&'a self, table: Table, after: &'a str) -> HostFuture<'a, usize> {
+        Box::pin(async move { Ok(self.list(table, after, "", usize::MAX).await?.len()) })
+    }
+
+    fn sessions_of<'a>(&'a self, uid: &'a str, limit: usize) -> HostFuture<'a, Vec<Value>> {
+        interleaved(move || {
+            let mut rows = self.rows_of(Table::Sessions);
+            rows.sort_by_key(|row| row["expires_at"]["epoch_time"].as_f64().map(|seconds| -seconds as i64));
+            rows.into_iter().filter(|row| row["account"] == uid).take(limit).collect()
+        })
+    }
+
     fn swap<'a>(&'a self, table: Table, id: &'a str, old: &'a Value, new: &'a Value) -> HostFuture<'a, Swap> {
         interleaved(move || {
             let (others, key) = (self.rows_of(table), (table, id.to_owned()));
@@ -109,6 +128,14 @@ impl Host for MemoryHost {
     /// Leaves the sessions, like a login that inserts its own a moment later.
     fn delete_sessions<'a>(&'a self, _: &'a str, _: u64) -> HostFuture<'a, ()> {
         interleaved(|| ())
+    }
+
+    fn erase<'a>(&'a self, uid: &'a str, extent: Erasure) -> HostFuture<'a, ()> {
+        interleaved(move || self.erasures.lock().push((uid.to_owned(), extent)))
+    }
+
+    fn mailer(&self) -> Option<Arc<Mailer>> {
+        self.mailer.get().cloned()
     }
 
     fn standing(&self, user: &str) -> Option<Standing> {
@@ -167,6 +194,45 @@ impl World {
         world
     }
 
+    /// With a mailer that keeps its mails.
+    pub async fn with_mail() -> Self {
+        let world = Self::new().await;
+        let mailer = Mailer::new(None, Some("Shop <no-reply@shop.example>"), true).expect("a mailer");
+        world.host.mailer.get_or_init(|| Arc::new(mailer));
+        world
+    }
+
+    pub async fn set(&self, settings: Value) {
+        self.accounts.change_settings(&from(settings)).await.expect("settings");
+    }
+
+    /// Delivers what is queued, and returns all mails, the newest first.
+    pub async fn mails(&self) -> Vec<KeptMail> {
+        self.accounts.deliver_mails().await.expect("delivered");
+        self.accounts.mail_status().await.expect("a status").items
+    }
+
+    /// The code in the newest mail, which must go to this address.
+    pub async fn code_for(&self, email: &str) -> String {
+        let mail = self.mails().await.swap_remove(0);
+        assert_eq!(mail.to, email);
+        let code = mail.text.lines().find_map(|line| line.split_once("Code: ").or(line.split_once("&code=")));
+        code.expect("a code").1.to_owned()
+    }
+
+    pub async fn member(&self, email: &str) -> Tokens {
+        let signup = from(json!({"email": email, "password": PASSWORD}));
+        self.accounts.sign_up(signup, CLIENT).await.expect("a member").expect("tokens")
+    }
+
+    pub async fn log_in(&self, email: &str, password: &str) -> Result<Tokens, AccountError> {
+        self.grant(json!({"grant_type": "password", "email": email, "password": password})).await
+    }
+
+    pub async fn reset(&self, code: &str, password: &str) -> Result<Tokens, AccountError> {
+        self.grant(json!({"grant_type": "reset_code", "code": code, "password": password})).await
+    }
+
     pub fn advance_sec(&self, seconds: u64) {
         self.host.elapsed_ms.fetch_add(seconds * 1000, Ordering::Relaxed);
     }
@@ -183,7 +249,7 @@ impl World {
     }
 
     pub async fn guest(&self) -> Tokens {
-        self.accounts.sign_up(from(json!({"guest": true})), CLIENT).await.expect("a guest")
+        self.accounts.sign_up(from(json!({"guest": true})), CLIENT).await.expect("a guest").expect("tokens")
     }
 
     pub async fn grant(&self, grant: Value) -> Result<Tokens, AccountError> {

@@ -10,6 +10,7 @@ pub mod entry;
 pub mod freed_memory;
 pub mod join_addresses;
 pub mod logging;
+pub mod mail_arguments;
 pub mod member;
 pub mod protocol_arguments;
 pub mod protocol_limit_arguments;
@@ -36,6 +37,7 @@ use photondb_base::limits::THREAD_STACK_BYTES;
 use photondb_catalog::{CatalogError, NameKind, check_name};
 use photondb_discovery::DiscoveryError;
 use photondb_server::alerts::Webhook;
+use photondb_server::auth::{Mailer, MailerError};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use thiserror::Error;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -112,6 +114,10 @@ pub enum ServeError {
     Password(#[source] Box<CommandError>),
     #[error("--alert-webhook needs a valid URL that begins with http:// or https://")]
     WebhookUrl,
+    #[error(transparent)]
+    Mailer(#[from] MailerError),
+    #[error("--mail-from needs --smtp-url")]
+    SenderWithoutServer,
     #[error("--backup-to: {0}")]
     BackupStore(#[source] Box<CommandError>),
     #[error("the final checkpoint failed: {0}; all acknowledged writes are safe in the log")]
@@ -160,10 +166,14 @@ fn configure(
     arguments: &ServeArguments,
     backup: Option<&ContinuousOptions>,
     webhook: Option<&Arc<Webhook>>,
+    mailer: Option<&Arc<Mailer>>,
 ) {
     sql::register(database);
     if let Some(webhook) = webhook {
         database.process().post_alerts_to(Arc::clone(webhook));
+    }
+    if let Some(mailer) = mailer {
+        database.process().send_mails_with(Arc::clone(mailer));
     }
     if let Some(path) = arguments.tls.cluster_tls_cert.clone() {
         let expiry = Box::new(move || photondb_tls::expiry_seconds(&path));
@@ -202,6 +212,7 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
     let backup =
         arguments.continuous_backup.options().map_err(|error| ServeError::BackupStore(error.into()))?;
     let webhook = arguments.alerts.webhook()?;
+    let mailer = arguments.mail.mailer(arguments.dev_mode)?;
     let notices = Notices::new(Arc::clone(&logs));
     notices.print_version()?;
     allow_many_files();
@@ -234,9 +245,10 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
         member::options(arguments, &server_options)?
     };
     freed_memory::watch(arguments.cache_size.bytes(), cluster.is_some())?;
+    let configure = &|database: &Database| {
+        configure(database, arguments, backup.as_ref(), webhook.as_ref(), mailer.as_ref())
+    };
     if let Some(cluster) = cluster {
-        let configure =
-            &|database: &Database| configure(database, arguments, backup.as_ref(), webhook.as_ref());
         return member::serve(
             arguments,
             &options,
@@ -248,7 +260,7 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
         );
     }
     let database = open(arguments, &options, &notices)?;
-    configure(&database, arguments, backup.as_ref(), webhook.as_ref());
+    configure(&database);
     if !allows_this_machine(&arguments.access.options().driver_networks) {
         tracing::warn!(
             "programs on this machine cannot connect as drivers, because 127.0.0.1 is not in --allow-from"

@@ -3,20 +3,25 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{FromRequestParts, State};
+use axum::extract::{FromRequestParts, Request, State};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use photondb_accounts::{
-    AccountChange, AccountView, Manager, NewAccount, Object, Page, PageRequest, ResetCode, Settings,
+    AccountChange, AccountView, ImportReport, Manager, NewAccount, Object, Page, PageRequest, ResetCode,
+    Settings,
 };
+use photondb_server::auth::mail_status;
 use photondb_server::protocol::Principal;
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::JsonBody;
+use crate::body;
 use crate::caller::Caller;
 use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::extract::{PathParameters, QueryParameters};
+use crate::limits::ACCOUNT_IMPORT_BYTES_MAX;
 
 type Server = State<Arc<Shared>>;
 type Answer<T> = Result<Json<T>, HttpError>;
@@ -85,6 +90,31 @@ pub(super) async fn create(
     Ok((StatusCode::CREATED, Json(account)))
 }
 
+pub(super) async fn import(
+    State(shared): Server,
+    AccountManager(manager, author): AccountManager,
+    request: Request,
+) -> Answer<ImportReport> {
+    let (parts, body) = request.into_parts();
+    let bytes = body::read_at_most(&parts.headers, body, ACCOUNT_IMPORT_BYTES_MAX).await?;
+    let report = shared.context.accounts.import(manager, body::json(&parts.headers, &bytes)?).await?;
+    shared.context.process.audit.note(
+        &author,
+        "account",
+        format!("{} accounts were imported.", report.imported),
+    );
+    Ok(Json(report))
+}
+
+/// The kept mails contain codes for any account, so only those who control all accounts get them.
+pub(super) async fn mail(State(shared): Server, Administrator(manager, _): Administrator) -> Answer<Value> {
+    let mut status = mail_status(&shared.context).await?;
+    if manager != Manager::System {
+        status["items"] = json!([]);
+    }
+    Ok(Json(status))
+}
+
 pub(super) async fn account(
     State(shared): Server,
     _: AccountManager,
@@ -105,13 +135,26 @@ pub(super) async fn change(
     Ok(Json(account))
 }
 
+#[derive(Deserialize)]
+pub(super) struct Deletion {
+    #[serde(default)]
+    purge: bool,
+}
+
 pub(super) async fn delete(
     State(shared): Server,
     AccountManager(manager, author): AccountManager,
     PathParameters(uid): PathParameters<String>,
+    QueryParameters(deletion): QueryParameters<Deletion>,
 ) -> Result<StatusCode, HttpError> {
-    shared.context.accounts.delete(manager, &uid).await?;
-    shared.context.process.audit.note(&author, "account", format!("Account `{uid}` was deleted."));
+    let accounts = &shared.context.accounts;
+    let audit = &shared.context.process.audit;
+    accounts.delete(manager, &uid).await?;
+    audit.note(&author, "account", format!("Account `{uid}` was deleted."));
+    if deletion.purge {
+        accounts.purge(manager, &uid).await?;
+        audit.note(&author, "account", format!("Account `{uid}` was erased."));
+    }
     Ok(StatusCode::NO_CONTENT)
 }
 

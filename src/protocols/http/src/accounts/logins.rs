@@ -8,13 +8,13 @@ use axum::extract::{FromRequestParts, Request, State};
 use axum::http::StatusCode;
 use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
-use axum::response::Redirect;
-use photondb_accounts::{BrowserLogin, Callback, Grant, Object, Signup, Tokens, User};
+use axum::response::{IntoResponse, Redirect, Response};
+use photondb_accounts::{BrowserLogin, Callback, Grant, Object, ResetRequest, Signup, Tokens, User};
 use photondb_web::called;
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::JsonBody;
+use super::{JsonBody, accepted, client_of};
 use crate::body;
 use crate::caller::Caller;
 use crate::connection::Peer;
@@ -29,13 +29,36 @@ struct Logout {
     refresh_token: Option<String>,
 }
 
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Confirmation {
+    code: String,
+}
+
 pub(super) async fn sign_up(
     State(shared): State<Arc<Shared>>,
     parts: Parts,
     JsonBody(signup): JsonBody<Signup>,
-) -> Result<(StatusCode, Json<Tokens>), HttpError> {
+) -> Result<Response, HttpError> {
+    let tokens = shared.context.accounts.sign_up(signup, client_of(&parts)?).await?;
+    Ok(tokens.map_or_else(accepted, |tokens| (StatusCode::CREATED, Json(tokens)).into_response()))
+}
+
+pub(super) async fn verify(
+    State(shared): State<Arc<Shared>>,
+    JsonBody(confirmation): JsonBody<Confirmation>,
+) -> Result<Json<Value>, HttpError> {
+    Ok(Json(json!({ "email": shared.context.accounts.confirm_address(&confirmation.code).await? })))
+}
+
+pub(super) async fn request_reset(
+    State(shared): State<Arc<Shared>>,
+    parts: Parts,
+    JsonBody(request): JsonBody<ResetRequest>,
+) -> Result<Response, HttpError> {
     let client = Peer::of_request(&parts.extensions)?.client.ip();
-    Ok((StatusCode::CREATED, Json(shared.context.accounts.sign_up(signup, client).await?)))
+    shared.context.accounts.request_reset(request, client).await?;
+    Ok(accepted())
 }
 
 pub(super) async fn token(
@@ -43,8 +66,7 @@ pub(super) async fn token(
     parts: Parts,
     JsonBody(grant): JsonBody<Grant>,
 ) -> Result<Json<Tokens>, HttpError> {
-    let client = Peer::of_request(&parts.extensions)?.client.ip();
-    Ok(Json(shared.context.accounts.log_in(grant, client).await?))
+    Ok(Json(shared.context.accounts.log_in(grant, client_of(&parts)?).await?))
 }
 
 /// Ends the session of a refresh token, or else that of the access token.
@@ -76,8 +98,8 @@ pub(super) async fn me(State(shared): State<Arc<Shared>>, caller: Caller) -> Res
     let mut take = |name| claims.remove(name).as_ref().and_then(Value::as_str).map(str::to_owned);
     let (uid, provider) =
         take("uid").zip(take("provider")).ok_or_else(|| HttpError::unauthorized("No user is logged in."))?;
-    let email = shared.context.accounts.email_of(&uid, &provider).await?;
-    Ok(Json(User { uid, provider, email, claims }))
+    let (email, is_verified) = shared.context.accounts.email_of(&uid, &provider).await?.unzip();
+    Ok(Json(User { uid, provider, email, email_verified: is_verified == Some(true), claims }))
 }
 
 pub(super) async fn jwks(State(shared): State<Arc<Shared>>) -> Result<Json<Value>, HttpError> {

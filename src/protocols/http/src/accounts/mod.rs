@@ -2,17 +2,23 @@
 
 mod administration;
 mod logins;
+mod own_account;
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::{FromRequest, Request};
 use axum::http::StatusCode;
+use axum::http::header::USER_AGENT;
+use axum::http::request::Parts;
+use axum::response::{IntoResponse, Response};
 use axum::routing::{delete, get, post, put};
-use photondb_accounts::AccountError;
+use axum::{Json, Router};
+use photondb_accounts::{AccountError, Client};
 use serde::de::DeserializeOwned;
+use serde_json::json;
 
 use crate::body;
+use crate::connection::Peer;
 use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::limits::AUTH_BODY_BYTES_MAX;
@@ -24,6 +30,15 @@ pub(crate) fn routes() -> Router<Arc<Shared>> {
         .route("/api/auth/token", post(logins::token))
         .route("/api/auth/logout", post(logins::log_out))
         .route("/api/auth/me", get(logins::me))
+        .route("/api/auth/verify", post(logins::verify))
+        .route("/api/auth/password-reset", post(logins::request_reset))
+        .route("/api/auth/me/password", post(own_account::change_password))
+        .route("/api/auth/me/email", post(own_account::change_address))
+        .route("/api/auth/me/verification", post(own_account::request_verification))
+        .route("/api/auth/me/signup", post(own_account::sign_up))
+        .route("/api/auth/me/sessions", get(own_account::sessions).delete(own_account::end_other_sessions))
+        .route("/api/auth/me/sessions/{id}", delete(own_account::end_session))
+        .route("/api/auth/me/delete", post(own_account::delete))
         .route("/api/auth/jwks", get(logins::jwks))
         .route("/api/auth/authorize", get(logins::authorize))
         .route("/api/auth/callback", get(logins::callback).post(logins::posted_callback))
@@ -32,10 +47,22 @@ pub(crate) fn routes() -> Router<Arc<Shared>> {
         .route("/api/auth/accounts/{uid}/restore", post(admin::restore))
         .route("/api/auth/accounts/{uid}/reset-code", post(admin::reset_code))
         .route("/api/auth/accounts/{uid}/sessions", delete(admin::end_sessions))
+        .route("/api/auth/import", post(admin::import))
+        .route("/api/auth/mail", get(admin::mail))
         .route("/api/auth/providers", get(admin::providers))
         .route("/api/auth/providers/{name}", put(admin::set_provider).delete(admin::remove_provider))
         .route("/api/auth/settings", get(admin::settings).patch(admin::change_settings))
         .route("/api/auth/signing-keys", post(admin::rotate_signing_key))
+}
+
+fn client_of(parts: &Parts) -> Result<Client, HttpError> {
+    let user_agent = parts.headers.get(USER_AGENT).and_then(|value| value.to_str().ok());
+    Ok(Client::new(Peer::of_request(&parts.extensions)?.client.ip(), user_agent))
+}
+
+/// The answer to a request that is not finished yet, which tells nothing else.
+fn accepted() -> Response {
+    (StatusCode::ACCEPTED, Json(json!({}))).into_response()
 }
 
 /// A small JSON body.

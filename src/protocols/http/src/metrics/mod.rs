@@ -38,6 +38,15 @@ pub(crate) async fn respond(shared: Arc<Shared>) -> Result<Response, HttpError> 
     Ok(([(CONTENT_TYPE, TEXT_FORMAT)], text).into_response())
 }
 
+fn mail(context: &Context, families: &mut Families) {
+    let Some(status) = context.process.mailer.get().map(|mailer| mailer.status()) else { return };
+    let outcomes = [("sent", status.sent), ("refused", status.refused), ("failed", status.failed_attempts)];
+    for (outcome, count) in outcomes {
+        let help = "Attempts to send the mails of accounts. After a failed one, the mail stays in the queue.";
+        families.counter("photondb_mail_attempts_total", help, &[("outcome", outcome)], count as f64);
+    }
+}
+
 fn collect(shared: &Shared) -> Result<String, HttpError> {
     let context = &shared.context;
     let mut families = Families::default();
@@ -52,6 +61,7 @@ fn collect(shared: &Shared) -> Result<String, HttpError> {
         &[],
         context.process.metrics.webhook_failures.get() as f64,
     );
+    mail(context, &mut families);
     process::collect(context, &mut families);
     if let Some(database) = context.backend.database() {
         storage::engine(&database.engine.statistics(), &mut families);

@@ -7,10 +7,28 @@ use super::schemas::{boolean, closed, list, number, object, or_null, string};
 /// Returns the schemas with their names.
 pub(super) fn all() -> Vec<(&'static str, Value)> {
     let page = |item| object(&[("items", list(item)), ("next", or_null(string()))], &["items", "next"]);
-    let account_fields =
-        [("email", string()), ("password", string()), ("claims", claims()), ("user", or_null(string()))];
-    vec![
-        ("Signup", closed(object(&[("email", string()), ("password", string()), ("guest", boolean())], &[]))),
+    let account_fields = [
+        ("email", string()),
+        ("email_verified", boolean()),
+        ("password", string()),
+        ("claims", claims()),
+        ("user", or_null(string())),
+    ];
+    let imported_fields = ["uid", "password_hash", "created_at"].map(|name| (name, string()));
+    let new_account = closed(object(&[&account_fields[..], &imported_fields].concat(), &["email"]));
+    let mut schemas = vec![
+        (
+            "Signup",
+            closed(object(
+                &[
+                    ("email", string()),
+                    ("password", string()),
+                    ("guest", boolean()),
+                    ("redirect_uri", string()),
+                ],
+                &[],
+            )),
+        ),
         ("Grant", grant()),
         (
             "Callback",
@@ -18,12 +36,21 @@ pub(super) fn all() -> Vec<(&'static str, Value)> {
         ),
         ("Tokens", tokens()),
         ("Logout", closed(object(&[("refresh_token", string())], &[]))),
-        ("User", object(&user_fields(), &["uid", "provider", "email", "claims"])),
+        ("User", user()),
         ("KeySet", object(&[("keys", list(json!({ "type": "object" })))], &["keys"])),
         ("SigningKey", object(&[("kid", string())], &["kid"])),
         ("Account", account()),
         ("Accounts", page(account())),
-        ("NewAccount", closed(object(&account_fields, &["email", "password"]))),
+        ("NewAccount", new_account.clone()),
+        ("AccountImport", closed(all_required(&[("accounts", list(new_account))]))),
+        (
+            "AccountImportReport",
+            all_required(&[
+                ("imported", number()),
+                ("errors", list(all_required(&[("index", number()), ("message", string())]))),
+            ]),
+        ),
+        ("MailStatus", mail_status()),
         ("AccountChange", closed(object(&account_fields, &[]))),
         ("ResetCode", object(&[("code", string()), ("expires_at", string())], &["code", "expires_at"])),
         (
@@ -33,7 +60,44 @@ pub(super) fn all() -> Vec<(&'static str, Value)> {
         ("Provider", stored_provider()),
         ("Providers", page(stored_provider())),
         ("LoginSettings", settings()),
+    ];
+    schemas.extend(self_service());
+    schemas
+}
+
+fn self_service() -> Vec<(&'static str, Value)> {
+    let texts = |required: &[&str], optional: &[&str]| {
+        let fields: Vec<_> = required.iter().chain(optional).map(|name| (*name, string())).collect();
+        closed(object(&fields, required))
+    };
+    let mut session =
+        ["id", "created_at", "last_used_at", "expires_at"].map(|name| (name, string())).to_vec();
+    session.extend([("current", boolean()), ("user_agent", or_null(string()))]);
+    let sessions =
+        [("items", list(all_required(&session))), ("next", or_null(string())), ("truncated", boolean())];
+    vec![
+        ("Accepted", object(&[], &[])),
+        ("Address", texts(&["email"], &[])),
+        ("Confirmation", texts(&["code"], &[])),
+        ("MailLink", texts(&[], &["redirect_uri"])),
+        ("NewAddress", texts(&["email", "password"], &["redirect_uri"])),
+        ("OwnDeletion", texts(&[], &["password"])),
+        ("OwnSessions", object(&sessions, &["items", "next"])),
+        ("PasswordChange", texts(&["current_password", "password"], &[])),
+        ("ResetRequest", texts(&["email"], &["redirect_uri"])),
     ]
+}
+
+fn mail_status() -> Value {
+    let mail = all_required(&["to", "subject", "text", "sent_at"].map(|name| (name, string())));
+    let mut fields = ["waiting", "sent", "refused", "failed_attempts"].map(|name| (name, number())).to_vec();
+    fields.extend([
+        ("mode", json!({ "enum": ["smtp", "dev", "off"] })),
+        ("from", or_null(string())),
+        ("error", or_null(string())),
+        ("items", list(mail)),
+    ]);
+    all_required(&fields)
 }
 
 fn claims() -> Value {
@@ -41,13 +105,23 @@ fn claims() -> Value {
 }
 
 fn user_fields() -> Vec<(&'static str, Value)> {
-    vec![("uid", string()), ("provider", string()), ("email", or_null(string())), ("claims", claims())]
+    vec![
+        ("uid", string()),
+        ("provider", string()),
+        ("email", or_null(string())),
+        ("email_verified", boolean()),
+        ("claims", claims()),
+    ]
+}
+
+fn user() -> Value {
+    object(&user_fields(), &["uid", "provider", "email", "claims"])
 }
 
 fn account() -> Value {
     let mut fields = user_fields();
     fields.extend([("user", or_null(string())), ("created_at", string()), ("deleted_at", or_null(string()))]);
-    all_required(&fields)
+    object(&fields, &["uid", "provider", "email", "claims", "user", "created_at", "deleted_at"])
 }
 
 fn grant() -> Value {
@@ -71,7 +145,7 @@ fn tokens() -> Value {
         ("token_type", json!({ "const": "Bearer" })),
         ("expires_in", number()),
         ("refresh_token", string()),
-        ("user", all_required(&user_fields())),
+        ("user", user()),
     ])
 }
 
@@ -103,6 +177,9 @@ fn settings() -> Value {
         ("redirect_urls", list(string())),
         ("public_url", or_null(string())),
         ("token_lifetime_sec", json!({ "type": "integer", "minimum": 1, "maximum": 86400 })),
+        ("verify_email", boolean()),
+        ("self_service", boolean()),
+        ("allow_common_passwords", boolean()),
     ];
     closed(object(&fields, &[]))
 }

@@ -31,7 +31,8 @@ pub(super) enum Payload {
 /// Name, schema and description of a parameter in the query string.
 type QueryParameter = (&'static str, fn() -> Value, &'static str);
 
-pub(super) const QUERY_PARAMETERS: [QueryParameter; 40] = [
+pub(super) const QUERY_PARAMETERS: [QueryParameter; 41] = [
+    ("purge", || json!({"type":"boolean"}), "Whether to erase at once, instead of after 30 days."),
     (
         "filter",
         || json!({"type":"string","contentMediaType":"application/json"}),
@@ -118,6 +119,10 @@ const PAGE: &[(&str, &str, &[Payload])] = &[("200", "The documents.", &[Payload:
 const DOCUMENT: &[(&str, &str, &[Payload])] = &[("200", "The document.", &[Payload::Json("Document")])];
 const SESSION: &[(&str, &str, &[Payload])] = &[("200", "The current user.", &[Payload::Json("Session")])];
 const ACCOUNT: &[(&str, &str, &[Payload])] = &[("200", "The account.", &[Payload::Json("Account")])];
+const MAIL_QUEUED: (&str, &str, &[Payload]) =
+    ("202", "A mail with the next step may follow.", &[Payload::Json("Accepted")]);
+const USER_OR_MAIL: &[(&str, &str, &[Payload])] =
+    &[("200", "The changed user.", &[Payload::Json("User")]), MAIL_QUEUED];
 const LOGIN_SETTINGS: &[(&str, &str, &[Payload])] =
     &[("200", "The settings.", &[Payload::Json("LoginSettings")])];
 const REDIRECT: &[(&str, &str, &[Payload])] = &[("303", "The next page of the login is in `Location`.", &[])];
@@ -201,10 +206,20 @@ operations! {
     "get" "/api/auth/keys" "keys" "keys" "A page of API keys, without their secrets." [&["after", "limit"]] [] &[("200", "The keys, ordered by id.", &[Payload::Json("Keys")])];
     "post" "/api/auth/keys" "createKey" "keys" "Creates an API key. Its secret is returned only once." [] [Payload::Json("NewKey")] &[("201", "The new key.", &[Payload::Json("Key")])];
     "delete" "/api/auth/keys/{id}" "revokeKey" "keys" "Revokes an API key, and closes its connections." [] [] NOTHING;
-    "post" "/api/auth/signup" "signUp" "accounts" "Creates an account and logs it in, if the settings allow that." [] [Payload::Json("Signup")] &[("201", "The tokens.", &[Payload::Json("Tokens")])];
+    "post" "/api/auth/signup" "signUp" "accounts" "Creates an account and logs it in, if the settings allow that." [] [Payload::Json("Signup")] &[("201", "The tokens.", &[Payload::Json("Tokens")]), MAIL_QUEUED];
+    "post" "/api/auth/verify" "verifyAddress" "accounts" "Confirms an address with the code of its mail." [] [Payload::Json("Confirmation")] &[("200", "The address.", &[Payload::Json("Address")])];
+    "post" "/api/auth/password-reset" "requestReset" "accounts" "Mails a reset code, if the address has an account." [] [Payload::Json("ResetRequest")] &[MAIL_QUEUED];
     "post" "/api/auth/token" "token" "accounts" "Exchanges a password, a token or a code for tokens." [] [Payload::Json("Grant")] &[("200", "The tokens.", &[Payload::Json("Tokens")])];
     "post" "/api/auth/logout" "endSession" "accounts" "Ends the session of the refresh token, or else that of the access token." [] [Payload::Json("Logout")] NOTHING;
     "get" "/api/auth/me" "me" "accounts" "The caller as row rules see it." [] [] &[("200", "The user.", &[Payload::Json("User")])];
+    "post" "/api/auth/me/password" "changeOwnPassword" "accounts" "Replaces the caller's password and sessions." [] [Payload::Json("PasswordChange")] &[("200", "The tokens of a new session.", &[Payload::Json("Tokens")])];
+    "post" "/api/auth/me/email" "changeOwnAddress" "accounts" "Changes the caller's address, once it is confirmed." [] [Payload::Json("NewAddress")] USER_OR_MAIL;
+    "post" "/api/auth/me/verification" "requestVerification" "accounts" "Mails the code for the caller's address again." [] [Payload::Json("MailLink")] &[MAIL_QUEUED];
+    "post" "/api/auth/me/signup" "signUpGuest" "accounts" "Gives a guest an address and a password." [] [Payload::Json("NewAddress")] USER_OR_MAIL;
+    "get" "/api/auth/me/sessions" "ownSessions" "accounts" "The caller's sessions." [] [] &[("200", "The sessions, the last used one first.", &[Payload::Json("OwnSessions")])];
+    "delete" "/api/auth/me/sessions" "endOtherSessions" "accounts" "Ends the caller's other sessions." [] [] NOTHING;
+    "delete" "/api/auth/me/sessions/{id}" "endOwnSession" "accounts" "Ends one of the caller's sessions." [] [] NOTHING;
+    "post" "/api/auth/me/delete" "deleteOwnAccount" "accounts" "Erases the caller's account and rows." [] [Payload::Json("OwnDeletion")] &[("204", "They are erased.", &[]), ("202", "The account is deleted, and some rows will be erased later.", &[Payload::Json("Accepted")])];
     "get" "/api/auth/jwks" "jwks" "accounts" "The public keys that verify access tokens." [] [] &[("200", "The keys.", &[Payload::Json("KeySet")])];
     "get" "/api/auth/authorize" "authorize" "accounts" "Begins a browser login at a provider." [&["provider", "redirect_uri", "code_challenge", "state"]] [] REDIRECT;
     "get" "/api/auth/callback" "callback" "accounts" "Returns the browser from a provider to the application." [&["state", "code", "error", "error_description"]] [] REDIRECT;
@@ -213,10 +228,12 @@ operations! {
     "post" "/api/auth/accounts" "createAccount" "accounts" "Creates an account." [] [Payload::Json("NewAccount")] &[("201", "The new account.", &[Payload::Json("Account")])];
     "get" "/api/auth/accounts/{uid}" "account" "accounts" "An account." [] [] ACCOUNT;
     "patch" "/api/auth/accounts/{uid}" "changeAccount" "accounts" "Changes an account. A new address, password or user ends its sessions." [] [Payload::Json("AccountChange")] ACCOUNT;
-    "delete" "/api/auth/accounts/{uid}" "deleteAccount" "accounts" "Marks an account as deleted. It is erased after 30 days." [] [] NOTHING;
+    "delete" "/api/auth/accounts/{uid}" "deleteAccount" "accounts" "Marks an account as deleted. It is erased after 30 days, or at once." [&["purge"]] [] NOTHING;
     "post" "/api/auth/accounts/{uid}/restore" "restoreAccount" "accounts" "Lets a deleted account log in again." [] [] ACCOUNT;
     "post" "/api/auth/accounts/{uid}/reset-code" "resetCode" "accounts" "Issues a code that sets a new password." [] [] &[("200", "The code.", &[Payload::Json("ResetCode")])];
     "delete" "/api/auth/accounts/{uid}/sessions" "endSessions" "accounts" "Ends all sessions of an account." [] [] NOTHING;
+    "post" "/api/auth/import" "importAccounts" "accounts" "Creates accounts with their uids and bcrypt hashes." [] [Payload::Json("AccountImport")] &[("200", "What was imported, and what was not.", &[Payload::Json("AccountImportReport")])];
+    "get" "/api/auth/mail" "mailStatus" "accounts" "How the leader's mails have fared." [] [] &[("200", "The counters, and in development the mails.", &[Payload::Json("MailStatus")])];
     "get" "/api/auth/providers" "providers" "accounts" "The identity providers, without their secrets." [] [] &[("200", "All providers.", &[Payload::Json("Providers")])];
     "put" "/api/auth/providers/{name}" "putProvider" "accounts" "Adds or replaces a provider. Secrets that are left out are kept." [] [Payload::Json("NewProvider")] &[("200", "The provider.", &[Payload::Json("Provider")])];
     "delete" "/api/auth/providers/{name}" "deleteProvider" "accounts" "Removes a provider. Its accounts remain." [] [] NOTHING;

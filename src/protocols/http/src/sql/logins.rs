@@ -135,7 +135,7 @@ async fn describe_user(shared: &Shared, principal: &Principal) -> Result<Value, 
             let accounts = &shared.context.accounts;
             let provider = principal.auth().get("provider").and_then(|provider| provider.as_text().cloned());
             let email = accounts.email_of(&uid, provider.as_deref().unwrap_or_default()).await?;
-            (email, accounts.created_at_ms(&uid).await?, None)
+            (email.map(|(email, _)| email), accounts.created_at_ms(&uid).await?, None)
         }
     };
     Ok(json!({

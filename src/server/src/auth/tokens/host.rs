@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use photondb_accounts::{
-    AccountError, Host, HostFuture, ProviderRequest, ProviderResponse, Standing, Swap, Table,
+    AccountError, Erasure, Host, HostFuture, Mailer, ProviderRequest, ProviderResponse, Standing, Swap, Table,
 };
 use photondb_base::{Cancel, SystemRandom};
 use photondb_catalog::{APP, AUTH_DATABASE, Role, State};
@@ -17,6 +17,7 @@ use photondb_frames::QueryError;
 use photondb_reql::{Constraint, ErrorKind, Reason};
 use serde_json::Value;
 
+use crate::auth::leader_calls::{ask_leader, erasure_call};
 use crate::auth::now_ms;
 use crate::context::Context;
 use crate::protocol::{Identity, LoginError};
@@ -34,6 +35,9 @@ const LIST: &str = "(table, after, search, limit) => r.table(table)
     .between(after, r.maxval, {leftBound: 'open'}).orderBy({index: 'id'})
     .filter(row => search.eq('').or(row('id').add(' ', row('email').default('')).downcase().split(search).count().gt(1)))
     .limit(limit)";
+const COUNT: &str = "(table, after) => r.table(table).between(after, r.maxval, {leftBound: 'open'}).count()";
+const SESSIONS_OF: &str = "(table, uid, limit) => r.table(table).getAll(uid, {index: 'account'})
+    .orderBy(r.desc('expires_at')).limit(limit)";
 const SWAP: &str = "(table, id, expected, replacement) => r.table(table).get(id)
     .replace(row => r.branch(row.eq(expected), replacement, r.error('The row has changed.')))";
 const DELETE_SESSIONS: &str = "(table, uid, epoch) => r.table(table).getAll(uid, {index: 'account'})
@@ -64,12 +68,8 @@ impl ServerHost {
     /// database.
     async fn run(&self, function: &str, table: Table, arguments: &[Value]) -> Result<Value, AccountError> {
         let context = self.context()?;
-        let is_missing = || self.state().is_some_and(|state| state.database(AUTH_DATABASE).is_err());
-        if is_missing() {
-            context.backend.catch_up().await;
-            if is_missing() {
-                return Ok(Value::Null);
-            }
+        if !self.has_tables().await? {
+            return Ok(Value::Null);
         }
         self.prepare().await?;
         let arguments = std::iter::once(Ok(table.name().into())).chain(arguments.iter().map(to_datum));
@@ -85,6 +85,16 @@ impl Host for ServerHost {
 
     fn is_upgraded(&self) -> bool {
         self.state().is_some_and(|state| state.allows_service_options())
+    }
+
+    fn has_tables(&self) -> HostFuture<'_, bool> {
+        Box::pin(async {
+            let is_missing = || self.state().is_some_and(|state| state.database(AUTH_DATABASE).is_err());
+            if is_missing() {
+                self.context()?.backend.catch_up().await;
+            }
+            Ok(!is_missing())
+        })
     }
 
     fn prepare(&self) -> HostFuture<'_, ()> {
@@ -122,10 +132,19 @@ impl Host for ServerHost {
         limit: usize,
     ) -> HostFuture<'a, Vec<Value>> {
         Box::pin(async move {
-            match self.run(LIST, table, &[after.into(), search.into(), limit.into()]).await? {
-                Value::Array(rows) => Ok(rows),
-                _ => Ok(Vec::new()),
-            }
+            self.run(LIST, table, &[after.into(), search.into(), limit.into()]).await.map(rows)
+        })
+    }
+
+    fn count<'a>(&'a self, table: Table, after: &'a str) -> HostFuture<'a, usize> {
+        Box::pin(
+            async move { Ok(self.run(COUNT, table, &[after.into()]).await?.as_u64().unwrap_or(0) as usize) },
+        )
+    }
+
+    fn sessions_of<'a>(&'a self, uid: &'a str, limit: usize) -> HostFuture<'a, Vec<Value>> {
+        Box::pin(async move {
+            self.run(SESSIONS_OF, Table::Sessions, &[uid.into(), limit.into()]).await.map(rows)
         })
     }
 
@@ -156,6 +175,16 @@ impl Host for ServerHost {
             let summary = self.run(DELETE_SESSIONS, Table::Sessions, &[uid.into(), epoch.into()]).await?;
             if summary["errors"] == 0 { Ok(()) } else { Err(unavailable(summary["first_error"].as_str())) }
         })
+    }
+
+    fn erase<'a>(&'a self, uid: &'a str, extent: Erasure) -> HostFuture<'a, ()> {
+        Box::pin(async move {
+            ask_leader(&self.context()?, erasure_call(extent), uid.to_owned().into()).await.map(drop)
+        })
+    }
+
+    fn mailer(&self) -> Option<Arc<Mailer>> {
+        self.context.upgrade()?.process.mailer.get().cloned()
     }
 
     fn standing(&self, user: &str) -> Option<Standing> {
@@ -217,6 +246,13 @@ impl Host for ServerHost {
         let response =
             self.fetcher.open(Cancel::default()).fetch(&request).map_err(|error| error.to_string())?;
         Ok(ProviderResponse { status: response.status, body: response.body })
+    }
+}
+
+fn rows(result: Value) -> Vec<Value> {
+    match result {
+        Value::Array(rows) => rows,
+        _ => Vec::new(),
     }
 }
 

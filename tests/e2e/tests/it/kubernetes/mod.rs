@@ -46,6 +46,7 @@ const SETTINGS: [&[&str]; 15] = [
     &[
         "serviceMonitor.enabled=true",
         "prometheusRule.enabled=true,grafanaDashboards.enabled=true,alertWebhook.existingSecret=hook",
+        "mail.existingSecret=smtp,mail.from=Shop <no-reply@example.com>",
         "networkPolicy.from[0].ipBlock.cidr=10.0.0.0/8",
         "priorityClassName=high",
     ],

@@ -148,8 +148,11 @@ async fn logins_end_with_their_keys_and_sessions() {
 
     let accounts = &app.site.context.accounts;
     accounts.change_settings(json!({"guests": true}).as_object().unwrap()).await.unwrap();
-    let tokens =
-        accounts.sign_up(serde_json::from_value(json!({"guest": true})).unwrap(), CLIENT.ip()).await.unwrap();
+    let tokens = accounts
+        .sign_up(serde_json::from_value(json!({"guest": true})).unwrap(), CLIENT.ip())
+        .await
+        .unwrap()
+        .unwrap();
     let guest = app.log_in(&tokens.access_token).await.unwrap();
     assert_eq!(auth(&guest)["provider"], "anonymous");
     assert!(put(&guest, &format!("users/{}", tokens.user.uid), json!(1)).await.is_ok());
@@ -233,7 +236,7 @@ async fn a_minted_token_has_the_grants_of_app_and_ends_with_its_account() {
     let accounts = &app.site.context.accounts;
     accounts.change_settings(json!({"guests": true}).as_object().unwrap()).await.unwrap();
     let signup = serde_json::from_value(json!({"guest": true})).unwrap();
-    let uid = accounts.sign_up(signup, CLIENT.ip()).await.unwrap().user.uid;
+    let uid = accounts.sign_up(signup, CLIENT.ip()).await.unwrap().unwrap().user.uid;
     let token = app.owner.mint_token(&uid, None).await.unwrap();
     let guest = app.log_in(&token).await.unwrap();
     put(&guest, "public", json!(1)).await.unwrap();

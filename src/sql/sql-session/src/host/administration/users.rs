@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use photondb_catalog::{ADMIN, CatalogEditor, CatalogError, Permission, Role, User};
 use photondb_datum::Text;
-use photondb_server::auth::{erase_users, has_form_of_uid, is_uid_of_account, now_ms, random_bytes};
+use photondb_server::auth::{
+    erase_users, has_form_of_uid, is_uid_of_account, now_ms, purge_accounts, random_bytes, user_of_account,
+};
 use photondb_sql_exec::Row;
 use photondb_sql_plan::{Secret, UserOptions, UserStatement};
 use photondb_sql_schema::{Host, catalog_error};
@@ -49,9 +51,10 @@ pub(super) fn run(administrator: &Administrator<'_>, statement: &UserStatement) 
             "KILL"
         }
         UserStatement::Drop { names, if_exists, purges } => {
-            store(administrator, |editor| editor.delete(names, *if_exists, *purges))?;
             if *purges {
-                purge(administrator, names)?;
+                purge(administrator, names, *if_exists)?;
+            } else {
+                store(administrator, |editor| editor.delete(names, *if_exists, false))?;
             }
             "DROP ROLE"
         }
@@ -84,9 +87,24 @@ fn store(administrator: &Administrator<'_>, plan: impl Fn(&Editor<'_>) -> Result
     Err(conflict())
 }
 
-fn purge(administrator: &Administrator<'_>, names: &[String]) -> Result<()> {
-    let names: Vec<Text> = names.iter().map(|name| name.as_str().into()).collect();
-    erase_users(administrator.database, &names, administrator.runner.caller.cancel()).map_err(|error| {
+/// Erases database users, and accounts by their uids.
+fn purge(administrator: &Administrator<'_>, names: &[String], if_exists: bool) -> Result<()> {
+    let editor = Editor { administrator, names: administrator.runner.names() };
+    editor.require(Permission::Delete)?;
+    let mut users = Vec::new();
+    let mut accounts = Vec::new();
+    for name in names {
+        if editor.is_controlled_account(name)? {
+            accounts.push(Text::from(name.as_str()));
+        } else {
+            users.push(name.clone());
+        }
+    }
+    store(administrator, |editor| editor.delete(&users, if_exists, true))?;
+    let users: Vec<Text> = users.iter().map(|name| name.as_str().into()).collect();
+    let (database, cancel) = (administrator.database, administrator.runner.caller.cancel());
+    let erased = purge_accounts(database, &accounts, cancel).and(erase_users(database, &users, cancel));
+    erased.map_err(|error| {
         from_reql(error)
             .with_hint("The login is disabled. The server tries to erase the remaining rows every minute.")
     })
@@ -104,6 +122,18 @@ impl Editor<'_> {
         }
         Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, "permission denied to manage users")
             .with_hint("Log in with the password of a user with the role dba or system."))
+    }
+
+    /// Whether a name is the uid of an account. Fails if that acts as a user with more rights than the caller has.
+    fn is_controlled_account(&self, name: &str) -> Result<bool> {
+        let state = &self.names.state;
+        let user = user_of_account(&self.administrator.database.sources, name).map_err(from_reql)?;
+        let Some(user) = user.filter(|_| state.user(name).is_none()) else { return Ok(false) };
+        if state.is_privileged(&user) && !state.has_all_permissions(self.names.caller.principal()) {
+            let message = format!("permission denied to erase an account that acts as \"{user}\"");
+            return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+        }
+        Ok(true)
     }
 
     fn skip(&self, is_allowed: bool, error: Error) -> Result<()> {

@@ -1,0 +1,165 @@
+//! Where the mails of a server go, and how that has gone so far.
+
+use std::collections::VecDeque;
+
+use lettre::message::Mailbox;
+use parking_lot::Mutex;
+use serde::Serialize;
+use tokio::sync::Notify;
+
+use super::letters::Mail;
+use super::smtp::{Failure, MailerError, Smtp};
+use crate::rows::Time;
+
+/// Number of mails that are kept for the admin interface.
+const KEPT_MAX: usize = 200;
+/// After so many refusals in a row, the cause is probably our sender and not the recipients.
+const REFUSALS_REPORTED_MIN: u32 = 3;
+/// The sender of mails that are only kept.
+const DEVELOPMENT_SENDER: &str = "no-reply@localhost";
+
+/// Sends mails to a mail server, keeps them for a developer, or both.
+pub struct Mailer {
+    from: Mailbox,
+    smtp: Option<Smtp>,
+    keeps_mails: bool,
+    state: Mutex<State>,
+    queued: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    sent: u64,
+    refused: u64,
+    failed_attempts: u64,
+    refusals_in_a_row: u32,
+    /// Whether the last attempt has left its mail in the queue.
+    is_delayed: bool,
+    /// Of the last attempt.
+    error: Option<String>,
+    /// Newest first.
+    kept: VecDeque<KeptMail>,
+}
+
+/// A mail as the admin interface shows it.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct KeptMail {
+    /// The address of the recipient.
+    pub to: String,
+    /// The subject.
+    pub subject: String,
+    /// The body.
+    pub text: String,
+    /// When it was sent, in ISO 8601.
+    pub sent_at: String,
+}
+
+/// What has become of mails since the server started.
+#[derive(Clone, Debug, Default, Serialize)]
+#[non_exhaustive]
+pub struct MailStatus {
+    /// `smtp`, `dev` if mails are only kept, or `off`.
+    pub mode: &'static str,
+    /// The sender.
+    pub from: Option<String>,
+    /// Number of mails in the queue.
+    pub waiting: usize,
+    /// Number of mails that were accepted.
+    pub sent: u64,
+    /// Number of mails that were refused for good.
+    pub refused: u64,
+    /// Number of attempts after which the mail stayed in the queue.
+    pub failed_attempts: u64,
+    /// Why the last attempt has failed.
+    pub error: Option<String>,
+    /// The last mails of a server for development, newest first. They contain valid codes.
+    pub items: Vec<KeptMail>,
+}
+
+impl Mailer {
+    /// A mailer for the server at a URL, if there is one. Connects only when there is a mail.
+    pub fn new(url: Option<&str>, from: Option<&str>, keeps_mails: bool) -> Result<Self, MailerError> {
+        let from = from.or(url.is_none().then_some(DEVELOPMENT_SENDER)).ok_or(MailerError::Sender)?;
+        let from =
+            from.parse().ok().filter(|_| !from.contains(char::is_control)).ok_or(MailerError::Sender)?;
+        let smtp = url.map(Smtp::new).transpose()?;
+        Ok(Self { from, smtp, keeps_mails, state: Mutex::default(), queued: Notify::new() })
+    }
+
+    /// The counters and kept mails of this server. It does not know how many wait.
+    pub fn status(&self) -> MailStatus {
+        let state = self.state.lock();
+        MailStatus {
+            mode: if self.smtp.is_some() { "smtp" } else { "dev" },
+            from: Some(self.from.to_string()),
+            waiting: 0,
+            sent: state.sent,
+            refused: state.refused,
+            failed_attempts: state.failed_attempts,
+            error: state.error.clone(),
+            items: state.kept.iter().cloned().collect(),
+        }
+    }
+
+    /// The reason, if an operator should know that mails do not get through.
+    pub fn problem(&self) -> Option<String> {
+        let state = self.state.lock();
+        state.error.clone().filter(|_| state.is_delayed || state.refusals_in_a_row >= REFUSALS_REPORTED_MIN)
+    }
+
+    /// Records that no mail waits for this server, because they have expired or another server leads.
+    pub fn note_idle(&self) {
+        let mut state = self.state.lock();
+        if std::mem::take(&mut state.is_delayed) {
+            state.error = None;
+        }
+    }
+
+    /// Waits until a request at this server has queued a mail.
+    pub async fn until_queued(&self) {
+        self.queued.notified().await;
+    }
+
+    pub(super) fn note_queued(&self) {
+        self.queued.notify_one();
+    }
+
+    /// The name of the sender, by which mails call the application.
+    pub(super) fn application(&self) -> Option<&str> {
+        self.from.name.as_deref()
+    }
+
+    pub(super) async fn send(&self, mail: Mail, now_ms: u64) -> Result<(), Failure> {
+        let outcome = match &self.smtp {
+            Some(smtp) => smtp.send(&self.from, &mail).await,
+            None => Ok(()),
+        };
+        let mut state = self.state.lock();
+        state.is_delayed = matches!(outcome, Err(Failure::Outage(_) | Failure::Deferred(_)));
+        match &outcome {
+            Ok(()) => {
+                state.sent += 1;
+                state.refusals_in_a_row = 0;
+                state.error = None;
+                if self.keeps_mails {
+                    let Mail { to, subject, text } = mail;
+                    state.kept.push_front(KeptMail { to, subject, text, sent_at: Time(now_ms).to_iso8601() });
+                    state.kept.truncate(KEPT_MAX);
+                }
+            }
+            Err(Failure::Refused(reason)) => {
+                tracing::warn!(reason, "the mail server has refused a mail, which is dropped");
+                state.refused += 1;
+                state.refusals_in_a_row = state.refusals_in_a_row.saturating_add(1);
+                state.error = Some(reason.clone());
+            }
+            Err(Failure::Outage(reason) | Failure::Deferred(reason)) => {
+                tracing::warn!(reason, "the mail server has not accepted a mail, which will be sent again");
+                state.failed_attempts += 1;
+                state.error = Some(reason.clone());
+            }
+        }
+        outcome
+    }
+}
