@@ -1,7 +1,8 @@
 /** Logins. */
 
 import type { Connection } from "./connection.js";
-import { misuse, PhotonError, UNREACHABLE } from "./error.js";
+import { misuse, PhotonError, UNREACHABLE, VERIFICATION_REQUIRED } from "./error.js";
+import type { RequestOptions } from "./http.js";
 import { requestWithin } from "./servers.js";
 import { readItem, type Session, storageOf, type Tokens, type User } from "./session.js";
 import { toBase64 } from "./values.js";
@@ -12,8 +13,11 @@ export interface Auth {
   readonly user: User | null;
   /** Calls the listener now, and when the user changes in any tab. Returns a function that unsubscribes. */
   subscribe(listener: (user: User | null) => void): () => void;
-  /** Creates an account, and logs in. */
-  signUp(email: string, password: string): Promise<User>;
+  /**
+   * Creates an account, and logs in. The mail that verifies the address links to `redirectUri`; without one, it has only a code.
+   * With the server's setting `verify_email`, this sends the mail and rejects with {@link VERIFICATION_REQUIRED}.
+   */
+  signUp(email: string, password: string, redirectUri?: string): Promise<User>;
   logIn(email: string, password: string): Promise<User>;
   /** Logs in as a database user, such as one of `CREATE USER`. The server must allow the origin of a page with `--cors`. */
   logInAsUser(name: string, password: string): Promise<User>;
@@ -46,7 +50,7 @@ const base64Url = (bytes: Uint8Array): string => toBase64(bytes).replaceAll("+",
 const randomText = (): string => base64Url(crypto.getRandomValues(new Uint8Array(32)));
 
 /** How much longer than other requests a login may take. Checking a password is slow by design. */
-const LOGIN_PATIENCE = 6;
+export const LOGIN_PATIENCE = 6;
 
 /** Sends a request that may be repeated at other servers. */
 export function post<T>({ servers, timeoutMs }: Connection, path: string, body: object, patience = 1): Promise<T> {
@@ -54,17 +58,27 @@ export function post<T>({ servers, timeoutMs }: Connection, path: string, body: 
 }
 
 /** Returns the URL of `/api/auth/` at a server that has just answered. */
-async function reachable({ servers, timeoutMs }: Connection): Promise<string> {
+export async function reachable({ servers, timeoutMs }: Connection): Promise<string> {
   return servers.each(async (url) => (await requestWithin("GET", `${url}auth/jwks`, {}, timeoutMs), `${url}auth/`));
 }
 
-/** Sends a request that must not be repeated. */
-async function postOnce(connection: Connection, path: string, body: object): Promise<Tokens> {
-  const url = await reachable(connection);
-  return requestWithin<Tokens>("POST", url + path, { body }, connection.timeoutMs * LOGIN_PATIENCE).catch((error: PhotonError) => {
+/** Sends a request that must not be repeated, to a server that is `reachable`. */
+export function sendOnce<T>({ timeoutMs }: Connection, method: string, url: string, options: RequestOptions): Promise<T> {
+  return requestWithin<T>(method, url, options, timeoutMs * LOGIN_PATIENCE).catch((error: PhotonError) => {
     if (error.kind !== UNREACHABLE) throw error;
     throw new PhotonError({ kind: "OutcomeUnknown", message: "The server has not answered. The request may or may not have taken effect." });
   });
+}
+
+/** Sends a request without a login that must not be repeated. */
+export async function postOnce<T = Tokens>(connection: Connection, path: string, body: object): Promise<T> {
+  return sendOnce<T>(connection, "POST", (await reachable(connection)) + path, { body });
+}
+
+/** Returns the tokens of a sign-up. There are none if the address has to be confirmed first. */
+function tokensOf(answer: Partial<Tokens>): Tokens {
+  if (answer.access_token) return answer as Tokens;
+  throw new PhotonError({ kind: VERIFICATION_REQUIRED, message: "We have sent you a mail. Confirm your address with it, and then log in." }, 202);
 }
 
 /** `cleared` resolves when the cache has forgotten the last user. */
@@ -87,7 +101,7 @@ export function createAuth(connection: Connection, session: Session, name: strin
       own(session.user);
       return () => void session.listeners.delete(own);
     },
-    signUp: (email, password) => begin(postOnce(connection, "signup", { email, password })),
+    signUp: (email, password, redirectUri) => begin(postOnce(connection, "signup", { email, password, redirect_uri: redirectUri }).then(tokensOf)),
     logIn: (email, password) => logIn({ grant_type: "password", email, password }),
     async logInAsUser(user, password) {
       const { refresh_token } = await post<Tokens>(connection, "../../v1/api/auth/login", { user, password }, LOGIN_PATIENCE);

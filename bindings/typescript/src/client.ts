@@ -1,18 +1,20 @@
 /** Puts the parts of a client together. */
 
+import { withAccount } from "./account.js";
 import { createAuth, post } from "./auth.js";
 import { type Built, createBuilder } from "./builder.js";
 import { Cache } from "./cache.js";
 import { Connection, type Json } from "./connection.js";
 import { unsent } from "./error.js";
 import { planOf, type Tables } from "./plan.js";
-import { forgetRows, HOST, type ReplicaHost, replicaName } from "./replica-host.js";
+import { eraseReplica, forgetRows, HOST, type ReplicaHost, replicaName } from "./replica-host.js";
 import { type Run, Runner, USER_CHANGED } from "./runner.js";
 import type { AnySchema, Client, SchemaOf } from "./schema.js";
 import { Session, storageOf, type Tokens, type TokenStorage, type User } from "./session.js";
 import { createSql } from "./sql.js";
 import { SQL_DIALECT } from "./sql-socket.js";
 import { Subscriptions } from "./subscriptions.js";
+import { notify } from "./timers.js";
 import type { LiveOptions, RunOptions } from "./types.js";
 import { encodeOptions, isWrite, toJson, WIRE, type Wire } from "./wire.js";
 
@@ -84,12 +86,14 @@ class Core implements ReplicaHost {
   readonly runner: Runner;
   readonly auth;
   readonly sql;
+  readonly erasureListeners = new Set<(uid: string) => void>();
   readonly #options: ClientOptions;
   #connections: Connection[];
   readonly #session: Session;
   readonly #cache: Cache | undefined;
   readonly #closing = new AbortController();
   readonly closing = this.#closing.signal;
+  readonly #revoked = (): void => this.#session.check();
   #clearing = Promise.resolve();
   /** Whether the client may connect without a credential, which is `admin` on a server without a password. */
   #mayBeAnonymous: boolean;
@@ -97,8 +101,8 @@ class Core implements ReplicaHost {
   constructor(options: ClientOptions) {
     const { urls, timeoutMs, db = "test", primaryKeys = {} } = options;
     const credential = (refused?: string): Promise<string | null> => this.#credential(refused);
-    const connection = new Connection({ urls, timeoutMs, credential });
-    const sqlConnection = new Connection({ urls, timeoutMs, credential, dialect: SQL_DIALECT });
+    const connection = new Connection({ urls, timeoutMs, credential, revoked: this.#revoked });
+    const sqlConnection = new Connection({ urls, timeoutMs, credential, revoked: this.#revoked, dialect: SQL_DIALECT });
     const name = `photondb ${options.name ?? connection.servers.urls.toSorted().join(" ")}`;
     this.name = name;
     this.#options = options;
@@ -115,7 +119,8 @@ class Core implements ReplicaHost {
     const owner = (): string => this.#session.user?.uid ?? "";
     this.subscriptions = new Subscriptions({ connection, sqlConnection, cache: this.#cache, options: { db }, owner });
     this.runner = new Runner(connection, this.subscriptions, this.tables);
-    this.auth = createAuth(connection, this.#session, name, () => this.#clearing);
+    const logins = createAuth(connection, this.#session, name, () => this.#clearing);
+    this.auth = withAccount(logins, connection, this.#session, (uid) => this.#erase(uid));
     const { signal } = this.#closing;
     this.sql = createSql({ db, auth: this.auth, servers: sqlConnection.servers, subscriptions: this.subscriptions, closing: signal, credential });
     if (!globalThis.document) return;
@@ -140,7 +145,7 @@ class Core implements ReplicaHost {
 
   connect(token: () => string | undefined, signal: AbortSignal): Connection {
     const { urls, timeoutMs } = this.#options;
-    const connection = new Connection({ urls, timeoutMs, credential: async (refused) => token() ?? this.#credential(refused) });
+    const connection = new Connection({ urls, timeoutMs, credential: async (refused) => token() ?? this.#credential(refused), revoked: this.#revoked });
     this.#connections = [...this.#connections, connection];
     signal.addEventListener("abort", () => {
       this.#connections = this.#connections.filter((other) => other !== connection);
@@ -155,6 +160,15 @@ class Core implements ReplicaHost {
     if (credential === "") throw unsent("Unauthorized", "The option `key` is empty.");
     if (!credential && !this.#mayBeAnonymous) throw unsent("Unauthorized", "No user is logged in, and the client has no key.");
     return credential ?? null;
+  }
+
+  /** Deletes all that this device keeps of a user. A logout does so, except for the replica's own writes. */
+  async #erase(uid: string): Promise<void> {
+    this.#session.sync();
+    if (this.#session.user?.uid === uid) this.#session.set(null);
+    notify(this.erasureListeners, uid);
+    await this.#clearing;
+    await eraseReplica(replicaName(this.name, uid));
   }
 
   #changed(before: User | null, tokens: Tokens | null): void {

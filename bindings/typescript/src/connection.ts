@@ -79,6 +79,8 @@ export interface ConnectionOptions {
    * Without any, a browser sends its cookie.
    */
   credential?(refused?: string): Promise<string | null>;
+  /** Called when a server closes the open connection because its credential has ended or its account has changed. */
+  revoked?(): void;
   /** How long a server may take to accept a connection or to answer a ping. The default is 10,000. */
   timeoutMs?: number | undefined;
   dialect?: Dialect;
@@ -109,6 +111,7 @@ export class Connection {
   readonly servers: Servers;
   readonly timeoutMs: number;
   readonly #credential: ConnectionOptions["credential"];
+  readonly #revoked: ConnectionOptions["revoked"];
   readonly #dialect: Dialect | undefined;
   readonly #entries = new Map<number, Entry>();
   #socket: Socket | null = null;
@@ -126,6 +129,7 @@ export class Connection {
     this.servers = new Servers(options.urls);
     this.timeoutMs = options.timeoutMs ?? 10_000;
     this.#credential = options.credential;
+    this.#revoked = options.revoked;
     this.#dialect = options.dialect;
   }
 
@@ -269,8 +273,10 @@ export class Connection {
         },
         close: (code, reason) => {
           if (!isCurrent()) return;
-          if (this.#state === "open") this.drop(reason);
-          else if (code !== REFUSED || reason.startsWith(TOO_LATE)) fail(unreachable(reason));
+          if (this.#state === "open") {
+            this.drop(reason);
+            if (code === REFUSED) this.#revoked?.();
+          } else if (code !== REFUSED || reason.startsWith(TOO_LATE)) fail(unreachable(reason));
           else fail(new PhotonError({ kind: "Unauthorized", message: reason || "The credential was refused." }, 401));
         },
       });

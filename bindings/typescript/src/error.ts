@@ -24,6 +24,9 @@ export interface ErrorBody {
 /** The kind of errors that mean that no server could be reached, or that the connection was lost. */
 export const UNREACHABLE = "Unreachable";
 
+/** The kind of error with which `signUp` reports that the account comes into being only when its address is confirmed. */
+export const VERIFICATION_REQUIRED = "VerificationRequired";
+
 /** Returns an error about something that was not sent. */
 export function unsent(kind: string, message: string): PhotonError {
   return Object.assign(new PhotonError({ kind, message }), { sent: false });

@@ -1,8 +1,9 @@
+export type { AccountAuth, AccountSession, MailLink } from "./account.js";
 export type { Auth } from "./auth.js";
 export { type ClientOptions, createClient } from "./client.js";
 export { Connection } from "./connection.js";
 export type { ConnectionOptions, Json, QueryRequest, RowsMessage, Stream, StreamHandlers } from "./connection.js";
-export { type ErrorBody, PhotonError, UNREACHABLE } from "./error.js";
+export { type ErrorBody, PhotonError, UNREACHABLE, VERIFICATION_REQUIRED } from "./error.js";
 export { apiUrl, errorOfAnswer, request, type RequestOptions } from "./http.js";
 export type { Live, LiveState } from "./live.js";
 export type { AnySchema, Client, Database, NewRow, Range, SchemaOf, Selection, Single, Table, TableSchema } from "./schema.js";

@@ -144,7 +144,7 @@ export function useMutation<Arguments extends unknown[], T>(action: (...values: 
 }
 
 /** Returns the logins of a client. `user` is undefined on the server and during hydration, and null without a login. */
-export function useAuth({ auth }: { readonly auth: Auth }): Omit<Auth, "user"> & { user: User | null | undefined } {
+export function useAuth<A extends Auth = Auth>({ auth }: { readonly auth: A }): Omit<A, "user"> & { user: User | null | undefined } {
   const user = useSyncExternalStore(auth.subscribe, () => auth.user, () => undefined);
   return useMemo(() => ({ ...auth, user }), [auth, user]);
 }

@@ -12,6 +12,8 @@ export interface ReplicaHost {
   readonly tables: Tables;
   /** Aborted when the client is closed. */
   readonly closing: AbortSignal;
+  /** Called with the uid of a user who has deleted their account, after the logout. */
+  readonly erasureListeners: Set<(uid: string) => void>;
   /** Whether it has a user or a key, or may connect without. */
   hasCredential(): boolean;
   /** Returns a connection that follows the client's login until `signal` is aborted. `token` may replace that login. */
@@ -23,16 +25,15 @@ export const STORES = ["received", "own", "changes"] as const;
 
 export const replicaName = (client: string, uid: string): string => `${client} replica ${uid}`;
 
-/** Deletes the server's rows from a replica, if it exists. Its outbox stays. */
-export function forgetRows(name: string): Promise<void> {
+/** Deletes the server's rows from a replica, if it exists. Its outbox stays, unless `stores` has it. */
+export function forgetRows(name: string, stores: readonly string[] = ["received", "changes"]): Promise<void> {
   return new Promise<unknown>((resolve) => {
     const opening = indexedDB.open(name);
     opening.onupgradeneeded = () => opening.transaction!.abort();
     opening.onerror = (event) => (event.preventDefault(), resolve(event));
     opening.onsuccess = () => {
       const transaction = opening.result.transaction(STORES, "readwrite");
-      transaction.objectStore("received").clear();
-      transaction.objectStore("changes").clear();
+      for (const store of stores) transaction.objectStore(store).clear();
       // Makes other tabs load everything again.
       transaction.objectStore("changes").add(null);
       transaction.oncomplete = transaction.onabort = resolve;
@@ -43,4 +44,13 @@ export function forgetRows(name: string): Promise<void> {
     // Without IndexedDB, there are no rows.
     () => {},
   );
+}
+
+/** Deletes a replica with its outbox. It is emptied first, because a frozen tab can put off the deletion. */
+export async function eraseReplica(name: string): Promise<void> {
+  await forgetRows(name, STORES);
+  await new Promise<unknown>((resolve) => {
+    const deletion = indexedDB.deleteDatabase(name);
+    deletion.onsuccess = deletion.onerror = deletion.onblocked = resolve;
+  }).catch(() => {});
 }

@@ -1,6 +1,6 @@
 /** The types of tables and of the client, which follow from an application's schema. */
 
-import type { Auth } from "./auth.js";
+import type { AccountAuth } from "./account.js";
 import type { Sql } from "./sql.js";
 import type { Functions, Methods } from "./terms.js";
 import type { Argument, Base, Deep, Input, Narrowing, Ordering, Patch, Query, Resolved, SortKey, Value, WriteResult } from "./types.js";
@@ -94,7 +94,7 @@ type Operator = "and" | "or" | "not" | "eq" | "ne" | "lt" | "le" | "gt" | "ge" |
 /** Builds and runs queries. It is usually named `r`. */
 export interface Client<Schema extends SchemaOf<Schema> = AnySchema>
   extends Omit<Functions, "db" | "asc" | "desc" | "branch">, Pick<Methods, DatabaseMethod>, Record<Operator, (...values: Input[]) => Value<any>> {
-  readonly auth: Auth;
+  readonly auth: AccountAuth;
   /** Builds statements of SQL. The server needs a build with SQL. */
   readonly sql: Sql;
   /** Ends all queries and the connection, so that a Node program can exit. The user stays logged in. */

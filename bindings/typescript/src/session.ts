@@ -1,6 +1,6 @@
 /** The tokens of the logged-in user, which all tabs share. */
 
-import { PhotonError } from "./error.js";
+import { PhotonError, unsent } from "./error.js";
 import { backoffMs, inBackground, notify, type Timer } from "./timers.js";
 
 /** A logged-in user. */
@@ -8,6 +8,8 @@ export interface User {
   uid: string;
   provider: string;
   email: string | null;
+  /** Present if the user has confirmed the address. */
+  email_verified?: true;
   claims: Record<string, unknown>;
 }
 
@@ -31,6 +33,8 @@ type Stored = Tokens & { receivedAt: number };
 
 /** The part of a token's lifetime after which it is refreshed. */
 const REFRESH_AFTER = 0.75;
+/** How often a client looks whether the session has been replaced. */
+const REPLACEMENT_POLL_MS = 50;
 
 /** Returns a storage of the browser, or one in memory if there is none or it is blocked. */
 export function storageOf(kind: "localStorage" | "sessionStorage"): TokenStorage {
@@ -85,6 +89,7 @@ export class Session {
 
   /** Returns an access token other than `refused`, or null if no user is logged in. */
   async accessToken(refused?: string): Promise<string | null> {
+    if (refused) await this.#awaitReplacement();
     const tokens = this.#tokens;
     if (tokens && (tokens.access_token === refused || remainingMs(tokens, REFRESH_AFTER) <= 0)) {
       await this.#refresh().catch((error: unknown) => {
@@ -103,6 +108,39 @@ export class Session {
     this.#adopt(stored);
   }
 
+  /** Gets new tokens now, because they come with the current state of the user. */
+  async reload(): Promise<void> {
+    // The answer to an earlier request may describe an earlier state.
+    await this.#refreshing?.catch(() => {});
+    this.sync();
+    await this.#refresh();
+  }
+
+  /** Refreshes the tokens in the background, after a server has closed a connection because of them or the account. */
+  check(): void {
+    void this.#refresh().catch(() => {});
+  }
+
+  /**
+   * Runs a request that ends the session and returns the tokens of a new one, within `timeoutMs`. The old tokens are refused
+   * before the answer arrives, so a note in the storage tells all tabs to wait for it. A lock would not do: pages without
+   * HTTPS have none.
+   */
+  async replace(request: () => Promise<Tokens>, timeoutMs: number): Promise<Tokens> {
+    const { storage, name } = this.#options;
+    const note = JSON.stringify({ until: Date.now() + timeoutMs, id: Math.random() });
+    storage.setItem(`${name} replacing`, note);
+    try {
+      const tokens = await request();
+      this.sync();
+      // A logout or another login in the meantime stands.
+      if (this.user?.uid === tokens.user.uid) this.set(tokens);
+      return tokens;
+    } finally {
+      if (storage.getItem(`${name} replacing`) === note) storage.removeItem(`${name} replacing`);
+    }
+  }
+
   /** Follows what another tab has stored. */
   sync(): void {
     const stored = this.#read();
@@ -112,6 +150,15 @@ export class Session {
   close(): void {
     this.#isClosed = true;
     clearTimeout(this.#timer);
+  }
+
+  /** Waits while any tab is in `replace`. The note of a tab that was closed expires. */
+  async #awaitReplacement(): Promise<void> {
+    const { storage, name } = this.#options;
+    while ((readItem<{ until: number }>(storage, `${name} replacing`)?.until ?? 0) > Date.now()) {
+      if (this.#isClosed) throw unsent("Closed", "The client is closed.");
+      await new Promise((resolve) => setTimeout(resolve, REPLACEMENT_POLL_MS));
+    }
   }
 
   #read(): Stored | null {
@@ -146,6 +193,7 @@ export class Session {
         if (error instanceof PhotonError && error.status === 401) return null;
         throw error;
       });
+      if (!tokens) await this.#awaitReplacement();
       if (isCurrent()) this.set(tokens);
     };
     const locks = globalThis.document && globalThis.navigator?.locks;

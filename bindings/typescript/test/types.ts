@@ -1,8 +1,8 @@
 /** Checked by the compiler, and never run. */
 
 import { expectTypeOf } from "vitest";
-import { createClient } from "../src/index.js";
-import { useLive, useMutation, useQuery } from "../src/react.js";
+import { type Auth, createClient, type User } from "../src/index.js";
+import { useAuth, useLive, useMutation, useQuery } from "../src/react.js";
 
 interface Note {
   id: string;
@@ -98,4 +98,11 @@ export function mistakes(): void {
   notes.map((note) => note("id")).delete();
   // @ts-expect-error There is no such option.
   notes.changes({ includeInital: true });
+}
+
+/** An application's own stand-in for the logins needs none of the account's functions. */
+export function logins(standIn: Auth): void {
+  expectTypeOf(useAuth({ auth: standIn }).signUp).returns.toEqualTypeOf<Promise<User>>();
+  expectTypeOf<Auth>().not.toHaveProperty("deleteAccount");
+  expectTypeOf(useAuth(createClient({ urls: "" })).upgradeGuest).returns.toEqualTypeOf<Promise<User | null>>();
 }

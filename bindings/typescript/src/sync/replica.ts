@@ -75,6 +75,7 @@ class Core implements LiveSource {
   readonly #unsubscribe: () => void;
   /** Without IndexedDB, the stores of the users who have logged out. */
   readonly #former = new Map<string, Store>();
+  readonly #erase = (uid: string): void => void this.#former.delete(uid);
   #uid: string;
   #state: SyncState | undefined;
 
@@ -88,6 +89,7 @@ class Core implements LiveSource {
     this.#uid = client.auth.user?.uid ?? "";
     this.replica = this.#open();
     this.#unsubscribe = client.auth.subscribe((user) => this.#changeUser(user?.uid ?? ""));
+    this.host.erasureListeners.add(this.#erase);
     this.host.closing.addEventListener("abort", () => this.close());
   }
 
@@ -133,6 +135,7 @@ class Core implements LiveSource {
 
   close(): void {
     this.#unsubscribe();
+    this.host.erasureListeners.delete(this.#erase);
     void this.replica.close(unsent("Closed", "The replica is closed."));
   }
 

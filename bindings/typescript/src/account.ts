@@ -1,0 +1,146 @@
+/** What users do with their own accounts, and with the codes that they get by mail. */
+
+import { type Auth, LOGIN_PATIENCE, postOnce, reachable, sendOnce } from "./auth.js";
+import type { Connection } from "./connection.js";
+import { misuse, type PhotonError, unsent } from "./error.js";
+import { USER_CHANGED } from "./runner.js";
+import type { Session, Tokens, User } from "./session.js";
+
+/** What the link in a mail asks for. Its code is for `verifyEmail` or `resetPassword`. */
+export interface MailLink {
+  action: "verify" | "reset";
+  code: string;
+}
+
+/** A login of the user on some device. Times are in ISO 8601. */
+export interface AccountSession {
+  id: string;
+  /** Whether it is the session of this client. */
+  current: boolean;
+  user_agent: string | null;
+  created_at: string;
+  last_used_at: string;
+  expires_at: string;
+}
+
+/**
+ * The `auth` of a client: its logins, and the user's own account. A `redirectUri` is the page that a mail links to. It must
+ * be among the server's `redirect_urls`; without one, the mail has only the code. A wrong password has the status 403.
+ */
+export interface AccountAuth extends Auth {
+  /**
+   * Returns what the link in a mail asks for, or null if the URL is not such a link. It removes the code from the page's
+   * address, so only the first call finds it there.
+   */
+  takeMailLink(url?: string): MailLink | null;
+  /** Confirms an address with the code of a mail, and returns the address. It needs no login, and gives none. */
+  verifyEmail(code: string): Promise<string>;
+  /** Sends another mail to verify the user's address. */
+  sendVerification(redirectUri?: string): Promise<void>;
+  /** Sends a mail with a code for `resetPassword`. The answer does not reveal whether the address has an account. */
+  sendPasswordReset(email: string, redirectUri?: string): Promise<void>;
+  /** Ends the sessions on all other devices. All tabs stay logged in. */
+  changePassword(currentPassword: string, password: string): Promise<User>;
+  /** Returns null if the address changes only when it is confirmed, which is so on every server that sends mail. */
+  changeEmail(email: string, password: string, redirectUri?: string): Promise<User | null>;
+  /** Turns a guest into a member with the same uid and data. Returns null if the address has to be confirmed first. */
+  upgradeGuest(email: string, password: string, redirectUri?: string): Promise<User | null>;
+  /** Asks the server for the current state of the user. A client with an open connection learns of changes by itself. */
+  reloadUser(): Promise<User | null>;
+  sessions(): Promise<AccountSession[]>;
+  /** Ending the current session logs the user out. */
+  endSession(id: string): Promise<void>;
+  endOtherSessions(): Promise<void>;
+  /**
+   * Erases the account and the rows that it owns, and this device's tokens, cached results, replica and pending writes.
+   * Guests need no password. Users of a provider need none either, but must have logged in within the last ten minutes.
+   */
+  deleteAccount(password?: string): Promise<void>;
+}
+
+type Headers = Record<string, string>;
+
+/** Sends a request with the user's access token, and again with a new one if the server refuses that. */
+async function asUser<T>(session: Session, send: (headers: Headers) => Promise<T>, uid: string | undefined): Promise<T> {
+  const attempt = async (refused?: string): Promise<T> => {
+    const token = await session.accessToken(refused);
+    if (!token) throw unsent("Unauthorized", "No user is logged in.");
+    if (session.user?.uid !== uid) throw unsent(USER_CHANGED, "The user has changed.");
+    return send({ Authorization: `Bearer ${token}` }).catch((error: PhotonError) => {
+      if (error.status !== 401 || refused) throw error;
+      return attempt(token);
+    });
+  };
+  return attempt();
+}
+
+function takeMailLink(address = globalThis.location?.href): MailLink | null {
+  const [page, fragment] = address?.split("#") ?? [];
+  const parameters = new URLSearchParams(fragment);
+  const action = parameters.get("photondb_action");
+  const code = parameters.get("code");
+  if (!code || (action !== "verify" && action !== "reset")) return null;
+  if (address === globalThis.location?.href) globalThis.history?.replaceState(history.state, "", page);
+  return { action, code };
+}
+
+/** Adds the account's functions to `auth`. `erase` logs a user out, and deletes what the device keeps of them. */
+export function withAccount(auth: Auth, connection: Connection, session: Session, erase: (uid: string) => Promise<void>): AccountAuth {
+  const { servers, timeoutMs } = connection;
+  /** Sends a request about the user's own account once. `around` wraps the sending. */
+  const change = async <T>(method: string, path: string, body?: object, around = (send: () => Promise<T>) => send()): Promise<T> => {
+    const uid = session.user?.uid;
+    const url = `${await reachable(connection)}me/${path}`;
+    return asUser(session, (headers) => around(() => sendOnce<T>(connection, method, url, { body, headers })), uid);
+  };
+  // The change has been made, so a failure is not reported. The next refresh of the tokens catches up.
+  const catchUp = (): Promise<void> => session.reload().catch(() => {});
+  const setAddress = (path: string) => async (email: string, password: string, redirectUri?: string) => {
+    const answer = await change<Partial<User>>("POST", path, { email, password, redirect_uri: redirectUri });
+    if (!answer.uid) return null;
+    await catchUp();
+    return answer as User;
+  };
+  return Object.assign(auth, {
+    takeMailLink,
+    async verifyEmail(code) {
+      const { email } = await postOnce<{ email: string }>(connection, "verify", { code });
+      await catchUp();
+      return email;
+    },
+    async sendVerification(redirectUri) {
+      await change("POST", "verification", { redirect_uri: redirectUri });
+    },
+    async sendPasswordReset(email, redirectUri) {
+      await postOnce(connection, "password-reset", { email, redirect_uri: redirectUri });
+    },
+    async changePassword(currentPassword, password) {
+      const body = { current_password: currentPassword, password };
+      return (await change<Tokens>("POST", "password", body, (send) => session.replace(send, timeoutMs * LOGIN_PATIENCE))).user;
+    },
+    changeEmail: setAddress("email"),
+    upgradeGuest: setAddress("signup"),
+    async reloadUser() {
+      await session.reload();
+      return session.user;
+    },
+    async sessions() {
+      const send = (headers: Headers) => servers.request<{ items: AccountSession[] }>("GET", "auth/me/sessions", { headers }, timeoutMs);
+      return (await asUser(session, send, session.user?.uid)).items;
+    },
+    async endSession(id) {
+      // These would be the path of all other sessions, or another one.
+      if (/^\.*$/.test(id)) throw misuse("`endSession` needs the id of a session.");
+      await change("DELETE", `sessions/${encodeURIComponent(id)}`);
+      await catchUp();
+    },
+    async endOtherSessions() {
+      await change("DELETE", "sessions");
+    },
+    async deleteAccount(password) {
+      const uid = session.user?.uid;
+      await change("POST", "delete", { password });
+      await erase(uid!);
+    },
+  } satisfies Omit<AccountAuth, keyof Auth>);
+}
