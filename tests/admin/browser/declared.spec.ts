@@ -1,18 +1,7 @@
-import type { APIRequestContext, Locator, Page } from "@playwright/test";
-import { expect, expectAccessible, expectComplaint, open, openRow, query, test } from "./support";
+import type { Page } from "@playwright/test";
+import { cell, expect, expectAccessible, expectComplaint, open, openRow, press, query, sql, test } from "./support";
 
 const AT = "2024-01-02 10:00:00.123456";
-
-const cell = (page: Page, name: string): Locator => page.getByRole("gridcell", { name, exact: true }).first();
-const press = (within: Page | Locator, name: string): Promise<void> => within.getByRole("button", { name, exact: true }).first().click();
-
-/** Returns the values of the last result. */
-async function sql(request: APIRequestContext, text: string): Promise<unknown[]> {
-  const answer = await request.post("/v1/api/sql", { data: { sql: text, as_text: true } });
-  test.skip((await answer.text()).includes("built without SQL"), "the server was built without SQL");
-  expect(answer.ok(), await answer.text()).toBe(true);
-  return (await answer.json()).results.at(-1).rows.flat();
-}
 
 async function edit(page: Page, from: string, to: string): Promise<void> {
   await cell(page, from).dblclick();

@@ -7,8 +7,10 @@ const PLACES: [string, string | RegExp][] = [
   ["dashboard", "Documents per second"],
   ["explorer", "runs the query"],
   ["tables", "people"],
+  ["tables/test?view=diagram", "no declared columns"],
   ["tables/test/people", "Person 1"],
   ["tables/test/people/schema", "fields in"],
+  ["tables/test/people/design", "Nothing has changed"],
   ["tables/test/people/indexes", "primary key"],
   ["tables/test/people/views", "No views read this table"],
   ["tables/test/people/rules", "This table has no rules"],
@@ -43,6 +45,8 @@ for (const colorScheme of THEMES) {
 
     for (const [place, text] of PLACES) {
       test(`${place} is sound`, async ({ page }) => {
+        // A build without SQL refuses the statement that looks for it.
+        if (place.endsWith("design")) expectComplaint(/400/);
         await open(page, place);
         await expect(page.locator("main").getByText(text).first()).toBeVisible();
         await expectAccessible(page, place);

@@ -1,5 +1,5 @@
 import type { APIRequestContext, Page } from "@playwright/test";
-import { expect, open, openRow, query, settle, test, type } from "./support";
+import { expect, expectComplaint, open, openRow, query, settle, test, type } from "./support";
 
 /** Where the pictures go; the test crate names it. */
 const FOLDER = process.env["PHOTONDB_SCREENSHOTS"] ?? "pictures";
@@ -110,6 +110,43 @@ test("tables", async ({ page }) => {
   await open(page, "tables/shop/branches/map");
   await expect(page.getByRole("application", { name: /^Map of 8 places/ })).toHaveAttribute("aria-busy", "false");
   await shoot(page, "map-light");
+});
+
+test("design and diagram", async ({ page, request }) => {
+  const column = (name: string, type: string, more = {}): object => ({ name, type, ...more });
+  const [id, required] = [column("id", "serial"), { nullable: false }];
+  const refers = (name: string, table: string, on_delete = "restrict"): object => ({ columns: [name], table, on_delete });
+  const tables = {
+    authors: { columns: [id, column("name", "text", required), column("born", "date")] },
+    shelves: { columns: [id, column("label", "varchar(20)"), column("parent", "integer")], foreign_keys: [refers("parent", "shelves")] },
+    members: { columns: [id, column("mail", "text", required), column("joined", "timestamptz")], unique_keys: [{ columns: ["mail"] }] },
+    books: { columns: [id, column("title", "text", required), column("author", "integer"), column("shelf", "integer")], foreign_keys: [refers("author", "authors"), refers("shelf", "shelves", "set_null")] },
+    loans: {
+      primary_key: "_key",
+      key_columns: ["book", "member"],
+      columns: [column("book", "integer"), column("member", "integer"), column("due", "date", required), column("fee", "numeric(6, 2)", { default: 0 })],
+      foreign_keys: [refers("book", "books"), refers("member", "members", "cascade")],
+    },
+  };
+  await query(request, 'r.dbCreate("library")');
+  for (const [name, options] of Object.entries(tables)) await query(request, `r.db("library").tableCreate("${name}", ${JSON.stringify(options)})`);
+  await page.setViewportSize({ width: 1200, height: 620 });
+  await open(page, "tables/library?view=diagram&table=books");
+  await expect(page.getByRole("link", { name: "books" })).toBeFocused();
+  await shoot(page, "diagram-light");
+
+  // A build without SQL refuses the statement that looks for it.
+  expectComplaint(/400/);
+  await page.setViewportSize({ width: 1200, height: 900 });
+  await open(page, "tables/library/books/design");
+  await page.getByRole("button", { name: "Add column" }).click();
+  await page.keyboard.type("isbn");
+  await page.getByRole("button", { name: "Add unique key" }).click();
+  await page.getByLabel("Add a column to the key").selectOption({ label: "isbn" });
+  await shoot(page, "design-light");
+  await page.getByRole("button", { name: "Reset" }).click();
+  await expect(page.getByText("Nothing has changed.")).toBeVisible();
+  await query(request, 'r.dbDrop("library")');
 });
 
 test("slow queries", async ({ page, request }) => {

@@ -5,7 +5,7 @@ import { createTable, expect, expectComplaint, explore, open, query, test, type 
 const EMPTY = /\bNo (?!login)|Nothing|\bno (documents|text index|times|values|table|permission|other|rules)|is empty|Waiting for the first|(?<![\d.,:])0 (found|tables?|databases?|documents?|changes?|running|B\b|of|places?)/;
 const BROKEN = "The disk is on fire.";
 
-const TABS = ["documents", "search", "schema", "series", "map", "indexes", "rules", "shards", "changes"].map((tab) => `tables/test/stations/${tab}`);
+const TABS = ["documents", "search", "schema", "design", "series", "map", "indexes", "rules", "shards", "changes"].map((tab) => `tables/test/stations/${tab}`);
 const PAGES = ["dashboard", "tables", "trees", "users", "auth", "auth/keys", "auth/providers", "auth/settings", "plugins", "jobs", "jobs/slow", "jobs/connections", "jobs/replicas", "backups", "logs", "logs/audit", "settings", ...TABS];
 
 test.beforeAll(async ({ request }) => {

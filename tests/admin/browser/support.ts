@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import AxeBuilder from "@axe-core/playwright";
-import { test as base, expect, type APIRequestContext, type Page } from "@playwright/test";
+import { test as base, expect, type APIRequestContext, type Locator, type Page } from "@playwright/test";
 
 /** A page whose test fails if the console shows a warning or an error, or if the page sends a request to another server. */
 export const test = base.extend({
@@ -36,6 +36,23 @@ export async function query(request: APIRequestContext, text: string): Promise<u
   const answer = await response.json();
   expect(response.ok(), `${text}: ${JSON.stringify(answer)}`).toBe(true);
   return answer.result;
+}
+
+/** Runs SQL, and returns the values of the last result. Skips the test if the server has no SQL. */
+export async function sql(request: APIRequestContext, text: string): Promise<unknown[]> {
+  const answer = await request.post("/v1/api/sql", { data: { sql: text, as_text: true } });
+  test.skip((await answer.text()).includes("built without SQL"), "the server was built without SQL");
+  expect(answer.ok(), await answer.text()).toBe(true);
+  return (await answer.json()).results.at(-1).rows.flat();
+}
+
+export const cell = (page: Page, name: string): Locator => page.getByRole("gridcell", { name, exact: true }).first();
+export const press = (within: Page | Locator, name: string): Promise<void> => within.getByRole("button", { name, exact: true }).first().click();
+
+/** Pastes a text with the keyboard. The test needs the permission `clipboard-write`. */
+export async function paste(page: Page, text: string): Promise<void> {
+  await page.evaluate((copied) => navigator.clipboard.writeText(copied), text);
+  await page.keyboard.press("ControlOrMeta+v");
 }
 
 /** Opens a page of the interface. */

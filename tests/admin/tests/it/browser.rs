@@ -76,6 +76,36 @@ fn declared_tables() {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
+fn related_tables() {
+    run("related.spec.ts");
+}
+
+#[test]
+#[ignore = "long run; needs Chromium"]
+fn designing_tables() {
+    run("design.spec.ts");
+}
+
+#[test]
+#[ignore = "long run; needs Chromium"]
+fn jumps_and_diagrams_of_tables() {
+    run("references.spec.ts");
+}
+
+#[test]
+#[ignore = "long run; needs Chromium"]
+fn pasting_into_tables() {
+    run("paste.spec.ts");
+}
+
+#[test]
+#[ignore = "long run; needs Chromium"]
+fn following_tables() {
+    run("following.spec.ts");
+}
+
+#[test]
 #[ignore = "long run; needs Chromium"]
 fn cold_tier() {
     run("cold.spec.ts");
@@ -244,6 +274,12 @@ fn roles() {
 #[ignore = "long run; needs Chromium"]
 fn forms_of_auth_and_rules() {
     run("auth-forms.spec.ts");
+}
+
+#[test]
+#[ignore = "long run; needs Chromium"]
+fn mail() {
+    run_with_server("mail.spec.ts", &["--dev-mode"], &[]);
 }
 
 #[test]
