@@ -306,6 +306,10 @@ fn servers_are_listed_and_removed() {
     assert!(
         String::from_utf8_lossy(&listed.expect("it runs").stdout).contains("two servers stops if either")
     );
+    let csv =
+        Command::new(PROGRAM).args(["cluster", "status", "-o", "csv", "-d"]).arg(&first.directory).output();
+    let csv = csv.expect("it runs");
+    assert!(csv.status.success() && csv.stdout.starts_with(b"name,state,behind,address,id"), "{csv:?}");
     let unknown = tool(second, &["remove", "eve", "--yes"]);
     assert!(String::from_utf8_lossy(&unknown.stderr).contains("has no server `eve`"), "{unknown:?}");
 

@@ -201,21 +201,24 @@ fn print_status(files: &MemberFiles, output: OutputArguments) -> Result<(), Comm
         MemberStatus { votes: false, is_nonvoting: false, .. } => "copying",
         _ => "ready",
     };
+    let voters = members.iter().filter(|member| !member.is_nonvoting).count();
+    let mut columns = vec!["name", "state", "behind", "address", "id"];
+    if voters < members.len() {
+        columns.push("votes");
+    }
+    // CSV refuses fields that have no column.
+    let is_shown = |name: &str| output.format() != OutputFormat::Csv || columns.contains(&name);
     let row = |member: &MemberStatus| {
-        Datum::object([
+        let fields = [
             ("name", Datum::string(member.member.name.clone())),
             ("state", state(member).into()),
             ("votes", Datum::Bool(member.votes)),
             ("behind", number(member.behind)),
             ("address", Datum::string(member.member.address.clone())),
             ("id", Datum::string(member.member.id.to_string())),
-        ])
+        ];
+        Datum::object(fields.into_iter().filter(|(name, _)| is_shown(name)))
     };
-    let voters = members.iter().filter(|member| !member.is_nonvoting).count();
-    let mut columns = vec!["name", "state", "behind", "address", "id"];
-    if voters < members.len() {
-        columns.push("votes");
-    }
     output.list(&columns, members.iter().map(row))?;
     if voters == 2 && output.format() == OutputFormat::Table {
         write_all(NO_FAILOVER)?;
