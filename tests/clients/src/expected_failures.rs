@@ -66,6 +66,13 @@ impl ExpectedFailures {
         Ok(list)
     }
 
+    /// Adds the failures of another list.
+    #[must_use]
+    pub fn and(mut self, other: Self) -> Self {
+        self.0.extend(other.0);
+        self
+    }
+
     /// Returns what is wrong with a run: failures that are not listed and, if the whole suite was
     /// run, listed tests that passed.
     pub fn judge(&self, report: &Report, whole: bool) -> Vec<String> {

@@ -12,6 +12,7 @@
 mod clients;
 mod cluster;
 mod connection;
+mod deployment;
 mod guard;
 mod handshake;
 mod network;
@@ -28,6 +29,7 @@ mod workspace;
 pub use clients::{JavascriptClient, PythonClient};
 pub use cluster::{Cluster, Member, MemberState};
 pub use connection::{Answer, Connection, Failure, Response, kind};
+pub use deployment::{Deployment, Topology};
 pub use handshake::Version;
 pub use network::{Link, Network};
 pub use partitioned::PartitionedCluster;

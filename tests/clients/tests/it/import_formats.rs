@@ -1,6 +1,6 @@
 //! Imports of files that other programs have written.
 
-use photondb_test_support::PythonClient;
+use photondb_test_support::{PythonClient, Topology};
 
 use crate::python::run_with;
 
@@ -11,6 +11,7 @@ fn run(parts: &[&str], checks: usize) {
     let client =
         PythonClient::fetch_packages("python-formats-2", &PACKAGES).expect("the packages can be fetched");
     run_with(
+        Topology::Single,
         &client,
         "import_formats.py",
         &parts.iter().map(ToString::to_string).collect::<Vec<_>>(),

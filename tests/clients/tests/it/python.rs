@@ -4,36 +4,54 @@
 use std::time::Duration;
 
 use photondb_clients::file;
-use photondb_test_support::{PythonClient, Script, Server, server_binary};
+use photondb_test_support::{PythonClient, Script, Topology, server_binary};
 
 const SCRIPT_TIMEOUT: Duration = Duration::from_secs(900);
 
 #[test]
 fn the_tools_copy_everything() {
     let documents = photondb_sample::size(3_000, 50_000, "documents");
-    run("tools.py", &[documents.to_string()], 19);
+    run(Topology::Single, "tools.py", &[documents.to_string()], 19);
 }
 
 #[test]
 fn asyncio_session() {
-    run("asyncio_session.py", &[], 18);
+    run(Topology::Single, "asyncio_session.py", &[], 18);
+}
+
+#[test]
+#[ignore = "long run; needs a cluster"]
+fn the_tools_copy_partitioned_tables() {
+    run(Topology::Partitioned, "tools.py", &["3000".to_owned()], 19);
+}
+
+#[test]
+#[ignore = "long run; needs a cluster"]
+fn asyncio_session_on_partitioned_tables() {
+    run(Topology::Partitioned, "asyncio_session.py", &[], 18);
 }
 
 #[test]
 fn terminal_session() {
-    run("repl_session.py", &[], 53);
+    run(Topology::Single, "repl_session.py", &[], 53);
 }
 
 /// Runs a script that must execute a number of checks.
-fn run(script: &str, arguments: &[String], checks: usize) {
+fn run(topology: Topology, script: &str, arguments: &[String], checks: usize) {
     let client = PythonClient::fetch().expect("the Python driver can be fetched");
-    run_with(&client, script, arguments, checks);
+    run_with(topology, &client, script, arguments, checks);
 }
 
 /// Runs such a script with the packages of a client.
-pub fn run_with(client: &PythonClient, script: &str, arguments: &[String], checks: usize) {
+pub fn run_with(
+    topology: Topology,
+    client: &PythonClient,
+    script: &str,
+    arguments: &[String],
+    checks: usize,
+) {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let server = Server::start(&folder.path().join("data")).expect("the server starts");
+    let server = topology.start(folder.path()).expect("the server starts");
     let work = folder.path().join("work");
     std::fs::create_dir(&work).expect("a folder can be made");
     let mut command = client.command();

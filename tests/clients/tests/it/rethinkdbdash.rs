@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use photondb_clients::{ExpectedFailures, file, redirect_default_port, run_mocha};
-use photondb_test_support::{JavascriptClient, PartitionedCluster, Script, Server};
+use photondb_test_support::{JavascriptClient, Script, Server, Topology};
 
 use crate::omits;
 
@@ -18,6 +18,8 @@ const ONLINE: &str = "`http` should work";
 const UNKNOWN_HOST: &str = "If the pool cannot create a connection";
 /// A test that uses no database, and fails if the port that it picks at random is in use.
 const RANDOM_PORT: &str = "^Test timeout$";
+/// A test that uses no database, and connects to whatever listens on port 80.
+const FOREIGN_PORT: &str = "^`drain` should work in case of failures$";
 /// The time limit of the suite itself.
 const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 const TIMEOUT: Duration = Duration::from_secs(600);
@@ -35,7 +37,7 @@ fn own_suite() {
 #[ignore = "long run; needs a cluster"]
 fn own_suite_on_partitioned_tables() {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let cluster = PartitionedCluster::start_for_many_databases(folder.path()).expect("the cluster starts");
+    let cluster = Topology::Partitioned.start(folder.path()).expect("the cluster starts");
     run_suite(cluster.port(), folder.path(), false);
 }
 
@@ -46,7 +48,7 @@ fn run_suite(port: u16, folder: &Path, whole: bool) {
     redirect_default_port(&mut node, port);
     // The variables in the suite's configuration.
     node.env("WERCKER_RETHINKDB_HOST", "127.0.0.1").env("WERCKER_RETHINKDB_PORT", port.to_string());
-    let left_out = format!("{ONLINE}|{UNKNOWN_HOST}|{RANDOM_PORT}");
+    let left_out = format!("{ONLINE}|{UNKNOWN_HOST}|{RANDOM_PORT}|{FOREIGN_PORT}");
     let report = run_mocha(node, client.folder(), &files, &left_out, TEST_TIMEOUT, TIMEOUT, folder)
         .expect("the suite runs");
     let expected = ExpectedFailures::load(&file("expected_failures/rethinkdbdash.txt")).expect("a list");

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use photondb_test_support::{JavascriptClient, PythonClient, Script, Server};
+use photondb_test_support::{JavascriptClient, PythonClient, Script, Topology};
 
 const SCRIPT_TIMEOUT: Duration = Duration::from_secs(180);
 /// Minimum number of checks of a script, to notice missing ones.
@@ -12,48 +12,64 @@ const CHECKS_MIN: usize = 15;
 
 #[test]
 fn python_movies() {
-    run_python("movies.py");
+    run_python(Topology::Single, "movies.py");
 }
 
 #[test]
 fn python_airports() {
-    run_python("airports.py");
+    run_python(Topology::Single, "airports.py");
 }
 
 #[test]
 fn javascript_movies() {
-    run_javascript("movies.js");
+    run_javascript(Topology::Single, "movies.js");
 }
 
 #[test]
 fn javascript_airports() {
-    run_javascript("airports.js");
+    run_javascript(Topology::Single, "airports.js");
 }
 
 #[test]
 fn python_plugins() {
-    run_python("plugins.py");
+    run_python(Topology::Single, "plugins.py");
 }
 
 #[test]
 fn javascript_plugins() {
-    run_javascript("plugins.js");
+    run_javascript(Topology::Single, "plugins.js");
 }
 
-fn run_python(script: &str) {
+#[test]
+#[ignore = "long run; needs a cluster"]
+fn python_on_partitioned_tables() {
+    for script in ["movies.py", "airports.py", "plugins.py"] {
+        run_python(Topology::Partitioned, script);
+    }
+}
+
+#[test]
+#[ignore = "long run; needs a cluster"]
+fn javascript_on_partitioned_tables() {
+    for script in ["movies.js", "airports.js", "plugins.js"] {
+        run_javascript(Topology::Partitioned, script);
+    }
+}
+
+fn run_python(topology: Topology, script: &str) {
     let client = PythonClient::fetch().expect("the Python driver can be fetched");
-    run(client.command(), script);
+    run(topology, client.command(), script);
 }
 
-fn run_javascript(script: &str) {
+fn run_javascript(topology: Topology, script: &str) {
     let client = JavascriptClient::fetch().expect("the JavaScript driver can be fetched");
-    run(client.command(), script);
+    run(topology, client.command(), script);
 }
 
-fn run(mut command: Command, script: &str) {
+fn run(topology: Topology, mut command: Command, script: &str) {
     let data = JavascriptClient::fetch().expect("the data sets can be fetched");
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let server = Server::start(&folder.path().join("data")).expect("the server starts");
+    let server = topology.start(folder.path()).expect("the server starts");
     command
         .arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts").join(script))
         .env("PHOTONDB_PORT", server.port().to_string())

@@ -43,15 +43,7 @@ impl PartitionedCluster {
 
     /// Starts the servers in a folder, with additional command line arguments. `partition` is `key` or `prefix`.
     pub fn start(folder: &Path, partition: &'static str, arguments: &[&str]) -> Result<Self, Failure> {
-        Self::start_with(folder, Placement { partition, shards: 3, replicas: 2 }, arguments)
-    }
-
-    /// The same with only one group of a database on each server, which leaves room for 32 databases.
-    pub fn start_for_many_databases(folder: &Path) -> Result<Self, Failure> {
-        Self::start_with(folder, Placement { partition: "key", shards: 2, replicas: 1 }, &[])
-    }
-
-    fn start_with(folder: &Path, placement: Placement, arguments: &[&str]) -> Result<Self, Failure> {
+        let placement = Placement { partition, shards: 3, replicas: 2 };
         let start = |name: &str, more: &[&str]| {
             let arguments =
                 [&["-n", name], more, arguments].concat().into_iter().map(str::to_owned).collect();
