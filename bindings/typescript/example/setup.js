@@ -1,4 +1,4 @@
-// Creates the tables and their rules, and allows sign-ups. It can run again.
+// Creates the tables and their rules, and allows sign-ups, guests and links to the page. It can run again.
 import { apiUrl, request } from "@photondb/sdk";
 
 const joined = "r.table('members').getAll(auth('uid'), {index: 'user'})";
@@ -29,8 +29,12 @@ const TABLES = {
   },
 };
 
-/** @param {string} url @param {string | undefined} password The password of `admin`, if it has one. */
-export async function setUp(url, password) {
+/**
+ * @param {string} url
+ * @param {string | undefined} password The password of `admin`, if it has one.
+ * @param {string[]} pages The URLs of the page, to which mails may link.
+ */
+export async function setUp(url, password, pages = []) {
   const headers = password ? { Authorization: `Basic ${Buffer.from(`admin:${password}`).toString("base64")}` } : undefined;
   /** @param {string} query */
   const run = async (query) => {
@@ -45,5 +49,7 @@ export async function setUp(url, password) {
   for (const [name, { rules }] of Object.entries(TABLES)) {
     await run(`r.table('${name}').config().update({rules: r.literal(${JSON.stringify(rules)})})`);
   }
-  await request("PATCH", apiUrl(url, "auth/settings"), { body: { signup: true }, headers });
+  const { redirect_urls } = await request("GET", apiUrl(url, "auth/settings"), { headers });
+  const settings = { signup: true, guests: true, redirect_urls: [...new Set([...redirect_urls, ...pages])] };
+  await request("PATCH", apiUrl(url, "auth/settings"), { body: settings, headers });
 }

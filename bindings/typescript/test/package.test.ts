@@ -92,7 +92,7 @@ test("Vite builds the example with the installed package", async () => {
 
 test("the example is short, and the guide quotes it and real flags", async () => {
   const example = exampleFiles.map((file) => read(sources, "example", file)).join("");
-  expect(example.split("\n").length).toBeLessThan(500);
+  expect(example.split("\n").length).toBeLessThan(800);
   const excerpts = blocksOf(tutorial, "js|ts|tsx");
   expect(excerpts.length).toBeGreaterThan(5);
   for (const excerpt of excerpts) expect(example).toContain(excerpt);

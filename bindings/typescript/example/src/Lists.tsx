@@ -1,6 +1,7 @@
 import type { User } from "@photondb/sdk";
 import { useLive, useMutation, useSync } from "@photondb/sdk/react";
 import { useSyncExternalStore } from "react";
+import { Account } from "./Account";
 import { AddForm } from "./AddForm";
 import { local, r } from "./db";
 import { RejectedWrites, SyncStatus } from "./SyncStatus";
@@ -17,14 +18,27 @@ export function Lists({ user }: { user: User }) {
     await local.table("lists").insert({ id, name, owner: user.uid, shared: false }).run();
     return (location.hash = id);
   };
+  const content = () => {
+    if (linked === "account") return <Account user={user} />;
+    if (list) return <Tasks key={list.id} list={list} isOwner={list.owner === user.uid} />;
+    if (linked && lists.data) return <Join key={linked} list={linked} />;
+    return <><h1>Welcome</h1><p>{lists.data ? "Add your first list to begin." : "Loading your lists…"}</p></>;
+  };
+  const logOut = () => {
+    if (user.email === null && !confirm("A guest cannot log in again. Log out, and lose your lists?")) return;
+    void r.auth.logOut().catch(() => {}).finally(() => (location.hash = ""));
+  };
   return (
     <div className="app">
       <header>
         <img src="/icon.svg" alt="" width="28" height="28" />
         <strong>To-do lists</strong>
         <SyncStatus />
-        <span className="email">{user.email}</span>
-        <button onClick={() => r.auth.logOut().catch(() => {}).finally(() => (location.hash = ""))}>Log out</button>
+        <span className="email">{user.email ?? "Guest"}</span>
+        <div>
+          <button aria-current={linked === "account" ? "page" : undefined} onClick={() => (location.hash = "account")}>Account</button>
+          <button onClick={logOut}>Log out</button>
+        </div>
       </header>
       <nav aria-label="Lists">
         {lists.data?.map(({ id, name, shared }) => (
@@ -35,9 +49,7 @@ export function Lists({ user }: { user: User }) {
       <main className="card">
         <RejectedWrites />
         {lists.status === "failed" && <p role="alert">{lists.error.message}</p>}
-        {list ? <Tasks key={list.id} list={list} isOwner={list.owner === user.uid} /> : linked && lists.data ? <Join key={linked} list={linked} /> : (
-          <><h1>Welcome</h1><p>{lists.data ? "Add your first list to begin." : "Loading your lists…"}</p></>
-        )}
+        {content()}
       </main>
     </div>
   );

@@ -1,28 +1,43 @@
-import { useMutation } from "@photondb/sdk/react";
-import { type SubmitEvent, useState } from "react";
-import { r } from "./db";
+import { useState } from "react";
+import { HOME, r } from "./db";
+import { Card, Email, Form, Password } from "./Form";
 
 export function Login() {
-  const [isNew, setIsNew] = useState(false);
-  const { mutate, error, isPending, reset } = useMutation(isNew ? r.auth.signUp : r.auth.logIn);
-  const submit = (event: SubmitEvent<HTMLFormElement>) => {
-    event.preventDefault();
-    const form = new FormData(event.currentTarget);
-    void mutate(form.get("email") as string, form.get("password") as string);
-  };
+  const [step, setStep] = useState<"logIn" | "signUp" | "forgot">("logIn");
+  if (step === "signUp") {
+    return (
+      <Card key={step} title="Create your account">
+        <Form button="Sign up" action={async ({ email, password }) => void (await r.auth.signUp(email, password, HOME))}>
+          <Email />
+          <Password isNew />
+        </Form>
+        <button onClick={() => setStep("logIn")}>I have an account</button>
+      </Card>
+    );
+  }
+  if (step === "forgot") {
+    const send = async ({ email }: { email: string }) => {
+      await r.auth.sendPasswordReset(email, HOME);
+      return `If ${email} has an account, a link is on its way.`;
+    };
+    return (
+      <Card key={step} title="Reset your password">
+        <Form button="Send me a link" action={send}><Email /></Form>
+        <button onClick={() => setStep("logIn")}>Back to the login</button>
+      </Card>
+    );
+  }
   return (
-    <main className="login">
-      <form className="card" onSubmit={submit}>
-        <img src="/icon.svg" alt="" width="40" height="40" />
-        <h1>{isNew ? "Create your account" : "Log in to your lists"}</h1>
-        <label>Email <input name="email" type="email" autoComplete="email" required /></label>
-        <label>
-          Password <input name="password" type="password" minLength={8} autoComplete={isNew ? "new-password" : "current-password"} required />
-        </label>
-        {error && <p role="alert">{error.message}</p>}
-        <button className="primary" disabled={isPending}>{isNew ? "Sign up" : "Log in"}</button>
-        <button type="button" onClick={() => (setIsNew(!isNew), reset())}>{isNew ? "I have an account" : "Create an account"}</button>
-      </form>
-    </main>
+    <Card key={step} title="Log in to your lists">
+      <Form button="Log in" action={async ({ email, password }) => void (await r.auth.logIn(email, password))}>
+        <Email />
+        <Password />
+      </Form>
+      <Form button="Try it as a guest" look="plain" action={async () => void (await r.auth.logInAsGuest())} />
+      <div className="choices">
+        <button onClick={() => setStep("signUp")}>Create an account</button>
+        <button onClick={() => setStep("forgot")}>Forgot password?</button>
+      </div>
+    </Card>
   );
 }

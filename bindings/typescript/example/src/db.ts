@@ -13,3 +13,6 @@ interface Schema {
 export const r = createClient<Schema>({ urls: import.meta.env["VITE_PHOTONDB_URLS"].split(",") });
 // The rules decide which rows of these tables each user gets.
 export const local = createReplica(r, { follow: [r.table("lists"), r.table("members"), r.table("tasks")], writable: true });
+
+/** The page to which mails link. `setup.js` has put it into the setting `redirect_urls`. */
+export const HOME = `${location.origin}/`;

@@ -1,73 +1,8 @@
-import { AxeBuilder } from "@axe-core/playwright";
-import { type Browser, expect, type Page, test } from "@playwright/test";
-import { type ChildProcess, spawn } from "node:child_process";
-import { rmSync } from "node:fs";
-import { fileURLToPath } from "node:url";
-import { Cluster, end, IS_LONG, lineOf } from "../servers.js";
+import { expect, test } from "@playwright/test";
+import { Cluster } from "../servers.js";
+import { add, goOffline, inspect, lists, PASSWORD, signUp, start, stop, stored, tasks } from "./example.js";
 
-const folder = fileURLToPath(new URL("../../example/", import.meta.url));
-const PASSWORD = "a long password";
-let example: ChildProcess;
-
-/** Starts the example as `npm run example` does, and returns the URL of its page. */
-function start(variables: Record<string, string> = {}): Promise<string> {
-  rmSync(`${folder}data`, { recursive: true, force: true });
-  const ports = { PORT: "0", PHOTONDB_HTTP_PORT: "0", PHOTONDB_DRIVER_PORT: "0" };
-  example = spawn(process.execPath, [`${folder}start.js`], { env: { ...process.env, ...ports, ...variables } });
-  return lineOf(example, /lists are at (\S+)/);
-}
-
-test.afterEach(() => end(example, "SIGTERM"));
-
-async function signUp(browser: Browser, url: string, email: string): Promise<Page> {
-  const page = await (await browser.newContext()).newPage();
-  // A client begins with a random server. This one begins with the first.
-  await page.addInitScript(() => void (Math.random = () => 0));
-  await page.goto(url);
-  await page.getByRole("button", { name: "Create an account" }).click();
-  await page.getByLabel("Email").fill(email);
-  await page.getByLabel("Password").fill(PASSWORD);
-  await page.getByRole("button", { name: "Sign up" }).click();
-  await expect(page.getByRole("status")).toHaveText("Up to date");
-  return page;
-}
-
-async function add(page: Page, label: "New list" | "New task", text: string): Promise<void> {
-  await page.getByRole("textbox", { name: label }).fill(text);
-  await page.keyboard.press("Enter");
-  if (label === "New list") await expect(page).toHaveURL(/#./);
-  if (label === "New list") await expect(page.getByRole("heading")).toHaveText(text);
-}
-
-const tasks = (page: Page) => page.getByRole("listitem").locator("span");
-const lists = (page: Page) => page.getByRole("link");
-
-/** Checks a page with axe, and in a long run also dark and narrow. `PHOTONDB_SCREENSHOTS` names a folder for pictures. */
-async function inspect(page: Page, name: string): Promise<void> {
-  const pictures = process.env["PHOTONDB_SCREENSHOTS"];
-  for (const [colorScheme, width] of ([["dark", 360], ["light", 1000]] as const).slice(IS_LONG ? 0 : 1)) {
-    await page.emulateMedia({ colorScheme });
-    await page.setViewportSize({ width, height: 620 });
-    expect((await new AxeBuilder({ page }).setLegacyMode().analyze()).violations).toEqual([]);
-    expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBeLessThanOrEqual(width);
-    if (pictures) await page.screenshot({ path: `${pictures}/${name}-${colorScheme}.png` });
-  }
-}
-
-/** Returns an object store of all replicas: `received` has the rows of the server, and `own` the outbox. */
-function stored(page: Page, store = "received"): Promise<string> {
-  return page.evaluate(async (store) => {
-    const result = <T>(request: IDBRequest<T>) => new Promise<T>((resolve) => (request.onsuccess = () => resolve(request.result)));
-    const read = async ({ name }: IDBDatabaseInfo) => result((await result(indexedDB.open(name!))).transaction(store).objectStore(store).getAll());
-    return JSON.stringify(await Promise.all((await indexedDB.databases()).map(read)));
-  }, store);
-}
-
-async function goOffline(page: Page): Promise<void> {
-  await page.evaluate(() => navigator.serviceWorker.ready);
-  await page.context().setOffline(true);
-  await expect(page.getByRole("status")).toContainText("Offline");
-}
+test.afterEach(stop);
 
 test("two users, two tabs, and no network", async ({ browser }) => {
   const url = await start();

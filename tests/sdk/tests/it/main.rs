@@ -15,6 +15,11 @@ fn queries_and_logins() {
 }
 
 #[test]
+fn accounts_and_mail() {
+    Package::open().run("vitest", &["run", "account.test"]);
+}
+
+#[test]
 fn live_queries() {
     // The tests read `PHOTONDB_LONG` themselves. This prints what they leave out.
     let _is_sample = photondb_sample::omits("more random writes, and failovers in Node");
@@ -45,6 +50,12 @@ fn hooks_in_a_browser() {
 #[ignore = "needs Chromium"]
 fn example_in_a_browser() {
     Package::open().run_in_browser(&["example", "--grep", "two users"]);
+}
+
+#[test]
+#[ignore = "long run; needs Chromium"]
+fn accounts_in_a_browser() {
+    Package::open().run_in_browser(&["accounts.spec"]);
 }
 
 #[test]
