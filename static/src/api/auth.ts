@@ -23,6 +23,7 @@ export interface Account {
   uid: string;
   provider: string;
   email: string | null;
+  email_verified?: boolean;
   claims: Document;
   /** The user of the database whose permissions it has. */
   user: string | null;
@@ -32,6 +33,7 @@ export interface Account {
 
 export interface AccountChange {
   email?: string;
+  email_verified?: boolean;
   password?: string;
   claims?: Document;
   user?: string;
@@ -51,6 +53,24 @@ export interface AuthSettings {
   redirect_urls: string[];
   public_url?: string | null;
   token_lifetime_sec: number;
+  verify_email: boolean;
+  self_service: boolean;
+  allow_common_passwords: boolean;
+}
+
+/** The settings that the server omits while they have their default. */
+const OMITTED_SETTINGS = { verify_email: false, self_service: true, allow_common_passwords: false };
+
+export interface MailState {
+  mode: "smtp" | "dev" | "off";
+  from: string | null;
+  waiting: number;
+  sent: number;
+  refused: number;
+  /** Why mail cannot be sent at present. */
+  error: string | null;
+  /** The mails of `--dev-mode`, beginning with the newest. */
+  items?: { to: string; subject: string; text: string; sent_at: string }[];
 }
 
 /** A page of a list, with the cursor of the next one. */
@@ -89,6 +109,7 @@ export const fetchAccounts = (search: string, after: string | null, limit: numbe
 export const createAccount = (account: AccountChange): Promise<Account> => request("POST", "auth/accounts", account);
 export const changeAccount = (uid: string, change: AccountChange): Promise<unknown> => request("PATCH", pathOf("accounts", uid), change);
 export const deleteAccount = (uid: string): Promise<unknown> => request("DELETE", pathOf("accounts", uid));
+export const eraseAccount = (uid: string): Promise<unknown> => request("DELETE", `${pathOf("accounts", uid)}?purge=true`);
 export const restoreAccount = (uid: string): Promise<unknown> => request("POST", `${pathOf("accounts", uid)}/restore`);
 export const endSessions = (uid: string): Promise<unknown> => request("DELETE", `${pathOf("accounts", uid)}/sessions`);
 export const issueResetCode = (uid: string): Promise<{ code: string; expires_at: string }> => request("POST", `${pathOf("accounts", uid)}/reset-code`);
@@ -97,6 +118,8 @@ export const fetchProviders = (): Promise<Provider[]> => fetchAll("providers");
 export const storeProvider = (name: string, settings: Document): Promise<unknown> => request("PUT", pathOf("providers", name), settings);
 export const removeProvider = (name: string): Promise<unknown> => request("DELETE", pathOf("providers", name));
 
-export const fetchAuthSettings = (): Promise<AuthSettings> => request("GET", "auth/settings");
+export const fetchAuthSettings = async (): Promise<AuthSettings> => ({ ...OMITTED_SETTINGS, ...(await request<AuthSettings>("GET", "auth/settings")) });
 export const changeAuthSettings = (change: Partial<AuthSettings>): Promise<unknown> => request("PATCH", "auth/settings", change);
 export const rotateSigningKey = (): Promise<unknown> => request("POST", "auth/signing-keys");
+
+export const fetchMail = (): Promise<MailState> => request("GET", "auth/mail");

@@ -1,8 +1,9 @@
 <script lang="ts">
   import Ellipsis from "@lucide/svelte/icons/ellipsis";
   import Pencil from "@lucide/svelte/icons/pencil";
+  import Trash from "@lucide/svelte/icons/trash-2";
   import Undo from "@lucide/svelte/icons/undo-2";
-  import { APP_USER, deleteAccount, endSessions, fetchAccounts, issueResetCode, restoreAccount, type Account } from "../api/auth";
+  import { APP_USER, deleteAccount, endSessions, eraseAccount, fetchAccounts, issueResetCode, restoreAccount, type Account } from "../api/auth";
   import Confirm from "../components/Confirm.svelte";
   import Menu from "../components/Menu.svelte";
   import { formatDate } from "../lib/format";
@@ -34,6 +35,7 @@
   /** The account in the form; null for a new one. */
   let editing = $state.raw<Account | null | undefined>();
   let deleting = $state.raw<Account | null>(null);
+  let erasing = $state.raw<Account | null>(null);
   let reset = $state.raw<{ name: string; code: string; expires_at: string } | null>(null);
 
   const nameOf = (account: Account): string => account.email ?? account.uid;
@@ -76,6 +78,7 @@
   {#snippet title(account)}
     <strong>{nameOf(account)}</strong>
     <span class="tag">{account.provider}</span>
+    {#if account.email_verified}<span class="tag good">verified</span>{/if}
     {#if account.deleted_at}<span class="tag bad">deleted</span>{/if}
   {/snippet}
   {#snippet details(account)}
@@ -89,6 +92,7 @@
     {@const name = nameOf(account)}
     {#if account.deleted_at}
       <button class="button quiet" type="button" aria-label="Restore {name}" onclick={() => act(restoreAccount(account.uid), `Restored ${name}.`).catch(fail)}><Undo />Restore</button>
+      <button class="button quiet" type="button" aria-label="Erase {name}" onclick={() => (erasing = account)}><Trash />Erase</button>
     {:else}
       <button class="button quiet" type="button" aria-label="Edit {name}" onclick={() => (editing = account)}><Pencil />Edit</button>
       <Menu label="More" about="for {name}">
@@ -97,6 +101,7 @@
         {#if account.provider === "password"}<button type="button" role="menuitem" onclick={() => issue(account).catch(fail)}>Issue a reset code</button>{/if}
         <button type="button" role="menuitem" onclick={() => act(endSessions(account.uid), `Ended the sessions of ${name}.`).catch(fail)}>End all sessions</button>
         <button type="button" role="menuitem" onclick={() => (deleting = account)}>Delete</button>
+        <button type="button" role="menuitem" onclick={() => (erasing = account)}>Erase at once</button>
       </Menu>
     {/if}
   {/snippet}
@@ -114,6 +119,12 @@
   {@const account = deleting}
   <Confirm title="Delete {nameOf(account)}?" action="Delete account" onconfirm={() => act(deleteAccount(account.uid), `Deleted ${nameOf(account)}.`)} onclose={() => (deleting = null)}>
     <p>Its connections are closed, and it cannot log in. You can restore it for 30 days. Then it is erased, with the rows that it owns.</p>
+  </Confirm>
+{/if}
+{#if erasing}
+  {@const account = erasing}
+  <Confirm title="Erase {nameOf(account)}?" action="Erase account" typed={nameOf(account)} onconfirm={() => act(eraseAccount(account.uid), `Erased ${nameOf(account)}.`)} onclose={() => (erasing = null)}>
+    <p>The account and the rows that it owns are erased now. This cannot be undone.</p>
   </Confirm>
 {/if}
 {#if reset}

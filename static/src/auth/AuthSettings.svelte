@@ -48,10 +48,13 @@
       <div class="stack body">
         <label class="check"><input type="checkbox" bind:checked={() => shown.signup, (value) => (edits.signup = value)} />Anyone can sign up with an e-mail address</label>
         <label class="check"><input type="checkbox" bind:checked={() => shown.guests, (value) => (edits.guests = value)} />Anyone can get a guest account</label>
+        <label class="check"><input type="checkbox" bind:checked={() => shown.verify_email, (value) => (edits.verify_email = value)} />A sign-up counts only when its address is verified by mail</label>
+        <label class="check"><input type="checkbox" bind:checked={() => shown.self_service, (value) => (edits.self_service = value)} />Users can change their address, change or reset their password, and delete their account</label>
+        <label class="check"><input type="checkbox" bind:checked={() => shown.allow_common_passwords, (value) => (edits.allow_common_passwords = value)} />Common passwords are allowed</label>
         <label class="field">
           <span>Return URLs</span>
           <textarea class="input" rows="3" spellcheck="false" placeholder="https://app.example.com/" bind:value={() => lines ?? shown.redirect_urls.join("\n"), (text) => (lines = text)}></textarea>
-          <small>The pages to which a login with a provider may return, one in each line.</small>
+          <small>The pages to which a login with a provider may return and mails may link, one in each line.</small>
         </label>
         <label class="field">
           <span>Public URL</span>
@@ -83,6 +86,10 @@
 {/if}
 
 <style>
+  .check input {
+    flex: none;
+  }
+
   textarea {
     height: auto;
     padding-block: var(--space-1);

@@ -15,12 +15,17 @@
   const initial = { email: account?.email ?? "", claims: printNotation(account?.claims ?? {}), user: account?.user ?? APP_USER };
   let { email, claims, user } = $state(initial);
   let password = $state("");
+  /** The user's choice. Until there is one, the mark stays with the address that has it. */
+  let marked = $state<boolean | undefined>();
+  const wasVerified = $derived(email === initial.email && account?.email_verified === true);
+  const isVerified = $derived(marked ?? wasVerified);
   const hasPassword = $derived(account === null || account.provider === "password");
 
   async function save(): Promise<void> {
     // Only what has changed is sent, because a change of the claims or the user closes the account's connections.
     const change: AccountChange = {
       ...(email === initial.email ? {} : { email }),
+      ...(isVerified === wasVerified ? {} : { email_verified: isVerified }),
       ...(password === "" ? {} : { password }),
       ...(claims === initial.claims ? {} : { claims: parseObject(claims.trim() || "{}", "The claims") }),
       ...(user === initial.user ? {} : { user }),
@@ -38,6 +43,7 @@
       <!-- svelte-ignore a11y_autofocus -->
       <input class="input" inputmode="email" bind:value={email} required autocapitalize="none" autocomplete="off" spellcheck="false" autofocus />
     </label>
+    <label class="check"><input type="checkbox" bind:checked={() => isVerified, (value) => (marked = value)} />The address is verified</label>
     <label class="field">
       <span>Password</span>
       <input class="input" type="password" bind:value={password} required={account === null} placeholder={account ? "unchanged" : ""} autocomplete="new-password" />

@@ -19,6 +19,12 @@ it("lets no claim replace the uid", () => {
   expect(authOf(account)).toEqual({ uid: "u", provider: "password", tenant: 7 });
 });
 
+it("shows rules an address only if it is verified", () => {
+  const account = { uid: "u", provider: "password", email: "Ann@example.com", claims: {}, user: null, created_at: null, deleted_at: null };
+  expect(authOf(account)).toEqual({ uid: "u", provider: "password" });
+  expect(authOf({ ...account, email_verified: true })).toEqual({ uid: "u", provider: "password", email: "ann@example.com" });
+});
+
 it("splits lists", () => {
   expect(parseList(" a, b\nc,")).toEqual(["a", "b", "c"]);
 });

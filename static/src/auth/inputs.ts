@@ -27,8 +27,9 @@ export function parseAuth(text: string): Document | null {
 }
 
 /** Returns the `auth` of an account's queries. */
-export function authOf({ uid, provider, claims }: Account): Document {
-  return { ...claims, uid, provider };
+export function authOf({ uid, provider, claims, email, email_verified }: Account): Document {
+  const verified = email_verified && email ? { email: email.toLowerCase() } : {};
+  return { ...verified, ...claims, uid, provider };
 }
 
 /** Splits a list whose items are separated by commas or white space. */

@@ -2,6 +2,7 @@
   import Accounts from "../auth/Accounts.svelte";
   import AuthSettings from "../auth/AuthSettings.svelte";
   import Keys from "../auth/Keys.svelte";
+  import Mail from "../auth/Mail.svelte";
   import Providers from "../auth/Providers.svelte";
   import { router } from "../lib/router.svelte";
   import { session } from "../lib/session.svelte";
@@ -10,6 +11,7 @@
     { name: "accounts", label: "Accounts", component: Accounts },
     { name: "keys", label: "API keys", component: Keys },
     { name: "providers", label: "Providers", component: Providers },
+    { name: "mail", label: "Mail", component: Mail },
     { name: "settings", label: "Settings", component: AuthSettings },
   ] as const;
 
@@ -41,5 +43,15 @@
 <style>
   .about {
     flex: 1 1 240px;
+  }
+
+  .segments {
+    flex-wrap: wrap;
+  }
+
+  @media (max-width: 400px) {
+    .segments a {
+      padding-inline: 7px;
+    }
   }
 </style>

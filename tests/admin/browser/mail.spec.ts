@@ -1,0 +1,73 @@
+import type { Page } from "@playwright/test";
+import { expect, expectAccessible, expectFits, open, test } from "./support";
+
+test.describe.configure({ mode: "serial" });
+
+const PASSWORD = "a long password";
+
+/** Checks the page in both themes, wide and narrow. */
+async function inspect(page: Page, name: string): Promise<void> {
+  for (const [colorScheme, width] of [["dark", 360], ["light", 1440]] as const) {
+    await page.emulateMedia({ colorScheme });
+    await page.setViewportSize({ width, height: 900 });
+    await expectAccessible(page, name);
+    await expectFits(page, name);
+    await page.screenshot({ path: test.info().outputPath(`${name}-${colorScheme}.png`) });
+  }
+}
+
+test("the settings show their defaults, and are saved", async ({ page, request }) => {
+  await open(page, "auth/settings");
+  await expect(page.getByLabel("Users can change their address")).toBeChecked();
+  await page.getByLabel("Users can change their address").uncheck();
+  for (const label of ["Anyone can sign up", "A sign-up counts only", "Common passwords"]) await page.getByLabel(label).check();
+  await page.getByLabel("Return URLs").fill("http://localhost:5173/\napp://done");
+  await page.getByRole("button", { name: "Save" }).click();
+  await expect(page.getByRole("button", { name: "Save" })).toBeDisabled();
+  expect(await (await request.get("/api/auth/settings")).json()).toMatchObject({ verify_email: true, self_service: false, allow_common_passwords: true });
+  await inspect(page, "settings");
+});
+
+test("the mails of --dev-mode are shown, and only web pages become links", async ({ page, request }) => {
+  await open(page, "auth/mail");
+  await expect(page.getByText("No mails yet.")).toBeVisible();
+  const mails = page.getByRole("article");
+  for (const [email, redirect_uri] of [["ann@example.com", "http://localhost:5173/"], ["bob@example.com", "app://done"]] as const) {
+    expect((await request.post("/api/auth/signup", { data: { email, password: PASSWORD, redirect_uri } })).status()).toBe(202);
+    await expect(mails.first()).toContainText(email);
+  }
+  await expect(mails.first()).toContainText("app://done#photondb_action=verify");
+  await expect(mails.getByRole("link")).toHaveText([/^http:\/\/localhost:5173\/#photondb_action=verify&code=/]);
+  await inspect(page, "mails");
+  const code = (await mails.getByRole("link").getAttribute("href"))!.split("code=")[1];
+  expect((await request.post("/api/auth/verify", { data: { code } })).status()).toBe(200);
+});
+
+test("an account loses its verified mark, and is erased", async ({ page, request }) => {
+  await open(page, "auth");
+  const mark = page.getByRole("list", { name: "accounts" }).getByText("verified");
+  await expect(mark).toBeVisible();
+  await inspect(page, "accounts");
+  await page.getByRole("button", { name: "Edit ann@example.com" }).click();
+  await page.getByLabel("The address is verified").uncheck();
+  await page.getByRole("button", { name: "Save" }).click();
+  await expect(mark).toHaveCount(0);
+
+  await page.getByRole("button", { name: "More for ann@example.com" }).click();
+  await page.getByRole("menuitem", { name: "Erase at once" }).click();
+  await page.getByLabel("to confirm").fill("ann@example.com");
+  await page.getByRole("button", { name: "Erase account" }).click();
+  await expect(page.getByText("No accounts yet.")).toBeVisible();
+  expect((await request.post("/api/auth/accounts", { data: { email: "ann@example.com", password: PASSWORD } })).status()).toBe(201);
+});
+
+test("an outage is shown with its reason, and a server without mail names the flag", async ({ page }) => {
+  let state: object = { mode: "smtp", from: "Shop <no-reply@example.com>", waiting: 3, sent: 12, refused: 1, error: "451 <b>Try later</b>" };
+  await page.route("**/api/auth/mail", (route) => route.fulfill({ json: state }));
+  await open(page, "auth/mail");
+  await expect(page.getByRole("alert")).toContainText("451 <b>Try later</b>");
+  await expect(page.getByRole("definition")).toHaveText(["Shop <no-reply@example.com>", "3", "12", "1"]);
+  await inspect(page, "outage");
+  state = { mode: "off", from: null, waiting: 0, sent: 0, refused: 0, error: null };
+  await expect(page.getByRole("region", { name: "Delivery" })).toContainText("--smtp-url");
+});
