@@ -27,7 +27,7 @@
           <td>{group.id}</td>
           <td><span class="tag {tone}" title={meaning}>{label}</span></td>
           <td class="detail">
-            {group.tables.slice(0, TABLES_SHOWN).map((table) => `${group.db}.${table}`).join(", ")}
+            {group.tables.slice(0, TABLES_SHOWN).map((table) => (table.includes(".") ? table : `${group.db}.${table}`)).join(", ")}
             {#if group.tables.length > TABLES_SHOWN}and {formatCount(group.tables.length - TABLES_SHOWN)} more{/if}
           </td>
           <td>

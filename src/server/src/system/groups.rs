@@ -82,6 +82,15 @@ impl Group<'_> {
             Datum::array(labels)
         };
         let reported = |figure: u64| leader.map_or(Datum::Null, |_| number(figure));
+        // The tables of other databases than `db` are named with theirs.
+        let is_own =
+            |table: &Table| self.tables.first().is_some_and(|first| first.database == table.database);
+        let table_name = |table: &&Table| match format {
+            IdentifierFormat::Name if !is_own(table) => {
+                Datum::string(format!("{}.{}", state.database_name(table), table.name))
+            }
+            _ => table_label(table, format),
+        };
         Datum::object([
             ("bytes", reported(*bytes)),
             ("db", self.tables.first().map_or(Datum::Null, |table| database_label(state, table, format))),
@@ -101,7 +110,7 @@ impl Group<'_> {
             ("rows", reported(*rows)),
             ("shard", number(self.position)),
             ("state", condition.into()),
-            ("tables", sorted(self.tables.iter().map(|table| table_label(table, format)).collect())),
+            ("tables", sorted(self.tables.iter().map(table_name).collect())),
             ("term", term.map_or(Datum::Null, number)),
         ])
     }

@@ -116,6 +116,9 @@ fn repair(
     for table in &tables {
         let state = query.catalog();
         if state.is_partitioned(table.id) && mode.as_str() != RECOMMIT && !is_majority_lost {
+            if !dry_run && state.shares_groups_across_databases(table) {
+                query.check_permission(Permission::Config, Scope::Global)?;
+            }
             if !query.services.system_tables.repair_partitions(table, mode.as_str() == ERASE, dry_run)?
                 && !is_affected
             {
@@ -163,11 +166,15 @@ pub(crate) fn rebalance(call: &Invocation<'_>) -> Result<Value> {
     let mut outcome = Outcome::default();
     for table in &tables {
         // Shards are divided between documents, so there must be enough of them.
-        let documents = call.env.query()?.services.tables.rows_to_place(table.id)?;
+        let query = call.env.query()?;
+        let documents = if query.catalog().is_partitioned(table.id) {
+            query.services.tables.rows_in_groups(table.id)?
+        } else {
+            query.services.tables.rows_to_place(table.id)?
+        };
         let rebalanced = documents >= table.shards.len() as u64;
         let old_status = status(call, table)?;
         if rebalanced && table.shards.len() > 1 {
-            let query = call.env.query()?;
             query.wrote(query.edit_catalog().rebalance_table(table.id)?.position);
         }
         outcome.status_changes.push(change(old_status, status_after(call, table, rebalanced)?));
