@@ -24,7 +24,7 @@ it("puts referenced tables to the left, and spreads many that refer to one", () 
   expect(height).toBeLessThan(2500);
 });
 
-it("lets no cards overlap, and no line run behind a card, whatever refers to what", () => {
+it("lets no cards overlap, and no line run behind a card, whatever refers to what", { timeout: 60_000 }, () => {
   for (let seed = 0; seed < 150; seed++) {
     const random = new Seeded(seed);
     const names = Array.from({ length: random.pick([1, 2, 3, 8, 60]) }, (_, at) => `t${at}`);

@@ -20,7 +20,7 @@ type Trouble = "pending" | "failed";
 async function disturb(page: Page, trouble: Trouble, spared?: RegExp): Promise<void> {
   expectComplaint(/503/);
   const error = { kind: "Busy", message: BROKEN };
-  await page.route(/\/api\/(query|auth|backups|saved-queries|trees)/, async (route) => {
+  await page.route(/\/api\/(query|sql|auth|backups|saved-queries|trees)/, async (route) => {
     if (spared?.test(route.request().postData() ?? "")) await route.fallback();
     else if (trouble === "failed") await route.fulfill({ status: 503, json: { error } });
   });
