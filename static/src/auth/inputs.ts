@@ -28,7 +28,7 @@ export function parseAuth(text: string): Document | null {
 
 /** Returns the `auth` of an account's queries. */
 export function authOf({ uid, provider, claims, email, email_verified }: Account): Document {
-  const verified = email_verified && email ? { email: email.toLowerCase() } : {};
+  const verified: Document = email_verified && email ? { email: email.toLowerCase() } : {};
   return { ...verified, ...claims, uid, provider };
 }
 
