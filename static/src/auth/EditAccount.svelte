@@ -17,7 +17,7 @@
   let password = $state("");
   /** The user's choice. Until there is one, the mark stays with the address that has it. */
   let marked = $state<boolean | undefined>();
-  const wasVerified = $derived(email === initial.email && account?.email_verified === true);
+  const wasVerified = $derived(email.toLowerCase() === initial.email.toLowerCase() && account?.email_verified === true);
   const isVerified = $derived(marked ?? wasVerified);
   const hasPassword = $derived(account === null || account.provider === "password");
 
