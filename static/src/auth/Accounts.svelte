@@ -61,6 +61,9 @@
   }
 
   const fail = (error: unknown): void => toasts.fail(error);
+
+  /** An account that was deleted for good counts as deleted in 1970, until its rows are gone. */
+  const isBeingErased = ({ deleted_at }: { deleted_at: string | null }): boolean => Date.parse(deleted_at ?? "") === 0;
 </script>
 
 <List
@@ -86,12 +89,18 @@
     {#if account.user && account.user !== APP_USER}<span>acts as {account.user}</span>{/if}
     {#if Object.keys(account.claims).length > 0}<span>claims <code>{JSON.stringify(account.claims)}</code></span>{/if}
     {#if account.created_at}<span>created {formatDate(new Date(account.created_at))}</span>{/if}
-    {#if account.deleted_at}<span>will be erased {formatDate(erasureOf(new Date(account.deleted_at)))}</span>{/if}
+    {#if isBeingErased(account)}
+      <span>is being erased</span>
+    {:else if account.deleted_at}
+      <span>will be erased {formatDate(erasureOf(new Date(account.deleted_at)))}</span>
+    {/if}
   {/snippet}
   {#snippet actions(account)}
     {@const name = nameOf(account)}
     {#if account.deleted_at}
-      <button class="button quiet" type="button" aria-label="Restore {name}" onclick={() => act(restoreAccount(account.uid), `Restored ${name}.`).catch(fail)}><Undo />Restore</button>
+      {#if !isBeingErased(account)}
+        <button class="button quiet" type="button" aria-label="Restore {name}" onclick={() => act(restoreAccount(account.uid), `Restored ${name}.`).catch(fail)}><Undo />Restore</button>
+      {/if}
       <button class="button quiet" type="button" aria-label="Erase {name}" onclick={() => (erasing = account)}><Trash />Erase</button>
     {:else}
       <button class="button quiet" type="button" aria-label="Edit {name}" onclick={() => (editing = account)}><Pencil />Edit</button>
