@@ -9,7 +9,7 @@ use photondb_storage::{DiskSpace, Health, StorageError};
 use photondb_system::{ViewStatus, skipped_documents};
 use photondb_table::ReadOp;
 
-use crate::auth::mail_issue;
+use crate::auth::{erasure_issue, mail_issue};
 use crate::backups::{Finished, Outcome};
 use crate::system::{Sources, current_issues};
 
@@ -51,6 +51,7 @@ pub fn issues(sources: &Sources) -> Vec<Issue> {
     issues.extend(sources.backups.as_ref().and_then(|backups| of_backups(&backups.last()?)));
     issues.extend(sources.backups.as_ref().and_then(|backups| backups.continuous()?.issue()));
     issues.extend(mail_issue(&sources.process));
+    issues.extend(erasure_issue(&sources.process));
     issues.sort_by_key(|issue| !issue.is_critical);
     issues
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Instant, SystemTime};
 
@@ -100,6 +100,8 @@ pub struct ProcessState {
     pub mailer: OnceLock<Arc<Mailer>>,
     /// The databases for which there are internal sessions.
     pub(crate) internal_databases: Arc<Registry<()>>,
+    /// Whether the last round of erasing has left a deleted user or account.
+    pub(crate) is_erasure_blocked: AtomicBool,
     /// The leases of logins.
     pub(crate) revocations: Arc<Revocations>,
     pub(crate) log_waits: LogWaits,
@@ -196,6 +198,7 @@ impl ProcessState {
             sql: OnceLock::new(),
             mailer: OnceLock::new(),
             internal_databases: Arc::default(),
+            is_erasure_blocked: AtomicBool::new(false),
             revocations: Arc::default(),
             log_waits: LogWaits::default(),
             peers: RwLock::default(),

@@ -54,6 +54,9 @@
     {/each}
     <button class="button add" type="button" onclick={addColumn}><Plus />Add column</button>
     {#if design.primary.length === 0}<p class="soft">Without a primary key, each row gets a generated one in the field <code>_key</code>.</p>{/if}
+    {#if !before && design.columns.some(({ id, defaultKind }) => defaultKind === "identity" && design.primary.includes(id))}
+      <p class="soft">If browsers write to this table, give its key the type <code>uuid</code>: offline, they cannot draw the next number.</p>
+    {/if}
   </div>
 
   <div class="list" data-list="uniques">

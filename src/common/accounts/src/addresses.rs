@@ -40,7 +40,7 @@ impl Accounts {
         if !self.host.has_tables().await? {
             return self.mailer().map(drop);
         }
-        self.queue_mail(Order { letter: Letter::Reset, to: &email, page, client: Some(client) }).await
+        self.queue_mail(Order { letter: Letter::Reset, to: email.trim(), page, client: Some(client) }).await
     }
 
     /// Makes the address to which a code was sent the verified one of its account, and returns it. That begins no session:

@@ -6,7 +6,7 @@ use crate::Accounts;
 use crate::error::{AccountError, Result};
 use crate::host::Table;
 use crate::password::PasswordHash;
-use crate::rows::{Account, Time};
+use crate::rows::{Account, Time, login_of};
 use crate::secret::{hash, random_text};
 use crate::store::Row;
 
@@ -44,6 +44,23 @@ pub(crate) struct Code {
 }
 
 impl Row for Code {
+    const TABLE: Table = Table::Codes;
+
+    fn id(&self) -> &str {
+        &self.id
+    }
+}
+
+/// Which code belongs to the last sign-up with an address.
+#[derive(Clone, Serialize, Deserialize)]
+struct LastSignup {
+    /// `!` and the key of the address, which is the hash of no code.
+    id: String,
+    code: String,
+    expires_at: Time,
+}
+
+impl Row for LastSignup {
     const TABLE: Table = Table::Codes;
 
     fn id(&self) -> &str {
@@ -89,6 +106,20 @@ impl Accounts {
     pub(crate) async fn issue_code(&self, code: Code) -> Result<String> {
         let secret = random_text();
         self.store.insert(&Code { id: hash(&secret), ..code }).await.map(|()| secret)
+    }
+
+    /// Ends the code of an earlier sign-up, so that an account gets the password that was chosen last. `code` is a hash.
+    pub(crate) async fn replace_signup(&self, email: &str, code: String) -> Result<()> {
+        let expires_at = Time(self.host.now_ms() + ADDRESS_CODE_MS);
+        let last = LastSignup { id: format!("!{}", login_of(email)), code, expires_at };
+        let former = self
+            .store
+            .change(&last.id, |former: Option<LastSignup>| Ok((Some(last.clone()), former)))
+            .await?;
+        match former {
+            Some(former) => self.store.take::<Code>(&former.code).await.map(drop),
+            None => Ok(()),
+        }
     }
 
     /// Checks a reset code without using it up.

@@ -173,6 +173,8 @@ impl Accounts {
 
     async fn check_password(&self, email: &str, password: String, client: IpAddr) -> Result<Account> {
         const WRONG: AccountError = AccountError::Refused("Wrong e-mail address or password.");
+        // Keyboards of phones add a space after a suggestion.
+        let email = email.trim();
         let account = self.account_with_address(email).await?.filter(|account| account.deleted_at.is_none());
         let stored = account.as_ref().and_then(|account| account.password.clone());
         let name = normalized(email).chars().take(NAME_CHARACTERS_MAX).collect();

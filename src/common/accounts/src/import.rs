@@ -108,7 +108,7 @@ impl Accounts {
             account.id = uid;
         }
         self.check_assignment(manager, account.user.as_deref())?;
-        account.password = Some(match (new.password, new.password_hash) {
+        account.password = Some(match (new.password, new.password_hash.filter(|hash| !hash.is_empty())) {
             (Some(password), None) => self.passwords.hash(password).await?,
             (None, Some(hash)) => PasswordHash::imported(hash)?,
             (None, None) => PasswordHash::unusable(),
@@ -137,7 +137,9 @@ impl Accounts {
 }
 
 fn parse_time(text: &str) -> Result<Time> {
-    let time = DateTime::parse_from_rfc3339(text).ok();
+    // The second form is that of PostgreSQL.
+    let time =
+        DateTime::parse_from_rfc3339(text).or_else(|_| DateTime::parse_from_str(text, "%F %T%.f%#z")).ok();
     let milliseconds = time.and_then(|time| u64::try_from(time.timestamp_millis()).ok());
     milliseconds
         .map(Time)

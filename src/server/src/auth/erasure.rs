@@ -3,6 +3,7 @@
 //! The user or account goes last, so the next round completes one that was interrupted.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use photondb_accounts::Erasure;
@@ -21,6 +22,8 @@ use super::owned_rows::{erase_logged, erase_owned};
 use super::store::{ACCOUNTS, KEYS, run_here};
 use crate::context::Context;
 use crate::database::OpenDatabase;
+use crate::issues::Issue;
+use crate::process::ProcessState;
 use crate::system::Sources;
 
 /// For how long a deleted user or account can be restored, in milliseconds.
@@ -39,16 +42,33 @@ pub(crate) async fn erase_regularly(context: Arc<Context>, mut stopping: watch::
         loop {
             ticks.tick().await;
             let eraser = context.led_database().map(|database| Eraser::new(&database, &cancel));
-            let Some(eraser) = eraser.filter(Eraser::may_have_work) else { continue };
-            if let Err(error) = context.workers.run(move || eraser.run()).await.flatten() {
+            let failure = match eraser.filter(Eraser::may_have_work) {
+                Some(eraser) => context.workers.run(move || eraser.run()).await.flatten().err(),
+                None => None,
+            };
+            if let Some(error) = &failure {
                 tracing::warn!(detail = error.message, "deleted users or accounts could not be erased yet");
             }
+            context.process.is_erasure_blocked.store(failure.is_some(), Ordering::Relaxed);
         }
     };
     tokio::select! {
         () = rounds => {}
         () = async { drop(stopping.wait_for(|stop| *stop).await) } => cancel.cancel(),
     }
+}
+
+/// The issue of a leader whose last round has left somebody. It lacks the reason, which may quote rows.
+pub(crate) fn erasure_issue(process: &ProcessState) -> Option<Issue> {
+    let description = "Deleted users or accounts still have rows, for example because other rows refer to them or a storage is down. \
+                       The log has the reason. The server tries again every minute.";
+    let issue = || Issue {
+        kind: "blocked_erasure",
+        is_critical: false,
+        description: description.to_owned(),
+        info: Vec::new(),
+    };
+    process.is_erasure_blocked.load(Ordering::Relaxed).then(issue)
 }
 
 /// Erases these users now, as far as their time is over. Blocks.

@@ -24,7 +24,7 @@ pub(crate) use api_key::delete_keys_of;
 pub use api_key::{KeyError, NewKey, key_id};
 pub use bearer::TOKEN_BYTES_MAX;
 pub(crate) use bearer::{BearerLogins, is_token};
-pub(crate) use erasure::{erase_regularly, erase_user_table_rows};
+pub(crate) use erasure::{erase_regularly, erase_user_table_rows, erasure_issue};
 pub use erasure::{erase_users, purge_accounts};
 pub(crate) use lease::Lease;
 pub use lease::{EXPIRED, SessionLease};

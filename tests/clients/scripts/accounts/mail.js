@@ -31,9 +31,9 @@ async function startMailServer() {
       deferred.add(address);
       return done(isGreylisted ? refusal(451, "Come back later") : null);
     },
-    async onData(stream, { envelope }, done) {
+    async onData(stream, { envelope, hostNameAppearsAs }, done) {
       const recipients = envelope.rcptTo.map(({ address }) => address);
-      inbox.push({ recipients, ...(await simpleParser(stream)) });
+      inbox.push({ recipients, greeting: hostNameAppearsAs, ...(await simpleParser(stream)) });
       done();
     },
   });
@@ -77,6 +77,7 @@ async function anOutageLosesNothingAndIsReported() {
   const mail = await receive("ann@example.com");
   assert.deepEqual(mail.from.value, [{ name: "Müller, Söhne & <Co>", address: "no-reply@shop.example" }]);
   assert.equal(mail.subject, "Müller, Söhne & <Co>: Confirm your address");
+  assert.equal(mail.greeting, "shop.example");
   assert.ok(mail.date && mail.messageId.endsWith("@shop.example>") && !mail.html);
   assert.deepEqual(await verify(200, mail.code), { email: "ann@example.com" });
   assert.equal((await me(200, tokens.access_token)).email_verified, true);
@@ -120,6 +121,7 @@ async function oneRecipientHoldsUpNoOther() {
   for (const address of ["gone@example.com", "grey@example.com", "next@example.com"]) await signUp(201, address);
   await receive("next@example.com");
   await receive("grey@example.com");
+  assert.deepEqual(await mailIssues(), []);
   await eventually(async () => {
     const { refused, waiting } = await manage(200, "GET", "mail");
     assert.deepEqual([refused, waiting, inbox], [1, 0, []]);

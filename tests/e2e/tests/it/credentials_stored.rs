@@ -153,7 +153,8 @@ fn a_foreign_key_only_keeps_the_account_whose_rows_others_refer_to() {
     assert!(server.stop("TERM").expect("it stops").success());
     let server = Server::start(folder.path()).expect("it starts again");
     let end = Instant::now() + Duration::from_secs(300);
-    while run(&server, &format!("{accounts}('id')")) != json!(["held"]) {
+    let issues = "r.db('rethinkdb').table('current_issues').filter({type: 'blocked_erasure'}).count()";
+    while run(&server, &format!("[{accounts}('id').coerceTo('array'), {issues}]")) != json!([["held"], 1]) {
         assert!(Instant::now() < end, "{}", server.output());
         sleep(Duration::from_millis(50));
     }

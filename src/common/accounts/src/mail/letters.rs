@@ -118,7 +118,11 @@ impl Accounts {
                     let mut code = Code::for_address(&account, to, now_ms);
                     code.password = Some(password.clone());
                     code.is_new = guest.is_none();
-                    Draft::confirmation(to, "Confirm this address to finish signing up.", code)
+                    Draft::confirmation(
+                        to,
+                        "Confirm this address to finish signing up. This replaces any earlier sign-up.",
+                        code,
+                    )
                 })
             }
             (Letter::Address { account, .. }, Some(holder)) if holder.id != *account => {

@@ -13,7 +13,7 @@ use crate::rows::Time;
 
 /// Number of mails that are kept for the admin interface.
 const KEPT_MAX: usize = 200;
-/// After so many refusals in a row, the cause is probably our sender and not the recipients.
+/// After so many different mails in a row were refused or deferred, the cause is probably our sender and not the recipients.
 const REFUSALS_REPORTED_MIN: u32 = 3;
 /// The sender of mails that are only kept.
 const DEVELOPMENT_SENDER: &str = "no-reply@localhost";
@@ -33,8 +33,8 @@ struct State {
     refused: u64,
     failed_attempts: u64,
     refusals_in_a_row: u32,
-    /// Whether the last attempt has left its mail in the queue.
-    is_delayed: bool,
+    /// Whether the last attempt has found an outage.
+    is_down: bool,
     /// Of the last attempt.
     error: Option<String>,
     /// Newest first.
@@ -81,9 +81,9 @@ impl Mailer {
     /// A mailer for the server at a URL, if there is one. Connects only when there is a mail.
     pub fn new(url: Option<&str>, from: Option<&str>, keeps_mails: bool) -> Result<Self, MailerError> {
         let from = from.or(url.is_none().then_some(DEVELOPMENT_SENDER)).ok_or(MailerError::Sender)?;
-        let from =
+        let from: Mailbox =
             from.parse().ok().filter(|_| !from.contains(char::is_control)).ok_or(MailerError::Sender)?;
-        let smtp = url.map(Smtp::new).transpose()?;
+        let smtp = url.map(|url| Smtp::new(url, &from)).transpose()?;
         Ok(Self { from, smtp, keeps_mails, state: Mutex::default(), queued: Notify::new() })
     }
 
@@ -105,13 +105,13 @@ impl Mailer {
     /// The reason, if an operator should know that mails do not get through.
     pub fn problem(&self) -> Option<String> {
         let state = self.state.lock();
-        state.error.clone().filter(|_| state.is_delayed || state.refusals_in_a_row >= REFUSALS_REPORTED_MIN)
+        state.error.clone().filter(|_| state.is_down || state.refusals_in_a_row >= REFUSALS_REPORTED_MIN)
     }
 
     /// Records that no mail waits for this server, because they have expired or another server leads.
     pub fn note_idle(&self) {
         let mut state = self.state.lock();
-        if std::mem::take(&mut state.is_delayed) {
+        if std::mem::take(&mut state.is_down) {
             state.error = None;
         }
     }
@@ -130,13 +130,17 @@ impl Mailer {
         self.from.name.as_deref()
     }
 
-    pub(super) async fn send(&self, mail: Mail, now_ms: u64) -> Result<(), Failure> {
+    pub(super) async fn send(&self, mail: Mail, was_deferred: bool, now_ms: u64) -> Result<(), Failure> {
         let outcome = match &self.smtp {
             Some(smtp) => smtp.send(&self.from, &mail).await,
             None => Ok(()),
         };
         let mut state = self.state.lock();
-        state.is_delayed = matches!(outcome, Err(Failure::Outage(_) | Failure::Deferred(_)));
+        state.is_down = matches!(outcome, Err(Failure::Outage(_)));
+        if !was_deferred && matches!(outcome, Err(Failure::Refused(_) | Failure::Deferred(_))) {
+            state.refusals_in_a_row = state.refusals_in_a_row.saturating_add(1);
+        }
+        let domain = mail.to.rsplit('@').next().unwrap_or_default().to_owned();
         match &outcome {
             Ok(()) => {
                 state.sent += 1;
@@ -149,13 +153,16 @@ impl Mailer {
                 }
             }
             Err(Failure::Refused(reason)) => {
-                tracing::warn!(reason, "the mail server has refused a mail, which is dropped");
+                tracing::warn!(reason, domain, "the mail server has refused a mail, which is dropped");
                 state.refused += 1;
-                state.refusals_in_a_row = state.refusals_in_a_row.saturating_add(1);
                 state.error = Some(reason.clone());
             }
             Err(Failure::Outage(reason) | Failure::Deferred(reason)) => {
-                tracing::warn!(reason, "the mail server has not accepted a mail, which will be sent again");
+                tracing::warn!(
+                    reason,
+                    domain,
+                    "the mail server has not accepted a mail, which will be sent again"
+                );
                 state.failed_attempts += 1;
                 state.error = Some(reason.clone());
             }

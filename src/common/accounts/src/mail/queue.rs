@@ -165,9 +165,13 @@ impl Accounts {
             None => None,
         };
         let mail = draft.finish(secret.as_deref(), row.page.as_deref(), mailer.application());
-        let outcome = mailer.send(mail, self.host.now_ms()).await;
-        if let Some(secret) = secret.filter(|_| outcome.is_err()) {
-            self.store.take::<Code>(&hash(secret)).await?;
+        let outcome = mailer.send(mail, row.deferrals > 0, self.host.now_ms()).await;
+        match secret.map(hash) {
+            Some(code) if outcome.is_err() => drop(self.store.take::<Code>(&code).await?),
+            Some(code) if matches!(row.letter, Letter::SignUp { .. }) => {
+                self.replace_signup(&row.to, code).await?
+            }
+            _ => {}
         }
         match outcome {
             Ok(()) | Err(Failure::Refused(_)) => self.store.take::<Queued>(&row.id).await.map(drop),

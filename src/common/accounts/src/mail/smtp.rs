@@ -49,8 +49,12 @@ pub(super) enum Failure {
 pub(super) struct Smtp(AsyncSmtpTransport<Tokio1Executor>);
 
 impl Smtp {
-    pub(super) fn new(url: &str) -> Result<Self, MailerError> {
-        let url = with_default_tls(url).ok_or(MailerError::Url)?;
+    pub(super) fn new(url: &str, from: &Mailbox) -> Result<Self, MailerError> {
+        let mut url = with_default_tls(url).ok_or(MailerError::Url)?;
+        // The path is the name in the greeting, where strict servers refuse the default `[127.0.0.1]`.
+        if url.path().len() <= 1 && from.email.domain().is_ascii() {
+            url.set_path(from.email.domain());
+        }
         let builder =
             AsyncSmtpTransport::<Tokio1Executor>::from_url(url.as_str()).map_err(|_| MailerError::Url)?;
         Ok(Self(builder.timeout(Some(SEND_TIMEOUT)).build()))

@@ -73,10 +73,10 @@ async fn with_verify_email_a_sign_up_tells_nothing_and_takes_no_address() {
             && mails[2].subject == "Shop: You have an account already"
     );
     assert_fails(world.log_in("bob@example.com", PASSWORD).await, "Wrong e-mail");
+    assert_fails(world.accounts.confirm_address(&codes[1]).await, "The code is wrong");
     world.accounts.confirm_address(&codes[2]).await.expect("confirmed");
-    assert!(matches!(world.accounts.confirm_address(&codes[1]).await, Err(AccountError::Conflict(_))));
     assert!(world.log_in("bob@example.com", PASSWORD).await.expect("a member").user.email_verified);
-    world.log_in("ann@example.com", PASSWORD).await.expect("unchanged");
+    world.log_in("ann@example.com ", PASSWORD).await.expect("unchanged");
 }
 
 #[tokio::test]

@@ -66,7 +66,7 @@ async fn imported_accounts_keep_their_uids_and_passwords() {
     let accounts = json!([
         {"uid": "auth0|17", "email": "ann@example.com", "email_verified": true, "password_hash": hash,
          "claims": {"plan": "gold"}, "created_at": "2020-02-03T04:05:06+01:00"},
-        {"uid": "18", "email": "bob@example.com"},
+        {"uid": "18", "email": "bob@example.com", "password_hash": "", "created_at": "2020-01-02 03:04:05.123+00"},
         {"uid": "18", "email": "same-uid@example.com"},
         {"uid": "19", "email": "ANN@example.com"},
         {"uid": "backend", "email": "user@example.com"},
