@@ -26,6 +26,12 @@ impl Dialect for LimitedDialect {
         super::operands::parse(parser)
     }
 
+    /// These words begin a clause after `SELECT` without `FROM`.
+    fn is_column_alias(&self, keyword: &Keyword, parser: &mut Parser<'_>) -> bool {
+        !matches!(keyword, Keyword::FOR | Keyword::ON | Keyword::WINDOW)
+            && PostgreSqlDialect {}.is_column_alias(keyword, parser)
+    }
+
     fn supports_limit_comma(&self) -> bool {
         true
     }
