@@ -13,7 +13,7 @@ jobs:
     strategy:
       matrix:
         include:
-          - { runner: ubuntu-24.04, architecture: amd64, common: sources sdk }
+          - { runner: ubuntu-24.04, architecture: amd64, common: sources sdk wasm }
           - { runner: ubuntu-24.04-arm, architecture: arm64, common: "" }
     runs-on: ${{ matrix.runner }}
     # The files need the C library of this system or a newer one.
@@ -38,6 +38,7 @@ jobs:
         run: |
           git config --global --add safe.directory "$PWD"
           rustup toolchain install
+          rustup target add wasm32-unknown-unknown
           python3 packaging/release "$GITHUB_REF_NAME" --architecture ${{ matrix.architecture }} \
             --only archive deb rpm image wheel npm registry ${{ matrix.common }}
       - name: Try the deb, the rpm and the image

@@ -3,7 +3,7 @@
     python3 packaging/release v0.1.4
 
 Writes an archive of the sources, an archive with the program, packages for Debian and Red Hat, a container
-image, the packages for Python and Node.js, and their checksums into the folder `dist`.
+image, the packages for Python and npm, and their checksums into the folder `dist`.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ root:x:0:0:root:/:/bin/sh
 photondb:x:{USER}:{USER}:PhotonDB:/data:/usr/sbin/nologin
 """
 GROUP = f"root:x:0:\nphotondb:x:{USER}:\n"
-KINDS = ("sources", "archive", "deb", "rpm", "image", "wheel", "npm", "registry", "sdk")
+KINDS = ("sources", "archive", "deb", "rpm", "image", "wheel", "npm", "registry", "sdk", "wasm")
 LIBRARIES = {"wheel": "photondb-python", "npm": "photondb-node", "registry": "photondb-node"}
 
 
@@ -80,7 +80,9 @@ def make(arguments: argparse.Namespace, folder: Path) -> list[Path]:
         )
     if "sdk" in arguments.only:
         made.append(embedded.sdk_package(folder, output))
-    if set(arguments.only) <= {"sources", "sdk"}:
+    if "wasm" in arguments.only:
+        made.append(embedded.wasm_package(folder, output))
+    if set(arguments.only) <= {"sources", "sdk", "wasm"}:
         return made
     libraries = sorted({crate for kind, crate in LIBRARIES.items() if kind in arguments.only})
     program: Path = arguments.program or build(folder, architecture, libraries)

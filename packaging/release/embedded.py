@@ -1,10 +1,12 @@
-"""The packages for Python and Node.js. Each contains its library and the program."""
+"""The packages for Python and npm. Those for Python and Node.js contain their library and the program."""
 
 from __future__ import annotations
 
 import gzip
 import json
+import os
 import runpy
+import shutil
 import tempfile
 from dataclasses import dataclass
 from pathlib import Path
@@ -12,7 +14,7 @@ from typing import Any
 
 import notices
 from files import File, ReleaseError, archive, run, write_tree
-from program import ARCHITECTURES, Architecture, c_library_version, stripped
+from program import ARCHITECTURES, BUILD_FOLDER, Architecture, c_library_version, stripped
 
 NODE_DIST = "bindings/node/dist"
 
@@ -121,7 +123,20 @@ def npm_archive(build: Build, manifest: dict[str, Any], files: list[File], secon
 
 def sdk_package(sources: Path, output: Path) -> Path:
     """Writes the package of the TypeScript SDK, which is the same for all platforms."""
-    folder = sources / "bindings/typescript"
+    return pack(sources, sources / "bindings/typescript", output)
+
+
+def wasm_package(sources: Path, output: Path) -> Path:
+    """Writes the package for WebAssembly. Its own script compiles the module, unless PHOTONDB_WASM names it."""
+    folder = sources / "bindings/wasm"
+    (folder / notices.NAME).write_bytes(notices.collect(sources, notices.WEBASSEMBLY))
+    os.environ.setdefault("CARGO_TARGET_DIR", str(BUILD_FOLDER))
+    return pack(sources, folder, output)
+
+
+def pack(sources: Path, folder: Path, output: Path) -> Path:
+    """Lets npm build and pack a folder, with the licence."""
+    shutil.copy(sources / "LICENSE", folder)
     run("npm", "ci", "--include=dev", "--ignore-scripts", "--no-audit", folder=folder)
     printed = run("npm", "pack", "--silent", "--pack-destination", output.resolve(), folder=folder)
     return output / printed.decode().splitlines()[-1]

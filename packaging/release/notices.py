@@ -23,14 +23,15 @@ The sources of each crate are at https://crates.io/crates/NAME/VERSION.
 NOTICE_FILE = re.compile(r"(un)?licen[cs]e|copying|copyright|notice", re.IGNORECASE)
 UNUSED_FOLDERS = {"assets", "test_data", "tests"}
 RULE = "=" * 80
+WEBASSEMBLY = "wasm32-unknown-unknown"
 
 
 def crates(workspace: Path, target: str) -> list[dict[str, Any]]:
     """The crates of others. Build dependencies count, because some contain sources in C, such as Lua's."""
     options = ["--locked", "--features=photondb/sql"]
-    roots = [f"--package={name}" for name in ("photondb", "photondb-node", "photondb-python")]
-    selection = [*roots, "--target", target, "--edges=no-dev"]
-    tree = run("cargo", "tree", *options, *selection, "--prefix=none", folder=workspace)
+    native = [*options, *(f"--package={name}" for name in ("photondb", "photondb-node", "photondb-python"))]
+    roots = ["--locked", "--package=photondb-wasm"] if target == WEBASSEMBLY else native
+    tree = run("cargo", "tree", *roots, "--target", target, "--edges=no-dev", "--prefix=none", folder=workspace)
     used = {tuple(line.split()[:2]) for line in tree.decode().splitlines()}
     metadata = run("cargo", "metadata", *options, "--format-version=1", "--filter-platform", target, folder=workspace)
     packages = json.loads(metadata)["packages"]
@@ -65,7 +66,8 @@ def collect(workspace: Path, target: str) -> bytes:
             users[text.strip()].add(f"{crate['name']} {crate['version']} ({crate['license'] or 'see the text'})")
     library = html.unescape(re.sub(r"<[^>]*>", "", (rust / "COPYRIGHT-library.html").read_text("utf-8")))
     users[re.sub(r"\n\s*\n", "\n\n", library).strip()].add("Rust's standard library")
-    users[(workspace / "static/dist/licences.md").read_text("utf-8")].add("The admin interface")
+    if target != WEBASSEMBLY:
+        users[(workspace / "static/dist/licences.md").read_text("utf-8")].add("The admin interface")
     sections = ["\n".join([RULE, *sorted(names), RULE, "", text, ""]) for text, names in users.items()]
     return "\n".join([INTRODUCTION, *sections]).encode()
 

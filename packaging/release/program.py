@@ -14,6 +14,7 @@ import notices
 from files import File, ReleaseError, run
 
 PROJECT = Path(__file__).resolve().parents[2]
+BUILD_FOLDER = PROJECT / "target" / "packaging"
 
 
 @dataclass(frozen=True)
@@ -42,11 +43,10 @@ def build(sources: Path, architecture: Architecture, libraries: list[str]) -> Pa
     os.environ.setdefault(variable, f"{architecture.tools}-gcc")
     os.environ.setdefault(f"CC_{architecture.target}", f"{architecture.tools}-gcc")
     os.environ.setdefault(f"CXX_{architecture.target}", f"{architecture.tools}-g++")
-    target = PROJECT / "target" / "packaging"
     options = ["--profile", "published", "--locked", "--package", "photondb", "--features", "photondb/sql"]
     options += [f"--package={library}" for library in libraries]
-    run("cargo", "build", *options, "--target", architecture.target, "--target-dir", target, folder=sources)
-    return target / architecture.target / "published" / "photondb"
+    run("cargo", "build", *options, "--target", architecture.target, "--target-dir", BUILD_FOLDER, folder=sources)
+    return BUILD_FOLDER / architecture.target / "published" / "photondb"
 
 
 def stripped(program: Path, architecture: Architecture) -> bytes:
