@@ -129,6 +129,17 @@ test("a write that the server cannot read is rejected, and does not block the ne
   expect((await local.sync.rejected()).map(({ kind }) => kind)).toEqual(["Invalid", "Invalid"]);
 });
 
+test("an insert without a key fails at once if the table takes no UUID", async () => {
+  await server.run("r.tableCreate('numbered', {columns: [{name: 'id', type: 'serial'}]})");
+  const local = await replicaOf(clientOf(server), "numbered");
+  await local.sync.pause();
+  expect((await failureOf(local.table("numbered").insert([{ id: 1 }, {}]).run())).message).toContain("needs the primary key `id`");
+  await local.table("numbered").insert({ id: 2 }).run();
+  await local.sync.resume();
+  await local.sync.wait(PATIENT);
+  expect([await local.sync.rejected(), await server.run("r.table('numbered')")]).toEqual([[], [{ id: 2 }]]);
+});
+
 test("changes of a row whose insert is rejected leave the other row with its key alone", async () => {
   await server.run("r.tableCreate('taken')");
   const local = await replicaOf(clientOf(server), "taken");

@@ -249,6 +249,22 @@ test("unsuitable shapes and oversized writes are refused locally", async (contex
   assert.deepEqual([db.sync.status().pending, ids(await synced(db), t)], [0, []]);
 });
 
+test("an insert without a key fails at once while the table takes no UUID", async (context) => {
+  const t = await createTable();
+  const db = await synced(replica(context, t));
+  const declare = (type) => server.run(`${t}.config().update({columns: [{name: 'id', type: '${type}'}]})`);
+  await declare("integer");
+  (await synced(db)).sync.pause();
+  assert.throws(() => db.runSync(`${t}.insert({})`), /needs the primary key `id`/);
+  assert.deepEqual([db.sync.status().pending, ids(db, t)], [0, []]);
+  write(db, `${t}.insert({id: 1})`);
+  write(await synced(db), `${t}.get(1).delete()`);
+  await synced(db);
+  await declare("uuid");
+  write(await synced(db), `${t}.insert({})`);
+  assert.deepEqual([(await synced(db)).sync.rejected(), await server.run(`${t}.count()`)], [[], 1]);
+});
+
 test("a directory belongs to one user, and a refused token deletes nothing", async (context) => {
   const t = await createTable([{ id: 1 }, { id: 2, owner: bob.uid }]);
   const directory = mkdtempSync("data-");

@@ -32,6 +32,8 @@ export interface Mutation {
 export interface TableFacts {
   primary_key: string;
   merge: MergeRules;
+  /** An insert has to bring its key, because the table takes no UUID. */
+  needs_key?: boolean;
 }
 
 export interface Shape {

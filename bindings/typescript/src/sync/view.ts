@@ -8,6 +8,7 @@ import type { Store } from "./store.js";
 export class TableView {
   readonly name: string;
   primaryKey = "";
+  needsKey = false;
   /** Grows whenever its rows may have changed. */
   version = 0;
   readonly #store: Store;
@@ -33,6 +34,7 @@ export class TableView {
       this.#next = first;
       this.#written.clear();
       this.primaryKey = facts.primary_key;
+      this.needsKey = facts.needs_key === true;
       this.version++;
     }
     for (; this.#next < next; this.#next++) {

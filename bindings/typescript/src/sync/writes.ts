@@ -102,11 +102,14 @@ export class Write {
   }
 
   #insert(given: Json, conflict: Wire): void {
-    const { primaryKey } = this.#view;
+    const { name, primaryKey, needsKey } = this.#view;
     if (!isPlain(given)) throw failed("A row must be an object.");
     if (conflict !== "error" && conflict !== "replace" && conflict !== "update") throw misuse("In a replica, `conflict` is `error`, `replace` or `update`.");
     const row = { [primaryKey]: crypto.randomUUID(), ...given };
-    if (!Object.hasOwn(given, primaryKey)) (this.result.generated_keys ??= []).push(row[primaryKey] as string);
+    if (!Object.hasOwn(given, primaryKey)) {
+      if (needsKey) throw failed(`An insert into \`${name}\` needs the primary key \`${primaryKey}\`: a replica generates only UUIDs, which this key cannot hold.`);
+      (this.result.generated_keys ??= []).push(row[primaryKey] as string);
+    }
     this.#change(row[primaryKey]!, (old) => {
       if (old && conflict === "error") throw failed(`Duplicate primary key \`${primaryKey}\`: ${JSON.stringify(row[primaryKey])}.`);
       return conflict === "update" ? merged(old, row) : row;

@@ -12,9 +12,11 @@ use photondb_datum::{Datum, DatumError, Text};
 use photondb_plan::feed::Wake;
 use photondb_storage::{Batch, Engine};
 use photondb_table::{
-    Change, CloseReason, LocalWrite, Outbox, Overwrite, Shards, Subscriber, Subscription, TableError,
+    Change, CloseReason, LocalWrite, Outbox, Overwrite, RemoteError, RemoteErrorKind, Shards, Subscriber,
+    Subscription, TableError,
 };
 
+use crate::message::TableFacts;
 use crate::mutation::{Mutation, MutationLimits, RowWrite};
 use crate::replica::SyncError;
 use crate::shape::TableName;
@@ -46,8 +48,8 @@ pub struct RowUpdate {
 
 /// The tables that an application reads and writes. Each of its commits must [enqueue](Mutation::enqueue) a mutation.
 pub trait LocalTables: Send {
-    /// Creates a table, or gives it another primary key.
-    fn define(&mut self, table: &TableName, primary_key: &Text) -> Result<(), SyncError>;
+    /// Creates a table, or changes it to agree with the server's.
+    fn define(&mut self, table: &TableName, facts: &TableFacts) -> Result<(), SyncError>;
 
     /// Sets the limits of further commits.
     fn set_limits(&mut self, limits: MutationLimits);
@@ -69,7 +71,7 @@ pub struct CatalogTables {
 
 struct TableOutbox {
     engine: Arc<dyn Engine>,
-    names: RwLock<BTreeMap<TableId, TableName>>,
+    tables: RwLock<BTreeMap<TableId, (TableName, TableFacts)>>,
     limits: Mutex<MutationLimits>,
     new_id: fn() -> u128,
     changed: Wake,
@@ -86,7 +88,7 @@ impl CatalogTables {
         changed: Wake,
     ) -> Self {
         let outbox =
-            TableOutbox { engine, names: RwLock::default(), limits: Mutex::default(), new_id, changed };
+            TableOutbox { engine, tables: RwLock::default(), limits: Mutex::default(), new_id, changed };
         Self { catalog, shards, outbox: Arc::new(outbox), tables: BTreeMap::new() }
     }
 
@@ -121,14 +123,14 @@ impl CatalogTables {
 }
 
 impl LocalTables for CatalogTables {
-    fn define(&mut self, table: &TableName, primary_key: &Text) -> Result<(), SyncError> {
-        self.create_or_adopt(table, primary_key)?;
+    fn define(&mut self, table: &TableName, facts: &TableFacts) -> Result<(), SyncError> {
+        self.create_or_adopt(table, &facts.primary_key)?;
         let id = self.catalog.state().table(&table.database, &table.name)?.id;
         self.tables.insert(
             table.clone(),
             (id, self.shards.subscribe(id, self.outbox.clone()).map(without_snapshot)?),
         );
-        self.outbox.names.write().insert(id, table.clone());
+        self.outbox.tables.write().insert(id, (table.clone(), facts.clone()));
         Ok(())
     }
 
@@ -155,16 +157,23 @@ fn without_snapshot(mut subscription: Subscription) -> Subscription {
     subscription
 }
 
+fn is_uuid(key: &Datum) -> bool {
+    key.as_str().is_some_and(|text| text.split('-').map(str::len).eq([8, 4, 4, 4, 12]))
+}
+
 impl Outbox for TableOutbox {
     fn add(&self, writes: Vec<LocalWrite>, batch: &mut Batch) -> Result<(), TableError> {
-        let names = self.names.read();
+        let tables = self.tables.read();
         let named = |LocalWrite { table, key, old, new }| {
-            Ok(RowWrite {
-                table: names.get(&table).ok_or(TableError::NoTable(table))?.clone(),
-                key,
-                old,
-                new,
-            })
+            let (name, facts) = tables.get(&table).ok_or(TableError::NoTable(table))?;
+            if facts.needs_key && old.is_none() && is_uuid(&key) {
+                let message = format!(
+                    "An insert into `{name}` needs the primary key `{}`: a replica generates only UUIDs, which this key cannot hold.",
+                    facts.primary_key
+                );
+                return Err(RemoteError { kind: RemoteErrorKind::Logic, message }.into());
+            }
+            Ok(RowWrite { table: name.clone(), key, old, new })
         };
         let writes = writes.into_iter().map(named).collect::<Result<_, TableError>>()?;
         let limits = *self.limits.lock();

@@ -107,6 +107,8 @@ pub struct TableFacts {
     pub primary_key: Text,
     /// How writes are merged.
     pub merge: MergeRules,
+    /// Whether an insert has to bring its key, because the table takes no UUID.
+    pub needs_key: bool,
 }
 
 /// Rows of a shape.
@@ -279,16 +281,16 @@ impl Rows {
 
 impl TableFacts {
     pub(crate) fn describe(&self) -> Datum {
-        Datum::object([
-            ("primary_key", Datum::String(self.primary_key.clone())),
-            ("merge", self.merge.describe()),
-        ])
+        let fields =
+            [("primary_key", Datum::String(self.primary_key.clone())), ("merge", self.merge.describe())];
+        Datum::object(fields.into_iter().chain(self.needs_key.then_some(("needs_key", Datum::Bool(true)))))
     }
 
     pub(crate) fn read(record: &Datum) -> Option<Self> {
         Some(Self {
             primary_key: text(record, "primary_key")?,
             merge: MergeRules::parse(&record.get("merge")?).ok()?,
+            needs_key: record.get("needs_key") == Some(Datum::Bool(true)),
         })
     }
 }

@@ -97,5 +97,9 @@ fn plan(
 }
 
 fn facts(table: &Table) -> TableFacts {
-    TableFacts { primary_key: table.primary_key.clone(), merge: table.sync.merge.clone() }
+    TableFacts {
+        primary_key: table.primary_key.clone(),
+        merge: table.sync.merge.clone(),
+        needs_key: !table.declarations().key_holds_uuids(&table.primary_key),
+    }
 }

@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use photondb_base::TreeId;
-use photondb_datum::{Datum, Text, json, packed};
+use photondb_datum::{Datum, json, packed};
 use photondb_storage::{Batch, Direction, Engine, KeyRange, MemoryEngine};
 use photondb_sync::{
-    LocalTables, Mutation, MutationLimits, Replica, RowId, RowUpdate, ServerMessage, SyncError, TableName,
+    LocalTables, Mutation, MutationLimits, Replica, RowId, RowUpdate, ServerMessage, SyncError, TableFacts,
+    TableName,
 };
 use photondb_table::TableError;
 
@@ -20,7 +21,7 @@ const NOW_MS: u64 = 1;
 struct Tables(Arc<MemoryEngine>);
 
 impl LocalTables for Tables {
-    fn define(&mut self, _table: &TableName, _primary_key: &Text) -> Result<(), SyncError> {
+    fn define(&mut self, _table: &TableName, _facts: &TableFacts) -> Result<(), SyncError> {
         Ok(())
     }
 

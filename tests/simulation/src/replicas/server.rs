@@ -150,7 +150,7 @@ impl Connection {
         database: &Arc<Mutex<Database>>,
         followed: Vec<FollowedShape>,
     ) -> Result<(), ReqlError> {
-        let facts = TableFacts { primary_key: "id".into(), merge: merge_rules() };
+        let facts = TableFacts { primary_key: "id".into(), merge: merge_rules(), needs_key: false };
         self.replies.push_back(ServerMessage::Shapes(vec![Some(facts); followed.len()]));
         let shapes = followed
             .iter()

@@ -243,8 +243,13 @@ impl Declarations {
 
     /// Whether a document without a primary key gets a UUID, as in a table without declarations.
     pub fn allows_generated_uuid(&self, primary_key: &str) -> bool {
-        let allows = |column: &Column| column.default.is_none() && column.column_type.holds_uuids();
-        self.key_columns.is_empty() && self.column(primary_key).is_none_or(allows)
+        self.key_holds_uuids(primary_key) && self.column(primary_key).is_none_or(|key| key.default.is_none())
+    }
+
+    /// Whether a UUID can be the primary key of a document.
+    pub fn key_holds_uuids(&self, primary_key: &str) -> bool {
+        self.key_columns.is_empty()
+            && self.column(primary_key).is_none_or(|key| key.column_type.holds_uuids())
     }
 
     /// The indexes of the keys. A foreign key has none if the primary key or another key has the same columns.

@@ -200,14 +200,17 @@ impl Replica {
 
     /// Takes over the settings of a table. Returns whether that has removed rows, so that the digests are void.
     fn adopt(&mut self, table: &TableName, facts: TableFacts) -> Result<bool> {
-        let has_other_key =
-            self.settings.tables.get(table).is_none_or(|known| known.primary_key != facts.primary_key);
+        let known = self.settings.tables.get(table);
+        let has_other_key = known.is_none_or(|known| known.primary_key != facts.primary_key);
+        let has_other_facts = known != Some(&facts);
         let mut had_rows = false;
         if has_other_key {
             for own in self.settings.shapes.clone().iter().filter(|own| own.shape.table == *table) {
                 had_rows |= self.empty(own)?;
             }
-            self.tables.define(table, &facts.primary_key)?;
+        }
+        if has_other_facts {
+            self.tables.define(table, &facts)?;
         }
         self.change_settings(|settings| drop(settings.tables.insert(table.clone(), facts)))?;
         if has_other_key {

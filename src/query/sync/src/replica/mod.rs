@@ -85,7 +85,7 @@ impl Replica {
         let settings = Settings::load(snapshot.as_ref())?;
         tables.set_limits(settings.limits);
         for (table, facts) in &settings.tables {
-            tables.define(table, &facts.primary_key)?;
+            tables.define(table, facts)?;
         }
         let progress = Progress::load(snapshot.as_ref())?;
         Ok(Self {
@@ -178,9 +178,9 @@ impl Replica {
 
     fn add(&mut self, shape: &Shape, is_pinned: bool) -> Result<()> {
         // The table is usable at once. If the server has another key, it changes at the first connection.
-        let assumed = TableFacts { primary_key: "id".into(), merge: MergeRules::default() };
+        let assumed = TableFacts { primary_key: "id".into(), merge: MergeRules::default(), needs_key: false };
         if !self.settings.tables.contains_key(&shape.table) {
-            self.tables.define(&shape.table, &assumed.primary_key)?;
+            self.tables.define(&shape.table, &assumed)?;
         }
         self.change_settings(|settings| {
             settings.tables.entry(shape.table.clone()).or_insert(assumed);
