@@ -60,7 +60,9 @@ fn javascript_applications_at_a_single_server() {
 
 #[test]
 fn bullmq_completes_every_accepted_job_when_leaders_are_killed() {
-    let jobs = photondb_sample::size(600, 100_000, "waiting jobs");
+    // Each job is several commits in a row, so the larger number takes hours without `--release`.
+    let jobs =
+        photondb_sample::size(600, if cfg!(debug_assertions) { 4000 } else { 100_000 }, "waiting jobs");
     let kills = photondb_sample::size(1, 3, "killed leaders");
     let folder = tempfile::tempdir().expect("a temporary folder");
     let mut cluster = Cluster::start(folder.path(), None, &ARGUMENTS, |_| {}).expect("a cluster");
