@@ -1,5 +1,6 @@
 //! Causes each symptom of the runbook, and runs the commands of its section.
 
+use std::cell::Cell;
 use std::path::Path;
 use std::process::Command;
 
@@ -281,10 +282,17 @@ fn shards_are_only_given_up_on_request_and_can_be_handed_back() {
     assert!(tool(two, &["repair", "--yes", "--give-up-shards"]).status.success());
     wait("the issue", || guide.issues(1).contains("table_availability").then_some(()));
 
+    // A killed server may still have documents that it had passed on, so only the sum is certain.
+    let handed_back = Cell::new(0);
     guide.follow_with("A repair has given up shards", |server| {
         let ended = server.failure();
-        assert!(ended.contains("was removed") && ended.contains("handed back 200 documents"), "{ended}");
+        assert!(ended.contains("was removed"), "{ended}");
+        let count = ended
+            .split_once("handed back ")
+            .and_then(|(_, rest)| rest.split(' ').next()?.parse::<u32>().ok());
+        handed_back.set(handed_back.get() + count.unwrap_or(0));
     });
+    assert_eq!(handed_back.get(), 400);
     guide.servers[1].kill();
     guide.servers[1].start(&[]);
     guide.assert_complete(1);
