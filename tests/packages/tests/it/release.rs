@@ -34,7 +34,7 @@ fn the_sdk_of_a_release_loads() {
 fn the_webassembly_of_a_release_works() {
     let project = install("wasm");
     let notices = std::fs::read_to_string(project.path("node_modules/@photondb/wasm/THIRD-PARTY-NOTICES"));
-    assert!(notices.is_ok_and(|text| text.contains("\nserde_json ") && !text.contains("\naxum ")));
+    assert!(notices.is_ok_and(|text| text.contains("\njiff ") && !text.contains("\naxum ")));
     project.run_examples(
         project.command("node"),
         "readme.mjs",
