@@ -58,7 +58,7 @@ pub(crate) async fn erase_regularly(context: Arc<Context>, mut stopping: watch::
     }
 }
 
-/// The issue of a leader whose last round has left somebody. It lacks the reason, which may quote rows.
+/// The issue of a leader whose last round could not erase an account. It lacks the reason, which may quote rows.
 pub(crate) fn erasure_issue(process: &ProcessState) -> Option<Issue> {
     let description = "Deleted users or accounts still have rows, for example because other rows refer to them or a storage is down. \
                        The log has the reason. The server tries again every minute.";
