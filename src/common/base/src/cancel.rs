@@ -10,6 +10,8 @@ use crate::scheduler::Scheduler;
 const RUNNING: u8 = 0;
 const CANCELLED: u8 = 1;
 const TERMINATED: u8 = 2;
+/// The highest state, so that nothing replaces it.
+const FOLLOWING: u8 = 3;
 
 thread_local! {
     /// The flag of the work that this thread is doing.
@@ -21,6 +23,12 @@ thread_local! {
 pub struct Cancel(Arc<AtomicU8>);
 
 impl Cancel {
+    /// A flag that always reads as the one of the innermost [`Cancel::scope`], for functions that many queries share.
+    /// It cannot be set itself.
+    pub fn following_current() -> Self {
+        Self(Arc::new(AtomicU8::new(FOLLOWING)))
+    }
+
     /// Asks the work to stop at its next batch, because its result is no longer needed.
     pub fn cancel(&self) {
         self.0.fetch_max(CANCELLED, Ordering::AcqRel);
@@ -38,12 +46,20 @@ impl Cancel {
         if IS_WASM {
             Scheduler::poll_watchdogs();
         }
-        self.0.load(Ordering::Acquire) != RUNNING
+        self.0.load(Ordering::Acquire) != RUNNING && self.state() != RUNNING
     }
 
     /// Whether the work was stopped by [`Cancel::terminate`].
     pub fn is_terminated(&self) -> bool {
-        self.0.load(Ordering::Acquire) == TERMINATED
+        self.state() == TERMINATED
+    }
+
+    #[inline(never)]
+    fn state(&self) -> u8 {
+        match self.0.load(Ordering::Acquire) {
+            FOLLOWING => CURRENT.with_borrow(|current| current.as_ref().map_or(RUNNING, Self::state)),
+            own => own,
+        }
     }
 
     /// Does some work with this as the current flag of the thread, for long loops in code that is not given one.
@@ -55,7 +71,8 @@ impl Cancel {
                 CURRENT.set(self.0.take());
             }
         }
-        let _restore = Restore(CURRENT.replace(Some(self.clone())));
+        let is_following = self.0.load(Ordering::Relaxed) == FOLLOWING;
+        let _restore = (!is_following).then(|| Restore(CURRENT.replace(Some(self.clone()))));
         work()
     }
 
@@ -84,6 +101,19 @@ mod tests {
             assert!(Cancel::is_current_cancelled());
         });
         assert!(!Cancel::is_current_cancelled() && Cancel::current().is_none());
+    }
+
+    #[test]
+    fn a_following_flag_is_that_of_the_scope() {
+        let (following, terminated) = (Cancel::following_current(), Cancel::default());
+        terminated.terminate();
+        terminated.scope(|| {
+            assert!(following.is_cancelled() && following.is_terminated());
+            assert!(following.scope(Cancel::is_current_cancelled));
+            assert!(!Cancel::default().scope(|| following.is_cancelled()));
+        });
+        following.terminate();
+        assert!(!following.is_cancelled() && !following.scope(Cancel::is_current_cancelled));
     }
 
     #[test]

@@ -260,13 +260,18 @@ impl Environment {
 
     /// The environment of checks and of the other functions in rules, which can only use their arguments and this time.
     pub(crate) fn of_rules(now_seconds: f64) -> Arc<Self> {
-        Arc::new(Self::elsewhere(Arc::new(Ast::new()), EvaluationOptions::default(), now_seconds, false))
+        Arc::new(Self::of_declaration(now_seconds))
     }
 
     /// The environment of the default of a column, which can use this time and chance.
     pub(crate) fn of_default(now_seconds: f64, random: Arc<dyn Random>) -> Arc<Self> {
+        Arc::new(Self { surroundings: Surroundings::Default(random), ..Self::of_declaration(now_seconds) })
+    }
+
+    /// Its functions stop with the query that calls them.
+    fn of_declaration(now_seconds: f64) -> Self {
         let env = Self::elsewhere(Arc::new(Ast::new()), EvaluationOptions::default(), now_seconds, false);
-        Arc::new(Self { surroundings: Surroundings::Default(random), ..env })
+        Self { cancel: Cancel::following_current(), ..env }
     }
 
     /// The environment of functions that are stored with a table.

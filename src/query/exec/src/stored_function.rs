@@ -302,8 +302,8 @@ impl WriteHook for LoadedWriteHook {
         // Each call needs its own environment, because `r.now` is constant within one.
         let mut env = self.evaluator.environment();
         // The time limit of the writer includes the hook.
-        if let Some((env, cancel)) = Arc::get_mut(&mut env).zip(Cancel::current()) {
-            env.cancel = cancel;
+        if let Some(env) = Arc::get_mut(&mut env) {
+            env.cancel = Cancel::following_current();
         }
         let mut builder = ObjectBuilder::new();
         builder.insert(Text::from("primary_key"), context.primary_key.clone());

@@ -7,7 +7,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use photondb_catalog::FieldKind;
-use photondb_datum::{Datum, key};
+use photondb_datum::{Datum, DatumRef, key};
 use photondb_table::{
     Budget, DatumRange, DocumentSet, Flow, KeyVisitor, KeysOp, NarrowOp, Narrowed, Program, ProgramError,
     ReadOp, Row, RowMachine, RowOrder, ShardStream, Shards, Source, TableError, WithinOp,
@@ -159,9 +159,18 @@ impl RowView {
         shards.narrow(&NarrowOp { rows_per_key_min, ..op.clone() })
     }
 
+    /// Whether a row is visible. Fails if the query was stopped, which may have interrupted a `where`.
+    #[inline]
+    fn admits(&self, row: DatumRef<'_>) -> Result<bool> {
+        if self.shows(row) { Ok(true) } else { TableError::check_cancelled().map(|()| false) }
+    }
+
     /// The document that a read has found by its key, if it is visible.
     pub(crate) fn found(&self, document: Option<Datum>) -> Result<Option<Datum>> {
-        let visible = document.filter(|document| self.is_visible(document));
+        let visible = match document {
+            Some(document) if self.admits(document.view())? => Some(document),
+            _ => None,
+        };
         count_read(usize::from(visible.is_some()))?;
         Ok(visible)
     }
@@ -209,7 +218,7 @@ impl Program for Guarded {
 
 impl RowMachine for GuardedMachine {
     fn row(&mut self, row: Row<'_>, out: &mut Vec<Datum>) -> std::result::Result<Flow, ProgramError> {
-        if self.view.shows(row.document) {
+        if self.view.admits(row.document).map_err(EvalError::from)? {
             count_read(usize::from(self.counts_rows)).map_err(EvalError::from)?;
             match &mut self.inner {
                 Some(machine) => return machine.row(row, out),

@@ -35,6 +35,10 @@ impl<'a> Writer<'a> {
         added_max: usize,
     ) -> Result<(), TableError> {
         let is_hidden = !stored.is_null() && !rules.is_visible(&stored);
+        if is_hidden {
+            // A rule that was interrupted has hidden its row.
+            TableError::check_cancelled()?;
+        }
         let old = if is_hidden { Datum::Null } else { stored };
         let checked = self.new_row(pending.state, task, &old).and_then(|new| {
             if !(old.is_null() && new.is_null()) {

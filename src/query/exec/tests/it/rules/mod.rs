@@ -4,6 +4,7 @@ mod allow_list;
 mod clauses;
 mod costs;
 mod definitions;
+mod interruptions;
 mod lookups;
 mod paths;
 mod report;
