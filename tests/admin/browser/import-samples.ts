@@ -49,12 +49,17 @@ export const SAMPLES: Sample[] = [
   other("book.xlsx", "PK\u0003\u0004\u0014\u0000", { error: "the workbook is damaged" }),
   other("columns.parquet", "PAR1\u0015\u0004", { error: "Parquet file" }),
   json("posts.json", '[{"id":1,"post":9007199254740993}]', { documents: [{ id: 1, post: 9007199254740992 }], notes: ["rounded integers"] }),
-  json("mongo.json", '{"id":1,"at":{"$date":"2025-03-01T00:00:00Z"}}\n{"id":2,"n":{"$numberLong":"7"}}\n', {
-    documents: [{ id: 1, at: { $reql_type$: "TIME", epoch_time: 1740787200, timezone: "+00:00" } }, { id: 2, n: 7 }],
+  other("mongo.json", '{"_id":"a","id":1,"at":{"$date":"2025-03-01T00:00:00Z"}}\n{"_id":"b","id":2,"n":{"$numberLong":"7"}}\n', {
+    documents: [{ _id: "a", id: 1, at: { $reql_type$: "TIME", epoch_time: 1740787200, timezone: "+00:00" } }, { _id: "b", id: 2, n: 7 }],
     notes: ["Extended JSON"],
   }),
-  other("by-key.json", '{"-Ka":{"n":1},"-Kb":{"n":2}}', { documents: [{ id: "-Ka", n: 1 }, { id: "-Kb", n: 2 }], notes: ["those in the outermost object"] }),
-  other("page.json", '{"results":[{"id":1},{"id":2}],"next":null}', { documents: [{ id: 1 }, { id: 2 }], notes: ["those in `results`"] }),
+  other("like-mongo.json", '{"id":1,"n":{"$numberLong":"7"}}\n', { documents: [{ id: 1, n: { $numberLong: "7" } }], notes: ["stay objects"] }),
+  other("by-key.json", '{"-KvX3aQ9fLm2RtY7bN0a":{"n":1},"-KvX3aQ9fLm2RtY7bN0b":{"n":2}}', {
+    documents: [{ id: "-KvX3aQ9fLm2RtY7bN0a", n: 1 }, { id: "-KvX3aQ9fLm2RtY7bN0b", n: 2 }],
+    notes: ["those in the outermost object"],
+  }),
+  other("results.json", '{"results":[{"id":1},{"id":2}]}', { documents: [{ id: 1 }, { id: 2 }], notes: ["those in `results`"] }),
+  other("page.json", '{"results":[{"id":1},{"id":2}],"next":null}', { documents: [{ results: [{ id: 1 }, { id: 2 }], next: null }], notes: ["may be documents"] }),
   json("order.json", '{"buyer":"Ann","items":[{"n":1}]}', { documents: [{ buyer: "Ann", items: [{ n: 1 }] }], notes: ["may be documents"] }),
   json("western.json", latin('[{"id":1,"city":"Köln"}]'), { documents: [{ id: 1, city: "Köln" }], notes: ["windows-1252"] }),
   json("wide.json", Buffer.from('\uFEFF[{"id":1,"city":"Łódź"}]', "utf16le"), { documents: [{ id: 1, city: "Łódź" }] }),

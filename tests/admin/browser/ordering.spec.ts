@@ -90,7 +90,8 @@ test("sorting and filtering load only the rows around those in view", async ({ p
   await page.getByRole("grid").press("ControlOrMeta+End");
   await expect(page.getByRole("gridcell", { name: "1499", exact: true })).toBeVisible();
   expect(received).toBeGreaterThan(0);
-  expect(received).toBeLessThan(COUNT / 3);
+  // The pages at both ends, which a live grid reads again when it begins to follow changes.
+  expect(received).toBeLessThan(COUNT / 2);
 });
 
 test("ticks do not move to other documents when the order changes", async ({ page }) => {

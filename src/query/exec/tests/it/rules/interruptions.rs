@@ -33,7 +33,10 @@ fn site(duration_max: Duration) -> Site {
     site.admin("r.tableCreate('t')");
     site.insert("t", "[{id: 1, n: 1}, {id: 2, n: 1e15}]");
     let function = format!("\"(auth, row) => {CONDITION}\"");
-    site.set_rules("t", &format!("{{read: {{where: {function}}}, insert: {function}, delete: {function}}}"));
+    site.set_rules(
+        "t",
+        &format!("{{read: [{{where: {function}}}], insert: {function}, delete: {function}}}"),
+    );
     site
 }
 
