@@ -1,9 +1,10 @@
 //! Writes values as text.
 
-use std::fmt::{Display, LowerExp};
+use std::fmt::Display;
 use std::io::Write;
 
 use super::composite::{write_array, write_record};
+use super::float::{float_text, real_text};
 use crate::datetime::{DateText, IsoDuration, TimeText, TimestampStyle, TimestampText};
 use crate::{Environment, Error, Kind, Result, Type, Value};
 
@@ -30,7 +31,7 @@ pub fn write_text(
             write_text(&name, Kind::Text.into(), environment, out)?;
         }
         Value::Int(integer) => out.extend_from_slice(itoa::Buffer::new().format(*integer).as_bytes()),
-        Value::Float(number) if kind == Kind::Float4 => display(shortest(*number as f32, f32::DIGITS), out)?,
+        Value::Float(number) if kind == Kind::Float4 => display(real_text(*number as f32), out)?,
         Value::Float(number) => display(float_text(*number), out)?,
         Value::Numeric(number) => display(number, out)?,
         Value::Text(text) => {
@@ -63,7 +64,7 @@ pub fn write_text(
         Value::Uuid(bytes) => display(uuid::Uuid::from_bytes(*bytes), out)?,
         Value::Jsonb(json) => out.extend_from_slice(json.to_text()?.as_bytes()),
         Value::Vector(numbers) => {
-            let numbers: Vec<_> = numbers.iter().map(|number| shortest(*number, f32::DIGITS)).collect();
+            let numbers: Vec<_> = numbers.iter().copied().map(real_text).collect();
             display(format_args!("[{}]", numbers.join(",")), out)?;
         }
         Value::Array(elements) if value_type.is(Kind::Int2Vector) || value_type.is(Kind::OidVector) => {
@@ -79,19 +80,4 @@ pub fn write_text(
 
 fn display(value: impl Display, out: &mut Vec<u8>) -> Result<()> {
     write!(out, "{value}").map_err(|error| Error::internal(error.to_string()))
-}
-
-/// The shortest text that reads as this double.
-pub fn float_text(number: f64) -> String {
-    shortest(number, f64::DIGITS)
-}
-
-/// Uses an exponent for small numbers, and for those with more than `digits` before the point.
-fn shortest(number: impl Display + LowerExp, digits: u32) -> String {
-    let scientific = format!("{number:e}");
-    match scientific.split_once('e').map(|(mantissa, exponent)| (mantissa, exponent.parse().unwrap_or(0))) {
-        None => scientific.replace("inf", "Infinity"),
-        Some((_, exponent)) if (-4..digits as i32).contains(&exponent) => number.to_string(),
-        Some((mantissa, exponent)) => format!("{mantissa}e{exponent:+03}"),
-    }
 }

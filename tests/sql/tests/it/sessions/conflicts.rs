@@ -113,8 +113,7 @@ fn concurrent_transfers_never_fail_and_survive_a_kill() {
     let server = start();
     let mut observer = connect(&server);
     run(&mut observer, ACCOUNTS);
-    let enough =
-        format!("SELECT count(*) >= {} FROM transfers", photondb_sample::size(100, 10_000, "transfers"));
+    let transfers = photondb_sample::size(100, 10_000, "transfers");
     let work = |mut client| {
         let mut acknowledged = Vec::new();
         loop {
@@ -127,10 +126,13 @@ fn concurrent_transfers_never_fail_and_survive_a_kill() {
     };
     let acknowledged = scope(|scope| {
         let threads = [(); 4].map(|()| connect(&server)).map(|client| scope.spawn(move || work(client)));
-        wait_until(|| {
-            assert_balanced(&mut observer, &[]);
-            run(&mut observer, &enough) == "t"
-        });
+        // Each step has its own deadline, so that a slow machine only takes longer.
+        for count in (100..=transfers).step_by(100) {
+            wait_until(|| {
+                assert_balanced(&mut observer, &[]);
+                run(&mut observer, &format!("SELECT count(*) >= {count} FROM transfers")) == "t"
+            });
+        }
         server.kill().expect("the server ends");
         threads.map(|thread| thread.join().expect("no transfer fails")).concat()
     });
