@@ -130,14 +130,18 @@ impl Scenario {
 
     /// Compares the answers to a query, with their order and their errors.
     fn judge_draft(&mut self, subject: &mut dyn Subject, mut draft: Draft) -> Result<(), String> {
-        if !decode_term(draft.direct.wire().as_bytes()).is_ok_and(|ast| ast.has(TermType::Sample)) {
+        let has = |term| decode_term(draft.direct.wire().as_bytes()).is_ok_and(|ast| ast.has(term));
+        // `getIntersecting` promises no order, and groups have another one than a single server.
+        let is_unordered =
+            has(TermType::Sample) || subject.is_partitioned() && has(TermType::GetIntersecting);
+        if !is_unordered {
             draft = Draft { order: Order::Total, short_circuits: false, any_error: false, ..draft };
         }
         let (expected, found) =
             (self.copy.run(&draft.direct).map(ungrouped), subject.run(&draft.direct).map(ungrouped));
         self.tally.reads += 1;
         self.tally.answered_reads += u64::from(expected.is_ok());
-        if compare(&expected, &found, &draft) {
+        if compare(&expected, &found, &draft) || subject.is_partitioned() && fail_alike(&expected, &found) {
             Ok(())
         } else {
             Err(report(&draft.direct, &expected, &found))
@@ -160,6 +164,12 @@ impl Table {
         let visible = self.rows.get(key).filter(|row| self.model.is_visible(row));
         Term::table(self.name).get(key.clone()).replace(visible.cloned().unwrap_or(Datum::Null))
     }
+}
+
+/// Whether two errors differ at most in the row that they quote. Of several failing rows, groups may report another one.
+fn fail_alike(expected: &Answer, found: &Answer) -> bool {
+    let (Err(expected), Err(found)) = (expected, found) else { return false };
+    expected.kind == found.kind && expected.message.lines().next() == found.message.lines().next()
 }
 
 /// Converts grouped data to an array, as the client of the driver port does.

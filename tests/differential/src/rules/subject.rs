@@ -27,6 +27,11 @@ pub trait Subject {
 
     /// Opens a changefeed as the user.
     fn follow(&mut self, term: &Term) -> Result<Box<dyn Feed + '_>, ReqlError>;
+
+    /// Whether several groups store its tables.
+    fn is_partitioned(&self) -> bool {
+        false
+    }
 }
 
 /// An open changefeed.
@@ -98,6 +103,7 @@ pub struct Remote {
     user_name: &'static str,
     /// Opened when the user exists.
     user: Option<Connection>,
+    is_partitioned: bool,
 }
 
 impl Remote {
@@ -108,7 +114,12 @@ impl Remote {
 
     /// The same with another user than [`USER`].
     pub fn connect_as(port: u16, user_name: &'static str) -> Result<Self, ReqlError> {
-        Ok(Self { admin: connect(port, "admin")?, port, user_name, user: None })
+        Ok(Self { admin: connect(port, "admin")?, port, user_name, user: None, is_partitioned: false })
+    }
+
+    /// Declares that the server partitions its tables.
+    pub fn partitioned(self) -> Self {
+        Self { is_partitioned: true, ..self }
     }
 
     fn connections(&mut self) -> Result<(&mut Connection, &mut Connection), ReqlError> {
@@ -135,6 +146,10 @@ impl Subject for Remote {
     fn follow(&mut self, term: &Term) -> Result<Box<dyn Feed + '_>, ReqlError> {
         let (admin, user) = self.connections()?;
         Ok(Box::new((user.cursor(&term.start()).map_err(client_error)?, admin)))
+    }
+
+    fn is_partitioned(&self) -> bool {
+        self.is_partitioned
     }
 }
 

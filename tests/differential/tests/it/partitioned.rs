@@ -11,7 +11,7 @@ use crate::rules::{WIDE_LIMITS, assert_agreed, judge};
 fn compare(partition: &'static str, first_seed: u64) {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = PartitionedCluster::start(folder.path(), partition, &WIDE_LIMITS).expect("a cluster");
-    let mut admin = Remote::connect_as(cluster.port(), "admin").expect("a connection");
+    let mut admin = Remote::connect_as(cluster.port(), "admin").expect("a connection").partitioned();
     prepare(&mut admin).expect("the tables are created");
     let options = DatabaseOptions::in_memory();
 
@@ -31,7 +31,7 @@ fn compare(partition: &'static str, first_seed: u64) {
     let tally = scenario.tally;
     println!("{tally:?}");
 
-    let mut user = Remote::connect(cluster.port()).expect("a connection");
+    let mut user = Remote::connect(cluster.port()).expect("a connection").partitioned();
     assert_agreed(judge(&mut user, &options, (first_seed, 1), &|| {}));
     assert_eq!(differences, 0, "the answers to `admin` differ, see above");
     let is_varied = tally.answered_reads * 2 > tally.reads && tally.changed_rows > 0 && tally.feed_rows > 0;
