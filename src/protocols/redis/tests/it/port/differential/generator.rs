@@ -86,6 +86,9 @@ impl Generator {
             0 => command.truncate(at),
             1 => command.insert(at, b"junk".into()),
             2 if at < command.len() => command[at] = b"junk".into(),
+            // A binary key would become the subcommand. Redis compares names only up to a zero byte, so it finds
+            // `STREAM` whenever both hashes fall into one bucket, which differs from start to start.
+            3 if name == "XINFO" && at == 1 => {}
             3 if at < command.len() => drop(command.remove(at)),
             4..10 => command[0].make_ascii_lowercase(),
             _ => {}
