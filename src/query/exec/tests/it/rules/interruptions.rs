@@ -1,15 +1,15 @@
-//! The functions of rules stop with the query that calls them.
+//! The functions of rules, checks and defaults stop with the query that calls them.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::RwLock;
-use photondb_base::{Cancel, SystemClock};
+use photondb_base::{Cancel, Clock, ManualClock, SystemClock};
 use photondb_exec::{Executor, Request, RestrictedLimits, Services};
 use photondb_storage::MemoryEngine;
 
 use super::{Site, functions, user};
-use crate::support::{self, answer_text, query_of};
+use crate::support::{self, answer_of, answer_text, query_of};
 
 const ANN: &str = "{uid: 'ann'}";
 /// Never ends for the row 2.
@@ -48,6 +48,25 @@ fn the_time_limit_includes_rules() {
         assert!(answer.starts_with("Limit reached: a query may run for 0.05 s."), "{query}: {answer}");
     }
     assert_eq!(site.admin("r.table('t')('id')"), "[1,2]");
+}
+
+#[test]
+fn the_time_limit_includes_checks_and_defaults() {
+    let site = site(Duration::from_millis(50));
+    let check = format!("checks: [{{name: 'slow', function: \"row => {CONDITION}\"}}]");
+    // A default is tried when it is declared. This one ends only at the time of the clock that declares it.
+    let clock = Arc::new(ManualClock::default());
+    let end = format!("r.branch(r.now().toEpochTime().eq({}), 1, 1e15)", clock.now_seconds());
+    let default =
+        format!("columns: [{{name: 'm', type: 'bigint', default_function: '() => r.range({end}).sum()'}}]");
+    let designer = Executor::new(Arc::new(Services { clock, ..Services::clone(&site.services) }));
+    for (table, declaration) in [("checked", check), ("filled", default)] {
+        answer_of(&designer, &format!("r.tableCreate('{table}', {{{declaration}}})"));
+        site.set_rules(table, "{insert: true}");
+        let answer = site.ask(ANN, &format!("r.table('{table}').insert({{n: 1e15}})"));
+        assert!(answer.starts_with("Limit reached: a query may run for 0.05 s."), "{table}: {answer}");
+        assert_eq!(site.admin(&format!("r.table('{table}').count()")), "0");
+    }
 }
 
 #[test]
