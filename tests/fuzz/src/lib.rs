@@ -55,6 +55,7 @@ mod tree_rules;
 mod tree_socket;
 mod wire;
 
+use std::hint::black_box;
 use std::path::{Path, PathBuf};
 
 /// Default duration for each target in seconds; see `PHOTONDB_FUZZ_SECONDS`.
@@ -122,8 +123,11 @@ impl Target {
     }
 }
 
+/// Compares two numbers, which the fuzzer copies from the comparisons. It would have to guess single bytes.
 fn decoy(bytes: &[u8]) {
-    if let [b'p', b'h', b'o', b't', b'o', b'n', ..] = bytes {
-        panic!("the decoy was found");
+    let equals =
+        |word: [u8; 4], wanted: &[u8; 4]| u32::from_ne_bytes(word) == black_box(u32::from_ne_bytes(*wanted));
+    if let [first, second, ..] = *bytes.as_chunks().0 {
+        assert!(!(equals(first, b"phot") && equals(second, b"ondb")), "the decoy was found");
     }
 }

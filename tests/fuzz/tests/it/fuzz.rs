@@ -137,7 +137,7 @@ impl Fuzzer {
         Err(format!("{}: what was found is kept in {}\n{words}", target.name, faults.display()))
     }
 
-    /// Checks that the search is guided, because a random search would not find six specific bytes.
+    /// Checks that the search is guided, because a random search would not find eight specific bytes.
     fn finds_the_decoy(&self) {
         for input in files(&self.found(&DECOY)) {
             fs::remove_file(input).expect("an old input can be removed");

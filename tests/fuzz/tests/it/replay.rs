@@ -41,8 +41,8 @@ fn damaged_paths_procedures_and_binary_rows_are_accepted() {
 #[test]
 fn replay_detects_faults() {
     let decoy = photondb_fuzz::DECOY;
-    assert!(panic::catch_unwind(|| (decoy.check)(b"photon")).is_err());
-    (decoy.check)(b"phot");
+    assert!(panic::catch_unwind(|| (decoy.check)(b"photondb")).is_err());
+    (decoy.check)(b"photonic");
 }
 
 #[test]
