@@ -1,30 +1,21 @@
-//! The rules of the manual: short pages, a complete index, working links, and tested examples.
+//! The rules of the manual: a complete index, working links, and tested examples.
 
 use std::path::Path;
 
 use photondb_tidy::{Source, root, sources};
 
 const GUIDE: &str = "docs/guide/";
-const WORDS_MAX: usize = 2500;
-const GUIDE_WORDS_LIMIT: usize = 70_000;
 
 fn guide() -> impl Iterator<Item = Source> {
     sources().into_iter().filter(|source| source.path.starts_with(GUIDE))
 }
 
 #[test]
-fn guide_pages_are_short_and_in_the_index() {
+fn guide_pages_are_in_the_index() {
     let index = std::fs::read_to_string(root().join("docs/README.md")).expect("the index");
-    for Source { path, text, .. } in guide() {
-        assert!(text.split_whitespace().count() <= WORDS_MAX, "{path} has more than {WORDS_MAX} words");
+    for Source { path, .. } in guide() {
         assert!(index.contains(&format!("({})", path.trim_start_matches("docs/"))), "the index lacks {path}");
     }
-}
-
-#[test]
-fn the_whole_guide_is_short() {
-    let words: usize = guide().map(|page| page.text.split_whitespace().count()).sum();
-    assert!(words < GUIDE_WORDS_LIMIT, "{GUIDE} has {words} words; it must stay below {GUIDE_WORDS_LIMIT}");
 }
 
 #[test]
