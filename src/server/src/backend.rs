@@ -9,7 +9,7 @@ use bytes::Bytes;
 use photondb_frames::QueryError;
 
 use crate::box_future::BoxFuture;
-use crate::database::OpenDatabase;
+use crate::database::{FeedUsage, OpenDatabase};
 use crate::procedures::Call;
 use crate::protocol::{
     ClientQuery, ClientSession, Identity, LoginError, Password, QueryReply, ScramClient, ScramLogin, Stream,
@@ -57,9 +57,9 @@ pub trait Backend: Send + Sync {
         self.database()
     }
 
-    /// Size of the changes that are queued for slow readers of changefeeds, in bytes.
-    fn queued_feed_bytes(&self) -> usize {
-        self.database().map_or(0, |database| database.feeds.queued_bytes())
+    /// What its changefeeds keep for slow readers, and what they have dropped.
+    fn feed_usage(&self) -> FeedUsage {
+        self.database().map(|database| database.feeds.usage()).unwrap_or_default()
     }
 
     /// Waits until its database has the latest changes, such as new users. Gives up soon if there is no leader.

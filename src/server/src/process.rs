@@ -9,6 +9,7 @@ use std::time::{Instant, SystemTime};
 use parking_lot::{Mutex, RwLock};
 use photondb_base::TableId;
 use photondb_exec::{MemoryPool, RestrictedLimits, TransactionLimits, TransactionMetrics};
+use photondb_feed::limits::DISK_BYTES_DEFAULT;
 use photondb_table::Shards;
 
 use crate::SERVER_VERSION;
@@ -118,11 +119,18 @@ pub struct Capacity {
     pub connections_max: usize,
     /// Maximum number of changefeeds over HTTP that are kept after their connections were lost.
     pub lost_feeds_max: usize,
+    /// Maximum size of the temporary files with changes for slow readers of changefeeds, in bytes. They also take at most
+    /// half of the free disk space. It applies at once.
+    pub feed_spill_bytes_max: u64,
 }
 
 impl Default for Capacity {
     fn default() -> Self {
-        Self { connections_max: CONNECTIONS_MAX, lost_feeds_max: LOST_FEEDS_MAX }
+        Self {
+            connections_max: CONNECTIONS_MAX,
+            lost_feeds_max: LOST_FEEDS_MAX,
+            feed_spill_bytes_max: DISK_BYTES_DEFAULT,
+        }
     }
 }
 

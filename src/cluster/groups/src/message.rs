@@ -1,15 +1,12 @@
 //! The messages between servers, and their byte form.
 
-use std::sync::Arc;
-
 use bytes::Bytes;
 use photondb_base::{IndexId, TableId};
 use photondb_datum::Datum;
 use photondb_storage::{KeyRange, TreeId};
 use photondb_table::{
-    Budget, ByteForm, ByteFormError, ByteReader, ByteWriter, Change, Evaluator, IndexFunction, NarrowOp,
-    PartitionedTable, ReadOp, RowError, StoredRow, TableError, WriteHook, byte_form, byte_form_of_choice,
-    byte_form_of_fields,
+    Budget, ByteForm, ByteFormError, ByteReader, ByteWriter, Change, Evaluator, NarrowOp, PartitionedTable,
+    ReadOp, StoredRow, TableError, byte_form, byte_form_of_choice, byte_form_of_fields,
 };
 
 use crate::Result;
@@ -206,19 +203,6 @@ byte_form_of_choice! {
     Freshness { Outdated = 0, Current = 1, Held = 2 }
 }
 
-/// Loads no functions.
-struct NoFunctions;
-
-impl Evaluator for NoFunctions {
-    fn index_function(&self, _: &[u8]) -> Result<Arc<dyn IndexFunction>, RowError> {
-        Err(RowError::new("A message has no index functions."))
-    }
-
-    fn write_hook(&self, _: &[u8]) -> Result<Arc<dyn WriteHook>, RowError> {
-        Err(RowError::new("A message has no write hooks."))
-    }
-}
-
 /// The bytes of a value. If it has a function without a byte form, they are empty, and cannot be decoded.
 pub(crate) fn encoded(value: &impl ByteForm) -> Bytes {
     byte_form::encode(value).unwrap_or_default().into()
@@ -226,7 +210,7 @@ pub(crate) fn encoded(value: &impl ByteForm) -> Bytes {
 
 /// Decodes a value without functions.
 pub(crate) fn decoded<T: ByteForm>(bytes: Bytes) -> Result<T> {
-    decoded_with(bytes, &NoFunctions)
+    decoded_with(bytes, &byte_form::NoFunctions)
 }
 
 pub(crate) fn decoded_with<T: ByteForm>(bytes: Bytes, evaluator: &dyn Evaluator) -> Result<T> {

@@ -12,7 +12,7 @@ use photondb_driver::{DriverHost, Origin};
 use photondb_gateway::{Link, ServerInfo, Servers, serve_logged_in};
 use photondb_mesh::{Leader, Mesh};
 use photondb_router::{GroupState, Outage};
-use photondb_server::database::OpenDatabase;
+use photondb_server::database::{FeedUsage, OpenDatabase};
 use photondb_server::procedures::Call;
 use photondb_server::protocol::{ClientQuery, ClientSession, QueryError, QueryReply, Stream, Ticket};
 use photondb_server::records::RecordChange;
@@ -236,8 +236,8 @@ impl Backend for MemberBackend {
         Some(replica.database.components())
     }
 
-    fn queued_feed_bytes(&self) -> usize {
-        self.read_replica.get().map_or(0, |replica| replica.database.feeds.queued_bytes())
+    fn feed_usage(&self) -> FeedUsage {
+        self.read_replica.get().map(|replica| replica.database.feeds.usage()).unwrap_or_default()
     }
 
     fn catch_up(&self) -> BoxFuture<'_, ()> {

@@ -1,6 +1,7 @@
 //! Reads as values.
 
 use std::any::Any;
+use std::cmp::Ordering;
 use std::fmt;
 use std::ops::Bound;
 use std::sync::Arc;
@@ -81,6 +82,8 @@ pub struct NarrowOp {
     pub rows_per_key_min: u64,
     /// How current and how durable the data must be.
     pub mode: ReadMode,
+    /// Searches this snapshot instead of the newest state. The indexes must have been complete before it was taken.
+    pub snapshot: Option<ReadSnapshot>,
 }
 
 /// A range of an index that has at most one entry for each document.
@@ -222,6 +225,36 @@ impl DatumRange {
     /// A range between two bounds.
     pub fn new(left: Bound<Datum>, right: Bound<Datum>) -> Self {
         Self { left, right }
+    }
+
+    /// The value of a range that contains only one.
+    pub fn as_point(&self) -> Option<&Datum> {
+        match (&self.left, &self.right) {
+            (Bound::Included(left), Bound::Included(right)) if left == right => Some(left),
+            _ => None,
+        }
+    }
+
+    /// The values that are in both ranges.
+    #[must_use]
+    pub fn intersection(&self, other: &Self) -> Self {
+        let tighter = |one: &Bound<Datum>, two: &Bound<Datum>, inwards: Ordering| match (one, two) {
+            (Bound::Unbounded, bound) | (bound, Bound::Unbounded) => bound.clone(),
+            (
+                Bound::Included(first) | Bound::Excluded(first),
+                Bound::Included(second) | Bound::Excluded(second),
+            ) => {
+                let second_is_tighter = match second.cmp(first) {
+                    Ordering::Equal => matches!(two, Bound::Excluded(_)),
+                    order => order == inwards,
+                };
+                if second_is_tighter { two.clone() } else { one.clone() }
+            }
+        };
+        Self::new(
+            tighter(&self.left, &other.left, Ordering::Greater),
+            tighter(&self.right, &other.right, Ordering::Less),
+        )
     }
 
     /// Whether the range contains a value.

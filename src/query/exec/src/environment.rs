@@ -263,6 +263,11 @@ impl Environment {
         Arc::new(Self::of_declaration(now_seconds))
     }
 
+    /// The same for the rules of this query's changefeed, which use its memory.
+    pub(crate) fn of_feed_rules(&self) -> Arc<Self> {
+        Arc::new(Self { memory: Arc::clone(&self.memory), ..Self::of_declaration(0.0) })
+    }
+
     /// The environment of the default of a column, which can use this time and chance.
     pub(crate) fn of_default(now_seconds: f64, random: Arc<dyn Random>) -> Arc<Self> {
         Arc::new(Self { surroundings: Surroundings::Default(random), ..Self::of_declaration(now_seconds) })

@@ -216,6 +216,23 @@ impl Function {
         }
     }
 
+    /// The object with which a predicate compares rows, if that is the same for all of them.
+    pub(crate) fn constant_pattern(&self, env: &Arc<Environment>) -> Option<Datum> {
+        match &self.body {
+            Body::Matching(pattern, _) => Some(Datum::Object(pattern.to_object())),
+            Body::MatchingObject { object, .. } => object.constant_part(env, &object.as_closure()?.0.body),
+            _ => None,
+        }
+    }
+
+    /// The value of an expression in the body of a closure with one parameter, if that is the same in all calls.
+    pub(crate) fn constant_part(&self, env: &Arc<Environment>, part: &Expression) -> Option<Datum> {
+        if row_expression::reads(part, Slot::Parameter(0)) || !part.determinism.allows_folding() {
+            return None;
+        }
+        evaluate::datum(env, part, Frame::new(self.as_closure()?.1, &[])).ok()
+    }
+
     /// Calls the function. The result may be a stream or the summary of a write.
     pub(crate) fn call(&self, env: &Arc<Environment>, arguments: &[Datum]) -> Result<Value> {
         match &self.body {

@@ -91,6 +91,7 @@ pub use fetch::{
 pub use memory::{MemoryLimits, MemoryPool, MemoryUse, ParseBudget, QUERY_MEMORY_BYTES_MIN, StatementMemory};
 pub use photondb_catalog::Principal;
 pub use photondb_plan::feed::FeedStream;
+pub use photondb_plan::feed_filter::{Condition, DocumentField, FieldBound};
 pub use photondb_plan::read::{Narrowing, Parallelism};
 pub use prepared::PreparedQuery;
 pub use request::{

@@ -54,4 +54,12 @@ impl Member for DocumentsFeed {
     fn prepare(&mut self) {
         self.reader.prepare();
     }
+
+    fn may_block(&self) -> bool {
+        self.reader.channel().is_far_behind(self.reader.id())
+    }
+
+    fn prepares_by_reading(&self) -> bool {
+        false
+    }
 }

@@ -18,6 +18,7 @@ pub(crate) fn failed(error: &TableError) -> ReqlError {
     match error {
         TableError::NoTable(_) => closed(CloseReason::TableDropped),
         TableError::NoIndex(_) => closed(CloseReason::IndexDropped),
+        TableError::Program(error) if let Some(error) = error.downcast_ref::<ReqlError>() => error.clone(),
         TableError::Key(_) => ReqlError::logic(error.to_string()),
         TableError::Limit { .. } => ReqlError::resource_limit(error.to_string()),
         TableError::Remote(error) if error.kind == RemoteErrorKind::Logic => {

@@ -1,192 +1,196 @@
-//! Events: changes as shared by all readers of a channel. The first reader evaluates an event for
-//! all others.
+//! Events: what a channel keeps for its readers, in memory or in a temporary file.
 
-use std::fmt;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
-use bytes::Bytes;
 use photondb_base::{LogId, LogPosition, LogPositions};
 use photondb_datum::Datum;
 use photondb_plan::feed::SharedRow;
 use photondb_reql::ReqlError;
-use photondb_table::Change;
+use photondb_table::byte_form::NoFunctions;
+use photondb_table::{ByteForm, ByteReader, ByteWriter, Change};
 use smallvec::SmallVec;
 
-use crate::expression::{Expression, Side};
+use crate::context::FeedContext;
 use crate::gauge::{ALLOCATION_BYTES, Charge, Gauge};
+use crate::limits::{BACKLOG_MEMORY_BYTES_MAX, BACKLOG_MEMORY_BYTES_MIN};
 use crate::shared_change::{SharedChange, copy, datum_bytes};
+use crate::spill::{Extent, Spill};
 
-/// Memory of an event in bytes, without its change and its rows.
-const EVENT_BYTES: usize = size_of::<Event>() + ALLOCATION_BYTES;
+/// The first bytes of the two kinds of records in temporary files.
+const CHANGE_RECORD: u8 = 0;
+const ROWS_RECORD: u8 = 1;
 
-/// The rows of an event. Usually there is one.
-pub(crate) type Rows = SmallVec<[Arc<SharedRow>; 1]>;
+/// Where a change is in the logs.
+type Recorded = (LogId, LogPosition);
 
-/// A change, as shared by all readers of a channel.
-pub(crate) struct Event {
-    /// Where it is recorded. `None` if the event was created from rows.
-    recorded: Option<(LogId, LogPosition)>,
-    /// When it was added, in microseconds of the monotonic clock. 0 if that is not needed.
-    pub(crate) arrived_us: u64,
-    /// `None` if the event was created from rows.
-    change: Option<Arc<SharedChange>>,
-    evaluated: OnceLock<Result<Evaluated, ReqlError>>,
-    /// What it counts towards the limits of a channel or a queue. This never changes.
-    bytes: usize,
-    /// The memory of the event and its rows. The change counts its own, because channels share it.
-    charge: Charge,
+/// An element of a channel. Clones share their content.
+#[derive(Clone)]
+pub(crate) enum Event {
+    /// A change whose rows have yet to be computed. All channels of its table share it.
+    Change(Arc<SharedChange>),
+    Rows(Arc<Rows>),
+    /// One of the first two in a temporary file.
+    Spilled(Extent),
+    /// So many changes are missing here.
+    Lost(u64),
+    /// The error that ends the feed.
+    Failed(Arc<ReqlError>),
 }
 
-/// The result of evaluating a change.
-pub(crate) struct Evaluated {
-    pub(crate) rows: Rows,
-    /// The document before and after the change, for readers that combine several changes.
-    sides: Option<Box<(Side, Side)>>,
+/// Finished rows, which all readers of a channel share.
+pub(crate) struct Rows {
+    /// Usually there is one.
+    pub(crate) rows: SmallVec<[Arc<SharedRow>; 1]>,
+    /// `None` unless they are those of a change.
+    recorded: Option<Recorded>,
+    /// The change, if it is to be stored instead of the rows.
+    source: Option<Arc<SharedChange>>,
+    bytes: usize,
+    _charge: Charge,
+}
+
+impl Rows {
+    pub(crate) fn new(rows: Vec<Datum>, gauge: &Arc<Gauge>) -> Self {
+        let row_bytes = |row| size_of::<SharedRow>() + ALLOCATION_BYTES + datum_bytes(row);
+        let bytes = rows.iter().map(row_bytes).sum::<usize>();
+
+        // A reader adds the JSON text of the rows, which has a similar size.
+        let _charge = Charge::new(gauge, size_of::<Self>() + ALLOCATION_BYTES + 2 * bytes);
+        let rows = rows.into_iter().map(|row| Arc::new(SharedRow::new(row))).collect();
+        Self { rows, recorded: None, source: None, bytes, _charge }
+    }
+
+    /// Notes the change from which the rows were computed, and keeps it.
+    pub(crate) fn with_source(self, source: Arc<SharedChange>) -> Self {
+        Self { recorded: Some((source.change.log, source.change.position)), source: Some(source), ..self }
+    }
+
+    /// Forgets the change if the rows are much smaller. Otherwise it is cheaper to store, because channels share it.
+    pub(crate) fn without_large_source(mut self) -> Self {
+        self.source.take_if(|source| source.bytes() > 4 * self.bytes);
+        self
+    }
+
+    fn copied(&self, gauge: &Arc<Gauge>) -> Self {
+        let rows = self.rows.iter().map(|row| copy(row.datum())).collect();
+        Self { recorded: self.recorded, ..Self::new(rows, gauge) }
+    }
 }
 
 impl Event {
-    pub(crate) fn of_change(shared: Arc<SharedChange>, arrived_us: u64, gauge: &Arc<Gauge>) -> Self {
-        Self {
-            recorded: Some((shared.change.log, shared.change.position)),
-            arrived_us,
-            evaluated: OnceLock::new(),
-            bytes: EVENT_BYTES + shared.bytes(),
-            change: Some(shared),
-            charge: Charge::new(gauge, EVENT_BYTES),
-        }
-    }
-
-    /// An event with finished rows, or with the error that replaces them.
-    pub(crate) fn of_rows(rows: Result<Vec<Datum>, ReqlError>, gauge: &Arc<Gauge>) -> Self {
-        let evaluated = rows.map(|rows| Evaluated { rows: shared(rows), sides: None });
-        let bytes = EVENT_BYTES + evaluated.as_ref().map_or(0, Evaluated::bytes);
-        Self {
-            recorded: None,
-            arrived_us: 0,
-            change: None,
-            evaluated: OnceLock::from(evaluated),
-            bytes,
-            charge: Charge::new(gauge, bytes),
-        }
-    }
-
-    /// Memory use in bytes when it was created.
+    /// The size of its change or its rows in memory, in bytes.
     pub(crate) fn bytes(&self) -> usize {
-        self.bytes
+        match self {
+            Self::Change(change) => change.bytes(),
+            Self::Rows(rows) => rows.bytes,
+            Self::Spilled(_) | Self::Lost(_) | Self::Failed(_) => 0,
+        }
     }
 
-    /// Memory of its rows in bytes. 0 until it is evaluated.
-    pub(crate) fn row_bytes(&self) -> usize {
-        self.charge.bytes() - EVENT_BYTES
+    /// Number of changes that a reader misses without it.
+    pub(crate) fn change_count(&self) -> u64 {
+        if let Self::Lost(count) = self { *count } else { 1 }
     }
 
-    pub(crate) fn gauge(&self) -> &Arc<Gauge> {
-        self.charge.gauge()
-    }
-
-    /// The key of the document that changed.
-    pub(crate) fn key(&self) -> Option<&Bytes> {
-        self.change().map(|change| &change.key)
+    fn shared_change(&self) -> Option<&Arc<SharedChange>> {
+        match self {
+            Self::Change(change) => Some(change),
+            Self::Rows(rows) => rows.source.as_ref(),
+            Self::Spilled(_) | Self::Lost(_) | Self::Failed(_) => None,
+        }
     }
 
     pub(crate) fn change(&self) -> Option<&Arc<Change>> {
-        self.change.as_ref().map(|shared| &shared.change)
+        self.shared_change().map(|shared| &shared.change)
     }
 
-    /// Whether a state at some log positions includes it. Finished rows are in no such state.
+    /// Whether a state at some log positions includes it. It must not be spilled.
     pub(crate) fn is_included(&self, positions: &LogPositions) -> bool {
-        self.recorded.is_some_and(|(log, position)| positions.include(log, position))
-    }
-
-    /// Whether it has been evaluated.
-    pub(crate) fn is_evaluated(&self) -> bool {
-        self.evaluated.get().is_some()
-    }
-
-    /// Whether it has been evaluated and resulted in no rows.
-    pub(crate) fn is_silent(&self) -> bool {
-        self.evaluated
-            .get()
-            .is_some_and(|evaluated| evaluated.as_ref().is_ok_and(|evaluated| evaluated.rows.is_empty()))
-    }
-
-    /// The result of evaluating the change, and whether this call has evaluated it.
-    pub(crate) fn evaluated(
-        &self,
-        expression: &Expression,
-        keeps_sides: bool,
-    ) -> (Result<&Evaluated, ReqlError>, bool) {
-        let mut fresh = false;
-        let evaluated = self.evaluated.get_or_init(|| {
-            fresh = true;
-            let evaluated = expression.within_steps(1, || self.compute(expression, keeps_sides));
-            // A reader is about to add the JSON text of the rows, which has a similar size.
-            self.charge.add(2 * evaluated.as_ref().map_or(0, Evaluated::bytes));
-            evaluated
-        });
-        (evaluated.as_ref().map_err(ReqlError::clone), fresh)
-    }
-
-    fn compute(&self, expression: &Expression, keeps_sides: bool) -> Result<Evaluated, ReqlError> {
-        let Some(change) = self.change() else { return Ok(Evaluated { rows: Rows::new(), sides: None }) };
-        let values = expression.values_of(change);
-        let old = values.map(|values| values.old.as_slice());
-        let old = expression.side(&change.key, change.old.as_ref(), old)?;
-        let new = values.map(|values| values.new.as_slice());
-        let new = expression.side(&change.key, change.new.as_ref(), new)?;
-        let mut rows = Vec::new();
-        expression.rows(&old, &new, &mut rows)?;
-        Ok(Evaluated { rows: shared(rows), sides: keeps_sides.then(|| Box::new((old, new))) })
-    }
-
-    /// A copy for slow readers, which keeps no pages of the table in memory.
-    pub(crate) fn compacted(&self) -> Self {
-        let with_rows = |rows| Self {
-            recorded: self.recorded,
-            arrived_us: self.arrived_us,
-            ..Self::of_rows(rows, self.gauge())
+        let recorded = match self {
+            Self::Rows(rows) => rows.recorded,
+            other => other.change().map(|change| (change.log, change.position)),
         };
-        match (self.evaluated.get(), &self.change) {
-            (Some(Err(error)), _) => with_rows(Err(error.clone())),
-            (Some(Ok(Evaluated { rows, sides: None })), _) => {
-                with_rows(Ok(rows.iter().map(|row| copy(row.datum())).collect()))
-            }
-            (_, Some(shared)) => Self::of_change(shared.compacted(), self.arrived_us, self.gauge()),
-            (_, None) => with_rows(Ok(Vec::new())),
+        recorded.is_some_and(|(log, position)| positions.include(log, position))
+    }
+
+    /// The form in which it waits for a slow reader whose backlog has some size: a copy that keeps no pages of the table
+    /// in memory, or a record on disk. `None` if neither has room.
+    pub(crate) fn stored(&self, context: &FeedContext, backlog_bytes: u64) -> Option<Self> {
+        if !matches!(self, Self::Change(_) | Self::Rows(_)) {
+            return Some(self.clone());
+        }
+
+        let gauge = &context.gauge;
+        let in_memory = || (!gauge.is_full()).then(|| self.copied(gauge));
+        let on_disk = || self.spill(context.spill.get()?).map(Self::Spilled);
+
+        // Half of the memory is left to small backlogs. Each would keep a whole file from being deleted.
+        let is_on_disk = self.shared_change().is_some_and(|change| change.extent().is_some());
+        let bytes_max = if gauge.is_half_full() || is_on_disk {
+            BACKLOG_MEMORY_BYTES_MIN
+        } else {
+            BACKLOG_MEMORY_BYTES_MAX
+        };
+        if backlog_bytes <= bytes_max as u64 {
+            in_memory().or_else(on_disk)
+        } else {
+            on_disk().or_else(in_memory)
         }
     }
-}
 
-impl Evaluated {
-    /// Memory use in bytes.
-    fn bytes(&self) -> usize {
-        let row_bytes =
-            |row: &Arc<SharedRow>| size_of::<SharedRow>() + ALLOCATION_BYTES + datum_bytes(row.datum());
-        let views = self.sides.iter().flat_map(|sides| sides.0.view.iter().chain(&sides.1.view));
-        self.rows.iter().map(row_bytes).chain(views.map(datum_bytes)).sum()
+    fn copied(&self, gauge: &Arc<Gauge>) -> Self {
+        match (self.shared_change(), self) {
+            (Some(change), _) => Self::Change(change.compacted()),
+            (None, Self::Rows(rows)) => Self::Rows(Arc::new(rows.copied(gauge))),
+            (None, other) => other.clone(),
+        }
     }
 
-    /// Combines several changes of a document: appends the rows for the difference between the
-    /// state before the first one and after the last one.
-    pub(crate) fn join(
-        first: &Self,
-        last: &Self,
-        expression: &Expression,
-        out: &mut Vec<Datum>,
-    ) -> Result<(), ReqlError> {
-        let (Some(first), Some(last)) = (&first.sides, &last.sides) else {
-            return Err(ReqlError::internal("changes are joined that were not kept for it"));
-        };
-        expression.rows(&first.0, &last.1, out)
-    }
-}
+    fn spill(&self, spill: &Spill) -> Option<Extent> {
+        let Some(change) = self.shared_change() else { return spill.write(&self.encode()?) };
+        if let Some(extent) = change.extent() {
+            return Some(extent);
+        }
 
-impl fmt::Debug for Event {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Event").field("recorded", &self.recorded).finish_non_exhaustive()
+        let extent = spill.write(&self.encode()?)?;
+        change.set_extent(&extent);
+        Some(extent)
     }
-}
 
-fn shared(rows: Vec<Datum>) -> Rows {
-    rows.into_iter().map(|row| Arc::new(SharedRow::new(row))).collect()
+    fn encode(&self) -> Option<Vec<u8>> {
+        let mut out = ByteWriter::default();
+        match (self.change(), self) {
+            (Some(change), _) => {
+                out.byte(CHANGE_RECORD);
+                Change::write(change, &mut out)?;
+            }
+            (None, Self::Rows(rows)) => {
+                out.byte(ROWS_RECORD);
+                rows.recorded.write(&mut out)?;
+                rows.rows.iter().map(|row| row.datum().clone()).collect::<Vec<_>>().write(&mut out)?;
+            }
+            (None, _) => return None,
+        }
+        Some(out.into_bytes())
+    }
+
+    /// Reads it into memory if it is spilled. It is lost if its record is gone.
+    pub(crate) fn load(&mut self, gauge: &Arc<Gauge>) {
+        if let Self::Spilled(extent) = self {
+            *self = Self::decode(extent, gauge).unwrap_or(Self::Lost(1));
+        }
+    }
+
+    fn decode(extent: &Extent, gauge: &Arc<Gauge>) -> Option<Self> {
+        let mut input = ByteReader::new(extent.read()?, &NoFunctions);
+        if input.byte().ok()? == CHANGE_RECORD {
+            let change = SharedChange::new(Arc::new(Change::read(&mut input).ok()?), gauge);
+            change.set_extent(extent);
+            return Some(Self::Change(change));
+        }
+
+        let recorded = ByteForm::read(&mut input).ok()?;
+        let rows = ByteForm::read(&mut input).ok()?;
+        Some(Self::Rows(Arc::new(Rows { recorded, ..Rows::new(rows, gauge) })))
+    }
 }

@@ -3,19 +3,22 @@
 
 use std::borrow::Cow;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use photondb_base::{IndexId, TableId};
 use photondb_datum::Datum;
 use photondb_plan::feed::{FeedDelivery, FeedRow, FeedTransform, FileOwner};
-use photondb_plan::feed_access::{FeedLimits, FeedView, FeedWatcher, ViewRoute, within_steps};
+use photondb_plan::feed_access::{FeedLimits, FeedView, FeedWatcher, within_steps};
+use photondb_plan::feed_filter::FeedFilter;
 use photondb_reql::{ErrorKind, ReqlError};
-use photondb_table::{Budget, Change, DatumRange, IndexValues, ReadOp, ShardStream};
+use photondb_table::{Budget, Change, DatumRange, IndexValues, NarrowOp, ReadOp, ShardStream, Source};
 
+use crate::backlog::NoRoom;
 use crate::context::FeedContext;
 use crate::error::failed;
 use crate::interest::Interest;
-use crate::limits::QUEUE_BYTES_MAX;
+use crate::limits::{RECENT_EVENTS_MAX, STEP_BYTES_MAX};
 use crate::row::RowFormat;
 
 /// Determines which documents are in a feed, and how they appear in it.
@@ -25,10 +28,14 @@ pub(crate) struct Expression {
     pub(crate) table: TableId,
     /// The relevant changes, and how often each document appears in the feed.
     pub(crate) interest: Interest,
+    pub(crate) filter: Option<Arc<FeedFilter>>,
     pub(crate) audience: Audience,
+    pub(crate) product: Product,
     pub(crate) limits: Option<Arc<FeedLimits>>,
     pub(crate) transform: Option<Arc<dyn FeedTransform>>,
     pub(crate) delivery: Option<Arc<dyn FeedDelivery>>,
+    /// Replaces `delivery` if the stages must run exactly once for a row, when it is read.
+    pub(crate) late_delivery: Option<Arc<dyn FeedDelivery>>,
     pub(crate) format: Arc<RowFormat>,
     /// Whether a document that appears several times causes a single row, as in feeds with
     /// `squash`.
@@ -37,6 +44,17 @@ pub(crate) struct Expression {
     pub(crate) reports_limits: bool,
     /// Whose flushed files rows announce, if any.
     pub(crate) flushes: Option<FileOwner>,
+}
+
+/// What the readers of a channel take from it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Product {
+    /// The rows of a feed.
+    Rows,
+    /// Changes, a few at a time.
+    Changes,
+    /// All changes up to a snapshot at once.
+    Steps,
 }
 
 /// Who receives the changes of a channel.
@@ -99,10 +117,13 @@ impl Expression {
             context: Arc::clone(context),
             table,
             interest,
+            filter: None,
             audience: Audience::Unrestricted,
+            product: Product::Rows,
             limits: None,
             transform: None,
             delivery: None,
+            late_delivery: None,
             format: Arc::clone(format),
             joins_hits: false,
             reports_limits: false,
@@ -111,23 +132,31 @@ impl Expression {
     }
 
     /// The documents that the readers may see. `None` for all.
-    fn restriction(&self) -> Option<&Arc<dyn FeedView>> {
+    pub(crate) fn restriction(&self) -> Option<&Arc<dyn FeedView>> {
         if let Audience::Restricted(view) = &self.audience { Some(view) } else { None }
     }
 
-    /// Whether the readers may see a document.
-    pub(crate) fn is_visible(&self, document: &Datum) -> bool {
-        self.restriction().is_none_or(|view| view.is_visible(document))
+    /// False only if a change cannot affect the feed. It calls no function, so writers can ask.
+    pub(crate) fn concerns(&self, change: &Change) -> bool {
+        let may_keep =
+            |filter: &Arc<FeedFilter>| change.old.iter().chain(&change.new).any(|it| filter.may_keep(it));
+        self.filter.as_ref().is_none_or(may_keep) && self.interest.includes(change)
     }
 
-    /// See [`FeedView::routes`].
-    pub(crate) fn view_routes(&self) -> Option<Vec<ViewRoute>> {
-        self.restriction()?.routes()
-    }
-
-    /// Opens a read of the documents that the readers may see.
-    pub(crate) fn read(&self, operation: ReadOp) -> Result<Documents, ReqlError> {
+    /// Opens a read of the documents that the readers may see. It may omit those that the filters drop.
+    pub(crate) fn read(&self, mut operation: ReadOp) -> Result<Documents, ReqlError> {
         let shards = self.context.shards.as_ref();
+        if let Some(narrowing) = self.filter.as_ref().and_then(|filter| filter.narrowing.as_deref()) {
+            let narrowing = NarrowOp { snapshot: operation.snapshot.clone(), ..narrowing.clone() };
+            let found = match self.restriction() {
+                Some(view) => view.narrow(shards, &narrowing),
+                None => shards.narrow(&narrowing),
+            };
+            if let Some(found) = found.map_err(|error| failed(&error))? {
+                operation.source = Source::StoredKeys(found.keys);
+            }
+        }
+
         let stream = match self.restriction() {
             Some(view) => Arc::clone(view).read(shards, operation),
             None => shards.read(operation),
@@ -138,8 +167,27 @@ impl Expression {
 
     /// Maximum size of the changes that are kept for a slow reader, in bytes.
     #[inline]
-    pub(crate) fn queue_bytes_max(&self) -> usize {
-        self.limits.as_ref().map_or(QUEUE_BYTES_MAX, |limits| limits.queue_bytes_max)
+    pub(crate) fn queue_bytes_max(&self) -> u64 {
+        match &self.limits {
+            Some(limits) => limits.queue_bytes_max as u64,
+            None if self.product == Product::Steps => STEP_BYTES_MAX as u64,
+            None => u64::MAX,
+        }
+    }
+
+    /// Fails if a list of events has to be dropped, because all lists together use too much memory. Those of restricted
+    /// users go first.
+    pub(crate) fn check_list_room(&self, events: usize) -> Result<(), NoRoom> {
+        let gauge = &self.context.list_gauge;
+        let is_full = if self.limits.is_some() { gauge.is_half_full() } else { gauge.is_full() };
+        if is_full && events > RECENT_EVENTS_MAX { Err(NoRoom) } else { Ok(()) }
+    }
+
+    /// Counts changes that a client will not receive. The readers of other channels read their tables again instead.
+    pub(crate) fn count_dropped(&self, changes: u64) {
+        if self.product == Product::Rows {
+            self.context.dropped_changes.fetch_add(changes, Ordering::Relaxed);
+        }
     }
 
     /// See [`within_steps`].
@@ -227,8 +275,28 @@ impl Expression {
         }
     }
 
+    /// The rows that lead from a document before one change to the same after another. `None` if the feed has it in the
+    /// same form at both times.
+    pub(crate) fn rows_between(
+        &self,
+        first: &Change,
+        last: &Change,
+    ) -> Result<Option<Vec<Datum>>, ReqlError> {
+        self.within_steps(1, || {
+            let old_values = self.values_of(first).map(|values| values.old.as_slice());
+            let old = self.side(&first.key, first.old.as_ref(), old_values)?;
+            let new_values = self.values_of(last).map(|values| values.new.as_slice());
+            let new = self.side(&last.key, last.new.as_ref(), new_values)?;
+
+            let mut rows = Vec::new();
+            self.rows(&old, &new, &mut rows)?;
+            let has_changed = !rows.is_empty() || old.view != new.view;
+            Ok(has_changed.then_some(rows))
+        })
+    }
+
     /// Appends the rows for a change between two states of a document.
-    pub(crate) fn rows(&self, old: &Side, new: &Side, out: &mut Vec<Datum>) -> Result<(), ReqlError> {
+    fn rows(&self, old: &Side, new: &Side, out: &mut Vec<Datum>) -> Result<(), ReqlError> {
         let (old_view, new_view) = (old.view.as_ref(), new.view.as_ref());
         let both = old.hits.min(new.hits);
         if old_view != new_view {
@@ -250,12 +318,27 @@ impl Expression {
         }
     }
 
-    /// Appends the row that reports `count` lost changes, after the stages after `changes()`.
-    pub(crate) fn skipped(&self, count: u64, out: &mut Vec<FeedRow>) -> Result<(), ReqlError> {
+    /// Applies the stages that have waited for the reader to a row, and appends the result.
+    pub(crate) fn deliver_late(&self, row: FeedRow, out: &mut Vec<FeedRow>) -> Result<(), ReqlError> {
+        let Some(delivery) = &self.late_delivery else {
+            out.push(row);
+            return Ok(());
+        };
+
         let mut rows = Vec::new();
-        self.deliver(self.format.skipped(count), &mut rows)?;
+        delivery.deliver(row.into_datum(), &mut rows)?;
         out.extend(rows.into_iter().map(FeedRow::Own));
         Ok(())
+    }
+
+    /// Appends the row that reports `count` lost changes. Fails if the stages after `changes()` would hide it.
+    pub(crate) fn skipped(&self, count: u64, out: &mut Vec<FeedRow>) -> Result<(), ReqlError> {
+        let notice = self.format.skipped(count);
+        let Some(delivery) = self.delivery.as_ref().or(self.late_delivery.as_ref()) else {
+            out.push(FeedRow::notice(notice));
+            return Ok(());
+        };
+        delivery.deliver_notice(notice, out)
     }
 
     fn repeat(

@@ -26,7 +26,10 @@ impl Gauge {
         self.bytes_max.store(bytes_max, Ordering::Relaxed);
     }
 
-    /// Whether the limit is exceeded, so that slow readers lose changes.
+    pub(crate) fn is_half_full(&self) -> bool {
+        self.bytes() > self.bytes_max.load(Ordering::Relaxed) / 2
+    }
+
     pub(crate) fn is_full(&self) -> bool {
         self.bytes() > self.bytes_max.load(Ordering::Relaxed)
     }
@@ -35,13 +38,13 @@ impl Gauge {
 /// Memory that a gauge counts until this is dropped.
 pub(crate) struct Charge {
     gauge: Arc<Gauge>,
-    bytes: AtomicUsize,
+    bytes: usize,
 }
 
 impl Charge {
     pub(crate) fn new(gauge: &Arc<Gauge>, bytes: usize) -> Self {
         gauge.bytes.fetch_add(bytes, Ordering::Relaxed);
-        Self { gauge: Arc::clone(gauge), bytes: AtomicUsize::new(bytes) }
+        Self { gauge: Arc::clone(gauge), bytes }
     }
 
     pub(crate) fn gauge(&self) -> &Arc<Gauge> {
@@ -49,12 +52,7 @@ impl Charge {
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        self.bytes.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn add(&self, bytes: usize) {
-        self.bytes.fetch_add(bytes, Ordering::Relaxed);
-        self.gauge.bytes.fetch_add(bytes, Ordering::Relaxed);
+        self.bytes
     }
 
     pub(crate) fn set(&mut self, bytes: usize) {

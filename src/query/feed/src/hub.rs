@@ -9,7 +9,9 @@ use photondb_base::{LogPositions, TableId};
 use photondb_datum::Datum;
 use photondb_plan::feed::{FeedIdentity, FileOwner, Squash, Wake};
 use photondb_reql::ReqlError;
-use photondb_table::{Change, CloseReason, FlushedFile, ReadSnapshot, Subscriber, Subscription, TableError};
+use photondb_table::{
+    Budget, Change, CloseReason, FlushedFile, ReadSnapshot, Subscriber, Subscription, TableError,
+};
 
 use crate::bucket::Bucket;
 use crate::channel::{Channel, PendingChanges};
@@ -78,18 +80,13 @@ impl Hubs {
         Self { context, hubs: Mutex::default() }
     }
 
-    /// Total memory of all pending changes, in bytes.
-    pub(crate) fn queued_bytes(&self) -> usize {
-        self.context.gauge.bytes()
-    }
-
     /// Adds a reader that receives the requested changes.
     pub(crate) fn join(&self, table: TableId, request: FeedRequest) -> Result<Reader, ReqlError> {
         self.hub(table)?.join(request)
     }
 
     /// A channel without a table. Its owner adds rows to it.
-    pub(crate) fn channel(&self, expression: Expression) -> Channel {
+    pub(crate) fn channel(&self, expression: Expression) -> Arc<Channel> {
         Channel::new(expression, Squash::Off)
     }
 
@@ -134,7 +131,7 @@ impl Hub {
             drop(members);
             return Ok(Reader { hub: self, channel, id, identity });
         }
-        let channel = Arc::new(Channel::new(expression, squash));
+        let channel = Channel::new(expression, squash);
         let id = channel.join(rows_max);
         self.router.add(&channel);
         let identity = identity.map(Arc::new);
@@ -229,7 +226,11 @@ impl Reader {
     pub(crate) fn skip_earlier(&self) -> Result<(), ReqlError> {
         let is_remote =
             self.hub.subscription.positions().iter().any(|(log, _)| log != photondb_base::LogId::default());
-        if is_remote { self.start().map(drop) } else { Ok(()) }
+        if is_remote {
+            return self.start().map(drop);
+        }
+        self.start_after(LogPositions::default());
+        Ok(())
     }
 
     /// Skips changes up to some log positions.
@@ -237,7 +238,7 @@ impl Reader {
         self.channel.start_after(self.id, positions);
     }
 
-    pub(crate) fn channel(&self) -> &Channel {
+    pub(crate) fn channel(&self) -> &Arc<Channel> {
         &self.channel
     }
 
@@ -246,8 +247,8 @@ impl Reader {
     }
 
     /// See [`Channel::take`].
-    pub(crate) fn take(&self, events_max: usize, pending: &mut PendingChanges) {
-        self.channel.take(self.id, events_max, pending);
+    pub(crate) fn take(&self, budget: Budget) -> PendingChanges {
+        self.channel.take(self.id, budget)
     }
 
     pub(crate) fn prepare(&self) {

@@ -23,8 +23,13 @@ impl Initial {
         let snapshot = Some(reader.start()?);
         let document =
             expression.context.shards.get(expression.table, key, ReadMode::Single, snapshot.as_ref());
-        let document =
-            document.map_err(|error| failed(&error))?.filter(|document| expression.is_visible(document));
+        let document = document.map_err(|error| failed(&error))?;
+        if let Some((view, document)) = expression.restriction().zip(document.as_ref())
+            && !view.shows_in_time(document)?
+        {
+            return Ok(Self::Document(None));
+        }
+
         // A copy, because the document may be part of a page and be kept for long.
         Ok(Self::Document(document.map(|document| document.view().to_datum())))
     }

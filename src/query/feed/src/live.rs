@@ -2,7 +2,8 @@
 //!
 //! Equal feeds share a result. A change wakes one reader that waits for rows. It moves the result to the newest
 //! snapshot, and adds the differences to a channel for all readers. While none of them waits, changes stay in the
-//! queues of the inputs, and the next step combines them.
+//! queues of the inputs, and the next step combines them. A join cannot recover from losing them, so a background thread
+//! makes its steps when many are waiting.
 
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,6 +19,7 @@ use photondb_table::{Budget, ReadSnapshot};
 
 use crate::channel::Channel;
 use crate::context::FeedContext;
+use crate::event::Event;
 use crate::expression::Expression;
 use crate::hub::Hubs;
 use crate::interest::Interest;
@@ -41,7 +43,7 @@ struct SharedResult {
     running: Mutex<Result<Running, ReqlError>>,
     /// Whether changes may have arrived since the last step began.
     stirred: AtomicBool,
-    channel: Channel,
+    channel: Arc<Channel>,
 }
 
 struct Running {
@@ -78,6 +80,13 @@ impl LiveResults {
         let mut inputs = Inputs::open(hubs, &expression, &inputs, options.queue_rows_max)?;
         query.start(&inputs.advance()?.snapshot)?;
         let result = Arc::new_cyclic(|result: &Weak<SharedResult>| {
+            if query.needs_every_change() {
+                let result = result.clone();
+                let consumer: Wake =
+                    Arc::new(move || result.upgrade().iter().for_each(|result| result.catch_up()));
+                inputs.on_backlog(&consumer);
+            }
+
             let result = result.clone();
             let alarm: Wake = Arc::new(move || result.upgrade().iter().for_each(|result| result.stir()));
             inputs.on_ready(&alarm);
@@ -108,13 +117,22 @@ impl SharedResult {
         }
     }
 
+    /// Makes a step for readers that do not ask for one.
+    fn catch_up(&self) {
+        if let Some(mut state) = self.running.try_lock() {
+            // An error reaches all readers through the channel.
+            drop(self.step(&mut state));
+        }
+        self.call_for_step();
+    }
+
     /// Moves the result to the newest snapshot, which it returns. An error ends all feeds of the result.
     fn step(&self, state: &mut Result<Running, ReqlError>) -> Result<ReadSnapshot, ReqlError> {
         self.stirred.store(false, Ordering::SeqCst);
         let running = state.as_mut().map_err(|error| error.clone())?;
         let mut rows = Vec::new();
         // The query that is opening another feed may be cancelled, but the step is for all of them.
-        let stepped = Cancel::default().scope(|| running.step(&self.channel.expression, &mut rows));
+        let stepped = Cancel::default().scope(|| running.step(&self.channel, &mut rows));
         match &stepped {
             Ok(_) if running.inputs.is_behind() => self.stirred.store(true, Ordering::SeqCst),
             Ok(_) => {}
@@ -132,7 +150,8 @@ impl SharedResult {
 
 impl Running {
     /// Appends the rows for the changes up to the newest snapshot, and returns that.
-    fn step(&mut self, expression: &Expression, out: &mut Vec<Datum>) -> Result<ReadSnapshot, ReqlError> {
+    fn step(&mut self, channel: &Arc<Channel>, out: &mut Vec<Datum>) -> Result<ReadSnapshot, ReqlError> {
+        let expression = &channel.expression;
         let Progress { snapshot, changes } = self.inputs.advance()?;
         let differences = match changes {
             Ok(changes) if changes.iter().all(Vec::is_empty) => Vec::new(),
@@ -142,7 +161,10 @@ impl Running {
             }
             Err(lost) => match expression.within_steps(READING_CHANGES, || self.query.restart(&snapshot))? {
                 Some(differences) => differences,
-                None => return expression.deliver(expression.format.skipped(lost), out).map(|()| snapshot),
+                None => {
+                    channel.send_finished(Event::Lost(lost));
+                    Vec::new()
+                }
             },
         };
         for Difference { old, new } in differences {
@@ -265,7 +287,7 @@ impl Member for LiveFeed {
         // A step waits for commits, which the threads of the network must not do.
         let is_due = self.is_due();
         self.has_promised.set(!is_due);
-        is_due
+        is_due || self.result.channel.is_far_behind(self.id)
     }
 }
 

@@ -10,11 +10,10 @@ use photondb_base::{LogPositions, TableId};
 use photondb_plan::feed::{Squash, Wake};
 use photondb_plan::live::{Difference, LiveInput};
 use photondb_reql::ReqlError;
-use photondb_table::{Change, ReadSnapshot, Shards};
+use photondb_table::{Budget, Change, ReadSnapshot, Shards};
 
-use crate::channel::PendingChanges;
 use crate::error::{closed, failed};
-use crate::expression::{Audience, Expression};
+use crate::expression::{Audience, Expression, Product};
 use crate::hub::{FeedRequest, Hubs, Reader};
 use crate::interest::Interest;
 
@@ -33,6 +32,8 @@ struct Input {
     reader: Reader,
     /// Changes that were taken, but are newer than the last snapshot.
     early: Vec<Arc<Change>>,
+    /// Whether further changes may be waiting, for which the callback will not be called.
+    has_more: bool,
 }
 
 /// What has happened up to a snapshot.
@@ -53,9 +54,16 @@ impl Inputs {
         let subscribe = |input: &LiveInput| {
             let interest = Interest::of(&input.scope)?;
             let audience = Audience::of(input.view.clone());
-            let expression = Expression { table: input.table, interest, audience, ..expression.clone() };
+            let expression = Expression {
+                table: input.table,
+                interest,
+                filter: input.filter.clone(),
+                audience,
+                product: Product::Steps,
+                ..expression.clone()
+            };
             let request = FeedRequest { expression, identity: None, squash: Squash::Off, rows_max };
-            Ok(Input { reader: hubs.join(input.table, request)?, early: Vec::new() })
+            Ok(Input { reader: hubs.join(input.table, request)?, early: Vec::new(), has_more: false })
         };
         Ok(Self {
             shards: Arc::clone(&expression.context.shards),
@@ -73,9 +81,16 @@ impl Inputs {
         }
     }
 
+    /// Sets a callback that may block, for when many changes are waiting.
+    pub(crate) fn on_backlog(&self, consumer: &Wake) {
+        for input in &self.inputs {
+            input.reader.channel().on_backlog(Arc::clone(consumer));
+        }
+    }
+
     /// Whether another `advance` is needed, for which the callback may not be called.
     pub(crate) fn is_behind(&self) -> bool {
-        self.lost > 0 || self.inputs.iter().any(|input| !input.early.is_empty())
+        self.lost > 0 || self.inputs.iter().any(|input| input.has_more || !input.early.is_empty())
     }
 
     /// Takes a snapshot, and the changes between the last one and it. May wait for a commit.
@@ -103,25 +118,32 @@ impl Inputs {
     fn take(&mut self) -> Result<(ReadSnapshot, u64), ReqlError> {
         let (first, others) = self.tables.split_first().ok_or_else(without_input)?;
         let snapshot = self.shards.delivered_snapshot(*first, others).map_err(|error| failed(&error))?;
-        let is_newer = |change: &Arc<Change>| !snapshot.positions().include(change.log, change.position);
-        let (mut pending, mut lost) = (PendingChanges::default(), 0);
-        for input in &mut self.inputs {
-            // Until there is nothing, so that the callback is called again, but not for as long as writers continue.
-            loop {
-                input.reader.take(usize::MAX, &mut pending);
-                if let Some(why) = pending.closed {
-                    return Err(closed(why));
-                }
-                lost += pending.skipped;
-                input
-                    .early
-                    .extend(pending.waiting.iter().filter_map(|waiting| waiting.last.change().cloned()));
-                if pending.is_empty() || pending.skipped > 0 || input.early.last().is_some_and(is_newer) {
-                    break;
-                }
+        let lost = self.inputs.iter_mut().map(Input::take).sum::<Result<u64, _>>()?;
+        Ok((snapshot, lost))
+    }
+}
+
+impl Input {
+    /// Takes at least the changes that have arrived so far. Returns how many were lost.
+    fn take(&mut self) -> Result<u64, ReqlError> {
+        self.reader.channel().evaluate_all();
+
+        // The callback is only called again after a read that has found nothing. Writers may keep that from happening.
+        let mut lost = 0;
+        for _ in 0..2 {
+            let pending = self.reader.take(Budget { rows_max: usize::MAX, bytes_max: usize::MAX });
+            if let Some(why) = pending.closed {
+                return Err(closed(why));
+            }
+            lost += pending.lost()?;
+            self.early.extend(pending.waiting.iter().filter_map(|waiting| waiting.last.change().cloned()));
+
+            self.has_more = pending.has_more || !pending.is_empty();
+            if !self.has_more {
+                break;
             }
         }
-        Ok((snapshot, lost))
+        Ok(lost)
     }
 }
 

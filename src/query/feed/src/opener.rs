@@ -1,24 +1,24 @@
 //! Opening feeds from their plans.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use photondb_base::{Clock, TableId};
-use photondb_datum::Datum;
 use photondb_plan::feed::{FeedKind, FeedOpener, FeedPlan, FeedScope, FeedStream, Squash};
 use photondb_plan::feed_access::{FeedWatcher, Watch};
 use photondb_plan::live::LivePlan;
 use photondb_plan::shapes::Shapes;
+use photondb_plan::spill::SpillSpace;
 use photondb_reql::ReqlError;
-use photondb_table::{DatumRange, ReadSnapshot, Shards, Source};
+use photondb_table::{DatumRange, ReadSnapshot, Shards};
 
 use crate::context::FeedContext;
 use crate::documents::DocumentsFeed;
 use crate::expression::{Audience, Expression};
-use crate::gauge::Gauge;
 use crate::hub::{FeedRequest, Hubs};
 use crate::initial::Initial;
 use crate::interest::Interest;
-use crate::limits::{TOTAL_BYTES_DEFAULT, UNION_MEMBERS_MAX};
+use crate::limits::UNION_MEMBERS_MAX;
 use crate::live::LiveResults;
 use crate::logged::{LogWatcher, LoggedFeed};
 use crate::member::Member;
@@ -27,6 +27,7 @@ use crate::row::{RowFormat, RowFormats};
 use crate::rows::{RowTables, RowsFeed};
 use crate::selection::Selection;
 use crate::shapes::FollowedShapes;
+use crate::spill::{DiskLimit, Spill};
 use crate::stream::Feed;
 use crate::top::Order;
 
@@ -40,12 +41,23 @@ pub struct Feeds {
     row_tables: Option<Arc<dyn RowTables>>,
 }
 
+/// What all feeds keep for their readers, and what they could not keep.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct FeedUsage {
+    /// Memory of the pending changes, in bytes.
+    pub memory_bytes: usize,
+    /// Size of their temporary files, in bytes.
+    pub disk_bytes: u64,
+    /// Number of changes that were replaced by a notice. Each reader counts.
+    pub dropped_changes: u64,
+}
+
 impl Feeds {
     /// Creates feeds of the tables in `shards`. `clock` determines when changes held back by
     /// `squash` are released.
     pub fn new(shards: Arc<dyn Shards>, clock: Arc<dyn Clock>) -> Self {
-        let context =
-            Arc::new(FeedContext { shards, clock, gauge: Arc::new(Gauge::new(TOTAL_BYTES_DEFAULT)) });
+        let context = Arc::new(FeedContext::new(shards, clock));
         let hubs = Hubs::new(Arc::clone(&context));
         let (rankings, formats) = (Rankings::default(), RowFormats::default());
         Self { context, hubs, rankings, results: LiveResults::default(), formats, row_tables: None }
@@ -57,16 +69,30 @@ impl Feeds {
         Self { row_tables: Some(row_tables), ..self }
     }
 
-    /// Limits the memory of all pending changes, in bytes. Above it, slow readers lose changes.
+    /// Limits the memory of all pending changes, and separately that of the lists that refer to them, in bytes. Without
+    /// temporary files, slow readers lose changes above it.
     #[must_use]
     pub fn with_bytes_max(self, bytes_max: usize) -> Self {
         self.context.gauge.set_bytes_max(bytes_max);
+        self.context.list_gauge.set_bytes_max(bytes_max);
         self
     }
 
-    /// Total memory of all pending changes, in bytes.
-    pub fn queued_bytes(&self) -> usize {
-        self.hubs.queued_bytes()
+    /// Keeps the changes for which memory has no room in temporary files.
+    #[must_use]
+    pub fn with_spill(self, space: Arc<dyn SpillSpace>, limit: DiskLimit) -> Self {
+        self.context.spill.get_or_init(|| Spill::new(space, limit));
+        self
+    }
+
+    /// What the feeds keep now, and how many changes they have dropped.
+    pub fn usage(&self) -> FeedUsage {
+        let context = &self.context;
+        FeedUsage {
+            memory_bytes: context.gauge.bytes() + context.list_gauge.bytes(),
+            disk_bytes: context.spill.get().map_or(0, Spill::bytes),
+            dropped_changes: context.dropped_changes.load(Ordering::Relaxed),
+        }
     }
 
     fn member(&self, plan: FeedPlan, format: &Arc<RowFormat>) -> Result<Box<dyn Member>, ReqlError> {
@@ -80,7 +106,8 @@ impl Feeds {
             scope,
             view,
             transform,
-            filter_after_limit: filter,
+            filter,
+            ranking,
             delivery,
             options,
             identity,
@@ -88,8 +115,9 @@ impl Feeds {
         } = plan;
         let squash = options.squash;
         let interest = Interest::of(&scope)?;
-        let request = {
+        let mut request = {
             let expression = Expression {
+                filter,
                 audience: Audience::of(view),
                 limits: options.limits,
                 transform,
@@ -100,30 +128,21 @@ impl Feeds {
             };
             FeedRequest { expression, identity, squash, rows_max: options.queue_rows_max }
         };
-        let start = match scope {
-            FeedScope::OrderLimit { index, range, direction, limit } => {
-                let order = Order { index, primary_key, range, direction, limit, squash, filter };
-                return Ok(Box::new(self.rankings.open(&self.hubs, table, request, order)?));
-            }
-            FeedScope::Point { key } => Start::Key(key),
-            FeedScope::Primary { range } => Start::Source(Source::Primary(range)),
-            FeedScope::PrimaryKeys { keys } => Start::Source(Source::PrimaryKeys(keys)),
-            FeedScope::Index { index, ranges } => Start::Source(Source::Index { index, ranges }),
-        };
+        if let Some(order) = Order::of(&scope, ranking, primary_key, squash) {
+            return Ok(Box::new(self.rankings.open(&self.hubs, table, request, order)?));
+        }
+
+        let expression = &mut request.expression;
+        expression.late_delivery = expression.delivery.take_if(|delivery| !delivery.is_deterministic());
+
         let reader = self.hubs.join(table, request)?;
-        let initial = match (options.include_initial, start) {
-            (false, _) => reader.skip_earlier().map(|()| None)?,
-            (true, Start::Key(key)) => Some(Initial::of_key(&reader, &key)?),
-            (true, Start::Source(source)) => Some(Initial::of_source(&reader, source)?),
+        let initial = match scope {
+            _ if !options.include_initial => reader.skip_earlier().map(|()| None)?,
+            FeedScope::Point { key } => Some(Initial::of_key(&reader, &key)?),
+            other => Some(Initial::of_source(&reader, other.source())?),
         };
         Ok(Box::new(DocumentsFeed::new(reader, initial)))
     }
-}
-
-/// The source of a feed's initial values.
-enum Start {
-    Key(Datum),
-    Source(Source),
 }
 
 impl FeedOpener for Feeds {
@@ -143,7 +162,7 @@ impl FeedOpener for Feeds {
                 (watcher, watch),
             )?));
         }
-        let kinds = plans.iter().map(|plan| Some(plan.scope.kind()));
+        let kinds = plans.iter().map(|plan| Some(plan.kind()));
         let Some(kind) = kinds.reduce(FeedKind::joined).flatten() else {
             return Err(ReqlError::internal("a changefeed without a table"));
         };
@@ -162,7 +181,7 @@ impl FeedOpener for Feeds {
     }
 
     fn open_with_snapshot(&self, plan: FeedPlan) -> Result<(Box<dyn FeedStream>, ReadSnapshot), ReqlError> {
-        let (kind, delivery) = (plan.scope.kind(), plan.delivery.clone());
+        let (kind, delivery) = (plan.kind(), plan.delivery.clone());
         let format = self.formats.get(plan.options.include_types, false);
         let member = self.member(plan, format)?;
         let snapshot = member.start()?;

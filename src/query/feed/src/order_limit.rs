@@ -1,8 +1,9 @@
-//! Feeds of the first documents in the order of an index: `orderBy({index}).limit(n)`.
+//! Feeds of the first documents in an order, or of a page of it: `orderBy(…).skip(m).limit(n)`.
 //!
 //! All feeds with the same order share a ranking. The first reader applies pending changes to it,
 //! and the resulting rows are added to a channel for all readers.
 
+use std::cell::Cell;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,6 +16,7 @@ use photondb_reql::ReqlError;
 use photondb_table::Budget;
 
 use crate::channel::Channel;
+use crate::expression::{Expression, Product};
 use crate::hub::{FeedRequest, Hubs};
 use crate::member::Member;
 use crate::ranking::{Ranking, Step};
@@ -40,7 +42,7 @@ struct SharedRanking {
     stirred: AtomicBool,
     /// Whether the feed has ended.
     ended: AtomicBool,
-    channel: Channel,
+    channel: Arc<Channel>,
 }
 
 impl Rankings {
@@ -64,7 +66,8 @@ impl Rankings {
         let channel = hubs.channel(request.expression.clone());
         let holds_back = matches!(request.squash, Squash::Seconds(_));
         // Only the ranking reads from the table's hub. Its readers use the ranking's channel.
-        let reader = hubs.join(table, FeedRequest { identity: None, ..request })?;
+        let expression = Expression { product: Product::Changes, ..request.expression };
+        let reader = hubs.join(table, FeedRequest { expression, identity: None, ..request })?;
         let ranking = Arc::new(SharedRanking {
             ranking: Mutex::new(Ranking::new(reader, order)?),
             holds_back,
@@ -100,7 +103,13 @@ impl SharedRanking {
             while self.step(&mut ranking) {}
             (ranking.initial()?, self.channel.join(rows_max))
         };
-        Ok(OrderLimitFeed { ranking: self, id, initial, reading: Reading::default() })
+        Ok(OrderLimitFeed {
+            ranking: self,
+            id,
+            initial,
+            reading: Reading::default(),
+            has_promised: Cell::new(false),
+        })
     }
 
     /// Applies pending changes, unless another thread does. That thread then checks again at the
@@ -150,6 +159,8 @@ pub(crate) struct OrderLimitFeed {
     id: ReaderId,
     initial: VecDeque<Datum>,
     reading: Reading,
+    /// Whether `may_block` has promised with its last answer that the next batch reads no documents.
+    has_promised: Cell<bool>,
 }
 
 impl Member for OrderLimitFeed {
@@ -160,6 +171,14 @@ impl Member for OrderLimitFeed {
     }
 
     fn changes(&mut self, budget: &Budget, out: &mut Vec<FeedRow>) -> Result<(), ReqlError> {
+        if self.has_promised.take() {
+            self.reading.next_rows(&self.ranking.channel, self.id, budget, out)?;
+            if self.ranking.stirred.load(Ordering::SeqCst) {
+                self.ranking.channel.call();
+            }
+            return Ok(());
+        }
+
         let start = out.len();
         self.ranking.advance();
         self.reading.next_rows(&self.ranking.channel, self.id, budget, out)?;
@@ -181,11 +200,13 @@ impl Member for OrderLimitFeed {
 
     fn may_block(&self) -> bool {
         // When a document leaves the ranking, its successor has to be read from the table.
-        self.ranking.stirred.load(Ordering::SeqCst)
+        let has_changes = self.ranking.stirred.load(Ordering::SeqCst) || self.due_in_us() == Some(0);
+        self.has_promised.set(!has_changes);
+        has_changes || self.ranking.channel.is_far_behind(self.id)
     }
 
     fn prepares_by_reading(&self) -> bool {
-        !self.ranking.squashes && self.may_block()
+        !self.ranking.squashes && self.ranking.stirred.load(Ordering::SeqCst)
     }
 
     fn prepare(&mut self) {

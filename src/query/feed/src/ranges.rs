@@ -34,8 +34,12 @@ impl<K, V> Default for Ranges<K, V> {
 }
 
 impl<K: Ord, V> Ranges<K, V> {
+    pub(crate) fn len(&self) -> usize {
+        self.recent.len() + self.sorted.len() - self.dead
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
-        self.recent.is_empty() && self.sorted.len() == self.dead
+        self.len() == 0
     }
 
     pub(crate) fn add(&mut self, start: Bound<K>, end: Bound<K>, tag: usize, value: V) {
@@ -68,11 +72,23 @@ impl<K: Ord, V> Ranges<K, V> {
     }
 
     /// Calls `visit` with the value of each range that contains the key.
-    pub(crate) fn around(&self, key: &K, visit: &mut impl FnMut(&V)) {
+    pub(crate) fn around<'a>(&'a self, key: &K, visit: &mut impl FnMut(&'a V)) {
         for entry in &self.recent {
             entry.visit_if_around(key, visit);
         }
         self.around_in(0, self.sorted.len(), key, visit);
+    }
+
+    /// Calls `visit` for each range that includes one of two keys, or begins right after the first.
+    pub(crate) fn touching(&self, start: &K, end: &K, visit: &mut impl FnMut()) {
+        self.around(start, &mut |_| visit());
+        self.around(end, &mut |_| visit());
+
+        let begins_after =
+            |entry: &&Entry<K, V>| matches!(&entry.start, Bound::Excluded(own) if own == start);
+        let from = self.sorted.partition_point(|entry| is_after_start(start, &entry.start));
+        let sorted = self.sorted[from..].iter().take_while(begins_after);
+        sorted.chain(self.recent.iter().filter(begins_after)).for_each(|_| visit());
     }
 
     /// Calls `visit` with every value.
@@ -84,7 +100,7 @@ impl<K: Ord, V> Ranges<K, V> {
         self.sorted.into_iter().chain(self.recent).filter_map(|entry| entry.value)
     }
 
-    fn around_in(&self, from: usize, to: usize, key: &K, visit: &mut impl FnMut(&V)) {
+    fn around_in<'a>(&'a self, from: usize, to: usize, key: &K, visit: &mut impl FnMut(&'a V)) {
         let middle = from + (to - from) / 2;
         let Some(entry) = self.sorted.get(middle).filter(|_| from < to) else { return };
         if self.sorted.get(entry.furthest).is_none_or(|furthest| !is_before_end(key, &furthest.end)) {
@@ -130,7 +146,7 @@ impl<K: Ord, V> Entry<K, V> {
         compare_starts(&self.start, start).then(self.tag.cmp(&tag))
     }
 
-    fn visit_if_around(&self, key: &K, visit: &mut impl FnMut(&V)) {
+    fn visit_if_around<'a>(&'a self, key: &K, visit: &mut impl FnMut(&'a V)) {
         if let Some(value) = &self.value
             && is_after_start(key, &self.start)
             && is_before_end(key, &self.end)

@@ -1,9 +1,10 @@
-//! The first documents in the order of an index, kept up to date.
+//! The first documents in an order, kept up to date.
 //!
 //! Changes move documents in and out of the ranking. If a document leaves and its successor is not
-//! known, the ranking is read again from the current state of the table.
+//! known, the ranking is read again from the current state of the table. Without an index for the order, that reads
+//! all documents of the feed, so such a ranking keeps some successors, and more after each time.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use bytes::Bytes;
 use photondb_base::LogPositions;
@@ -11,19 +12,33 @@ use photondb_datum::Datum;
 use photondb_datum::key::encode_long_primary;
 use photondb_plan::feed::{Squash, Wake};
 use photondb_plan::feed_access::within_steps;
-use photondb_reql::ReqlError;
-use photondb_table::{Budget, CloseReason, Direction, ReadOp, ReadSnapshot, Source};
+use photondb_plan::feed_order::Rank;
+use photondb_reql::{ErrorKind, ReqlError};
+use photondb_table::{Budget, CloseReason, Direction, ReadOp, ReadSnapshot};
 
 use crate::channel::PendingChanges;
 use crate::expression::Expression;
 use crate::hub::Reader;
-use crate::limits::READING_CHANGES;
+use crate::interest::Interest;
+use crate::limits::{READING_CHANGES, RECENT_BYTES_MAX};
 use crate::queue::Waiting;
 use crate::row::Side;
-use crate::top::{Order, Place, Top, entry_bytes};
+use crate::top::{Order, Place, Top};
 
 /// Maximum number of documents or changes that are processed in one step.
 const STEP_ROWS_MAX: usize = 256;
+/// The first and the highest number of successors that a ranking without an index keeps.
+const SPARE_ROWS_MIN: usize = 16;
+const SPARE_ROWS_MAX: usize = 4096;
+
+/// What happens to a document for which a function of the query fails.
+#[derive(Clone, Copy)]
+enum OnError {
+    /// The feed is refused, like the query.
+    Fail,
+    /// It is not in the feed, as in all changes.
+    Omit,
+}
 
 /// The first documents in an order.
 pub(crate) struct Ranking {
@@ -50,9 +65,8 @@ impl Ranking {
         let snapshot = reader.start()?;
         let positions = snapshot.positions().clone();
         let mut ranking = Self { reader, order, top: Top::default(), positions };
-        let view = |expression: &Expression, document: &Datum| expression.view(document);
-        let (entries, complete) = ranking.read_top(snapshot, view)?;
-        ranking.top = Top::new(entries, complete);
+        let spare_max = if ranking.order.keys.is_some() { SPARE_ROWS_MIN } else { 0 };
+        ranking.top = ranking.read_top(snapshot, spare_max, OnError::Fail)?;
         Ok(ranking)
     }
 
@@ -86,9 +100,8 @@ impl Ranking {
 
     /// Applies some of the pending changes.
     pub(crate) fn step(&mut self) -> Result<Step, ReqlError> {
-        let mut pending = PendingChanges::default();
-        self.reader.take(STEP_ROWS_MAX, &mut pending);
-        if pending.skipped == 0 && pending.waiting.is_empty() {
+        let pending = self.reader.take(Budget { rows_max: STEP_ROWS_MAX, bytes_max: RECENT_BYTES_MAX });
+        if pending.skipped == 0 && pending.waiting.is_empty() && !pending.has_more {
             return Ok(pending.closed.map_or(Step::Nothing, Step::Closed));
         }
         let limits = self.expression().limits.clone();
@@ -100,7 +113,7 @@ impl Ranking {
     fn apply_all(&mut self, pending: &PendingChanges) -> Result<Vec<Datum>, ReqlError> {
         let mut rows = Vec::new();
         self.begin();
-        if pending.skipped > 0 {
+        if pending.lost()? > 0 {
             // The current state includes the lost changes.
             self.reload()?;
         }
@@ -109,7 +122,7 @@ impl Ranking {
             self.check_size(self.top.bytes())?;
             // As in RethinkDB, the changes of one write take effect together in the order of the
             // primary key, and one after the other in that of an index.
-            let continues = self.order.index.is_none()
+            let continues = !matches!(self.expression().interest, Interest::Index { .. })
                 && pending.waiting.get(at + 1).is_some_and(|next| waiting.is_in_write_of(next));
             if self.order.squash == Squash::Off && !continues {
                 self.make_rows(&mut rows)?;
@@ -130,24 +143,44 @@ impl Ranking {
         }
     }
 
-    /// The places of a document in the order, if they are in the range. `index_values` are those of
-    /// a change, if it has them.
+    /// The values of the sort keys for a document. `None` if it is omitted.
+    fn rank(&self, document: &Datum, on_error: OnError) -> Result<Option<Vec<Rank>>, ReqlError> {
+        let Some(keys) = &self.order.keys else { return Ok(Some(Vec::new())) };
+        match (self.expression().within_steps(1, || keys.rank(document)), on_error) {
+            (Err(error), OnError::Omit) if error.kind != ErrorKind::OpFailed => Ok(None),
+            (rank, _) => rank.map(Some),
+        }
+    }
+
+    /// The places of a document in the order: one for each time that the source finds it. `index_values` are those of a
+    /// change, if it has them.
     fn places(
         &self,
         key: &Bytes,
         document: &Datum,
         index_values: Option<&[Datum]>,
+        on_error: OnError,
     ) -> Result<Vec<Place>, ReqlError> {
-        let mut values = match self.order.index {
-            Some(index) => self.expression().index_values(index, document, index_values)?.into_owned(),
-            None => document.get(&self.order.primary_key).into_iter().collect(),
+        let Some(rank) = self.rank(document, on_error)? else { return Ok(Vec::new()) };
+        let primary_key = || document.get(&self.order.primary_key).unwrap_or(Datum::Null);
+        let mut values = match &self.expression().interest {
+            Interest::Index { index, ranges } => {
+                let values = self.expression().index_values(*index, document, index_values)?;
+                ranges
+                    .iter()
+                    .flat_map(|range| values.iter().filter(|value| range.contains(value)))
+                    .cloned()
+                    .collect()
+            }
+            Interest::Keys(counts) => vec![primary_key(); counts.get(key).copied().unwrap_or(0)],
+            Interest::All | Interest::Point(_) | Interest::Range(_) => vec![primary_key()],
         };
-        values.retain(|value| self.order.range.contains(value));
-        let mut places: Vec<Place> = Vec::with_capacity(values.len());
         values.sort();
+
+        let mut places: Vec<Place> = Vec::with_capacity(values.len());
         for value in values {
             let copy = places.last().filter(|last| last.value == value).map_or(0, |last| last.copy + 1);
-            places.push(Place { value, key: key.clone(), copy });
+            places.push(Place { rank: rank.clone(), value, key: key.clone(), copy });
         }
         Ok(places)
     }
@@ -155,91 +188,95 @@ impl Ranking {
     fn read_top(
         &self,
         snapshot: ReadSnapshot,
-        view: impl Fn(&Expression, &Datum) -> Result<Option<Datum>, ReqlError>,
-    ) -> Result<(BTreeMap<Place, Datum>, bool), ReqlError> {
-        let mut entries = BTreeMap::new();
-        if self.order.limit == 0 {
-            return Ok((entries, false));
+        spare_max: usize,
+        on_error: OnError,
+    ) -> Result<Top, ReqlError> {
+        let order = &self.order;
+        if order.limit == 0 {
+            return Ok(Top::default());
         }
-        let source = match self.order.index {
-            Some(index) => Source::Index { index, ranges: vec![self.order.range.clone()] },
-            None => Source::Primary(self.order.range.clone()),
-        };
-        let expression = self.expression();
         let operation = ReadOp {
             snapshot: Some(snapshot),
-            direction: self.order.direction,
-            ..ReadOp::new(expression.table, source)
+            direction: order.direction,
+            ..ReadOp::new(self.expression().table, order.source.clone())
         };
-        let mut stream = expression.read(operation)?;
-        let (mut found, mut bytes) = (0, 0);
-        loop {
-            let rows_max = (self.order.limit - found).clamp(1, STEP_ROWS_MAX);
-            let budget = Budget { rows_max, ..Budget::default() };
-            let (documents, more) = stream.next_batch(budget)?;
+        let mut stream = self.expression().read(operation)?;
+
+        let mut top = Top::new(spare_max);
+        let mut missing = if order.keys.is_some() { usize::MAX } else { order.skip + order.limit };
+        while missing > 0 {
+            let (documents, more) =
+                stream.next_batch(Budget { rows_max: missing.min(STEP_ROWS_MAX), ..Budget::default() })?;
             for document in &documents {
-                let Some(view) = view(expression, document)? else { continue };
-                found += 1;
-                let Some(key) = document.get(&self.order.primary_key) else { continue };
-                let key = encode_long_primary(&key).map_err(|error| ReqlError::logic(error.to_string()))?;
-                for place in self.places(&key, document, None)? {
-                    let document = copy(&view);
-                    bytes += entry_bytes(&document);
-                    self.check_size(bytes)?;
-                    entries.insert(place, document);
-                }
+                let is_kept = self.add_stored(&mut top, document, on_error)?;
+                missing = missing.saturating_sub(is_kept.into());
             }
-            if !more || found >= self.order.limit {
-                let complete = !more && entries.len() <= self.order.limit;
-                while entries.len() > self.order.limit {
-                    drop(self.order.pop_last(&mut entries));
-                }
-                return Ok((entries, complete));
+            top.touched.clear();
+            if !more {
+                return Ok(top);
             }
         }
+
+        top.complete = false;
+        Ok(top)
+    }
+
+    /// Adds a document to a ranking that is being read. Returns whether the filters keep it.
+    fn add_stored(&self, top: &mut Top, document: &Datum, on_error: OnError) -> Result<bool, ReqlError> {
+        let order = &self.order;
+        let view = match on_error {
+            OnError::Fail => self.expression().view(document)?,
+            OnError::Omit => self.expression().seen(document, 1)?.view,
+        };
+        let Some(view) = view else { return Ok(false) };
+        let Some(key) = document.get(&order.primary_key) else { return Ok(false) };
+        let key = encode_long_primary(&key).map_err(|error| ReqlError::logic(error.to_string()))?;
+
+        for place in self.places(&key, document, None, on_error)? {
+            if top.covers(order, &place, top.last(order)) {
+                top.insert(order, place, &view);
+                top.trim(order);
+                self.check_size(top.bytes())?;
+            }
+        }
+        Ok(true)
     }
 
     /// Applies a change, or several combined changes of a document.
     fn apply(&mut self, waiting: &Waiting) -> Result<(), ReqlError> {
-        let (Some(first), Some(last)) = (waiting.first.change(), waiting.last.change()) else {
+        let (Some(first), Some(last)) = (waiting.first().change(), waiting.last.change()) else {
             return Ok(());
         };
         if self.positions.include(last.log, last.position) {
             return Ok(());
         }
-        let boundary = if self.top.complete { None } else { self.order.last(&self.top.entries).cloned() };
+        let boundary = self.top.last(&self.order).cloned();
+
         // For combined changes, the ranking may already include the first one.
         let old_places = match &first.old {
             _ if self.positions.include(first.log, first.position) => self.top.places_of(&last.key),
             Some(old) => {
                 let values = self.expression().values_of(first).map(|values| values.old.as_slice());
-                self.places(&last.key, old, values)?
+                self.places(&last.key, old, values, OnError::Omit)?
             }
             None => Vec::new(),
         };
         for place in &old_places {
-            self.top.remove(place);
+            self.top.remove(&self.order, place);
         }
+
         if let Some(new) = &last.new
             && let Some(view) = self.expression().seen(new, 1)?.view
         {
             let values = self.expression().values_of(last).map(|values| values.new.as_slice());
-            for place in self.places(&last.key, new, values)? {
-                // After the last known place, there may be unknown documents before this one.
-                let inside = self.top.complete
-                    || boundary.as_ref().is_some_and(|boundary| !self.order.is_after(&place, boundary));
-                if inside {
-                    let key = Bytes::copy_from_slice(&place.key);
-                    self.top.insert(Place { key, ..place }, copy(&view));
+            for place in self.places(&last.key, new, values, OnError::Omit)? {
+                if self.top.covers(&self.order, &place, boundary.as_ref()) {
+                    self.top.insert(&self.order, place, &view);
                 }
             }
         }
-        while self.top.entries.len() > self.order.limit {
-            if let Some(last) = self.order.last(&self.top.entries).cloned() {
-                self.top.remove(&last);
-            }
-            self.top.complete = false;
-        }
+
+        self.top.trim(&self.order);
         if self.top.entries.len() < self.order.limit && !self.top.complete {
             self.reload()?;
         }
@@ -249,11 +286,10 @@ impl Ranking {
     /// Reads the ranking again from the current state of the table.
     fn reload(&mut self) -> Result<(), ReqlError> {
         let snapshot = self.reader.start()?;
-        let positions = snapshot.positions().clone();
-        let view = |expression: &Expression, document: &Datum| Ok(expression.seen(document, 1)?.view);
-        let (entries, complete) = self.read_top(snapshot, view)?;
-        self.top.replace(entries, complete);
-        self.positions = positions;
+        self.positions = snapshot.positions().clone();
+
+        let spare_max = (2 * self.top.spare_max).min(SPARE_ROWS_MAX);
+        self.top.replace(self.read_top(snapshot, spare_max, OnError::Omit)?);
         Ok(())
     }
 
@@ -343,10 +379,4 @@ impl Ranking {
             self.top.places_before = shown.map(|(place, _)| place.clone()).collect();
         }
     }
-}
-
-/// A copy of a document. The original may be part of a page, and documents in the ranking are kept
-/// for long.
-fn copy(document: &Datum) -> Datum {
-    document.view().to_datum()
 }

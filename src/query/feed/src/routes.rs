@@ -1,6 +1,7 @@
 //! Finding the channels for which a change is relevant, without examining all of them.
 //!
-//! A channel is found by its interest, or by the values that make documents visible to its readers.
+//! A channel is found by its interest, by the values that make documents visible to its readers, or by one condition of
+//! its filter: whichever it shares with the fewest other channels.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
@@ -11,7 +12,7 @@ use bytes::Bytes;
 use photondb_base::IndexId;
 use photondb_datum::Datum;
 use photondb_plan::feed::Wake;
-use photondb_plan::feed_access::{RouteField, ViewRoute};
+use photondb_plan::feed_filter::{FieldRoute, RouteField};
 use photondb_table::{Change, DatumRange};
 use smallvec::SmallVec;
 
@@ -20,6 +21,9 @@ use crate::channel::Channel;
 use crate::interest::Interest;
 use crate::ranges::Ranges;
 use crate::sending::Sending;
+
+/// A range with an open end counts as if this many channels had it, because it probably includes many documents.
+const OPEN_RANGE_CROWD: usize = 16;
 
 type Channels = Bucket<Channel>;
 
@@ -33,34 +37,49 @@ pub(crate) struct Routes {
     all: Channels,
     points: HashMap<Bytes, Channels>,
     ranges: Ranges<Bytes, Arc<Channel>>,
-    indexes: HashMap<IndexId, IndexRoutes>,
-    /// The channels that are found by their views, by address. A view without values is in none of the `fields`.
-    viewers: HashMap<usize, Arc<Channel>>,
-    fields: Vec<FieldRoutes>,
+    indexes: HashMap<IndexId, ValueRoutes>,
+    /// The channels that are found by fields, by address. One whose routes have no values is in none of the `fields`.
+    found_by_fields: HashMap<usize, (Arc<Channel>, Choice)>,
+    fields: HashMap<String, FieldRoutes>,
 }
 
-/// Channels by index values.
+/// The routes of fields by which a channel is found.
+#[derive(Clone, Copy)]
+enum Choice {
+    View,
+    /// The condition of its filter with this number.
+    Condition(usize),
+}
+
+impl Choice {
+    fn routes(self, channel: &Channel) -> Option<Vec<FieldRoute>> {
+        match self {
+            Self::View => channel.expression.restriction()?.routes(),
+            Self::Condition(number) => channel.expression.filter.as_ref()?.routes.get(number).cloned(),
+        }
+    }
+}
+
+/// Channels by the values of an index or a field.
 #[derive(Default)]
-struct IndexRoutes {
+struct ValueRoutes {
     points: HashMap<Datum, Channels>,
     ranges: Ranges<Datum, Arc<Channel>>,
 }
 
-/// Channels by the values of a field that can make a document visible.
+/// Channels by the values of a field.
 struct FieldRoutes {
     field: Arc<dyn RouteField>,
-    values: HashMap<Datum, Channels>,
+    values: ValueRoutes,
 }
 
 impl Routes {
     pub(crate) fn add(&mut self, channel: &Arc<Channel>) {
-        let interest = &channel.expression.interest;
-        if let Some(routes) = channel.expression.view_routes()
-            && self.prefers_view(interest, &routes)
-        {
-            return self.add_viewer(channel, routes);
+        if let Some((choice, routes)) = self.choose_fields(channel) {
+            self.found_by_fields.insert(address(channel), (Arc::clone(channel), choice));
+            return self.add_fields(channel, &routes);
         }
-        match interest {
+        match &channel.expression.interest {
             Interest::All => self.all.add(channel),
             Interest::Point(key) => self.points.entry(key.clone()).or_default().add(channel),
             Interest::Keys(keys) => {
@@ -85,56 +104,61 @@ impl Routes {
         }
     }
 
-    /// Whether a channel is better found by its view. Keys of its own are preferred, unless more channels have them:
-    /// many users may follow the same value of an index, each for their own documents.
-    fn prefers_view(&self, interest: &Interest, routes: &[ViewRoute]) -> bool {
-        let with_same_keys: Option<usize> = match interest {
-            Interest::All | Interest::Range(_) => None,
-            Interest::Point(key) => Some(count(&self.points, key)),
-            Interest::Keys(keys) => Some(keys.keys().map(|key| count(&self.points, key)).sum()),
+    /// The fields by which a channel is found best. `None` if its interest is as good. Many users may follow the same value
+    /// of an index, each for their own documents, and one user may have many filters.
+    fn choose_fields(&self, channel: &Channel) -> Option<(Choice, Vec<FieldRoute>)> {
+        let conditions = channel.expression.filter.as_ref().map_or(0, |filter| filter.routes.len());
+        let choices = std::iter::once(Choice::View).chain((0..conditions).map(Choice::Condition));
+        let possible = choices.filter_map(|choice| Some((choice, choice.routes(channel)?)));
+        let (choice, routes) = possible.min_by_key(|(_, routes)| self.field_crowd(routes))?;
+
+        let is_better = self.field_crowd(&routes) < self.interest_crowd(&channel.expression.interest);
+        is_better.then_some((choice, routes))
+    }
+
+    /// Estimates how many other channels a change finds together with one that has some interest.
+    fn interest_crowd(&self, interest: &Interest) -> usize {
+        match interest {
+            Interest::All => usize::MAX,
+            Interest::Range(range) => range_crowd(&self.ranges, &range.start, &range.end),
+            Interest::Point(key) => count(&self.points, key),
+            Interest::Keys(keys) => keys.keys().map(|key| count(&self.points, key)).sum(),
             Interest::Index { index, ranges } => {
-                let routes = self.indexes.get(index);
-                let with_value = |value| routes.map_or(0, |routes| count(&routes.points, value));
-                ranges.iter().map(|range| point(range).map(with_value)).sum()
-            }
-        };
-        let with_same_values = |route: &ViewRoute| -> usize {
-            let Some(known) = self.field_position(route).map(|at| &self.fields[at]) else { return 0 };
-            route.values.iter().map(|value| count(&known.values, value)).sum()
-        };
-        with_same_keys.is_none_or(|others| others > routes.iter().map(with_same_values).sum())
-    }
-
-    fn field_position(&self, route: &ViewRoute) -> Option<usize> {
-        self.fields.iter().position(|known| known.field.name() == route.field.name())
-    }
-
-    fn add_viewer(&mut self, channel: &Arc<Channel>, routes: Vec<ViewRoute>) {
-        self.viewers.insert(address(channel), Arc::clone(channel));
-        for route in routes.into_iter().filter(|route| !route.values.is_empty()) {
-            let at = self.field_position(&route).unwrap_or_else(|| {
-                self.fields.push(FieldRoutes { field: route.field, values: HashMap::new() });
-                self.fields.len() - 1
-            });
-            for value in route.values {
-                self.fields[at].values.entry(value).or_default().add(channel);
+                ranges.iter().map(|range| ValueRoutes::crowd(self.indexes.get(index), range)).sum()
             }
         }
     }
 
-    fn remove_viewer(&mut self, channel: &Arc<Channel>) {
-        for route in channel.expression.view_routes().into_iter().flatten() {
-            let Some(at) = self.field_position(&route) else { continue };
-            for value in &route.values {
-                remove_point(&mut self.fields[at].values, value, channel);
+    /// The same for one with some routes.
+    fn field_crowd(&self, routes: &[FieldRoute]) -> usize {
+        let crowd = |route: &FieldRoute| -> usize {
+            let known = self.fields.get(route.field.name()).map(|known| &known.values);
+            all_ranges(route).map(|range| ValueRoutes::crowd(known, &range)).sum()
+        };
+        routes.iter().map(crowd).sum()
+    }
+
+    fn add_fields(&mut self, channel: &Arc<Channel>, routes: &[FieldRoute]) {
+        for route in routes {
+            let new = || FieldRoutes { field: Arc::clone(&route.field), values: ValueRoutes::default() };
+            let known = self.fields.entry(route.field.name().to_owned()).or_insert_with(new);
+            all_ranges(route).for_each(|range| known.values.add(&range, channel));
+        }
+    }
+
+    fn remove_fields(&mut self, channel: &Arc<Channel>, routes: &[FieldRoute]) {
+        for route in routes {
+            let Some(known) = self.fields.get_mut(route.field.name()) else { continue };
+            all_ranges(route).for_each(|range| known.values.remove(&range, channel));
+            if known.values.is_empty() {
+                self.fields.remove(route.field.name());
             }
         }
-        self.fields.retain(|known| !known.values.is_empty());
     }
 
     pub(crate) fn remove(&mut self, channel: &Arc<Channel>) {
-        if self.viewers.remove(&address(channel)).is_some() {
-            return self.remove_viewer(channel);
+        if let Some((_, choice)) = self.found_by_fields.remove(&address(channel)) {
+            return self.remove_fields(channel, &choice.routes(channel).unwrap_or_default());
         }
         match &channel.expression.interest {
             Interest::All => self.all.remove(channel),
@@ -150,7 +174,7 @@ impl Routes {
                 for range in ranges {
                     routes.remove(range, channel);
                 }
-                if routes.points.is_empty() && routes.ranges.is_empty() {
+                if routes.is_empty() {
                     self.indexes.remove(index);
                 }
             }
@@ -168,16 +192,19 @@ impl Routes {
             routes.of_change(*index, change).iter().for_each(&mut send);
         }
         if !self.fields.is_empty() {
-            self.visit_viewers(change, &mut send);
+            self.visit_by_fields(change, &mut send);
         }
     }
 
-    /// Visits each channel once whose view has a value of the document before or after a change.
-    fn visit_viewers(&self, change: &Change, visit: &mut impl FnMut(&Arc<Channel>)) {
+    /// Visits each channel once whose routes have a value of the document before or after a change.
+    fn visit_by_fields(&self, change: &Change, visit: &mut impl FnMut(&Arc<Channel>)) {
         let mut found: SmallVec<[&[Arc<Channel>]; 4]> = SmallVec::new();
-        for FieldRoutes { field, values } in &self.fields {
+        for FieldRoutes { field, values } in self.fields.values() {
             for document in change.old.iter().chain(&change.new) {
-                field.visit_values(document, &mut |value| found.extend(values.get(value).map(Bucket::items)));
+                field.visit_values(document, &mut |value| {
+                    found.extend(values.points.get(value).map(Bucket::items));
+                    values.ranges.around(value, &mut |channel| found.push(std::slice::from_ref(channel)));
+                });
             }
         }
         // Usually both versions of the document lead to the same channels.
@@ -192,17 +219,31 @@ impl Routes {
 
     /// Removes and returns all channels. Some may appear several times.
     pub(crate) fn clear(&mut self) -> Vec<Arc<Channel>> {
-        let Self { all, points, ranges, indexes, viewers, .. } = std::mem::take(self);
+        let Self { all, points, ranges, indexes, found_by_fields, .. } = std::mem::take(self);
         let mut channels: Vec<_> = all.into_iter().chain(points.into_values().flatten()).collect();
-        channels.extend(ranges.into_values().chain(viewers.into_values()));
-        channels.extend(indexes.into_values().flat_map(IndexRoutes::into_channels));
+        channels
+            .extend(ranges.into_values().chain(found_by_fields.into_values().map(|(channel, _)| channel)));
+        channels.extend(indexes.into_values().flat_map(ValueRoutes::into_channels));
         channels
     }
 }
 
-impl IndexRoutes {
+impl ValueRoutes {
+    fn is_empty(&self) -> bool {
+        self.points.is_empty() && self.ranges.is_empty()
+    }
+
+    /// Estimates how many channels a value in a range finds.
+    fn crowd(routes: Option<&Self>, range: &DatumRange) -> usize {
+        match (routes, range.as_point()) {
+            (None, _) => Self::crowd(Some(&Self::default()), range),
+            (Some(routes), Some(value)) => count(&routes.points, value),
+            (Some(routes), None) => range_crowd(&routes.ranges, &range.left, &range.right),
+        }
+    }
+
     fn add(&mut self, range: &DatumRange, channel: &Arc<Channel>) {
-        match point(range) {
+        match range.as_point() {
             Some(value) => self.points.entry(value.clone()).or_default().add(channel),
             None => self.ranges.add(
                 range.left.clone(),
@@ -214,7 +255,7 @@ impl IndexRoutes {
     }
 
     fn remove(&mut self, range: &DatumRange, channel: &Arc<Channel>) {
-        match point(range) {
+        match range.as_point() {
             Some(value) => remove_point(&mut self.points, value, channel),
             None => self.ranges.remove(&range.left, address(channel)),
         }
@@ -250,12 +291,21 @@ fn distinct(mut channels: Vec<Arc<Channel>>) -> Vec<Arc<Channel>> {
     channels
 }
 
-/// The value of a range that contains only one.
-fn point(range: &DatumRange) -> Option<&Datum> {
-    match (&range.left, &range.right) {
-        (Bound::Included(left), Bound::Included(right)) if left == right => Some(left),
-        _ => None,
-    }
+fn all_ranges(route: &FieldRoute) -> impl Iterator<Item = DatumRange> {
+    route.values.iter().cloned().map(DatumRange::point).chain(route.ranges.iter().cloned())
+}
+
+/// Estimates how many ranges overlap a new one. It counts itself, so that a single value wins a tie.
+fn range_crowd<K: Ord>(ranges: &Ranges<K, Arc<Channel>>, start: &Bound<K>, end: &Bound<K>) -> usize {
+    let (Bound::Included(start) | Bound::Excluded(start), Bound::Included(end) | Bound::Excluded(end)) =
+        (start, end)
+    else {
+        return OPEN_RANGE_CROWD + ranges.len();
+    };
+
+    let mut crowd = 1;
+    ranges.touching(start, end, &mut || crowd += 1);
+    crowd
 }
 
 /// The channels under a key.

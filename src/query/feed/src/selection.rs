@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use photondb_datum::Datum;
-use photondb_plan::feed::{FeedPlan, FeedScope};
+use photondb_plan::feed::{FeedKind, FeedPlan};
 use photondb_plan::live::LiveRows;
 use photondb_reql::ReqlError;
 use photondb_table::{Budget, ReadOp, ReadSnapshot, Source};
@@ -25,15 +25,12 @@ impl Selection {
         plan: &FeedPlan,
         format: &Arc<RowFormat>,
     ) -> Result<Self, ReqlError> {
-        let source = match plan.scope.clone() {
-            FeedScope::Point { key } => Source::PrimaryKeys(vec![key]),
-            FeedScope::Primary { range } => Source::Primary(range),
-            FeedScope::PrimaryKeys { keys } => Source::PrimaryKeys(keys),
-            FeedScope::Index { index, ranges } => Source::Index { index, ranges },
-            FeedScope::OrderLimit { .. } => return Err(ReqlError::internal("a selection with a limit")),
-        };
+        if plan.kind() == FeedKind::OrderByLimit {
+            return Err(ReqlError::internal("a selection with a limit"));
+        }
         let expression = Expression {
             audience: Audience::of(plan.view.clone()),
+            filter: plan.filter.clone(),
             limits: plan.options.limits.clone(),
             transform: plan.transform.clone(),
             delivery: plan.delivery.clone(),
@@ -41,7 +38,7 @@ impl Selection {
             reports_limits: true,
             ..Expression::plain(context, plan.table, Interest::of(&plan.scope)?, format)
         };
-        Ok(Self { expression, source })
+        Ok(Self { expression, source: plan.scope.source() })
     }
 
     /// The selected documents of a snapshot. As in changes, one for which a filter fails is left out.

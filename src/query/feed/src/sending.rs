@@ -1,11 +1,13 @@
 //! Passing a change to channels. Each of them receives only the versions of the document that its readers may see.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 
-use photondb_plan::feed_access::FeedView;
+use photondb_datum::Datum;
 use photondb_table::{Change, IndexValues};
 
 use crate::channel::Channel;
+use crate::event::Event;
 use crate::expression::Audience;
 use crate::routes::Wakes;
 use crate::shared_change::SharedChange;
@@ -16,62 +18,85 @@ pub(crate) struct Sending<'a> {
     wakes: &'a mut Wakes,
     /// The forms of the change that channels have needed so far.
     whole: Option<Arc<SharedChange>>,
-    as_insert: Option<Arc<SharedChange>>,
-    as_delete: Option<Arc<SharedChange>>,
+    parts: [Option<Arc<SharedChange>>; 2],
+}
+
+/// What readers may see of a change.
+pub(crate) enum Visibility {
+    Whole,
+    /// It looks like an insert or a delete.
+    Only(Version),
+    Hidden,
+}
+
+/// The document before or after a change.
+#[derive(Clone, Copy)]
+pub(crate) enum Version {
+    Old,
+    New,
 }
 
 impl<'a> Sending<'a> {
     /// The readers to wake are added to `wakes`.
     pub(crate) fn new(change: &'a Arc<Change>, wakes: &'a mut Wakes) -> Self {
-        Self { change, wakes, whole: None, as_insert: None, as_delete: None }
+        Self { change, wakes, whole: None, parts: [None, None] }
     }
 
+    /// Sends the change that a table with only the visible documents would have, if it can concern the channel.
     #[inline]
-    pub(crate) fn send(&mut self, channel: &Channel) {
-        match &channel.expression.audience {
-            Audience::Unrestricted => {
-                let share = || SharedChange::new(Arc::clone(self.change), channel.gauge());
-                channel.send(self.whole.get_or_insert_with(share), self.wakes);
-            }
-            Audience::Restricted(view) => self.send_visible(channel, view.as_ref()),
-            Audience::Watcher(watcher) => self.wakes.extend(watcher.change(self.change)),
-        }
-    }
-
-    /// Sends the change that a table with only the visible documents would have, if it is relevant for the channel.
-    fn send_visible(&mut self, channel: &Channel, view: &dyn FeedView) {
+    pub(crate) fn send(&mut self, channel: &Arc<Channel>) {
         let change = self.change;
-        let has_old = change.old.as_ref().is_some_and(|old| view.is_visible(old));
-        let has_new = change.new.as_ref().is_some_and(|new| view.is_visible(new));
-        let share = |change| SharedChange::new(change, channel.gauge());
-        let visible = if (has_old, has_new) == (change.old.is_some(), change.new.is_some()) {
-            self.whole.get_or_insert_with(|| share(Arc::clone(change)))
-        } else if has_old || has_new {
-            let form = if has_old { &mut self.as_delete } else { &mut self.as_insert };
-            form.get_or_insert_with(|| share(Arc::new(one_side(change, has_old))))
-        } else {
-            return;
+        let expression = &channel.expression;
+        let Ok(visibility) = match &expression.audience {
+            Audience::Unrestricted => Ok::<_, Infallible>(Visibility::Whole),
+            Audience::Restricted(view) => Visibility::of(change, |document| Ok(view.may_show(document))),
+            Audience::Watcher(watcher) => return self.wakes.extend(watcher.change(change)),
         };
-        if channel.expression.interest.includes(&visible.change) {
-            channel.send(visible, self.wakes);
+
+        let share = |change| SharedChange::new(change, channel.gauge());
+        let visible = match visibility {
+            Visibility::Whole => self.whole.get_or_insert_with(|| share(Arc::clone(change))),
+            Visibility::Only(version) => {
+                self.parts[version as usize].get_or_insert_with(|| share(Arc::new(version.of(change))))
+            }
+            Visibility::Hidden => return,
+        };
+
+        // A channel was found by only one of its conditions.
+        let has_one_condition = expression.restriction().is_none() && expression.filter.is_none();
+        if has_one_condition || expression.concerns(&visible.change) {
+            channel.send(Event::Change(Arc::clone(visible)), self.wakes);
         }
     }
 }
 
-/// A change with only the old document, or with only the new one.
-fn one_side(change: &Change, keeps_old: bool) -> Change {
-    let values = |values: &IndexValues| IndexValues {
-        index: values.index,
-        old: if keeps_old { values.old.clone() } else { Vec::new() },
-        new: if keeps_old { Vec::new() } else { values.new.clone() },
-    };
-    Change {
-        table: change.table,
-        log: change.log,
-        position: change.position,
-        key: change.key.clone(),
-        old: change.old.clone().filter(|_| keeps_old),
-        new: change.new.clone().filter(|_| !keeps_old),
-        index_values: change.index_values.iter().map(values).collect(),
+impl Visibility {
+    pub(crate) fn of<E>(change: &Change, shows: impl Fn(&Datum) -> Result<bool, E>) -> Result<Self, E> {
+        let old = change.old.as_ref().map(&shows).transpose()?;
+        let new = change.new.as_ref().map(&shows).transpose()?;
+        Ok(match (old, new) {
+            (Some(true), Some(false)) => Self::Only(Version::Old),
+            (Some(false), Some(true)) => Self::Only(Version::New),
+            (Some(true), _) | (_, Some(true)) => Self::Whole,
+            _ => Self::Hidden,
+        })
+    }
+}
+
+impl Version {
+    /// A change with only this document.
+    pub(crate) fn of(self, change: &Change) -> Change {
+        let mut part = change.clone();
+        match self {
+            Self::Old => part.new = None,
+            Self::New => part.old = None,
+        }
+        for IndexValues { old, new, .. } in &mut part.index_values {
+            match self {
+                Self::Old => new.clear(),
+                Self::New => old.clear(),
+            }
+        }
+        part
     }
 }

@@ -48,7 +48,12 @@ impl FollowedShapes {
                 selection: Selection::new(context, &plan, format)?,
                 primary_key: plan.primary_key,
             });
-            inputs.push(LiveInput { table: plan.table, scope: plan.scope, view: plan.view });
+            inputs.push(LiveInput {
+                table: plan.table,
+                scope: plan.scope,
+                view: plan.view,
+                filter: plan.filter,
+            });
         }
         Ok(Self { inputs: Inputs::open(hubs, &plain, &inputs, rows_max)?, shapes, snapshot: None })
     }
@@ -59,12 +64,10 @@ impl FollowedShapes {
 }
 
 impl Shape {
-    /// The document, if it belongs to the shape.
+    /// A visible document, if it belongs to the shape.
     fn select(&self, document: Option<Datum>) -> Result<Option<Datum>, ReqlError> {
         let key = document.as_ref().and_then(|row| encode_long_primary(&row.get(&self.primary_key)?).ok());
-        let expression = &self.selection.expression;
-        let visible = document.filter(|document| expression.is_visible(document));
-        Ok(expression.side(&key.unwrap_or_default(), visible.as_ref(), None)?.view)
+        Ok(self.selection.expression.side(&key.unwrap_or_default(), document.as_ref(), None)?.view)
     }
 
     fn differences(&self, changes: Vec<Difference>) -> Result<Vec<Difference>, ReqlError> {

@@ -3,21 +3,30 @@
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use photondb_datum::Datum;
 use photondb_table::{Change, IndexValues};
 
 use crate::gauge::{ALLOCATION_BYTES, Charge, Gauge};
+use crate::spill::{Extent, WeakExtent};
 
 /// A change that at least one channel holds.
 pub(crate) struct SharedChange {
     pub(crate) change: Arc<Change>,
     /// The copy for slow readers, once one is needed.
     copy: OnceLock<Arc<Self>>,
+    is_copy: bool,
+    /// Its record in a temporary file, once a channel has spilled it. The copy takes this over.
+    spilled: Mutex<WeakExtent>,
     charge: Charge,
 }
 
 impl SharedChange {
     pub(crate) fn new(change: Arc<Change>, gauge: &Arc<Gauge>) -> Arc<Self> {
+        Arc::new(Self::charged(change, gauge))
+    }
+
+    fn charged(change: Arc<Change>, gauge: &Arc<Gauge>) -> Self {
         let index_values = change.index_values.iter().flat_map(|values| values.old.iter().chain(&values.new));
         let values = change.old.iter().chain(&change.new).chain(index_values);
         let bytes = size_of::<Self>()
@@ -26,7 +35,8 @@ impl SharedChange {
             + change.key.len()
             + change.index_values.len() * size_of::<IndexValues>()
             + values.map(datum_bytes).sum::<usize>();
-        Arc::new(Self { change, copy: OnceLock::new(), charge: Charge::new(gauge, bytes) })
+        let charge = Charge::new(gauge, bytes);
+        Self { change, copy: OnceLock::new(), is_copy: false, spilled: Mutex::default(), charge }
     }
 
     /// Memory use in bytes.
@@ -34,9 +44,26 @@ impl SharedChange {
         self.charge.bytes()
     }
 
+    /// Its record in a temporary file, if it has one.
+    pub(crate) fn extent(&self) -> Option<Extent> {
+        self.spilled().lock().upgrade()
+    }
+
+    pub(crate) fn set_extent(&self, extent: &Extent) {
+        *self.spilled().lock() = extent.downgrade();
+    }
+
+    fn spilled(&self) -> &Mutex<WeakExtent> {
+        self.copy.get().map_or(&self.spilled, |copy| &copy.spilled)
+    }
+
     /// A copy with its own documents. Those of a change may be slices of much larger pages, which
     /// should not be kept in memory for a slow reader.
-    pub(crate) fn compacted(&self) -> Arc<Self> {
+    pub(crate) fn compacted(self: &Arc<Self>) -> Arc<Self> {
+        if self.is_copy {
+            return Arc::clone(self);
+        }
+
         let copied = || {
             let change = &self.change;
             let change = Change {
@@ -48,7 +75,8 @@ impl SharedChange {
                 new: change.new.as_ref().map(copy),
                 index_values: change.index_values.iter().map(copy_values).collect(),
             };
-            Self::new(Arc::new(change), self.charge.gauge())
+            let spilled = Mutex::new(self.spilled.lock().clone());
+            Arc::new(Self { is_copy: true, spilled, ..Self::charged(Arc::new(change), self.charge.gauge()) })
         };
         Arc::clone(self.copy.get_or_init(copied))
     }

@@ -4,18 +4,26 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use photondb_base::IndexId;
 use photondb_datum::{Datum, Text};
-use photondb_plan::feed::{FeedTransform, Squash};
-use photondb_table::{DatumRange, Direction};
+use photondb_plan::feed::{FeedScope, FeedTransform, Squash};
+use photondb_plan::feed_order::{FeedSort, Rank, RankingPlan, SortKeys};
+use photondb_table::{Direction, Source};
+
+use crate::shared_change::copy;
+
+/// Maximum size of the spare documents of a ranking, in bytes.
+const SPARE_BYTES_MAX: usize = 1024 * 1024;
+
+type Entries = BTreeMap<Place, Datum>;
 
 /// An order with a limit.
 pub(crate) struct Order {
-    /// The index that defines the order. `None` orders by the field `primary_key`.
-    pub(crate) index: Option<IndexId>,
+    /// The documents. Without `keys`, it reads them in this order.
+    pub(crate) source: Source,
+    pub(crate) keys: Option<Arc<dyn SortKeys>>,
     pub(crate) primary_key: Text,
-    pub(crate) range: DatumRange,
     pub(crate) direction: Direction,
+    pub(crate) skip: usize,
     pub(crate) limit: usize,
     pub(crate) squash: Squash,
     /// Selects which of the first documents appear in the feed. `None` for all.
@@ -25,41 +33,84 @@ pub(crate) struct Order {
 /// The place of a document in the order. Documents in a multi index can have several.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Place {
+    /// The values of the sort keys, if there are any.
+    pub(crate) rank: Vec<Rank>,
+    /// The value by which the source finds the document.
     pub(crate) value: Datum,
     pub(crate) key: Bytes,
     /// Distinguishes the entries of a document with the same value.
     pub(crate) copy: usize,
 }
 
-/// The ranking, and its changes since rows were last created.
+/// The beginning of the order in three consecutive parts, and the changes of the middle one since rows were last created.
+/// A part only has documents if those before it are full.
 #[derive(Default)]
 pub(crate) struct Top {
-    pub(crate) entries: BTreeMap<Place, Datum>,
-    /// For each changed place, its original content.
+    /// The documents before the page of the feed.
+    skipped: Entries,
+    /// The documents of the feed.
+    pub(crate) entries: Entries,
+    /// Their successors, which save reading the table when one leaves.
+    spare: Entries,
+    pub(crate) spare_max: usize,
+    /// For each changed place of `entries`, its original content.
     pub(crate) touched: BTreeMap<Place, Option<Datum>>,
     /// The places in the feed before the first change, in order. Only for feeds with offsets.
     pub(crate) places_before: Vec<Place>,
-    /// Whether the entries are all matching documents, instead of the first ones.
+    /// Whether these are all matching documents, instead of the first ones.
     pub(crate) complete: bool,
-    /// Memory of the entries in bytes.
+    /// Memory of all parts in bytes.
     bytes: usize,
+    spare_bytes: usize,
 }
 
 /// Memory of an entry of a ranking in bytes.
-pub(crate) fn entry_bytes(document: &Datum) -> usize {
-    size_of::<(Place, Datum)>() + document.memory_bytes()
+fn entry_bytes(place: &Place, document: &Datum) -> usize {
+    let keys = place.rank.iter().filter_map(Rank::value).map(Datum::memory_bytes);
+    size_of::<(Place, Datum)>() + document.memory_bytes() + keys.sum::<usize>()
 }
 
 impl Order {
-    pub(crate) fn last<'a>(&self, entries: &'a BTreeMap<Place, Datum>) -> Option<&'a Place> {
-        match self.direction {
-            Direction::Forward => entries.last_key_value(),
-            Direction::Backward => entries.first_key_value(),
-        }
-        .map(|(place, _)| place)
+    /// `None` for a feed without a limit.
+    pub(crate) fn of(
+        scope: &FeedScope,
+        plan: RankingPlan,
+        primary_key: Text,
+        squash: Squash,
+    ) -> Option<Self> {
+        let (keys, direction, limit) = match (plan.sort, scope) {
+            (Some(FeedSort { keys, limit }), _) => (Some(keys), Direction::Forward, limit),
+            (None, FeedScope::OrderLimit { direction, limit, .. }) => (None, *direction, *limit),
+            (None, _) => return None,
+        };
+        let filter = plan.filter_after_limit;
+        Some(Self {
+            source: scope.source(),
+            keys,
+            primary_key,
+            direction,
+            skip: plan.skip,
+            limit,
+            squash,
+            filter,
+        })
     }
 
-    pub(crate) fn pop_last(&self, entries: &mut BTreeMap<Place, Datum>) -> Option<(Place, Datum)> {
+    fn last<'a>(&self, entries: &'a Entries) -> Option<&'a Place> {
+        match self.direction {
+            Direction::Forward => entries.keys().next_back(),
+            Direction::Backward => entries.keys().next(),
+        }
+    }
+
+    fn pop_first(&self, entries: &mut Entries) -> Option<(Place, Datum)> {
+        match self.direction {
+            Direction::Forward => entries.pop_first(),
+            Direction::Backward => entries.pop_last(),
+        }
+    }
+
+    fn pop_last(&self, entries: &mut Entries) -> Option<(Place, Datum)> {
         match self.direction {
             Direction::Forward => entries.pop_last(),
             Direction::Backward => entries.pop_first(),
@@ -84,7 +135,7 @@ impl Order {
     }
 
     /// The entries in this order.
-    pub(crate) fn sorted<'a>(&self, entries: &'a BTreeMap<Place, Datum>) -> Vec<(&'a Place, &'a Datum)> {
+    pub(crate) fn sorted<'a>(&self, entries: &'a Entries) -> Vec<(&'a Place, &'a Datum)> {
         match self.direction {
             Direction::Forward => entries.iter().collect(),
             Direction::Backward => entries.iter().rev().collect(),
@@ -93,46 +144,118 @@ impl Order {
 }
 
 impl Top {
-    pub(crate) fn new(entries: BTreeMap<Place, Datum>, complete: bool) -> Self {
-        Self { bytes: entries.values().map(entry_bytes).sum(), entries, complete, ..Self::default() }
+    /// The ranking of no documents.
+    pub(crate) fn new(spare_max: usize) -> Self {
+        Self { spare_max, complete: true, ..Self::default() }
     }
 
-    /// Memory of the entries in bytes.
+    /// Memory of the documents up to the end of the page, in bytes.
     pub(crate) fn bytes(&self) -> usize {
-        self.bytes
+        self.bytes - self.spare_bytes
     }
 
-    pub(crate) fn insert(&mut self, place: Place, document: Datum) {
-        self.touch(&place);
-        self.bytes += entry_bytes(&document);
-        self.bytes -= self.entries.insert(place, document).as_ref().map_or(0, entry_bytes);
+    /// The last known place.
+    pub(crate) fn last(&self, order: &Order) -> Option<&Place> {
+        [&self.spare, &self.entries, &self.skipped].into_iter().find_map(|part| order.last(part))
     }
 
-    pub(crate) fn remove(&mut self, place: &Place) {
-        if self.entries.contains_key(place) {
-            self.touch(place);
-            self.bytes -= self.entries.remove(place).as_ref().map_or(0, entry_bytes);
+    /// Whether no unknown document can be before a place, given the last one that was known.
+    pub(crate) fn covers(&self, order: &Order, place: &Place, last: Option<&Place>) -> bool {
+        self.complete || last.is_some_and(|last| !order.is_after(place, last))
+    }
+
+    /// Adds a document. The last one of each full part moves to the next.
+    pub(crate) fn insert(&mut self, order: &Order, mut place: Place, document: &Datum) {
+        // A read finds a document once for each of its places.
+        self.remove(order, &place);
+
+        // Copies, because the originals may be parts of pages.
+        place.key = Bytes::copy_from_slice(&place.key);
+        for value in place.rank.iter_mut().filter_map(Rank::value_mut).chain([&mut place.value]) {
+            *value = copy(value);
+        }
+        let document = copy(document);
+        self.bytes += entry_bytes(&place, &document);
+        self.skipped.insert(place, document);
+
+        if self.skipped.len() > order.skip
+            && let Some((place, document)) = order.pop_last(&mut self.skipped)
+        {
+            self.show(place, document);
+        }
+        if self.entries.len() > order.limit
+            && let Some((place, document)) = order.pop_last(&mut self.entries)
+        {
+            self.note_hidden(&place, &document);
+            self.spare_bytes += entry_bytes(&place, &document);
+            self.spare.insert(place, document);
+        }
+    }
+
+    /// Forgets the spare documents beyond their limits.
+    pub(crate) fn trim(&mut self, order: &Order) {
+        while (self.spare.len() > self.spare_max || self.spare_bytes > SPARE_BYTES_MAX)
+            && let Some((place, document)) = order.pop_last(&mut self.spare)
+        {
+            self.spare_bytes -= entry_bytes(&place, &document);
+            self.bytes -= entry_bytes(&place, &document);
+            self.complete = false;
+        }
+    }
+
+    /// Removes a document if it is known. The first one of each later part moves up.
+    pub(crate) fn remove(&mut self, order: &Order, place: &Place) {
+        if let Some((place, document)) = self.skipped.remove_entry(place) {
+            self.bytes -= entry_bytes(&place, &document);
+        } else if let Some((place, document)) = self.entries.remove_entry(place) {
+            self.bytes -= entry_bytes(&place, &document);
+            self.note_hidden(&place, &document);
+        } else if let Some((place, document)) = self.spare.remove_entry(place) {
+            self.bytes -= entry_bytes(&place, &document);
+            self.spare_bytes -= entry_bytes(&place, &document);
+        }
+
+        if self.skipped.len() < order.skip
+            && let Some((place, document)) = order.pop_first(&mut self.entries)
+        {
+            self.note_hidden(&place, &document);
+            self.skipped.insert(place, document);
+        }
+        if self.entries.len() < order.limit
+            && let Some((place, document)) = order.pop_first(&mut self.spare)
+        {
+            self.spare_bytes -= entry_bytes(&place, &document);
+            self.show(place, document);
         }
     }
 
     /// The places of a document.
     pub(crate) fn places_of(&self, key: &Bytes) -> Vec<Place> {
-        self.entries.keys().filter(|place| place.key == *key).cloned().collect()
+        let all = self.skipped.keys().chain(self.entries.keys()).chain(self.spare.keys());
+        all.filter(|place| place.key == *key).cloned().collect()
     }
 
-    pub(crate) fn replace(&mut self, entries: BTreeMap<Place, Datum>, complete: bool) {
-        let places: Vec<Place> = self.entries.keys().chain(entries.keys()).cloned().collect();
-        for place in &places {
-            self.touch(place);
+    /// Takes the documents of a newer ranking, and notes the differences.
+    pub(crate) fn replace(&mut self, newer: Self) {
+        let older = std::mem::replace(self, newer);
+        self.touched = older.touched;
+        self.places_before = older.places_before;
+
+        for (place, document) in &older.entries {
+            self.note_hidden(place, document);
         }
-        self.bytes = entries.values().map(entry_bytes).sum();
-        self.entries = entries;
-        self.complete = complete;
+        for place in self.entries.keys() {
+            self.touched.entry(place.clone()).or_insert(None);
+        }
     }
 
-    fn touch(&mut self, place: &Place) {
-        if !self.touched.contains_key(place) {
-            self.touched.insert(place.clone(), self.entries.get(place).cloned());
-        }
+    fn show(&mut self, place: Place, document: Datum) {
+        self.touched.entry(place.clone()).or_insert(None);
+        self.entries.insert(place, document);
+    }
+
+    /// Notes that a document has been taken from `entries`.
+    fn note_hidden(&mut self, place: &Place, document: &Datum) {
+        self.touched.entry(place.clone()).or_insert_with(|| Some(document.clone()));
     }
 }

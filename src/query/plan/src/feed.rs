@@ -7,9 +7,11 @@ use std::time::Duration;
 use photondb_base::{IdentifierFormat, IndexId, TableId};
 use photondb_datum::{Datum, Text, json};
 use photondb_reql::ReqlError;
-use photondb_table::{Budget, ChangePosition, DatumRange, Direction, ReadSnapshot};
+use photondb_table::{Budget, ChangePosition, DatumRange, Direction, ReadSnapshot, Source};
 
 use crate::feed_access::{FeedLimits, FeedView, FeedWatcher, Watch};
+use crate::feed_filter::FeedFilter;
+use crate::feed_order::RankingPlan;
 use crate::live::LivePlan;
 use crate::shapes::Shapes;
 
@@ -23,10 +25,12 @@ pub struct FeedPlan {
     pub scope: FeedScope,
     /// The documents that the reader may see. `None` for all.
     pub view: Option<Arc<dyn FeedView>>,
+    /// What is known about the documents that `transform` keeps.
+    pub filter: Option<Arc<FeedFilter>>,
     /// Converts a document before it is compared and delivered.
     pub transform: Option<Arc<dyn FeedTransform>>,
-    /// Selects which of the first documents appear in the feed. Only for [`FeedScope::OrderLimit`].
-    pub filter_after_limit: Option<Arc<dyn FeedTransform>>,
+    /// The settings of a feed on the first documents in an order.
+    pub ranking: RankingPlan,
     /// Converts each row before it is delivered.
     pub delivery: Option<Arc<dyn FeedDelivery>>,
     /// The options of `changes()`.
@@ -38,6 +42,20 @@ pub struct FeedPlan {
     pub reader: Text,
     /// Identifies feeds that receive the same rows. `None` if the feed cannot be shared.
     pub identity: Option<FeedIdentity>,
+}
+
+impl FeedPlan {
+    /// The kind of the feed.
+    pub fn kind(&self) -> FeedKind {
+        match self.scope {
+            _ if self.ranking.sort.is_some() => FeedKind::OrderByLimit,
+            FeedScope::Point { .. } => FeedKind::Atom,
+            FeedScope::OrderLimit { .. } => FeedKind::OrderByLimit,
+            FeedScope::Primary { .. } | FeedScope::PrimaryKeys { .. } | FeedScope::Index { .. } => {
+                FeedKind::Sequence
+            }
+        }
+    }
 }
 
 /// Identifies equal feeds. Feeds of a table with the same identity have the same rows for each
@@ -95,12 +113,16 @@ pub enum FeedScope {
 }
 
 impl FeedScope {
-    /// The kind of the feed.
-    pub fn kind(&self) -> FeedKind {
-        match self {
-            Self::Point { .. } => FeedKind::Atom,
-            Self::OrderLimit { .. } => FeedKind::OrderByLimit,
-            Self::Primary { .. } | Self::PrimaryKeys { .. } | Self::Index { .. } => FeedKind::Sequence,
+    /// Reads its documents, without a limit.
+    pub fn source(&self) -> Source {
+        match self.clone() {
+            Self::Point { key } => Source::PrimaryKeys(vec![key]),
+            Self::PrimaryKeys { keys } => Source::PrimaryKeys(keys),
+            Self::Primary { range } | Self::OrderLimit { index: None, range, .. } => Source::Primary(range),
+            Self::Index { index, ranges } => Source::Index { index, ranges },
+            Self::OrderLimit { index: Some(index), range, .. } => {
+                Source::Index { index, ranges: vec![range] }
+            }
         }
     }
 
@@ -199,6 +221,37 @@ pub trait FeedTransform: Send + Sync {
 pub trait FeedDelivery: Send + Sync {
     /// Converts a row and appends the results.
     fn deliver(&self, row: Datum, out: &mut Vec<Datum>) -> Result<(), ReqlError>;
+
+    /// Whether the results depend only on the row, so that they may be computed ahead of time, and again.
+    fn is_deterministic(&self) -> bool {
+        true
+    }
+
+    /// Converts a row that reports lost changes. Fails with [`changes_lost`] if the reader could not recognize it then.
+    fn deliver_notice(&self, notice: Datum, out: &mut Vec<FeedRow>) -> Result<(), ReqlError> {
+        let convert = |row| {
+            let mut rows = Vec::new();
+            self.deliver(row, &mut rows).ok().map(|()| rows)
+        };
+        let message = notice.get("error");
+        let rows = convert(notice).filter(|rows| !rows.is_empty()).ok_or_else(changes_lost)?;
+
+        // A mapping may give the notice a form of its own. One that ignores it has the same result for an empty row.
+        let keeps_message = rows.iter().any(|row| row.get("error") == message);
+        if !keeps_message && convert(Datum::Object(Default::default())).as_ref() == Some(&rows) {
+            return Err(changes_lost());
+        }
+
+        out.extend(rows.into_iter().map(FeedRow::notice));
+        Ok(())
+    }
+}
+
+/// The error that ends a feed which has lost changes, and cannot report that in a row.
+pub fn changes_lost() -> ReqlError {
+    ReqlError::op_failed(
+        "Changefeed cache over array size limit, skipped some elements.  Open the changefeed again.",
+    )
 }
 
 /// Callback that informs a reader about possible changes.
@@ -257,6 +310,16 @@ pub enum FeedRow {
 }
 
 impl FeedRow {
+    /// A row that reports lost changes.
+    pub fn notice(datum: Datum) -> Self {
+        Self::Shared(Arc::new(SharedRow { is_notice: true, ..SharedRow::new(datum) }))
+    }
+
+    /// Whether this server has created the row to report lost changes. Code that drops such a row must end the feed.
+    pub fn is_notice(&self) -> bool {
+        matches!(self, Self::Shared(row) if row.is_notice)
+    }
+
     /// The row as a value.
     pub fn datum(&self) -> &Datum {
         match self {
@@ -290,13 +353,14 @@ impl FeedRow {
 #[derive(Debug)]
 pub struct SharedRow {
     datum: Datum,
+    is_notice: bool,
     json: OnceLock<Result<Box<[u8]>, ReqlError>>,
 }
 
 impl SharedRow {
     /// Creates a row that is not encoded yet.
     pub fn new(datum: Datum) -> Self {
-        Self { datum, json: OnceLock::new() }
+        Self { datum, is_notice: false, json: OnceLock::new() }
     }
 
     /// The row as a value.

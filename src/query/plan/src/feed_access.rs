@@ -5,38 +5,44 @@ use std::sync::Arc;
 use photondb_base::inline_budget::run_with_steps;
 use photondb_datum::Datum;
 use photondb_reql::ReqlError;
-use photondb_table::{Change, ReadOp, ShardStream, Shards, TableError};
+use photondb_table::{Change, NarrowOp, Narrowed, ReadOp, ShardStream, Shards, TableError};
 
 use crate::feed::Wake;
+use crate::feed_filter::FieldRoute;
 
 /// The documents of a table that the readers of a feed may see. All others do not exist for the feed.
 pub trait FeedView: Send + Sync {
-    /// Whether the readers may see a document. Writers call this in the order of the log, so it must not block.
-    fn is_visible(&self, document: &Datum) -> bool;
+    /// Whether the readers may see a document, as far as that is known without calling functions. Writers call this in
+    /// the order of the log.
+    fn may_show(&self, document: &Datum) -> bool;
+
+    /// Whether functions have to confirm [`FeedView::may_show`].
+    fn has_functions(&self) -> bool {
+        false
+    }
+
+    /// Whether the readers may see a document. The caller must limit the steps of the functions.
+    fn shows(&self, document: &Datum) -> Result<bool, ReqlError> {
+        Ok(self.may_show(document))
+    }
+
+    /// The same for a caller that can wait. Fails after the time limit of the readers' queries, or when the current work is
+    /// cancelled.
+    fn shows_in_time(&self, document: &Datum) -> Result<bool, ReqlError> {
+        self.shows(document)
+    }
 
     /// Values of which each visible document has at least one. `None` if there are no such values. The result is the
     /// same each time.
-    fn routes(&self) -> Option<Vec<ViewRoute>>;
+    fn routes(&self) -> Option<Vec<FieldRoute>>;
 
     /// Opens a read of the visible documents.
     fn read(self: Arc<Self>, shards: &dyn Shards, op: ReadOp) -> Result<Box<dyn ShardStream>, TableError>;
-}
 
-/// Values of a field that can make a document visible.
-pub struct ViewRoute {
-    /// The field.
-    pub field: Arc<dyn RouteField>,
-    /// The values.
-    pub values: Vec<Datum>,
-}
-
-/// A field by whose values a change finds the feeds that may see it.
-pub trait RouteField: Send + Sync {
-    /// Fields of a table with the same name have the same values.
-    fn name(&self) -> &str;
-
-    /// Visits the values of a document.
-    fn visit_values(&self, document: &Datum, visit: &mut dyn FnMut(&Datum));
+    /// Searches for an index that finds fewer documents than a read of the view would visit.
+    fn narrow(&self, shards: &dyn Shards, op: &NarrowOp) -> Result<Option<Narrowed>, TableError> {
+        shards.narrow(op)
+    }
 }
 
 /// Learns about changes in the order of the log, before later ones reach any feed. It must not block. The caller invokes

@@ -16,11 +16,14 @@ mod explain;
 mod expression;
 pub mod feed;
 pub mod feed_access;
+pub mod feed_filter;
+pub mod feed_order;
 mod last_uses;
 pub mod live;
 mod lower;
 pub mod read;
 pub mod shapes;
+pub mod spill;
 
 pub use explain::{TermNotes, explain};
 pub use expression::{

@@ -10,6 +10,7 @@ use photondb_table::{Budget, ReadSnapshot};
 
 use crate::feed::{FeedDelivery, FeedIdentity, FeedKind, FeedOptions, FeedScope};
 use crate::feed_access::FeedView;
+use crate::feed_filter::FeedFilter;
 
 /// The plan of a changefeed on an aggregate or a join.
 pub struct LivePlan {
@@ -35,6 +36,8 @@ pub struct LiveInput {
     pub scope: FeedScope,
     /// The documents that the readers may see. `None` for all.
     pub view: Option<Arc<dyn FeedView>>,
+    /// What is known about the documents that can affect the result.
+    pub filter: Option<Arc<FeedFilter>>,
 }
 
 /// A document or a row of a result, before and after a step.
@@ -62,6 +65,11 @@ pub trait LiveQuery: Send {
 
     /// Moves to a later snapshot without knowing the changes. Returns how the result changes, if that can be determined.
     fn restart(&mut self, snapshot: &ReadSnapshot) -> Result<Option<Vec<Difference>>, ReqlError>;
+
+    /// Whether [`LiveQuery::restart`] cannot determine that, so that readers would lose changes.
+    fn needs_every_change(&self) -> bool {
+        false
+    }
 
     /// The rows of the result. `snapshot` is the one to which it has moved last.
     fn rows(&self, snapshot: &ReadSnapshot) -> Result<Box<dyn LiveRows>, ReqlError>;

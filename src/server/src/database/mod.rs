@@ -18,6 +18,7 @@ use photondb_base::{Clock, Random, SystemClock, SystemRandom};
 use photondb_catalog::{Catalog, CatalogError, CatalogOptions, Server as CatalogServer};
 use photondb_exec::plugin::{CodeKind, Plugins, Registry};
 use photondb_exec::{Executor, NoSpill, Services, SpillFile, SpillSpace, StoredFunctions, Transactions};
+pub use photondb_feed::FeedUsage;
 use photondb_feed::Feeds;
 use photondb_fetch::HttpFetcher;
 use photondb_plugin::WebAssembly;
@@ -214,7 +215,7 @@ impl DatabaseOwner {
         let system_tables = Arc::new(SystemCatalog::new(Arc::clone(&sources)));
         let feeds =
             Feeds::new(Arc::clone(&shards), Arc::clone(&clock)).with_row_tables(system_tables.clone());
-        let feeds = Arc::new(feeds.with_bytes_max(feed_bytes_max()));
+        let feeds = Arc::new(with_limits(feeds, &options.place, &process));
         let fetcher = Arc::new(HttpFetcher::new(Arc::clone(&random)));
         let services = Services {
             catalog: Arc::clone(&catalog),
@@ -336,6 +337,21 @@ fn spill_space(place: &Place) -> Arc<dyn SpillSpace> {
         Place::Memory => Arc::new(NoSpill),
         Place::Directory(directory) => Arc::new(TemporaryFiles { directory: directory.clone() }),
     }
+}
+
+/// Gives feeds their share of the memory, and temporary files if the database has a disk.
+fn with_limits(feeds: Feeds, place: &Place, process: &Arc<ProcessState>) -> Feeds {
+    let feeds = feeds.with_bytes_max(feed_bytes_max());
+    let Place::Directory(directory) = place.clone() else { return feeds };
+
+    let process = Arc::downgrade(process);
+    let limit = move |used_bytes: u64| {
+        let bytes_max = process.upgrade().map_or(0, |process| process.capacity.read().feed_spill_bytes_max);
+        // Slow readers must not fill the disk that writers need.
+        DiskSpace::measure(&directory)
+            .map_or(bytes_max, |disk| bytes_max.min((disk.available_bytes + used_bytes) / 2))
+    };
+    feeds.with_spill(spill_space(place), Box::new(limit))
 }
 
 /// The first database of a process removes the files that a killed one has left.

@@ -144,14 +144,30 @@ impl LocalFeed {
         loop {
             tokio::select! {
                 value = &mut room => return value,
-                () = self.notify.notified() => {
-                    if let Some(stream) = &mut self.stream {
-                        stream.prepare();
-                    }
-                    // The notification is consumed, so the next read must not wait for it.
-                    self.was_notified = true;
-                }
+                () = self.prepare_next() => {}
             }
+        }
+    }
+
+    /// Waits for changes, and evaluates them. If the future is dropped, the next read waits for its worker.
+    async fn prepare_next(&mut self) {
+        self.notify.notified().await;
+        // The notification is consumed, so the next read must not wait for it.
+        self.was_notified = true;
+
+        let Some(mut stream) = self.stream.take_if(|stream| stream.prepares_by_reading()) else {
+            return self.stream.iter_mut().for_each(|stream| stream.prepare());
+        };
+        let prepare = move || {
+            stream.prepare();
+            (stream, Vec::new(), Ok(true))
+        };
+        let runner = self.runner.clone();
+        self.reading = Some(tokio::spawn(async move { runner.on_worker(prepare).await }));
+
+        match self.read().await {
+            Ok(prepared) => self.stream = prepared.map(|(stream, ..)| stream),
+            Err(error) => self.failed = Some(Box::new(error)),
         }
     }
 

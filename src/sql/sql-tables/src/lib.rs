@@ -22,7 +22,7 @@ mod sample;
 mod tables;
 mod write;
 
-pub use changes::{RowDecoder, TableChanges};
+pub use changes::{ColumnBound, RowDecoder, TableChanges};
 pub use error::access_error;
 pub use sample::{Coverage, sample, update_census};
 pub use tables::{SystemRows, Tables};

@@ -428,6 +428,24 @@ class Endings(Case):
         opened.begin(f"subscribe to {table}")
         self.assertLess(len(opened.receive()["rows"]), 10)
 
+    def test_rows_outside_of_the_bounds_are_not_queued(self):
+        table = new_name()
+        sql(f"create shared table {table} (id int primary key, big bigint, day date, done boolean, body text)")
+        wanted = "-9007199254740993, date '2020-01-01', false"
+        sql(f"insert into {table} values (1, {wanted}), (2, {wanted})")
+        sockets = []
+        for condition in ["id between 1 and 3", "0 > big", "day <= '2020-01-01'", "done = false", "id < 3 or id = 3"]:
+            sockets.append(self.connect(User()))
+            sockets[-1].begin(f"select id from {table} where {condition}", options={"batch_size": 1})
+            sockets[-1].receive()
+
+        others = "n, n, date '2021-01-01', true, repeat('x', 100000)"
+        sql(f"insert into {table} select {others} from generate_series(4, 40) n")
+        sql(f"insert into {table} values (3, {wanted})")
+        for opened in sockets:
+            self.assertEqual(ids(opened.ask(type="next_batch", subscription_id="s")["rows"]), [2])
+            self.assertEqual(opened.change(), (None, {"id": 3}))
+
     def test_limit_of_a_socket(self):
         table = new_table()
         opened = self.open("/ws")

@@ -221,7 +221,16 @@ fn run(
         }
         Query::Count(op) => encoded(&store.reader.count(&pinned(op))?),
         Query::Estimate(op) => encoded(&store.reader.estimate(&pinned(op))?),
-        Query::Narrow(op) => encoded(&store.reader.narrow(&NarrowOp { mode: ReadMode::Single, ..op })?),
+        Query::Narrow(mut op) => {
+            // An index may have been completed after the pinned state.
+            let record = pin.moment.records.served(table)?;
+            for candidates in op.branches.iter_mut().chain([&mut op.candidates]) {
+                candidates.retain(|bounds| bounds.index.is_none_or(|index| record.is_ready(index)));
+            }
+
+            let snapshot = Some(ReadSnapshot::from(Arc::clone(&pin.moment.trees)));
+            encoded(&store.reader.narrow(&NarrowOp { mode: ReadMode::Single, snapshot, ..op })?)
+        }
         Query::Skipped(index) => encoded(&store.reader.index_skipped(table, index)?),
         Query::Rivals(documents) => {
             let rivals =

@@ -12,13 +12,15 @@ mod operations;
 mod results;
 mod values;
 
+use std::sync::Arc;
+
 use bytes::{Buf, Bytes};
 use photondb_base::varint::{self, VarintError};
 use photondb_datum::{Datum, Text, packed};
 use thiserror::Error;
 
 use crate::error::RowError;
-use crate::function::Evaluator;
+use crate::function::{Evaluator, IndexFunction, WriteHook};
 use crate::limits::{ENCODED_BYTES_MAX, ENCODED_LIST_CAPACITY_MAX};
 
 /// The version of the format, which is the first byte.
@@ -83,6 +85,19 @@ pub fn decode<T: ByteForm>(bytes: Bytes, evaluator: &dyn Evaluator) -> Result<T,
     let value = T::read(&mut input)?;
     input.end()?;
     Ok(value)
+}
+
+/// The evaluator for decoding values that have no functions.
+pub struct NoFunctions;
+
+impl Evaluator for NoFunctions {
+    fn index_function(&self, _: &[u8]) -> Result<Arc<dyn IndexFunction>, RowError> {
+        Err(RowError::new("A message has no index functions."))
+    }
+
+    fn write_hook(&self, _: &[u8]) -> Result<Arc<dyn WriteHook>, RowError> {
+        Err(RowError::new("A message has no write hooks."))
+    }
 }
 
 /// Appends values to a buffer.

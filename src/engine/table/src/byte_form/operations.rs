@@ -15,7 +15,6 @@ use crate::write::{Conflict, ReturnChanges, Verb, WriteKind, WriteOp};
 byte_form_of_fields! {
     ReadOp { table, source, direction, mode, snapshot, program, index_values }
     KeysOp { table, index, keys, mode }
-    NarrowOp { table, candidates, branches, rows_per_key_min, mode }
     Narrowed { index, keys, rows_total }
     IndexBounds { index, range, is_covered }
     DatumRange { left, right }
@@ -231,4 +230,26 @@ byte_form_of_functions! {
     Program: program,
     WriteFunction: write_function,
     ConflictFunction: conflict_function
+}
+
+/// The snapshot is not sent: the receiver searches the state that the request has pinned.
+impl ByteForm for NarrowOp {
+    fn write(&self, out: &mut ByteWriter) -> Option<()> {
+        self.table.write(out)?;
+        self.candidates.write(out)?;
+        self.branches.write(out)?;
+        self.rows_per_key_min.write(out)?;
+        self.mode.write(out)
+    }
+
+    fn read(input: &mut ByteReader<'_>) -> Result<Self, ByteFormError> {
+        Ok(Self {
+            table: ByteForm::read(input)?,
+            candidates: ByteForm::read(input)?,
+            branches: ByteForm::read(input)?,
+            rows_per_key_min: ByteForm::read(input)?,
+            mode: ByteForm::read(input)?,
+            snapshot: None,
+        })
+    }
 }

@@ -351,7 +351,7 @@ impl Shards for LocalShards {
 
     fn narrow(&self, op: &NarrowOp) -> Result<Option<Narrowed>, TableError> {
         let table = self.table(op.table)?;
-        let Some(snapshot) = self.snapshot_for(&table, op.mode, None)? else {
+        let Some(snapshot) = self.snapshot_for(&table, op.mode, op.snapshot.as_ref())? else {
             return self.narrow_partitions(&table, op);
         };
         narrow::narrow(&table.state(), op, &snapshot)

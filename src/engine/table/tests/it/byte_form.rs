@@ -227,6 +227,7 @@ fn operations_survive() {
         branches: vec![candidates.clone()],
         candidates,
         rows_per_key_min: 300,
+        snapshot: None,
         mode,
     });
     survives(&Narrowed { index: None, keys: vec![Bytes::from_static(b"k")], rows_total: 1 << 40 });

@@ -5,7 +5,7 @@ use std::num::NonZeroUsize;
 
 use clap::Args;
 use clap::builder::FalseyValueParser;
-use photondb::{AccessOptions, Capacity, Limit, Network};
+use photondb::{AccessOptions, Capacity, Limit, MemorySize, Network};
 
 /// Limits of connections and queries, and the audit log.
 #[derive(Debug, Args)]
@@ -37,6 +37,11 @@ pub struct AccessArguments {
     /// Maximum number of changefeeds over HTTP that can be resumed after their connections were lost
     #[arg(long, value_name = "COUNT", default_value_t = Capacity::default().lost_feeds_max, env = "PHOTONDB_LOST_FEEDS_MAX")]
     lost_feeds_max: usize,
+
+    /// Disk space for the changes that wait for slow readers of changefeeds: megabytes, or a size such as 20GB; `auto` is
+    /// 8 GB. At most half of the free space is used
+    #[arg(long, value_name = "SIZE", default_value = "auto", env = "PHOTONDB_FEED_SPILL_SIZE")]
+    feed_spill_size: MemorySize,
 
     /// Maximum number of open connections of an address: 50 for all, 10.0.0.0/8=500 for each address of
     /// a network, 0 for no limit; may be repeated
@@ -73,6 +78,9 @@ impl AccessArguments {
         let mut capacity = Capacity::default();
         capacity.connections_max = self.connections_max.map_or(capacity.connections_max, NonZeroUsize::get);
         capacity.lost_feeds_max = self.lost_feeds_max;
+        if let MemorySize::Bytes(bytes) = self.feed_spill_size {
+            capacity.feed_spill_bytes_max = bytes as u64;
+        }
         capacity
     }
 

@@ -1,7 +1,8 @@
-//! Changefeeds on aggregates and joins.
+//! Changefeeds on aggregates, joins and lists.
 
 mod aggregates;
 mod joins;
+mod lists;
 mod model;
 
 use std::time::Duration;

@@ -1,5 +1,6 @@
 //! Changefeeds of restricted users.
 
+mod costs;
 mod endings;
 mod model;
 

@@ -187,6 +187,13 @@ fn live(endpoint: &HttpEndpoint, context: &Context, families: &mut Families) {
             count as f64,
         );
     }
+    let feeds = context.backend.feed_usage();
+    families.counter(
+        "photondb_feed_dropped_changes_total",
+        "Changes that readers of changefeeds have lost because they were too far behind.",
+        &[],
+        feeds.dropped_changes as f64,
+    );
     let mut gauge = |name, help, value: usize| families.gauge(name, help, &[], value as f64);
     gauge("photondb_http_cursors", "Open cursors of HTTP clients.", endpoint.cursors.len());
     gauge("photondb_http_sessions", "Users who are logged in with a cookie.", endpoint.sessions.len());
@@ -197,8 +204,13 @@ fn live(endpoint: &HttpEndpoint, context: &Context, families: &mut Families) {
     );
     gauge(
         "photondb_feed_queue_bytes",
-        "Size of changes that are queued for slow readers, in bytes.",
-        context.backend.queued_feed_bytes(),
+        "Memory of the changes that are queued for slow readers, in bytes.",
+        feeds.memory_bytes,
+    );
+    gauge(
+        "photondb_feed_spill_bytes",
+        "Size of the temporary files with changes for slow readers.",
+        feeds.disk_bytes as usize,
     );
     let jobs = context.process.jobs.list().len();
     gauge("photondb_queries_running", "Queries running on worker threads.", jobs);

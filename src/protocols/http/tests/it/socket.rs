@@ -263,6 +263,8 @@ async fn slow_readers_learn_how_many_changes_they_missed() {
     }
     assert!(skipped > 0, "{changes} changes of {written} fitted in");
     assert_eq!(changes + skipped, written);
+    let metrics = fixture.get("/_metrics").await.text;
+    assert!(metrics.contains(&format!("\nphotondb_feed_dropped_changes_total {skipped}\n")), "{metrics}");
     fixture.stop().await;
 }
 

@@ -38,6 +38,7 @@ pub(super) struct Dependencies {
 struct Subscribing {
     store: TableStore,
     guard: Arc<Guard>,
+    steps_max: u64,
     /// `None` after the evaluation.
     progress: Mutex<Option<(Arc<State>, Vec<Watch>)>>,
 }
@@ -49,6 +50,8 @@ struct ReadWatcher {
     positions: LogPositions,
     /// What the read does with its documents. Without it, every change counts.
     program: Option<Arc<dyn Program>>,
+    /// Writers run the program. If it needs more steps for a change, that change counts.
+    steps_max: u64,
     /// The index that it reads, if it has a program.
     index: Option<(IndexId, Vec<DatumRange>)>,
 }
@@ -67,7 +70,9 @@ impl Dependencies {
         let query = env.query()?;
         let store = query.services.tables.clone();
         let progress = Mutex::new(Some((query.catalog(), Vec::new())));
-        let subscribing = Arc::new(Subscribing { store: store.clone(), guard: Arc::clone(guard), progress });
+        let steps_max = query.restricted_limits().unwrap_or_default().feed_steps_max;
+        let subscribing =
+            Arc::new(Subscribing { store: store.clone(), guard: Arc::clone(guard), steps_max, progress });
         let observed = env.reading(store.observed(Arc::clone(&subscribing) as Arc<dyn ReadObserver>));
         let checked = observed.and_then(|observed| {
             views.iter().try_for_each(|view| match view.is_current(&observed)? {
@@ -110,7 +115,13 @@ impl ReadObserver for Subscribing {
             _ => None,
         };
         self.guard.add_read_by_rules(state, table);
-        let watcher = ReadWatcher { guard: Arc::clone(&self.guard), positions, program, index };
+        let watcher = ReadWatcher {
+            guard: Arc::clone(&self.guard),
+            positions,
+            program,
+            steps_max: self.steps_max,
+            index,
+        };
         watches.push(self.store.watch(table, &scope, Arc::new(watcher))?);
         Ok(())
     }
@@ -132,10 +143,11 @@ impl ReadWatcher {
 
 impl FeedWatcher for ReadWatcher {
     fn change(&self, change: &Change) -> Option<Wake> {
+        let is_unaffected = || inline_budget::run_with_steps(self.steps_max, || self.is_unaffected(change));
         let is_ignored = self.guard.verdict().is_err()
             || self.positions.include(change.log, change.position)
             // The query that is writing may be cancelled.
-            || Cancel::default().scope(|| self.is_unaffected(change)) == Some(true);
+            || Cancel::default().scope(is_unaffected) == Ok(Some(true));
         if is_ignored { None } else { self.closed() }
     }
 

@@ -2,6 +2,7 @@
 
 mod delivery;
 mod dependencies;
+mod filter;
 mod guard;
 mod guarded;
 mod identity;
@@ -22,6 +23,7 @@ use crate::error::Result;
 use crate::sequence::{Density, Interleave, Output, Pipeline, Sequence, Source, Stage};
 use crate::tables::TableFeed;
 
+pub(crate) use filter::filter_of;
 pub use guard::NeededColumns;
 pub(crate) use guard::{FeedGuards, KnownDefinition};
 pub(crate) use guarded::{FeedRights, FeedTable, GuardedFeed};

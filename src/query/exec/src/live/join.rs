@@ -77,6 +77,10 @@ impl LiveQuery for LiveJoin {
         self.refresh(snapshot).map(|()| None)
     }
 
+    fn needs_every_change(&self) -> bool {
+        true
+    }
+
     fn rows(&self, snapshot: &ReadSnapshot) -> std::result::Result<Box<dyn LiveRows>, ReqlError> {
         Ok(Box::new(self.open(snapshot).map_err(|error| self.relation.to_reql(error))?))
     }

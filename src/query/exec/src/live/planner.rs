@@ -223,7 +223,7 @@ impl Planner<'_> {
     }
 
     /// Puts a selection and its own stages before the flow.
-    fn branch(&self, selection: Selection, stages: Vec<Stage>) -> Result<Branch> {
+    fn branch(&self, mut selection: Selection, stages: Vec<Stage>) -> Result<Branch> {
         for stage in &stages {
             match stage {
                 Stage::Group(group) => {
@@ -232,6 +232,9 @@ impl Planner<'_> {
                 other => check_stage(other)?,
             }
         }
+        let before_joins = self.segments.first().map_or(&[][..], |first| &first.stages);
+        selection.learn_filter(self.call.env, &[&stages, before_joins].concat())?;
+
         let passage = Passage::Stages(stages.clone());
         let reverse = |lookup: &Lookup| {
             let key = lookup.key.clone().and_then(|key| passage.origin(key));

@@ -170,11 +170,16 @@ impl Relation {
 
     /// The inputs of the branches, and then the followed tables. Fails without the permission to read all of them.
     pub(super) fn inputs(&self) -> Result<Vec<FollowedInput>> {
-        let selections =
-            self.branches.iter().map(|branch| (&branch.selection.table, branch.selection.scope.clone()));
+        let follow = |table, scope, filter| {
+            self.env.query()?.open_table::<Read>(table)?.follow(&self.env, scope, filter)
+        };
+        let selections = self.branches.iter().map(|Branch { selection, .. }| {
+            follow(&selection.table, selection.scope.clone(), selection.filter.clone())
+        });
         let whole = || FeedScope::Primary { range: DatumRange::all() };
-        let tables = selections.chain(self.followed.iter().map(|followed| (&followed.table, whole())));
-        tables.map(|(table, scope)| Ok(self.env.query()?.open_table::<Read>(table)?.follow(scope))).collect()
+        selections
+            .chain(self.followed.iter().map(|followed| follow(&followed.table, whole(), None)))
+            .collect()
     }
 
     /// Moves the selections with a limit to a snapshot.

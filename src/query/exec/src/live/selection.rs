@@ -6,16 +6,17 @@ use std::sync::Arc;
 use photondb_base::IndexId;
 use photondb_datum::Datum;
 use photondb_plan::feed::FeedScope;
+use photondb_plan::feed_filter::FeedFilter;
 use photondb_table::{
-    Budget, DatumRange, Direction, Flow, Program, ProgramError, ReadOp, ReadSnapshot, Row, RowMachine,
-    ShardStream, Source as ReadSource,
+    Budget, DatumRange, Direction, Flow, NarrowOp, Program, ProgramError, ReadOp, ReadSnapshot, Row,
+    RowMachine, ShardStream, Source as ReadSource,
 };
 
 use crate::environment::Environment;
 use crate::error::{EvalError, Result};
-use crate::feeds::pipeline;
+use crate::feeds::{filter_of, pipeline};
 use crate::memory::{Purpose, Reservation};
-use crate::sequence::{Interleave, Machine, RowRef, Sequence, Source, Stage, TableSource};
+use crate::sequence::{Interleave, Machine, RowRef, Sequence, Source, Stage, TableRead, TableSource};
 use crate::tables::Read;
 use crate::terms::feed::{Matching, eager, limited_scope};
 use crate::value::{Kind, TableRef, Value};
@@ -32,6 +33,10 @@ pub(super) struct Selection {
     pub(super) table: Arc<TableRef>,
     pub(super) scope: FeedScope,
     pub(super) direction: Direction,
+    /// The read of the query, until the filter is known.
+    planned_read: Option<Box<TableRead>>,
+    /// What is known about the documents that can result in rows.
+    pub(super) filter: Option<Arc<FeedFilter>>,
     /// The search of an index that selects documents of the scope.
     search: Option<Arc<Matching>>,
     /// The stages before a `limit`. Documents that they drop do not count.
@@ -92,6 +97,7 @@ impl Selection {
         if let (Some(index), TableSource::Search(query)) = (&read.index, &read.source) {
             selection.search = Some(Arc::new(Matching::new(env, read.table.id, index.id()?, query)?));
         }
+        selection.planned_read = Some(read.clone());
         if limit.is_some() {
             selection.before_limit.clone_from(&inner.stages);
         }
@@ -109,11 +115,23 @@ impl Selection {
             table,
             scope,
             direction,
+            planned_read: None,
+            filter: None,
             search: None,
             before_limit: Vec::new(),
             first: Vec::new(),
             memory,
         })
+    }
+
+    /// Examines the stages that its documents pass before any join.
+    pub(super) fn learn_filter(&mut self, env: &Arc<Environment>, stages: &[Stage]) -> Result<()> {
+        // A document that a filter after the limit drops still takes the place of another.
+        let stages = if self.has_limit() { &self.before_limit } else { stages };
+        if let Some(read) = self.planned_read.take() {
+            self.filter = filter_of(env, &read, stages)?;
+        }
+        Ok(())
     }
 
     /// The indexes that it uses.
@@ -148,19 +166,14 @@ impl Selection {
         ReadOp { snapshot, direction: self.direction, ..ReadOp::new(self.table.id, source) }
     }
 
-    /// The documents of the scope, without a limit.
-    fn source(&self) -> ReadSource {
-        match self.scope.clone() {
-            FeedScope::Point { key } => ReadSource::PrimaryKeys(vec![key]),
-            FeedScope::PrimaryKeys { keys } => ReadSource::PrimaryKeys(keys),
-            FeedScope::Primary { range } | FeedScope::OrderLimit { index: None, range, .. } => {
-                ReadSource::Primary(range)
-            }
-            FeedScope::Index { index, ranges } => ReadSource::Index { index, ranges },
-            FeedScope::OrderLimit { index: Some(index), range, .. } => {
-                ReadSource::Index { index, ranges: vec![range] }
-            }
-        }
+    /// The documents of the scope, without a limit. It may omit those that result in no rows.
+    fn source(&self, env: &Environment, snapshot: &ReadSnapshot) -> Result<ReadSource> {
+        let Some(narrowing) = self.filter.as_ref().and_then(|filter| filter.narrowing.as_deref()) else {
+            return Ok(self.scope.source());
+        };
+        let narrowing = NarrowOp { snapshot: Some(snapshot.clone()), ..narrowing.clone() };
+        let found = env.query()?.open_table::<Read>(&self.table)?.narrow(&narrowing)?;
+        Ok(found.map_or_else(|| self.scope.source(), |found| ReadSource::StoredKeys(found.keys)))
     }
 
     /// Number of hits, if the trees know it.
@@ -169,7 +182,7 @@ impl Selection {
             return Ok(None);
         }
         let table = env.query()?.open_table::<Read>(&self.table)?;
-        Ok(Some(table.count(&self.operation(self.source(), snapshot))?))
+        Ok(Some(table.count(&self.operation(self.scope.source(), snapshot))?))
     }
 
     /// All hits. With a limit, `snapshot` must be that of the last [`Selection::refresh`].
@@ -177,7 +190,7 @@ impl Selection {
         if self.has_limit() {
             return Ok(Hits::Known(self.first.clone().into_iter()));
         }
-        self.read(env, self.source(), snapshot)
+        self.read(env, self.source(env, snapshot)?, snapshot)
     }
 
     /// The hits of a read of the table, regardless of the scope.
@@ -232,7 +245,7 @@ impl Selection {
     /// Reads a selection with a limit again, and returns its earlier hits.
     pub(super) fn refresh(&mut self, env: &Arc<Environment>, snapshot: &ReadSnapshot) -> Result<Vec<Hit>> {
         let FeedScope::OrderLimit { limit, .. } = self.scope else { return Ok(Vec::new()) };
-        let mut hits = self.read(env, self.source(), snapshot)?;
+        let mut hits = self.read(env, self.source(env, snapshot)?, snapshot)?;
         let mut stages = Machine::new(pipeline(env, self.before_limit.clone()));
         let (mut first, mut more) = (Vec::new(), true);
         self.memory.shrink(usize::MAX);

@@ -39,7 +39,7 @@ impl Bounds {
 
     fn add(&mut self, field: Text, range: DatumRange) {
         match self.fields.all.iter_mut().find(|(known, _)| *known == field) {
-            Some((_, known)) => *known = intersection(known, range),
+            Some((_, known)) => *known = known.intersection(&range),
             None => self.fields.all.push((field, range)),
         }
     }
@@ -150,22 +150,4 @@ fn is_bound(value: &Datum) -> bool {
         Datum::Object(object) => object.pseudo_type() == Some(PseudoType::Time),
         value => is_unknown(value),
     }
-}
-
-fn intersection(known: &DatumRange, other: DatumRange) -> DatumRange {
-    let tighter = |one: &Bound<Datum>, two: Bound<Datum>, is_left: bool| match (one, &two) {
-        (Bound::Unbounded, _) => two,
-        (_, Bound::Unbounded) => one.clone(),
-        (
-            Bound::Included(first) | Bound::Excluded(first),
-            Bound::Included(second) | Bound::Excluded(second),
-        ) => {
-            let second_is_tighter = match second.cmp(first) {
-                std::cmp::Ordering::Equal => matches!(two, Bound::Excluded(_)),
-                order => order.is_gt() == is_left,
-            };
-            if second_is_tighter { two } else { one.clone() }
-        }
-    };
-    DatumRange::new(tighter(&known.left, other.left, true), tighter(&known.right, other.right, false))
 }

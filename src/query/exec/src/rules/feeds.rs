@@ -2,36 +2,37 @@
 
 use std::sync::Arc;
 
-use photondb_base::Cancel;
 use photondb_catalog::RuleField;
 use photondb_datum::{Datum, Text};
 use photondb_plan::FunctionTemplate;
-use photondb_plan::feed_access::{FeedView, RouteField, ViewRoute};
+use photondb_plan::feed_access::FeedView;
+use photondb_plan::feed_filter::{FieldRoute, RouteField};
 use photondb_reql::{TermId, TermType, encode_value};
-use photondb_table::{ReadOp, ShardStream, Shards, TableError};
+use photondb_table::{NarrowOp, Narrowed, ReadOp, ShardStream, Shards, TableError};
 
 use super::compiled::Clause;
 use super::{RowView, ViewClause};
 
+/// Only for a view without `where`: see [`RowView::for_feed`].
 impl FeedView for RowView {
-    fn is_visible(&self, document: &Datum) -> bool {
-        match self.clauses().iter().any(ViewClause::has_condition) {
-            // The query that is writing may be cancelled, which must not hide its change.
-            true => Cancel::default().scope(|| self.shows(document.view())),
-            false => self.shows(document.view()),
-        }
+    fn may_show(&self, document: &Datum) -> bool {
+        self.clauses().iter().any(|clause| clause.matches(document.view()))
     }
 
-    fn routes(&self) -> Option<Vec<ViewRoute>> {
+    fn routes(&self) -> Option<Vec<FieldRoute>> {
         let route = |bound: &ViewClause| {
             let field = Arc::clone(&bound.clause) as Arc<dyn RouteField>;
-            bound.field().map(|_| ViewRoute { field, values: bound.values().to_vec() })
+            bound.field().map(|_| FieldRoute { field, values: bound.values().to_vec(), ranges: Vec::new() })
         };
         self.clauses().iter().map(route).collect()
     }
 
     fn read(self: Arc<Self>, shards: &dyn Shards, op: ReadOp) -> Result<Box<dyn ShardStream>, TableError> {
         Self::read(&self, shards, op)
+    }
+
+    fn narrow(&self, shards: &dyn Shards, op: &NarrowOp) -> Result<Option<Narrowed>, TableError> {
+        Self::narrow(self, shards, op)
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use photondb_catalog::RulesError;
 use photondb_datum::{Datum, DatumRef};
 use photondb_plan::FunctionTemplate;
-use photondb_reql::{Ast, Effect, ErrorKind, TermType};
+use photondb_reql::{Ast, Effect, ErrorKind, Reason, TermType};
 
 use crate::environment::Environment;
 use crate::function::Function;
@@ -49,6 +49,7 @@ pub(crate) enum Refusal {
     NoBoolean(&'static str),
     /// It has read a missing field or null.
     Absent,
+    OutOfMemory,
     Failed,
 }
 
@@ -59,7 +60,7 @@ impl Refusal {
             Self::False => "its function returned false".to_owned(),
             Self::NoBoolean(found) => format!("its function returned {found} instead of true"),
             Self::Absent => "its function used a value that is missing or null".to_owned(),
-            Self::Failed => "its function failed".to_owned(),
+            Self::OutOfMemory | Self::Failed => "its function failed".to_owned(),
         }
     }
 }
@@ -75,6 +76,7 @@ pub(super) fn decide(
         Ok(Datum::Bool(false)) => Err(Refusal::False),
         Ok(other) => Err(Refusal::NoBoolean(other.type_name())),
         Err(error) if error.kind() == ErrorKind::NonExistence => Err(Refusal::Absent),
+        Err(error) if error.reason() == Reason::OutOfMemory => Err(Refusal::OutOfMemory),
         Err(_) => Err(Refusal::Failed),
     }
 }

@@ -6,6 +6,7 @@
 
 mod binding;
 mod compiled;
+mod feed_conditions;
 mod feeds;
 mod function;
 mod hidden_index;

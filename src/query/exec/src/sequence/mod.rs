@@ -49,6 +49,7 @@ pub(crate) use groups::Groups;
 pub(crate) use machine::{Machine, Output, Pipeline, PipelineProgram, column_fields, keeps};
 pub(crate) use numbers::{NumberCollector, Numbers, Statistic};
 pub(crate) use open::{INNER_BUDGET, RowStream};
+pub(crate) use plan::{field_ranges, narrowing};
 pub(crate) use read::{IndexRef, TableRead, TableSource};
 pub(crate) use row_detacher::{Density, RowDetacher};
 pub(crate) use row_ref::{KeyRef, RowRef};

@@ -5,10 +5,11 @@
 
 use std::sync::Arc;
 
+use photondb_catalog::{Index, Table};
 use photondb_plan::read::{
     FieldRanges, IndexUse, Method, ReadFacts, Use, index_ranges, indexed_field, plan_read,
 };
-use photondb_table::{NarrowOp, ReadOp};
+use photondb_table::{NarrowOp, ReadMode, ReadOp};
 
 use crate::environment::{Environment, Observer};
 use crate::error::{EvalError, Result};
@@ -32,6 +33,54 @@ impl Sequence {
             _ => Ok(Method::Read { parts: 1 }),
         }
     }
+}
+
+/// See [`ReadFacts::field_ranges`].
+pub(crate) fn field_ranges(env: &Arc<Environment>, read: &TableRead, stages: &[Stage]) -> FieldRanges {
+    if read.index.is_some() || !matches!(read.source, TableSource::All) {
+        return FieldRanges::default();
+    }
+    let mut bounds = Bounds { never_fails: true, ..Bounds::default() };
+    // Rows outside of the bounds reach no later stage, and cause no error in these filters.
+    for stage in stages {
+        let Stage::Filter { predicate, default: FilterDefault::Skip } = stage else { break };
+        if !bounds.never_fails {
+            break;
+        }
+        bounds.and(predicate.bounds(env));
+    }
+    bounds.fields
+}
+
+/// The search for the rows in some ranges, among some indexes and the primary key. `None` if none of them is suitable.
+pub(crate) fn narrowing<'a>(
+    table: &Table,
+    indexes: impl Iterator<Item = &'a Arc<Index>>,
+    ranges: &FieldRanges,
+    rows_per_key_min: u64,
+) -> Option<NarrowOp> {
+    let secondary =
+        indexes.filter_map(|index| Some((Some(index.id), indexed_field(&index.kind, &index.function)?)));
+    let indexes: Vec<_> = secondary.chain([(None, table.primary_key.clone())]).collect();
+    let candidates = index_ranges(&indexes, &ranges.all);
+    let served = ranges.disjunctions.iter().find_map(|branches| {
+        branches
+            .iter()
+            .map(|branch| Some(index_ranges(&indexes, branch)).filter(|found| !found.is_empty()))
+            .collect()
+    });
+    let branches: Vec<_> = served.unwrap_or_default();
+    if candidates.is_empty() && branches.is_empty() {
+        return None;
+    }
+    Some(NarrowOp {
+        table: table.id,
+        candidates,
+        branches,
+        rows_per_key_min,
+        mode: ReadMode::Single,
+        snapshot: None,
+    })
 }
 
 /// The facts about a read of a table.
@@ -65,19 +114,7 @@ impl ReadFacts for TableFacts<'_> {
     }
 
     fn field_ranges(&self) -> FieldRanges {
-        if self.read.index.is_some() || !matches!(self.read.source, TableSource::All) {
-            return FieldRanges::default();
-        }
-        let mut bounds = Bounds { never_fails: true, ..Bounds::default() };
-        // Rows outside of the bounds reach no later stage, and cause no error in these filters.
-        for stage in self.stages {
-            let Stage::Filter { predicate, default: FilterDefault::Skip } = stage else { break };
-            if !bounds.never_fails {
-                break;
-            }
-            bounds.and(predicate.bounds(self.env));
-        }
-        bounds.fields
+        field_ranges(self.env, self.read, self.stages)
     }
 
     fn table_rows(&self) -> Result<u64> {
@@ -94,23 +131,10 @@ impl ReadFacts for TableFacts<'_> {
     fn use_index(&mut self, ranges: &FieldRanges, rows_per_key_min: u64) -> Result<IndexUse> {
         let state = self.env.query()?.catalog();
         let Some(table) = state.table_by_id(self.read.table.id) else { return Ok(IndexUse::None) };
-        let secondary = table
-            .indexes
-            .values()
-            .filter_map(|index| Some((Some(index.id), indexed_field(&index.kind, &index.function)?)));
-        let indexes: Vec<_> = secondary.chain([(None, table.primary_key.clone())]).collect();
-        let candidates = index_ranges(&indexes, &ranges.all);
-        let served = ranges.disjunctions.iter().find_map(|branches| {
-            branches
-                .iter()
-                .map(|branch| Some(index_ranges(&indexes, branch)).filter(|found| !found.is_empty()))
-                .collect()
-        });
-        let branches: Vec<_> = served.unwrap_or_default();
-        if candidates.is_empty() && branches.is_empty() {
+        let Some(op) = narrowing(table, table.indexes.values(), ranges, rows_per_key_min) else {
             return Ok(IndexUse::None);
-        }
-        let op = NarrowOp { table: table.id, candidates, branches, rows_per_key_min, mode: self.read.mode };
+        };
+        let op = NarrowOp { mode: self.read.mode, ..op };
         let mut all = op.candidates.iter().chain(op.branches.iter().flatten());
         let (id, found) = match all.find(|candidate| is_unknown_range(&candidate.range)) {
             Some(postponed) => (postponed.index, FoundRows::postponed(self.table_rows()?)),

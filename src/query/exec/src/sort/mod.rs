@@ -5,7 +5,6 @@ mod first_rows;
 mod interleaved;
 mod merge;
 mod run;
-mod spill;
 
 use std::io::ErrorKind;
 use std::sync::Arc;
@@ -25,7 +24,7 @@ use run::{Run, RunWriter};
 
 pub(crate) use first_rows::{FirstRows, FirstSoFar};
 pub(crate) use interleaved::Interleaved;
-pub use spill::{NoSpill, SpillFile, SpillSpace};
+pub use photondb_plan::spill::{NoSpill, SpillFile, SpillSpace};
 
 /// Maximum number of runs that are merged at once. If there are more, some are merged first.
 const RUNS_MAX: usize = 64;

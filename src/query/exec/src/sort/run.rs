@@ -8,7 +8,7 @@ use std::io::{self, BufReader, BufWriter, Read, Seek, SeekFrom, Write};
 use photondb_datum::{Datum, packed};
 
 use crate::error::{EvalError, Result};
-use crate::sort::spill::SpillFile;
+use crate::sort::SpillFile;
 
 /// Size of the read and write buffers in bytes.
 pub(super) const BUFFER_BYTES: usize = 16 << 10;

@@ -9,6 +9,8 @@ use photondb_plan::feed::{
     FeedDelivery, FeedIdentity, FeedKind, FeedOptions, FeedPlan, FeedScope, FeedStream, FeedTransform,
 };
 use photondb_plan::feed_access::FeedView;
+use photondb_plan::feed_filter::FeedFilter;
+use photondb_plan::feed_order::RankingPlan;
 use photondb_plan::live::{LiveInput, LivePlan};
 
 use super::{Read, TableHandle};
@@ -22,9 +24,17 @@ pub(crate) struct DocumentsFeed {
     pub(super) table: FeedTable,
 }
 
+/// What happens between a table and `changes()`. See [`FeedPlan`] for the fields.
+#[derive(Default)]
+pub(crate) struct FeedStages {
+    pub(crate) filter: Option<Arc<FeedFilter>>,
+    pub(crate) transform: Option<Arc<dyn FeedTransform>>,
+    pub(crate) ranking: RankingPlan,
+}
+
 /// Documents that an aggregate or a join follows, and that its principal may read. Only a table handle creates one.
 pub(crate) struct FollowedInput {
-    scope: FeedScope,
+    input: LiveInput,
     table: FeedTable,
 }
 
@@ -36,34 +46,43 @@ pub(crate) enum TableFeed {
 }
 
 impl TableHandle<'_, Read> {
-    /// Plans a changefeed on the documents in `scope`. See [`FeedPlan`] for the arguments.
+    /// Plans a changefeed on the documents in `scope`.
     pub(crate) fn subscribe(
         &self,
+        env: &Environment,
         scope: FeedScope,
-        transform: Option<Arc<dyn FeedTransform>>,
-        filter_after_limit: Option<Arc<dyn FeedTransform>>,
+        stages: FeedStages,
         options: FeedOptions,
-    ) -> DocumentsFeed {
+    ) -> Result<DocumentsFeed> {
+        let FeedStages { filter, transform, ranking } = stages;
         let table = self.feed_table();
         let plan = FeedPlan {
             table: self.table.id,
             primary_key: self.table.primary_key.clone(),
             scope,
-            view: feed_view(&table),
+            view: feed_view(env, &table)?,
+            filter,
             transform,
-            filter_after_limit,
+            ranking,
             delivery: None,
             options,
             identifiers: self.table.identifiers,
             reader: self.query.principal.user().clone(),
             identity: None,
         };
-        DocumentsFeed { plan, table }
+        Ok(DocumentsFeed { plan, table })
     }
 
     /// Plans that an aggregate or a join receives the changes of the documents in `scope`.
-    pub(crate) fn follow(&self, scope: FeedScope) -> FollowedInput {
-        FollowedInput { scope, table: self.feed_table() }
+    pub(crate) fn follow(
+        &self,
+        env: &Environment,
+        scope: FeedScope,
+        filter: Option<Arc<FeedFilter>>,
+    ) -> Result<FollowedInput> {
+        let table = self.feed_table();
+        let input = LiveInput { table: table.id, scope, view: feed_view(env, &table)?, filter };
+        Ok(FollowedInput { input, table })
     }
 
     fn feed_table(&self) -> FeedTable {
@@ -81,8 +100,8 @@ impl TableHandle<'_, Read> {
     }
 }
 
-fn feed_view(table: &FeedTable) -> Option<Arc<dyn FeedView>> {
-    table.view.clone().map(|view| view as Arc<dyn FeedView>)
+fn feed_view(env: &Environment, table: &FeedTable) -> Result<Option<Arc<dyn FeedView>>> {
+    table.view.as_ref().map(|view| view.for_feed(env)).transpose()
 }
 
 /// Adds what the principal may see of some tables to an identity, so that only feeds with the same rows are equal.
@@ -108,8 +127,8 @@ impl TableFeed {
     /// The feed of an aggregate or a join. `plan` gets its inputs here.
     pub(crate) fn live(mut plan: LivePlan, inputs: Vec<FollowedInput>) -> Self {
         let mut tables = Vec::with_capacity(inputs.len());
-        for FollowedInput { scope, table } in inputs {
-            plan.inputs.push(LiveInput { table: table.id, scope, view: feed_view(&table) });
+        for FollowedInput { input, table } in inputs {
+            plan.inputs.push(input);
             tables.push(table);
         }
         plan.identity = plan.identity.map(|identity| with_views(identity, &tables));
@@ -138,7 +157,7 @@ impl TableFeed {
     /// The kind of the feed.
     pub(crate) fn kind(&self) -> FeedKind {
         match self {
-            Self::Documents(feed) => feed.scope().kind(),
+            Self::Documents(feed) => feed.plan.kind(),
             Self::Live(plan, _) => plan.kind,
         }
     }

@@ -35,7 +35,7 @@ use crate::value::TableRef;
 pub(crate) use cursor_guard::{CursorGuard, ReadTables};
 pub(crate) use documents::Watches;
 pub use documents::{DocumentTable, Documents, GroupCall, GroupOutcome, JournalState, TableSetup, WriteMark};
-pub(crate) use feed::{DocumentsFeed, FollowedInput, TableFeed};
+pub(crate) use feed::{DocumentsFeed, FeedStages, FollowedInput, TableFeed};
 pub(crate) use moment::{Moment, Undone};
 pub(crate) use observed::{ObservedRead, ReadObserver};
 pub use shapes::PlannedShape;

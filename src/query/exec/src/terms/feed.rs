@@ -1,5 +1,7 @@
 //! `changes`: converting a read to the plan of a changefeed.
 
+mod sorted;
+
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -7,9 +9,11 @@ use photondb_base::stack::descend;
 use photondb_base::{IndexId, TableId};
 use photondb_datum::{Datum, Text};
 use photondb_plan::feed::{FeedOptions, FeedScope, FeedTransform, Squash};
+use photondb_plan::feed_order::{FeedSort, RankingPlan};
 use photondb_reql::{Ast, Node, ReqlError, TermId, TermType};
 use photondb_table::DatumRange;
 
+use self::sorted::Sort;
 use crate::environment::Environment;
 use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
@@ -20,7 +24,7 @@ use crate::sequence::{
     FilterDefault, IndexRef, Interleave, RowRef, RowTransform, Sequence, Source, Stage, TableRead,
     TableSource, keeps,
 };
-use crate::tables::{DocumentsFeed, Read, TableFeed};
+use crate::tables::{DocumentsFeed, FeedStages, Read, TableFeed};
 use crate::terms::nearest;
 use crate::value::{Kind, Row, RowOrigin, TableRef, Value, to_count};
 
@@ -29,14 +33,21 @@ pub(crate) fn changes(call: &Invocation<'_>) -> Result<Value> {
         return Ok(feed);
     }
     // In RethinkDB's order, which determines the reported error if there are several.
-    let value = call.value(0)?;
+    let (value, sort) = sorted::argument(call)?;
     let options = options(call)?;
     let query = SharedQuery::of(call.env);
     // If the feed is shared, it must not be cancelled with its first reader.
     let env = if query.is_some() { Arc::new(call.env.lasting()) } else { Arc::clone(call.env) };
     let site = value.site;
     let mut feed_site = call.site;
-    let mut planner = Planner { env, options, plans: Vec::new(), searched: Vec::new() };
+    let mut planner = Planner {
+        env,
+        opening: Arc::clone(call.env),
+        options,
+        sort,
+        plans: Vec::new(),
+        searched: Vec::new(),
+    };
     match value.kind {
         Kind::Row(row) => {
             feed_site = site;
@@ -155,7 +166,7 @@ pub(crate) fn check_arguments(ast: &Ast, id: TermId) -> Result<()> {
         | TermType::GetField
         | TermType::Bracket => true,
         TermType::Zip => return Err(EvalError::logic("Cannot call `changes` after `zip`.")),
-        TermType::Map | TermType::Filter | TermType::Limit | TermType::Slice => false,
+        TermType::Map | TermType::Filter | TermType::Limit | TermType::Skip | TermType::Slice => false,
         TermType::Union => {
             // Without interleaving, the second input would never be read, because the first one
             // never ends.
@@ -180,29 +191,42 @@ pub(crate) fn check_arguments(ast: &Ast, id: TermId) -> Result<()> {
 /// Creates a plan for each table in the sequence.
 struct Planner {
     env: Arc<Environment>,
+    /// The environment of the query, which can be cancelled.
+    opening: Arc<Environment>,
     options: FeedOptions,
+    /// The order of the rows before their limit, unless they are read in it.
+    sort: Option<Sort>,
     plans: Vec<DocumentsFeed>,
     /// The index that each plan searches, if any.
     searched: Vec<Option<IndexId>>,
 }
 
-/// The stages between a table and `changes()`.
-#[derive(Default)]
-struct Transforms {
-    shape: Option<Arc<dyn FeedTransform>>,
-    filter_after_limit: Option<Arc<dyn FeedTransform>>,
-    /// The index that is searched.
-    searched: Option<IndexId>,
+/// The rows that `skip`, `limit` and `slice` select.
+#[derive(Clone, Copy)]
+struct Page {
+    skip: u64,
+    take: Option<u64>,
+}
+
+impl Page {
+    /// The same rows, counted from the start of the input of another page.
+    fn within(self, outer: Self) -> Self {
+        let available = outer.take.map(|take| take.saturating_sub(self.skip));
+        Self {
+            skip: self.skip.saturating_add(outer.skip),
+            take: self.take.into_iter().chain(available).min(),
+        }
+    }
 }
 
 impl Planner {
     fn row(&mut self, row: Row) -> Result<()> {
         if let RowOrigin::First(read) = row.origin {
             let scope = first_rows(&read, 1)?;
-            return self.add(&row.table, scope, Transforms::default());
+            return self.add(&row.table, scope, FeedStages::default());
         }
         self.refuse_offsets("point")?;
-        self.add(&row.table, FeedScope::Point { key: row.key }, Transforms::default())
+        self.add(&row.table, FeedScope::Point { key: row.key }, FeedStages::default())
     }
 
     fn sequence(&mut self, sequence: Sequence) -> Result<()> {
@@ -217,16 +241,10 @@ impl Planner {
         }
         match sequence.source {
             Source::Table(read) => {
-                let (mut stages, mut searched) = (sequence.stages, None);
-                if let (Some(index), TableSource::Search(query)) = (&read.index, &read.source) {
-                    let matching = Matching::new(&self.env, read.table.id, index.id()?, query)?;
-                    searched = Some(matching.index);
-                    stages.insert(0, Stage::Apply(Arc::new(matching)));
-                }
-                let shape = self.transform(stages, searched)?;
+                let stages = self.stages(&read, sequence.stages)?;
                 let scope = read.feed_scope()?;
                 self.refuse_offsets(if is_empty(&read.source) { "empty" } else { "range" })?;
-                self.add(&read.table, scope, Transforms { shape, searched, ..Transforms::default() })
+                self.add(&read.table, scope, stages)
             }
             Source::Window { inner, skip, take } => {
                 let is_filter = |stage: &Stage| matches!(stage, Stage::Filter { .. } | Stage::Meter(..));
@@ -238,10 +256,7 @@ impl Planner {
                     )
                     .at(site));
                 }
-                match take {
-                    Some(limit) if skip == 0 => self.limited(*inner, limit, sequence.stages, site),
-                    _ => Err(eager().at(site)),
-                }
+                self.page(*inner, Page { skip, take }, sequence.stages, site)
             }
             Source::Union(inputs, Interleave::No) => inputs.into_iter().try_for_each(|mut input| {
                 input.stages.extend(sequence.stages.iter().cloned());
@@ -251,8 +266,16 @@ impl Planner {
         }
     }
 
-    /// Plans the first rows of a sequence, and the filters after the limit.
-    fn limited(&mut self, inner: Sequence, limit: u64, filters: Vec<Stage>, site: TermId) -> Result<()> {
+    /// Plans a page of a sequence, and the filters after it.
+    fn page(&mut self, mut inner: Sequence, mut page: Page, filters: Vec<Stage>, site: TermId) -> Result<()> {
+        while inner.stages.is_empty()
+            && let Source::Window { inner: input, skip, take } = inner.source
+        {
+            page = page.within(Page { skip, take });
+            inner = *input;
+        }
+        let Page { skip, take: Some(limit) } = page else { return Err(eager().at(site)) };
+
         if let Some(explainer) = self.env.explainer() {
             explainer.watch(&self.env, &inner)?;
         }
@@ -263,10 +286,32 @@ impl Planner {
             }
             _ => return Err(eager().at(site)),
         };
-        let shape = self.transform(inner.stages, None)?;
+        if skip > 0 && read.order.is_none() && self.sort.is_none() {
+            return Err(eager().at(site));
+        }
+        let stages = self.stages(&read, inner.stages)?;
         let filter_after_limit = self.transform(filters, None)?;
-        let scope = limited_scope(&self.env, &read, limit)?;
-        self.add(&read.table, scope, Transforms { shape, filter_after_limit, searched: None })
+
+        // The feed also keeps the skipped rows.
+        checked_limit(&self.env, skip.saturating_add(limit))?;
+        let sort =
+            self.sort.take().map(|sort| FeedSort { keys: sort.into_keys(&self.env), limit: limit as usize });
+        let scope = if sort.is_some() { read.feed_scope()? } else { limited_scope(&self.env, &read, limit)? };
+
+        let ranking = RankingPlan { sort, skip: skip as usize, filter_after_limit };
+        self.add(&read.table, scope, FeedStages { ranking, ..stages })
+    }
+
+    /// Plans what happens to each document of a read.
+    fn stages(&self, read: &TableRead, mut stages: Vec<Stage>) -> Result<FeedStages> {
+        let mut searched = None;
+        let filter = feeds::filter_of(&self.opening, read, &stages)?;
+        if let (Some(index), TableSource::Search(query)) = (&read.index, &read.source) {
+            let matching = Matching::new(&self.env, read.table.id, index.id()?, query)?;
+            searched = Some(matching.index);
+            stages.insert(0, Stage::Apply(Arc::new(matching)));
+        }
+        Ok(FeedStages { filter, transform: self.transform(stages, searched)?, ..FeedStages::default() })
     }
 
     /// Only feeds of the first rows in an order have offsets.
@@ -277,19 +322,17 @@ impl Planner {
         Ok(())
     }
 
-    fn add(&mut self, table: &TableRef, scope: FeedScope, transforms: Transforms) -> Result<()> {
-        if table.system && matches!(scope, FeedScope::OrderLimit { .. }) {
+    fn add(&mut self, table: &TableRef, scope: FeedScope, stages: FeedStages) -> Result<()> {
+        let has_limit = matches!(scope, FeedScope::OrderLimit { .. }) || stages.ranking.sort.is_some();
+        if table.system && has_limit {
             return Err(EvalError::failed("System tables don't support changefeeds on `.limit()`."));
         }
-        if self.options.since.is_some()
-            && (table.system || !self.plans.is_empty() || matches!(scope, FeedScope::OrderLimit { .. }))
-        {
+        if self.options.since.is_some() && (table.system || !self.plans.is_empty() || has_limit) {
             return Err(feeds::since::unsupported());
         }
-        let Transforms { shape, filter_after_limit, searched } = transforms;
         let table = self.env.query()?.open_table::<Read>(table)?;
-        self.searched.push(searched);
-        self.plans.push(table.subscribe(scope, shape, filter_after_limit, self.options.clone()));
+        self.searched.push(stages.transform.as_ref().and_then(|transform| transform.searched_index()));
+        self.plans.push(table.subscribe(&self.env, scope, stages, self.options.clone())?);
         Ok(())
     }
 
@@ -330,8 +373,8 @@ pub(crate) fn check_function(function: &Function) -> Result<()> {
     Ok(())
 }
 
-/// The scope for a read with a `limit`.
-pub(crate) fn limited_scope(env: &Environment, read: &TableRead, limit: u64) -> Result<FeedScope> {
+/// Refuses to keep more rows of an order than an array may have.
+fn checked_limit(env: &Environment, limit: u64) -> Result<usize> {
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
     let limit_max = env.options.array_size_max;
     if limit > limit_max {
@@ -340,6 +383,12 @@ pub(crate) fn limited_scope(env: &Environment, read: &TableRead, limit: u64) -> 
              array size limit.)"
         )));
     }
+    Ok(limit)
+}
+
+/// The scope for a read with a `limit`.
+pub(crate) fn limited_scope(env: &Environment, read: &TableRead, limit: u64) -> Result<FeedScope> {
+    let limit = checked_limit(env, limit)?;
     if read.order.is_none() {
         return Err(EvalError::logic("Cannot get changes on the first elements of an unordered stream."));
     }

@@ -4,6 +4,7 @@ use std::cmp::{Ordering, Reverse};
 use std::sync::Arc;
 
 use photondb_datum::{Datum, DatumRef, Text};
+pub(crate) use photondb_plan::feed_order::Rank;
 use photondb_plan::{Expression, Input, Operation};
 use photondb_reql::TermType;
 use photondb_table::Direction;
@@ -61,7 +62,7 @@ fn args_refused() -> EvalError {
 }
 
 /// The sort keys given by the arguments after the first one.
-fn keys(call: &Invocation<'_>) -> Result<OrderKeys> {
+pub(crate) fn keys(call: &Invocation<'_>) -> Result<OrderKeys> {
     if call.spliced() {
         return Err(args_refused());
     }
@@ -352,56 +353,11 @@ fn sorted_start(call: &Invocation<'_>, count: usize) -> Result<Value> {
     })
 }
 
-/// The value of one key, which compares in the direction of the key.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Rank {
-    Ascending(Option<Datum>),
-    Descending(Reverse<Option<Datum>>),
-}
-
 /// A row with the values of its sort keys. Of equal rows, the earlier one is first.
 pub(crate) struct RankedRow {
     pub(crate) rank: Vec<Rank>,
     pub(crate) position: u64,
     pub(crate) row: Datum,
-}
-
-impl From<Rank> for Option<Datum> {
-    fn from(rank: Rank) -> Self {
-        match rank {
-            Rank::Ascending(value) | Rank::Descending(Reverse(value)) => value,
-        }
-    }
-}
-
-impl Rank {
-    /// The ranks of a row's values; `directions` says which keys are descending.
-    pub(crate) fn all(values: Vec<Option<Datum>>, directions: &[bool]) -> Vec<Self> {
-        let rank = |(value, descending): (_, &bool)| {
-            if *descending { Self::Descending(Reverse(value)) } else { Self::Ascending(value) }
-        };
-        values.into_iter().zip(directions).map(rank).collect()
-    }
-
-    /// Compares a value, which may be absent, with this one in the direction of the key.
-    pub(crate) fn compare_value(&self, value: Option<DatumRef<'_>>) -> Ordering {
-        match self {
-            Self::Ascending(held) => value.cmp(&held.as_ref().map(Datum::view)),
-            Self::Descending(Reverse(held)) => held.as_ref().map(Datum::view).cmp(&value),
-        }
-    }
-
-    pub(crate) fn value(&self) -> Option<&Datum> {
-        match self {
-            Self::Ascending(value) | Self::Descending(Reverse(value)) => value.as_ref(),
-        }
-    }
-
-    fn value_mut(&mut self) -> Option<&mut Datum> {
-        match self {
-            Self::Ascending(value) | Self::Descending(Reverse(value)) => value.as_mut(),
-        }
-    }
 }
 
 impl RankedRow {

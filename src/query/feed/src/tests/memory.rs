@@ -7,7 +7,7 @@ use photondb_plan::feed::{FeedOpener, FeedOptions, FeedStream, FeedTransform};
 use photondb_reql::ReqlError;
 
 use super::shared::named;
-use super::support::{Fixture, document, drain, plan, whole_table};
+use super::support::{Fixture, document, drain, plan, whole_table, with_background};
 
 const MEBIBYTE: usize = 1024 * 1024;
 const TEXT_BYTES: usize = 10_000;
@@ -35,40 +35,47 @@ fn different_feeds_keep_one_copy_of_a_change() {
     let fixture = Fixture::new(false);
     let mut feeds: Vec<_> = (0..20).map(|_| fixture.open(whole_table(), FeedOptions::default())).collect();
     let text = "x".repeat(TEXT_BYTES);
-    (0..1000).for_each(|id| fixture.put(document(id, text.as_str())));
-    let bytes = fixture.feeds.queued_bytes();
+    with_background(|| (0..1000).for_each(|id| fixture.put(document(id, text.as_str()))));
+    let bytes = fixture.feeds.usage().memory_bytes;
     assert!((1000 * TEXT_BYTES..2000 * TEXT_BYTES).contains(&bytes), "{bytes}");
     for feed in &mut feeds {
         assert_eq!(drain(feed.as_mut()).len(), 1000);
     }
     drop(feeds);
-    assert_eq!(fixture.feeds.queued_bytes(), 0);
+    assert_eq!(fixture.feeds.usage().memory_bytes, 0);
 }
 
 #[test]
-fn the_limit_covers_changes_and_the_queues_that_list_them() {
-    for (readers, text) in [(1, "x".repeat(TEXT_BYTES)), (500, String::new())] {
-        let fixture = limited(8 * MEBIBYTE);
-        let shared = || named("all", plan(whole_table(), FeedOptions::default(), None));
-        let mut feeds: Vec<_> =
-            (0..readers).map(|_| fixture.feeds.open(vec![shared()]).expect("opens")).collect();
-        for id in 0..3000 {
-            fixture.put(document(id, text.as_str()));
-            assert!(fixture.feeds.queued_bytes() < 20 * MEBIBYTE, "{}", fixture.feeds.queued_bytes());
-        }
-        assert!(has_skipped(feeds[0].as_mut()), "{readers} readers");
+fn without_a_disk_the_limit_drops_changes() {
+    let fixture = limited(8 * MEBIBYTE);
+    let mut feed = fixture.open(whole_table(), FeedOptions::default());
+    let text = "x".repeat(TEXT_BYTES);
+    for id in 0..3000 {
+        with_background(|| fixture.put(document(id, text.as_str())));
+        assert!(fixture.feeds.usage().memory_bytes < 12 * MEBIBYTE, "{:?}", fixture.feeds.usage());
     }
+    assert!(has_skipped(feed.as_mut()));
 }
 
 #[test]
-fn the_limit_covers_rows_that_are_larger_than_their_documents() {
+fn slow_readers_of_one_query_share_their_list() {
+    let fixture = limited(8 * MEBIBYTE);
+    let shared = || named("all", plan(whole_table(), FeedOptions::default(), None));
+    let mut feeds: Vec<_> = (0..500).map(|_| fixture.feeds.open(vec![shared()]).expect("opens")).collect();
+    with_background(|| (0..3000).for_each(|id| fixture.put(document(id, 1))));
+    assert!(fixture.feeds.usage().memory_bytes < 2 * MEBIBYTE, "{:?}", fixture.feeds.usage());
+    assert_eq!(drain(feeds[0].as_mut()).len(), 3000);
+}
+
+#[test]
+fn rows_that_are_larger_than_their_documents_are_computed_again() {
     let fixture = limited(8 * MEBIBYTE);
     let shared = || named("long", plan(whole_table(), FeedOptions::default(), Some(Arc::new(Inflate))));
     let [mut sleeping, mut awake] = [(); 2].map(|()| fixture.feeds.open(vec![shared()]).expect("opens"));
     for id in 0..60 {
         fixture.put(document(id, 1));
         assert!(!has_skipped(awake.as_mut()));
-        assert!(fixture.feeds.queued_bytes() < 16 * MEBIBYTE, "{}", fixture.feeds.queued_bytes());
+        assert!(fixture.feeds.usage().memory_bytes < 16 * MEBIBYTE, "{}", fixture.feeds.usage().memory_bytes);
     }
-    assert!(has_skipped(sleeping.as_mut()));
+    assert_eq!(drain(sleeping.as_mut()).len(), 60);
 }

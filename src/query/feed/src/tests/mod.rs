@@ -6,4 +6,5 @@ mod model;
 mod restricted;
 mod rows;
 mod shared;
+mod spilling;
 mod support;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use photondb_base::{Random, SeededRandom};
 use photondb_datum::Datum;
 use photondb_plan::feed::{FeedOpener, FeedOptions, FeedPlan, FeedScope, FeedStream, FeedTransform, Squash};
+use photondb_plan::feed_order::RankingPlan;
 use photondb_table::{DatumRange, Direction, Source};
 
 use super::support::{AtLeast, Fixture, INDEX, document, drain, plan, whole_table};
@@ -181,7 +182,8 @@ fn offsets_are_valid_when_applied_in_sequence() {
             let scope =
                 FeedScope::OrderLimit { index: Some(INDEX), range: DatumRange::all(), direction, limit: 6 };
             let options = FeedOptions { include_offsets: true, ..options(&random) };
-            let plan = FeedPlan { filter_after_limit: filter.clone(), ..plan(scope, options, None) };
+            let ranking = RankingPlan { filter_after_limit: filter.clone(), ..RankingPlan::default() };
+            let plan = FeedPlan { ranking, ..plan(scope, options, None) };
             let mut feed = fixture.feeds.open(vec![plan]).expect("opens");
             let mut list = Vec::new();
             for _ in 0..40 {

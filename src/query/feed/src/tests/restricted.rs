@@ -8,11 +8,13 @@ use photondb_datum::Datum;
 use photondb_plan::feed::{
     FeedOpener, FeedOptions, FeedPlan, FeedScope, FeedStream, FeedTransform, Squash, Wake,
 };
-use photondb_plan::feed_access::{FeedLimits, FeedView, FeedWatcher, RouteField, ViewRoute};
+use photondb_plan::feed_access::{FeedLimits, FeedView, FeedWatcher};
+use photondb_plan::feed_filter::{FieldRoute, RouteField};
 use photondb_reql::ReqlError;
 use photondb_table::{Budget, Change, DatumRange, Direction, ReadOp, ShardStream, Shards, TableError};
 
-use super::support::{Fixture, INDEX, TABLE, drain, plan, printed, whole_table};
+use super::support::{Fixture, INDEX, TABLE, drain, plan, printed, whole_table, with_background};
+use crate::limits::RECENT_EVENTS_MAX;
 
 /// Sees the documents whose `owners` include one of some users.
 struct Owners {
@@ -37,15 +39,17 @@ impl RouteField for OwnersField {
 }
 
 impl FeedView for Owners {
-    fn is_visible(&self, document: &Datum) -> bool {
+    fn may_show(&self, document: &Datum) -> bool {
         self.checks.fetch_add(1, Ordering::Relaxed);
         let mut is_owned = false;
         OwnersField.visit_values(document, &mut |owner| is_owned |= self.users.contains(owner));
         is_owned
     }
 
-    fn routes(&self) -> Option<Vec<ViewRoute>> {
-        self.has_routes.then(|| vec![ViewRoute { field: Arc::new(OwnersField), values: self.users.clone() }])
+    fn routes(&self) -> Option<Vec<FieldRoute>> {
+        self.has_routes.then(|| {
+            vec![FieldRoute { field: Arc::new(OwnersField), values: self.users.clone(), ranges: Vec::new() }]
+        })
     }
 
     fn read(self: Arc<Self>, shards: &dyn Shards, op: ReadOp) -> Result<Box<dyn ShardStream>, TableError> {
@@ -59,7 +63,7 @@ impl ShardStream for Visible {
     fn next_batch(&mut self, budget: Budget, out: &mut Vec<Datum>) -> Result<bool, TableError> {
         let mut rows = Vec::new();
         let more = self.1.next_batch(budget, &mut rows)?;
-        out.extend(rows.into_iter().filter(|row| self.0.is_visible(row)));
+        out.extend(rows.into_iter().filter(|row| self.0.may_show(row)));
         Ok(more)
     }
 
@@ -120,7 +124,7 @@ fn feeds_are_like_those_on_a_copy_with_the_visible_documents() {
         let write = || {
             let (id, remove) = (number(8), number(5) == 0);
             let document = owned(id, number(4), &[number(6), number(6)]);
-            let is_visible = view.is_visible(&document);
+            let is_visible = view.may_show(&document);
             if remove {
                 table.remove(id)
             } else {
@@ -197,10 +201,10 @@ fn the_queue_of_a_restricted_user_is_small() {
     let mut feed = fixture.open(whole_table(), limited());
     fixture.put(owned(0, "x".repeat(200_000).as_str(), &[]));
     assert!(drain(feed.as_mut())[0].get("new_val").is_some(), "a single change is delivered");
-    for id in 1..300 {
-        fixture.put(owned(id, "x".repeat(1000).as_str(), &[]));
-        assert!(fixture.feeds.queued_bytes() < 150_000, "{}", fixture.feeds.queued_bytes());
-    }
+    with_background(|| {
+        (0..RECENT_EVENTS_MAX).for_each(|id| fixture.put(owned(id as i32, "x".repeat(1000).as_str(), &[])))
+    });
+    assert!(fixture.feeds.usage().memory_bytes < 200_000, "{:?}", fixture.feeds.usage());
     assert!(drain(feed.as_mut())[0].get("error").is_some());
 }
 
@@ -285,7 +289,7 @@ fn a_watcher_learns_about_a_change_before_the_write_returns() {
         fixture.put(owned(0, a, &[]));
         assert_eq!(counter.0.load(Ordering::Relaxed), count);
     }
-    assert_eq!(fixture.feeds.queued_bytes(), 0);
+    assert_eq!(fixture.feeds.usage().memory_bytes, 0);
     fixture.shards.shut_down();
     assert_eq!(counter.0.load(Ordering::Relaxed), 102);
 }

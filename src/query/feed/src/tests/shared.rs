@@ -36,7 +36,7 @@ impl FeedTransform for Odd {
 
 /// Delivers the new `a`, and counts its calls.
 #[derive(Default)]
-struct NewA {
+pub(super) struct NewA {
     asked: AtomicUsize,
 }
 
@@ -230,28 +230,6 @@ fn a_document_that_fails_the_filter_is_not_in_the_feed() {
 }
 
 #[test]
-fn queues_of_idle_readers_are_limited_in_bytes() {
-    let fixture = Fixture::new(false);
-    let shared = || named("all", plan(whole_table(), FeedOptions::default(), None));
-    let (mut sleeping, mut awake) = (open(&fixture, shared()), open(&fixture, shared()));
-    let megabyte = "x".repeat(1024 * 1024);
-    // A full queue is dropped completely. A few more changes arrive after the last time.
-    let count = 2 * crate::limits::QUEUE_BYTES_MAX / megabyte.len() + 10;
-    for id in 0..count {
-        fixture.put(document(id as i32, megabyte.as_str()));
-        assert_eq!(drain(awake.as_mut()).len(), 1, "an active reader misses nothing");
-    }
-    let rows = drain(sleeping.as_mut());
-    let error = rows[0].get("error").expect("an error row");
-    let error = error.as_str().expect("text");
-    let skipped = count - (rows.len() - 1);
-    assert_eq!(error, format!("Changefeed cache over array size limit, skipped {skipped} elements."));
-    assert!(skipped >= count / 3, "{skipped}");
-    let last = rows.last().and_then(|row| row.get("new_val")).and_then(|new| new.get("id"));
-    assert_eq!(last, Some(Datum::from(count as i32 - 1)));
-}
-
-#[test]
 fn feeds_on_keys_are_found_without_a_scan() {
     let fixture = Fixture::new(false);
     let point = |id: i32| FeedScope::Point { key: id.into() };
@@ -300,13 +278,13 @@ fn rankings_of_the_same_order_share_their_work() {
 /// A client that knows documents only by the rows it received, and fails for rows that do not
 /// match.
 #[derive(Default)]
-struct Follower {
-    documents: BTreeMap<Datum, Datum>,
+pub(super) struct Follower {
+    pub(super) documents: BTreeMap<Datum, Datum>,
     initialized: bool,
 }
 
 impl Follower {
-    fn hear(&mut self, row: &Datum) {
+    pub(super) fn hear(&mut self, row: &Datum) {
         assert_eq!(row.get("error"), None);
         if let Some(state) = row.get("state") {
             self.initialized = state == Datum::from("ready");

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use photondb_base::{IdentifierFormat, IndexId, IndexKind, ManualClock, TableId, TreeId};
+use photondb_base::{IdentifierFormat, IndexId, IndexKind, ManualClock, Scheduler, TableId, TreeId};
 use photondb_datum::{Datum, Text};
 use photondb_plan::feed::{FeedOpener, FeedOptions, FeedPlan, FeedRow, FeedScope, FeedStream, FeedTransform};
 use photondb_reql::ReqlError;
@@ -131,7 +131,8 @@ pub(super) fn plan(
         scope,
         view: None,
         transform,
-        filter_after_limit: None,
+        filter: None,
+        ranking: Default::default(),
         delivery: None,
         options,
         identifiers,
@@ -160,6 +161,13 @@ pub(super) fn drain(feed: &mut dyn FeedStream) -> Vec<Datum> {
             return rows.into_iter().map(FeedRow::into_datum).collect();
         }
     }
+}
+
+/// Does some work, and only then what it has left to background threads.
+pub(super) fn with_background(work: impl FnOnce()) {
+    let scheduler = Scheduler::manual();
+    scheduler.scope(work);
+    scheduler.finish_jobs();
 }
 
 /// Rows as text.

@@ -48,7 +48,7 @@ pub(crate) fn stored_key(value: &Value, column: &TableColumn) -> Option<Datum> {
 }
 
 /// A bound of keys that admits at least the values that a bound of SQL admits.
-pub(super) fn stored_bound(bound: Bound<&Value>, column: &TableColumn) -> Bound<Datum> {
+pub(crate) fn stored_bound(bound: Bound<&Value>, column: &TableColumn) -> Bound<Datum> {
     let (Bound::Included(value) | Bound::Excluded(value)) = bound else { return Bound::Unbounded };
     let is_exact =
         |key: &Datum| stored::from_datum(key, column.ty).is_some_and(|stored| stored.compare(value).is_eq());

@@ -21,7 +21,7 @@ use photondb_sql_value::{Entity, Error, Reason, Result, SqlState};
 
 use self::cursor::DocumentCursor;
 pub(crate) use self::cursor::{CursorChain, next_batch, open_parts};
-pub(crate) use self::key_forms::{has_one_stored_form, is_stored_in_order, stored_key};
+pub(crate) use self::key_forms::{has_one_stored_form, is_stored_in_order, stored_bound, stored_key};
 pub(crate) use self::projection::{ExactCursor, Projection, decode_key, has_expired};
 use self::ranges::OrderedIndex;
 use self::segment::Segment;

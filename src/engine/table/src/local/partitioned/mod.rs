@@ -169,7 +169,8 @@ impl LocalShards {
 
     #[cold]
     pub(super) fn narrow_partitions(&self, table: &OpenTable, op: &NarrowOp) -> Result<Option<Narrowed>> {
-        self.in_partitions(table, op.mode, None, |view, table| view.narrow(table, op)).unwrap_or(Ok(None))
+        self.in_partitions(table, op.mode, op.snapshot.as_ref(), |view, table| view.narrow(table, op))
+            .unwrap_or(Ok(None))
     }
 
     pub(super) fn reported_sizes(&self, table: &OpenTable) -> Option<TableSizes> {

@@ -1,43 +1,29 @@
 //! The changes of a table for a subscription of SQL.
 
-use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
-use photondb_datum::{Datum, Text};
+use photondb_datum::Datum;
 use photondb_plan::feed::{FeedIdentity, FeedOptions, FeedScope, FeedStream};
-use photondb_plan::feed_access::{FeedView, RouteField, ViewRoute};
+use photondb_plan::feed_filter::{Condition, FeedFilter, FieldBound};
 use photondb_reql::encode_value;
-use photondb_table::{DatumRange, ReadOp, ShardStream, Shards, TableError};
+use photondb_table::{DatumRange, byte_form};
 
 use super::{Result, Statement, StatementTable, StatementTables};
 use crate::feeds::{self, GuardedFeed, NeededColumns};
 use crate::rules::Views;
-use crate::tables::{DocumentsFeed, Read};
-
-/// The visible documents that have one of some values in a field. Writers find its feeds without an index.
-struct Selection {
-    rules: Option<Arc<dyn FeedView>>,
-    field: Arc<SelectedField>,
-    values: BTreeSet<Datum>,
-}
-
-struct SelectedField {
-    name: Text,
-    /// Differs from the names of the fields of rules, which may be paths.
-    route_name: String,
-}
+use crate::tables::{DocumentsFeed, FeedStages, Read};
 
 impl StatementTable {
-    /// Opens a feed of the visible documents, and returns it with tables whose snapshot lacks exactly its changes. With
-    /// `selected`, only documents with one of these values in that field count. With `includes_flushes`, rows
+    /// Opens a feed of the visible documents, and returns it with tables whose snapshot lacks exactly its changes. It
+    /// may omit documents for which one of the `conditions` does not hold. With `includes_flushes`, rows
     /// [announce](photondb_table::FlushedFile::FIELD) new cold files: in a user table, only those of the principal.
     ///
     /// The feed ends when the principal's rights, the name of the table, the type of a column or the `needed` ones change.
     pub fn subscribe(
         &self,
-        selected: Option<(Text, Vec<Datum>)>,
-        mut needed: NeededColumns,
+        conditions: Vec<Condition>,
+        needed: NeededColumns,
         includes_flushes: bool,
     ) -> Result<(Box<dyn FeedStream>, StatementTables)> {
         let Statement { env, catalog, .. } = self.statement.as_ref();
@@ -48,21 +34,17 @@ impl StatementTable {
         if let Some(owner) = &options.flushes {
             encode_value(&owner.clone().map_or(Datum::Null, Datum::String), &mut identity);
         }
-        let scope = FeedScope::Primary { range: DatumRange::all() };
-        let mut feed = self.handle::<Read>()?.subscribe(scope, None, None, options);
-        if let Some((name, values)) = selected {
-            // Without this column, the reader would never get another change.
-            if let NeededColumns::Named(names) = &mut needed {
-                names.push(name.clone());
+        for condition in &conditions {
+            for FieldBound { field, range } in condition {
+                identity.extend(format!("{field:?}").into_bytes());
+                identity.extend(byte_form::encode(range).unwrap_or_default());
             }
-            encode_value(
-                &Datum::array(values.iter().cloned().chain([Datum::String(name.clone())])),
-                &mut identity,
-            );
-            let field = Arc::new(SelectedField { route_name: format!("\0{name}"), name });
-            let rules = feed.plan.view.take();
-            feed.plan.view = Some(Arc::new(Selection { rules, field, values: values.into_iter().collect() }));
+            identity.push(0);
         }
+
+        let scope = FeedScope::Primary { range: DatumRange::all() };
+        let stages = FeedStages { filter: FeedFilter::new(conditions, None), ..FeedStages::default() };
+        let mut feed = self.handle::<Read>()?.subscribe(env, scope, stages, options)?;
         // No query of ReQL has an empty text.
         feed.share(FeedIdentity {
             text: Arc::default(),
@@ -90,40 +72,5 @@ impl StatementTable {
             warnings: Mutex::default(),
         };
         Ok((stream, StatementTables(Arc::new(before))))
-    }
-}
-
-impl FeedView for Selection {
-    fn is_visible(&self, document: &Datum) -> bool {
-        document.get(&self.field.name).is_some_and(|value| self.values.contains(&value))
-            && self.rules.as_ref().is_none_or(|rules| rules.is_visible(document))
-    }
-
-    /// Rules come first, because many users may select the same value, each in their own documents.
-    fn routes(&self) -> Option<Vec<ViewRoute>> {
-        let own =
-            || vec![ViewRoute { field: self.field.clone(), values: self.values.iter().cloned().collect() }];
-        Some(self.rules.as_ref().and_then(|rules| rules.routes()).unwrap_or_else(own))
-    }
-
-    fn read(
-        self: Arc<Self>,
-        shards: &dyn Shards,
-        op: ReadOp,
-    ) -> std::result::Result<Box<dyn ShardStream>, TableError> {
-        match &self.rules {
-            Some(rules) => Arc::clone(rules).read(shards, op),
-            None => shards.read(op),
-        }
-    }
-}
-
-impl RouteField for SelectedField {
-    fn name(&self) -> &str {
-        &self.route_name
-    }
-
-    fn visit_values(&self, document: &Datum, visit: &mut dyn FnMut(&Datum)) {
-        document.get(&self.name).iter().for_each(visit);
     }
 }

@@ -1,6 +1,7 @@
 //! Subscriptions: the rows of a query in one snapshot, and the changes after it. Everything here may block.
 
 mod binding;
+mod conditions;
 mod pipeline;
 
 use std::hash::RandomState;
@@ -20,7 +21,8 @@ use photondb_sql_value::budget::{Reservation, measure};
 use photondb_sql_value::{Entity, Environment, Error, Reason, Result, SqlState, Type, Value};
 
 use self::binding::{Binding, Bindings};
-use self::pipeline::{Pipeline, equalities, last_rows};
+use self::conditions::conditions;
+use self::pipeline::{Pipeline, last_rows};
 use super::descriptions::Tolerance;
 use super::environment::StatementEnvironment;
 use super::execution::Runner;
@@ -122,8 +124,8 @@ impl Subscription {
             (true, true) => NeededColumns::All,
         };
         let subscribe = || {
-            let equalities = equalities(&plan, tables, &runner.context(&resources, Arc::clone(&parameters)))?;
-            tables.subscribe(&pipeline.table, &pipeline.fields, &equalities, needed, includes_flushes)
+            let conditions = conditions(&plan, tables, &runner.context(&resources, Arc::clone(&parameters)))?;
+            tables.subscribe(&pipeline.table, &pipeline.fields, &conditions, needed, includes_flushes)
         };
         let TableChanges { feed, decoder, before } = allowance.spend(subscribe).map_err(from_reql)??;
         let plan = match count {

@@ -6,9 +6,8 @@ use std::sync::Arc;
 use photondb_datum::Text;
 use photondb_sql_exec::{Context, Evaluator, PreparedExpressions, Row, Statistics};
 use photondb_sql_plan::{
-    Column, Comparison, Expr, ExprKind, Field, Limit, Plan, RowSet, Scan, SortKey, Table, TableKind,
+    Column, Expr, ExprKind, Field, Limit, Plan, RowSet, Scan, SortKey, Table, TableKind,
 };
-use photondb_sql_value::budget::Tally;
 use photondb_sql_value::{Error, Kind, Result, Type, Value};
 use photondb_table::UPDATED_COLUMN;
 
@@ -93,7 +92,7 @@ impl RunningPipeline {
 }
 
 /// The scan of a plan, and the operators above it, beginning with the lowest.
-fn split(mut plan: &Plan) -> Result<(&Scan, Vec<&Plan>)> {
+pub(super) fn split(mut plan: &Plan) -> Result<(&Scan, Vec<&Plan>)> {
     let mut operators = Vec::new();
     while let Plan::Filter(input, _) | Plan::Project(input, _) = plan {
         operators.push(plan);
@@ -117,50 +116,6 @@ fn split(mut plan: &Plan) -> Result<(&Scan, Vec<&Plan>)> {
 fn refusal(what: &str) -> Error {
     Error::unsupported(format!("{what} in a subscription"))
         .with_hint("A subscription has the form SELECT columns FROM table WHERE condition.")
-}
-
-/// The positions of the columns that a plan compares with constants, each with the values that it may have.
-pub(super) fn equalities(
-    plan: &Plan,
-    statistics: &dyn Statistics,
-    context: &Context,
-) -> Result<Vec<(usize, Vec<Value>)>> {
-    let (scan, operators) = split(plan)?;
-    let equality = |column: &Expr, constant: &Expr| {
-        let is_column = |(known, _): &&(Column, Field)| column.kind == ExprKind::Column(known.id);
-        let (_, Field::Column(position)) = scan.columns.iter().find(is_column)? else { return None };
-        let mut is_constant = true;
-        constant.visit(&mut |part| is_constant &= !matches!(part.kind, ExprKind::Column(_)));
-        let prepared =
-            PreparedExpressions::new(vec![is_constant.then(|| constant.clone())?], &[], statistics);
-        // The filter reports an error when a row reaches it.
-        match prepared.ok()?.start(context).evaluate(0, &[]).ok()? {
-            Value::Array(values) => Some((*position, values.to_vec())),
-            value => Some((*position, vec![value])),
-        }
-    };
-    let filters = operators.into_iter().filter(|operator| matches!(operator, Plan::Filter(..)));
-    let mut conditions: Vec<_> = filters.flat_map(Plan::expressions).collect();
-    let mut found = Vec::new();
-    let mut memory = Tally::default();
-    while let Some(condition) = conditions.pop() {
-        let next = match &condition.kind {
-            ExprKind::And(parts) => {
-                conditions.extend(parts.iter().rev());
-                None
-            }
-            ExprKind::Compare(Comparison::Equal, left, right) => {
-                equality(left, right).or_else(|| equality(right, left))
-            }
-            ExprKind::Any(Comparison::Equal, column, values) => equality(column, values),
-            _ => None,
-        };
-        if let Some((position, values)) = next {
-            memory.add(values.iter().map(Value::size_bytes).sum())?;
-            found.push((position, values));
-        }
-    }
-    Ok(found)
 }
 
 /// The plan for the newest rows of another one, beginning with the oldest of them. Without `_updated`, the primary key
