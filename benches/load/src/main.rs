@@ -99,9 +99,12 @@ struct Arguments {
     /// Start a server and a cluster of three, and measure transfers, and updates under a live aggregate and a view
     #[arg(long, conflicts_with_all = ["cluster", "shards", "floor", "idle"], group = "beside_postgres")]
     transactions: bool,
-    /// Start servers, and measure reads under row rules, writes under the changefeeds of many users, and tokens
+    /// Start servers, and measure reads under row rules, and tokens
     #[arg(long, conflicts_with_all = ["cluster", "shards", "floor", "idle"], group = "beside_postgres")]
     rules: bool,
+    /// Start servers, and measure writes under the changefeeds of many users, and under a reader that pauses
+    #[arg(long, conflicts_with_all = ["cluster", "shards", "floor", "idle", "beside_postgres", "beside_redis"])]
+    changefeeds: bool,
     /// Start servers, and measure the ports for Redis and FluxionDB clients with 50 connections. --run selects among get,
     /// pipeline, set, incr, script, publish, cluster, ins and qry; --documents is the number of keys
     #[arg(long, conflicts_with_all = ["cluster", "shards", "floor", "idle", "beside_postgres", "json"], group = "beside_redis")]
@@ -113,7 +116,7 @@ struct Arguments {
     /// Compare these with Redis: the program, which is started with `appendfsync always` in a temporary folder
     #[arg(long, value_name = "PATH", requires = "beside_redis")]
     redis_server: Option<PathBuf>,
-    /// Number of users with a changefeed, for --rules; of idle listeners for --tree, which pushes to a hundredth as many
+    /// Number of users with a changefeed, for --changefeeds; of idle listeners for --tree, which pushes to a hundredth as many
     #[arg(long, value_name = "USERS", default_value_t = 100_000)]
     feeds: u64,
     /// Compare these with a running PostgreSQL, through `psql` and `pgbench`: the parameters of a connection
@@ -174,7 +177,10 @@ fn measure(arguments: &Arguments) -> Result<(), LoadError> {
         return transactions::compare(&plan, postgres.as_ref());
     }
     if arguments.rules {
-        return rules::compare(&plan, arguments.feeds.max(1), postgres.as_ref());
+        return rules::compare(&plan, postgres.as_ref());
+    }
+    if arguments.changefeeds {
+        return rules::compare_feeds(&plan, arguments.feeds.max(1));
     }
     if arguments.keys {
         return keys::compare(&plan, arguments.redis_server.as_deref(), &arguments.run);

@@ -1,4 +1,4 @@
-//! Writes under the changefeeds of many users. Each write reaches the feed of its note's author.
+//! Writes under the changefeeds of many users. Each write reaches the feed of its note's author, by a rule or by a filter.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -41,11 +41,20 @@ struct Counts {
     is_over: AtomicBool,
 }
 
+/// The query of the feed that has the notes of a user.
+type FeedQuery = fn(u64) -> Vec<u8>;
+
+fn by_rule(user: u64) -> Vec<u8> {
+    notes().changes().start_with(&[("auth", Term::object(&[("uid", uid(user).as_str().into())]))])
+}
+
+fn by_filter(user: u64) -> Vec<u8> {
+    notes().filter(Term::object(&[("author", uid(user).as_str().into())])).changes().start()
+}
+
 /// Opens the feeds of some users, each with a request for its next changes.
-fn open_feeds(server: &Notes, users: Range<u64>) -> Result<Connection, LoadError> {
+fn open_feeds(server: &Notes, users: Range<u64>, query: FeedQuery) -> Result<Connection, LoadError> {
     let mut connection = Connection::open(&server.options())?;
-    let query =
-        |user| notes().changes().start_with(&[("auth", Term::object(&[("uid", uid(user).as_str().into())]))]);
     for first in users.clone().step_by(FEEDS_PER_STEP as usize) {
         let step = first..users.end.min(first + FEEDS_PER_STEP);
         let tokens: Vec<Token> = step.map(|user| connection.send(&query(user))).collect::<Result<_, _>>()?;
@@ -73,12 +82,12 @@ fn count_changes(mut connection: Connection, counts: &Counts) -> Result<(), Load
 }
 
 impl Followed {
-    fn start(notes: u64, users: u64) -> Result<Self, LoadError> {
+    fn start(notes: u64, users: u64, query: FeedQuery) -> Result<Self, LoadError> {
         let (server, counts) = (Notes::start(notes, users)?, Arc::<Counts>::default());
         let resident_bytes = || server.processes.as_ref().and_then(Processes::resident_bytes).unwrap_or(0);
         let (before, mut readers) = (resident_bytes(), Vec::new());
         for first in (0..users).step_by(FEEDS_PER_CONNECTION as usize) {
-            let connection = open_feeds(&server, first..users.min(first + FEEDS_PER_CONNECTION))?;
+            let connection = open_feeds(&server, first..users.min(first + FEEDS_PER_CONNECTION), query)?;
             let counts = Arc::clone(&counts);
             readers.push(thread::spawn(move || count_changes(connection, &counts)));
         }
@@ -116,8 +125,14 @@ impl Followed {
 }
 
 pub(super) fn compare(plan: &Plan, users: u64) -> Result<(), LoadError> {
-    let (many, one) = (Followed::start(users, users)?, Followed::start(users, 1)?);
-    let name = format!("feeds of {users} users");
+    compare_feeds(plan, users, "rules", by_rule)?;
+    compare_feeds(plan, users, "filters", by_filter)
+}
+
+fn compare_feeds(plan: &Plan, users: u64, kind: &str, query: FeedQuery) -> Result<(), LoadError> {
+    let many = Followed::start(users, users, query)?;
+    let one = Followed::start(users, 1, query)?;
+    let name = format!("feeds with the {kind} of {users} users");
     print_comparison(
         "write",
         &[(&name, &|| many.updates(plan)), ("feed of one user", &|| one.updates(plan))],

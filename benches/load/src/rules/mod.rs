@@ -1,6 +1,7 @@
-//! Measures what row rules and tokens cost, beside the same work without them and in PostgreSQL.
+//! Measures what row rules, tokens and changefeeds cost, beside the same work without them and in PostgreSQL.
 
 mod feeds;
+mod paused_reader;
 mod reads;
 mod tokens;
 
@@ -95,10 +96,20 @@ fn print_comparison(work: &str, cases: &[Case<'_>]) -> Result<(), LoadError> {
     Ok(())
 }
 
-/// Starts servers, and prints the costs. `feeds` is the number of users with a changefeed.
-pub fn compare(plan: &Plan, feeds: u64, postgres: Option<&Postgres>) -> Result<(), LoadError> {
+fn print_heading() {
     println!("{:<52}{:>14}{:>12}{:>14}", "work", "operations/s", "CPU µs/op", "first / this");
+}
+
+/// Starts servers, and prints the costs of rules in reads, and of tokens.
+pub fn compare(plan: &Plan, postgres: Option<&Postgres>) -> Result<(), LoadError> {
+    print_heading();
     reads::compare(plan, postgres)?;
-    feeds::compare(plan, feeds)?;
     tokens::compare(plan)
+}
+
+/// Starts servers, and prints the costs of changefeeds. `users` is the number of users who have one.
+pub fn compare_feeds(plan: &Plan, users: u64) -> Result<(), LoadError> {
+    print_heading();
+    feeds::compare(plan, users)?;
+    paused_reader::measure(plan.documents)
 }
