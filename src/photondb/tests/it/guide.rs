@@ -221,6 +221,11 @@ fn time_series() {
 }
 
 #[test]
+fn changefeeds() {
+    assert!(read(&page("changefeeds.md")) >= 3);
+}
+
+#[test]
 fn live_results() {
     assert!(read(&page("live.md")) >= 3);
 }

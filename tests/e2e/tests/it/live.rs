@@ -171,7 +171,17 @@ fn a_join_is_a_live_query_over_http() {
 
 #[test]
 fn the_dashboard_of_the_guide_works() {
-    let guide = std::fs::read_to_string(workspace_root().join("docs/guide/live.md")).expect("a page");
+    check_python_example("docs/guide/live.md");
+}
+
+#[test]
+fn the_reconnecting_reader_of_the_guide_works() {
+    check_python_example("docs/guide/changefeeds.md");
+}
+
+/// Runs the program of a page. It must print the comments at the ends of its lines.
+fn check_python_example(page: &str) {
+    let guide = std::fs::read_to_string(workspace_root().join(page)).expect("a page");
     let example = guide.split("```").find_map(|part| part.strip_prefix("python\n")).expect("an example");
     let folder = tempfile::tempdir().expect("a folder");
     let server = Server::start(folder.path()).expect("it starts");
