@@ -233,12 +233,10 @@ pub trait FeedDelivery: Send + Sync {
             let mut rows = Vec::new();
             self.deliver(row, &mut rows).ok().map(|()| rows)
         };
-        let message = notice.get("error");
-        let rows = convert(notice).filter(|rows| !rows.is_empty()).ok_or_else(changes_lost)?;
+        let rows = convert(notice.clone()).filter(|rows| !rows.is_empty()).ok_or_else(changes_lost)?;
 
         // A mapping may give the notice a form of its own. One that ignores it has the same result for an empty row.
-        let keeps_message = rows.iter().any(|row| row.get("error") == message);
-        if !keeps_message && convert(Datum::Object(Default::default())).as_ref() == Some(&rows) {
+        if !rows.contains(&notice) && convert(Datum::Object(Default::default())).as_ref() == Some(&rows) {
             return Err(changes_lost());
         }
 
