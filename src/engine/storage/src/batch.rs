@@ -177,7 +177,9 @@ impl Batch {
                 Some(OperationRef::Put { tree, key, .. } | OperationRef::Delete { tree, key }) => {
                     places.push((tree, head(key), key, start..operations.at));
                 }
-                Some(OperationRef::DropTree { .. }) => return,
+                Some(OperationRef::DropTree { .. } | OperationRef::Push { .. } | OperationRef::Malformed) => {
+                    return;
+                }
                 None => break,
             }
         }
@@ -200,6 +202,7 @@ impl Batch {
         OperationRefs::new(&self.encoded).any(|operation| match operation {
             OperationRef::Put { tree, .. } | OperationRef::Delete { tree, .. } => tree == wanted,
             OperationRef::DropTree { tree } => tree == wanted,
+            OperationRef::Push { .. } | OperationRef::Malformed => not_in_batch(),
         })
     }
 
@@ -208,6 +211,7 @@ impl Batch {
         OperationRefs::new(&self.encoded).filter_map(|operation| match operation {
             OperationRef::Put { tree, key, .. } | OperationRef::Delete { tree, key } => Some((tree, key)),
             OperationRef::DropTree { .. } => None,
+            OperationRef::Push { .. } | OperationRef::Malformed => not_in_batch(),
         })
     }
 
@@ -264,32 +268,32 @@ impl Batch {
         // Some callers add an operation.
         let mut batch = Self::with_capacity(encoded.len() + ADDED_BYTES);
         let mut pushed = Vec::new();
-        let mut rest = &encoded[..];
-        while let Some(kind) = rest.first() {
-            if *kind == PUSH {
-                pushed.push(pushes::take(&mut rest)?);
-                continue;
-            }
-            let mut operations = OperationRefs::new(rest);
-            for operation in operations.by_ref() {
-                batch.operations += 1;
-                match operation {
-                    OperationRef::Put { key, value, .. } => {
-                        batch.key_bytes_max = batch.key_bytes_max.max(key.len());
-                        batch.value_bytes_max = batch.value_bytes_max.max(value.len());
-                    }
-                    OperationRef::Delete { key, .. } => {
-                        batch.key_bytes_max = batch.key_bytes_max.max(key.len())
-                    }
-                    // Pushes are applied last, so those of an earlier batch would create the tree again.
-                    OperationRef::DropTree { tree } => pushed.retain(|(other, _)| *other != tree),
+        let mut operations = OperationRefs::new(encoded);
+
+        // The operations between two pushes are copied in one piece.
+        let mut uncopied = 0..0;
+        while let Some(operation) = operations.next() {
+            match operation {
+                OperationRef::Put { key, value, .. } => {
+                    batch.key_bytes_max = batch.key_bytes_max.max(key.len());
+                    batch.value_bytes_max = batch.value_bytes_max.max(value.len());
                 }
+                OperationRef::Delete { key, .. } => batch.key_bytes_max = batch.key_bytes_max.max(key.len()),
+                // Pushes are applied last, so those of an earlier batch would create the tree again.
+                OperationRef::DropTree { tree } => pushed.retain(|(other, _)| *other != tree),
+                OperationRef::Push { tree, value } => {
+                    pushed.push((tree, value));
+                    batch.encoded.extend_from_slice(encoded.get(uncopied)?);
+                    uncopied = operations.at..operations.at;
+                    continue;
+                }
+                OperationRef::Malformed => return None,
             }
-            if operations.broken {
-                return None;
-            }
-            batch.encoded.extend_from_slice(rest.split_off(..operations.at)?);
+            batch.operations += 1;
+            uncopied.end = operations.at;
         }
+        batch.encoded.extend_from_slice(encoded.get(uncopied)?);
+
         for (tree, value) in pushed {
             batch.push(tree, value);
         }
@@ -302,12 +306,11 @@ impl Batch {
 pub struct Operations {
     encoded: Bytes,
     at: usize,
-    broken: bool,
 }
 
 impl Operations {
-    pub(crate) fn new(encoded: Bytes) -> Self {
-        Self { encoded, at: 0, broken: false }
+    fn new(encoded: Bytes) -> Self {
+        Self { encoded, at: 0 }
     }
 }
 
@@ -315,10 +318,10 @@ impl Iterator for Operations {
     type Item = Operation;
 
     fn next(&mut self) -> Option<Operation> {
-        let Self { encoded, at, broken } = self;
-        let mut operations = OperationRefs { encoded, at: *at, broken: *broken };
+        let Self { encoded, at } = self;
+        let mut operations = OperationRefs { encoded, at: *at };
         let operation = operations.next();
-        (*at, *broken) = (operations.at, operations.broken);
+        *at = operations.at;
         let owned = |bytes: &[u8]| encoded.slice_ref(bytes);
         Some(match operation? {
             OperationRef::Put { tree, key, value } => {
@@ -326,16 +329,44 @@ impl Iterator for Operations {
             }
             OperationRef::Delete { tree, key } => Operation::Delete { tree, key: owned(key) },
             OperationRef::DropTree { tree } => Operation::DropTree { tree },
+            OperationRef::Push { .. } | OperationRef::Malformed => not_in_batch(),
         })
     }
 }
 
-/// An [`Operation`] that borrows from the encoded batch.
+#[cold]
+pub(crate) fn not_in_batch() -> ! {
+    unreachable!("a batch has encoded or checked its own operations, and keeps its pushes apart")
+}
+
+/// The error of a record that cannot be applied as a whole.
+#[cold]
+pub(crate) fn malformed_record() -> StorageError {
+    StorageError::corrupt("a record of the log", 0, "it has an operation that cannot be applied")
+}
+
+/// A part of an encoded batch. Every byte belongs to one, so each reader has to decide about pushes and damage.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum OperationRef<'a> {
-    Put { tree: TreeId, key: &'a [u8], value: &'a [u8] },
-    Delete { tree: TreeId, key: &'a [u8] },
-    DropTree { tree: TreeId },
+    Put {
+        tree: TreeId,
+        key: &'a [u8],
+        value: &'a [u8],
+    },
+    Delete {
+        tree: TreeId,
+        key: &'a [u8],
+    },
+    DropTree {
+        tree: TreeId,
+    },
+    /// In concatenated batches, other operations may follow it.
+    Push {
+        tree: TreeId,
+        value: &'a [u8],
+    },
+    /// The rest of the record cannot be read.
+    Malformed,
 }
 
 /// Iterates over the operations of an encoded batch without touching its reference count.
@@ -343,12 +374,11 @@ pub(crate) enum OperationRef<'a> {
 pub(crate) struct OperationRefs<'a> {
     encoded: &'a [u8],
     at: usize,
-    broken: bool,
 }
 
 impl<'a> OperationRefs<'a> {
     pub(crate) fn new(encoded: &'a [u8]) -> Self {
-        Self { encoded, at: 0, broken: false }
+        Self { encoded, at: 0 }
     }
 
     #[inline(always)]
@@ -380,6 +410,10 @@ impl<'a> OperationRefs<'a> {
                 Some(OperationRef::Delete { tree, key: self.take(key_length)? })
             }
             DROP => Some(OperationRef::DropTree { tree }),
+            PUSH => {
+                let length = self.varint()?;
+                Some(OperationRef::Push { tree, value: self.take(length)? })
+            }
             _ => None,
         }
     }
@@ -389,12 +423,14 @@ impl<'a> Iterator for OperationRefs<'a> {
     type Item = OperationRef<'a>;
 
     fn next(&mut self) -> Option<OperationRef<'a>> {
-        if self.broken || self.encoded.get(self.at).is_none_or(|kind| *kind == PUSH) {
+        if self.at >= self.encoded.len() {
             return None;
         }
-        let operation = self.read();
-        self.broken = operation.is_none();
-        operation
+
+        self.read().or_else(|| {
+            self.at = self.encoded.len();
+            Some(OperationRef::Malformed)
+        })
     }
 }
 
@@ -410,6 +446,9 @@ fn head(key: &[u8]) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::state::State;
+    use crate::view::View;
+    use crate::{Engine, MemoryEngine};
 
     #[test]
     fn batches_round_trip() {
@@ -465,5 +504,22 @@ mod tests {
         let mut batch = Batch::new();
         batch.put(TreeId(1), vec![0; KEY_BYTES_MAX + 1], b"");
         assert!(matches!(batch.seal(), Err(StorageError::KeyTooLarge { .. })));
+    }
+
+    #[test]
+    fn a_record_is_applied_whole_or_fails() {
+        let mut batch = Batch::new();
+        batch.put(TreeId(20), b"key", b"value");
+        let put = batch.clone().seal().unwrap();
+        batch.push(TreeId(21), b"without a number");
+
+        let empty = View::behind(MemoryEngine::new().snapshot().as_ref());
+        let apply = |record: Bytes| State::fork(&empty).apply(empty.position, &record);
+        assert!(apply(put.clone()).is_ok());
+        assert!(matches!(apply(batch.seal().unwrap()), Err(StorageError::Corrupt { .. })));
+        for end in 1..put.len() {
+            let cut = [put.clone(), put.slice(..end)].concat();
+            assert!(matches!(apply(cut.into()), Err(StorageError::Corrupt { .. })));
+        }
     }
 }

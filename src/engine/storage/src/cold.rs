@@ -241,8 +241,8 @@ pub(crate) fn fetch(
     Ok(values)
 }
 
-/// An encoded batch without cold stubs and their bookkeeping. `None` if it has neither. Reshapings and their stubs stay,
-/// because they change values.
+/// An encoded batch without cold stubs and their bookkeeping. `None` if it has neither, or is malformed. Reshapings
+/// and their stubs stay, because they change values.
 pub fn without_cold_stubs(record: &[u8]) -> Option<Batch> {
     let mut trees = Vec::new();
     for operation in OperationRefs::new(record) {
@@ -267,6 +267,9 @@ pub fn without_cold_stubs(record: &[u8]) -> Option<Batch> {
             OperationRef::Put { tree, key, value } => batch.put(tree, key, value),
             OperationRef::Delete { tree, key } => batch.delete(tree, key),
             OperationRef::DropTree { tree } => batch.drop_tree(tree),
+            OperationRef::Push { tree, value } => batch.push(tree, value),
+            // The caller keeps the whole record, so that the damage is not hidden.
+            OperationRef::Malformed => return None,
         }
     }
     Some(batch)

@@ -7,7 +7,7 @@ use std::sync::{Arc, LazyLock, OnceLock};
 use bytes::Bytes;
 use photondb_base::{LogPosition, TreeId};
 
-use crate::batch::{Batch, OperationRef, OperationRefs};
+use crate::batch::{Batch, OperationRef, OperationRefs, not_in_batch};
 use crate::cursor::Cursor;
 use crate::engine::{Engine, Snapshot};
 use crate::error::StorageError;
@@ -105,7 +105,13 @@ impl Fork {
             Some(complete) => (complete.clone(), Vec::new(), 0),
             None => (old.trees.clone(), old.recent.clone(), old.recent_operations),
         };
-        recent.push(batch.seal()?);
+
+        // Pushes get their keys only when the transaction commits.
+        let pushes_start = batch.pushes_start();
+        let mut record = batch.seal()?;
+        record.truncate(pushes_start.unwrap_or(record.len()));
+        recent.push(record);
+
         let (base, reads, position) = (old.base.clone(), old.reads.clone(), next_position());
         let (recent_operations, complete) = (before + operations, OnceLock::new());
         // Releases the old version, so that nodes which only it has used are changed in place.
@@ -172,6 +178,7 @@ impl Version {
                 }
                 OperationRef::Delete { tree, key } => (tree == wanted_tree && key == wanted).then_some(None),
                 OperationRef::DropTree { tree } => (tree == wanted_tree).then_some(None),
+                OperationRef::Push { .. } | OperationRef::Malformed => not_in_batch(),
             };
             OperationRefs::new(record).filter_map(change).last()
         })

@@ -6,7 +6,7 @@
 use bytes::Bytes;
 use photondb_base::{TreeId, varint};
 
-use crate::batch::Batch;
+use crate::batch::{Batch, OperationRef, OperationRefs, malformed_record};
 use crate::engine::Snapshot;
 use crate::error::StorageError;
 use crate::range::{Direction, KeyRange};
@@ -34,23 +34,14 @@ pub(crate) fn encode(tree: TreeId, value: &[u8], out: &mut Vec<u8>) {
     out.extend_from_slice(value);
 }
 
-/// Removes the first push from `encoded`. `None` at the end, or if it is malformed.
-pub(crate) fn take<'a>(encoded: &mut &'a [u8]) -> Option<(TreeId, &'a [u8])> {
-    let rest = encoded.strip_prefix(&[PUSH])?;
-    let (tree, tree_bytes) = varint::read(rest).ok()?;
-    let (length, length_bytes) = varint::read(rest.get(tree_bytes..)?).ok()?;
-    let (value, rest) = rest.get(tree_bytes + length_bytes..)?.split_at_checked(length.try_into().ok()?)?;
-    *encoded = rest;
-    Some((TreeId(tree), value))
-}
-
 /// A sealed batch with puts in place of its pushes, which begin at `start`. `newest` must have all earlier batches.
 #[inline(never)]
 pub(crate) fn numbered(record: &[u8], start: usize, newest: &dyn Snapshot) -> Result<Bytes, StorageError> {
-    let (others, mut pushes) = record.split_at(start);
+    let (others, pushes) = record.split_at(start);
     let mut batch = Batch::continuing(others, record.len() + KEY_BYTES * 4);
     let mut ends: Vec<(TreeId, u64)> = Vec::new();
-    while let Some((tree, value)) = take(&mut pushes) {
+    for operation in OperationRefs::new(pushes) {
+        let OperationRef::Push { tree, value } = operation else { return Err(malformed_record()) };
         let last = match ends.iter().rposition(|(known, _)| *known == tree) {
             Some(position) => ends.swap_remove(position).1,
             None => last_pushed(newest, tree)?,

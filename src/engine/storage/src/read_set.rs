@@ -236,7 +236,7 @@ impl ReadSet {
         Ok(true)
     }
 
-    /// Whether an encoded batch writes to something that was read.
+    /// Whether a sealed batch, or several that were concatenated, may write to something that was read.
     pub fn is_changed_by(&self, record: &[u8]) -> bool {
         // A flush changes no value.
         let rest = || without_cold_stubs(record)?.seal().ok();
@@ -249,6 +249,9 @@ impl ReadSet {
                 self.contains(tree, key)
             }
             OperationRef::DropTree { tree } => self.trees.contains_key(&tree),
+            // Its key is not known yet.
+            OperationRef::Push { tree, .. } => self.trees.contains_key(&tree),
+            OperationRef::Malformed => true,
         })
     }
 

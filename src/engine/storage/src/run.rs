@@ -30,11 +30,11 @@ impl<'r, 'o> Run<'r, 'o> {
             OperationRef::Put { tree, key, .. } => {
                 *tree == wanted && *key > last && end.is_none_or(|end| *key < end)
             }
-            OperationRef::Delete { .. } | OperationRef::DropTree { .. } => false,
+            _ => false,
         };
         match self.operations.next_if(is_near)? {
             OperationRef::Put { key, value, .. } => Some((key, self.record.slice_ref(value))),
-            OperationRef::Delete { .. } | OperationRef::DropTree { .. } => None,
+            _ => None,
         }
     }
 }

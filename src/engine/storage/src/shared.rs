@@ -10,7 +10,7 @@ use parking_lot::{Condvar, Mutex};
 use photondb_base::{LogPosition, inline_budget};
 
 use crate::background::Control;
-use crate::batch::{Batch, OperationRef, OperationRefs};
+use crate::batch::{Batch, OperationRef, OperationRefs, malformed_record};
 use crate::cache_budget::CacheBudget;
 use crate::checkpoint::Checkpointer;
 use crate::compaction::Usage;
@@ -208,6 +208,9 @@ impl Shared {
                 OperationRef::DropTree { tree } => {
                     view.find(&view.catalog, &tree_key(tree))?;
                 }
+                // Finding the number of a push loads its pages.
+                OperationRef::Push { .. } => {}
+                OperationRef::Malformed => return Err(malformed_record()),
             }
         }
         Ok(())

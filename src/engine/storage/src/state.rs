@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 use bytes::Bytes;
 use photondb_base::{LogPosition, TreeId};
 
-use crate::batch::{OperationRef, OperationRefs};
+use crate::batch::{OperationRef, OperationRefs, malformed_record};
 use crate::cold::{COLD_GENERATION, Generation};
 use crate::error::StorageError;
 use crate::held::{self, SweepGuard};
@@ -127,6 +127,8 @@ impl State {
                     COLD_GENERATION
                 }
                 OperationRef::Put { tree, .. } | OperationRef::Delete { tree, .. } => tree,
+                // Pushes become puts before they are logged.
+                OperationRef::Push { .. } | OperationRef::Malformed => return Err(malformed_record()),
             };
             // The root is looked up once for consecutive operations on the same tree.
             let mut current = Some(operation);
@@ -150,12 +152,12 @@ impl State {
                             OperationRef::Delete { key, .. } => {
                                 writer.delete(root, key)?;
                             }
-                            OperationRef::DropTree { .. } => {}
+                            _ => return Err(malformed_record()),
                         }
                         current = operations.next_if(|next| match next {
                             OperationRef::Put { tree: next, .. }
                             | OperationRef::Delete { tree: next, .. } => *next == tree,
-                            OperationRef::DropTree { .. } => false,
+                            _ => false,
                         });
                     }
                     Ok(())

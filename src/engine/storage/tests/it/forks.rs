@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_base::{Random, SeededRandom};
+use photondb_storage::cold::COLD_FILES;
 use photondb_storage::stub::stub_of;
 use photondb_storage::{
     Batch, Direction, Disk, DiskEngine, Engine, Fork, KeyRange, MemoryEngine, OpenOptions, SimulatedDisk,
@@ -172,5 +173,43 @@ fn large_read_sets_are_bounded_and_miss_nothing() {
         let mut batch = Batch::new();
         batch.delete(TREE, (number * 2).to_be_bytes());
         assert!(reads.is_changed_by(&batch.seal().unwrap()));
+    }
+}
+
+#[test]
+fn joined_batches_conflict_if_one_of_them_does() {
+    const LOG: TreeId = TreeId(21);
+    let random = SeededRandom::new(11);
+    let engine = MemoryEngine::new();
+    for round in 0..500 {
+        let fork = Fork::new(engine.snapshot());
+        let range = read(&random, fork.snapshot().as_ref(), &Model::new());
+        let reads_log = random.below(10) == 0;
+        if reads_log {
+            fork.snapshot().count(LOG, &KeyRange::all()).unwrap();
+        }
+
+        let mut joined = Vec::new();
+        let mut written = Model::new();
+        let mut has_push = false;
+        for _ in 0..1 + random.below(6) {
+            let mut batch = random_batch(&random, &mut Model::new(), 1 + random.below(10));
+            written.extend(batch.keys().map(|(_, key)| (Bytes::copy_from_slice(key), Bytes::new())));
+            for _ in 0..random.below(3) {
+                batch.push(LOG, b"change");
+                has_push = true;
+            }
+            // A record with a flush is read a second time.
+            if random.below(5) == 0 {
+                batch.delete(COLD_FILES, TREE.0.to_be_bytes());
+            }
+            joined.extend_from_slice(&batch.seal().unwrap());
+        }
+
+        let reads = fork.read_set();
+        let is_touched = !entries(&written, &range).is_empty() || reads_log && has_push;
+        assert_eq!(reads.is_changed_by(&joined), is_touched, "round {round}");
+        joined.pop();
+        assert!(reads.is_changed_by(&joined), "the cut record of round {round}");
     }
 }

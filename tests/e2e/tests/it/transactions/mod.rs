@@ -1,6 +1,7 @@
 //! Transactions are strictly serializable at all servers of a cluster, beside plain writes and index builds, with sharded and partitioned
 //! tables, and while leaders are killed.
 
+mod joined_batches;
 mod workload;
 
 use std::sync::atomic::Ordering;
