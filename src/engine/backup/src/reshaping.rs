@@ -1,5 +1,7 @@
 //! Restoring the records that have changed the fields of cold documents. A restored table has them in its tree.
 
+use std::collections::HashMap;
+
 use photondb_base::TreeId;
 use photondb_datum::Reshaping;
 use photondb_storage::cold::{COLD_FILES, reshapings};
@@ -13,16 +15,23 @@ pub(crate) fn with_documents(batch: Batch, engine: &dyn Engine) -> Result<Option
     if !batch.changes(COLD_FILES) {
         return Ok(Some(batch));
     }
-    let Some((reshaped, reshaping)) = batch.operations().find_map(reshaping_in) else { return Ok(None) };
+
+    // In a cluster, one record can join the batches of several tables.
+    let by_tree: HashMap<TreeId, Reshaping> = batch.operations().filter_map(reshaping_in).collect();
+    if by_tree.is_empty() {
+        return Ok(None);
+    }
+
     let snapshot = engine.snapshot();
     let mut restored = Batch::new();
     for operation in batch.into_operations() {
         match operation {
             Operation::Put { tree: COLD_FILES, .. } => {}
             Operation::Put { tree, key, value }
-                if tree == reshaped && is_stub(&value) && reshapings(&value).is_some() =>
+                if by_tree.contains_key(&tree) && is_stub(&value) && reshapings(&value).is_some() =>
             {
-                let document = snapshot.get(tree, &key)?.and_then(|old| reshaping.apply_packed(old));
+                let document =
+                    snapshot.get(tree, &key)?.and_then(|old| by_tree.get(&tree)?.apply_packed(old));
                 let Some(document) = document else { return Ok(None) };
                 restored.put(tree, key, document);
             }
