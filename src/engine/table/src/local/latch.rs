@@ -4,8 +4,10 @@ use std::hash::Hasher;
 use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
+use photondb_storage::StorageError;
 use rustc_hash::{FxHashSet, FxHasher};
 
+use super::contention::wait_for;
 use super::key_locks::{KeyLocks, LockedKeys};
 use crate::limits::LATCHES;
 
@@ -37,18 +39,21 @@ impl Latches {
     }
 
     /// Takes the latches of some keys. All writers take stripes in the same order, which prevents deadlocks.
-    pub(crate) fn lock<'a, K: AsRef<[u8]>>(&'a self, keys: impl Iterator<Item = K>) -> Held<'a> {
+    pub(crate) fn lock<'a, K: AsRef<[u8]>>(
+        &'a self,
+        keys: impl Iterator<Item = K>,
+    ) -> Result<Held<'a>, StorageError> {
         match self {
             Self::Striped(stripes) => {
                 let mut wanted = StripeSet::default();
                 keys.for_each(|key| wanted.insert(stripe_of(hash_of(key.as_ref()))));
                 let mut guards =
                     Vec::with_capacity(wanted.0.iter().map(|word| word.count_ones() as usize).sum());
-                wanted.for_each(|stripe| guards.push(stripes[stripe].lock()));
-                Held::Striped { _guards: guards }
+                wanted.lock(stripes, &mut guards)?;
+                Ok(Held::Striped { _guards: guards })
             }
             Self::Exact(locks) => {
-                Held::Exact { _keys: locks.lock(keys.map(|key| hash_of(key.as_ref())).collect()) }
+                Ok(Held::Exact { _keys: locks.lock(keys.map(|key| hash_of(key.as_ref())).collect()) })
             }
         }
     }
@@ -95,13 +100,13 @@ impl<'a> LatchSet<'a> {
     }
 
     /// Releases all latches, and waits for others.
-    pub(crate) fn replace(&mut self, hashes: impl Iterator<Item = u64>) {
+    pub(crate) fn replace(&mut self, hashes: impl Iterator<Item = u64>) -> Result<(), StorageError> {
         match self {
             Self::Striped { stripes, held, guards } => {
                 guards.clear();
                 *held = StripeSet::default();
                 hashes.for_each(|hash| held.insert(stripe_of(hash)));
-                held.for_each(|stripe| guards.push(stripes[stripe].lock()));
+                held.lock(stripes, guards)?;
             }
             Self::Exact { locks, held, guards } => {
                 guards.clear();
@@ -109,6 +114,7 @@ impl<'a> LatchSet<'a> {
                 guards.push(locks.lock(held.iter().copied().collect()));
             }
         }
+        Ok(())
     }
 }
 
@@ -125,14 +131,24 @@ impl StripeSet {
         self.0[stripe / 64] |= 1 << (stripe % 64);
     }
 
-    /// Calls `visit` for each latch, in ascending order.
-    fn for_each(&self, mut visit: impl FnMut(usize)) {
-        for (position, mut word) in self.0.into_iter().enumerate() {
+    /// Takes these latches in ascending order.
+    #[inline]
+    fn lock<'a>(
+        &self,
+        stripes: &'a [Mutex<()>],
+        guards: &mut Vec<MutexGuard<'a, ()>>,
+    ) -> Result<(), StorageError> {
+        for (position, mut word) in self.0.iter().copied().enumerate() {
             while word != 0 {
-                visit(position * 64 + word.trailing_zeros() as usize);
+                let latch = &stripes[position * 64 + word.trailing_zeros() as usize];
+                guards.push(match latch.try_lock() {
+                    Some(guard) => guard,
+                    None => wait_for(|time| latch.try_lock_for(time), || latch.lock())?,
+                });
                 word &= word - 1;
             }
         }
+        Ok(())
     }
 }
 

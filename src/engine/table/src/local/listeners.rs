@@ -8,6 +8,7 @@ use photondb_base::{IndexId, LogPosition};
 use photondb_datum::Datum;
 use photondb_storage::{Batch, Engine, StorageError};
 
+use super::contention::wait_for;
 use super::effect::Effect;
 use super::in_flight::InFlight;
 use super::snapshots::{LOG, to_read_snapshot};
@@ -77,8 +78,16 @@ impl Listeners {
         Self { list: RwLock::new(Vec::new()) }
     }
 
-    pub(crate) fn len(&self) -> usize {
-        self.list.read().iter().filter(|listener| !listener.has_ended()).count()
+    pub(crate) fn len(&self) -> Result<usize, StorageError> {
+        Ok(self.read()?.iter().filter(|listener| !listener.has_ended()).count())
+    }
+
+    #[inline]
+    fn read(&self) -> Result<RwLockReadGuard<'_, Vec<Listener>>, StorageError> {
+        match self.list.try_read() {
+            Some(list) => Ok(list),
+            None => wait_for(|time| self.list.try_read_for(time), || self.list.read()),
+        }
     }
 
     /// Holds back new subscribers, if there are none and that is possible without waiting.
@@ -88,15 +97,19 @@ impl Listeners {
 
     /// Takes the lock that a commit holds from its append until its changes are delivered.
     #[inline]
-    pub(crate) fn lock(&self) -> LockedListeners<'_> {
-        let shared = self.list.read();
+    pub(crate) fn lock(&self) -> Result<LockedListeners<'_>, StorageError> {
+        let shared = self.read()?;
         if shared.is_empty() {
-            return LockedListeners::None { _list: NoListeners { _list: shared } };
+            return Ok(LockedListeners::None { _list: NoListeners { _list: shared } });
         }
         drop(shared);
-        let mut list = self.list.write();
+
+        let mut list = match self.list.try_write() {
+            Some(list) => list,
+            None => wait_for(|time| self.list.try_write_for(time), || self.list.write())?,
+        };
         list.retain(|listener| !listener.has_ended());
-        LockedListeners::Some(ListenerList(list))
+        Ok(LockedListeners::Some(ListenerList(list)))
     }
 
     /// Appends a batch to the log and sends its changes to the subscribers.
@@ -107,7 +120,7 @@ impl Listeners {
         batch: Batch,
         effects: Vec<Effect>,
     ) -> Result<LogPosition, StorageError> {
-        let locked = self.lock();
+        let locked = self.lock()?;
         let position = engine.append(batch)?;
         locked.deliver(state, position, effects);
         Ok(position)
@@ -149,8 +162,8 @@ impl Listeners {
     }
 
     /// Waits until the commit that is under way has delivered its changes.
-    pub(crate) fn wait_for_delivery(&self) {
-        drop(self.list.read());
+    pub(crate) fn wait_for_delivery(&self) -> Result<(), StorageError> {
+        self.read().map(drop)
     }
 
     /// Reports to all subscribers that no changes will follow.
@@ -220,4 +233,22 @@ pub(super) fn index_values(
     let values =
         |document: Option<&Datum>| document.map_or(Ok(Vec::new()), |document| index.values(document));
     Some(IndexValues { index: index.id, old: values(old).ok()?, new: values(new).ok()? })
+}
+
+#[cfg(test)]
+mod tests {
+    use photondb_base::inline_budget::{InlineBudget, OverBudget, run_inline};
+
+    use super::*;
+
+    #[test]
+    fn inline_work_does_not_wait_for_a_long_delivery() {
+        let listeners = Listeners::new();
+        let commit = || run_inline(InlineBudget { rows_max: 1, bytes_max: 1 }, || listeners.lock().is_ok());
+
+        let delivery = listeners.list.write();
+        assert_eq!(commit(), Err(OverBudget));
+        drop(delivery);
+        assert_eq!(commit(), Ok(true));
+    }
 }

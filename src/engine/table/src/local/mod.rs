@@ -7,6 +7,7 @@ mod census;
 mod change_log;
 mod check;
 mod cold;
+mod contention;
 mod declared;
 mod documents;
 mod effect;
@@ -407,7 +408,7 @@ impl Shards for LocalShards {
         // Changes are applied and delivered under these locks. Holding two of them could deadlock with a commit.
         drop(self.following.as_ref().map(Mutex::lock));
         for table in others.iter().chain([&table]) {
-            self.table(*table)?.listeners.wait_for_delivery();
+            self.table(*table)?.listeners.wait_for_delivery()?;
         }
         self.pinned_and_delivered(snapshot, &[others, &[table]].concat())
     }
@@ -517,7 +518,7 @@ impl Shards for LocalShards {
             },
             rows_read: table.rows_read.load(Ordering::Relaxed),
             rows_written: table.rows_written.load(Ordering::Relaxed),
-            subscribers: table.listeners.len() as u64,
+            subscribers: table.listeners.len()? as u64,
         })
     }
 

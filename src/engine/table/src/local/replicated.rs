@@ -61,7 +61,7 @@ impl LocalShards {
         // New subscribers wait, so that they receive exactly the changes after their snapshots.
         let mut following = self.following.as_ref().map(Mutex::lock);
         if let Some(watched) = &mut following {
-            watched.retain(|table| table.listeners.len() > 0);
+            watched.retain(|table| !matches!(table.listeners.len(), Ok(0)));
         }
         let watched = following.iter().flat_map(|watched| watched.iter().cloned());
         let mut affected: Vec<Affected> = watched

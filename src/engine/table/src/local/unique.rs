@@ -81,9 +81,9 @@ impl<'a> ValueLatches<'a> {
     }
 
     /// Releases all latches and waits for those of some values. Everything must be committed.
-    pub(crate) fn wait(&mut self, values: &[ValueHash]) {
+    pub(crate) fn wait(&mut self, values: &[ValueHash]) -> Result<(), TableError> {
         self.committed();
-        self.held.replace(values.iter().map(|value| value.0));
+        Ok(self.held.replace(values.iter().map(|value| value.0))?)
     }
 
     /// Records values whose documents change with the next commit.

@@ -264,8 +264,9 @@ impl<'a> Writer<'a> {
                 table.gate.enter()
             }
         };
-        let _owner = quota.map(|quota| table.quota_latches().lock([quota.owner()].into_iter()));
-        let _latches = table.latches.lock(keys());
+        let _owner =
+            quota.map(|quota| table.quota_latches().lock([quota.owner()].into_iter())).transpose()?;
+        let _latches = table.latches.lock(keys())?;
         self.rows(tasks)
     }
 
@@ -397,7 +398,7 @@ impl<'a> Writer<'a> {
         let latched = pending.latch_claims();
         if latched == Latched::Busy {
             self.commit(pending)?;
-            pending.wait_for_claims();
+            pending.wait_for_claims()?;
         }
         if let Some(transaction) = self.transaction.filter(|_| pending.state.layout.partitions.is_some()) {
             pending.forget_snapshot();

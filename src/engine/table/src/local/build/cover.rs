@@ -22,7 +22,7 @@ impl Build<'_> {
         let (engine, table, index) = (self.builder.engine(), self.table, self.index);
         let _shared = table.gate.enter();
         self.check_wanted()?;
-        let _latches = table.latches.lock(keys.iter());
+        let _latches = table.latches.lock(keys.iter())?;
         let values = index.unique.then(|| ValueLatches::new(table.value_latches()));
         let mut cover = Cover {
             engine,
@@ -93,7 +93,7 @@ impl Cover<'_> {
         if latched == Latched::Busy {
             self.commit()?;
             if let Some(values) = &mut self.values {
-                values.wait(&self.scratch.claims);
+                values.wait(&self.scratch.claims)?;
             }
         }
         if latched != Latched::Before {

@@ -106,7 +106,7 @@ impl Mover<'_> {
         let table = &self.table.0;
         let engine = self.files.engine;
         let _shared = table.gate.enter();
-        let _latches = table.latches.lock(keys.clone());
+        let _latches = table.latches.lock(keys.clone())?;
         table.check_open()?;
         let mut lookup = engine.snapshot().lookup(self.files.ledger.0);
         let stored = keys.map(|key| lookup.get(key)).collect::<Result<_, _>>()?;

@@ -208,15 +208,15 @@ pub(super) fn store(
     for (table, changes) in tables.iter().zip(&*changes) {
         // The latches exclude other writers that have read one of the documents, values or quotas, and not appended yet.
         let keys = || changes.effects.iter().map(|effect| &effect.key);
-        let owners = quotas.get(&table.id).map(|owners| table.quota_latches().lock(owners.iter()));
-        let latches = table.latches.lock(keys());
+        let owners =
+            quotas.get(&table.id).map(|owners| table.quota_latches().lock(owners.iter())).transpose()?;
+        let latches = table.latches.lock(keys())?;
         let mut claims = Vec::new();
         notes.push(changes.add_to(&mut batch, &mut claims, engine)?);
-        let values = (!claims.is_empty()).then(|| {
-            let mut values = ValueLatches::new(table.value_latches());
-            values.wait(&claims);
-            values
-        });
+        let mut values = None;
+        if !claims.is_empty() {
+            values.insert(ValueLatches::new(table.value_latches())).wait(&claims)?;
+        }
         held.push((owners, latches, values));
     }
     let effects = || changes.iter().flat_map(|changes| &changes.effects);
@@ -238,7 +238,7 @@ pub(super) fn store(
     if durability == Durability::Hard {
         batch.expect_sync();
     }
-    let subscribers: Vec<_> = tables.iter().map(|table| table.listeners.lock()).collect();
+    let subscribers: Vec<_> = tables.iter().map(|table| table.listeners.lock()).collect::<Result<_, _>>()?;
     let Some(position) = engine.append_if(batch, reads)? else { return Ok(None) };
     for ((changes, subscribers), committed) in changes.iter_mut().zip(&subscribers).zip(notes) {
         subscribers.deliver(&changes.state, position, std::mem::take(&mut changes.effects));

@@ -123,10 +123,11 @@ impl<'a> Pending<'a> {
         self.values.as_mut().map_or(Latched::Before, |values| values.take(&self.scratch.claims))
     }
 
-    pub(super) fn wait_for_claims(&mut self) {
+    pub(super) fn wait_for_claims(&mut self) -> Result<(), TableError> {
         if let Some(values) = &mut self.values {
-            values.wait(&self.scratch.claims);
+            values.wait(&self.scratch.claims)?;
         }
+        Ok(())
     }
 
     /// Whether the rows so far should be committed before the next one.

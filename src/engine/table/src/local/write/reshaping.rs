@@ -193,7 +193,7 @@ impl Pass<'_> {
         }
         let engine = self.shards.engine();
         let _shared = table.gate.enter();
-        let _latches = table.latches.lock(keys.iter());
+        let _latches = table.latches.lock(keys.iter())?;
         table.check_open()?;
         let state = table.state();
         let snapshot = engine.snapshot();
@@ -271,7 +271,7 @@ impl Pass<'_> {
             touched.put(&mut batch, snapshot, (engine.applied(), number))?;
         }
         // No subscriber may be added between this decision and the commit.
-        let listeners = table.listeners.lock();
+        let listeners = table.listeners.lock()?;
         let mut is_incomplete = false;
         if listeners.has_any() && effects.is_empty() {
             match self.effects(snapshot.as_ref(), state, stubs) {

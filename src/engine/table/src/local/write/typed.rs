@@ -69,7 +69,7 @@ impl Writer<'_> {
     /// The other servers are asked once for each write.
     #[inline(never)]
     fn lacks_subscribers(&mut self) -> Result<bool, TableError> {
-        if self.table.listeners.len() > 0 {
+        if self.table.listeners.len()? > 0 {
             return Ok(false);
         }
         if !self.engine.is_replicated() {
