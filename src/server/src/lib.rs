@@ -34,6 +34,7 @@ mod error;
 pub mod handles;
 mod history;
 pub mod issues;
+mod job_control;
 mod jobs;
 mod known_queries;
 pub mod limits;

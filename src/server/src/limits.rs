@@ -28,6 +28,8 @@ pub const SHORT_READ_BYTES_MAX: usize = 16 * 1024;
 /// much more than the number of processors, because some queries wait, for example for an index
 /// build or an HTTP request.
 pub const WORKERS_MAX: usize = 256;
+/// Number of further workers, with which an operator can log in and end jobs while all others are busy.
+pub const RESERVED_WORKERS: usize = 8;
 /// Time after which an idle worker thread ends.
 pub const WORKER_IDLE_MAX: Duration = Duration::from_secs(10);
 /// Default of the maximum number of connections of all protocols.

@@ -13,7 +13,7 @@ use photondb_base::Cancel;
 use photondb_base::inline_budget::run_inline;
 use photondb_catalog::Principal;
 use photondb_exec::{
-    Answer, BatchLimits, Executor, Failure, MemoryUse, Request, RestrictedLimits, ResultStream,
+    Answer, BatchLimits, Executor, Failure, MemoryUse, Priority, Request, RestrictedLimits, ResultStream,
 };
 use photondb_reql::{Bindings, Query, ReqlError, StartQuery, decode_query};
 use photondb_storage::{Acknowledgement, StagedWrite};
@@ -23,6 +23,7 @@ use crate::admission::Admitted;
 use crate::auth::SessionLease;
 use crate::context::Context;
 use crate::database::OpenDatabase;
+use crate::job_control::{is_job_control, with_priority};
 use crate::known_queries::{self, KnownQuery};
 use crate::limits::{INLINE_BUDGET, INLINE_QUERY_BYTES_MAX};
 use crate::metrics::{ProtocolMetrics, QueryKind};
@@ -157,6 +158,18 @@ impl QueryRunner {
         self.context.on_worker(&self.principal, self.restricted_limits(), work).await
     }
 
+    /// The same with a priority. Restricted clients cannot use the reserved workers.
+    pub async fn on_worker_with<T: Send + 'static>(
+        &self,
+        priority: Priority,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, ReqlError> {
+        if priority == Priority::Urgent && self.restricted_limits().is_none() {
+            return Box::pin(self.context.workers.run_urgent(work)).await;
+        }
+        self.on_worker(work).await
+    }
+
     /// Prepares the rest of a result to be kept as a cursor. Fails if the client is restricted, and has too many.
     pub fn keep_cursor(&self, stream: Box<dyn ResultStream>) -> Result<Box<dyn ResultStream>, ReqlError> {
         match self.restricted_limits() {
@@ -212,6 +225,12 @@ impl QueryRunner {
         admitted: Admitted,
         respond: impl FnOnce(Answer) -> Result<T, Failure> + Send + 'static,
     ) -> Result<T, Failure> {
+        let priority = match &query {
+            ReadyQuery::Long(query) if is_job_control(&query.ast) => Priority::Urgent,
+            _ => Priority::Normal,
+        };
+        let respond = move |answer| respond(with_priority(answer, priority));
+
         let memory = Arc::<MemoryUse>::default();
         let principal = self.principal.clone();
         let cancel = cancel.clone();
@@ -227,7 +246,7 @@ impl QueryRunner {
             }
             result
         };
-        self.on_worker(work).await.unwrap_or_else(failure)
+        self.on_worker_with(priority, work).await.unwrap_or_else(failure)
     }
 
     /// Adds a finished query to the metrics.

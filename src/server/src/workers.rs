@@ -15,21 +15,26 @@ use parking_lot::{Condvar, Mutex};
 use photondb_base::limits::THREAD_STACK_BYTES;
 use photondb_reql::ReqlError;
 use tokio::runtime::Handle;
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
-use crate::limits::WORKER_IDLE_MAX;
+use crate::limits::{RESERVED_WORKERS, WORKER_IDLE_MAX};
 
 /// The worker threads.
 #[derive(Clone, Debug)]
 pub struct Workers {
     permits: Arc<Semaphore>,
+    reserve: Arc<Semaphore>,
     threads: Arc<Threads>,
 }
 
 impl Workers {
     /// Creates a pool that runs at most `workers_max` tasks at the same time.
     pub fn new(workers_max: usize) -> Self {
-        Self { permits: Arc::new(Semaphore::new(workers_max)), threads: Arc::default() }
+        Self {
+            permits: Arc::new(Semaphore::new(workers_max)),
+            reserve: Arc::new(Semaphore::new(RESERVED_WORKERS)),
+            threads: Arc::default(),
+        }
     }
 
     /// Runs `work` on a worker. It runs to its end even if the future is dropped.
@@ -39,6 +44,27 @@ impl Workers {
         F: FnOnce() -> T + Send + 'static,
     {
         let permit = Arc::clone(&self.permits).acquire_owned().await.map_err(|_| stopping())?;
+        self.start(permit, work).await.map_err(|_| stopping())?
+    }
+
+    /// Like [`Workers::run`], but uses the reserve if all workers are busy. The work must not wait for queries.
+    pub async fn run_urgent<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, ReqlError> {
+        let permit = tokio::select! {
+            biased;
+            permit = Arc::clone(&self.permits).acquire_owned() => permit,
+            permit = Arc::clone(&self.reserve).acquire_owned() => permit,
+        };
+        self.start(permit.map_err(|_| stopping())?, work).await.map_err(|_| stopping())?
+    }
+
+    fn start<T: Send + 'static>(
+        &self,
+        permit: OwnedSemaphorePermit,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> oneshot::Receiver<Result<T, ReqlError>> {
         let (sender, outcome) = oneshot::channel();
         let (runtime, threads) = (Handle::current(), Arc::clone(&self.threads));
         self.threads.submit(Box::new(move || {
@@ -50,7 +76,7 @@ impl Workers {
             drop(permit);
             drop(sender.send(outcome));
         }));
-        outcome.await.map_err(|_| stopping())?
+        outcome
     }
 
     /// Starts work at once, even beyond the limit. The caller must have a limit of its own.

@@ -94,7 +94,7 @@ impl Answer {
     ) -> Result<Response, HttpError> {
         let bytes: usize = self.rows.iter().map(Datum::packed_bytes).sum();
         let text = if bytes > INLINE_ANSWER_BYTES_MAX {
-            context.workers.run(move || self.write(began, form)).await??
+            context.workers.run_urgent(move || self.write(began, form)).await??
         } else {
             self.write(began, form)?
         };

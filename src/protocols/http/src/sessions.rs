@@ -143,7 +143,7 @@ impl Sessions {
             };
             cookies.into_iter().filter_map(entry).collect()
         };
-        self.server.context.workers.run(read).await.unwrap_or_default()
+        self.server.context.workers.run_urgent(read).await.unwrap_or_default()
     }
 
     /// Ends the sessions of a request's cookies. Without a leader, other servers learn of it when there is one again.

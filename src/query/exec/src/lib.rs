@@ -95,8 +95,8 @@ pub use photondb_plan::feed_filter::{Condition, DocumentField, FieldBound};
 pub use photondb_plan::read::{Narrowing, Parallelism};
 pub use prepared::PreparedQuery;
 pub use request::{
-    Answer, Failure, Outcome, Request, ResultStream, Script, ScriptFunction, ScriptLimits, Scripts, Services,
-    SystemTables, SystemWrite, has_written, system_table_id,
+    Answer, Failure, Outcome, Priority, Request, ResultStream, Script, ScriptFunction, ScriptLimits, Scripts,
+    Services, SystemTables, SystemWrite, has_written, system_table_id,
 };
 pub use restricted::{RestrictedLimits, client_network, limit_error};
 pub use rules::{LookedUpTable, RuleInputs, UsedNames, check_rules};

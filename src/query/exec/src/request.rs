@@ -188,6 +188,20 @@ pub trait ResultStream: Send {
     fn follows_writes(&self) -> bool {
         false
     }
+
+    /// How urgently its batches need a thread.
+    fn priority(&self) -> Priority {
+        Priority::Normal
+    }
+}
+
+/// How urgently a query needs a thread.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Priority {
+    /// It waits while all threads are busy.
+    Normal,
+    /// It lists or ends the queries that keep them busy.
+    Urgent,
 }
 
 /// Runs the JavaScript of `r.js`. Injected, because a JavaScript engine is a large dependency.

@@ -188,7 +188,7 @@ async fn watch(context: &Arc<Context>) -> Result<(), TokenRefusal> {
         let database = backend.feed_database().ok_or("The server is starting.")?;
         revocations.watch(&database).map_err(|error| error.to_string())
     };
-    context.workers.run(subscribe).await.map_err(unavailable)?.map_err(TokenRefusal::Unavailable)
+    context.workers.run_urgent(subscribe).await.map_err(unavailable)?.map_err(TokenRefusal::Unavailable)
 }
 
 async fn read_claim(context: &Arc<Context>, presented: Presented<'_>) -> Result<Claim, TokenRefusal> {

@@ -70,7 +70,11 @@ impl AuthStore {
             return Ok(None);
         };
         let read = move || database.sources.shards.get(table, &key, ReadMode::Single, None);
-        self.context()?.workers.run(read).await?.map_err(|error| ReqlError::op_failed(error.to_string()))
+        self.context()?
+            .workers
+            .run_urgent(read)
+            .await?
+            .map_err(|error| ReqlError::op_failed(error.to_string()))
     }
 
     /// Runs a query in the database `photondb_auth`, and returns its whole result. `function` is the text of a function

@@ -64,7 +64,7 @@ impl LocalCursor {
         };
         let (limits, cancel) = (self.limits, self.cancel_on_drop.0.clone());
         let has_written = stream.follows_writes();
-        let pulled = self.runner.on_worker(move || {
+        let pulled = self.runner.on_worker_with(stream.priority(), move || {
             let mut rows = Vec::new();
             let more = limits.pull(stream.as_mut(), &cancel, &mut rows)?;
             Ok::<_, ReqlError>((RowBatch { rows, more }, stream))

@@ -187,7 +187,7 @@ impl Logins {
         };
         let fingerprint = credentials.fingerprint();
         let password = password.to_owned();
-        let right = self.workers.run(move || match exists {
+        let right = self.workers.run_urgent(move || match exists {
             true => credentials.verify(&password),
             false => {
                 // The response time must not reveal that the user does not exist.

@@ -3,6 +3,7 @@
 mod administration;
 mod alerts;
 mod backup;
+mod busy_workers;
 mod change_log;
 mod cluster_reads;
 mod cluster_redis;

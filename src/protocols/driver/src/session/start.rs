@@ -240,7 +240,7 @@ impl Session {
         let has_written = stream.follows_writes();
         let pulled = self
             .runner
-            .on_worker(move || {
+            .on_worker_with(stream.priority(), move || {
                 let mut batch = Vec::new();
                 let more = limits.pull(stream.as_mut(), &cancel, &mut batch)?;
                 let answer = write_batch(token, &batch, more, &[], None)?;
