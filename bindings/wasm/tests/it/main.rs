@@ -95,13 +95,20 @@ fn a_failed_transaction_reaches_no_feed() {
 }
 
 #[test]
+fn a_feed_continues_with_a_join() {
+    let database = &mut filled();
+    database.run(FEED, "r.table('t').changes()('new_val').eqJoin('u', r.table('t'))('right')('n')", "", "{}");
+    database.send(FEED, CONTINUE);
+    assert_eq!(rows(&database.run(0, "r.table('t').insert({u: 5})", "", "{}")[1]), parse("[2]"));
+}
+
+#[test]
 fn what_needs_a_server_is_refused() {
     let database = &mut filled();
     for query in [
         "r.js('1')",
         "r.http('127.0.0.1').default(1)",
-        "r.table('t').changes().eqJoin('id', r.table('t'))",
-        "r.table('t').changes().offsetsOf(1)",
+        "r.table('t').changes().isEmpty()",
         "r.table('t').config().update({cold: {}})",
         "r.db('rethinkdb').table('users')",
     ] {

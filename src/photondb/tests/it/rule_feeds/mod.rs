@@ -2,6 +2,7 @@
 
 mod costs;
 mod endings;
+mod joined;
 mod model;
 
 use std::time::Duration;
@@ -152,10 +153,6 @@ fn each_user_has_a_limited_number_of_feeds() {
     let _other_user = feed(&app.bob, "NOTES.changes()");
     drop(first);
     feed(&app.ann, "NOTES.get(1).changes()");
-    assert!(
-        refusal(&app.bob, "NOTES.changes().fold(0, (a, b) => a, {emit: (a, b, c) => [b]})")
-            .contains("is not available to restricted users")
-    );
 }
 
 #[test]

@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use photondb_base::Cancel;
 use photondb_base::limits::BATCH_BYTES_MAX;
 use photondb_plan::feed::{FeedRow, FeedStream};
 use photondb_reql::{ReqlError, final_error};
@@ -74,6 +75,8 @@ pub(super) struct OpenFeed {
     rows_max: usize,
     notes: Vec<ResponseNote>,
     state: Mutex<FeedState>,
+    /// Stops a worker that is reading the feed.
+    cancel: Cancel,
     _counted: Counted,
 }
 
@@ -125,6 +128,7 @@ impl FeedDispatcher {
     /// Removes a feed. Returns the number of its unanswered requests.
     pub(super) fn remove(&self, token: Token) -> Option<usize> {
         let feed = self.feeds.lock().remove(&token)?;
+        feed.cancel.cancel();
         let mut state = feed.state.lock();
         let stream = state.stream.take();
         let requests = std::mem::take(&mut state.requests);
@@ -199,10 +203,16 @@ impl FeedDispatcher {
 }
 
 impl OpenFeed {
-    fn new(token: Token, rows_max: usize, stream: Box<dyn FeedStream>, counted: Counted) -> Self {
+    fn new(
+        token: Token,
+        rows_max: usize,
+        stream: Box<dyn FeedStream>,
+        cancel: Cancel,
+        counted: Counted,
+    ) -> Self {
         let (rows_max, notes) = (rows_max.min(FEED_BATCH_ROWS_MAX), notes(stream.as_ref()));
         let state = FeedState { stream: Some(stream), requests: 0, ended: false, failed: None, due: None };
-        Self { token, rows_max, notes, state: Mutex::new(state), _counted: counted }
+        Self { token, rows_max, notes, state: Mutex::new(state), cancel, _counted: counted }
     }
 
     fn budget(&self) -> Budget {
@@ -239,10 +249,12 @@ impl Session {
         token: Token,
         rows_max: usize,
         mut stream: Box<dyn FeedStream>,
+        cancel: Cancel,
     ) {
         let ready = Arc::clone(&self.dispatcher.ready);
         stream.on_ready(Arc::new(move || ready.add(token)));
-        let feed = Arc::new(OpenFeed::new(token, rows_max, stream, self.runner.metrics.feeds.enter()));
+        let feed =
+            Arc::new(OpenFeed::new(token, rows_max, stream, cancel, self.runner.metrics.feeds.enter()));
         self.dispatcher.feeds.lock().insert(token, feed);
         if self.dispatcher.is_closed() {
             self.dispatcher.close();

@@ -98,7 +98,7 @@ impl Session {
                 let answer = started.map_err(|failure| failure.error).and_then(|started| {
                     if let Rest::Feed(feed) = started.rest {
                         self.check_cursors()?;
-                        self.open_feed(token, limits.rows_max(), feed);
+                        self.open_feed(token, limits.rows_max(), feed, Cancel::default());
                     }
                     Ok(started.answer)
                 });
@@ -221,7 +221,7 @@ impl Session {
 
     /// Registers the query as a feed.
     fn become_feed(self: &Arc<Self>, query: &Arc<OpenQuery>, feed: Box<dyn FeedStream>) {
-        self.open_feed(query.token, query.limits.rows_max(), feed);
+        self.open_feed(query.token, query.limits.rows_max(), feed, query.cancel.clone());
         self.forget(query);
         if query.is_stopped() {
             // The query was cancelled before the feed was registered.

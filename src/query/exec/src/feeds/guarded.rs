@@ -79,6 +79,13 @@ impl FeedRights {
         let counted =
             limits.map(|limits| guards.counts.add(&query.principal, tables.len(), limits.feeds_max));
         let counted = counted.transpose()?;
+        Ok(Some(Self { counted, ..Self::watch_uncounted(env, tables)? }))
+    }
+
+    /// The same for tables that do not count among the user's feeds.
+    pub(super) fn watch_uncounted(env: &Environment, tables: &[FeedTable]) -> Result<Self> {
+        let query = env.query()?;
+        let guards = &env.options.feed_guards;
         let guarded = tables.iter().map(|table| GuardedTable {
             database: table.database,
             id: table.id,
@@ -89,7 +96,7 @@ impl FeedRights {
         let dependencies = Dependencies::watch(env, &guard, tables)?;
         // The rights may have changed since the query was checked.
         drop(guard.check(query.catalog().as_ref()));
-        Ok(Some(Self { guard, dependencies, counted }))
+        Ok(Self { guard, dependencies, counted: None })
     }
 
     /// Sets the callback for a change of the rights.

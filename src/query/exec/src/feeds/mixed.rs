@@ -10,17 +10,25 @@ use photondb_table::Budget;
 
 use crate::environment::Environment;
 use crate::sequence::RowStream;
+use crate::transaction::StatementAllowance;
 
 /// Finite streams, and feeds after them.
 pub(crate) struct MixedFeed {
     env: Arc<Environment>,
     streams: VecDeque<Box<dyn RowStream>>,
+    /// For all finite streams together.
+    allowance: StatementAllowance,
     feeds: VecDeque<Box<dyn FeedStream>>,
 }
 
 impl MixedFeed {
     pub(crate) fn new(env: Arc<Environment>) -> Self {
-        Self { env, streams: VecDeque::new(), feeds: VecDeque::new() }
+        Self {
+            allowance: StatementAllowance::of(&env),
+            env,
+            streams: VecDeque::new(),
+            feeds: VecDeque::new(),
+        }
     }
 
     pub(crate) fn push_stream(&mut self, stream: Box<dyn RowStream>) {
@@ -66,7 +74,8 @@ impl FeedStream for MixedFeed {
         let start = out.len();
         while let Some(stream) = self.streams.front_mut() {
             let mut rows = Vec::new();
-            let more = self.env.check_cancelled().and_then(|()| stream.next_batch(budget, &mut rows));
+            let read = || self.env.check_cancelled().and_then(|()| stream.next_batch(budget, &mut rows));
+            let more = self.allowance.spend(read)?;
             out.extend(rows.into_iter().map(FeedRow::Own));
             if !more.map_err(|error| error.into_reql(&self.env.ast))? {
                 self.streams.pop_front();

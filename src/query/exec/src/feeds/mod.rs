@@ -6,11 +6,12 @@ mod filter;
 mod guard;
 mod guarded;
 mod identity;
+mod joined;
 mod mixed;
 mod quota;
+mod read_rights;
 mod rows;
 pub(crate) mod since;
-mod threaded;
 mod window;
 
 use std::sync::Arc;
@@ -28,11 +29,11 @@ pub use guard::NeededColumns;
 pub(crate) use guard::{FeedGuards, KnownDefinition};
 pub(crate) use guarded::{FeedRights, FeedTable, GuardedFeed};
 pub(crate) use identity::{SharedQuery, is_feed};
-pub(crate) use rows::FeedRows;
+pub(crate) use rows::{FeedInput, FeedRows};
 
 use delivery::StageDelivery;
+use joined::JoinedFeed;
 use mixed::MixedFeed;
-use threaded::ThreadedFeed;
 use window::FeedWindow;
 
 /// Opens a sequence that is based on changefeeds, with the stages and limits after `changes()`.
@@ -45,7 +46,7 @@ pub(crate) fn open(env: &Arc<Environment>, sequence: Sequence) -> Result<Box<dyn
         Sequence { source: Source::Union(inputs, Interleave::No), stages, .. } => {
             (open_union(env, inputs)?, 0, None, stages)
         }
-        other => return Ok(Box::new(ThreadedFeed::open(env, other)?)),
+        other => return Ok(Box::new(JoinedFeed::open(env, other)?)),
     };
     if stages.is_empty() && skip == 0 && take.is_none() {
         return Ok(inner);

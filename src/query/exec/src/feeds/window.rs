@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use photondb_plan::feed::{FeedDelivery, FeedKind, FeedRow, FeedStream, Wake};
+use photondb_plan::feed::{FeedDelivery, FeedKind, FeedRow, FeedStream, Wake, changes_lost};
 use photondb_reql::ReqlError;
 use photondb_table::Budget;
 
@@ -36,6 +36,9 @@ impl FeedWindow {
 
     fn pass(&mut self, row: FeedRow, out: &mut Vec<FeedRow>) -> Result<(), ReqlError> {
         if self.skip > 0 {
+            if row.is_notice() {
+                return Err(changes_lost());
+            }
             self.skip -= 1;
             return Ok(());
         }
@@ -48,6 +51,10 @@ impl FeedWindow {
             out.push(row);
             return Ok(());
         };
+        if row.is_notice() {
+            return delivery.deliver_notice(row.into_datum(), out);
+        }
+
         let mut produced = Vec::new();
         delivery.deliver(row.into_datum(), &mut produced)?;
         out.extend(produced.into_iter().map(FeedRow::Own));

@@ -33,10 +33,11 @@ pub(crate) enum Purpose {
     Terms,
     Transaction,
     Plugins,
+    Feeds,
 }
 
 impl Purpose {
-    const ALL: [Self; 11] = [
+    const ALL: [Self; 12] = [
         Self::Values,
         Self::Rows,
         Self::Sort,
@@ -48,6 +49,7 @@ impl Purpose {
         Self::Terms,
         Self::Transaction,
         Self::Plugins,
+        Self::Feeds,
     ];
 
     /// The name in messages.
@@ -63,6 +65,7 @@ impl Purpose {
             Self::Changes => "changes to return",
             Self::Terms => "the terms of the query",
             Self::Plugins => "plugins",
+            Self::Feeds => "a changefeed with a join or a fold",
             Self::Transaction => "the changes and queries of the transaction",
         }
     }

@@ -8,6 +8,7 @@ use photondb_table::Budget;
 
 use crate::environment::Environment;
 use crate::error::Result;
+use crate::feeds::FeedInput;
 use crate::function::Function;
 use crate::sequence::batch::Batch;
 use crate::sequence::open::RowStream;
@@ -78,6 +79,10 @@ impl RowStream for ConcatStream {
             }
         }
         Ok(true)
+    }
+
+    fn take_feeds(&mut self, inputs: &mut Vec<FeedInput>) {
+        self.outer.take_feeds(inputs);
     }
 }
 

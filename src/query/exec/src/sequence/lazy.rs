@@ -9,6 +9,7 @@ use photondb_table::Budget;
 
 use crate::environment::Environment;
 use crate::error::{EvalError, Result};
+use crate::feeds::FeedInput;
 use crate::sequence::Sequence;
 use crate::sequence::open::RowStream;
 
@@ -75,5 +76,11 @@ impl RowStream for LazyStream {
 
     fn feed(&self) -> Option<FeedKind> {
         self.feed
+    }
+
+    fn take_feeds(&mut self, inputs: &mut Vec<FeedInput>) {
+        if let State::Open(stream) = &mut self.state {
+            stream.take_feeds(inputs);
+        }
     }
 }

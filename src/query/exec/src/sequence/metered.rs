@@ -8,6 +8,7 @@ use photondb_table::Budget;
 
 use crate::environment::Environment;
 use crate::error::Result;
+use crate::feeds::FeedInput;
 use crate::profile::{Profiler, SequenceMeter};
 use crate::sequence::open::RowStream;
 use crate::sequence::{Sequence, Source, Stage, Terminal};
@@ -127,5 +128,9 @@ impl RowStream for MeteredStream {
             Some(meter) => meter.batch(surplus, |surplus| self.stream.skip(env, count, surplus)),
             None => self.stream.skip(env, count, surplus),
         }
+    }
+
+    fn take_feeds(&mut self, inputs: &mut Vec<FeedInput>) {
+        self.stream.take_feeds(inputs);
     }
 }

@@ -13,7 +13,7 @@ use photondb_table::{Budget, Program, ReadOp};
 use crate::environment::{Environment, Observer};
 use crate::error::{EvalError, Result};
 use crate::explain::Expected;
-use crate::feeds::FeedRows;
+use crate::feeds::{FeedInput, FeedRows};
 use crate::memory::{Purpose, Reservation};
 use crate::sequence::concat::ConcatStream;
 use crate::sequence::groups;
@@ -24,7 +24,9 @@ use crate::sequence::parallel;
 use crate::sequence::read::TableSource;
 use crate::sequence::refined::open_refined;
 use crate::sequence::row_detacher::Density;
-use crate::sequence::sources::{Interleave, ItemsStream, RangeStream, UnionStream, WindowStream, ZipStream};
+use crate::sequence::sources::{
+    Interleave, ItemsStream, MergedFeeds, RangeStream, UnionStream, WindowStream, ZipStream,
+};
 use crate::sequence::streams::{PipelineStream, ProgramStream, TableStream};
 use crate::sequence::system_rows::system_rows;
 use crate::sequence::terminal::{Partial, Terminal, TerminalAnswer};
@@ -42,6 +44,10 @@ pub(crate) trait RowStream: Send {
     fn feed(&self) -> Option<FeedKind> {
         None
     }
+
+    /// Takes over the changefeeds on which the rows are based. Reading then fails instead of waiting for a change. Streams
+    /// that wrap a feed must forward this, and must be able to continue after such a failure in a batch of one row.
+    fn take_feeds(&mut self, _inputs: &mut Vec<FeedInput>) {}
 
     /// Skips rows. Returns how many were skipped, which is fewer than `count` at the end. If the
     /// last skipped batch contains further rows, they are added to `surplus` and must be used next.
@@ -345,6 +351,7 @@ impl Sequence {
         let (density, groups_max) = (self.density(), self.groups_max(env));
         let by_index = self.uses_index_values();
         let of_table = matches!(self.source, Source::Table(_));
+        let is_feed = self.is_feed();
         let bare = self.stages.is_empty() && terminal.is_none() && output == Output::Rows;
         let pipeline = Arc::new(Pipeline {
             env: Arc::clone(env),
@@ -380,18 +387,24 @@ impl Sequence {
                 Box::new(ItemsStream::new(items))
             }
             Source::Range(start, end) => Box::new(RangeStream::new(start, end)),
+            // Rows that are not read cause no error.
+            Source::Window { take: Some(0), .. } => Box::new(ItemsStream::new(Array::empty())),
+            source @ (Source::Window { .. } | Source::Union(_, Interleave::No)) if is_feed => {
+                Box::new(FeedRows::open(env, Self::new(source, false, self.site))?)
+            }
             Source::Union(inputs, interleave) => {
                 let inputs =
                     inputs.into_iter().map(|input| input.open_step(env)).collect::<Result<Vec<_>>>()?;
                 match interleave {
                     Interleave::No => Box::new(UnionStream::new(inputs)),
+                    Interleave::By(order) if is_feed => {
+                        Box::new(MergedFeeds::new(Arc::clone(env), inputs, order))
+                    }
                     Interleave::By(order) => {
                         Box::new(Interleaved::new(Arc::clone(env), inputs, order, self.site))
                     }
                 }
             }
-            // Rows that are not read cause no error.
-            Source::Window { take: Some(0), .. } => Box::new(ItemsStream::new(Array::empty())),
             Source::Window { mut inner, skip, take } => {
                 let rows_max = take.map(|take| skip.saturating_add(take));
                 let needed = self.rows_needed.map(|rows| rows.saturating_add(skip));
@@ -405,7 +418,7 @@ impl Sequence {
                 Box::new(ZipStream::new(Arc::clone(env), inputs, function))
             }
             Source::Stream(stream) => stream,
-            Source::Feed(plans) => Box::new(FeedRows::open(env, plans, Vec::new())?),
+            source @ Source::Feed(_) => Box::new(FeedRows::open(env, Self::new(source, false, self.site))?),
         };
         if bare {
             return Ok(source);

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use photondb_datum::{Array, Datum};
-use photondb_plan::feed::FeedKind;
 use photondb_table::Budget;
 
 use crate::environment::Environment;
 use crate::error::{EvalError, Result};
+use crate::feeds::FeedInput;
 use crate::function::Function;
 use crate::sequence::batch::Batch;
 use crate::sequence::open::RowStream;
@@ -151,6 +151,40 @@ impl RowStream for MergeStream {
     }
 }
 
+/// Merges sorted streams with changefeeds among them. It reads no row ahead, so it can be interrupted.
+pub(crate) struct MergedFeeds {
+    merged: MergeStream,
+    last: Option<Datum>,
+}
+
+impl MergedFeeds {
+    pub(crate) fn new(env: Arc<Environment>, inputs: Vec<Box<dyn RowStream>>, order: Arc<OrderKeys>) -> Self {
+        Self { merged: MergeStream::new(env, inputs, order), last: None }
+    }
+}
+
+impl RowStream for MergedFeeds {
+    fn next_batch(&mut self, budget: &Budget, out: &mut Vec<Datum>) -> Result<bool> {
+        let mut rows = Vec::new();
+        let more = self.merged.next_batch(budget, &mut rows)?;
+        for row in rows {
+            if let Some(last) = self.last.replace(row.clone())
+                && self.merged.order.compare(&self.merged.env, &row, &last)?.is_lt()
+            {
+                return Err(EvalError::logic(
+                    "The streams given as arguments are not ordered by given ordering.",
+                ));
+            }
+            out.push(row);
+        }
+        Ok(more)
+    }
+
+    fn take_feeds(&mut self, inputs: &mut Vec<FeedInput>) {
+        self.merged.inputs.iter_mut().for_each(|input| input.stream.take_feeds(inputs));
+    }
+}
+
 /// A stream with a buffer, in which the next row can be examined.
 struct Peekable {
     stream: Box<dyn RowStream>,
@@ -175,12 +209,6 @@ impl Peekable {
         }
         Ok(self.buffer.get(self.position).cloned())
     }
-
-    fn next(&mut self, budget: &Budget) -> Result<Option<Datum>> {
-        let row = self.peek(budget)?;
-        self.position += 1;
-        Ok(row)
-    }
 }
 
 /// Skips rows at the start, and optionally limits their number.
@@ -203,10 +231,6 @@ impl WindowStream {
 }
 
 impl RowStream for WindowStream {
-    fn feed(&self) -> Option<FeedKind> {
-        self.inner.feed()
-    }
-
     fn next_batch(&mut self, budget: &Budget, out: &mut Vec<Datum>) -> Result<bool> {
         if self.take == Some(0) {
             return Ok(false);
@@ -275,7 +299,7 @@ impl RowStream for ZipStream {
         while !batch.is_full(out) {
             row.clear();
             for input in &mut self.inputs {
-                match input.next(budget)? {
+                match input.peek(budget)? {
                     Some(item) => row.push(item),
                     None => return Ok(false),
                 }
@@ -283,8 +307,15 @@ impl RowStream for ZipStream {
             if row.is_empty() {
                 return Err(EvalError::logic("Cannot map over zero sequences."));
             }
+
+            // Only now, because a changefeed among the inputs may have interrupted the loop above.
+            self.inputs.iter_mut().for_each(|input| input.position += 1);
             out.push(self.function.datum(&self.env, &row)?);
         }
         Ok(true)
+    }
+
+    fn take_feeds(&mut self, inputs: &mut Vec<FeedInput>) {
+        self.inputs.iter_mut().for_each(|input| input.stream.take_feeds(inputs));
     }
 }

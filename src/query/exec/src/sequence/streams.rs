@@ -9,6 +9,7 @@ use photondb_table::{Budget, ShardStream};
 
 use crate::environment::Environment;
 use crate::error::Result;
+use crate::feeds::FeedInput;
 use crate::sequence::batch::Batch;
 use crate::sequence::machine::{Machine, Pipeline};
 use crate::sequence::open::RowStream;
@@ -99,5 +100,9 @@ impl RowStream for PipelineStream {
             self.machine.finish_into(out);
         }
         Ok(!self.ended)
+    }
+
+    fn take_feeds(&mut self, inputs: &mut Vec<FeedInput>) {
+        self.source.take_feeds(inputs);
     }
 }

@@ -17,6 +17,10 @@ use crate::value::TableRef;
 pub(crate) struct ReadTables(Mutex<SmallVec<[(TableId, bool); 2]>>);
 
 impl ReadTables {
+    pub(crate) fn ids(&self) -> Vec<TableId> {
+        self.0.lock().iter().map(|(id, _)| *id).collect()
+    }
+
     pub(super) fn add(&self, table: &TableRef) {
         let mut tables = self.0.lock();
         if !tables.contains(&(table.id, table.system)) {

@@ -11,6 +11,7 @@ use photondb_table::{Budget, Direction};
 use crate::environment::Environment;
 use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
+use crate::feeds::FeedInput;
 use crate::function::{Function, Shortcut, plural};
 use crate::memory::{Purpose, Reservation};
 use crate::sequence::{
@@ -242,6 +243,10 @@ impl RowStream for FoldStream {
 
     fn endless(&self) -> Option<TermId> {
         self.endless
+    }
+
+    fn take_feeds(&mut self, inputs: &mut Vec<FeedInput>) {
+        self.inner.take_feeds(inputs);
     }
 }
 

@@ -16,6 +16,7 @@ use crate::encoding::{Decoded, Decoder, Encoder, part};
 use crate::environment::Environment;
 use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
+use crate::feeds::FeedInput;
 use crate::function::{Function, NativeFunction, Shortcut, is_true};
 use crate::memory::{Purpose, Reservation};
 use crate::row_expression::truth;
@@ -127,6 +128,10 @@ impl RowStream for NestedLoopStream {
 
     fn endless(&self) -> Option<TermId> {
         self.left.endless()
+    }
+
+    fn take_feeds(&mut self, inputs: &mut Vec<FeedInput>) {
+        self.left.take_feeds(inputs);
     }
 }
 

@@ -14,6 +14,7 @@ use crate::encoding::{Encoder, part};
 use crate::environment::Environment;
 use crate::error::Result;
 use crate::evaluate::Invocation;
+use crate::feeds::FeedInput;
 use crate::function::{Function, NativeFunction};
 use crate::kernel::{Kernel, Operand, Truths};
 use crate::row_expression::{Answer, Comparison, Members};
@@ -237,5 +238,9 @@ impl RowStream for Offsets {
 
     fn feed(&self) -> Option<FeedKind> {
         self.rows.feed()
+    }
+
+    fn take_feeds(&mut self, inputs: &mut Vec<FeedInput>) {
+        self.rows.take_feeds(inputs);
     }
 }

@@ -222,6 +222,18 @@ impl StatementCaller {
 }
 
 impl StatementAllowance {
+    /// A new allowance, for work that a changefeed does after its query has returned.
+    pub(crate) fn of(env: &Environment) -> Self {
+        let allowance = env.query().ok().and_then(|query| {
+            Some(Allowance::new(
+                query.restricted_limits()?,
+                Arc::clone(&query.services.deadlines),
+                env.cancel.clone(),
+            ))
+        });
+        Self { allowance, cancel: env.cancel.clone() }
+    }
+
     /// Runs a part of the statement. Fails if that exceeds a limit.
     pub fn spend<T>(&mut self, work: impl FnOnce() -> T) -> Result<T> {
         let Some(allowance) = &mut self.allowance else { return Ok(self.cancel.scope(work)) };

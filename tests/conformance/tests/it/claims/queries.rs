@@ -56,13 +56,12 @@ fn terms_that_read_a_sequence_can_follow_a_feed() {
 }
 
 #[test]
-fn feeds_with_joins_are_limited() {
+fn feeds_with_joins_are_not_limited_by_threads() {
     let mut fixture = Fixture::start();
     let feed = "r.table('t').changes()('new_val').eqJoin('other', r.table('t'))";
-    for _ in 0..256 {
+    for _ in 0..300 {
         assert_eq!(fixture.first_response(feed, "{}").kind, kind::PARTIAL);
     }
-    fixture.assert_refused(feed, "Too many open changefeeds");
 }
 
 /// The page lists no difference for these feeds, so they are refused as in RethinkDB.

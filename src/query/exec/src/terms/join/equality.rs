@@ -12,7 +12,9 @@ use photondb_table::{Budget, Flow, KeysOp};
 use crate::environment::Environment;
 use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
+use crate::feeds::FeedInput;
 use crate::function::{Function, Shortcut};
+use crate::memory::{Purpose, Reservation};
 use crate::sequence::{INNER_BUDGET, RowStream, Sequence, Source, TableRead, TableSource};
 use crate::tables::Read;
 use crate::terms::table;
@@ -53,6 +55,7 @@ pub(crate) fn eq_join(call: &Invocation<'_>) -> Result<Value> {
         right: *read,
         rows: Vec::new(),
         matches: Matches::default(),
+        memory: Reservation::new(Purpose::Join),
     };
     call.answer_sequence(Sequence::new(Source::Stream(Box::new(stream)), eager, call.site))
 }
@@ -70,6 +73,8 @@ struct EqualityStream {
     /// Left rows that have a key.
     rows: Vec<Datum>,
     matches: Matches,
+    /// Counts the matches of a changefeed, which keeps them for as long as its reader pauses.
+    memory: Reservation,
 }
 
 /// The documents for some left rows, with the positions of these rows.
@@ -106,6 +111,9 @@ impl EqualityStream {
     /// Reads more left rows and looks up their keys.
     fn fill(&mut self, rows_max: usize) -> Result<()> {
         self.rows.clear();
+        self.matches = Matches::default();
+        self.memory = Reservation::new(Purpose::Join);
+
         let budget = Budget { rows_max, ..INNER_BUDGET };
         let mut rows = Vec::new();
         self.more = self.left.next_batch(&budget, &mut rows)?;
@@ -130,7 +138,7 @@ impl EqualityStream {
         failed.map_or(Ok(()), Err)
     }
 
-    fn look_up(&self, keys: Vec<Datum>) -> Result<Matches> {
+    fn look_up(&mut self, keys: Vec<Datum>) -> Result<Matches> {
         if keys.is_empty() {
             return Ok(Matches::default());
         }
@@ -152,6 +160,9 @@ impl EqualityStream {
         looked_up.map_err(|error| EvalError::of_read(error, index.is_some()))?;
         if too_many {
             return Ok(Matches::Streamed(MatchStream::new(op.keys)));
+        }
+        if self.left.feed().is_some() {
+            self.memory.grow(&self.env.memory, bytes)?;
         }
         if self.reversed {
             found.reverse();
@@ -192,6 +203,10 @@ impl RowStream for EqualityStream {
 
     fn endless(&self) -> Option<TermId> {
         self.left.endless()
+    }
+
+    fn take_feeds(&mut self, inputs: &mut Vec<FeedInput>) {
+        self.left.take_feeds(inputs);
     }
 }
 
