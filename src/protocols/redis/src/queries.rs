@@ -20,6 +20,11 @@ pub(crate) fn types_of_key(bucket: &Text, id: Datum) -> Result<ClientQuery, Reql
     ]);
     let document = term(TermType::GetField, [term(TermType::Var, [1.into()]), "new_val".into()]);
     let kind = term(TermType::Default, [term(TermType::GetField, [document, "type".into()]), "".into()]);
+
+    // The notice of lost changes must not look like a deleted key.
+    let change = term(TermType::Var, [1.into()]);
+    let kind =
+        term(TermType::Branch, [term(TermType::HasFields, [change.clone(), "error".into()]), change, kind]);
     start(term(TermType::Map, [changes, term(TermType::Func, [term(TermType::MakeArray, [1.into()]), kind])]))
 }
 
