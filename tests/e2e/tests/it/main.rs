@@ -24,6 +24,7 @@ mod full_disk;
 mod guarantees;
 mod hostile;
 mod http_guide;
+mod joined_feeds;
 mod kill;
 mod kubernetes;
 mod live;
