@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use photondb_base::TreeId;
 use photondb_storage::Snapshot;
-use photondb_table::{Evaluator, TableReport, check_table};
+use photondb_table::{Evaluator, TableLayout, TableReport, check_table};
 
+use crate::Table;
 use crate::catalog::FIRST_TREE;
 use crate::directory_record;
 use crate::error::CatalogError;
@@ -64,7 +65,13 @@ pub fn check(
             let mut report_progress = |documents| progress(CheckProgress { table: &name, documents });
             let found = match table.partitioning.home {
                 Some(_) => TableReport::default(),
-                None => check_table(snapshot, table.layout(), evaluator, &mut report_progress)?,
+                None => check_table(
+                    snapshot,
+                    table.layout(),
+                    &parents(&state, table),
+                    evaluator,
+                    &mut report_progress,
+                )?,
             };
             report.tables.push((name, found));
         }
@@ -75,6 +82,12 @@ pub fn check(
     let trees = snapshot.trees()?.into_iter().map(|(tree, _)| tree);
     report.trees_unowned = trees.filter(|tree| tree.0 >= FIRST_TREE && !owned.contains(tree)).collect();
     Ok(report)
+}
+
+/// The tables to which one refers, unless their documents are in partitions.
+fn parents(state: &State, table: &Table) -> Vec<TableLayout> {
+    let parents = table.declarations().foreign_keys.iter().filter_map(|key| state.table_by_id(key.table));
+    parents.filter(|parent| parent.partitioning.home.is_none()).map(|parent| parent.layout()).collect()
 }
 
 fn owned_trees(state: &State) -> HashSet<TreeId> {

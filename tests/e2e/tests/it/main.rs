@@ -31,6 +31,7 @@ mod live;
 mod memory;
 mod migrate;
 mod openapi;
+mod orphans;
 mod outcomes;
 mod packaging;
 mod partitions;

@@ -12,11 +12,13 @@ use photondb_storage::cold::ColdPlace;
 use photondb_storage::stub::{Fetcher, first_keys, is_shard_stub, is_stub};
 use photondb_storage::{Direction, KeyRange, Snapshot, StorageError};
 
+use super::declared::{dangling, has_stored_key};
 use super::effect::{Scratch, entries_for};
 use super::entry::FoundEntry;
 use super::outdated::{Versions, is_current, is_mixed, is_previous};
 use super::table::{OpenIndex, TableState};
 use super::unique::{duplicate, shown_key};
+use crate::declarations::{ForeignKey, key_value};
 use crate::error::{RowError, TableError};
 use crate::function::Evaluator;
 use crate::layout::TableLayout;
@@ -87,6 +89,13 @@ pub enum TableProblem {
         /// The error that a build of the index would report.
         error: RowError,
     },
+    /// A document whose foreign key refers to a missing one.
+    Orphan {
+        /// Its primary key.
+        key: String,
+        /// The error that a write of it would report.
+        error: RowError,
+    },
 }
 
 impl fmt::Display for TableProblem {
@@ -109,22 +118,33 @@ impl fmt::Display for TableProblem {
             ),
             Self::MalformedEntry { index } => write!(f, "index `{index}` has an entry that cannot be read"),
             Self::Duplicate { error } => write!(f, "{error}"),
+            Self::Orphan { key, error } => write!(f, "in the document with the primary key `{key}`: {error}"),
         }
     }
 }
 
 /// Checks a stored table. Calls `progress` from time to time with the number of documents read.
-/// Returns an error if the storage cannot be read.
+/// Foreign keys are checked if their tables are among `parents`. Returns an error if the storage cannot be read.
 pub fn check_table(
     snapshot: &Arc<dyn Snapshot>,
     layout: TableLayout,
+    parents: &[TableLayout],
     evaluator: &Arc<dyn Evaluator>,
     progress: &mut dyn FnMut(u64),
 ) -> Result<TableReport, TableError> {
-    let state = TableState::new(TableLayout { write_hook: None, ..layout }, evaluator);
+    let open = |layout| TableState::new(TableLayout { write_hook: None, ..layout }, evaluator);
+    let state = open(layout);
+    let foreign_keys = state.layout.declarations.iter().flat_map(|declared| &declared.current.foreign_keys);
+    let references = foreign_keys.filter_map(|key| {
+        let parent = parents.iter().find(|parent| parent.id == key.table)?;
+        Some((key, open(parent.clone())))
+    });
+    let references: Vec<_> = references.collect();
+
     let mut check = Check {
         snapshot,
         state: &state,
+        references: &references,
         scratch: Scratch::default(),
         report: TableReport::default(),
         has_stubs: false,
@@ -136,6 +156,8 @@ pub fn check_table(
 struct Check<'a> {
     snapshot: &'a Arc<dyn Snapshot>,
     state: &'a TableState,
+    /// The foreign keys with the tables that they refer to.
+    references: &'a [(&'a ForeignKey, TableState)],
     scratch: Scratch,
     report: TableReport,
     /// Whether other servers have some of the documents.
@@ -213,6 +235,20 @@ impl Check<'_> {
             }
             for checked in &mut *indexes {
                 checked.found += self.entries(checked.index, &key, &document)?;
+            }
+            self.parents(&key, &document)?;
+        }
+        Ok(())
+    }
+
+    /// Looks up the documents to which one refers.
+    fn parents(&mut self, key: &Bytes, document: &Datum) -> Result<(), TableError> {
+        for (foreign_key, parent) in self.references {
+            let Some(value) = key_value(document, &foreign_key.columns) else { continue };
+            if has_stored_key(self.snapshot.as_ref(), parent, &foreign_key.references, &value)? == Some(false)
+            {
+                let error = RowError::new(dangling(self.state.layout.id, foreign_key, Some(&value)).message);
+                self.problem(TableProblem::Orphan { key: shown_key(key), error });
             }
         }
         Ok(())

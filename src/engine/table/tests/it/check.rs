@@ -54,7 +54,7 @@ fn filled() -> Fixture {
 
 fn report(fixture: &Fixture, layout: TableLayout) -> TableReport {
     let evaluator: Arc<dyn Evaluator> = Arc::new(Functions);
-    check_table(&fixture.engine.snapshot(), layout, &evaluator, &mut |_| {}).unwrap()
+    check_table(&fixture.engine.snapshot(), layout, &[], &evaluator, &mut |_| {}).unwrap()
 }
 
 fn damage(fixture: &Fixture, edit: impl FnOnce(&mut Batch)) {

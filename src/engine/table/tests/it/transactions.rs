@@ -63,7 +63,7 @@ fn recovered_transfers(disk: SimulatedDisk) -> i32 {
             total += number(&account, "sum");
             entries += number(&account, "entries");
         }
-        assert!(check_table(&snapshot, layout, &evaluator, &mut |_| {}).unwrap().problems.is_empty());
+        assert!(check_table(&snapshot, layout, &[], &evaluator, &mut |_| {}).unwrap().problems.is_empty());
     }
     assert_eq!((total, entries % 2), (2 * ACCOUNTS * OPENING_SUM, 0));
     entries / 2

@@ -246,8 +246,9 @@ impl Table {
     /// Compares the entries of the index with the documents.
     pub fn check(&self) -> TableReport {
         let evaluator: Arc<dyn Evaluator> = self.functions.clone();
-        let report = check_table(&self.engine.snapshot(), Self::layout(Some(true)), &evaluator, &mut |_| {})
-            .expect("checked");
+        let report =
+            check_table(&self.engine.snapshot(), Self::layout(Some(true)), &[], &evaluator, &mut |_| {})
+                .expect("checked");
         assert_eq!(report.problem_count, 0, "{:?}", report.problems);
         report
     }

@@ -11,6 +11,7 @@ pub mod index;
 pub mod index_rebuild;
 pub mod jobs;
 pub mod moment;
+mod orphans;
 pub mod restore_backup;
 pub mod schema;
 mod search_index;

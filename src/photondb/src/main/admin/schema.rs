@@ -3,12 +3,14 @@
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use photondb_catalog::AUTH_DATABASE;
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_reql::{ErrorKind, Reason, TermType};
 use photondb_table::Declarations;
 
 use crate::admin::groups::{Partitioning, move_table};
+use crate::admin::orphans;
 use crate::admin::status::count_documents;
 use crate::command_error::{self, CommandError};
 use crate::confirm::Confirmation;
@@ -30,6 +32,8 @@ Examples:
   photondb table create --db shop orders
   photondb table list --db shop -o ndjson
   photondb table info shop.people
+  photondb table orphans
+      List the documents of all tables whose foreign keys refer to missing documents.
   photondb table partition shop.orders --shards 6
       Move a table of a cluster into six Raft groups, and wait for that. It stays in use.
   photondb table drop shop.people
@@ -109,6 +113,12 @@ enum TableVerb {
         /// Its name; its database is that of --db, or else `test`
         #[arg(value_name = "[DB.]TABLE")]
         table: TableArgument,
+    },
+    /// List the documents whose foreign keys refer to missing ones, and fail if there are any
+    Orphans {
+        /// The referring table; by default all tables of --db, or else of all databases
+        #[arg(value_name = "[DB.]TABLE")]
+        table: Option<TableArgument>,
     },
     /// Move a table of a cluster into Raft groups, one for each shard
     Partition {
@@ -214,8 +224,25 @@ fn work_on_tables(session: &mut Session, arguments: &TableArguments) -> Result<(
         TableVerb::Unpartition { table, no_wait } => {
             move_table(session, &db.table(table)?, None, *no_wait, *output)
         }
+        TableVerb::Orphans { table: Some(table) } => orphans::report(session, &[db.table(table)?], *output),
+        TableVerb::Orphans { table: None } => {
+            let tables = all_tables(session, db)?;
+            orphans::report(session, &tables, *output)
+        }
         TableVerb::Info { table } => print_info(session, &db.table(table)?, *output),
     }
+}
+
+/// The tables of the chosen database, or else of all.
+fn all_tables(session: &mut Session, db: &DatabaseOption) -> Result<Vec<TableName>, CommandError> {
+    let databases = if db.is_given() { vec![db.database(None)?.to_owned()] } else { session.databases()? };
+    let mut tables = Vec::new();
+    for database in databases.iter().filter(|name| ![SYSTEM_DATABASE, AUTH_DATABASE].contains(&name.as_str()))
+    {
+        let names = session.names(&Term::db(database).table_list())?;
+        tables.extend(names.into_iter().map(|table| TableName { database: database.clone(), table }));
+    }
+    Ok(tables)
 }
 
 /// The text for a database without tables. It names the other databases, because `test` may only have

@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
-use photondb_datum::{Datum, Text};
+use photondb_datum::{Datum, Text, packed};
+use photondb_storage::{Direction, KeyRange, Snapshot, StorageError, stub};
 
 use crate::declarations::key_value;
 use crate::error::TableError;
 use crate::function::Flow;
+use crate::local::FoundEntry;
 use crate::local::keys;
 use crate::local::table::{OpenIndex, TableState};
 use crate::read::{Budget, DatumRange, ReadOp, ReadSnapshot, Source};
@@ -29,7 +31,7 @@ impl KeySearch<'_> {
     /// The primary keys of the first documents that have the value.
     pub(super) fn primary_keys(&self, value: &Datum, count: usize) -> Result<Vec<Datum>, TableError> {
         let mut keys = Vec::new();
-        let Some(source) = self.source(value) else { return Ok(keys) };
+        let Some(source) = self.state.key_source(self.columns, value) else { return Ok(keys) };
         let rows_max = if matches!(source, Source::Primary(_)) { Budget::default().rows_max } else { count };
         let op = ReadOp { snapshot: self.snapshot.cloned(), ..ReadOp::new(self.state.layout.id, source) };
         visit_all(self.shards, op, rows_max, |document| {
@@ -40,24 +42,23 @@ impl KeySearch<'_> {
         })?;
         Ok(keys)
     }
+}
 
+impl TableState {
     /// The documents that may have the value: all of them while the index is built. `None` if it cannot be a key.
-    fn source(&self, value: &Datum) -> Option<Source> {
+    fn key_source(&self, columns: &[Text], value: &Datum) -> Option<Source> {
         keys::secondary(value).ok()?;
-        let primary_key = &self.state.layout.primary_key;
+        let primary_key = &self.layout.primary_key;
         let mut index = None;
         // The current declarations come first, because documents may not have the keys that proposed ones describe.
-        for declarations in self.state.declarations.iter().flat_map(|declared| declared.layout.in_force()) {
-            if declarations.is_primary(primary_key, self.columns) {
-                return self.state.key(value).is_ok().then(|| Source::PrimaryKeys(vec![value.clone()]));
+        for declarations in self.declarations.iter().flat_map(|declared| declared.layout.in_force()) {
+            if declarations.is_primary(primary_key, columns) {
+                return self.key(value).is_ok().then(|| Source::PrimaryKeys(vec![value.clone()]));
             }
             if let Some(known) =
-                declarations.indexes(primary_key).iter().find(|index| index.columns == self.columns)
+                declarations.indexes(primary_key).iter().find(|index| index.columns == columns)
             {
-                index = self
-                    .state
-                    .named_index(known.name)
-                    .filter(|index| self.state.readable_index(index.id).is_ok());
+                index = self.named_index(known.name).filter(|index| self.readable_index(index.id).is_ok());
                 break;
             }
         }
@@ -66,13 +67,53 @@ impl KeySearch<'_> {
             None => Source::Primary(DatumRange::all()),
         })
     }
-}
 
-impl TableState {
     /// An ordered index that users can name.
     pub(super) fn named_index(&self, name: &Text) -> Option<&Arc<OpenIndex>> {
         self.indexes.iter().find(|index| index.kind.is_ordered() && *index.name.read() == *name)
     }
+}
+
+/// Like [`KeySearch::exists`], in the trees of a stopped server. It has all keys and index entries, but perhaps not their
+/// documents. `None` if it cannot tell.
+pub(crate) fn has_stored_key(
+    snapshot: &dyn Snapshot,
+    state: &TableState,
+    columns: &[Text],
+    value: &Datum,
+) -> Result<Option<bool>, TableError> {
+    let documents = state.layout.tree;
+    let index = match state.key_source(columns, value) {
+        None => return Ok(Some(false)),
+        Some(Source::PrimaryKeys(_)) => {
+            return Ok(Some(snapshot.get(documents, &state.key(value)?)?.is_some()));
+        }
+        Some(Source::Index { index, .. }) => state.index(index)?,
+        // The index is not finished.
+        Some(_) => return Ok(None),
+    };
+
+    let wanted = keys::secondary(value)?;
+    let mut entries = snapshot.range(index.tree, KeyRange::prefix(wanted.bytes.clone()), Direction::Forward);
+    while let Some((key, stored)) = entries.next()? {
+        let Some(entry) = FoundEntry::parse(key, &stored) else { continue };
+        if entry.secondary() != wanted.bytes || entry.truncated != wanted.truncated {
+            continue;
+        }
+        if !wanted.truncated {
+            return Ok(Some(true));
+        }
+
+        // The entry has only the beginning of a long value.
+        let document = match stub::get(snapshot, documents, &entry.primary()) {
+            Err(StorageError::Unreachable | StorageError::Cold(_)) => return Ok(None),
+            stored => stored?.and_then(|stored| packed::decode(stored).ok()),
+        };
+        if document.is_some_and(|document| key_value(&document, columns).as_ref() == Some(value)) {
+            return Ok(Some(true));
+        }
+    }
+    Ok(Some(false))
 }
 
 /// Passes the documents of a read to `visit` until it has enough. They are read in batches of `rows_max`.

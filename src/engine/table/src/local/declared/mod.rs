@@ -13,8 +13,8 @@ use std::sync::atomic::AtomicU64;
 use photondb_datum::Text;
 
 pub(super) use self::field_search::has_any_field;
-pub(super) use self::key_search::visit_all;
-pub(super) use self::references::{Cause, check_foreign_keys, enforce_foreign_keys};
+pub(super) use self::key_search::{has_stored_key, visit_all};
+pub(super) use self::references::{Cause, check_foreign_keys, dangling, enforce_foreign_keys};
 pub(super) use self::sequences::Sequences;
 pub use self::sequences::{DrawnIdentity, delete_sequences, observe_identities};
 pub(super) use self::validator::{LoadedColumn, LoadedDefault, Validator};

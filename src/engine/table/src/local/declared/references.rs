@@ -117,7 +117,7 @@ pub(crate) fn check_foreign_keys(
 }
 
 /// The error for a document that refers to a value that the referenced table lacks. The value is `None` if it must not be quoted.
-pub(super) fn dangling(table: TableId, key: &ForeignKey, value: Option<&Datum>) -> RefusedRow {
+pub(crate) fn dangling(table: TableId, key: &ForeignKey, value: Option<&Datum>) -> RefusedRow {
     let name = &key.name;
     let message = match value {
         Some(value) => format!(
