@@ -98,6 +98,7 @@ pub use request::{
     Answer, Failure, Outcome, Priority, Request, ResultStream, Script, ScriptFunction, ScriptLimits, Scripts,
     Services, SystemTables, SystemWrite, has_written, system_table_id,
 };
+pub use restricted::shape_allowance::ShapeAllowance;
 pub use restricted::{RestrictedLimits, client_network, limit_error};
 pub use rules::{LookedUpTable, RuleInputs, UsedNames, check_rules};
 pub use sort::{NoSpill, SpillFile, SpillSpace};

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use photondb_base::Cancel;
 use photondb_reql::{Reason, ReqlError};
 use photondb_sync::limits::MESSAGE_BYTES_MAX;
 use photondb_sync::{Answer, ClientMessage, FollowedShape, MutationLimits, Push, ServerMessage};
@@ -10,6 +11,7 @@ use tokio::sync::{Notify, mpsc};
 use tokio::time::{MissedTickBehavior, interval_at, sleep};
 
 use super::clients::ListedClient;
+use super::job::ShapeJob;
 use super::mutations::{PROCEDURE, rows_max};
 use super::subscription::Subscription;
 use crate::access::request_too_large;
@@ -55,8 +57,15 @@ pub async fn serve(
     };
     let listed = session.context().process.sync_clients.add(session.principal());
     let _feed = session.metrics().feeds.enter();
-    let mut connection =
-        Connection { session, limits, listed, out: out.clone(), changed: Arc::default(), subscription: None };
+    let mut connection = Connection {
+        session,
+        limits,
+        listed,
+        out: out.clone(),
+        changed: Arc::default(),
+        subscription: None,
+        job: None,
+    };
     tokio::select! {
         Err(error) = connection.run(requests) => {
             // The socket may be gone.
@@ -74,6 +83,8 @@ struct Connection {
     out: mpsc::Sender<SyncOutput>,
     changed: Arc<Notify>,
     subscription: Option<Subscription>,
+    /// It stays here while a worker has the subscription.
+    job: Option<ShapeJob>,
 }
 
 impl Connection {
@@ -167,12 +178,16 @@ impl Connection {
     async fn follow(&mut self, shapes: Vec<FollowedShape>) -> Result<()> {
         self.subscription = None;
         self.catch_up().await?;
-        let session = self.session.clone();
+
+        let context = self.session.context();
+        let database = context.backend.feed_database().ok_or_else(ReqlError::stopping)?;
+        let caller =
+            database.executor.statement_caller(self.session.principal().clone(), Cancel::default(), None);
+        let _listed = self.job.insert(ShapeJob::new(caller.clone(), &shapes)).list(&context.process);
+
         let changed = Arc::clone(&self.changed);
-        let open = move || {
-            let database = session.context().backend.feed_database().ok_or_else(ReqlError::stopping)?;
-            Subscription::open(&database, session.principal(), shapes, Arc::new(move || changed.notify_one()))
-        };
+        let open =
+            move || Subscription::open(&database, &caller, shapes, Arc::new(move || changed.notify_one()));
         let (mut subscription, messages) = self.on_worker(open).await?;
         self.listed.begin_load(subscription.tables.keys().cloned().collect());
         self.send(messages).await?;
@@ -180,8 +195,7 @@ impl Connection {
         while !is_loaded {
             let message;
             (message, subscription) =
-                self.on_worker(move || Ok((subscription.sender.load()?, subscription))).await?;
-            subscription.has_refusal |= matches!(message, Some(ServerMessage::Refused(..)));
+                self.on_worker(move || Ok((subscription.load()?, subscription))).await?;
             is_loaded = matches!(message, Some(ServerMessage::Checkpoint));
             self.send(message).await?;
         }
@@ -193,7 +207,9 @@ impl Connection {
     async fn send_changes(&mut self, is_after_push: bool) -> Result<()> {
         let Some(mut subscription) = self.subscription.take() else { return Ok(()) };
         let backend = Arc::clone(&self.session.context().backend);
+        let listed = self.job.as_ref().map(|job| job.list(&self.session.context().process));
         let step = move || {
+            let _listed = listed;
             let database = backend.feed_database().ok_or_else(ReqlError::stopping)?;
             let messages = subscription.sender.changes(is_after_push);
             Ok(messages

@@ -2,6 +2,7 @@
 
 mod clients;
 mod connection;
+mod job;
 mod mutations;
 mod subscription;
 

@@ -46,6 +46,7 @@ mod restore_url;
 mod rollups;
 mod rule_feeds;
 mod search;
+mod shape_limits;
 mod stopping;
 mod tls;
 mod top;

@@ -2,25 +2,29 @@
 
 use std::slice;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
-use photondb_base::TableId;
+use parking_lot::Mutex;
+use photondb_base::{Cancel, IndexId, TableId};
 use photondb_catalog::SYSTEM_DATABASE_ID;
 use photondb_datum::Datum;
-use photondb_plan::feed::{FeedPlan, Wake};
+use photondb_plan::feed::{FeedPlan, FeedTransform, Wake};
 use photondb_plan::live::{Difference, LiveRows};
 use photondb_plan::lower;
 use photondb_plan::shapes::Shapes;
-use photondb_reql::{Ast, ReqlError, StartQuery, TermType};
+use photondb_reql::{Ast, ErrorKind, ReqlError, StartQuery, TermType};
+use photondb_table::Budget;
 
 use super::TableFeed;
-use crate::environment::Environment;
+use crate::environment::{Environment, terminated};
 use crate::error::{EvalError, Result as EvalResult};
 use crate::executor::Executor;
 use crate::feeds::FeedRights;
 use crate::frame::Frame;
 use crate::restricted::allow_list;
+use crate::restricted::shape_allowance::{ShapeAllowance, Spent};
 use crate::sequence::{Sequence, Source};
-use crate::transaction::StatementCaller;
 use crate::{evaluate, typed};
 
 type Result<T> = std::result::Result<T, ReqlError>;
@@ -40,21 +44,50 @@ impl PlannedShape {
 
 impl Executor {
     /// Plans a query that selects whole rows of one table.
-    pub fn plan_shape(&self, caller: &StatementCaller, mut ast: Ast) -> Result<PlannedShape> {
+    pub fn plan_shape(&self, allowance: &ShapeAllowance, mut ast: Ast) -> Result<PlannedShape> {
         let feed = ast.add_term(TermType::Changes, [ast.root()].into_iter().collect(), Default::default());
         ast.set_root(feed);
         let mut query = StartQuery::of_tree(ast, Default::default(), false)?;
         let services = self.borrowed_services();
         typed::adapt_query(&mut query, &services.catalog.state(), &services.tables)?;
-        let env = caller.environment(query.ast);
-        caller.allowance().spend(|| plan(&env))?.map_err(|error| error.without_location())
+
+        allowance.count_shape();
+        let attempt = |cancel: &Cancel| {
+            let caller = allowance.caller.timed_by(cancel);
+            let env = caller.environment(query.ast.clone());
+            caller.allowance().spend(|| plan(&env))?.map_err(|error| error.without_location())
+        };
+        let mut patience = Duration::ZERO;
+        loop {
+            match allowance.spend(patience, attempt)? {
+                Spent::Done(planned) => return planned,
+                Spent::Stalled { patience: longer } => patience = longer,
+            }
+        }
     }
 
     /// Begins to follow at least one shape.
-    pub fn open_shapes(&self, shapes: Vec<PlannedShape>) -> Result<Box<dyn Shapes>> {
-        let (plans, rights): (_, Vec<_>) = shapes.into_iter().map(|shape| (shape.plan, shape.rights)).unzip();
+    pub fn open_shapes(
+        &self,
+        allowance: Arc<ShapeAllowance>,
+        shapes: Vec<PlannedShape>,
+    ) -> Result<Box<dyn Shapes>> {
+        let mut plans = Vec::new();
+        let mut rights = Vec::new();
+        let mut filters = Vec::new();
+        for mut shape in shapes {
+            let filter = Arc::new(ShapeFilter {
+                inner: shape.plan.transform.take(),
+                allowance: Arc::clone(&allowance),
+                is_refused: AtomicBool::new(false),
+            });
+            plans.push(FeedPlan { transform: Some(filter.clone()), ..shape.plan });
+            rights.extend(shape.rights);
+            filters.push(filter);
+        }
+
         let inner = self.borrowed_services().tables.feeds.open_shapes(plans)?;
-        Ok(Box::new(GuardedShapes { inner, rights: rights.into_iter().flatten().collect() }))
+        Ok(Box::new(GuardedShapes { inner: Arc::new(Mutex::new(inner)), rights, allowance, filters }))
     }
 }
 
@@ -74,8 +107,70 @@ fn plan(env: &Arc<Environment>) -> EvalResult<PlannedShape> {
     Err(EvalError::logic("A shape selects rows of one table, which is not a system table."))
 }
 
+/// The filters of a shape, which can be interrupted between two rows.
+struct ShapeFilter {
+    inner: Option<Arc<dyn FeedTransform>>,
+    allowance: Arc<ShapeAllowance>,
+    /// Whether the load has exceeded a limit. The changes of such a shape are not sent, and must cost nothing.
+    is_refused: AtomicBool,
+}
+
+impl FeedTransform for ShapeFilter {
+    fn apply(&self, document: &Datum) -> Result<Option<Datum>> {
+        if self.is_refused.load(Ordering::Relaxed) {
+            return Ok(None);
+        }
+        self.allowance.check_cancelled()?;
+        if Cancel::is_current_cancelled() {
+            return Err(terminated(ErrorKind::OpFailed));
+        }
+
+        self.allowance.count_row();
+        self.inner.as_ref().map_or_else(|| Ok(Some(document.clone())), |inner| inner.apply(document))
+    }
+
+    fn searched_index(&self) -> Option<IndexId> {
+        self.inner.as_ref()?.searched_index()
+    }
+}
+
+/// The scan of a shape, within the allowance of its load.
+struct LimitedScan {
+    shapes: Arc<Mutex<Box<dyn Shapes>>>,
+    shape: usize,
+    filter: Arc<ShapeFilter>,
+    /// `None` before the first batch, and after an interruption.
+    rows: Option<Box<dyn LiveRows>>,
+    patience: Duration,
+}
+
+impl LiveRows for LimitedScan {
+    fn next_batch(&mut self, budget: &Budget, out: &mut Vec<Datum>) -> Result<bool> {
+        let start = out.len();
+        let read = |_: &Cancel| {
+            let rows = self.rows.take().map_or_else(|| self.shapes.lock().scan(self.shape), Ok)?;
+            self.rows.insert(rows).next_batch(budget, out)
+        };
+        let has_more = match self.filter.allowance.spend(self.patience, read) {
+            Ok(Spent::Done(has_more)) => has_more,
+            // The batch may lack rows. A scan may return a row several times, so it begins again.
+            Ok(Spent::Stalled { patience }) => {
+                out.truncate(start);
+                self.rows = None;
+                self.patience = patience;
+                Ok(true)
+            }
+            Err(error) => Err(error),
+        };
+        has_more.inspect_err(|_| self.filter.is_refused.store(true, Ordering::Relaxed))
+    }
+}
+
 struct GuardedShapes {
-    inner: Box<dyn Shapes>,
+    /// Shared with the current scan.
+    inner: Arc<Mutex<Box<dyn Shapes>>>,
+    allowance: Arc<ShapeAllowance>,
+    filters: Vec<Arc<ShapeFilter>>,
     rights: Vec<FeedRights>,
 }
 
@@ -84,30 +179,39 @@ impl Shapes for GuardedShapes {
         for rights in &self.rights {
             rights.on_change(Arc::clone(&wake));
         }
-        self.inner.on_ready(wake);
+        self.inner.lock().on_ready(wake);
     }
 
     fn advance(&mut self) -> Result<Option<Vec<Vec<Difference>>>> {
-        self.inner.advance()
+        // Changes that take too long count as lost. The replica then loads again, which refuses the costly shapes.
+        self.allowance.spend_on_changes(|| self.inner.lock().advance())?.unwrap_or(Ok(None))
     }
 
     fn is_behind(&self) -> bool {
-        self.inner.is_behind()
+        self.inner.lock().is_behind()
     }
 
     fn scan(&self, shape: usize) -> Result<Box<dyn LiveRows>> {
-        self.inner.scan(shape)
+        self.allowance.count_shape();
+        Ok(Box::new(LimitedScan {
+            shapes: Arc::clone(&self.inner),
+            shape,
+            filter: Arc::clone(&self.filters[shape]),
+            rows: None,
+            patience: Duration::ZERO,
+        }))
     }
 
     fn get(&self, shape: usize, key: &Datum) -> Result<Option<Datum>> {
-        self.inner.get(shape, key)
+        self.inner.lock().get(shape, key)
     }
 
     fn release(&mut self) {
-        self.inner.release();
+        self.inner.lock().release();
     }
 
     fn check_rights(&self) -> Result<()> {
+        self.allowance.check_cancelled()?;
         self.rights.iter().try_for_each(FeedRights::check)
     }
 }

@@ -3,6 +3,7 @@
 //! The evaluator keeps its statements in a [`History`], and runs them again after a conflict.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use photondb_base::{Cancel, inline_budget};
 use photondb_catalog::{Catalog, CatalogBranch, Principal};
@@ -120,6 +121,12 @@ impl StatementCaller {
     /// The memory that the statement uses.
     pub fn memory(&self) -> &Arc<MemoryUse> {
         &self.memory
+    }
+
+    /// A copy for work whose time is limited by the owner of `cancel`.
+    pub(crate) fn timed_by(&self, cancel: &Cancel) -> Self {
+        let limits = self.limits.map(|limits| RestrictedLimits { duration_max: Duration::MAX, ..limits });
+        Self { limits, cancel: cancel.clone(), ..self.clone() }
     }
 
     fn into_part_of(self, other: &Self) -> Self {

@@ -35,7 +35,7 @@ pub(super) struct Load {
     scan: Option<Box<dyn LiveRows>>,
     /// The hashes of the window's rows, by the hashes of their keys and their packed keys.
     found: BTreeMap<(u64, Box<[u8]>), u64>,
-    found_bytes: usize,
+    pub(super) found_bytes: usize,
     bytes_max: usize,
     /// The parts of the scanned window that have not been sent.
     differing: VecDeque<Range<u64>>,

@@ -78,6 +78,11 @@ impl Sender {
         Ok(message)
     }
 
+    /// The memory of the keys that the load has collected, in bytes.
+    pub fn load_bytes(&self) -> usize {
+        self.loads.front().map_or(0, |load| load.found_bytes)
+    }
+
     /// The changes up to the newest snapshot, with their checkpoint. After a push, there is one even without changes.
     /// `None` if the replica has to reload, which also reveals a lasting error.
     pub fn changes(&mut self, is_after_push: bool) -> Option<Vec<ServerMessage>> {
