@@ -171,7 +171,7 @@ impl JoinedFeed {
     }
 }
 
-/// Whether a result still tells the reader that changes were lost.
+/// Whether a result still shows that changes were lost.
 fn repeats_notice(row: &Datum, notice: &Datum) -> bool {
     row == notice || notice.get("error").is_some_and(|message| row.get("error") == Some(message))
 }

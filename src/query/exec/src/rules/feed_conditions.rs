@@ -23,11 +23,25 @@ struct ConditionalView {
     env: Arc<Environment>,
     deadlines: Arc<Deadlines>,
     duration_max: Duration,
+    reads: ReadTime,
+}
+
+/// What limits the time for reading stored documents through a view.
+#[derive(Clone, Copy)]
+pub(crate) enum ReadTime {
+    /// Each read has the time of a query.
+    OneQuery,
+    /// The reader has an allowance of its own.
+    LimitedByReader,
 }
 
 impl RowView {
     /// The view for a changefeed of a query.
-    pub(crate) fn for_feed(self: &Arc<Self>, env: &Environment) -> Result<Arc<dyn FeedView>, EvalError> {
+    pub(crate) fn for_feed(
+        self: &Arc<Self>,
+        env: &Environment,
+        reads: ReadTime,
+    ) -> Result<Arc<dyn FeedView>, EvalError> {
         if !self.clauses().iter().any(ViewClause::has_condition) {
             return Ok(self.clone());
         }
@@ -38,6 +52,7 @@ impl RowView {
             env: env.of_feed_rules(),
             deadlines: Arc::clone(&query.services.deadlines),
             duration_max: query.restricted_limits().unwrap_or_default().duration_max,
+            reads,
         }))
     }
 }
@@ -99,7 +114,10 @@ impl FeedView for ConditionalView {
 
     fn read(self: Arc<Self>, shards: &dyn Shards, op: ReadOp) -> Result<Box<dyn ShardStream>, TableError> {
         let stream = RowView::read(&self.view, shards, op)?;
-        Ok(Box::new(TimedStream { stream, time_left: self.duration_max, view: self }))
+        Ok(match self.reads {
+            ReadTime::OneQuery => Box::new(TimedStream { stream, time_left: self.duration_max, view: self }),
+            ReadTime::LimitedByReader => stream,
+        })
     }
 
     fn narrow(&self, shards: &dyn Shards, op: &NarrowOp) -> Result<Option<Narrowed>, TableError> {

@@ -21,6 +21,7 @@ mod writes;
 pub(crate) use binding::{Views, closed};
 pub(crate) use compiled::RowRules;
 pub use compiled::check_rules;
+pub(crate) use feed_conditions::ReadTime;
 pub(crate) use hidden_index::HiddenIndexFunction;
 pub use inputs::{RuleInputs, UsedNames};
 pub use lookup::LookedUpTable;

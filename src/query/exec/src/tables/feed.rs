@@ -17,6 +17,7 @@ use super::{Read, TableHandle};
 use crate::environment::Environment;
 use crate::error::Result;
 use crate::feeds::{FeedTable, GuardedFeed};
+use crate::rules::ReadTime;
 
 /// The plan of a changefeed on a table that its principal may read. Only a table handle creates one.
 pub(crate) struct DocumentsFeed {
@@ -101,7 +102,7 @@ impl TableHandle<'_, Read> {
 }
 
 fn feed_view(env: &Environment, table: &FeedTable) -> Result<Option<Arc<dyn FeedView>>> {
-    table.view.as_ref().map(|view| view.for_feed(env)).transpose()
+    table.view.as_ref().map(|view| view.for_feed(env, ReadTime::OneQuery)).transpose()
 }
 
 /// Adds what the principal may see of some tables to an identity, so that only feeds with the same rows are equal.

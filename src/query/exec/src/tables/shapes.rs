@@ -24,6 +24,7 @@ use crate::feeds::FeedRights;
 use crate::frame::Frame;
 use crate::restricted::allow_list;
 use crate::restricted::shape_allowance::{ShapeAllowance, Spent};
+use crate::rules::ReadTime;
 use crate::sequence::{Sequence, Source};
 use crate::{evaluate, typed};
 
@@ -99,9 +100,11 @@ fn plan(env: &Arc<Environment>) -> EvalResult<PlannedShape> {
         && let Some(TableFeed::Documents(feed)) = feeds.pop()
         && feed.table.database != SYSTEM_DATABASE_ID
     {
+        let view =
+            feed.table.view.as_ref().map(|view| view.for_feed(env, ReadTime::LimitedByReader)).transpose()?;
         return Ok(PlannedShape {
             rights: FeedRights::watch(env, slice::from_ref(&feed.table))?,
-            plan: feed.plan,
+            plan: FeedPlan { view, ..feed.plan },
         });
     }
     Err(EvalError::logic("A shape selects rows of one table, which is not a system table."))
