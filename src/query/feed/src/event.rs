@@ -124,8 +124,9 @@ impl Event {
         let in_memory = || (!gauge.is_full()).then(|| self.copied(gauge));
         let on_disk = || self.spill(context.spill.get()?).map(Self::Spilled);
 
-        // Half of the memory is left to small backlogs. Each would keep a whole file from being deleted.
-        let is_on_disk = self.shared_change().is_some_and(|change| change.extent().is_some());
+        // Half of the memory is left to small backlogs. Each would keep a whole file from being deleted. A change that
+        // comes from a file is only shared with other channels there.
+        let is_on_disk = self.shared_change().is_some_and(|change| change.is_loaded());
         let bytes_max = if gauge.is_half_full() || is_on_disk {
             BACKLOG_MEMORY_BYTES_MIN
         } else {
@@ -184,9 +185,7 @@ impl Event {
     fn decode(extent: &Extent, gauge: &Arc<Gauge>) -> Option<Self> {
         let mut input = ByteReader::new(extent.read()?, &NoFunctions);
         if input.byte().ok()? == CHANGE_RECORD {
-            let change = SharedChange::new(Arc::new(Change::read(&mut input).ok()?), gauge);
-            change.set_extent(extent);
-            return Some(Self::Change(change));
+            return Some(Self::Change(SharedChange::loaded(Change::read(&mut input).ok()?, extent, gauge)));
         }
 
         let recorded = ByteForm::read(&mut input).ok()?;

@@ -221,7 +221,20 @@ impl Expression {
         if let Some(index) = self.transform.as_ref().and_then(|transform| transform.searched_index()) {
             self.context.shards.index_method(self.table, index).map_err(|error| failed(&error))?;
         }
-        let hits = match &self.interest {
+        let hits = self.hits(key, document, index_values)?;
+        let side = self.seen(document, if self.joins_hits { hits.min(1) } else { hits })?;
+        // A null row means that the document is not in the feed.
+        Ok(if side.view.as_ref().is_some_and(Datum::is_null) { Side::default() } else { side })
+    }
+
+    /// How often a read of the feed's documents finds one.
+    pub(crate) fn hits(
+        &self,
+        key: &Bytes,
+        document: &Datum,
+        index_values: Option<&[Datum]>,
+    ) -> Result<usize, ReqlError> {
+        Ok(match &self.interest {
             // Once: the channel only receives changes of relevant keys.
             Interest::All | Interest::Point(_) | Interest::Range(_) => 1,
             // As often as the query contains its key.
@@ -232,10 +245,7 @@ impl Expression {
                 let found = |range: &DatumRange| values.iter().filter(|value| range.contains(value)).count();
                 ranges.iter().map(found).sum()
             }
-        };
-        let side = self.seen(document, if self.joins_hits { hits.min(1) } else { hits })?;
-        // A null row means that the document is not in the feed.
-        Ok(if side.view.as_ref().is_some_and(Datum::is_null) { Side::default() } else { side })
+        })
     }
 
     /// A document that appears `hits` times.

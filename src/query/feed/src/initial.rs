@@ -1,11 +1,15 @@
 //! The initial values of a feed of documents.
 
-use photondb_datum::Datum;
+use std::collections::HashMap;
+
+use bytes::Bytes;
+use photondb_datum::key::encode_long_primary;
+use photondb_datum::{Datum, Text};
 use photondb_reql::ReqlError;
 use photondb_table::{Budget, ReadMode, ReadOp, Source};
 
 use crate::error::failed;
-use crate::expression::Documents;
+use crate::expression::{Documents, Expression};
 use crate::hub::Reader;
 
 /// Initial values that have not been delivered yet.
@@ -13,7 +17,30 @@ pub(crate) enum Initial {
     /// The document of a feed on a single key, which may not exist.
     Document(Option<Datum>),
     /// The documents of a read.
-    Documents(Documents),
+    Documents(Documents, Repetitions),
+}
+
+/// Recognizes the documents that a read finds again. With `squash`, their changes have one row, so they need one initial row.
+pub(crate) struct Repetitions {
+    primary_key: Text,
+    /// How often each of them is still to come.
+    expected: HashMap<Bytes, usize>,
+}
+
+impl Repetitions {
+    fn is_repeated(&mut self, expression: &Expression, document: &Datum) -> Result<bool, ReqlError> {
+        let key = document
+            .get(&self.primary_key)
+            .and_then(|key| encode_long_primary(&key).ok())
+            .unwrap_or_default();
+        let known = self.expected.remove(&key);
+
+        let remaining = known.map_or_else(|| expression.hits(&key, document, None), Ok)?;
+        if remaining > 1 {
+            self.expected.insert(key, remaining - 1);
+        }
+        Ok(known.is_some())
+    }
 }
 
 impl Initial {
@@ -35,10 +62,13 @@ impl Initial {
     }
 
     /// The documents that a read finds.
-    pub(crate) fn of_source(reader: &Reader, source: Source) -> Result<Self, ReqlError> {
+    pub(crate) fn of_source(reader: &Reader, source: Source, primary_key: Text) -> Result<Self, ReqlError> {
         let expression = reader.expression();
         let operation = ReadOp { snapshot: Some(reader.start()?), ..ReadOp::new(expression.table, source) };
-        expression.read(operation).map(Self::Documents)
+        Ok(Self::Documents(
+            expression.read(operation)?,
+            Repetitions { primary_key, expected: HashMap::new() },
+        ))
     }
 
     /// Appends a batch of rows. Returns `false` at the end.
@@ -55,9 +85,12 @@ impl Initial {
                 out.push(expression.format.initial(view.unwrap_or(Datum::Null), None));
                 Ok(false)
             }
-            Self::Documents(stream) => {
+            Self::Documents(stream, repetitions) => {
                 let (documents, more) = stream.next_batch(*budget)?;
                 for document in &documents {
+                    if expression.joins_hits && repetitions.is_repeated(expression, document)? {
+                        continue;
+                    }
                     // A null row means that the document is not in the feed.
                     if let Some(view) = expression.view(document)?.filter(|view| !view.is_null()) {
                         out.push(expression.format.initial(view, None));

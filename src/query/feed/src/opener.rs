@@ -128,7 +128,7 @@ impl Feeds {
             };
             FeedRequest { expression, identity, squash, rows_max: options.queue_rows_max }
         };
-        if let Some(order) = Order::of(&scope, ranking, primary_key, squash) {
+        if let Some(order) = Order::of(&scope, ranking, primary_key.clone(), squash) {
             return Ok(Box::new(self.rankings.open(&self.hubs, table, request, order)?));
         }
 
@@ -139,7 +139,7 @@ impl Feeds {
         let initial = match scope {
             _ if !options.include_initial => reader.skip_earlier().map(|()| None)?,
             FeedScope::Point { key } => Some(Initial::of_key(&reader, &key)?),
-            other => Some(Initial::of_source(&reader, other.source())?),
+            other => Some(Initial::of_source(&reader, other.source(), primary_key)?),
         };
         Ok(Box::new(DocumentsFeed::new(reader, initial)))
     }

@@ -4,7 +4,7 @@
 //! known, the ranking is read again from the current state of the table. Without an index for the order, that reads
 //! all documents of the feed, so such a ranking keeps some successors, and more after each time.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use photondb_base::LogPositions;
@@ -320,8 +320,13 @@ impl Ranking {
             came.reverse();
         }
         let mut gone = Vec::new();
+        let vacated: BTreeSet<Place> = left.iter().map(|(place, _)| place.clone()).collect();
         for old in left {
-            match came.iter().position(|(place, _)| place.key == old.0.key) {
+            // A document can have several places. It must not move to one that it has yet to leave.
+            let same_place = came.iter().position(|(place, _)| *place == old.0);
+            let free_place =
+                || came.iter().position(|(place, _)| place.key == old.0.key && !vacated.contains(place));
+            match same_place.or_else(free_place) {
                 Some(at) => self.push_row(Some(&old), Some(&came.remove(at)), &mut places, out)?,
                 None => gone.push(old),
             }

@@ -15,13 +15,32 @@ pub(crate) struct SharedChange {
     pub(crate) change: Arc<Change>,
     /// The copy for slow readers, once one is needed.
     copy: OnceLock<Arc<Self>>,
-    is_copy: bool,
+    origin: Origin,
     /// Its record in a temporary file, once a channel has spilled it. The copy takes this over.
     spilled: Mutex<WeakExtent>,
     charge: Charge,
 }
 
+/// Where the documents of a change come from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    Writer,
+    Copy,
+    /// One channel has read them for itself.
+    File,
+}
+
 impl SharedChange {
+    /// A change that was read from a temporary file.
+    pub(crate) fn loaded(change: Change, extent: &Extent, gauge: &Arc<Gauge>) -> Arc<Self> {
+        let spilled = Mutex::new(extent.downgrade());
+        Arc::new(Self { origin: Origin::File, spilled, ..Self::charged(Arc::new(change), gauge) })
+    }
+
+    pub(crate) fn is_loaded(&self) -> bool {
+        self.origin == Origin::File
+    }
+
     pub(crate) fn new(change: Arc<Change>, gauge: &Arc<Gauge>) -> Arc<Self> {
         Arc::new(Self::charged(change, gauge))
     }
@@ -36,7 +55,7 @@ impl SharedChange {
             + change.index_values.len() * size_of::<IndexValues>()
             + values.map(datum_bytes).sum::<usize>();
         let charge = Charge::new(gauge, bytes);
-        Self { change, copy: OnceLock::new(), is_copy: false, spilled: Mutex::default(), charge }
+        Self { change, copy: OnceLock::new(), origin: Origin::Writer, spilled: Mutex::default(), charge }
     }
 
     /// Memory use in bytes.
@@ -60,7 +79,7 @@ impl SharedChange {
     /// A copy with its own documents. Those of a change may be slices of much larger pages, which
     /// should not be kept in memory for a slow reader.
     pub(crate) fn compacted(self: &Arc<Self>) -> Arc<Self> {
-        if self.is_copy {
+        if self.origin != Origin::Writer {
             return Arc::clone(self);
         }
 
@@ -76,7 +95,11 @@ impl SharedChange {
                 index_values: change.index_values.iter().map(copy_values).collect(),
             };
             let spilled = Mutex::new(self.spilled.lock().clone());
-            Arc::new(Self { is_copy: true, spilled, ..Self::charged(Arc::new(change), self.charge.gauge()) })
+            Arc::new(Self {
+                origin: Origin::Copy,
+                spilled,
+                ..Self::charged(Arc::new(change), self.charge.gauge())
+            })
         };
         Arc::clone(self.copy.get_or_init(copied))
     }

@@ -13,6 +13,7 @@ const SELECTIONS: &[&str] = &[
     "ORDERS",
     "ORDERS.getAll(#, #, {index: 'a'})",
     "ORDERS.getAll(#, #, #, #)",
+    "ORDERS.getAll(#, #, {index: 'tags'})",
     "ORDERS.between(#, 30)",
     "ORDERS.between(1, 4, {index: 'a'})",
     "ORDERS.without('a')",
@@ -99,6 +100,7 @@ impl Generator {
         );
         let by_index = self.pick(&[
             "orderBy({index: 'a'})",
+            "orderBy({index: 'tags'})",
             "orderBy({index: r.desc('a')})",
             "orderBy({index: r.desc('id')})",
         ]);
@@ -165,6 +167,7 @@ fn random_lists_equal_their_queries() {
         let generator = Generator(SeededRandom::new(seed));
         let shop = Shop::new();
         shop.index("ORDERS", "'a'");
+        shop.index("ORDERS", "'tags', {multi: true}");
 
         let mut mirrors = Vec::new();
         for _ in 0..30 {
@@ -226,8 +229,14 @@ fn only_rows_count_against_the_queue() {
 fn no_stage_hides_that_changes_were_lost() {
     let shop = Shop::new();
     let open = |stages| shop.feed(&format!("ORDERS.changes({{changefeedQueueSize: 2}}){stages}"));
-    let mut hiding =
-        ["('new_val')", ".pluck('new_val')", ".map(c => c('new_val'))", ".filter({old_val: null})"].map(open);
+    let mut hiding = [
+        "('new_val')",
+        ".pluck('new_val')",
+        ".map(c => c('new_val'))",
+        ".filter({old_val: null})",
+        ".union(CUSTOMERS.changes())('new_val')",
+    ]
+    .map(open);
     let mut showing =
         [".without('old_val')", ".map(c => r.branch(c.hasFields('error'), 'skipped', 'a change'))"].map(open);
 

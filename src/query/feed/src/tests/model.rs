@@ -76,11 +76,9 @@ fn check(multi: bool, scope: &FeedScope, source: &Source, direction: Direction, 
         for _ in 0..random.below(60) {
             random_write(&fixture, &random, multi);
         }
-        let mut options = options(&random);
-        if multi && matches!(scope, FeedScope::Index { .. }) {
-            // Squashing combines the rows of a document that appears several times.
-            options.squash = Squash::Off;
-        }
+        let options = options(&random);
+        // Squashing combines the rows of a document that appears several times.
+        let is_distinct = options.squash != Squash::Off && matches!(scope, FeedScope::Index { .. });
         let mut feed = fixture.open(scope.clone(), options);
         let mut listener = Listener::default();
         for _ in 0..60 {
@@ -90,6 +88,10 @@ fn check(multi: bool, scope: &FeedScope, source: &Source, direction: Direction, 
             listener.hear(feed.as_mut());
             let mut rows = fixture.read(source.clone(), direction);
             rows.truncate(limit.unwrap_or(usize::MAX));
+            if is_distinct {
+                rows.sort();
+                rows.dedup();
+            }
             listener.expect(rows, seed);
         }
     }
