@@ -5,7 +5,7 @@ use std::cell::Cell;
 use bytes::Bytes;
 use photondb_base::TreeId;
 use photondb_storage::StorageError;
-use photondb_storage::stub::{Stubbed, value_bytes};
+use photondb_storage::stub::{Stubbed, is_value_of, value_bytes};
 use photondb_table::byte_form::{decode, encode};
 
 use crate::message::Message;
@@ -167,7 +167,11 @@ impl<'a> Search<'a> {
     }
 
     fn note(&mut self, places: Vec<usize>, documents: Vec<Option<Bytes>>) {
-        places.into_iter().zip(documents).for_each(|(place, document)| self.found[place] = document);
+        for (place, document) in places.into_iter().zip(documents) {
+            // A wrong document counts as missing, so the next replica is asked for it.
+            let (_, stub) = &self.stubs[place];
+            self.found[place] = document.filter(|document| is_value_of(stub, document));
+        }
     }
 
     /// Asks a server for the missing documents with certain keys.

@@ -1,7 +1,7 @@
 //! The cache of values that were fetched from other servers.
 //!
-//! An entry is only returned for the [stub](crate::stub) that it was fetched for. So it is valid in every snapshot, and
-//! writes need not invalidate it.
+//! A value is only returned for a [stub](crate::stub) that has its hash. So it is valid in every snapshot, and writes need
+//! not invalidate it. Reshaped values are not cached, because their stubs have the hashes of their former shapes.
 //!
 //! Scans store *runs* of consecutive values under the first key, because a lookup for each value would add a fifth to their
 //! time. The hashes in the stubs determine where runs begin, so scans of different ranges and versions agree on that.
@@ -14,10 +14,11 @@ use photondb_base::TreeId;
 use quick_cache::sync::Cache;
 use quick_cache::{Equivalent, Weighter};
 
+use crate::cold::reshapings;
 use crate::engine::Engine;
 use crate::memory_loan::MemoryLoan;
 use crate::store::allocated_bytes;
-use crate::stub::{STUB_BYTES, value_bytes};
+use crate::stub::{STUB_BYTES, is_value_of, value_bytes};
 
 /// It takes at most this fraction of the engine's cache. The rest remains for indexes and for the server's own values.
 const CACHE_FRACTION: u64 = 4;
@@ -32,7 +33,7 @@ const ESTIMATED_ENTRIES_MAX: u64 = 1 << 20;
 const RUN_VALUES: u8 = 32;
 const RUN_BYTES_MAX: usize = 64 * 1024;
 
-/// The rest of the run that a scan is reading: keys, each followed by its stub and its value.
+/// The rest of the run that a scan is reading: keys, each followed by the identity of its stub and its value.
 #[derive(Default)]
 pub struct CachedRun(Bytes);
 
@@ -40,10 +41,19 @@ impl CachedRun {
     /// Removes the next value, if it is that of a stub.
     fn take(&mut self, key: &[u8], stub: &[u8]) -> Option<Bytes> {
         let length = value_bytes(stub);
-        self.0.strip_prefix(key)?.strip_prefix(stub).filter(|rest| rest.len() >= length)?;
-        self.0.advance(key.len() + stub.len());
+        let value = self.0.strip_prefix(key)?.strip_prefix(identity(stub))?.get(..length)?;
+        if !is_value_of(stub, value) {
+            return None;
+        }
+
+        self.0.advance(key.len() + STUB_BYTES);
         Some(self.0.split_to(length))
     }
+}
+
+/// What all stubs of a value have in common, wherever it is stored. Unlike a whole stub, it has a fixed length.
+fn identity(stub: &[u8]) -> &[u8] {
+    stub.get(..STUB_BYTES).unwrap_or(stub)
 }
 
 fn begins_run(stub: &[u8]) -> bool {
@@ -111,7 +121,9 @@ impl FetchCache {
 
     /// Adds the value of a stub, and replaces any other version.
     pub fn insert(&self, tree: TreeId, key: &[u8], stub: &[u8], value: &[u8]) {
-        self.insert_run(tree, &[[key, stub, value]]);
+        if reshapings(stub).is_none() {
+            self.insert_run(tree, &[[key, stub, value]]);
+        }
     }
 
     /// Adds consecutive values of a scan, each as its key, its stub and the value. Moves `run` behind them, so that the
@@ -138,8 +150,11 @@ impl FetchCache {
 
     fn insert_run(&self, tree: TreeId, run: &[[&[u8]; 3]]) {
         let Some([key, ..]) = run.first() else { return };
+        let parts: Vec<&[u8]> =
+            run.iter().flat_map(|&[key, stub, value]| [key, identity(stub), value]).collect();
+
         // A copy, because a slice would keep the whole message in memory.
-        let entry = Bytes::from(run.as_flattened().concat());
+        let entry = Bytes::from(parts.concat());
         self.entries.insert(Key(tree, entry.slice(..key.len())), entry);
     }
 
@@ -177,6 +192,7 @@ impl FetchCache {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cold::{ColdPlace, reshaped};
     use crate::stub::stub_of;
     use crate::{Batch, DiskEngine, OpenOptions, SimulatedDisk};
 
@@ -208,6 +224,29 @@ mod tests {
         cache.remove_tree(TREE);
         assert_eq!(cache.get(TREE, b"key", &new), None);
         assert_eq!(cache.get(TreeId(21), b"key", &old).unwrap(), "old");
+    }
+
+    #[test]
+    fn a_value_is_the_same_for_each_kind_of_its_stubs() {
+        let (_, cache) = open();
+        let value = b"a document";
+        let cold = ColdPlace { file: 1, row: 2 }.stub(value);
+        let stubs = [stub_of(value), cold.clone()];
+        for inserted in &stubs {
+            cache.insert(TREE, b"key", inserted, value);
+            cache.insert(TREE, b"key", &reshaped(&cold, 1), b"A DOCUMENT");
+            for wanted in &stubs {
+                assert_eq!(cache.get(TREE, b"key", wanted).unwrap(), "a document");
+            }
+            assert_eq!(cache.get(TREE, b"key", &reshaped(&cold, 1)), None);
+        }
+    }
+
+    #[test]
+    fn a_value_without_its_hash_is_not_returned() {
+        let (_, cache) = open();
+        cache.insert(TREE, b"key", &stub_of(b"right"), b"wrong");
+        assert_eq!(cache.get(TREE, b"key", &stub_of(b"right")), None);
     }
 
     #[test]

@@ -55,7 +55,10 @@ pub fn is_value_of(stub: &[u8], stored: &[u8]) -> bool {
 
 /// Whether a value is the one from which a stub was made, before any [reshaping](cold::reshapings).
 pub fn has_hash_of(stub: &[u8], stored: &[u8]) -> bool {
-    !is_stub(stored) && stored.len() == value_bytes(stub) && stub.starts_with(&stub_of(stored))
+    is_stub(stub)
+        && !is_stub(stored)
+        && stored.len() == value_bytes(stub)
+        && stub.get(..STUB_BYTES).is_some_and(|head| head.ends_with(&hash_of(stored).to_le_bytes()))
 }
 
 /// Whether a stored value is the one that a stub replaces, or another stub of it.
@@ -216,8 +219,9 @@ impl Fetcher {
         let values = fetch_all(snapshot, tree, &mut wanted)?;
         for ((key, stub), value) in wanted.into_iter().zip(values) {
             let Some(value) = value else { continue };
-            // The cache takes the length from the stub, which a reshaping does not update.
-            if let Some(cache) = cache.filter(|_| self.fills_cache && value.len() == value_bytes(&stub)) {
+            if self.fills_cache
+                && let Some(cache) = cache
+            {
                 cache.insert(tree, &key, &stub, &value);
             }
             ahead.values.insert(key, (stub, value));
