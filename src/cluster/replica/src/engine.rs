@@ -246,6 +246,7 @@ impl Engine for ReplicatedEngine {
     }
 
     fn keep_history(&self) -> Result<(), StorageError> {
+        self.replica.stamp_times();
         self.inner.keep_history()
     }
 

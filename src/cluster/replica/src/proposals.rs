@@ -4,10 +4,12 @@
 //! costs more than its content. None of their writers has received an answer, so they may take effect at the same moment.
 
 use std::collections::HashMap;
-use std::sync::mpsc;
+use std::sync::{OnceLock, mpsc};
 
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
+use photondb_base::SystemClock;
+use photondb_storage::commit_time::stamp;
 use photondb_storage::{Engine, LogPosition, ReadSet, StorageError};
 
 /// Batches are concatenated up to this size in bytes.
@@ -31,6 +33,8 @@ pub(crate) struct Proposals {
     /// Held exclusively from the validation of a transaction until its proposal is added. Unlike the state, the thread of
     /// the node never needs it, so a validation may read the disk.
     order: RwLock<()>,
+    /// Set once backups need the times of commits.
+    clock: OnceLock<SystemClock>,
 }
 
 /// A proposal that has not been applied yet.
@@ -138,11 +142,23 @@ impl Proposals {
         state.new_writers >= state.expected
     }
 
+    /// Adds its time to each further entry.
+    pub(crate) fn stamp_times(&self) {
+        self.clock.get_or_init(SystemClock::default);
+    }
+
     /// Takes the new proposals, oldest first. Also returns the number of their writers.
     pub(crate) fn take(&self) -> (Vec<Proposal<Bytes>>, usize) {
         let mut state = self.state.lock();
         let (new, writers) = (std::mem::take(&mut state.new), std::mem::take(&mut state.new_writers));
         let share = |Proposal { term, number, mut batch }: Proposal| {
+            // All writers of the entry have begun, and none has its answer.
+            if let Some(clock) = self.clock.get()
+                && let Ok(stamp) = stamp(clock).seal()
+            {
+                batch.extend_from_slice(&stamp);
+            }
+
             // The log keeps the batches in memory, and its limit counts their lengths.
             batch.shrink_to_fit();
             let batch = Bytes::from(batch);

@@ -239,6 +239,11 @@ impl Replica {
         Ok(added.is_some())
     }
 
+    /// Makes the entries that this server proposes from now on carry their times.
+    pub(crate) fn stamp_times(&self) {
+        self.shared.proposals.stamp_times();
+    }
+
     /// Whether this server certainly leads in a term, so that no other one has accepted writes.
     pub fn has_lease(&self, term: u64) -> bool {
         self.shared.has_lease(term)

@@ -28,6 +28,7 @@ mod cache_budget;
 mod check;
 mod checkpoint;
 pub mod cold;
+pub mod commit_time;
 mod compaction;
 mod comparison;
 mod convert;

@@ -15,6 +15,7 @@ use photondb_base::{Clock, LogPosition};
 use photondb_seal::Key;
 
 use crate::batch::Batch;
+use crate::commit_time::commit_time_ms;
 use crate::disk::Disk;
 use crate::engine::{LogRecords, WhenReached};
 use crate::error::StorageError;
@@ -24,12 +25,21 @@ use crate::log_spares::{Spare, Spares};
 use crate::log_writer::{Segment, Writer};
 use crate::sealing::overhead_bytes;
 
-/// Minimum difference between two times recorded in the log, in milliseconds.
+/// Minimum difference between two [coarse](TimePrecision::Coarse) times in the log, in milliseconds.
 const TIME_STEP_MS: u64 = 100;
 /// A larger buffer is freed after a write instead of being reused.
 const BUFFER_KEPT_BYTES_MAX: usize = 1024 * 1024;
 /// If more than this is unwritten, appending writes first.
 const UNWRITTEN_BYTES_MAX: usize = 1024 * 1024;
+
+/// How closely the log follows the clock. Each new time takes a frame.
+#[derive(Clone, Copy)]
+pub(crate) enum TimePrecision {
+    /// For a log that no backup reads.
+    Coarse,
+    /// Each record has its [`commit_time_ms`].
+    Exact,
+}
 
 /// The reason why writing has stopped, if it has.
 #[derive(Clone, Default)]
@@ -119,7 +129,7 @@ impl Log {
     }
 
     /// Assigns a position and space in the log to a record. After an error it has neither.
-    pub(crate) fn append(&self, record: &[u8]) -> Result<u64, StorageError> {
+    pub(crate) fn append(&self, record: &[u8], precision: TimePrecision) -> Result<u64, StorageError> {
         self.poison.check()?;
         let mut writer = self.writer.lock();
         let is_segment_full = writer.segment_end() >= self.segment_bytes;
@@ -135,7 +145,7 @@ impl Log {
             (TIME_FRAME_BYTES + frame_bytes(record) + overhead_bytes(self.key.as_deref())) as u64,
         )?;
         let (position, durable) = (writer.position, self.durable.load(Ordering::Acquire));
-        if let Some(now_ms) = self.time_to_record(&writer) {
+        if let Some(now_ms) = self.time_to_record(&writer, precision) {
             writer.put(position, durable, Payload::Time(now_ms));
             writer.time_ms = Some(now_ms);
         }
@@ -153,10 +163,12 @@ impl Log {
 
     /// The current time, if it differs enough from the one last recorded in the newest segment.
     /// That includes clocks that were set back.
-    fn time_to_record(&self, writer: &Writer) -> Option<u64> {
-        let now_ms = (self.clock.now_seconds() * 1000.0) as u64;
-        let has_changed =
-            writer.time_ms.is_none_or(|recorded_ms| now_ms.abs_diff(recorded_ms) >= TIME_STEP_MS);
+    fn time_to_record(&self, writer: &Writer, precision: TimePrecision) -> Option<u64> {
+        let (now_ms, step_ms) = match precision {
+            TimePrecision::Coarse => ((self.clock.now_seconds() * 1000.0) as u64, TIME_STEP_MS),
+            TimePrecision::Exact => (commit_time_ms(self.clock.as_ref()), 1),
+        };
+        let has_changed = writer.time_ms.is_none_or(|recorded_ms| now_ms.abs_diff(recorded_ms) >= step_ms);
         let can_record = writer.segments.back().is_some_and(|segment| segment.header.may_hold_times());
         (has_changed && can_record).then_some(now_ms)
     }

@@ -35,8 +35,7 @@ pub(crate) enum Payload<'a> {
     Record(&'a [u8]),
     /// Nothing except the fields of the frame header.
     Marker,
-    /// The time of the records after this frame, in milliseconds since 1970. They were written then
-    /// or later.
+    /// The time of the records after this frame, in milliseconds since 1970.
     Time(u64),
     /// The next segment exists. This is written after the last frame and is not part of the chain.
     /// Earlier versions take it for the end of the segment, which is correct.

@@ -48,7 +48,8 @@ impl FromStr for LogMark {
 pub struct LogEntry {
     /// The record's position in this log.
     pub mark: LogMark,
-    /// When the record was written, in milliseconds since 1970 and accurate to a tenth of a second.
+    /// When the record was written, in milliseconds since 1970: rounded up once the engine keeps its
+    /// history, and up to a tenth of a second too early before that.
     /// `None` if the log does not contain it, as in old formats.
     pub time_ms: Option<u64>,
     /// An encoded batch: see [`crate::Batch::unseal`].

@@ -18,7 +18,7 @@ use crate::engine::Statistics;
 use crate::error::StorageError;
 use crate::health::{Failures, Health};
 use crate::held::HeldNodes;
-use crate::log::{Log, Poison};
+use crate::log::{Log, Poison, TimePrecision};
 use crate::memory_loan::MemoryLoan;
 use crate::open_options::OpenOptions;
 use crate::pushes;
@@ -247,7 +247,8 @@ impl Shared {
             }
         };
         inline_budget::before_change()?;
-        let appended = self.log.append(record);
+        let precision = if self.keeps_history() { TimePrecision::Exact } else { TimePrecision::Coarse };
+        let appended = self.log.append(record, precision);
         self.failures.append.note(&appended);
         let position = LogPosition(appended?);
         if is_synced_early {
