@@ -152,13 +152,22 @@ impl ObjectUpload<'_> {
     }
 
     fn send_part(&mut self, part: Bytes) -> io::Result<()> {
-        let id = match self.id.clone() {
-            Some(id) => id,
-            None => self
-                .store
-                .request(&self.name, 0, |client, path| async move { client.create_multipart(&path).await })?,
-        };
-        self.id = Some(id.clone());
+        if let Some(id) = self.id.clone() {
+            return self.put_part(id, part);
+        }
+
+        let store = self.store;
+        store.bucket.begin_upload(|| {
+            // Parts can only have checksums if their upload was created for them.
+            self.abort();
+            let id = store
+                .request(&self.name, 0, |client, path| async move { client.create_multipart(&path).await })?;
+            self.id = Some(id.clone());
+            self.put_part(id, part.clone())
+        })
+    }
+
+    fn put_part(&mut self, id: MultipartId, part: Bytes) -> io::Result<()> {
         let index = self.parts.len();
         let sent = self.store.request(&self.name, part.len(), move |client, path| {
             let id = id.clone();
@@ -167,6 +176,15 @@ impl ObjectUpload<'_> {
         })?;
         self.parts.push(sent);
         Ok(())
+    }
+
+    fn abort(&mut self) {
+        let Some(id) = self.id.take() else { return };
+        // If this fails, the parts stay invisible until a rule of the bucket removes them.
+        drop(self.store.request(&self.name, 0, move |client, path| {
+            let id = id.clone();
+            async move { client.abort_multipart(&path, &id).await }
+        }));
     }
 }
 
@@ -202,11 +220,6 @@ impl Upload for ObjectUpload<'_> {
 
 impl Drop for ObjectUpload<'_> {
     fn drop(&mut self) {
-        let Some(id) = self.id.take() else { return };
-        // If this fails, the parts stay invisible until a rule of the bucket removes them.
-        drop(self.store.request(&self.name, 0, move |client, path| {
-            let id = id.clone();
-            async move { client.abort_multipart(&path, &id).await }
-        }));
+        self.abort();
     }
 }

@@ -14,10 +14,10 @@ use photondb_table::cold::ColdError;
 use tokio::runtime::{self, Runtime};
 
 use super::Storage;
-use super::client::{self, Client, ClientFactory};
+use super::client::{self, Checksums, Client, ClientFactory};
 use super::credentials::Credentials;
 use super::location::Location;
-use super::retries::{Failure, Retries, causes, error_code, response_of};
+use super::retries::{Failure, Retries, causes, demands_checksum, error_code, response_of};
 use crate::error::FileError;
 
 /// An outage counts as lasting for so long after an operation has failed from it, unless the service answers.
@@ -42,6 +42,7 @@ pub(super) struct Bucket {
     /// `None` without credentials. Then no request is ever sent.
     factory: Option<ClientFactory>,
     client: Mutex<Option<Arc<dyn Client>>>,
+    checksums: Mutex<Checksums>,
     last_outage: Mutex<Option<Instant>>,
 }
 
@@ -55,6 +56,7 @@ impl Bucket {
             credentials,
             factory,
             client: Mutex::default(),
+            checksums: Mutex::default(),
             last_outage: Mutex::default(),
         })
     }
@@ -69,10 +71,23 @@ impl Bucket {
             .as_ref()
             .ok_or_else(|| FileError::Service("the storage has no credentials".into()))?;
         // The errors of the parsers for keys quote their input.
-        let built = factory().map_err(|_| {
+        let built = factory(self.checksums()).map_err(|_| {
             FileError::Service("its key is malformed, or this system has no root certificates".into())
         })?;
         Ok(Arc::clone(client.insert(built)))
+    }
+
+    fn checksums(&self) -> Checksums {
+        *self.checksums.lock()
+    }
+
+    /// Runs the first request of an upload. Repeats it if the service has turned out to demand checksums.
+    pub(super) fn begin_upload<T, E>(&self, mut upload: impl FnMut() -> Result<T, E>) -> Result<T, E> {
+        let before = self.checksums();
+        match upload() {
+            Err(_) if self.checksums() != before => upload(),
+            result => result,
+        }
     }
 
     /// Waits for requests that transfer so many bytes. The inner error is that of the service.
@@ -91,6 +106,12 @@ impl Bucket {
         let result = receiver.recv().map_err(|_| FileError::Service("the request was abandoned".into()))?;
         *self.last_outage.lock() =
             matches!(result, Err(Failure::Outage(_) | Failure::Timeout(_))).then(Instant::now);
+        if matches!(&result, Err(Failure::Permanent(error)) if demands_checksum(error)) {
+            let mut client = self.client.lock();
+            *self.checksums.lock() = Checksums::Sent;
+            *client = None;
+        }
+
         match result {
             Ok(value) => Ok(Ok(value)),
             Err(Failure::Permanent(error) | Failure::Outage(error)) => Ok(Err(error)),
@@ -124,10 +145,13 @@ impl Bucket {
 
 impl Storage for Bucket {
     fn write(&self, path: &str, content: Bytes) -> Result<(), FileError> {
-        let result = self.run(path, content.len(), |client, path, retries| async move {
-            retries.send(|| client.put(&path, content.clone().into())).await
-        })?;
-        result.map(drop).map_err(|error| self.failure(&error))
+        self.begin_upload(|| {
+            let content = content.clone();
+            let result = self.run(path, content.len(), |client, path, retries| async move {
+                retries.send(|| client.put(&path, content.clone().into())).await
+            })?;
+            result.map(drop).map_err(|error| self.failure(&error))
+        })
     }
 
     fn read(&self, path: &str, bytes_max: usize) -> Result<Bytes, FileError> {

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum};
 use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::multipart::MultipartStore;
@@ -24,8 +24,16 @@ pub(super) trait Client: ObjectStore + MultipartStore {}
 
 impl<T: ObjectStore + MultipartStore> Client for T {}
 
+/// Whether uploads to S3 have checksums. Buckets with Object Lock demand them, but not every substitute accepts them.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Checksums {
+    #[default]
+    Omitted,
+    Sent,
+}
+
 /// Builds a client. That reads the system's certificates, so it is postponed until the first request.
-pub(super) type ClientFactory = Box<dyn Fn() -> object_store::Result<Arc<dyn Client>> + Send + Sync>;
+pub(super) type ClientFactory = Box<dyn Fn(Checksums) -> object_store::Result<Arc<dyn Client>> + Send + Sync>;
 
 /// Fails if the credentials are incomplete.
 pub(super) fn factory(location: &Location, credentials: &Credentials) -> Result<ClientFactory, ColdError> {
@@ -38,15 +46,21 @@ pub(super) fn factory(location: &Location, credentials: &Credentials) -> Result<
     Ok(match credentials.kind {
         StorageKind::Azure => {
             let builder = azure(location, credentials)?.with_client_options(options).with_retry(retry);
-            Box::new(move || Ok(Arc::new(builder.clone().build()?)))
+            Box::new(move |_| Ok(Arc::new(builder.clone().build()?)))
         }
         StorageKind::Gcs => {
             let builder = google(location, credentials)?.with_client_options(options).with_retry(retry);
-            Box::new(move || Ok(Arc::new(builder.clone().build()?)))
+            Box::new(move |_| Ok(Arc::new(builder.clone().build()?)))
         }
         StorageKind::S3 | StorageKind::Filesystem => {
             let builder = s3(location, credentials)?.with_client_options(options).with_retry(retry);
-            Box::new(move || Ok(Arc::new(builder.clone().build()?)))
+            Box::new(move |checksums| {
+                let builder = match checksums {
+                    Checksums::Omitted => builder.clone(),
+                    Checksums::Sent => builder.clone().with_checksum_algorithm(Checksum::SHA256),
+                };
+                Ok(Arc::new(builder.build()?))
+            })
         }
     })
 }

@@ -19,6 +19,8 @@ const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// Once an outage has outlasted an operation, the following ones do not wait for its end.
 const ATTEMPTS_DURING_OUTAGE: usize = 4;
+const TEMPORARY_CODES: [&str; 5] =
+    ["RequestTimeout", "OperationAborted", "InternalError", "ServiceUnavailable", "SlowDown"];
 
 /// Why a request has failed for good.
 pub(super) enum Failure {
@@ -90,8 +92,18 @@ fn is_temporary(error: &Error) -> bool {
         let transport = causes(error).find_map(|cause| cause.downcast_ref::<HttpError>());
         return transport.is_some_and(|error| error.kind() != HttpErrorKind::InvalidRequest);
     };
+
+    // S3 sends the status 200 before it completes an upload, so there only the code shows a failure.
     matches!(response.status().map(u16::from), Some(408 | 429 | 500 | 502..))
-        || matches!(error_code(response), Some("RequestTimeout" | "OperationAborted"))
+        || error_code(response).is_some_and(|code| TEMPORARY_CODES.contains(&code))
+}
+
+/// Whether an upload was refused for lack of a checksum. Services have no common code for that, but they name the header.
+pub(super) fn demands_checksum(error: &Error) -> bool {
+    let Some(response) = response_of(error) else { return false };
+    let body = response.body().unwrap_or_default().to_ascii_lowercase();
+    response.status().map(u16::from) == Some(400)
+        && ["content-md5", "x-amz-checksum-", "object lock"].iter().any(|word| body.contains(word))
 }
 
 /// An error, followed by its sources.

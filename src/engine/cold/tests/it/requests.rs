@@ -1,11 +1,12 @@
 //! What is sent to an object store, and what is sent again. The service is a mock on this machine.
 
-use std::io::{BufRead, BufReader, Write};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
-use photondb_cold::ParquetStores;
+use photondb_backup::BackupStore;
+use photondb_cold::{BackupBucket, ParquetStores};
 use photondb_table::cold::{ColdStore, ColdStores, StorageKind};
 use serde_json::{Value, json};
 
@@ -20,8 +21,12 @@ enum Reply {
 }
 
 const OK: Reply = Reply::Status(200, "content");
+const NEEDS_CHECKSUM: Reply = Reply::Status(
+    400,
+    "<Error><Code>InvalidRequest</Code><Message>Content-MD5 is required</Message></Error>",
+);
 
-/// Gives each request, which must have no body, the next reply. Returns the URL, and a thread that returns the requests.
+/// Gives each request the next reply. Returns the URL, and a thread that returns their heads.
 fn serve(replies: Vec<Reply>) -> (String, JoinHandle<Vec<String>>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
@@ -30,8 +35,13 @@ fn serve(replies: Vec<Reply>) -> (String, JoinHandle<Vec<String>>) {
         let mut stalled = Vec::new();
         for reply in replies {
             let (mut socket, _) = listener.accept().unwrap();
-            let lines = BufReader::new(&socket).lines().map(Result::unwrap);
-            requests.push(lines.take_while(|line| !line.is_empty()).collect::<Vec<_>>().join("\n"));
+            let mut reader = BufReader::new(&socket);
+            let lines = reader.by_ref().lines().map(Result::unwrap);
+            let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
+            let length = head.iter().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+            io::copy(&mut reader.take(length.unwrap_or(0)), &mut io::sink()).unwrap();
+            requests.push(head.join("\n"));
+
             match reply {
                 Reply::Status(status, body) => socket.write_all(&response(status, body.len(), body)).unwrap(),
                 Reply::Truncated => socket.write_all(&response(200, 7, "con")).unwrap(),
@@ -105,4 +115,37 @@ fn a_signature_of_azure_needs_no_account() {
     open(StorageKind::Azure, &json!({"connection_string": text})).write_probe("a", b"").unwrap();
     let requests = service.join().unwrap();
     assert!(requests[1].starts_with("PUT /shop/files/cold/a?sig=c "), "{requests:?}");
+}
+
+#[test]
+fn checksums_are_sent_once_the_service_demands_them() {
+    let (url, service) = serve(vec![NEEDS_CHECKSUM, OK, OK]);
+    let store = s3(&url);
+    store.write_probe("a", b"").unwrap();
+    store.write_probe("b", b"").unwrap();
+    let requests = service.join().unwrap();
+    assert!(requests.iter().map(|head| head.contains("x-amz-checksum-sha256: ")).eq([false, true, true]));
+}
+
+#[test]
+fn an_upload_in_parts_gets_checksums_and_survives_an_error_inside_a_success() {
+    let begun = Reply::Status(
+        200,
+        "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>",
+    );
+    let failed = Reply::Status(200, "<Error><Code>InternalError</Code></Error>");
+    let complete =
+        Reply::Status(200, "<CompleteMultipartUploadResult><ETag>a</ETag></CompleteMultipartUploadResult>");
+    let (url, service) = serve(vec![begun, NEEDS_CHECKSUM, OK, begun, OK, OK, failed, complete]);
+    let keys = json!({"key": "a", "secret": "b", "endpoint": url});
+    let bucket = BackupBucket::new("s3://files/shop", &keys.to_string()).unwrap();
+
+    let mut upload = bucket.create("base").unwrap();
+    upload.write(&vec![0; 17 << 20]).unwrap();
+    upload.finish().unwrap();
+
+    let requests = service.join().unwrap();
+    let methods: Vec<_> = requests.iter().filter_map(|head| head.split(' ').next()).collect();
+    assert_eq!(methods, ["POST", "PUT", "DELETE", "POST", "PUT", "PUT", "POST", "POST"]);
+    assert!(requests[3..6].iter().all(|head| head.contains("x-amz-checksum-")), "{requests:?}");
 }
