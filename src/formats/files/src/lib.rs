@@ -67,6 +67,8 @@ pub struct ReadOptions {
     pub encoding: Option<Encoding>,
     /// The separator between the cells of a table.
     pub delimiter: Option<Delimiter>,
+    /// Whether quotes in a table are ordinary characters, so that each line is a row.
+    pub no_quotes: bool,
     /// The line with the names of a table's columns, from 1. The lines above it are skipped.
     pub header_line: Option<u64>,
     /// Whether the first row of a table contains values instead of names.
@@ -127,6 +129,7 @@ impl ReadOptions {
         let options = [
             (OptionName::Encoding, self.encoding.is_some(), TEXTS),
             (OptionName::Delimiter, self.delimiter.is_some(), &[Format::Csv]),
+            (OptionName::NoQuotes, self.no_quotes, &[Format::Csv]),
             (OptionName::HeaderLine, self.header_line.is_some(), TABLES),
             (OptionName::CustomHeader, !self.custom_header.is_empty(), TABLES),
             (OptionName::NoHeader, self.no_header, TABLES),

@@ -16,6 +16,8 @@ pub enum OptionName {
     Encoding,
     /// [`ReadOptions::delimiter`](crate::ReadOptions::delimiter)
     Delimiter,
+    /// [`ReadOptions::no_quotes`](crate::ReadOptions::no_quotes)
+    NoQuotes,
     /// [`ReadOptions::header_line`](crate::ReadOptions::header_line)
     HeaderLine,
     /// [`ReadOptions::no_header`](crate::ReadOptions::no_header)
@@ -49,6 +51,7 @@ impl OptionName {
             Self::Format => "format",
             Self::Encoding => "encoding",
             Self::Delimiter => "delimiter",
+            Self::NoQuotes => "no_quotes",
             Self::HeaderLine => "header_line",
             Self::NoHeader => "no_header",
             Self::CustomHeader => "custom_header",
@@ -118,6 +121,11 @@ impl Advice {
     /// Suggests that a column is read as text.
     pub(crate) fn keep_text(column: &str) -> Self {
         Self::column_type(column, ColumnType::String, "keep the text")
+    }
+
+    /// Suggests that quotes do not enclose cells.
+    pub(crate) fn no_quotes() -> Self {
+        Self::new(OptionName::NoQuotes, SettingValue::On, "read quotes as ordinary characters")
     }
 
     /// Suggests that JSON is imported as it is written.

@@ -28,7 +28,7 @@ pub struct DeclaredColumn {
     /// Whether the server fills it in.
     pub has_default: bool,
     /// Whether the table that receives the documents declares it. Otherwise, only the file does.
-    pub(super) is_enforced: bool,
+    pub(crate) is_enforced: bool,
     sql_type: Type,
     /// Whether SQL writes its array in square brackets.
     is_vector: bool,

@@ -8,12 +8,12 @@ use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::{Datum, DatumError, Text};
 
 use super::exact::{check_json_columns, has_field, with_exact_values, with_exact_values_of_file};
-use super::extended::{ExtendedJson, unconverted_note};
+use super::extended::{ExtendedJson, has_non_finite, unconverted_note};
 use super::features::{FeatureFilter, are_features};
 use super::geometry::Geometries;
 use super::path::{DocumentPath, PathFilter};
 use super::scan::{begins_with_mongodb_key, extended_json_type, has_more_values, rounded_number};
-use super::tidy::{Tidied, tidy};
+use super::tidy::{Tidied, tidy, tidy_with};
 use super::wrapper;
 use crate::destination::{Destination, type_name};
 use crate::error::FileError;
@@ -293,6 +293,9 @@ impl JsonDocuments {
         };
         let mut document =
             self.parse(replacement.as_deref()).map_err(|error| self.with_path_advice(error))?;
+        if self.is_from_mongodb {
+            self.refuse_non_finite(&document, |_, value| has_non_finite(value))?;
+        }
         if let Some(extended) = self.extended.as_mut().filter(|_| self.is_from_mongodb) {
             document =
                 extended.document(document, line).map_err(|text| FileError::line(&self.name, line, text))?;
@@ -346,8 +349,14 @@ impl JsonDocuments {
             Err(DatumError::Json { .. }) => {}
             parsed => return parsed.map_err(|error| self.error(text, &error)),
         }
-        let Tidied { text, non_finite } = tidy(text);
-        let document = json::parse(&text, limits).map_err(|error| self.error(&text, &error))?;
+        let Tidied { text: tidied, non_finite } = tidy(text);
+        let document = json::parse(&tidied, limits).map_err(|error| self.error(&tidied, &error))?;
+        if non_finite.is_some() && self.destination.as_ref().is_some_and(|table| !table.columns().is_empty())
+        {
+            // The fields with such numbers are those that depend on their replacement.
+            let other = json::parse(&tidy_with(text, b"0").text, limits).unwrap_or(Datum::Null);
+            self.refuse_non_finite(&document, |name, value| other.get(name).as_ref() != Some(value))?;
+        }
         match non_finite {
             Some(number) if self.refuses_non_finite => {
                 let advice = Advice::set(OptionName::Format, Format::Json.name(), "import it as null");
@@ -358,6 +367,23 @@ impl JsonDocuments {
             None => {}
         }
         Ok(document)
+    }
+
+    /// Fails if a declared column would get null in the place of a number that is not finite.
+    fn refuse_non_finite(
+        &self,
+        document: &Datum,
+        has_one: impl Fn(&str, &Datum) -> bool,
+    ) -> Result<(), FileError> {
+        let (Some(table), Some(object)) = (&self.destination, document.as_object()) else { return Ok(()) };
+        for (name, value) in object.iter() {
+            let column = table.columns().for_field(&name, |other| object.contains_key(other));
+            if column.is_some_and(|column| column.is_enforced) && has_one(&name, &value) {
+                let text = format!("`{name}`: `NaN` and `Infinity` cannot be stored");
+                return Err(FileError::line(&self.name, self.line(), text));
+            }
+        }
+        Ok(())
     }
 
     /// Notes the fields of a document that have another type in the destination.

@@ -24,6 +24,22 @@ pub struct ExtendedJson {
     unconverted: Occurrences,
 }
 
+/// Whether a value that is not converted yet contains a number that would become null.
+pub fn has_non_finite(value: &Datum) -> bool {
+    match value {
+        Datum::Array(items) => items.iter().any(|item| has_non_finite(&item)),
+        Datum::Object(object) => object.iter().any(|(name, inner)| {
+            name.starts_with("$number") && inner.as_str().is_some_and(is_non_finite) || has_non_finite(&inner)
+        }),
+        _ => false,
+    }
+}
+
+fn is_non_finite(number: &str) -> bool {
+    let unsigned = number.trim_start_matches(['-', '+']);
+    ["NaN", "Inf", "Infinity"].iter().any(|name| name.eq_ignore_ascii_case(unsigned))
+}
+
 impl ExtendedJson {
     /// `is_requested` says whether the user has asked for the conversion.
     pub fn new(is_requested: bool) -> Self {
@@ -105,10 +121,7 @@ impl ExtendedJson {
 
     fn number(&mut self, inner: &Datum, parse: fn(&str) -> Option<Datum>) -> Option<Datum> {
         let Some(text) = inner.as_str() else { return inner.as_number().map(Datum::Number) };
-        if ["NaN", "Inf", "Infinity"]
-            .iter()
-            .any(|name| name.eq_ignore_ascii_case(text.trim_start_matches(['-', '+'])))
-        {
+        if is_non_finite(text) {
             self.non_finite.add(self.line, || text.to_owned());
             return Some(Datum::Null);
         }

@@ -17,6 +17,11 @@ pub struct Tidied {
 /// Removes comments, code fences and commas before closing brackets. Replaces numbers that are not
 /// finite by null.
 pub fn tidy(text: &[u8]) -> Tidied {
+    tidy_with(text, NULL)
+}
+
+/// The same with another replacement for these numbers.
+pub fn tidy_with(text: &[u8], replacement: &[u8]) -> Tidied {
     let mut tidied = Tidied { text: Vec::with_capacity(text.len()), non_finite: None };
     let out = &mut tidied.text;
     let (mut at, mut comma) = (0, None::<usize>);
@@ -36,7 +41,7 @@ pub fn tidy(text: &[u8]) -> Tidied {
             .iter()
             .find(|word| rest.starts_with(word) && !is_word(rest.get(word.len())) && !is_word(out.last()));
         if let Some(number) = number {
-            out.extend_from_slice(NULL);
+            out.extend_from_slice(replacement);
             at += number.len();
             tidied.non_finite.get_or_insert_with(|| String::from_utf8_lossy(number).into_owned());
             continue;

@@ -5,7 +5,7 @@ use photondb_base::Cancel;
 use super::facts::{ColumnFacts, Example, Sample};
 use super::moment::WrittenTime;
 use super::number::WrittenNumber;
-use super::records::{CELLS_MAX, Record, Records, trimmed};
+use super::records::{CELLS_MAX, Quoting, Record, Records, trimmed};
 use super::sheet::{CARRIAGE_RETURN, LINE_BREAK};
 use super::truth::truth;
 use crate::source::Cancellable;
@@ -69,6 +69,8 @@ pub enum HeaderPlace {
 pub struct Layout {
     /// The separator between cells.
     pub separator: u8,
+    /// What quotes mean.
+    pub quoting: Quoting,
     /// The names of the columns as written. `None` if the file contains none.
     pub header: Option<Record>,
     /// The line on which the values begin.
@@ -119,6 +121,7 @@ struct Head<'a> {
     text: &'a str,
     /// The rows above this line are ignored.
     from_line: u64,
+    quoting: Quoting,
     cancel: &'a Cancel,
 }
 
@@ -126,7 +129,7 @@ impl Head<'_> {
     /// The first rows, including blank ones, up to the first error.
     fn rows(self, separator: u8) -> Vec<Record> {
         let input = Cancellable { input: self.text.as_bytes(), cancel: self.cancel.clone() };
-        let mut records = Records::new("", input, separator);
+        let mut records = Records::new("", input, separator).with_quoting(self.quoting);
         let mut rows = Vec::new();
         let mut record = Record::default();
         let mut cells = 0;
@@ -181,10 +184,16 @@ fn usual_width(rows: &[Record]) -> (usize, usize) {
 
 impl Layout {
     /// Finds the table in the start of a file.
-    pub fn find(text: &str, separator: Option<u8>, place: HeaderPlace, cancel: &Cancel) -> Self {
+    pub fn find(
+        text: &str,
+        separator: Option<u8>,
+        quoting: Quoting,
+        place: HeaderPlace,
+        cancel: &Cancel,
+    ) -> Self {
         let named = named_separator(text);
         let from_line = if let HeaderPlace::Line(line) = place { line } else { 1 };
-        let head = Head { text, from_line, cancel };
+        let head = Head { text, from_line, quoting, cancel };
         let separator = separator.or(named).unwrap_or_else(|| find_separator(head));
         let mut rows = head.rows(separator);
         if named.is_some() && from_line <= 1 {
@@ -198,7 +207,8 @@ impl Layout {
         // Comments above the table do not add columns.
         let start = rows.iter().position(|row| !has_comments || !row.is_blank() && !is_comment(row));
         let width = rows[start.unwrap_or(0)..].iter().map(Record::len).max().unwrap_or_default();
-        let mut layout = Self { separator, is_fenced, first_line, has_comments, width, ..Self::default() };
+        let mut layout =
+            Self { separator, quoting, is_fenced, first_line, has_comments, width, ..Self::default() };
         let header = match place {
             HeaderPlace::Line(_) => Some(0).filter(|_| !rows.is_empty()),
             HeaderPlace::Unknown => find_header(&rows),
@@ -438,7 +448,7 @@ mod tests {
     use super::*;
 
     fn header(text: &str) -> (char, Vec<String>, u64, bool) {
-        let layout = Layout::find(text, None, HeaderPlace::Unknown, &Cancel::default());
+        let layout = Layout::find(text, None, Quoting::Enclosing, HeaderPlace::Unknown, &Cancel::default());
         let names = layout.header.map(|row| row.cells().map(str::to_owned).collect()).unwrap_or_default();
         (char::from(layout.separator), names, layout.first_line, layout.is_doubtful)
     }

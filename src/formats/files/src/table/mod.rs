@@ -26,7 +26,7 @@ pub use layout::is_total_label;
 pub use moment::{DAYS_TO_1904, DateOrder, WrittenTime, serial_time};
 pub use number::{DecimalMark, is_exact};
 pub use records::Delimiter;
-pub use sheet::quote_sheet_text;
+pub use sheet::{ErrorCell, quote_sheet_text};
 pub use write::write_record;
 
 use crate::error::FileError;
@@ -50,6 +50,8 @@ pub struct TableRows {
     exported: Option<ExportedCells>,
     description: Description,
     notes: Vec<Message>,
+    /// The errors that a sheet has in declared columns, by line.
+    refused: Vec<ErrorCell>,
 }
 
 impl TableRows {
@@ -138,6 +140,14 @@ impl TableRows {
         Self::start(name, source, table, columns, description, notes)
     }
 
+    /// Makes rows fail if they have one of these cells in a declared column, which would otherwise get null or its default.
+    pub fn refusing(self, mut errors: Vec<ErrorCell>) -> Self {
+        let declared = |cell: &ErrorCell| self.table.declared.get(cell.column).and_then(Option::as_ref);
+        errors.retain(|cell| declared(cell).is_some_and(|column| column.is_enforced));
+        errors.dedup_by_key(|cell| cell.line);
+        Self { refused: errors, ..self }
+    }
+
     /// Begins the pass that returns the documents.
     fn start(
         name: &str,
@@ -157,6 +167,7 @@ impl TableRows {
             exported: None,
             description,
             notes,
+            refused: Vec::new(),
         })
     }
 }
@@ -167,6 +178,12 @@ impl RowReader for TableRows {
             return Ok(None);
         }
         let line = self.record.line;
+        if let Ok(found) = self.refused.binary_search_by_key(&line, |cell| cell.line) {
+            let ErrorCell { column, error, .. } = &self.refused[found];
+            let text = format!("`{}`: the cell has the error {error}", self.table.names[*column]);
+            return Err(FileError::line(&self.name, line, text));
+        }
+
         let mut fields = Vec::with_capacity(self.record.len());
         let columns = self.columns.iter().zip(&self.ranks);
         for ((column, rank), (cell, is_quoted)) in columns.zip(self.record.exact_cells()) {

@@ -7,6 +7,7 @@ use std::str::FromStr;
 use photondb_base::limits::VALUE_BYTES_MAX;
 
 use crate::error::FileError;
+use crate::message::{Advice, Message};
 
 /// Number of bytes read at once.
 const READ_BYTES: usize = 64 * 1024;
@@ -52,6 +53,16 @@ impl fmt::Display for Delimiter {
     }
 }
 
+/// What a quote at the start of a cell means.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Quoting {
+    /// The cell goes on to the closing quote, across separators and lines.
+    #[default]
+    Enclosing,
+    /// It is an ordinary character.
+    Literal,
+}
+
 /// A row of a table. It is reused for all rows.
 #[derive(Clone, Debug, Default)]
 pub struct Record {
@@ -81,6 +92,20 @@ impl Record {
     /// The cells without surrounding spaces, also inside of quotes. Types are detected from these.
     pub fn cells(&self) -> impl Iterator<Item = &str> {
         self.exact_cells().map(|(cell, _)| trimmed(cell))
+    }
+
+    /// Whether it spans several lines that would each have so many cells without their quotes. Two stray quotes have then
+    /// probably joined some rows.
+    pub fn may_be_several_rows(&self, separator: u8, columns: usize) -> bool {
+        if columns < 2 || !self.text.contains('\n') && !self.text.contains('\r') {
+            return false;
+        }
+
+        let separator = char::from(separator).to_string();
+        let cells: Vec<&str> = self.exact_cells().map(|(cell, _)| cell).collect();
+        let text = cells.join(&separator);
+        let lines: Vec<&str> = text.split(['\n', '\r']).filter(|line| !line.is_empty()).collect();
+        lines.len() > 1 && lines.iter().all(|line| line.split(&separator).count() == columns)
     }
 
     /// Adds an empty cell at the start.
@@ -114,6 +139,7 @@ pub struct Records<R> {
     source: R,
     name: String,
     separator: u8,
+    quoting: Quoting,
     buffer: Vec<u8>,
     start: usize,
     at_end: bool,
@@ -151,6 +177,7 @@ impl<R: Read> Records<R> {
             source,
             name: name.to_owned(),
             separator,
+            quoting: Quoting::default(),
             buffer: Vec::new(),
             start: 0,
             at_end: false,
@@ -158,6 +185,11 @@ impl<R: Read> Records<R> {
             after_return: false,
             row_bytes_max: VALUE_BYTES_MAX,
         }
+    }
+
+    /// Sets what quotes mean.
+    pub fn with_quoting(self, quoting: Quoting) -> Self {
+        Self { quoting, ..self }
     }
 
     /// Sets the maximum length of a row in bytes.
@@ -200,7 +232,7 @@ impl<R: Read> Records<R> {
                 break false;
             };
             match place {
-                Place::Start if byte == QUOTE => {
+                Place::Start if byte == QUOTE && self.quoting == Quoting::Enclosing => {
                     // Spaces before the quote do not belong to the cell.
                     text.truncate(start);
                     quoted.line = self.line;
@@ -302,7 +334,7 @@ impl<R: Read> Records<R> {
 
     fn unclosed(&self, line: u64) -> FileError {
         let detail = "a quote is opened here and not closed at the end of the cell; close it, or double the quotes within a quoted cell";
-        FileError::line(&self.name, line, detail)
+        FileError::advised(&self.name, line, Message::new(detail).with(Advice::no_quotes()))
     }
 
     fn unread(&self) -> &[u8] {

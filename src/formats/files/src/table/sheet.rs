@@ -22,6 +22,14 @@ pub const LINE_BREAK: &str = "\u{ffff}";
 pub const CARRIAGE_RETURN: &str = "\u{fffe}";
 const TYPES: [ColumnType; 4] = [ColumnType::String, ColumnType::Number, ColumnType::Bool, ColumnType::Time];
 
+/// A cell with an error such as `#DIV/0!`.
+pub struct ErrorCell {
+    pub line: u64,
+    /// Its position in its record.
+    pub column: usize,
+    pub error: calamine::CellErrorType,
+}
+
 /// The cell for a string of a sheet. One with only blanks is empty.
 pub fn quote_sheet_text(text: &str) -> String {
     if text.trim().is_empty() {

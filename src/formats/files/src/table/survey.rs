@@ -8,7 +8,7 @@ use photondb_base::limits::VALUE_BYTES_MAX;
 use super::facts::ColumnFacts;
 use super::layout::{FENCE, HeaderPlace, Layout, is_total, is_units, may_be_units, separator_of_names};
 use super::names;
-use super::records::{Delimiter, Record, Records, trimmed};
+use super::records::{Delimiter, Quoting, Record, Records, trimmed};
 use crate::ReadOptions;
 use crate::declared::DeclaredColumn;
 use crate::error::FileError;
@@ -71,6 +71,7 @@ impl Table {
     /// Reads the records of an opened source.
     pub fn records(&self, input: Box<dyn Read + Send>) -> FileRecords {
         Records::new(&self.name, TextReader::new(input, self.encoding), self.layout.separator)
+            .with_quoting(self.layout.quoting)
             .with_row_bytes_max(self.row_bytes_max)
     }
 
@@ -217,7 +218,8 @@ impl Survey {
         if place == HeaderPlace::Unknown && options.delimiter.is_none() {
             refuse_other_language(name, &text)?;
         }
-        let layout = Layout::find(&text, separator, place, source.cancel());
+        let quoting = if options.no_quotes { Quoting::Literal } else { Quoting::Enclosing };
+        let layout = Layout::find(&text, separator, quoting, place, source.cancel());
         drop(text);
         check_layout(name, &layout, options)?;
         let mut notes = if options.header_line.is_none() { layout_notes(&layout) } else { Vec::new() };
@@ -281,7 +283,7 @@ fn head(
         let read = input.by_ref().take(HEAD_BYTES as u64).read_to_end(&mut text);
         if read.is_ok_and(|count| count == HEAD_BYTES) && text.len() < HEAD_BYTES_MAX {
             for pair in text[start..].windows(2) {
-                is_quoted ^= pair[1] == b'"';
+                is_quoted ^= pair[1] == b'"' && !options.no_quotes;
                 lines += u64::from(!is_quoted && !is_line_end(&pair[0]) && is_line_end(&pair[1]));
             }
         } else if text.len() < HEAD_BYTES_MAX {
@@ -387,11 +389,21 @@ struct OddRecords {
     like_headers: Occurrences,
     /// Rows of a single cell in a table with more columns, such as footnotes.
     lone_cells: Occurrences,
+    /// Records whose quotes enclose what looks like further rows.
+    joined_rows: Occurrences,
+    /// Number of rows with fewer cells than there are columns.
+    short_rows: u64,
 }
 
 impl OddRecords {
     fn add(&mut self, kind: RecordKind, record: &Record, table: &Table) {
         let first = || record.cells().next().unwrap_or_default();
+        let columns = table.names.len();
+        if record.may_be_several_rows(table.layout.separator, columns) {
+            self.joined_rows.add(record.line, || first().lines().next().unwrap_or_default().to_owned());
+        }
+        self.short_rows += u64::from(kind == RecordKind::Values && record.len() < columns);
+
         let counter = match kind {
             RecordKind::Comment => &mut self.comments,
             RecordKind::RepeatedHeader => &mut self.headers,
@@ -423,7 +435,24 @@ impl OddRecords {
             self.lone_cells.note("rows with a single cell", "imported, although they may be remarks"),
         ];
         let skipped = skipped.into_iter().flatten().map(|note| note.with(all_rows("import them")));
-        skipped.chain(imported.into_iter().flatten())
+        let joined = self
+            .joined_rows
+            .note("quotes around lines that look like rows", "these lines are imported as one row");
+        skipped.chain(imported.into_iter().flatten()).chain(joined.map(|note| note.with(Advice::no_quotes())))
+    }
+
+    /// The note about a last row that alone lacks cells. A single cell has its own note.
+    fn cut_off(&self, last: &Record, table: &Table) -> Option<Message> {
+        let columns = table.names.len();
+        let has_note = !self.lone_cells.is_empty() || table.skipped.contains(&last.line);
+        if self.short_rows != 1 || last.len() >= columns || has_note {
+            return None;
+        }
+        Some(Message::new(format!(
+            "line {} is the last row, and has only {} of {columns} cells: imported, although the file may be cut off",
+            last.line,
+            last.len()
+        )))
     }
 }
 
@@ -460,11 +489,12 @@ fn collect(
             }
         }
     }
-    match (first, last) {
-        (Some(first), Some(last)) if !table.all_rows => add_ends(&first, &last, &mut facts, table, notes),
-        (first, last) => first.iter().chain(&last).for_each(|record| add(&mut facts, record)),
+    match (&first, &last) {
+        (Some(first), Some(last)) if !table.all_rows => add_ends(first, last, &mut facts, table, notes),
+        (first, last) => first.iter().chain(last).for_each(|record| add(&mut facts, record)),
     }
     notes.extend(odd.notes());
+    notes.extend(last.and_then(|last| odd.cut_off(&last, table)));
     Ok(facts)
 }
 

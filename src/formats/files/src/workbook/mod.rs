@@ -11,7 +11,7 @@ use std::fmt::Display;
 use std::io::{self, BufReader, BufWriter, Write};
 use std::ops::RangeInclusive;
 
-use calamine::{DataType, Dimensions, Reader, SheetType, SheetVisible, Xlsx};
+use calamine::{DataRef, DataType, Dimensions, Reader, SheetType, SheetVisible, Xlsx};
 use photondb_base::Cancel;
 
 use crate::ReadOptions;
@@ -19,7 +19,7 @@ use crate::error::FileError;
 use crate::format::{ZIP, refuse_binary};
 use crate::message::{Advice, Message, Occurrences, OptionName, excerpt};
 use crate::source::{Seekable, Source, spool};
-use crate::table::{TableRows, edited, quote_sheet_text};
+use crate::table::{ErrorCell, TableRows, edited, quote_sheet_text};
 pub use cells::serial_of_time;
 use header::StackedHeader;
 pub use number_format::FINE_TIME_FORMAT;
@@ -83,11 +83,12 @@ pub fn open(name: &str, source: &mut Source, options: &ReadOptions) -> Result<Ta
         rows = header.row + 2..=*rows.end();
     }
     notes.extend(merged_cells(&merged, &rows));
-    write_rows(&mut workbook, &sheet, &rows, &cancel, writer).map_err(reading)?;
+    let errors = write_rows(&mut workbook, &sheet, &rows, &cancel, writer).map_err(reading)?;
     let counts_from_1904 = workbook.has_1904_epoch();
     drop(workbook);
     let mut source = Source::from_spool(table).with_cancel(cancel);
     TableRows::open_sheet(name, &mut source, options, sheet, counts_from_1904, notes)
+        .map(|rows| rows.refusing(errors))
 }
 
 fn choose_sheet(
@@ -155,25 +156,34 @@ fn merged_cells(areas: &[Dimensions], rows: &RangeInclusive<u32>) -> Option<Mess
     merged.note("cells that are merged across rows", "only the first of these rows gets the value")
 }
 
+/// Returns the cells with errors, which are written as empty ones.
 fn write_rows(
     workbook: &mut Workbook,
     sheet: &str,
     rows: &RangeInclusive<u32>,
     cancel: &Cancel,
     mut writer: TableWriter<'_, impl Write>,
-) -> io::Result<()> {
+) -> io::Result<Vec<ErrorCell>> {
+    let mut errors = Vec::new();
     let counts_from_1904 = workbook.has_1904_epoch();
     let mut cells = workbook.worksheet_cells_reader(sheet).map_err(io::Error::other)?;
     let formats = cells.styles().iter().map(|style| style.number_format.as_ref());
     let formats: Vec<_> = formats.map(|format| Some(NumberFormat::parse(&format?.format_code))).collect();
     while let Some((cell, style)) = cells.next_cell_with_style_id().map_err(io::Error::other)? {
         check_cancelled(cancel).map_err(io::Error::other)?;
-        if rows.contains(&cell.get_position().0) {
+        let (row, column) = cell.get_position();
+        if rows.contains(&row) {
+            if let DataRef::Error(error) = cell.get_value()
+                && let Ok(column) = writer.columns.binary_search(&column)
+            {
+                errors.push(ErrorCell { line: u64::from(row) + 1, column, error: error.clone() });
+            }
             let format = formats.get(style).and_then(Option::as_ref);
             writer.cell(cell.get_position(), &cells::written(cell.get_value(), format, counts_from_1904))?;
         }
     }
-    writer.finish()
+    writer.finish()?;
+    Ok(errors)
 }
 
 /// Writes cells, which arrive in order, as CSV.

@@ -31,7 +31,7 @@ pub(super) enum Payload {
 /// Name, schema and description of a parameter in the query string.
 type QueryParameter = (&'static str, fn() -> Value, &'static str);
 
-pub(super) const QUERY_PARAMETERS: [QueryParameter; 41] = [
+pub(super) const QUERY_PARAMETERS: [QueryParameter; 42] = [
     ("purge", || json!({"type":"boolean"}), "Whether to erase at once, instead of after 30 days."),
     (
         "filter",
@@ -69,6 +69,7 @@ pub(super) const QUERY_PARAMETERS: [QueryParameter; 41] = [
     ("types", || json!({"type":"string"}), "The types of columns, such as `auto,zip:string`."),
     ("decimal", || json!({"enum":["point","comma"]}), "The decimal mark of numbers in CSV."),
     ("dates", || json!({"enum":["day-first","month-first"]}), "The order of day and month in CSV."),
+    ("no_quotes", || json!({"type":"boolean"}), "Whether quotes in CSV are ordinary characters."),
     ("all_rows", || json!({"type":"boolean"}), "Whether units, totals and comments in CSV are documents."),
     ("sheet", || json!({"type":"string"}), "The name or the number of the sheet of a workbook."),
     (
@@ -150,6 +151,7 @@ const INSERT_PARAMETERS: &[&str] = &[
     "types",
     "decimal",
     "dates",
+    "no_quotes",
     "all_rows",
     "sheet",
     "documents",

@@ -46,6 +46,8 @@ pub(super) struct InsertParameters {
     format: Option<String>,
     encoding: Option<String>,
     delimiter: Option<String>,
+    #[serde(default)]
+    no_quotes: bool,
     header_line: Option<u64>,
     #[serde(default)]
     no_header: bool,
@@ -130,6 +132,7 @@ impl InsertParameters {
             types: parsed(self.types.as_deref())?.map(|TypeList(types)| types).unwrap_or_default(),
             decimal: parsed(self.decimal.as_deref())?,
             dates: parsed(self.dates.as_deref())?,
+            no_quotes: self.no_quotes,
             all_rows: self.all_rows,
             sheet: self.sheet.clone(),
             documents: parsed(self.documents.as_deref())?,

@@ -1,5 +1,7 @@
 //! Values are read as the types of their declared columns.
 
+use std::io::{Cursor, Write};
+
 use photondb_datum::Datum;
 use photondb_files::{DeclaredColumns, Destination, Format, ReadOptions};
 
@@ -73,4 +75,56 @@ fn json_keeps_the_digits_of_declared_columns() {
         let as_written = ReadOptions { as_written: true, ..declared(column_type) };
         assert_eq!(values(&text, Format::Json, &as_written) == expected, is_also_as_written, "{text}");
     }
+}
+
+#[test]
+fn numbers_that_are_not_finite_are_only_refused_in_declared_columns() {
+    for (column_type, fields) in [
+        ("real", r#""v": NaN"#),
+        ("real", r#""w": NaN, "V": -Infinity"#),
+        ("real[]", r#""v": [1, NaN]"#),
+        ("real", r#""_id": 1, "v": {"$numberDouble": "NaN"}"#),
+    ] {
+        let text = format!("{{\"id\": 1}}\n{{\"id\": 2, {fields}}}");
+        let error = values(&text, Format::Ndjson, &declared(column_type)).expect_err(fields);
+        assert!(error.to_lowercase().contains("line 2: `v`"), "{error}");
+    }
+    assert_eq!(
+        values(r#"{"id": 1, "v": null, "w": NaN}"#, Format::Ndjson, &declared("real")),
+        Ok(json("[null]"))
+    );
+}
+
+/// A workbook whose only row has an error in the second column, which has this name.
+fn workbook_with_error(name: &str) -> Vec<u8> {
+    let relation = |kind: &str, target: &str| {
+        let kind = format!("http://schemas.openxmlformats.org/officeDocument/2006/relationships/{kind}");
+        format!(r#"<Relationships><Relationship Id="a" Type="{kind}" Target="{target}"/></Relationships>"#)
+    };
+    let sheets = r#"<workbook><sheets><sheet name="s" sheetId="1" r:id="a"/></sheets></workbook>"#;
+    let sheet = format!(
+        r#"<worksheet><sheetData>
+        <row r="1"><c r="B1" t="str"><v>id</v></c><c r="C1" t="str"><v>{name}</v></c></row>
+        <row r="2"><c r="B2"><v>1</v></c><c r="C2" t="e"><v>#DIV/0!</v></c></row>
+        </sheetData></worksheet>"#
+    );
+
+    let mut package = zip::ZipWriter::new(Cursor::new(Vec::new()));
+    for (path, text) in [
+        ("_rels/.rels", relation("officeDocument", "xl/workbook.xml")),
+        ("xl/workbook.xml", sheets.to_owned()),
+        ("xl/_rels/workbook.xml.rels", relation("worksheet", "worksheets/sheet1.xml")),
+        ("xl/worksheets/sheet1.xml", sheet),
+    ] {
+        package.start_file(path, zip::write::SimpleFileOptions::default()).expect("begins");
+        package.write_all(text.as_bytes()).expect("writes");
+    }
+    package.finish().expect("ends").into_inner()
+}
+
+#[test]
+fn errors_of_a_workbook_are_only_refused_in_declared_columns() {
+    let read = |name| read_with(&workbook_with_error(name), Format::Xlsx, &declared("real"));
+    assert_eq!(read("v"), Err("f: line 2: `v`: the cell has the error #DIV/0!".to_owned()));
+    assert_eq!(read("w").expect("reads").0, [json(r#"{"id": 1}"#)]);
 }

@@ -363,3 +363,38 @@ fn types_are_compared_with_those_in_the_table() {
     let (_, notes) = read_with(br#"{"id":"b","size":"XL"}"#, Format::Json, &options).expect("reads");
     assert_eq!(notes, std::slice::from_ref(size));
 }
+
+#[test]
+fn stray_quotes_get_a_note_and_can_be_ordinary_characters() {
+    let literal = ReadOptions { no_quotes: true, ..ReadOptions::default() };
+    let parts = |text: &str| {
+        let (documents, notes) = read_with(text.as_bytes(), Format::Csv, &literal).expect(text);
+        assert_eq!(notes, [""; 0]);
+        Datum::array(documents.iter().filter_map(|document| document.get("part")))
+    };
+    for (separator, line_end) in [("\t", "\n"), (",", "\r\n")] {
+        let text = "id|part|n\n1|\"long pipe|3\n2|bolt|4\n3|pipe 8\"|5\n4|nut|6\n";
+        let text = text.replace('|', separator).replace('\n', line_end);
+        let notes = read(text.as_bytes()).expect("reads").1.concat();
+        assert!(
+            notes.contains("look like rows: 1, first on line 2") && notes.contains("no_quotes"),
+            "{notes}"
+        );
+        assert_eq!(parts(&text), json(r#"["\"long pipe", "bolt", "pipe 8\"", "nut"]"#));
+    }
+
+    let nickname = "id\tpart\n1\t\"Weird\" Al\n2\tBo\n";
+    assert_eq!(parts(nickname), json(r#"["\"Weird\" Al", "Bo"]"#));
+    assert!(read(nickname.as_bytes()).expect_err("is refused").contains("no_quotes"));
+    assert_eq!(read(b"id,part,n\n1,\"two, long\nlines\",3\n").expect("reads").1, [""; 0]);
+}
+
+#[test]
+fn a_last_row_that_alone_is_short_gets_a_note() {
+    let notes = |text: &str| read(text.as_bytes()).expect(text).1.concat();
+    assert!(
+        notes("id,part,n\n1,bolt,3\n2,nut,4\n3,pi")
+            .starts_with("line 4 is the last row, and has only 2 of 3")
+    );
+    assert_eq!(notes("id,part,n\n1,bolt,3\n2,nut\n3,nail,5\n4,pipe\n"), "");
+}

@@ -150,6 +150,10 @@ pub struct ImportArguments {
     #[arg(long, value_name = "CHARACTER", requires = "file")]
     delimiter: Option<Delimiter>,
 
+    /// Read quotes in CSV as ordinary characters, so that each line is a row
+    #[arg(long, requires = "file")]
+    no_quotes: bool,
+
     /// Line of CSV or row of a sheet with the names of the columns, detected by default; the lines above it are skipped
     #[arg(long, value_name = "LINE", requires = "file", conflicts_with = "no_header")]
     header_line: Option<u64>,
@@ -220,6 +224,7 @@ impl ImportArguments {
         let mut options = ReadOptions {
             encoding: self.encoding,
             delimiter: self.delimiter,
+            no_quotes: self.no_quotes,
             header_line: self.header_line,
             no_header: self.no_header,
             custom_header: self.custom_header.clone(),
