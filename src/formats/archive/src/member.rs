@@ -1,6 +1,6 @@
 //! The paths of an archive's members: `DUMP/DATABASE/TABLE.json` and `DUMP/DATABASE/TABLE.info`. The
-//! first folder may be missing. A plugin is `DUMP/NAME@VERSION.plugin`, and users are in `DUMP/server.access`.
-//! RethinkDB's tools ignore both.
+//! first folder may be missing. A plugin is `DUMP/NAME@VERSION.plugin`, users are in `DUMP/server.access`, and databases
+//! without tables in `DUMP/empty.databases`. RethinkDB's tools ignore these.
 
 use crate::error::ArchiveError;
 
@@ -12,6 +12,9 @@ pub(crate) const PLUGIN_SUFFIX: &str = ".plugin";
 
 /// The name of the member with users, grants and storages.
 pub(crate) const ACCESS: &str = "server.access";
+
+/// The name of the member with the databases that have no tables.
+pub(crate) const EMPTY_DATABASES: &str = "empty.databases";
 
 /// Whether a member contains the manifest and the code of a plugin.
 pub(crate) fn is_plugin(path: &str) -> bool {

@@ -13,7 +13,7 @@ use photondb_seal::{KeyRing, open_file};
 use crate::description::TableDescription;
 use crate::documents::Documents;
 use crate::error::ArchiveError;
-use crate::member::{ACCESS, Content, Member, is_plugin};
+use crate::member::{ACCESS, Content, EMPTY_DATABASES, Member, is_plugin};
 
 /// Maximum number of tables in an archive.
 const TABLES_MAX: usize = 1_000_000;
@@ -36,6 +36,7 @@ pub struct Archive {
     open: Open,
     tables: Vec<ArchivedTable>,
     plugins: usize,
+    empty_databases: Option<Object>,
 }
 
 /// A table of an archive.
@@ -65,8 +66,9 @@ impl Archive {
         name: String,
         open: impl Fn() -> io::Result<Box<dyn Read>> + Send + Sync + 'static,
     ) -> Result<Self, ArchiveError> {
-        let mut archive = Self { name, open: Box::new(open), tables: Vec::new(), plugins: 0 };
-        (archive.tables, archive.plugins) = archive.look()?;
+        let mut archive =
+            Self { name, open: Box::new(open), tables: Vec::new(), plugins: 0, empty_databases: None };
+        archive.look()?;
         Ok(archive)
     }
 
@@ -75,13 +77,22 @@ impl Archive {
         &self.tables
     }
 
-    /// Returns the tables, and the number of plugins.
-    fn look(&self) -> Result<(Vec<ArchivedTable>, usize), ArchiveError> {
+    /// The descriptions of the databases that have no tables, by their names.
+    pub fn empty_databases(&self) -> Option<&Object> {
+        self.empty_databases.as_ref()
+    }
+
+    /// Finds the tables, the empty databases and the number of plugins.
+    fn look(&mut self) -> Result<(), ArchiveError> {
         let mut tables: BTreeMap<(String, String), ArchivedTable> = BTreeMap::new();
         let mut with_documents = Vec::new();
         let mut plugins = 0;
+        let mut empty_databases = None;
         self.files(|path, length, source| {
             plugins += usize::from(is_plugin(path));
+            if path.rsplit('/').next() == Some(EMPTY_DATABASES) {
+                empty_databases = Some(read_object(path, source)?);
+            }
             let Some(member) = Member::parse(path)? else { return Ok(true) };
             let key = (member.database.clone(), member.table.clone());
             if tables.len() >= TABLES_MAX && !tables.contains_key(&key) {
@@ -106,10 +117,14 @@ impl Archive {
         })?;
         with_documents.sort_unstable();
         tables.retain(|key, _| with_documents.binary_search(key).is_ok());
-        if tables.is_empty() {
+        if tables.is_empty() && empty_databases.is_none() {
             return Err(ArchiveError::NoTables);
         }
-        Ok((tables.into_values().collect(), plugins))
+
+        self.tables = tables.into_values().collect();
+        self.plugins = plugins;
+        self.empty_databases = empty_databases;
+        Ok(())
     }
 
     /// Calls `visit` with the documents of each table, in the order of the archive. Documents that

@@ -10,7 +10,7 @@ use photondb_seal::TemporaryFile;
 
 use crate::description::TableDescription;
 use crate::error::ArchiveError;
-use crate::member::{ACCESS, Content, Member, PLUGIN_SUFFIX};
+use crate::member::{ACCESS, Content, EMPTY_DATABASES, Member, PLUGIN_SUFFIX};
 
 /// Compression level. It achieves most of the best level's compression in a third of the time.
 const COMPRESSION_LEVEL: u32 = 3;
@@ -93,6 +93,11 @@ impl<W: Write> ArchiveWriter<W> {
     /// Adds the users, grants and storages of a server.
     pub fn add_access(&mut self, access: &Datum) -> Result<(), ArchiveError> {
         self.append_value(ACCESS, access)
+    }
+
+    /// Adds an object with the descriptions of the databases that have no tables, by their names.
+    pub fn add_empty_databases(&mut self, databases: &Datum) -> Result<(), ArchiveError> {
+        self.append_value(EMPTY_DATABASES, databases)
     }
 
     fn append_value(&mut self, name: &str, value: &Datum) -> Result<(), ArchiveError> {

@@ -6,11 +6,12 @@ use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_reql::TermType;
 
+use crate::databases::{create_database, set_kinds};
 use crate::description::{DATABASE_KINDS, EXACT_TIMES, declared_columns};
 use crate::expiry::always_expires;
 use crate::report::Severity;
 use crate::restorer::{Destination, Restorer};
-use crate::server::{Cause, configure, items, method};
+use crate::server::{Cause, configure, items};
 use crate::target::{Target, UNFINISHED, names};
 
 /// How long an empty table may take to move to its servers.
@@ -32,7 +33,7 @@ impl<D: Destination> Restorer<'_, D> {
             let name = self.label(target);
             let created = match target.existed {
                 true => Ok(true),
-                false => self.prepare(target, &mut prepared).and_then(|()| self.create(target)),
+                false => self.prepare(target, &mut prepared).and_then(|()| self.create_or_adopt(target)),
             };
             // Without its denials, a table gets no documents.
             let closed = created.and_then(|is_marked| self.deny(target, false).map(|()| is_marked));
@@ -58,7 +59,7 @@ impl<D: Destination> Restorer<'_, D> {
         if prepared.contains(database) {
             return Ok(());
         }
-        if self.create_database(database)? || self.options.final_database.is_some() {
+        if create_database(self.destination, database)? || self.options.final_database.is_some() {
             let restored = self.restore_kinds(target);
             self.keep(target, "the kind of the database", restored)?;
         }
@@ -69,35 +70,12 @@ impl<D: Destination> Restorer<'_, D> {
         Ok(())
     }
 
-    /// Returns whether the database was missing.
-    fn create_database(&mut self, database: &str) -> Result<bool, D::Error> {
-        let is_missing =
-            !names(self.destination, &Term::call(TermType::DbList, &[], &[]))?.contains(database);
-        if is_missing {
-            self.destination.run(&method(TermType::DbCreate, &database.into()))?;
-        }
-        Ok(is_missing)
-    }
-
     /// Makes a new database what the saved one was to SQL. A copy of a schema gets the name of the copy.
     fn restore_kinds(&mut self, target: &Target) -> Result<(), D::Error> {
-        let mut kinds = items(target.saved(DATABASE_KINDS)).into_iter();
-        let Some(Datum::Object(mut kind)) = kinds.next() else { return Ok(()) };
-        let set = |destination: &mut D, database: &str, kind| {
-            configure(destination, &Term::db(database), &Datum::object([("sql", kind)]))
-        };
-        if let Some(parent) = kind.get("db").as_ref().and_then(Datum::as_str) {
-            if self.create_database(parent)?
-                && let Some(kind) = kinds.next()
-            {
-                set(self.destination, parent, kind)?;
-            }
-            let name = self.label(target).database;
-            if target.description.as_ref().is_some_and(|saved| saved.database != name) {
-                kind = kind.with("name".into(), name.into());
-            }
-        }
-        set(self.destination, &target.name.database, Datum::Object(kind))
+        let name = self.label(target).database;
+        let is_copy = target.description.as_ref().is_some_and(|saved| saved.database != name);
+        let kinds = items(target.saved(DATABASE_KINDS));
+        set_kinds(self.destination, &target.name.database, kinds, is_copy.then_some(name))
     }
 
     pub(crate) fn expiry(&self, target: &Target) -> Expiry {
@@ -110,6 +88,21 @@ impl<D: Destination> Restorer<'_, D> {
         } else {
             Expiry::AtOnce
         }
+    }
+
+    /// Like [`Restorer::create`], but takes over a table that the server has created since the restore began.
+    fn create_or_adopt(&mut self, target: &Target) -> Result<bool, D::Error> {
+        let error = match self.create(target) {
+            Err(error) if target.is_set_up_by_server() && D::cause(&error) == Cause::Other => error,
+            created => return created,
+        };
+        if !target.name.exists(self.destination)? {
+            return Err(error);
+        }
+
+        let mark = Datum::object([(UNFINISHED, Datum::Bool(true))]);
+        configure(self.destination, &target.term(), &Datum::object([("data", mark)]))?;
+        Ok(true)
     }
 
     /// Returns whether the table is marked as unfinished.

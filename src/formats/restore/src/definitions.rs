@@ -76,13 +76,28 @@ impl<D: Destination> Restorer<'_, D> {
                 if known.is_some() {
                     self.destination.run(&table.index_drop(name))?;
                 }
-                self.destination.run(&table.index_create_with(name, &index.function)).map(drop)
+                self.create_index(target, name, &index.function)
             };
             let created = create();
             let created = self.keep(target, &format!("index `{name}`"), created)?;
             self.report.indexes += u64::from(created.is_some());
         }
         Ok(())
+    }
+
+    /// Also succeeds if the server or an application has created the same index in the meantime.
+    fn create_index(&mut self, target: &Target, name: &str, function: &Datum) -> Result<(), D::Error> {
+        let error = match self.destination.run(&target.term().index_create_with(name, function)) {
+            Err(error) if D::cause(&error) == Cause::Other => error,
+            created => return created.map(drop),
+        };
+
+        let is_same = |status: &Datum| {
+            text(status, "index").as_deref() == Some(name)
+                && (target.is_set_up_by_server() || status.get("function").as_ref() == Some(function))
+        };
+        let present = items(Some(self.destination.run(&target.term().index_status())?));
+        if present.iter().any(is_same) { Ok(()) } else { Err(error) }
     }
 
     /// Waiting for all at once would end at a failed one, before those that foreign keys need are ready.

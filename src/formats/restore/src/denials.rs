@@ -29,9 +29,14 @@ impl Denials {
 
     /// Those on a table and on its database.
     pub(crate) fn of(&self, name: &TableName) -> Vec<Datum> {
+        self.within(&name.database, Some(&name.table))
+    }
+
+    /// Those on a database, and on one of its tables.
+    pub(crate) fn within(&self, database: &str, table: Option<&str>) -> Vec<Datum> {
         let applies = |row: &&Datum| {
-            text(row, "database").as_ref() == Some(&name.database)
-                && text(row, "table").is_none_or(|table| table == name.table)
+            text(row, "database").as_deref() == Some(database)
+                && text(row, "table").is_none_or(|denied| Some(denied.as_str()) == table)
         };
         let denial = |row: &Datum| {
             let permissions = row.get("permissions")?;
@@ -95,7 +100,12 @@ impl<D: Destination> Restorer<'_, D> {
 }
 
 /// Returns `false` if the user does not exist.
-fn grant<S: Server>(server: &mut S, scope: Term, user: &str, permissions: &Datum) -> Result<bool, S::Error> {
+pub(crate) fn grant<S: Server>(
+    server: &mut S,
+    scope: Term,
+    user: &str,
+    permissions: &Datum,
+) -> Result<bool, S::Error> {
     let users = Term::db(SYSTEM_DATABASE).table_of("users");
     if server.run(&users.get(user))?.is_null() {
         if user != APP {

@@ -50,15 +50,22 @@ pub fn describe<S: Server>(
         .map_err(|error| S::refusal(error.to_string()))?
         .with(CONFIG, config)
         .with(EXACT_TIMES, Datum::Bool(true));
-    if let Some(kind) = database_kind(server, &name.database)? {
-        let parent = text(&kind, "db").map(|parent| database_kind(server, &parent)).transpose()?.flatten();
-        description = description.with(DATABASE_KINDS, Datum::array([kind].into_iter().chain(parent)));
+    let kinds = database_kinds(server, &name.database)?;
+    if !kinds.is_empty() {
+        description = description.with(DATABASE_KINDS, Datum::array(kinds));
     }
     let denials = denials.of(name);
     if !denials.is_empty() {
         description = description.with(DENIALS, Datum::array(denials));
     }
     Ok(Described { description, omissions })
+}
+
+/// The content of [`DATABASE_KINDS`].
+pub(crate) fn database_kinds<S: Server>(server: &mut S, database: &str) -> Result<Vec<Datum>, S::Error> {
+    let Some(kind) = database_kind(server, database)? else { return Ok(Vec::new()) };
+    let parent = text(&kind, "db").map(|parent| database_kind(server, &parent)).transpose()?.flatten();
+    Ok([kind].into_iter().chain(parent).collect())
 }
 
 fn database_kind<S: Server>(server: &mut S, database: &str) -> Result<Option<Datum>, S::Error> {

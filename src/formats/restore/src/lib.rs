@@ -11,6 +11,7 @@
 //! Does not know about: where documents come from. It only uses ReQL, so the server may also be RethinkDB.
 
 mod creation;
+mod databases;
 mod definitions;
 mod denials;
 mod derived;
@@ -22,6 +23,7 @@ mod restorer;
 mod server;
 mod target;
 
+pub use databases::EmptyDatabase;
 pub use denials::Denials;
 pub use description::{
     Described, declared_columns, deleted_rows_of, describe, parent_database, saved_parent_database,

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use photondb_catalog::DELETED_ROWS_SUFFIX;
 use photondb_datum::Object;
 
+use crate::databases::EmptyDatabase;
 use crate::denials::Denials;
 use crate::derived::Derivations;
 use crate::plugins::{self, Installation};
@@ -17,6 +18,11 @@ pub trait Destination: Server {
     /// Writes the documents of some tables, without their write hooks. Returns the tables for which that has failed, each
     /// with the reason. It is called a second time for views that could not be started.
     fn load(&mut self, tables: &[Load<'_>]) -> Result<Vec<(TableName, String)>, Self::Error>;
+
+    /// Learns which of the [`RestoreOptions::empty_databases`] were missing.
+    fn created_databases(&mut self, _names: &[String]) -> Result<(), Self::Error> {
+        Ok(())
+    }
 
     /// Follows the documents and their checks, and precedes views and rules. Renames the database if there is a
     /// [`RestoreOptions::final_database`].
@@ -56,6 +62,8 @@ pub struct RestoreOptions {
     pub user: Option<String>,
     /// The sources of the plugins to install.
     pub plugins: Vec<Object>,
+    /// The databases to create although no table needs them.
+    pub empty_databases: Vec<EmptyDatabase>,
 }
 
 /// The state of a restore. Its sets have the names that [`Restorer::label`] gives.
@@ -93,6 +101,9 @@ pub fn restore<D: Destination>(
     if targets.iter().any(|target| target.description.is_some()) {
         restorer.denials = Denials::read(restorer.destination)?.unwrap_or_default();
     }
+    let created =
+        EmptyDatabase::restore_all(restorer.destination, &options.empty_databases, &mut restorer.report)?;
+    restorer.destination.created_databases(&created)?;
     restorer.create_all(targets)?;
     let derivations = Derivations::of(targets);
     let stored = (0..targets.len()).filter(|position| !derivations.is_computed(targets, *position));

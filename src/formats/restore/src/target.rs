@@ -102,6 +102,11 @@ impl Target {
         !self.existed || self.is_unfinished
     }
 
+    /// Whether the server creates it and its indexes by itself at the first login, which may happen during a restore.
+    pub fn is_set_up_by_server(&self) -> bool {
+        self.name.database == AUTH_DATABASE && self.description.is_some() && self.is_new()
+    }
+
     /// The name under which it was saved.
     pub(crate) fn original(&self) -> Option<TableName> {
         self.description.as_ref().map(|saved| TableName::new(&saved.database, &saved.table))

@@ -16,6 +16,7 @@ mod credentials_stored;
 mod declarations;
 mod disclosure;
 mod drivers;
+mod dumps;
 mod failover;
 mod failures;
 mod feed_order;

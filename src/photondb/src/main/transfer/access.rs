@@ -94,6 +94,18 @@ impl Access {
         Ok(self.failures)
     }
 
+    /// Sets the grants on new databases that have no tables.
+    pub fn grant_on_databases(
+        &mut self,
+        session: &mut Session,
+        names: &[String],
+    ) -> Result<(), CommandError> {
+        self.grant(session, |access, user, database, table| {
+            let is_in_scope = table.is_none() && names.iter().any(|name| Some(name.as_str()) == database);
+            is_in_scope && (access.created.contains(user) || access.unchanged.contains(user))
+        })
+    }
+
     /// Sets the grants that are selected by their user, database and table.
     fn grant(
         &mut self,

@@ -88,6 +88,10 @@ impl<F: FnMut(&mut Session, &[Load<'_>]) -> Result<Incomplete, CommandError>> De
         (self.load)(self.session, tables)
     }
 
+    fn created_databases(&mut self, names: &[String]) -> Result<(), CommandError> {
+        self.access.as_mut().map_or(Ok(()), |access| access.grant_on_databases(self.session, names))
+    }
+
     /// The tables are still marked, so a repeated restore sets the grants that an interrupted one has not.
     fn publish(&mut self, targets: &[Target]) -> Result<(), CommandError> {
         if let Some(access) = self.access.take() {

@@ -6,10 +6,10 @@ use std::process::ExitCode;
 
 use clap::Args;
 use photondb_archive::{ArchiveWriter, TableDescription};
-use photondb_catalog::AUTH_DATABASE;
+use photondb_catalog::{AUTH_DATABASE, is_temporary_database};
 use photondb_client::Term;
 use photondb_datum::Datum;
-use photondb_restore::{Cause, Denials, Server, deleted_rows_of, describe, plugins};
+use photondb_restore::{Cause, Denials, EmptyDatabase, Server, deleted_rows_of, describe, plugins};
 
 use crate::admin::moment::{moment_name, now_ms};
 use crate::command_error::{self, CommandError};
@@ -20,7 +20,7 @@ use crate::transfer::access;
 use crate::transfer::nameless_file::{NamelessFile, exists_already, folder_of};
 use crate::transfer::snapshot::Reading;
 use crate::transfer::table_choice::{
-    DatabaseOption, TableChoice, TableName, add_schema, is_chosen, unmatched,
+    DATABASE_DEFAULT, DatabaseOption, NO_TABLE, TableChoice, TableName, add_schema, is_chosen, unmatched,
 };
 use crate::transfer::tool_arguments::ToolArguments;
 
@@ -107,7 +107,8 @@ fn dump(arguments: &DumpArguments) -> Result<(), CommandError> {
     let mut session = pool.open()?;
     let choices = arguments.db.choices(&arguments.export)?;
     let denials = read_denials(&mut session)?;
-    let mut tables = describe_tables(&mut session, &choices, "--export", &denials)?;
+    let chosen = Chosen::find(&mut session, &choices, "--export", &denials)?;
+    let mut tables = describe_all(&mut session, chosen.tables, "--export", &denials)?;
     add_deleted_rows(&mut session, &mut tables, &denials)?;
     let access = arguments.users.then(|| access::read(&mut session)).transpose()?;
     let estimate = tables.iter().filter_map(TableDescription::documents_estimate).sum();
@@ -124,6 +125,7 @@ fn dump(arguments: &DumpArguments) -> Result<(), CommandError> {
         let out = BufWriter::with_capacity(BUFFER_BYTES, out);
         let mut archive = ArchiveWriter::new(out, &top, begun_ms / 1000);
         access.iter().try_for_each(|access| archive.add_access(access))?;
+        add_empty_databases(&chosen.empty_databases, &mut archive)?;
         add_plugins(session, &tables, choices.is_empty(), &mut archive)?;
         let mut totals = Totals::default();
         reading.all(tables, |table, spool| {
@@ -167,6 +169,17 @@ fn dump(arguments: &DumpArguments) -> Result<(), CommandError> {
             ("seconds", Datum::Number(seconds)),
         ],
     )
+}
+
+fn add_empty_databases<W: Write>(
+    databases: &[EmptyDatabase],
+    archive: &mut ArchiveWriter<W>,
+) -> Result<(), CommandError> {
+    if databases.is_empty() {
+        return Ok(());
+    }
+    let described = databases.iter().map(|database| (database.name.as_str(), database.description.clone()));
+    Ok(archive.add_empty_databases(&Datum::object(described))?)
 }
 
 /// Adds the plugins that the tables use, or all if the dump `is_whole`. Warns about those that the user cannot read.
@@ -215,24 +228,74 @@ fn read_denials(session: &mut Session) -> Result<Denials, CommandError> {
     }))
 }
 
+/// What a dump or a migration copies.
+pub struct Chosen {
+    /// Sorted by name.
+    pub tables: Vec<TableName>,
+    pub empty_databases: Vec<EmptyDatabase>,
+}
+
+impl Chosen {
+    /// Fails if a choice, which `flag` has made, matches nothing.
+    pub fn find(
+        session: &mut Session,
+        choices: &[TableChoice],
+        flag: &str,
+        denials: &Denials,
+    ) -> Result<Self, CommandError> {
+        let mut choices = choices.to_vec();
+        let names = list_tables(session, &mut choices)?;
+
+        let mut chosen = Self { tables: Vec::new(), empty_databases: Vec::new() };
+        for name in select(names, &choices, flag)? {
+            if name.table == NO_TABLE {
+                chosen.empty_databases.push(EmptyDatabase::describe(session, &name.database, denials)?);
+            } else {
+                chosen.tables.push(name);
+            }
+        }
+        Ok(chosen)
+    }
+}
+
 /// Returns the selected tables, sorted by name.
 pub fn chosen_tables(
     session: &mut Session,
     choices: &[TableChoice],
     flag: &str,
 ) -> Result<Vec<TableName>, CommandError> {
-    let (mut names, choices) = (Vec::new(), &mut choices.to_vec());
-    for database in session.databases()? {
-        if database != SYSTEM_DATABASE {
-            if !choices.iter().all(TableChoice::is_table)
-                && let Some(parent) = photondb_restore::parent_database(session, &database)?
-            {
-                add_schema(choices, &parent, &database);
-            }
-            let tables = session.names(&Term::db(&database).table_list())?;
-            names.extend(tables.into_iter().map(|table| TableName { database: database.clone(), table }));
+    let mut choices = choices.to_vec();
+    let mut names = list_tables(session, &mut choices)?;
+    names.retain(|name| name.table != NO_TABLE);
+    select(names, &choices, flag)
+}
+
+/// All tables, and [`NO_TABLE`] for each empty database that a user has created. Adds their schemas to the chosen databases.
+fn list_tables(session: &mut Session, choices: &mut [TableChoice]) -> Result<Vec<TableName>, CommandError> {
+    let mut names = Vec::new();
+    for database in session.databases()?.into_iter().filter(|database| database != SYSTEM_DATABASE) {
+        if !choices.iter().all(TableChoice::is_table)
+            && let Some(parent) = photondb_restore::parent_database(session, &database)?
+        {
+            add_schema(choices, &parent, &database);
         }
+
+        let tables = session.names(&Term::db(&database).table_list())?;
+        let is_of_server = [DATABASE_DEFAULT, AUTH_DATABASE].contains(&database.as_str())
+            || is_temporary_database(&database);
+        if tables.is_empty() && !is_of_server {
+            names.push(TableName::new(&database, NO_TABLE));
+        }
+        names.extend(tables.into_iter().map(|table| TableName { database: database.clone(), table }));
     }
+    Ok(names)
+}
+
+fn select(
+    mut names: Vec<TableName>,
+    choices: &[TableChoice],
+    flag: &str,
+) -> Result<Vec<TableName>, CommandError> {
     let all: Vec<(&str, &str)> = names.iter().map(|name| (&*name.database, &*name.table)).collect();
     if let Some(choice) = unmatched(choices, &all) {
         return Err(CommandError::Refused(format!("no table matches `{flag} {choice}`")));
@@ -252,6 +315,15 @@ pub fn describe_tables(
     denials: &Denials,
 ) -> Result<Vec<TableDescription>, CommandError> {
     let names = chosen_tables(session, choices, flag)?;
+    describe_all(session, names, flag, denials)
+}
+
+fn describe_all(
+    session: &mut Session,
+    names: Vec<TableName>,
+    flag: &str,
+    denials: &Denials,
+) -> Result<Vec<TableDescription>, CommandError> {
     let mut tables = Vec::with_capacity(names.len());
     for name in names {
         let described = describe(session, &name, denials).map_err(|error| match name.database == AUTH_DATABASE {

@@ -10,7 +10,7 @@ use std::process::ExitCode;
 use clap::Args;
 use photondb_client::{Connection, Options};
 use photondb_datum::Datum;
-use photondb_restore::{Denials, Target, describe};
+use photondb_restore::{Denials, RestoreOptions, Target, describe};
 
 use crate::command_error::{self, CommandError};
 use crate::output::{counted, number};
@@ -18,7 +18,7 @@ use crate::password;
 use crate::progress::Progress;
 use crate::session::{Address, Session};
 use crate::transfer::destination::{self, Placement};
-use crate::transfer::dump::chosen_tables;
+use crate::transfer::dump::Chosen;
 use crate::transfer::table_choice::{DatabaseOption, TableChoice, TableName};
 use crate::transfer::tool_arguments::ToolArguments;
 
@@ -118,14 +118,17 @@ pub fn run(arguments: &MigrateArguments) -> ExitCode {
 fn migrate(arguments: &MigrateArguments) -> Result<(), CommandError> {
     let mut source = open_source(arguments)?;
     let mut session = arguments.tool.session.open()?;
-    let names = chosen_tables(&mut source, &arguments.db.choices(&arguments.import)?, "--import")?;
+    let choices = arguments.db.choices(&arguments.import)?;
+    let Chosen { tables: names, empty_databases } =
+        Chosen::find(&mut source, &choices, "--import", &Denials::default())?;
     let mut missing = Missing::default();
     let mut targets = targets(&mut source, names, &mut missing)?;
     photondb_restore::look(&mut session, &mut targets)?;
     photondb_restore::check(&mut session, &targets, arguments.force || arguments.resume)?;
     let estimates = targets.iter().filter_map(|target| target.description.as_ref()?.documents_estimate());
     let progress = Progress::start(estimates.sum(), arguments.tool.quiet);
-    let options = arguments.placement.options(arguments.no_secondary_indexes);
+    let options =
+        RestoreOptions { empty_databases, ..arguments.placement.options(arguments.no_secondary_indexes) };
     let mut copy = table::Copy { source: &mut source, arguments, progress: &progress, missing: &mut missing };
     let restored =
         destination::restore(&mut session, &mut targets, &options, None, &progress, |session, tables| {

@@ -10,7 +10,7 @@ use clap::Args;
 use photondb::{Database, DatabaseOptions};
 use photondb_archive::{Archive, ArchivedTable, Documents};
 use photondb_datum::{Datum, Object};
-use photondb_restore::{Cause, Load, RestoreOptions, Server, Target, plugins};
+use photondb_restore::{Cause, EmptyDatabase, Load, RestoreOptions, Server, Target, plugins};
 
 use crate::admin::restore_backup::{self, RestoreBackupArguments};
 use crate::command_error::{self, CommandError};
@@ -22,7 +22,7 @@ use crate::transfer::access::Access;
 use crate::transfer::destination::{self, Incomplete, Placement};
 use crate::transfer::loader::{Conflict, LoadOptions, Loader, Refused};
 use crate::transfer::table_choice::{
-    DatabaseOption, TableChoice, TableName, is_chosen, unmatched, with_saved_schemas,
+    DatabaseOption, NO_TABLE, TableChoice, TableName, add_schema, is_chosen, unmatched, with_saved_schemas,
 };
 use crate::transfer::tool_arguments::ToolArguments;
 
@@ -127,12 +127,14 @@ fn restore_directory(arguments: &RestoreArguments) -> Result<(), CommandError> {
 fn restore(arguments: &RestoreArguments) -> Result<(), CommandError> {
     let archive = Archive::open(&arguments.file)?;
     let saved = archive.tables().iter().filter_map(|table| table.description.as_ref());
-    let choices = with_saved_schemas(&arguments.db.choices(&arguments.import)?, saved);
-    let mut targets = choose(&archive, &choices)?;
+    let mut choices = with_saved_schemas(&arguments.db.choices(&arguments.import)?, saved);
+    let empty_databases = choose_empty_databases(&archive, &mut choices);
+    let mut targets = choose(&archive, &empty_databases, &choices)?;
     let mut session = arguments.tool.session.open()?;
     photondb_restore::look(&mut session, &mut targets)?;
     photondb_restore::check(&mut session, &targets, arguments.force)?;
     let options = RestoreOptions {
+        empty_databases,
         pauses_expiry: arguments.pause_expiry,
         plugins: plugins_of(&archive, &targets, choices.is_empty())?,
         ..arguments.placement.options(arguments.no_secondary_indexes)
@@ -173,10 +175,30 @@ fn restore(arguments: &RestoreArguments) -> Result<(), CommandError> {
     )
 }
 
-fn choose(archive: &Archive, choices: &[TableChoice]) -> Result<Vec<Target>, CommandError> {
+/// Also adds the empty schemas to the choices of their databases.
+fn choose_empty_databases(archive: &Archive, choices: &mut [TableChoice]) -> Vec<EmptyDatabase> {
+    let mut chosen = Vec::new();
+    for (name, description) in archive.empty_databases().into_iter().flat_map(|saved| saved.iter()) {
+        let database = EmptyDatabase::new(&name, description);
+        if let Some(parent) = database.parent() {
+            add_schema(choices, &parent, &name);
+        }
+        if is_chosen(choices, &name, NO_TABLE) {
+            chosen.push(database);
+        }
+    }
+    chosen
+}
+
+fn choose(
+    archive: &Archive,
+    empty_databases: &[EmptyDatabase],
+    choices: &[TableChoice],
+) -> Result<Vec<Target>, CommandError> {
     let tables = archive.tables();
-    let names: Vec<(&str, &str)> =
+    let mut names: Vec<(&str, &str)> =
         tables.iter().map(|table| (table.database.as_str(), table.table.as_str())).collect();
+    names.extend(empty_databases.iter().map(|database| (database.name.as_str(), NO_TABLE)));
     if let Some(choice) = unmatched(choices, &names) {
         let text = format!("the archive contains no table that matches `--import {choice}`");
         return Err(CommandError::Refused(text));
@@ -250,7 +272,9 @@ impl Source<'_> {
         is_first_pass: bool,
     ) -> Result<Refused, CommandError> {
         let Self { arguments, progress, .. } = self;
-        let conflict = match (keeps_existing, arguments.force) {
+        // A signing key that the server has made in the meantime must give way to the saved one.
+        let replaces = arguments.force || target.is_set_up_by_server();
+        let conflict = match (keeps_existing, replaces) {
             (true, _) => Conflict::Keep,
             (false, true) => Conflict::Replace,
             (false, false) => Conflict::Error,

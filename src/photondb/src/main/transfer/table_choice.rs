@@ -15,6 +15,9 @@ use crate::command_error::CommandError;
 /// The default database of tables.
 pub const DATABASE_DEFAULT: &str = "test";
 
+/// Stands for the tables of an empty database. Only the choice of a whole database covers it.
+pub const NO_TABLE: &str = "";
+
 /// The option `--db` of commands that name tables.
 #[derive(Clone, Debug, Default, Args)]
 pub struct DatabaseOption {
