@@ -49,7 +49,7 @@ pub struct Totals {
     pub trees: u64,
     /// Length of the uncompressed content in bytes.
     pub content_bytes: u64,
-    /// Time of the first record in milliseconds since 1970. 0 if unknown.
+    /// The earliest time of a record in milliseconds since 1970. 0 if unknown.
     pub first_time_ms: u64,
     /// Time of the last record in milliseconds since 1970. 0 if unknown.
     pub last_time_ms: u64,
@@ -154,6 +154,13 @@ impl FileHeader {
 }
 
 impl Totals {
+    /// Keeps the earliest time, which is that of the first record unless the clock was set back.
+    pub(crate) fn note_time(&mut self, time_ms: u64) {
+        if self.first_time_ms == 0 || time_ms < self.first_time_ms {
+            self.first_time_ms = time_ms;
+        }
+    }
+
     pub(crate) fn encode(&self) -> [u8; TOTALS_BYTES] {
         let mut out = [0; TOTALS_BYTES];
         let numbers = [self.items, self.trees, self.content_bytes, self.first_time_ms, self.last_time_ms];

@@ -21,6 +21,7 @@
 #![deny(missing_docs)]
 
 mod block;
+mod clock_check;
 mod content;
 mod continuous;
 mod error;
@@ -35,6 +36,7 @@ mod remote;
 mod reshaping;
 mod restore;
 mod sealed;
+mod selection;
 mod set;
 mod store;
 mod stream;

@@ -66,14 +66,17 @@ impl Location {
 /// Lists a directory on another machine.
 pub(crate) fn list_remote(directory: &Arc<dyn RemoteDirectory>) -> Result<Vec<ListedFile>, BackupError> {
     let path = Path::new(directory.address());
-    let listed = |name: String| {
-        Some(ListedFile {
-            path: path.join(&name),
-            name: FileName::parse(&name)?,
-            location: Location::Remote(RemoteFile { directory: Arc::clone(directory), name }),
-        })
-    };
-    Ok(directory.names().map_err(BackupError::io("list", path))?.into_iter().filter_map(listed).collect())
+    let names = directory.names().map_err(BackupError::io("list", path))?;
+    Ok(names.into_iter().filter_map(|name| remote_file(directory, name)).collect())
+}
+
+/// A file of a directory on another machine. `None` if its name is not that of a backup.
+pub(crate) fn remote_file(directory: &Arc<dyn RemoteDirectory>, name: String) -> Option<ListedFile> {
+    Some(ListedFile {
+        path: Path::new(directory.address()).join(&name),
+        name: FileName::parse(&name)?,
+        location: Location::Remote(RemoteFile { directory: Arc::clone(directory), name }),
+    })
 }
 
 /// Lists a directory, which need not exist, or a tar file.

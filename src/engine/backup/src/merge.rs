@@ -50,10 +50,8 @@ impl Merge {
         self.blocks.count_copies(added);
         self.totals.items += added.items;
         self.totals.content_bytes += added.content_bytes;
-        if self.totals.first_time_ms == 0 {
-            self.totals.first_time_ms = added.first_time_ms;
-        }
         if added.last_time_ms != 0 {
+            self.totals.note_time(added.first_time_ms);
             self.totals.last_time_ms = added.last_time_ms;
         }
     }

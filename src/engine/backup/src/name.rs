@@ -85,6 +85,11 @@ impl TimelineName {
     pub(crate) fn is_base(&self) -> bool {
         self.start == self.end
     }
+
+    /// Whether this increment has got the lowest possible timestamp after another file, as when the clock was set back.
+    pub(crate) fn shows_clock_step(&self, previous: &Self) -> bool {
+        !self.is_base() && self.timestamp_ms.checked_sub(previous.timestamp_ms) == Some(1)
+    }
 }
 
 impl fmt::Display for TimelineName {

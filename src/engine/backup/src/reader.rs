@@ -28,7 +28,7 @@ pub enum BackupItem {
     Record {
         /// Its position in the log.
         position: LogPosition,
-        /// When it was written, in milliseconds since 1970 and accurate to a tenth of a second.
+        /// When it was committed, in milliseconds since 1970.
         /// `None` if the log does not contain the time.
         time_ms: Option<u64>,
         /// An encoded batch.

@@ -10,6 +10,7 @@ use photondb_storage::{
     Batch, Disk, DiskEngine, Engine, OpenOptions, RealDisk, check_key_file, load, with_keys,
 };
 
+use crate::clock_check::{Boundary, check_clock};
 use crate::error::BackupError;
 use crate::file::{BackupFile, name_of, sync_directory};
 use crate::reader::BackupItem;
@@ -19,6 +20,9 @@ use crate::set::{Moment, RestorePlan};
 const CACHE_BYTES: u64 = 512 * 1024 * 1024;
 /// Number of entries or records between two progress reports.
 const PROGRESS_ITEMS: u64 = 1024;
+/// What file systems themselves put into the root of an empty volume.
+const VOLUME_FOLDERS: [&str; 7] =
+    ["lost+found", ".snapshot", ".snapshots", ".zfs", ".fseventsd", ".Spotlight-V100", ".Trashes"];
 
 /// The progress of a restore.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -109,7 +113,7 @@ fn leftovers(directory: &Path) -> Result<Vec<PathBuf>, BackupError> {
     if paths.iter().any(|path| path.ends_with("cluster")) {
         paths.retain(|path| path.ends_with("data") || is_leftover(path));
     }
-    paths.retain(|path| !path.ends_with("lock"));
+    paths.retain(|path| !path.ends_with("lock") && !VOLUME_FOLDERS.iter().any(|name| path.ends_with(name)));
     let is_interrupted = paths.iter().any(|path| path.ends_with(RealDisk::RESTORING));
     match paths.is_empty() || is_interrupted && paths.iter().all(is_leftover) {
         true => Ok(paths),
@@ -232,6 +236,9 @@ impl Restore<'_> {
                 Moment::Time(last_ms) => time_ms.is_some_and(|time_ms| time_ms > last_ms),
             };
             if is_behind {
+                if let (Moment::Time(wanted_ms), Some(time_ms)) = (self.plan.moment, time_ms) {
+                    check_clock(&self.plan.files, wanted_ms, Boundary { position, time_ms })?;
+                }
                 return Ok(false);
             }
             let malformed = || damaged(reader.bytes_read(), "a record is invalid");

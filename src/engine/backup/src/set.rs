@@ -11,12 +11,14 @@ use photondb_seal::KeyRing;
 use photondb_storage::{FileLock, LogMark, create_directory};
 
 use crate::error::BackupError;
-use crate::file::{BackupFile, PendingFile, read_header, sync_directory};
+use crate::file::{BackupFile, PendingFile, name_of, read_header, sync_directory};
 use crate::header::{BackupKind, Totals};
 use crate::history::{History, Increments, Stretch, bases, histories, stretches};
 use crate::location::{ListedFile, list, list_remote, names};
-use crate::name::{FileName, NUMBER_BEFORE_BASE, NUMBER_MAX, is_partial};
+use crate::name::{FileName, NUMBER_BEFORE_BASE, NUMBER_MAX, TimelineName, is_partial};
 use crate::remote::RemoteDirectory;
+use crate::restore::{RestoreProgress, Restored, restore_directory};
+use crate::selection::retain_needed;
 use crate::time_text::time_text;
 use crate::timeline::Timeline;
 
@@ -34,9 +36,18 @@ pub struct BackupSet {
     /// Oldest first.
     files: Vec<BackupFile>,
     unreadable: Vec<Unreadable>,
+    /// Present if only some of its files were opened.
+    whole: Option<RemoteSet>,
 }
 
-/// A file with a damaged header or end.
+/// The files of a remote directory, or those of one of its timelines.
+#[derive(Clone, Debug)]
+struct RemoteSet {
+    directory: Arc<dyn RemoteDirectory>,
+    timeline: Option<Timeline>,
+}
+
+/// A file with a damaged header or end, or in which a restore has found damage.
 #[derive(Debug)]
 pub struct Unreadable {
     /// Its path.
@@ -46,6 +57,8 @@ pub struct Unreadable {
     /// From its name or its header, if one of them has it.
     timestamp_ms: Option<u64>,
     timeline: Option<Timeline>,
+    /// The state that it would lead to, if that is known.
+    end: Option<LogMark>,
     /// The error.
     pub error: BackupError,
 }
@@ -57,7 +70,7 @@ pub enum Moment {
     Latest,
     /// A position of the log.
     Position(u64),
-    /// The state at a time in milliseconds since 1970, accurate to a tenth of a second.
+    /// The state at a time in milliseconds since 1970.
     Time(u64),
 }
 
@@ -79,7 +92,28 @@ impl BackupSet {
 
     /// Opens the set in a directory on another machine. Only the first and the last bytes of each file are read.
     pub fn open_remote(directory: &Arc<dyn RemoteDirectory>) -> Result<Self, BackupError> {
-        Self::open_settled(|| Self::read_remote(directory))
+        let remote = RemoteSet { directory: Arc::clone(directory), timeline: None };
+        Self::open_settled(|| Self::read_remote(&remote, None))
+    }
+
+    /// The same for restoring one moment, optionally of one timeline. The files of other moments are only opened if
+    /// something is wrong with those of this one.
+    pub fn open_remote_for(
+        directory: &Arc<dyn RemoteDirectory>,
+        moment: Moment,
+        timeline: Option<Timeline>,
+    ) -> Result<Self, BackupError> {
+        let remote = RemoteSet { directory: Arc::clone(directory), timeline };
+        let set = Self::open_settled(|| Self::read_remote(&remote, Some(moment)))?;
+        if !set.is_partial() || set.unreadable.is_empty() && set.plan(moment).is_ok() {
+            return Ok(set);
+        }
+        Self::open_settled(|| Self::read_remote(&remote, None))
+    }
+
+    /// Whether [`BackupSet::open_remote_for`] has left files out.
+    pub fn is_partial(&self) -> bool {
+        self.whole.is_some()
     }
 
     /// Reads a set again if a continuous backup has removed a file between the listing and its opening.
@@ -96,7 +130,7 @@ impl BackupSet {
 
     fn read_directory(directory: PathBuf) -> Result<Self, BackupError> {
         let listing = list(&directory)?;
-        let mut set = Self { files: Vec::new(), unreadable: Vec::new(), directory };
+        let mut set = Self { files: Vec::new(), unreadable: Vec::new(), directory, whole: None };
         for listed in &listing.files {
             set.add(listed, BackupFile::open(listed));
         }
@@ -104,13 +138,29 @@ impl BackupSet {
             // The missing files may be the newest.
             let path = set.directory.clone();
             let timestamp_ms = Some(u64::MAX);
-            set.unreadable.push(Unreadable { path, number: NUMBER_MAX, timestamp_ms, timeline: None, error });
+            set.unreadable.push(Unreadable {
+                path,
+                number: NUMBER_MAX,
+                timestamp_ms,
+                timeline: None,
+                end: None,
+                error,
+            });
         }
         Ok(set.sorted())
     }
 
-    fn read_remote(directory: &Arc<dyn RemoteDirectory>) -> Result<Self, BackupError> {
+    fn read_remote(remote: &RemoteSet, moment: Option<Moment>) -> Result<Self, BackupError> {
+        let RemoteSet { directory, timeline } = remote;
         let mut listing = list_remote(directory)?;
+        listing.retain(|listed| timeline.is_none() || listed.name.timeline == *timeline);
+
+        let count = listing.len();
+        if let Some(moment) = moment {
+            retain_needed(&mut listing, moment);
+        }
+        let whole = (listing.len() < count).then(|| remote.clone());
+
         // The newest files are the next to be merged.
         listing.sort_by_key(|listed| Reverse(listed.name.timestamp_ms));
         let open_all = |files: &[ListedFile]| -> Result<Vec<_>, BackupError> {
@@ -130,7 +180,7 @@ impl BackupSet {
                 .collect::<Result<Vec<_>, _>>()
         })?;
         let mut set =
-            Self { files: Vec::new(), unreadable: Vec::new(), directory: directory.address().into() };
+            Self { files: Vec::new(), unreadable: Vec::new(), directory: directory.address().into(), whole };
         for (listed, opened) in listing.iter().zip(opened.into_iter().flatten()) {
             set.add(listed, opened);
         }
@@ -149,6 +199,7 @@ impl BackupSet {
                     number,
                     timestamp_ms,
                     timeline,
+                    end: TimelineName::parse(&name_of(&listed.path)).map(|name| name.end),
                     error,
                 });
             }
@@ -240,6 +291,15 @@ impl BackupSet {
             return Err(BackupError::NotCovered(text));
         };
         self.check_single_writer(stretch, moment)?;
+
+        // A base whose name is later than the moment was taken after the clock had gone back, and may have later writes.
+        let has_earlier_name = |other: &&Stretch| match moment {
+            Moment::Time(time_ms) => other.base().is_some_and(|base| base.order().0 <= time_ms),
+            _ => true,
+        };
+        let alike = stretches.iter().rev().filter(|other| other.end() == stretch.end());
+        let stretch = alike.filter(is_inside).find(has_earlier_name).unwrap_or(stretch);
+
         let mut files = stretch.files.clone();
         if let Moment::Position(position) = moment {
             files.retain(|file| {
@@ -247,6 +307,55 @@ impl BackupSet {
             });
         }
         Ok(RestorePlan { files, moment })
+    }
+
+    /// Restores a state like [`restore_directory`], and returns the plan that has succeeded. A file that turns out to be
+    /// damaged becomes [unreadable](Self::unreadable()), and is only an error if no other files lead to the same state.
+    pub fn restore_into(
+        &mut self,
+        moment: Moment,
+        directory: &Path,
+        on_progress: &mut dyn FnMut(RestoreProgress) -> bool,
+    ) -> Result<(RestorePlan, Restored), BackupError> {
+        let mut plan = self.plan(moment)?;
+        loop {
+            match restore_directory(&plan, directory, on_progress) {
+                Ok(restored) => return Ok((plan, restored)),
+                Err(error) => plan = self.plan_around(&plan, &error)?.ok_or(error)?,
+            }
+        }
+    }
+
+    /// Another plan for the state of one that has failed, if the reason was a damaged file.
+    fn plan_around(
+        &mut self,
+        failed: &RestorePlan,
+        error: &BackupError,
+    ) -> Result<Option<RestorePlan>, BackupError> {
+        let BackupError::Damaged { file: name, offset, detail } = error else { return Ok(None) };
+        let Some(damaged) = failed.files.iter().find(|file| file.name() == *name) else { return Ok(None) };
+        if let Some(remote) = self.whole.take() {
+            *self = Self::open_settled(|| Self::read_remote(&remote, None))?.with_keys(damaged.keys.as_ref());
+        }
+
+        let history = self.histories().into_iter().rfind(|history| history.contains(damaged));
+        self.files.retain(|file| file.path != damaged.path);
+        self.unreadable.push(Unreadable {
+            path: damaged.path.clone(),
+            number: damaged.number,
+            timestamp_ms: Some(damaged.order().0),
+            timeline: damaged.timeline,
+            end: Some(damaged.header.end),
+            error: BackupError::damaged(name, *offset, detail),
+        });
+
+        // In another history, the same position or time is another state.
+        let (Some(history), Ok(plan)) = (history, self.plan(failed.moment)) else { return Ok(None) };
+        let is_of_history = |file: &BackupFile| match file.timeline {
+            Some(_) => file.timeline == damaged.timeline,
+            None => history.contains(file),
+        };
+        Ok(plan.files.last().is_some_and(is_of_history).then_some(plan))
     }
 
     /// Fails if another server has written a timeline at the same time as that of a stretch. Which of them has the newest
@@ -306,7 +415,9 @@ impl BackupSet {
     fn check_newest(&self, newest: &Stretch) -> Result<(), BackupError> {
         let Some(last) = newest.newest() else { return Ok(()) };
         let until = newest.positions().1;
-        if let Some(lost) = self.unreadable.iter().find(|lost| self.may_be_newer(lost, last)) {
+        let has_later_state =
+            |lost: &&Unreadable| lost.end != Some(newest.end()) && self.may_be_newer(lost, last);
+        if let Some(lost) = self.unreadable.iter().find(has_later_state) {
             return Err(BackupError::NotCovered(format!(
                 "{}; the backups before it end at position {until}, which can still be restored",
                 lost.error

@@ -6,8 +6,11 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use photondb_base::{Clock, LogPosition, Random, SystemRandom, TreeId};
-use photondb_storage::cold::{COLD_FILES, COLD_GENERATION, has_cold_stubs, without_cold_stubs};
-use photondb_storage::stub::{Fetcher, STUB_RANGES, first_keys, has_stubs, is_exchange};
+use photondb_storage::cold::{COLD_FILES, COLD_GENERATION, has_cold_stubs, reshapings, without_cold_stubs};
+use photondb_storage::commit_time::replicated_time_ms;
+use photondb_storage::stub::{
+    Fetcher, STUB_RANGES, first_keys, has_stubs, is_exchange, is_stub, is_value_of,
+};
 use photondb_storage::{
     Batch, Cursor, Direction, Engine, KeyRange, LogHistory, LogMark, Snapshot, StorageError,
 };
@@ -45,6 +48,7 @@ enum Source {
     Log {
         history: LogHistory,
         end: LogPosition,
+        is_replicated: bool,
     },
 }
 
@@ -69,7 +73,13 @@ impl Entries {
         let Some(fetcher) = &mut self.fetcher else { return Ok(Some((key, stored))) };
         let rest = || KeyRange::new(Bound::Excluded(key.clone()), Bound::Unbounded);
         let upcoming = |count| first_keys(snapshot, self.tree, rest(), Direction::Forward, count);
-        let value = fetcher.resolve(snapshot, self.tree, &key, stored, &upcoming)?;
+        let value = fetcher.resolve(snapshot, self.tree, &key, stored.clone(), &upcoming)?;
+
+        // The checksums of the file would vouch for a wrong value. A reshaped one was compared before it was changed.
+        if is_stub(&stored) && reshapings(&stored).is_none() && !is_value_of(&stored, &value) {
+            let file = format!("a fetched value of tree {}", self.tree.0);
+            return Err(StorageError::Corrupt { file, offset: 0, detail: "it does not have its hash" });
+        }
         Ok(Some((key, value)))
     }
 }
@@ -168,7 +178,10 @@ impl BackupStream {
         let end = engine.log_mark(end)?;
         let items = end.position.0 - after.position.0;
         let header = FileHeader { kind: BackupKind::Increment, start: after, end, time_ms, items };
-        Ok(Self::new(header, Source::Log { history, end: end.position }))
+        Ok(Self::new(
+            header,
+            Source::Log { history, end: end.position, is_replicated: engine.is_replicated() },
+        ))
     }
 
     /// The same file with other marks. No piece must have been taken.
@@ -249,7 +262,7 @@ impl BackupStream {
                     }
                 }
             }
-            Source::Log { history, end } => {
+            Source::Log { history, end, is_replicated } => {
                 if self.totals.items == self.header.items {
                     return Ok(false);
                 }
@@ -257,12 +270,13 @@ impl BackupStream {
                 // This position is durable, so its record must exist.
                 let missing = || StorageError::OtherLog { position: *end };
                 let entry = entry.ok_or_else(missing)?;
+                let time_ms = if *is_replicated { replicated_time_ms(&entry) } else { entry.time_ms };
                 let record = match without_cold_stubs(&entry.record) {
                     Some(rest) if !rest.is_empty() => rest.seal()?,
                     None if !is_exchange(&entry.record) => entry.record,
                     _ => batch_without_effect().seal()?,
                 };
-                self.put_record(entry.time_ms, &record);
+                self.put_record(time_ms, &record);
             }
         }
         self.totals.items += 1;
@@ -274,9 +288,7 @@ impl BackupStream {
         if let Some(time_ms) = time_ms.filter(|time| *time != self.totals.last_time_ms) {
             put_time(&mut self.content, time_ms);
             self.totals.last_time_ms = time_ms;
-            if self.totals.first_time_ms == 0 {
-                self.totals.first_time_ms = time_ms;
-            }
+            self.totals.note_time(time_ms);
         }
         put_record(&mut self.content, record);
     }

@@ -1,6 +1,6 @@
 //! Which files of a timeline are merged and removed. Their names are enough to decide that.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use photondb_storage::LogMark;
 
@@ -63,6 +63,12 @@ impl Listing {
         self.files.iter().filter(move |file| file.name.timeline == timeline)
     }
 
+    /// The other timelines that have got files since one began. A restore would prefer them, or could not choose.
+    pub(super) fn rivals_of(&self, own: Timeline) -> BTreeSet<Timeline> {
+        let timelines = self.files.iter().map(|file| file.name.timeline);
+        timelines.skip_while(|timeline| *timeline != own).filter(|timeline| *timeline != own).collect()
+    }
+
     fn abandoned(&self, own: Timeline, now_ms: u64) -> impl Iterator<Item = String> {
         let is_abandoned = move |name: &&TimelineName| {
             let is_old = now_ms.saturating_sub(name.timestamp_ms) > ABANDONED_MS;
@@ -104,14 +110,26 @@ impl Chain {
         self.0.iter().map(|file| file.name).rfind(TimelineName::is_base)
     }
 
+    /// The files that the latest state needs.
+    pub(super) fn since_newest_base(&self) -> &[StoredFile] {
+        &self.0[self.0.iter().rposition(|file| file.name.is_base()).unwrap_or(0)..]
+    }
+
+    /// The first increment after each step of the clock. A restore finds the steps by these names, so they are kept.
+    fn clock_steps(&self) -> HashSet<TimelineName> {
+        let runs = self.0.chunk_by(|one, next| next.name.shows_clock_step(&one.name));
+        runs.filter_map(|run| Some(run.get(1)?.name)).collect()
+    }
+
     /// The small increments of each past minute, and later those of each past hour. No run crosses a base, which needs an
     /// increment that begins at its mark.
     fn merges(&self, now_ms: u64) -> Vec<Vec<StoredFile>> {
+        let clock_steps = self.clock_steps();
         let period = |file: &StoredFile| {
             let time_ms = file.name.timestamp_ms;
             let length_ms = [HOUR_MS, MINUTE_MS].into_iter().find(|ms| time_ms / ms < now_ms / ms)?;
             let is_small = !file.name.is_base() && file.bytes <= SMALL_BYTES_MAX;
-            is_small.then_some((length_ms, time_ms / length_ms))
+            (is_small && !clock_steps.contains(&file.name)).then_some((length_ms, time_ms / length_ms))
         };
         let runs = self.0.chunk_by(|one, next| period(one).is_some() && period(one) == period(next));
         let runs = runs.flat_map(|run| run.chunks(MERGED_FILES_MAX));

@@ -8,6 +8,7 @@ use photondb_seal::KeyRing;
 use photondb_storage::LogMark;
 
 use super::cleanup::{Cleanup, Listing, StoredFile};
+use super::inspection::{Findings, Inspection};
 use crate::error::BackupError;
 use crate::header::{FileHeader, HEADER_BYTES};
 use crate::merge::Merge;
@@ -27,8 +28,7 @@ pub struct Job {
 
 pub(super) enum Work {
     Base(TimelineName, Box<BackupStream>),
-    /// All files up to this mark were sent before.
-    List(LogMark),
+    List(Inspection),
     Cleanup(Cleanup),
 }
 
@@ -36,9 +36,16 @@ pub(super) enum Work {
 pub struct JobResult(pub(super) Outcome);
 
 pub(super) enum Outcome {
-    Base(TimelineName, Result<(), BackupError>),
-    List(LogMark, Result<Listing, BackupError>),
+    Base(TimelineName, Transfer),
+    List(LogMark, Result<Findings, BackupError>),
     Cleanup(Result<(), BackupError>),
+}
+
+/// An attempt to send a file.
+pub(super) struct Transfer {
+    /// How much the store has taken, also if it has failed in the end.
+    pub bytes: u64,
+    pub result: Result<(), BackupError>,
 }
 
 impl Job {
@@ -48,7 +55,7 @@ impl Job {
         let keys = self.keys.as_ref();
         JobResult(match self.work {
             Work::Base(name, stream) => Outcome::Base(name, send(store, keys, name, *stream, is_cancelled)),
-            Work::List(end) => Outcome::List(end, list(store)),
+            Work::List(inspection) => Outcome::List(inspection.end, inspection.run(store, is_cancelled)),
             Work::Cleanup(cleanup) => Outcome::Cleanup(clean_up(store, keys, &cleanup, is_cancelled)),
         })
     }
@@ -64,14 +71,17 @@ pub(super) fn send(
     name: TimelineName,
     mut stream: BackupStream,
     is_cancelled: &dyn Fn() -> bool,
-) -> Result<(), BackupError> {
+) -> Transfer {
     let failed = write_error(store);
-    let mut upload = SealedUpload::begin(store, keys, name).map_err(failed)?;
-    while let Some(piece) = stream.next_piece()? {
-        check(is_cancelled)?;
-        upload.write(&piece).map_err(failed)?;
-    }
-    upload.finish().map_err(failed)
+    let mut bytes = 0;
+    let result = SealedUpload::begin(store, keys, name).map_err(failed).and_then(|mut upload| {
+        while let Some(piece) = stream.next_piece()? {
+            check(is_cancelled)?;
+            bytes += upload.write(&piece).map_err(failed)?;
+        }
+        upload.finish().map_err(failed)
+    });
+    Transfer { bytes, result }
 }
 
 fn clean_up(
@@ -182,8 +192,11 @@ impl<'a> SealedUpload<'a> {
         Ok(Self { upload: store.create(&name.to_string())?, sealer: Sealer::new(keys) })
     }
 
-    fn write(&mut self, piece: &[u8]) -> io::Result<()> {
-        self.upload.write(&self.sealer.stored(piece)?)
+    /// Returns the number of bytes that the piece takes in the store.
+    fn write(&mut self, piece: &[u8]) -> io::Result<u64> {
+        let stored = self.sealer.stored(piece)?;
+        self.upload.write(&stored)?;
+        Ok(stored.len() as u64)
     }
 
     fn finish(self) -> io::Result<()> {
@@ -209,6 +222,6 @@ fn path(store: &Arc<dyn BackupStore>, name: &str) -> PathBuf {
     Path::new(store.address()).join(name)
 }
 
-fn check(is_cancelled: &dyn Fn() -> bool) -> Result<(), BackupError> {
+pub(super) fn check(is_cancelled: &dyn Fn() -> bool) -> Result<(), BackupError> {
     if is_cancelled() { Err(BackupError::Cancelled) } else { Ok(()) }
 }

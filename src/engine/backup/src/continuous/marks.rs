@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use photondb_base::LogPosition;
+use photondb_storage::commit_time::replicated_time_ms;
 use photondb_storage::stub::is_exchange;
 use photondb_storage::{Engine, LogEntry, LogMark, StorageError};
 
@@ -57,9 +58,16 @@ impl Marks {
         if !self.engine.is_replicated() {
             return Ok(None);
         }
-        let is_wanted = |record: &[u8]| self.fingerprint(record) == stored.chain;
+        let is_wanted = |entry: &LogEntry| self.fingerprint(&entry.record) == stored.chain;
         let found = self.last_replicated(0, self.engine.applied().0, is_wanted)?;
         Ok(found.map(|entry| Point { local: entry.mark, stored }))
+    }
+
+    /// The time of the last commit after a point and up to a position, if there is one.
+    pub(super) fn last_commit_ms(&self, after: Point, end: LogPosition) -> Result<Option<u64>, StorageError> {
+        let has_time = |entry: &LogEntry| replicated_time_ms(entry).is_some();
+        let last = self.last_replicated(after.local.position.0, end.0, has_time)?;
+        Ok(last.as_ref().and_then(replicated_time_ms))
     }
 
     /// The last wanted record after the position `floor` and up to `end` that all members have.
@@ -67,7 +75,7 @@ impl Marks {
         &self,
         mut floor: u64,
         mut end: u64,
-        is_wanted: impl Fn(&[u8]) -> bool,
+        is_wanted: impl Fn(&LogEntry) -> bool,
     ) -> Result<Option<LogEntry>, StorageError> {
         let mut records = 1u64;
         while end > floor {
@@ -83,7 +91,7 @@ impl Marks {
             let mut found = None;
             for entry in history.take((end - start) as usize) {
                 let entry = entry?;
-                if !is_exchange(&entry.record) && is_wanted(&entry.record) {
+                if !is_exchange(&entry.record) && is_wanted(&entry) {
                     found = Some(entry);
                 }
             }

@@ -11,6 +11,7 @@
 //! * Nothing waits for the store. If the log no longer reaches back to the last increment, a new base follows.
 
 mod cleanup;
+mod inspection;
 mod job;
 mod marks;
 mod shipper;

@@ -1,6 +1,6 @@
 //! Sending the log to a store, and deciding which job is next.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
@@ -9,7 +9,8 @@ use photondb_seal::KeyRing;
 use photondb_storage::{Engine, LogMark, StorageError, encryption_keys};
 
 use super::cleanup::{Chain, Cleanup, Listing};
-use super::job::{Job, JobResult, Outcome, Work, can_continue, list, send};
+use super::inspection::{Findings, Inspection};
+use super::job::{Job, JobResult, Outcome, Transfer, Work, can_continue, list, send};
 use super::marks::{Marks, Point};
 use super::{ContinuousOptions, Origin};
 use crate::error::BackupError;
@@ -17,12 +18,14 @@ use crate::name::{NUMBER_BEFORE_BASE, NUMBER_MAX, TimelineName};
 use crate::stream::{BackupStream, now_ms};
 use crate::timeline::Timeline;
 
-/// Time between two listings of the store while files are added, in microseconds.
+/// Time between two listings of the store, in microseconds.
 const LISTING_PERIOD_US: u64 = 60_000_000;
-/// The same while nothing changes.
-const IDLE_LISTING_PERIOD_US: u64 = 600_000_000;
 /// The pause after a job has failed doubles from the first value to the second, in microseconds.
 const RETRY_PAUSES_US: (u64, u64) = (1_000_000, 30_000_000);
+/// A base that fails after so many bytes is too costly to repeat that often. During an outage, no store takes as many.
+const COSTLY_BYTES_MIN: u64 = 32 * 1024 * 1024;
+/// The pause after such a failure grows fourfold from the first value to the second, in microseconds.
+const COSTLY_PAUSES_US: (u64, u64) = (10_000_000, 3_600_000_000);
 /// How long a leader waits to learn that it still leads.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
 /// Number of failed increments in a row whose marks are remembered, because they may have arrived after all.
@@ -57,11 +60,13 @@ pub struct LogShipper {
     number: u32,
     /// The ends of the timeline's files that are known to come from this log.
     known_marks: HashSet<LogMark>,
+    /// The lengths in bytes of the files that are known to be whole.
+    lengths: HashMap<TimelineName, u64>,
     damaged: HashSet<TimelineName>,
+    rivals: BTreeSet<Timeline>,
     cleanup: Option<Cleanup>,
     /// When the store was listed, by the monotonic clock. `None` if that is due.
     listed_us: Option<u64>,
-    has_changed_store: bool,
     increments: Attempts,
     bases: Attempts,
     cleanups: Attempts,
@@ -82,6 +87,7 @@ struct Attempts {
     error: Option<String>,
     failures: u32,
     next_us: u64,
+    costly_pause_us: u64,
 }
 
 impl Attempts {
@@ -91,6 +97,15 @@ impl Attempts {
         self.next_us = now_us + pause_us_max.min(pause_us_min << self.failures.min(16));
         self.failures = self.failures.saturating_add(1);
         self.error = Some(error.to_string());
+    }
+
+    fn note_transfer(&mut self, transfer: Transfer, now_us: u64) {
+        self.note(transfer.result, now_us);
+        if self.error.is_some() && transfer.bytes >= COSTLY_BYTES_MIN {
+            let (pause_us_min, pause_us_max) = COSTLY_PAUSES_US;
+            self.costly_pause_us = (4 * self.costly_pause_us).clamp(pause_us_min, pause_us_max);
+            self.next_us = now_us + self.costly_pause_us;
+        }
     }
 }
 
@@ -126,10 +141,11 @@ impl LogShipper {
             timestamp_ms: names().map(|name| name.timestamp_ms).max().unwrap_or(0),
             number: names().map(|name| name.number).rfind(|number| *number > 0).unwrap_or(0),
             known_marks: HashSet::new(),
+            lengths: HashMap::new(),
             damaged: HashSet::new(),
+            rivals: BTreeSet::new(),
             cleanup: None,
             listed_us: None,
-            has_changed_store: false,
             increments: Attempts::default(),
             bases: Attempts::default(),
             cleanups: Attempts::default(),
@@ -146,6 +162,9 @@ impl LogShipper {
             shipper.end_time_ms = last.timestamp_ms.min(now_ms(shipper.clock.as_ref()));
             shipper.known_marks = listing.of(last.timeline).map(|file| file.name.end).collect();
             shipper.review(&listing, last.end)?;
+
+            // Nothing is removed before the files that replace it were inspected.
+            shipper.cleanup = None;
             break;
         }
         Ok(shipper)
@@ -159,6 +178,12 @@ impl LogShipper {
     /// What can be restored. `None` until the first base is complete, and after files were lost.
     pub fn coverage(&self) -> Option<Coverage> {
         self.coverage
+    }
+
+    /// The timelines that other servers have written to the store since this one began. While there are any, a restore
+    /// does not choose this timeline by itself.
+    pub fn rivals(&self) -> &BTreeSet<Timeline> {
+        &self.rivals
     }
 
     /// Why the last attempt of some work has failed.
@@ -179,6 +204,31 @@ impl LogShipper {
         self.increments.note(result, self.clock.monotonic_us());
     }
 
+    /// Sends the last writes, even if this server no longer leads: there may be no next leader. Returns whether the store
+    /// has all of them.
+    pub fn ship_last(&mut self) -> bool {
+        let time_ms = now_ms(self.clock.as_ref());
+        let position = self.marks.engine.applied();
+        let result = if self.marks.engine.is_current() {
+            self.ship_until(position, time_ms)
+        } else {
+            self.ship_committed(position)
+        };
+
+        self.increments.note(result, self.clock.monotonic_us());
+        self.increments.error.is_none() && matches!(self.base, Base::Stored(_))
+    }
+
+    /// What a former leader has applied is committed. With the time of the last commit, its file does not look newer than
+    /// one in which a successor has sent more.
+    fn ship_committed(&mut self, position: LogPosition) -> Result<(), BackupError> {
+        let Some(end) = self.end else { return Ok(()) };
+        match self.marks.last_commit_ms(end, position)? {
+            Some(time_ms) => self.ship_until(position, time_ms),
+            None => Ok(()),
+        }
+    }
+
     /// The job that is due. Must not be called before the last one is finished.
     pub fn next_job(&mut self) -> Option<Job> {
         let now_us = self.clock.monotonic_us();
@@ -197,8 +247,8 @@ impl LogShipper {
     pub fn finish(&mut self, result: JobResult) {
         let now_us = self.clock.monotonic_us();
         match result.0 {
-            Outcome::Base(name, result) => {
-                match (&result, self.base) {
+            Outcome::Base(name, transfer) => {
+                match (&transfer.result, self.base) {
                     // The log after it was lost in the meantime.
                     (_, Base::Missing) => {}
                     (Ok(()), _) => self.set_base(Base::Stored(name)),
@@ -206,10 +256,10 @@ impl LogShipper {
                     (Err(_), Base::Stored(_)) => {}
                 }
                 self.listed_us = None;
-                self.bases.note(result, now_us);
+                self.bases.note_transfer(transfer, now_us);
             }
-            Outcome::List(end, listing) => {
-                let result = listing.and_then(|listing| self.review(&listing, end));
+            Outcome::List(end, findings) => {
+                let result = findings.and_then(|findings| self.take_findings(findings, end));
                 if result.is_err() || self.cleanup.is_none() {
                     self.note_cleanup(result, now_us);
                 }
@@ -218,10 +268,24 @@ impl LogShipper {
                 if let Err(BackupError::Damaged { file, .. }) = &result {
                     self.damaged.extend(TimelineName::parse(file));
                 }
-                self.has_changed_store = true;
                 self.note_cleanup(result, now_us);
             }
         }
+    }
+
+    /// Fails if a file is newly damaged, after planning without it.
+    fn take_findings(&mut self, findings: Findings, end: LogMark) -> Result<(), BackupError> {
+        // Increments were sent during the listing.
+        self.lengths.retain(|name, _| name.timeline == self.timeline && name.end.position > end.position);
+        self.lengths.extend(findings.lengths);
+        self.damaged.extend(findings.damaged.iter().map(|(name, _)| *name));
+        self.review(&findings.listing, end)?;
+
+        let Some((_, error)) = findings.damaged.into_iter().next() else { return Ok(()) };
+
+        // The files that take its place have not been inspected yet.
+        self.cleanup = None;
+        Err(error)
     }
 
     fn note_cleanup(&mut self, result: Result<(), BackupError>, now_us: u64) {
@@ -262,16 +326,17 @@ impl LogShipper {
             if self.increments.failures < FAILURES_REMEMBERED {
                 self.known_marks.insert(end.stored);
             }
-            send(
+            let transfer = send(
                 &self.options.store,
                 self.keys.as_ref(),
                 name,
                 stream.with_marks(start.stored, end.stored),
                 &|| false,
-            )?;
+            );
+            transfer.result?;
+            self.lengths.insert(name, transfer.bytes);
             self.known_marks.insert(end.stored);
             self.end = Some(end);
-            self.has_changed_store = true;
         }
         self.end_time_ms = time_ms;
         self.set_base(self.base);
@@ -330,18 +395,22 @@ impl LogShipper {
         if let Some(cleanup) = self.cleanup.take() {
             return Some(Work::Cleanup(cleanup));
         }
-        let period_us = if self.has_changed_store { LISTING_PERIOD_US } else { IDLE_LISTING_PERIOD_US };
-        let is_due = self.listed_us.is_none_or(|listed_us| now_us - listed_us >= period_us);
+        let is_due = self.listed_us.is_none_or(|listed_us| now_us - listed_us >= LISTING_PERIOD_US);
         (is_due && now_us >= self.cleanups.next_us).then(|| {
             self.listed_us = Some(now_us);
-            self.has_changed_store = false;
-            Work::List(end.stored)
+            Work::List(Inspection {
+                timeline: self.timeline,
+                end: end.stored,
+                lengths: self.lengths.clone(),
+                damaged: self.damaged.clone(),
+            })
         })
     }
 
     /// Compares the store with what was sent to it up to a mark, and plans the next cleanup.
     fn review(&mut self, listing: &Listing, end: LogMark) -> Result<(), BackupError> {
         self.cleanup = None;
+        self.rivals = listing.rivals_of(self.timeline);
         let files = || listing.of(self.timeline).copied();
         for mark in files().map(|file| file.name.end).filter(|mark| !self.known_marks.contains(mark)) {
             // A late file of the former leader does no harm. Otherwise, a copy of the data directory writes here, too.

@@ -13,12 +13,16 @@ use tempfile::tempdir;
 
 use crate::support::{Contents, Server, contents, contents_of, expected, open};
 
-const MINUTE_MS: u64 = 60_000;
-const DAY_MS: u64 = 24 * 60 * MINUTE_MS;
+pub const MINUTE_MS: u64 = 60_000;
+pub const DAY_MS: u64 = 24 * 60 * MINUTE_MS;
+
+pub fn options(directory: &Path) -> ContinuousOptions {
+    let store = Arc::new(DirectoryStore::new(directory.to_owned()));
+    ContinuousOptions { store, full_after_ms: DAY_MS, retention_ms: 2 * DAY_MS }
+}
 
 fn open_shipper(server: &Server, directory: &Path, database: u32) -> Result<LogShipper, BackupError> {
-    let store = Arc::new(DirectoryStore::new(directory.to_owned()));
-    let options = ContinuousOptions { store, full_after_ms: DAY_MS, retention_ms: 2 * DAY_MS };
+    let options = options(directory);
     let origin = Origin { database, cluster: Vec::new() };
     LogShipper::open(server.engine.clone(), server.clock.clone(), options, origin)
 }
@@ -30,7 +34,7 @@ pub fn started(server: &Server, directory: &Path) -> LogShipper {
 }
 
 /// Sends the log, and runs all jobs that are due.
-fn settle(shipper: &mut LogShipper) {
+pub fn settle(shipper: &mut LogShipper) {
     shipper.ship();
     while let Some(job) = shipper.next_job() {
         shipper.finish(job.run(&|| false));
@@ -64,7 +68,7 @@ pub fn disk_of(plan: &RestorePlan) -> SimulatedDisk {
     disk
 }
 
-fn restored(directory: &Path, moment: Moment) -> Contents {
+pub fn restored(directory: &Path, moment: Moment) -> Contents {
     contents_of(&disk_of(&set(directory).plan(moment).expect("is covered")))
 }
 
@@ -75,7 +79,7 @@ fn restored_timeline(directory: &Path, timeline: Timeline) -> Contents {
 }
 
 /// A server on another disk, with the same clock.
-fn server_on(disk: SimulatedDisk, original: &Server) -> Server {
+pub fn server_on(disk: SimulatedDisk, original: &Server) -> Server {
     let engine = Arc::new(open(&disk, &original.clock));
     Server { disk, clock: original.clock.clone(), engine }
 }
@@ -306,6 +310,8 @@ fn restored_copy_leaves_the_original_timeline_alone() {
 
     // If both go on, the user has to choose.
     write(&server, &mut shipper, 6..=7);
+    assert!(shipper.rivals().iter().eq([&second.timeline()]));
+    assert!(second.rivals().is_empty(), "the original was idle at its last listing");
     let refused = set(folder.path()).plan(Moment::Latest).expect_err("is ambiguous");
     assert!(refused.to_string().contains(&shipper.timeline().to_string()), "{refused}");
     assert!(restored_timeline(folder.path(), shipper.timeline()) == expected(7));

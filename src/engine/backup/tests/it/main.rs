@@ -2,6 +2,9 @@
 
 mod continuous;
 mod encrypted;
+mod fetched;
 mod format;
+mod moments;
+mod repairs;
 mod sets;
 mod support;
