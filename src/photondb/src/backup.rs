@@ -3,9 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use photondb_backup::{
-    BackupError, BackupMode, BackupSet, ContinuousOptions, EngineSource, Moment, restore_directory, take,
-};
+use photondb_backup::{BackupError, BackupMode, BackupSet, ContinuousOptions, EngineSource, Moment, take};
 
 use crate::database::Database;
 
@@ -14,6 +12,7 @@ impl Database {
     /// backup contains everything, later ones what was written since the previous one. Readers and
     /// writers are not blocked.
     pub fn back_up(&self, backups: impl AsRef<Path>) -> Result<(), BackupError> {
+        photondb_server::backups::check_has_all_rows(self.core.engine.as_ref())?;
         let mut source = EngineSource::new(Arc::clone(&self.core.engine), Arc::clone(&self.core.clock));
         take(backups.as_ref(), &mut source, BackupMode::Automatic, &mut |_| true).map(drop)
     }
@@ -27,6 +26,5 @@ impl Database {
 
 /// Creates the data directory `data` from the newest backup in `backups`.
 pub fn restore_backup(backups: impl AsRef<Path>, data: impl AsRef<Path>) -> Result<(), BackupError> {
-    let plan = BackupSet::open(backups.as_ref())?.plan(Moment::Latest)?;
-    restore_directory(&plan, data.as_ref(), &mut |_| true).map(drop)
+    BackupSet::open(backups.as_ref())?.restore_into(Moment::Latest, data.as_ref(), &mut |_| true).map(drop)
 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use photondb_backup::{BackupError, BackupSet, Moment, restore_directory};
+use photondb_backup::{BackupError, BackupSet, Moment};
 use photondb_seal::{KeyRing, missing_key, needless_key};
 use photondb_server::database::{DatabaseOptions, OpenError};
 use photondb_storage::{StorageError, encryption_keys};
@@ -46,8 +46,8 @@ pub fn restore_encrypted_backup(
     data: impl AsRef<Path>,
     key_file: impl AsRef<Path>,
 ) -> Result<(), BackupError> {
-    let set = BackupSet::open(backups.as_ref())?.with_keys(Some(&read_keys(key_file.as_ref())?));
-    restore_directory(&set.plan(Moment::Latest)?, data.as_ref(), &mut |_| true).map(drop)
+    let mut set = BackupSet::open(backups.as_ref())?.with_keys(Some(&read_keys(key_file.as_ref())?));
+    set.restore_into(Moment::Latest, data.as_ref(), &mut |_| true).map(drop)
 }
 
 fn read_keys(path: &Path) -> Result<KeyRing, StorageError> {

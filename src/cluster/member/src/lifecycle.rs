@@ -390,6 +390,7 @@ impl<'a> RunningMember<'a> {
     async fn shut_down(&mut self) {
         let groups = Arc::clone(&self.backend.peers.partitions.groups);
         drop(spawn_blocking(move || groups.hand_over()).await);
+        let backups = self.backend.leading().and_then(|leading| leading.database.sources.backups.clone());
         if let Some(leading) = self.backend.leading() {
             let patience = prepare_handover(&self.replica, &self.mesh, &self.process.jobs).await;
             // New queries wait for the next leader.
@@ -410,6 +411,11 @@ impl<'a> RunningMember<'a> {
             }
         }
         self.mesh.close().await;
+
+        // No further write is acknowledged now, and the whole cluster may be stopping.
+        if let Some(backups) = backups {
+            drop(spawn_blocking(move || backups.stop_continuous()).await);
+        }
     }
 }
 

@@ -19,6 +19,8 @@ use crate::state::State;
 pub struct CheckReport {
     /// The reports of all tables with their full names, ordered by database and name.
     pub tables: Vec<(String, TableReport)>,
+    /// The full names of the tables whose rows are in the partitions of a cluster, and were not checked.
+    pub tables_in_partitions: Vec<String>,
     /// Trees with content that belong to nothing. They only waste space.
     pub trees_unowned: Vec<TreeId>,
     /// Whether the table directory differs from the records of the tables. A start that uses it
@@ -64,7 +66,10 @@ pub fn check(
             let name = format!("{}.{}", database.name, table.name);
             let mut report_progress = |documents| progress(CheckProgress { table: &name, documents });
             let found = match table.partitioning.home {
-                Some(_) => TableReport::default(),
+                Some(_) => {
+                    report.tables_in_partitions.push(name.clone());
+                    TableReport::default()
+                }
                 None => check_table(
                     snapshot,
                     table.layout(),

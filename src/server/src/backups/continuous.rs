@@ -1,5 +1,6 @@
 //! The threads of a continuous backup, and what they report. Only a single server or the leader of a cluster has them.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, Sender};
@@ -14,7 +15,7 @@ use photondb_base::{Clock, Random, SystemRandom, TreeId};
 use photondb_datum::Datum;
 use photondb_storage::{Batch, Engine, StorageError};
 
-use super::Backups;
+use super::{Backups, check_has_all_rows};
 use crate::issues::Issue;
 use crate::system::Sources;
 
@@ -45,6 +46,8 @@ pub struct ContinuousStatus {
     pub lag_ms: u64,
     /// Why the last attempt has failed.
     pub error: Option<String>,
+    /// The timelines that other servers have written to the destination since this one began.
+    pub rivals: BTreeSet<Timeline>,
 }
 
 pub(super) struct ContinuousBackup {
@@ -96,16 +99,7 @@ impl ContinuousStatus {
 
     pub(crate) fn issue(&self) -> Option<Issue> {
         let Self { destination, lag_ms, .. } = self;
-        let cause = match (&self.error, self.coverage) {
-            (Some(error), _) => format!("The last attempt failed: {}.", error.trim_end_matches('.')),
-            (None, _) if !self.is_behind() => return None,
-            (None, None) => "It waits for a full backup, or for the destination to answer.".to_owned(),
-            (None, Some(_)) => "It waits for the destination, or for a new full backup.".to_owned(),
-        };
-        let description = format!(
-            "The continuous backup to {destination} is {} seconds behind. {cause} Writes go on, and the backup catches up by itself when the cause is gone.",
-            lag_ms / 1000
-        );
+        let description = self.describe_lag().or_else(|| self.describe_rivals())?;
         let info = vec![
             ("destination", Datum::from(destination.as_str())),
             ("lag_seconds", Datum::Number((lag_ms / 1000) as f64)),
@@ -113,12 +107,44 @@ impl ContinuousStatus {
         ];
         Some(Issue { kind: "continuous_backup_behind", is_critical: false, description, info })
     }
+
+    fn describe_lag(&self) -> Option<String> {
+        let cause = match (&self.error, self.coverage) {
+            (Some(error), _) => format!("The last attempt failed: {}.", error.trim_end_matches('.')),
+            (None, _) if !self.is_behind() => return None,
+            (None, None) => "It waits for a full backup, or for the destination to answer.".to_owned(),
+            (None, Some(_)) => "It waits for the destination, or for a new full backup.".to_owned(),
+        };
+        Some(format!(
+            "The continuous backup to {} is {} seconds behind. {cause} Writes go on, and the backup catches up by itself when the cause is gone.",
+            self.destination,
+            self.lag_ms / 1000
+        ))
+    }
+
+    fn describe_rivals(&self) -> Option<String> {
+        let rival = self.rivals.first()?;
+        let own = self.timeline?;
+        Some(format!(
+            "Another server, such as a restored copy, has also sent its continuous backup to {}. Restoring this one needs \
+             `--timeline {own}`. Give one of them another destination, and move its files away: those of the other server \
+             are `*-{rival}.backup`.",
+            self.destination
+        ))
+    }
 }
 
 impl ContinuousBackup {
     fn start(backups: &Backups, options: ContinuousOptions) -> Self {
         let destination = options.store.address().to_owned();
-        let status = ContinuousStatus { destination, timeline: None, coverage: None, lag_ms: 0, error: None };
+        let status = ContinuousStatus {
+            destination,
+            timeline: None,
+            coverage: None,
+            lag_ms: 0,
+            error: None,
+            rivals: BTreeSet::new(),
+        };
         let shared = Arc::new(Shared { status: Mutex::new(status), is_stopping: AtomicBool::new(false) });
         let (sender, events) = mpsc::channel();
         let worker = Worker {
@@ -152,11 +178,14 @@ impl ContinuousBackup {
 
     /// Sends the last writes. A store that does not answer cannot keep the server from stopping.
     pub(super) fn stop(&self) {
-        let Some(ended) = self.ended.lock().take() else { return };
+        // A second caller waits, too, so that the process does not end during the last upload.
+        let mut stopping = self.ended.lock();
+        let Some(ended) = stopping.take() else { return };
+
         self.shared.is_stopping.store(true, Ordering::Relaxed);
         drop(self.events.send(Event::Stop));
         if ended.recv_timeout(STOP_TIMEOUT) == Err(mpsc::RecvTimeoutError::Timeout) {
-            tracing::warn!("the continuous backup may lack the last writes until a server continues it");
+            warn_of_missing_writes();
         }
     }
 }
@@ -181,6 +210,7 @@ impl Shared {
             tracing::info!("The continuous backup to {} has the timeline {timeline}.", status.destination);
         }
         status.coverage = shipper.coverage();
+        status.rivals.clone_from(shipper.rivals());
         drop(status);
         self.report_error(shipper.error().map(str::to_owned));
     }
@@ -197,13 +227,15 @@ impl Worker {
             if self.shared.is_stopping.load(Ordering::Relaxed)
                 || matches!(self.events.recv_timeout(OPEN_PAUSE), Ok(Event::Stop))
             {
-                return;
+                return warn_of_missing_writes();
             }
         }
     }
 
     fn ship_until_stopped(&self) -> Result<(), BackupError> {
+        check_has_all_rows(self.engine.as_ref())?;
         let origin = origin(self.engine.as_ref())?;
+        let database = origin.database;
         let mut shipper = LogShipper::open(
             Arc::clone(&self.engine),
             Arc::clone(&self.clock),
@@ -221,6 +253,13 @@ impl Worker {
                 self.start_job(job)?;
                 has_job = true;
             }
+
+            // An idle server adds no files, so a restore would take it for lost, and silently choose its rival.
+            let has_new_rival = !shipper.rivals().is_subset(&self.shared.status.lock().rivals);
+            if has_new_rival && store_id(self.engine.as_ref(), database).is_ok() {
+                shipper.ship();
+            }
+
             self.shared.report(&shipper);
             match self.events.recv_timeout(next_increment.saturating_duration_since(Instant::now())) {
                 Ok(Event::Finished(result)) => {
@@ -235,11 +274,11 @@ impl Worker {
                 Err(_) => {}
             }
         }
-        // Otherwise the next leader sends the rest.
-        if self.engine.is_current() {
-            shipper.ship();
-            self.shared.report(&shipper);
+
+        if !shipper.ship_last() {
+            warn_of_missing_writes();
         }
+        self.shared.report(&shipper);
         Ok(())
     }
 
@@ -263,8 +302,16 @@ fn origin(engine: &dyn Engine) -> Result<Origin, StorageError> {
         return Ok(Origin { database: u32::from_be_bytes(id), cluster });
     }
     let database = SystemRandom::default().next_u64() as u32;
+    store_id(engine, database)?;
+    Ok(Origin { database, cluster })
+}
+
+fn store_id(engine: &dyn Engine, database: u32) -> Result<(), StorageError> {
     let mut batch = Batch::new();
     batch.put(IDS, DATABASE_ID, database.to_be_bytes());
-    engine.wait_durable(engine.commit(batch)?)?;
-    Ok(Origin { database, cluster })
+    engine.wait_durable(engine.commit(batch)?)
+}
+
+fn warn_of_missing_writes() {
+    tracing::warn!("the continuous backup may lack the last writes until a server continues it");
 }

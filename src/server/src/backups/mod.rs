@@ -17,10 +17,9 @@ use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 
 use parking_lot::Mutex;
-use photondb_backup::{
-    BackupError, BackupProgress, BackupSet, EngineSource, Moment, Taken, restore_directory, take, time_name,
-};
+use photondb_backup::{BackupError, BackupProgress, BackupSet, EngineSource, Moment, Taken, take, time_name};
 use photondb_base::Clock;
+use photondb_catalog::{gather_partitions, may_have_partitions};
 use photondb_seal::KeyRing;
 use photondb_storage::{Engine, encryption_keys};
 
@@ -153,11 +152,16 @@ impl Backups {
         state.running.as_ref().inspect(|task| task.cancel()).is_some()
     }
 
-    /// Stops the running task and waits for its end. No task can start afterwards.
-    pub fn shut_down(&self) {
+    /// Sends the last writes to the continuous backup, and ends it. Blocks for a few seconds at most.
+    pub fn stop_continuous(&self) {
         if let Some(continuous) = self.continuous.get() {
             continuous.stop();
         }
+    }
+
+    /// Stops the running task and waits for its end. No task can start afterwards.
+    pub fn shut_down(&self) {
+        self.stop_continuous();
         let mut state = self.state.lock();
         state.is_stopping = true;
         if let Some(task) = &state.running {
@@ -229,11 +233,9 @@ impl Backups {
         let failed = |error: String| BackupError::Source(error);
         let restorer = self.restorer().map_err(|error| failed(error.to_string()))?;
         let moment = restore.time_ms.map_or(Moment::Latest, Moment::Time);
-        let plan = BackupSet::open(self.directory.join(&restore.set))?
-            .with_keys(self.keys().as_ref())
-            .plan(moment)?;
+        let mut set = BackupSet::open(self.directory.join(&restore.set))?.with_keys(self.keys().as_ref());
         let mut bytes = 0;
-        restore_directory(&plan, data, &mut |progress| {
+        set.restore_into(moment, data, &mut |progress| {
             bytes = progress.bytes;
             task.advance(BackupProgress { bytes, ..BackupProgress::default() })
         })?;
@@ -250,6 +252,8 @@ impl Backups {
 
     /// Adds a backup to the newest set, or creates a new set.
     fn back_up(&self, task: &Task, mode: BackupMode) -> Result<Done, BackupError> {
+        check_has_all_rows(self.engine.as_ref())?;
+
         let newest = match mode {
             BackupMode::Full => None,
             _ => self.newest().map_err(|error| BackupError::Source(error.to_string()))?,
@@ -380,6 +384,24 @@ impl Backups {
     fn now_ms(&self) -> u64 {
         (self.clock.now_seconds() * 1000.0) as u64
     }
+}
+
+/// Refuses the backup of an engine that cannot reach the rows of its partitioned tables, such as that of a stopped member.
+pub fn check_has_all_rows(engine: &dyn Engine) -> Result<(), BackupError> {
+    let snapshot = engine.snapshot();
+    if engine.external_trees().is_some() || !may_have_partitions(snapshot.as_ref()) {
+        return Ok(());
+    }
+
+    let (_, tables) =
+        gather_partitions(snapshot.as_ref()).map_err(|error| BackupError::Source(error.to_string()))?;
+    if tables.is_empty() {
+        return Ok(());
+    }
+    Err(BackupError::Source(
+        "this backup would lack the rows of partitioned tables, which only the running cluster can read. Start its \
+         servers, and use `photondb backup --connect`".to_owned(),
+    ))
 }
 
 /// Whether this is a valid name of a set. Only valid names are used in paths.

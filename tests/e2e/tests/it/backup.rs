@@ -2,10 +2,12 @@
 
 use std::path::Path;
 use std::process::{Command, Output};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use photondb_test_support::{Connection, Server, kind, server_binary};
+use photondb_storage::{Batch, Direction, DiskEngine, Engine, KeyRange, OpenOptions, RealDisk};
+use photondb_test_support::{Connection, Server, ServerOptions, kind, server_binary};
 use serde_json::{Value, json};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -319,4 +321,72 @@ fn the_state_after_a_recovery_is_restored_from_a_bucket_and_from_a_tar_file() {
     std::fs::remove_file(path("bucket").join(listed[3]["file"].as_str().expect("a name"))).expect("removed");
     let output = photondb(&recovered, &["backup", "verify", &text_of("bucket")]);
     assert!(!output.status.success() && text(&output.stderr).contains("no predecessor"), "{output:?}");
+}
+
+/// Runs the binary without a server, in a folder.
+fn offline(folder: &Path, words: &str) -> Output {
+    Command::new(server_binary())
+        .env_clear()
+        .current_dir(folder)
+        .args(words.split(' '))
+        .output()
+        .expect("the binary runs")
+}
+
+#[test]
+fn a_stopped_member_is_not_backed_up_without_its_partitions() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let (server, _) =
+        Server::found_cluster(&folder.path().join("data"), &ServerOptions::default()).expect("starts");
+    asked(&server, r#"r.tableCreate("people", {partition: "key", shards: 2, replicas: 1})"#);
+    asked(&server, r#"r.table("people").wait()"#);
+    asked(&server, r#"r.table("people").insert([{id: 1}, {id: 2}])"#);
+    backed_up(&server, &folder.path().join("backups"), &[]);
+    server.stop("TERM").expect("the server stops");
+
+    let refused = offline(folder.path(), "backup --data-dir data --into backups");
+    assert!(!refused.status.success() && text(&refused.stderr).contains("partitioned tables"), "{refused:?}");
+    let verified = offline(folder.path(), "backup verify backups -o table");
+    assert!(text(&verified.stdout).contains("has 2 documents"), "{verified:?}");
+}
+
+/// Changes the stored bytes of the document with the field `planted`, behind the back of its table.
+fn alter_document(data: &Path, alter: fn(&mut Vec<u8>)) {
+    let engine =
+        DiskEngine::open(OpenOptions::new(Arc::new(RealDisk::open(data).expect("opens")))).expect("opens");
+    let snapshot = engine.snapshot();
+    let mut batch = Batch::new();
+    for (tree, _) in snapshot.trees().expect("trees") {
+        let first = snapshot.range(tree, KeyRange::all(), Direction::Forward).next().expect("reads");
+        if let Some((key, value)) = first.filter(|(_, value)| text(value).contains("planted")) {
+            let mut value = value.to_vec();
+            alter(&mut value);
+            batch.put(tree, key, value);
+        }
+    }
+    engine.wait_durable(engine.commit(batch).expect("commits")).expect("is durable");
+}
+
+#[test]
+fn verify_finds_wrong_documents_and_indexes_in_intact_files() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let data = folder.path().join("data");
+    let server = with_people(&data);
+    asked(&server, r#"r.table("people").insert({id: 1, planted: true, town: "Oslo"})"#);
+    server.stop("TERM").expect("the server stops");
+
+    let check = |expected: &str| {
+        assert!(offline(folder.path(), "backup --data-dir data --into backups").status.success());
+        assert!(offline(folder.path(), "backup verify backups --checksums-only").status.success());
+        let verified = offline(folder.path(), "backup verify backups --temp-dir .");
+        assert!(!verified.status.success() && text(&verified.stderr).contains(expected), "{verified:?}");
+        assert_eq!(std::fs::read_dir(folder.path()).expect("lists").count(), 2, "the trial is removed");
+    };
+    alter_document(&data, |value| {
+        let town = value.windows(4).position(|word| word == b"Oslo").expect("has the town");
+        value[town] = b'A';
+    });
+    check("test.people: index `town` lacks an entry");
+    alter_document(&data, |value| value.rotate_right(8));
+    check("test.people: the document");
 }

@@ -27,7 +27,7 @@ const PROGRESS_PERIOD: Duration = Duration::from_secs(2);
 
 /// Why documents and indexes cannot be checked.
 #[derive(Debug, Error)]
-enum MeaningError {
+pub enum MeaningError {
     #[error(transparent)]
     Storage(#[from] StorageError),
     #[error(transparent)]
@@ -189,10 +189,10 @@ fn open(disk: Arc<dyn Disk>) -> Result<Arc<dyn Engine>, StorageError> {
 }
 
 /// The names of tables, each with the number of its documents that only other servers of a cluster have.
-type AbsentDocuments = Vec<(String, u64)>;
+pub type AbsentDocuments = Vec<(String, u64)>;
 
 /// Compares documents and indexes. Applies the log first, like the start of a server.
-fn check_meaning(directory: &Path) -> Result<(CheckReport, AbsentDocuments), MeaningError> {
+pub fn check_meaning(directory: &Path) -> Result<(CheckReport, AbsentDocuments), MeaningError> {
     let engine = open(RealDisk::open_to_check(directory)?)?;
     photondb_server::cold::attach(engine.as_ref(), Some(directory))?;
     let plugins = open_plugins(Registry::default(), &engine)?;

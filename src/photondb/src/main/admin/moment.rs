@@ -16,14 +16,21 @@ pub fn moment_name(word: &str, time_ms: u64) -> String {
     format!("{word}_{}", time_name(time_ms))
 }
 
-/// Parses a time and returns it in milliseconds since 1970.
+/// Parses a time and returns it in milliseconds since 1970, rounded down.
 pub fn parse_time_ms(text: &str) -> Result<u64, String> {
     let example = "such as 2026-01-31T12:00:00Z";
     // SQL prints a space before the time of day.
-    let time = parse_iso8601(&text.replacen(' ', "T", 1), None)
+    let time = parse_iso8601(&without_microseconds(text).replacen(' ', "T", 1), None)
         .map_err(|error| format!("{error} Write it {example}"))?;
     let Datum::Object(time) = time else { return Err(format!("this is not a time {example}")) };
-    Ok((epoch_time(&time) * 1000.0).max(0.0) as u64)
+    Ok((epoch_time(&time) * 1000.0).round().max(0.0) as u64)
+}
+
+/// ReQL would round to the nearest millisecond, which may be after the write that a restore should leave out.
+fn without_microseconds(text: &str) -> String {
+    let Some((seconds, rest)) = text.split_once('.') else { return text.to_owned() };
+    let (digits, zone) = rest.split_at(rest.bytes().take_while(u8::is_ascii_digit).count());
+    format!("{seconds}.{digits:.3}{zone}")
 }
 
 #[cfg(test)]
@@ -36,6 +43,7 @@ mod tests {
         assert_eq!(parse_time_ms("1970-01-01T01:00:01+01:00"), Ok(1000));
         assert_eq!(parse_time_ms("1970-01-01 01:00:01.5+01"), Ok(1500));
         assert!(parse_time_ms("1970-01-01T00:00:01").is_err());
+        assert_eq!(parse_time_ms("1970-01-01 00:00:01.001999+00"), Ok(1001));
         assert!(parse_time_ms("yesterday").is_err());
     }
 }

@@ -13,6 +13,7 @@ use photondb_wire::Token;
 
 use super::Session;
 use super::start::{Started, first_rows};
+use photondb_server::backups::check_has_all_rows;
 use photondb_server::database::OpenDatabase;
 use photondb_server::{JobGuard, ProcessState};
 
@@ -54,6 +55,8 @@ fn begin(
     cancel: &Cancel,
 ) -> Result<Started, ReqlError> {
     let (engine, clock) = (database.engine.as_ref(), database.clock.as_ref());
+    check_has_all_rows(engine).map_err(failed)?;
+
     let rows = match after {
         None => BackupStream::base(engine, clock).map(pieces),
         Some(mark) => {

@@ -196,8 +196,8 @@ async fn single_tables_are_restored() {
     let found = fixture.back_up("full").await;
     let name = found["sets"][0]["name"].as_str().expect("a name").to_owned();
     let before_ms = found["sets"][0]["last_ms"].as_u64().expect("a time");
-    // Moments are accurate to a tenth of a second.
-    tokio::time::sleep(Duration::from_millis(300)).await;
+    // The deletion must have a later time than the backup.
+    tokio::time::sleep(Duration::from_millis(2)).await;
     fixture.result("r.table('films').delete()").await;
     fixture.back_up("incremental").await;
 

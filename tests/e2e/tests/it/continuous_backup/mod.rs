@@ -1,5 +1,6 @@
 //! Servers with a continuous backup that are killed under writes, and lose their directories.
 
+mod completeness;
 mod stores;
 
 use std::collections::BTreeSet;

@@ -2,6 +2,7 @@
 
 mod remote;
 mod report;
+mod trial;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -19,6 +20,7 @@ use photondb_storage::{DiskEngine, OpenOptions, RealDisk, StorageError};
 
 use self::remote::RemoteSource;
 pub use self::report::described_stretches;
+use self::trial::TrialArguments;
 use crate::admin::backup_store::StoreArguments;
 use crate::command_error::{self, CommandError};
 use crate::output::{counted, number};
@@ -34,7 +36,8 @@ Examples:
       Make another full backup, and remove backups older than the newest three full ones.
   photondb backup list /backups
   photondb backup verify /backups
-      Read every byte, and report damaged files and what can be restored without them.
+      Read every byte, and report damaged files and what can be restored without them. Then restore
+      each full backup into a temporary folder, and compare its documents and indexes.
   photondb restore /backups --data-dir photondb_data --to 2026-01-31T12:00:00Z
       Create a data directory as of any time between the first backup and the last.
 
@@ -95,10 +98,13 @@ enum BackupVerb {
         #[command(flatten)]
         store: StoreArguments,
     },
-    /// Read every byte of the backups of a directory
+    /// Read every byte of the backups of a directory, and check the documents and indexes in them
     Verify {
         /// The directory, tar file or object store with the backups
         directory: PathBuf,
+
+        #[command(flatten)]
+        trial: TrialArguments,
 
         #[command(flatten)]
         store: StoreArguments,
@@ -111,8 +117,8 @@ pub fn run(arguments: &BackupArguments) -> ExitCode {
         Some(BackupVerb::List { directory, store }) => {
             report::list(&store.open_set(directory)?, arguments.tool.output)
         }
-        Some(BackupVerb::Verify { directory, store }) => {
-            report::verify(&store.open_set(directory)?, arguments.tool.quiet, arguments.tool.output)
+        Some(BackupVerb::Verify { directory, trial, store }) => {
+            report::verify(&store.open_set(directory)?, trial, arguments.tool.quiet, arguments.tool.output)
         }
         None => back_up(arguments),
     })
@@ -159,6 +165,7 @@ fn take_of_directory(
     // Keep the whole log, because the server's own limit is unknown here.
     let options = OpenOptions { log_keep_bytes: u64::MAX, ..OpenOptions::new(disk) };
     let engine = Arc::new(DiskEngine::open(options).map_err(fail)?);
+    photondb_server::backups::check_has_all_rows(engine.as_ref())?;
     photondb_server::cold::attach(engine.as_ref(), Some(data)).map_err(fail)?;
     let mut source = EngineSource::new(engine, Arc::new(SystemClock::default()));
     take_into(arguments, directory, &mut source, progress)

@@ -1,10 +1,12 @@
 //! `photondb backup list` and `photondb backup verify`.
 
 use std::collections::HashMap;
+use std::time::Instant;
 
 use photondb_backup::{BackupError, BackupFile, BackupSet, Moment, Stretch, time_text};
 use photondb_datum::Datum;
 
+use super::trial::TrialArguments;
 use super::{BAR_PARTS, megabytes};
 use crate::command_error::CommandError;
 use crate::output::{OutputArguments, counted, number};
@@ -43,11 +45,17 @@ fn row(file: &BackupFile, history_number: Option<u64>) -> Datum {
 }
 
 /// Reads and verifies all files of a backup set.
-pub fn verify(set: &BackupSet, is_quiet: bool, output: OutputArguments) -> Result<(), CommandError> {
+pub fn verify(
+    set: &BackupSet,
+    trial: &TrialArguments,
+    is_quiet: bool,
+    output: OutputArguments,
+) -> Result<(), CommandError> {
     refuse_empty(set)?;
     let directory = set.directory();
     let (mut bytes, mut problems) = (0, 0);
     let mut unchecked = 0;
+    let began = Instant::now();
     let progress = Progress::start(BAR_PARTS, is_quiet);
     let stretches = set.verify(&mut |file, result| {
         if let Err(error) = result {
@@ -60,7 +68,7 @@ pub fn verify(set: &BackupSet, is_quiet: bool, output: OutputArguments) -> Resul
         progress.set_message(megabytes(bytes));
         true
     })?;
-    let (_, elapsed) = progress.finish();
+    progress.finish();
     let files = set.files().len() as u64;
     let can_restore = match stretches.is_empty() {
         true => "nothing can be restored".to_owned(),
@@ -81,6 +89,7 @@ pub fn verify(set: &BackupSet, is_quiet: bool, output: OutputArguments) -> Resul
     }
     // All files can be intact while one between them is missing.
     let latest = set.plan(Moment::Latest)?;
+    let documents = trial.check(&stretches, is_quiet)?;
     if is_quiet {
         return Ok(());
     }
@@ -91,19 +100,26 @@ pub fn verify(set: &BackupSet, is_quiet: bool, output: OutputArguments) -> Resul
         directory.display(),
         megabytes(bytes)
     );
+    if let Some(documents) = documents {
+        let documents = counted(documents, "document");
+        sentence.push_str(&format!(
+            "\nEach full backup was restored and checked. The latest state has {documents}."
+        ));
+    }
     if histories > 1 {
         let newest = described_stretches(&[Stretch { files: latest.files }]);
         sentence.push_str(&format!(
             "\nThere are {histories} histories. By default, `restore` uses the newest: {newest}"
         ));
     }
-    let seconds = Datum::Number(elapsed.as_secs_f64());
+    let seconds = Datum::Number(began.elapsed().as_secs_f64());
     output.report(
         &sentence,
         &[
             ("files", number(files)),
             ("bytes", number(bytes)),
             ("histories", number(histories)),
+            ("documents", documents.map_or(Datum::Null, number)),
             ("seconds", seconds),
         ],
     )

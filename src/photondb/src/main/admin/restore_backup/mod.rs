@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use clap::Args;
 use photondb_backup::{
-    BackupSet, History, Moment, RemoteDirectory, RestorePlan, RestoreProgress, Timeline, restore_directory,
+    BackupError, BackupSet, History, Moment, RemoteDirectory, RestorePlan, RestoreProgress, Timeline,
     time_text,
 };
 use photondb_datum::Datum;
@@ -25,7 +25,7 @@ use crate::session::SessionArguments;
 #[derive(Debug, Args)]
 #[command(next_help_heading = "For backups")]
 pub struct RestoreBackupArguments {
-    /// Restore the state at this time, accurate to a tenth of a second; that of the last backup by
+    /// Restore the state at this time, to the millisecond; that of the last backup by
     /// default
     #[arg(long, value_name = "TIME", value_parser = parse_time_ms, conflicts_with = "to_position")]
     to: Option<u64>,
@@ -65,18 +65,8 @@ pub fn restore(
         (None, Some(position)) => Moment::Position(position),
         (None, None) => Moment::Latest,
     };
-    let mut set = match url(directory) {
-        Some(url) => {
-            let remote: Arc<dyn RemoteDirectory> = Arc::new(WebDirectory::new(url, session)?);
-            BackupSet::open_remote(&remote)?
-        }
-        None => arguments.store.open_set(directory)?,
-    };
-    if arguments.timeline.is_some() {
-        set.select_timeline(arguments.timeline);
-    }
-    let plan = set.plan(moment)?;
-    let bytes = plan.files.iter().map(|file| file.bytes).sum();
+    let mut set = open_set(directory, moment, arguments, session)?;
+    let bytes = set.plan(moment)?.files.iter().map(|file| file.bytes).sum();
     let progress = Progress::start(bytes, is_quiet);
     let mut bytes_before = 0;
     let on_progress = &mut |now: RestoreProgress| {
@@ -85,7 +75,8 @@ pub fn restore(
         progress.set_message(megabytes(now.bytes));
         true
     };
-    let restored = restore_directory(&plan, data, on_progress)?;
+    let (plan, restored) =
+        set.restore_into(moment, data, on_progress).map_err(|error| with_advice(error, &set))?;
     let (_, elapsed) = progress.finish();
     let histories = set.histories();
     print_alternatives(&set, &histories, &plan);
@@ -115,6 +106,39 @@ pub fn restore(
     )
 }
 
+/// Opens the backups from which a moment is restored.
+fn open_set(
+    source: &Path,
+    moment: Moment,
+    arguments: &RestoreBackupArguments,
+    session: &SessionArguments,
+) -> Result<BackupSet, CommandError> {
+    let remote: Arc<dyn RemoteDirectory> = match url(source) {
+        Some(url) => Arc::new(WebDirectory::new(url, session)?),
+        None if is_url(source) => arguments.store.open(source)? as _,
+        None => {
+            let mut set = BackupSet::open(source)?;
+            if arguments.timeline.is_some() {
+                set.select_timeline(arguments.timeline);
+            }
+            return Ok(set);
+        }
+    };
+    Ok(BackupSet::open_remote_for(&remote, moment, arguments.timeline)?)
+}
+
+/// Adds to the error about a damaged file what remains without it.
+fn with_advice(error: BackupError, set: &BackupSet) -> CommandError {
+    let stretches = set.stretches();
+    if !matches!(error, BackupError::Damaged { .. }) || stretches.is_empty() {
+        return error.into();
+    }
+    CommandError::Refused(format!(
+        "{error}; with --to-position or --to, choose a state that the other files have: {}",
+        described_stretches(&stretches)
+    ))
+}
+
 /// Warns if the backups contain other states that the user may have expected.
 fn print_alternatives(set: &BackupSet, histories: &[History], plan: &RestorePlan) {
     for file in set.unreadable() {
@@ -128,6 +152,10 @@ fn print_alternatives(set: &BackupSet, histories: &[History], plan: &RestorePlan
         set.directory().display(),
         histories.len()
     );
+    if set.is_partial() {
+        return eprintln!("  `photondb backup list` shows them.");
+    }
+
     let chosen = histories.iter().rposition(|history| plan.files.iter().all(|file| history.contains(file)));
     for (index, history) in histories.iter().enumerate() {
         let mark = if chosen == Some(index) { " (restored)" } else { "" };

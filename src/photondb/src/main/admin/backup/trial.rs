@@ -1,0 +1,149 @@
+//! Trial restores. Checksums only show that a file has what was written, and not that this was right.
+
+use std::fs::Permissions;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use photondb_backup::{Moment, RestorePlan, Stretch, restore_directory};
+use photondb_catalog::CheckReport;
+use photondb_table::TableProblem;
+
+use super::{BAR_PARTS, described_stretches};
+use crate::admin::check::check_meaning;
+use crate::command_error::CommandError;
+use crate::output::counted;
+use crate::printable::printable;
+use crate::progress::Progress;
+
+/// The folder has all data of the server, in a place that other users share.
+const FOLDER_MODE: u32 = 0o700;
+
+/// How `photondb backup verify` checks documents and indexes.
+#[derive(Debug, Args)]
+pub struct TrialArguments {
+    /// Folder with room for one restored copy of the data; that of the system by default
+    #[arg(long, value_name = "DIR")]
+    temp_dir: Option<PathBuf>,
+
+    /// Restore nothing, and so check neither documents nor indexes
+    #[arg(long, conflicts_with = "temp_dir")]
+    checksums_only: bool,
+}
+
+impl TrialArguments {
+    /// Restores and checks each stretch, and prints its problems. Returns the number of documents in the last one.
+    pub fn check(&self, stretches: &[Stretch], is_quiet: bool) -> Result<Option<u64>, CommandError> {
+        if self.checksums_only {
+            return Ok(None);
+        }
+
+        let mut documents = 0;
+        let mut wrong = Vec::new();
+        for stretch in stretches {
+            let stretch = until_next_base(stretch, stretches);
+            let trial = self.restore(&stretch, is_quiet)?;
+            documents = trial.documents;
+            if trial.problems > 0 {
+                let problems = counted(trial.problems, "problem");
+                wrong.push(format!("{problems} in {}", described_stretches(&[stretch])));
+            }
+        }
+
+        if wrong.is_empty() {
+            return Ok(Some(documents));
+        }
+        Err(CommandError::Refused(format!(
+            "the files are intact, but their content is not: {}. Take a full backup, and verify that",
+            wrong.join(", ")
+        )))
+    }
+
+    fn restore(&self, stretch: &Stretch, is_quiet: bool) -> Result<Trial, CommandError> {
+        let parent = self.temp_dir.clone().unwrap_or_else(std::env::temp_dir);
+        let failed = |error: &dyn std::fmt::Display| {
+            CommandError::Refused(format!(
+                "the trial restore into {} has failed: {error}\n--temp-dir chooses another folder, and --checksums-only needs none",
+                parent.display()
+            ))
+        };
+        let folder = tempfile::Builder::new()
+            .prefix("photondb-verify-")
+            .permissions(Permissions::from_mode(FOLDER_MODE))
+            .tempdir_in(&parent)
+            .map_err(|error| failed(&error))?;
+
+        let plan = RestorePlan { files: stretch.files.clone(), moment: Moment::Latest };
+        let progress = Progress::start(BAR_PARTS, is_quiet);
+        progress.set_message("trial restore");
+        let restored = restore_directory(&plan, folder.path(), &mut |now| {
+            progress.set_share(now.bytes as f64 / now.bytes_total.max(1) as f64);
+            true
+        });
+        progress.finish();
+        restored.map_err(|error| failed(&error))?;
+
+        Ok(Trial::of(folder.path()))
+    }
+}
+
+/// What the check of a restored directory has found.
+#[derive(Default)]
+struct Trial {
+    documents: u64,
+    problems: u64,
+}
+
+impl Trial {
+    fn of(directory: &Path) -> Self {
+        let mut trial = Self::default();
+        match check_meaning(directory) {
+            Ok((report, absent)) => {
+                trial.add_report(&report);
+                for (name, count) in absent {
+                    trial.add_problem(&format!("{name}: {} missing", counted(count, "document")));
+                }
+            }
+            Err(error) => trial.add_problem(&format!("the tables cannot be read: {error}")),
+        }
+        trial
+    }
+
+    fn add_report(&mut self, report: &CheckReport) {
+        for (name, table) in &report.tables {
+            self.documents += table.documents;
+            self.problems += table.problem_count - table.problems.len() as u64;
+            for problem in &table.problems {
+                let text = format!("{name}: {problem}");
+                match problem {
+                    // The index may need an extension of the program that has embedded the database.
+                    TableProblem::Function { .. } => eprintln!("warning: not compared: {}", printable(&text)),
+                    _ => self.add_problem(&text),
+                }
+            }
+        }
+
+        for name in &report.tables_in_partitions {
+            self.add_problem(&format!("{name}: the rows of its partitions are missing"));
+        }
+        if report.is_directory_wrong {
+            self.add_problem("the table directory does not agree with the tables");
+        }
+    }
+
+    fn add_problem(&mut self, text: &str) {
+        self.problems += 1;
+        eprintln!("photondb: {}", printable(text));
+    }
+}
+
+/// A stretch without the increments that also follow a later base, so that each file is restored once.
+fn until_next_base(stretch: &Stretch, all: &[Stretch]) -> Stretch {
+    let (first, _) = stretch.positions();
+    let alike = all.iter().filter(|other| other.end() == stretch.end());
+    let next_base = alike.map(|other| other.positions().0).filter(|position| *position > first).min();
+
+    let mut files = stretch.files.clone();
+    files.retain(|file| next_base.is_none_or(|position| file.header.start.position.0 < position));
+    Stretch { files }
+}
