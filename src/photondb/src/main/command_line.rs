@@ -186,7 +186,7 @@ pub enum Command {
     /// List the servers of a cluster, invite and remove servers
     #[command(after_help = with_exit_codes(cluster::EXAMPLES))]
     Cluster(Box<ClusterArguments>),
-    /// Maintain the files of a server
+    /// Maintain the files of a server, and test its alerts
     #[command(after_help = with_exit_codes(admin::EXAMPLES))]
     Admin(Box<AdminArguments>),
     /// Take full and incremental backups of a running server

@@ -33,7 +33,45 @@ impl Webhook {
 
     /// Sends an alert once, and returns whether it was accepted. The error is the reason to send it again. Blocks.
     pub(super) fn post(&self, alert: &Alert) -> Result<bool, String> {
-        let body = json::to_string(&describe(alert)).map_err(|error| error.to_string())?;
+        match self.send(&describe(alert))? {
+            200..300 => Ok(true),
+            // The receiver will never accept this body, which must not hold up later alerts.
+            status @ (400 | 413 | 422) => {
+                tracing::error!(status, "the webhook has refused an alert, which is dropped");
+                Ok(false)
+            }
+            status => Err(format!("status {status}")),
+        }
+    }
+
+    /// Sends an alert with the event `test` once. The error is the reason why it was not accepted. Blocks.
+    pub fn post_test(&self) -> Result<(), String> {
+        const TEST: &str = "test";
+        let description = "This alert was sent by hand, to see whether alerts arrive.";
+        let issue = Datum::object([
+            ("critical", Datum::Bool(false)),
+            ("description", Datum::from(description)),
+            ("id", Datum::from(TEST)),
+            ("info", Datum::object::<&str>([])),
+            ("type", Datum::from(TEST)),
+        ]);
+        let body = Datum::object([
+            ("event", Datum::from(TEST)),
+            ("issue", issue),
+            ("server", Datum::from(TEST)),
+            ("text", Datum::string(format!("Test (PhotonDB): {description}"))),
+            ("time", Datum::Number(UNIX_EPOCH.elapsed().unwrap_or_default().as_secs() as f64)),
+        ]);
+
+        match self.send(&body)? {
+            200..300 => Ok(()),
+            status => Err(format!("status {status}")),
+        }
+    }
+
+    /// Returns the status of the response.
+    fn send(&self, body: &Datum) -> Result<u16, String> {
+        let body = json::to_string(body).map_err(|error| error.to_string())?;
         let request = FetchRequest {
             method: FetchMethod::Post,
             url: self.url.clone(),
@@ -47,15 +85,7 @@ impl Webhook {
             verify: true,
         };
         let response = self.fetcher.open(Cancel::default()).fetch(&request);
-        match response.map_err(|error| error.to_string())?.status {
-            200..300 => Ok(true),
-            // The receiver will never accept this body, which must not hold up later alerts.
-            status @ (400 | 413 | 422) => {
-                tracing::error!(status, "the webhook has refused an alert, which is dropped");
-                Ok(false)
-            }
-            status => Err(format!("status {status}")),
-        }
+        Ok(response.map_err(|error| error.to_string())?.status)
     }
 }
 

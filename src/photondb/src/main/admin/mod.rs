@@ -33,6 +33,7 @@ use photondb_storage::{DiskEngine, Engine, OpenOptions, RealDisk, StorageError};
 use crate::admin::backup::megabytes;
 use crate::command_error::{self, CommandError};
 use crate::output::{OutputArguments, number};
+use crate::serve::alert_arguments::AlertArguments;
 use crate::session::SessionArguments;
 
 pub const EXAMPLES: &str = "\
@@ -61,13 +62,27 @@ pub struct AdminArguments {
 enum AdminVerb {
     /// Release unused space in the data file
     Compact,
+    /// Post a test alert to a webhook, without a server
+    TestAlert(AlertArguments),
 }
 
 /// Runs the command.
 pub fn run(arguments: &AdminArguments) -> ExitCode {
-    command_error::run(|| match arguments.verb {
+    command_error::run(|| match &arguments.verb {
         AdminVerb::Compact => compact(arguments),
+        AdminVerb::TestAlert(alerts) => test_alert(alerts, arguments),
     })
+}
+
+fn test_alert(alerts: &AlertArguments, arguments: &AdminArguments) -> Result<(), CommandError> {
+    let webhook = alerts.webhook().map_err(|error| CommandError::Usage(error.to_string()))?;
+    let missing =
+        || CommandError::Usage("name the webhook with --alert-webhook or --alert-webhook-file".to_owned());
+    let posted = webhook.ok_or_else(missing)?.post_test();
+    posted.map_err(|reason| {
+        CommandError::Refused(format!("the webhook has not accepted the alert: {reason}"))
+    })?;
+    arguments.output.report("The webhook has accepted the alert.", &[("accepted", Datum::Bool(true))])
 }
 
 fn compact(arguments: &AdminArguments) -> Result<(), CommandError> {

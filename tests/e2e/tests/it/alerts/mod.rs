@@ -1,5 +1,6 @@
 //! The alerts and dashboards for Prometheus, and the webhook.
 
+mod by_hand;
 mod prometheus;
 mod webhook;
 
