@@ -104,6 +104,12 @@ impl KeyRing {
             .is_some_and(|key| self.is_current(key))
     }
 
+    /// Which of them has sealed a file that begins with these bytes, counted from 1.
+    pub fn number_for(&self, file: &[u8]) -> Option<usize> {
+        let wrapped = file.strip_prefix(MAGIC)?.get(..WRAPPED_KEY_BYTES)?;
+        self.keys.iter().position(|key| key.open(WRAPPING, wrapped).is_some()).map(|index| index + 1)
+    }
+
     /// Whether the first one has sealed a key.
     pub fn is_current(&self, wrapped: &[u8]) -> bool {
         self.keys[0].open(WRAPPING, wrapped).is_some()

@@ -40,6 +40,18 @@ pub struct BackupFile {
     pub(crate) keys: Option<KeyRing>,
 }
 
+/// The key that opens a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum NeededKey {
+    /// The file is not encrypted.
+    Plain,
+    /// This one of the key file, counted from 1.
+    Number(usize),
+    /// One that the key file lacks.
+    Missing,
+}
+
 impl BackupFile {
     /// Reads the header and the totals of a file.
     pub(crate) fn open(listed: &ListedFile) -> Result<Self, BackupError> {
@@ -100,6 +112,14 @@ impl BackupFile {
         }
     }
 
+    /// Like [`BackupFile::read`], but opens the increment into which this one has been merged, if it is gone.
+    pub fn read_or_replacement(&self) -> Result<BackupReader<impl Read + use<>>, BackupError> {
+        match self.read() {
+            Err(error) if error.is_missing_file() => self.replacement()?.ok_or(error)?.read(),
+            result => result,
+        }
+    }
+
     /// The name of the file.
     pub fn name(&self) -> String {
         name_of(&self.path)
@@ -113,6 +133,27 @@ impl BackupFile {
             std::io::BufReader::with_capacity(1 << 20, file),
             self.keys.as_ref(),
         )
+    }
+
+    /// Finds out which key it needs. Reads only its first bytes.
+    pub fn needed_key(&self) -> Result<NeededKey, BackupError> {
+        let mut start = Vec::new();
+        let read = self
+            .location
+            .open(0..self.bytes.min(KEY_END_BYTES))
+            .and_then(|mut file| file.read_to_end(&mut start));
+        match read.map_err(BackupError::io("read", &self.path)) {
+            Err(error) if error.is_missing_file() => return self.replacement()?.ok_or(error)?.needed_key(),
+            result => result?,
+        };
+
+        Ok(match start.split_first_chunk() {
+            Some((header, sealed)) if FileHeader::is_sealed(header) => {
+                let number = self.keys.as_ref().and_then(|keys| keys.number_for(sealed));
+                number.map_or(NeededKey::Missing, NeededKey::Number)
+            }
+            _ => NeededKey::Plain,
+        })
     }
 
     /// Whether a file with these keys may continue this one.

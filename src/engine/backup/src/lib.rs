@@ -46,7 +46,7 @@ mod timeline;
 
 pub use continuous::{ContinuousOptions, Coverage, Job, JobResult, LogShipper, Origin};
 pub use error::BackupError;
-pub use file::BackupFile;
+pub use file::{BackupFile, NeededKey};
 pub use header::{BackupKind, FileHeader, Totals};
 pub use history::{History, Stretch};
 pub use name::TimelineName;

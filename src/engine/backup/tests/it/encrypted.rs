@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use photondb_backup::{BackupKind, BackupReader, Moment};
+use photondb_backup::{BackupKind, BackupReader, Moment, NeededKey};
 use photondb_seal::KeyRing;
 use photondb_storage::{DiskEngine, OpenOptions, SimulatedDisk, with_keys};
 use tempfile::tempdir;
@@ -79,4 +79,17 @@ fn backups_continue_until_their_key_is_removed() {
             assert!(set(folder).files().iter().all(|file| file.read().is_err()));
         }
     }
+}
+
+#[test]
+fn files_name_the_keys_that_they_need() {
+    let folder = tempdir().expect("a folder");
+    Server::new().taken(folder.path());
+    encrypted().taken(folder.path());
+    let needed = |digits| -> Vec<_> {
+        let set = set(folder.path()).with_keys(keys(digits).as_ref());
+        set.files().iter().map(|file| file.needed_key().expect("readable")).collect()
+    };
+    assert_eq!(needed("321"), [NeededKey::Plain, NeededKey::Number(3)]);
+    assert_eq!(needed("32"), [NeededKey::Plain, NeededKey::Missing]);
 }

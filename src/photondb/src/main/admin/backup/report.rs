@@ -3,8 +3,9 @@
 use std::collections::HashMap;
 use std::time::Instant;
 
-use photondb_backup::{BackupError, BackupFile, BackupSet, Moment, Stretch, time_text};
+use photondb_backup::{BackupError, BackupFile, BackupSet, Moment, NeededKey, Stretch, time_text};
 use photondb_datum::Datum;
+use photondb_seal::KeyRing;
 
 use super::trial::TrialArguments;
 use super::{BAR_PARTS, megabytes};
@@ -13,6 +14,8 @@ use crate::output::{OutputArguments, counted, number};
 use crate::progress::Progress;
 
 const COLUMNS: [&str; 9] = ["file", "kind", "from", "to", "time", "items", "bytes", "history", "timeline"];
+/// A further column if there is a key file.
+const KEY: &str = "key";
 
 /// Prints the files of a backup set.
 pub fn list(set: &BackupSet, output: OutputArguments) -> Result<(), CommandError> {
@@ -24,14 +27,33 @@ pub fn list(set: &BackupSet, output: OutputArguments) -> Result<(), CommandError
             history_numbers.insert(&file.path, history_number);
         }
     }
-    output
-        .list(&COLUMNS, set.files().iter().map(|file| row(file, history_numbers.get(&file.path).copied())))?;
+
+    let has_keys = KeyRing::of_process().is_some();
+    let mut rows = Vec::new();
+    for file in set.files() {
+        let mut fields = fields(file, history_numbers.get(&file.path).copied());
+        if has_keys {
+            fields.push((KEY, described_key(file.needed_key()?)));
+        }
+        rows.push(Datum::object(fields));
+    }
+
+    let columns: Vec<&str> = COLUMNS.into_iter().chain(has_keys.then_some(KEY)).collect();
+    output.list(&columns, rows)?;
     refuse_unreadable(set)
 }
 
-fn row(file: &BackupFile, history_number: Option<u64>) -> Datum {
+fn described_key(key: NeededKey) -> Datum {
+    match key {
+        NeededKey::Plain => Datum::Null,
+        NeededKey::Number(key) => number(key as u64),
+        _ => Datum::from("missing"),
+    }
+}
+
+fn fields(file: &BackupFile, history_number: Option<u64>) -> Vec<(&'static str, Datum)> {
     let header = &file.header;
-    Datum::object([
+    vec![
         ("file", Datum::string(file.name())),
         ("kind", Datum::from(header.kind.name())),
         ("from", number(header.start.position.0)),
@@ -41,7 +63,7 @@ fn row(file: &BackupFile, history_number: Option<u64>) -> Datum {
         ("bytes", number(file.bytes)),
         ("history", history_number.map_or(Datum::Null, number)),
         ("timeline", file.timeline.map_or(Datum::Null, |timeline| Datum::string(timeline.to_string()))),
-    ])
+    ]
 }
 
 /// Reads and verifies all files of a backup set.
