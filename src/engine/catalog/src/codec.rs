@@ -35,7 +35,7 @@ use crate::sync::SyncSettings;
 use crate::view::{DependentView, ViewRule};
 
 /// The tree with the metadata.
-pub(crate) const METADATA_TREE: TreeId = TreeId(0);
+pub const METADATA_TREE: TreeId = TreeId(0);
 
 /// The newest version that this server reads and writes. A data directory keeps the lowest version
 /// that can represent its contents, so that earlier servers can open it, too.

@@ -74,6 +74,7 @@ pub use absent_documents::{IncompleteTable, incomplete_tables, table_names};
 pub use branch::{BranchSavepoint, CatalogBranch};
 pub use catalog::{Applied, Catalog, CatalogEditor, CatalogOptions, StateObserver};
 pub use check::{CheckProgress, CheckReport, check};
+pub use codec::METADATA_TREE;
 pub use cold::stored_storage;
 pub use command::{Command, DatabaseChoice, NewPassword, TableChoice};
 pub use credential::{APP, AUTH_DATABASE, CredentialLimits, KeyScope, TREE_DATABASE, TREE_META_SUFFIX};

@@ -390,3 +390,44 @@ fn verify_finds_wrong_documents_and_indexes_in_intact_files() {
     alter_document(&data, |value| value.rotate_right(8));
     check("test.people: the document");
 }
+
+#[test]
+fn the_log_leads_to_the_state_before_an_accident() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let backups = folder.path().join("backups");
+    let server = with_people(&folder.path().join("data"));
+    backed_up(&server, &backups, &[]);
+    for query in [
+        r#"r.table("people").insert([{id: 1, town: "Oslo"}, {id: 2}])"#,
+        r#"r.tableCreate("pets")"#,
+        r#"r.table("people").get(1).delete()"#,
+        r#"r.table("pets").config().update({name: "cats"})"#,
+        r#"r.tableDrop("people")"#,
+    ] {
+        asked(&server, query);
+        backed_up(&server, &backups, &[]);
+    }
+
+    let log = |flags: &str| -> Vec<Value> {
+        let output = offline(folder.path(), &format!("backup log backups -o json{flags}"));
+        serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"))
+    };
+    let commits = log("");
+    let summary = |row: &Value| json!([row["table"], row["action"], row["written"], row["deleted"]]);
+    let expected = json!([
+        ["test.people", "write", 2, 0],
+        ["test.pets", "create", 0, 0],
+        ["test.people", "write", 0, 1],
+        ["test.cats", "rename", 0, 0],
+        ["test.pets", "rename", 0, 0],
+        ["test.people", "drop", 0, 0],
+    ]);
+    assert_eq!(commits.iter().map(summary).collect::<Value>(), expected);
+    let [from, to] = [1, 3].map(|row| commits[row]["time"].as_str().expect("a time"));
+    assert_eq!(log(&format!(" --table people --from {from} --to {to}")), commits[2..3]);
+
+    let before = (commits[2]["position"].as_u64().expect("a position") - 1).to_string();
+    restored(&server, &backups, &folder.path().join("before"), &["--to-position", &before]);
+    let counted = offline(folder.path(), "query --data-dir before r.table('people').count()");
+    assert_eq!(text(&counted.stdout).trim(), "2");
+}

@@ -1,5 +1,6 @@
 //! `photondb backup`: full and incremental backups of a server into a directory.
 
+mod commits;
 mod remote;
 mod report;
 mod trial;
@@ -18,6 +19,7 @@ use photondb_base::{Clock, SystemClock};
 use photondb_datum::Datum;
 use photondb_storage::{DiskEngine, OpenOptions, RealDisk, StorageError};
 
+use self::commits::LogArguments;
 use self::remote::RemoteSource;
 pub use self::report::described_stretches;
 use self::trial::TrialArguments;
@@ -35,6 +37,8 @@ Examples:
   photondb backup --into /backups --full --keep 3
       Make another full backup, and remove backups older than the newest three full ones.
   photondb backup list /backups
+  photondb backup log /backups --table shop.orders --from 2026-01-31T11:00:00Z
+      Print when the table was changed, and how many documents were written and deleted.
   photondb backup verify /backups
       Read every byte, and report damaged files and what can be restored without them. Then restore
       each full backup into a temporary folder, and compare its documents and indexes.
@@ -98,6 +102,8 @@ enum BackupVerb {
         #[command(flatten)]
         store: StoreArguments,
     },
+    /// Print the commits in the backups with their times and tables, to find the position before an accident
+    Log(LogArguments),
     /// Read every byte of the backups of a directory, and check the documents and indexes in them
     Verify {
         /// The directory, tar file or object store with the backups
@@ -120,6 +126,7 @@ pub fn run(arguments: &BackupArguments) -> ExitCode {
         Some(BackupVerb::Verify { directory, trial, store }) => {
             report::verify(&store.open_set(directory)?, trial, arguments.tool.quiet, arguments.tool.output)
         }
+        Some(BackupVerb::Log(log)) => commits::print(log, arguments.tool.output),
         None => back_up(arguments),
     })
 }
