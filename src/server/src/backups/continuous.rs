@@ -19,14 +19,14 @@ use super::{Backups, check_has_all_rows};
 use crate::issues::Issue;
 use crate::system::Sources;
 
-/// Time between two increments.
-const PERIOD: Duration = Duration::from_secs(1);
+/// Maximum time between two looks for a job that is due.
+const JOB_PERIOD: Duration = Duration::from_secs(1);
 /// Time between two attempts to open a store.
 const OPEN_PAUSE: Duration = Duration::from_secs(2);
 /// How long a server that stops waits for its last increment.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
-/// A longer lag is an issue.
-const LAG_MS_MAX: u64 = 10_000;
+/// A lag that exceeds the interval by more than this is an issue.
+const DELAY_MS_MAX: u64 = 9000;
 /// The tree in which replication keeps the id of the cluster. Backups contain it.
 const IDS: TreeId = TreeId(1);
 const CLUSTER_ID: &[u8] = b"cluster";
@@ -44,6 +44,8 @@ pub struct ContinuousStatus {
     pub coverage: Option<Coverage>,
     /// For how long writes have not reached the destination. Without a coverage, the time since the start.
     pub lag_ms: u64,
+    /// The time between two increments.
+    pub interval_ms: u64,
     /// Why the last attempt has failed.
     pub error: Option<String>,
     /// The timelines that other servers have written to the destination since this one began.
@@ -92,9 +94,9 @@ pub fn back_up_continuously(sources: &Sources, options: &ContinuousOptions) {
 }
 
 impl ContinuousStatus {
-    /// Whether more would be lost with the server than the last seconds.
+    /// Whether more would be lost with the server than its interval allows.
     pub fn is_behind(&self) -> bool {
-        self.lag_ms > LAG_MS_MAX
+        self.lag_ms > self.interval_ms + DELAY_MS_MAX
     }
 
     pub(crate) fn issue(&self) -> Option<Issue> {
@@ -142,6 +144,7 @@ impl ContinuousBackup {
             timeline: None,
             coverage: None,
             lag_ms: 0,
+            interval_ms: options.interval_ms,
             error: None,
             rivals: BTreeSet::new(),
         };
@@ -246,7 +249,7 @@ impl Worker {
         let mut next_increment = Instant::now();
         loop {
             if Instant::now() >= next_increment {
-                next_increment = Instant::now() + PERIOD;
+                next_increment = Instant::now() + Duration::from_millis(self.options.interval_ms);
                 shipper.ship();
             }
             if !has_job && let Some(job) = shipper.next_job() {
@@ -261,7 +264,8 @@ impl Worker {
             }
 
             self.shared.report(&shipper);
-            match self.events.recv_timeout(next_increment.saturating_duration_since(Instant::now())) {
+            let pause = next_increment.saturating_duration_since(Instant::now()).min(JOB_PERIOD);
+            match self.events.recv_timeout(pause) {
                 Ok(Event::Finished(result)) => {
                     let result = result.map_err(BackupError::Source)?;
                     // A job that was cancelled has not failed.

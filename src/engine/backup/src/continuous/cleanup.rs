@@ -38,7 +38,7 @@ pub(super) struct Chain(Vec<StoredFile>);
 pub(super) struct Cleanup {
     /// Files that are incomplete, or whose content other files have.
     pub superseded: Vec<String>,
-    /// The oldest base that is kept, and the files before it.
+    /// A base that is kept, and the files that are removed if it is intact.
     pub expired: Option<(StoredFile, Vec<String>)>,
     /// Runs of increments that become one file each.
     pub merges: Vec<Vec<StoredFile>>,
@@ -175,6 +175,25 @@ impl Cleanup {
         let mut merges = chain.merges(now_ms);
         merges.retain(|run| run.iter().all(|file| file.name.start.position >= kept_from));
         Self { superseded, expired: expired.filter(|(_, names)| !names.is_empty()), merges }
+    }
+
+    /// Also removes the earlier timelines of the database that have got no file after a time.
+    pub(super) fn expire_ended(&mut self, listing: &Listing, chain: &Chain, until_ms: u64) {
+        let Some(base) = chain.since_newest_base().first() else { return };
+        let own = base.name.timeline;
+        let names = || listing.files.iter().map(|file| file.name);
+
+        let mut kept = listing.rivals_of(own);
+        kept.insert(own);
+        kept.extend(names().filter(|name| name.timestamp_ms > until_ms).map(|name| name.timeline));
+
+        for name in names()
+            .filter(|name| name.timeline.database() == own.database() && !kept.contains(&name.timeline))
+        {
+            // Like other expired files, they stay until a base of this timeline was read back.
+            let (_, expired) = self.expired.get_or_insert_with(|| (*base, Vec::new()));
+            expired.push(name.to_string());
+        }
     }
 
     pub(super) fn is_empty(&self) -> bool {

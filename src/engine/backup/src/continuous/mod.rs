@@ -1,11 +1,12 @@
 //! Continuous backup: sends the log of an engine to a store in small increments, and keeps that store tidy.
 //!
-//! [`LogShipper`] decides everything, and has no thread. Its owner calls it every second, and runs its [`Job`]s elsewhere, one
+//! [`LogShipper`] decides everything, and has no thread. Its owner calls it at an interval, and runs its [`Job`]s elsewhere, one
 //! at a time, so that a full backup does not delay the log.
 //!
 //! Invariants:
 //!
 //! * A server only changes a timeline whose end is in its own log. If another one adds to it, the server begins a new one.
+//!   On request, it removes the timelines of its database that had ended before its own began.
 //! * Files are only removed while a base and an unbroken chain of increments lead to the latest state. Merged increments are
 //!   removed after a listing has shown the file that replaces them, and expired files after the next base was read back.
 //! * Nothing waits for the store. If the log no longer reaches back to the last increment, a new base follows.
@@ -32,6 +33,10 @@ pub struct ContinuousOptions {
     pub full_after_ms: u64,
     /// How long every moment can be restored, in milliseconds.
     pub retention_ms: u64,
+    /// The age of its newest file at which a timeline that has ended is removed, in milliseconds. `None` keeps it.
+    pub ended_retention_ms: Option<u64>,
+    /// The time between two increments, in milliseconds.
+    pub interval_ms: u64,
 }
 
 /// Whose backups these are.

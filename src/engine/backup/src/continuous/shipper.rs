@@ -53,6 +53,8 @@ pub struct LogShipper {
     end: Option<Point>,
     /// The time up to which that includes all writes.
     end_time_ms: u64,
+    /// The last time at which this server is known to have led. Files are named after it.
+    led_ms: u64,
     base: Base,
     coverage: Option<Coverage>,
     /// The timestamp and the number of the last file.
@@ -118,6 +120,7 @@ impl LogShipper {
         options: ContinuousOptions,
         origin: Origin,
     ) -> Result<Self, BackupError> {
+        let led_ms = now_ms(clock.as_ref());
         engine.keep_history()?;
         let listing = list(&options.store)?;
         let names = || listing.files.iter().map(|file| file.name);
@@ -136,6 +139,7 @@ impl LogShipper {
             timeline: new_timeline(origin.database),
             end: None,
             end_time_ms: 0,
+            led_ms,
             base: Base::Missing,
             coverage: None,
             timestamp_ms: names().map(|name| name.timestamp_ms).max().unwrap_or(0),
@@ -210,6 +214,7 @@ impl LogShipper {
         let time_ms = now_ms(self.clock.as_ref());
         let position = self.marks.engine.applied();
         let result = if self.marks.engine.is_current() {
+            self.led_ms = time_ms;
             self.ship_until(position, time_ms)
         } else {
             self.ship_committed(position)
@@ -219,10 +224,12 @@ impl LogShipper {
         self.increments.error.is_none() && matches!(self.base, Base::Stored(_))
     }
 
-    /// What a former leader has applied is committed. With the time of the last commit, its file does not look newer than
-    /// one in which a successor has sent more.
+    /// What a former leader has applied is committed. It only knows that it has everything up to the last of these commits.
     fn ship_committed(&mut self, position: LogPosition) -> Result<(), BackupError> {
         let Some(end) = self.end else { return Ok(()) };
+
+        // Otherwise, the name would look like one after a step of the clock.
+        self.led_ms = self.led_ms.max(self.timestamp_ms.saturating_add(2));
         match self.marks.last_commit_ms(end, position)? {
             Some(time_ms) => self.ship_until(position, time_ms),
             None => Ok(()),
@@ -296,11 +303,12 @@ impl LogShipper {
     }
 
     /// A time at which this server has led. A former leader must not send files that look newer than those of its successor.
-    fn confirmed_time_ms(&self) -> Result<u64, BackupError> {
+    fn confirmed_time_ms(&mut self) -> Result<u64, BackupError> {
         let time_ms = now_ms(self.clock.as_ref());
         let (done, confirmed) = mpsc::sync_channel(1);
         self.marks.engine.when_current(Box::new(move |result| drop(done.send(result))));
         confirmed.recv_timeout(CONFIRMATION_TIMEOUT).unwrap_or(Err(StorageError::LeadershipLost))?;
+        self.led_ms = time_ms;
         Ok(time_ms)
     }
 
@@ -322,7 +330,7 @@ impl LogShipper {
                     stream => stream?,
                 };
             let end = self.marks.point(stream.header().end, Some(start))?;
-            let name = self.next_name(start.stored, end.stored, time_ms);
+            let name = self.next_name(start.stored, end.stored);
             if self.increments.failures < FAILURES_REMEMBERED {
                 self.known_marks.insert(end.stored);
             }
@@ -353,8 +361,8 @@ impl LogShipper {
         }
     }
 
-    fn next_name(&mut self, start: LogMark, end: LogMark, time_ms: u64) -> TimelineName {
-        self.timestamp_ms = time_ms.max(self.timestamp_ms.saturating_add(1));
+    fn next_name(&mut self, start: LogMark, end: LogMark) -> TimelineName {
+        self.timestamp_ms = self.led_ms.max(self.timestamp_ms.saturating_add(1));
         let number = if self.base == Base::Sending {
             NUMBER_BEFORE_BASE
         } else {
@@ -381,7 +389,7 @@ impl LogShipper {
             (Base::Stored(_), Some(end)) => end,
             _ => self.marks.point(local, self.end)?,
         };
-        let name = self.next_name(end.stored, end.stored, time_ms);
+        let name = self.next_name(end.stored, end.stored);
         if self.base == Base::Missing {
             self.base = Base::Sending;
             self.end = Some(end);
@@ -411,10 +419,11 @@ impl LogShipper {
     fn review(&mut self, listing: &Listing, end: LogMark) -> Result<(), BackupError> {
         self.cleanup = None;
         self.rivals = listing.rivals_of(self.timeline);
-        let files = || listing.of(self.timeline).copied();
-        for mark in files().map(|file| file.name.end).filter(|mark| !self.known_marks.contains(mark)) {
+        let timeline = self.timeline;
+        let files = || listing.of(timeline).copied();
+        for mark in files().map(|file| file.name.end) {
             // A late file of the former leader does no harm. Otherwise, a copy of the data directory writes here, too.
-            if self.marks.locate(mark)?.is_none() {
+            if !self.known_marks.contains(&mark) && self.marks.locate(mark)?.is_none() {
                 // The file may also be that of the next leader.
                 self.confirmed_time_ms()?;
                 self.timeline = new_timeline(self.timeline.database());
@@ -435,7 +444,10 @@ impl LogShipper {
         // If the log after the listed files was lost in the meantime, the next increment notices that again.
         self.set_base(Base::Stored(base));
         let time_ms = now_ms(self.clock.as_ref());
-        let cleanup = Cleanup::plan(listing, &chain, &self.damaged, time_ms, self.options.retention_ms);
+        let mut cleanup = Cleanup::plan(listing, &chain, &self.damaged, time_ms, self.options.retention_ms);
+        if let Some(retention_ms) = self.options.ended_retention_ms {
+            cleanup.expire_ended(listing, &chain, time_ms.saturating_sub(retention_ms));
+        }
         self.cleanup = (!cleanup.is_empty()).then_some(cleanup);
         Ok(())
     }

@@ -18,7 +18,13 @@ pub const DAY_MS: u64 = 24 * 60 * MINUTE_MS;
 
 pub fn options(directory: &Path) -> ContinuousOptions {
     let store = Arc::new(DirectoryStore::new(directory.to_owned()));
-    ContinuousOptions { store, full_after_ms: DAY_MS, retention_ms: 2 * DAY_MS }
+    ContinuousOptions {
+        store,
+        full_after_ms: DAY_MS,
+        retention_ms: 2 * DAY_MS,
+        ended_retention_ms: None,
+        interval_ms: 1000,
+    }
 }
 
 fn open_shipper(server: &Server, directory: &Path, database: u32) -> Result<LogShipper, BackupError> {
@@ -338,4 +344,32 @@ fn copies_of_a_data_directory_part_ways() {
     assert!(restored_timeline(folder.path(), shipper.timeline()) == expected(7));
     assert!(restored_timeline(folder.path(), second.timeline()) == contents(copy.engine.as_ref()));
     assert!(restored(folder.path(), Moment::Time(Server::time_ms(4))) == expected(4));
+}
+
+#[test]
+fn only_a_timeline_that_has_ended_expires() {
+    for has_ended in [true, false] {
+        let folder = tempdir().expect("a folder");
+        let server = Server::new();
+        let mut shipper = started(&server, folder.path());
+        write(&server, &mut shipper, 1..=2);
+
+        let copy = server_on(disk_of(&set(folder.path()).plan(Moment::Latest).expect("is covered")), &server);
+        let options = ContinuousOptions { ended_retention_ms: Some(DAY_MS), ..options(folder.path()) };
+        let origin = Origin { database: 7, cluster: Vec::new() };
+        let mut second =
+            LogShipper::open(copy.engine.clone(), copy.clock.clone(), options, origin).expect("opens");
+        settle(&mut second);
+        if !has_ended {
+            write(&server, &mut shipper, 3..=3);
+        }
+
+        let is_kept =
+            || set(folder.path()).files().iter().any(|file| file.timeline == Some(shipper.timeline()));
+        wait(&copy, &mut second, DAY_MS - MINUTE_MS);
+        assert!(is_kept());
+        wait(&copy, &mut second, 2 * MINUTE_MS);
+        assert_eq!(is_kept(), !has_ended);
+        assert!(restored_timeline(folder.path(), second.timeline()) == expected(2));
+    }
 }

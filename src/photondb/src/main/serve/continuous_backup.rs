@@ -1,23 +1,29 @@
 //! The flags for a continuous backup.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use photondb_backup::ContinuousOptions;
 
-use crate::admin::backup_store::StoreArguments;
+use crate::admin::backup_store::{StoreArguments, is_url};
 use crate::command_error::CommandError;
 
 const DAY_MS: f64 = 86_400_000.0;
+/// The shipped alerts take a lag of five minutes for a missing backup.
+const INTERVAL_SECONDS_MAX: u64 = 240;
 
 /// Where the log is sent, and how long it is kept.
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Continuous backup")]
 pub struct ContinuousBackupArguments {
-    /// Send all writes every second to this directory, or to s3://, gs:// or az://BUCKET/PREFIX; the same for all
+    /// Send all writes to this directory, or to s3://, gs:// or az://BUCKET/PREFIX; the same for all
     /// servers of a cluster
     #[arg(long, value_name = "DIR_OR_URL", env = "PHOTONDB_BACKUP_TO")]
     pub backup_to: Option<PathBuf>,
+
+    /// Seconds between two uploads; a longer time needs fewer requests, and loses more writes with the server
+    #[arg(long, value_name = "SECONDS", default_value = "1", env = "PHOTONDB_BACKUP_INTERVAL", value_parser = clap::value_parser!(u64).range(1..=INTERVAL_SECONDS_MAX))]
+    backup_interval: u64,
 
     /// Days after which it takes another full backup
     #[arg(long, value_name = "DAYS", default_value = "1", env = "PHOTONDB_BACKUP_FULL_AFTER", value_parser = days)]
@@ -26,6 +32,10 @@ pub struct ContinuousBackupArguments {
     /// Days for which every moment can be restored; older files are removed
     #[arg(long, value_name = "DAYS", default_value = "7", env = "PHOTONDB_BACKUP_RETENTION", value_parser = days)]
     backup_retention: f64,
+
+    /// Days after its newest file at which a timeline is removed that has ended, as with a recovery; never by default
+    #[arg(long, value_name = "DAYS", env = "PHOTONDB_BACKUP_ENDED_RETENTION", value_parser = days)]
+    backup_ended_retention: Option<f64>,
 
     #[command(flatten)]
     store: StoreArguments,
@@ -39,8 +49,35 @@ impl ContinuousBackupArguments {
             store: self.store.open(destination)?,
             full_after_ms: (self.backup_full_after * DAY_MS) as u64,
             retention_ms: (self.backup_retention * DAY_MS) as u64,
+            ended_retention_ms: self.backup_ended_retention.map(|days| (days * DAY_MS) as u64),
+            interval_ms: self.backup_interval * 1000,
         }))
     }
+
+    /// Warns of a destination that would be lost together with a data directory.
+    pub fn warn_if_unsafe(&self, data: &Path) {
+        let Some(destination) = self.backup_to.as_deref().filter(|destination| !is_url(destination)) else {
+            return;
+        };
+        let text = destination.to_string_lossy();
+        if text.split('/').next().is_some_and(|start| start.contains(':')) {
+            tracing::warn!(
+                "--backup-to names a local folder; the URL of a bucket has two slashes, as in s3://BUCKET"
+            );
+        }
+        if resolved(destination).starts_with(resolved(data)) {
+            tracing::warn!(
+                "--backup-to is inside the data directory, so the backup would be lost together with the data"
+            );
+        }
+    }
+}
+
+/// An absolute path without links. Its last parts need not exist.
+fn resolved(path: &Path) -> PathBuf {
+    let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+    let resolve = |start: &Path| Some(start.canonicalize().ok()?.join(path.strip_prefix(start).ok()?));
+    path.ancestors().find_map(resolve).unwrap_or_else(|| path.clone())
 }
 
 fn days(text: &str) -> Result<f64, &'static str> {

@@ -219,6 +219,7 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
     for directory in [&arguments.storage_root, &arguments.backup_dir].into_iter().flatten() {
         service_manager::warn_if_read_only(directory);
     }
+    arguments.continuous_backup.warn_if_unsafe(&arguments.directory);
     let password = initial_password(arguments)?;
     let options = DatabaseOptions {
         cache_size: arguments.cache_size,

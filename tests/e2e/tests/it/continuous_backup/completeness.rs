@@ -1,12 +1,12 @@
 //! Backups that would lack something are completed, refused or reported.
 
-use photondb_test_support::Cluster;
+use photondb_test_support::{Cluster, Server, ServerOptions};
 use tempfile::tempdir;
 
 use super::stores::Store;
 use super::{
-    ISSUES, PATIENCE, ask, create_tables, photondb, printed, restore, serve_arguments, start, wait,
-    wait_for_backup,
+    ISSUES, PATIENCE, ask, create_tables, files, metric, photondb, printed, restore, serve_arguments, start,
+    wait, wait_for_backup,
 };
 
 #[test]
@@ -48,4 +48,23 @@ fn a_trial_with_the_same_destination_is_reported_and_not_restored_by_default() {
     let data = folder.path().join("restored").display().to_string();
     let refused = photondb(&["restore", "--data-dir", &data], &store.arguments());
     assert!(String::from_utf8_lossy(&refused.stderr).contains("choose one with --timeline"), "{refused:?}");
+}
+
+#[test]
+fn a_long_interval_collects_writes_and_an_unsafe_destination_gets_a_warning() {
+    let folder = tempdir().expect("a folder");
+    let data = folder.path().join("data");
+    let store = Store::Directory(data.join("inside"));
+    let arguments = [serve_arguments(&store), vec!["--backup-interval=240".to_owned()]].concat();
+    let server =
+        Server::start_with(&data, &ServerOptions { arguments, http: true, ..ServerOptions::default() })
+            .expect("starts");
+    wait("the warning", || server.output().contains("inside the data directory").then_some(()));
+    wait("the base", || metric(&server, "timestamp_seconds").filter(|seconds| *seconds > 0.0));
+
+    create_tables(&server);
+    wait("a lag", || metric(&server, "lag_seconds").filter(|seconds| *seconds > 2.0));
+    assert_eq!(files(&store).len(), 1);
+    assert!(server.stop("TERM").expect("stops").success());
+    assert_eq!(files(&store).len(), 2);
 }
