@@ -38,6 +38,8 @@ pub struct TableReport {
     pub problems: Vec<TableProblem>,
     /// Number of all problems.
     pub problem_count: u64,
+    /// How many of them are [orphans](TableProblem::Orphan).
+    pub orphan_count: u64,
 }
 
 /// A problem of a table. Keys are shown as JSON.
@@ -248,6 +250,7 @@ impl Check<'_> {
             if has_stored_key(self.snapshot.as_ref(), parent, &foreign_key.references, &value)? == Some(false)
             {
                 let error = RowError::new(dangling(self.state.layout.id, foreign_key, Some(&value)).message);
+                self.report.orphan_count += 1;
                 self.problem(TableProblem::Orphan { key: shown_key(key), error });
             }
         }

@@ -112,12 +112,19 @@ impl Trial {
     fn add_report(&mut self, report: &CheckReport) {
         for (name, table) in &report.tables {
             self.documents += table.documents;
-            self.problems += table.problem_count - table.problems.len() as u64;
+
+            // The report lists only the first problems.
+            let listed =
+                table.problems.iter().filter(|problem| !matches!(problem, TableProblem::Orphan { .. }));
+            self.problems += table.problem_count - table.orphan_count - listed.count() as u64;
+
             for problem in &table.problems {
                 let text = format!("{name}: {problem}");
                 match problem {
                     // The index may need an extension of the program that has embedded the database.
                     TableProblem::Function { .. } => eprintln!("warning: not compared: {}", printable(&text)),
+                    // The server has the same row, so another backup would be no better.
+                    TableProblem::Orphan { .. } => eprintln!("warning: {}", printable(&text)),
                     _ => self.add_problem(&text),
                 }
             }
