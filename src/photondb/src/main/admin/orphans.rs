@@ -100,7 +100,7 @@ impl Reference {
         rows.filter(Term::function(|row| {
             let parents = self.parent.term().get_all(self.value(&row)).option("index", self.index.as_str());
             // A document is exempt if one of its columns is null.
-            row.has_fields(&Datum::from(self.columns.clone())).and(parents.count().eq(0))
+            row.has_fields(Datum::from(self.columns.clone())).and(parents.count().eq(0))
         }))
     }
 
