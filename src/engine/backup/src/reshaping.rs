@@ -48,3 +48,32 @@ fn reshaping_in(operation: Operation) -> Option<(TreeId, Reshaping)> {
     let Operation::Put { tree: COLD_FILES, key, value } = operation else { return None };
     Some((TreeId(u64::from_be_bytes(*key.first_chunk()?)), Reshaping::decode(value)?))
 }
+
+#[cfg(test)]
+mod tests {
+    use photondb_datum::{Datum, FieldChange, packed};
+    use photondb_storage::MemoryEngine;
+    use photondb_storage::cold::reshaped;
+    use photondb_storage::stub::stub_of;
+
+    use super::*;
+
+    #[test]
+    fn each_table_of_a_joined_record_gets_its_own_reshaping() {
+        let document = |n: u32| packed::encode(&Datum::object([("n", Datum::from(n))]));
+        let cold = [&stub_of(&document(0))[..], &[0; 8]].concat();
+        let [mut before, mut joined, mut expected] = [(); 3].map(|()| Batch::new());
+        for number in [20_u32, 21] {
+            let tree = TreeId(number.into());
+            let reshaping = Reshaping(vec![FieldChange::Set("n".into(), number.into())]);
+            before.put(tree, b"key", document(0));
+            joined.put(COLD_FILES, tree.0.to_be_bytes(), reshaping.encode());
+            joined.put(tree, b"key", reshaped(&cold, 1));
+            expected.put(tree, b"key", document(number));
+        }
+
+        let engine = MemoryEngine::new();
+        engine.commit(before).unwrap();
+        assert!(with_documents(joined, &engine).unwrap().unwrap().operations().eq(expected.operations()));
+    }
+}
