@@ -78,6 +78,14 @@ fn orphans_are_found_with_and_without_a_server() {
         json!({"table": "test.children", "key": "child1", "foreign_key": "a_b", "parent": "other.parents", "missing": ["lost", 2]})
     );
 
+    // A backup with the same orphans is a true copy, so it passes.
+    photondb(folder.path(), &server, &["backup", "--into", "backups"]);
+    let verified =
+        Command::new(server_binary()).current_dir(&folder).args(["backup", "verify", "backups"]).output();
+    let verified = verified.expect("it runs");
+    assert!(verified.status.success(), "{verified:?}");
+    assert_eq!(String::from_utf8_lossy(&verified.stderr).matches("warning: test.children").count(), 3);
+
     ask(&mut connect(&server), "r.table('children').getAll('child1', 'child2', 'child3').delete()");
     photondb(folder.path(), &server, &["table", "orphans", "children"]);
 }
