@@ -15,7 +15,7 @@ metadata:
   labels:
     app.kubernetes.io/name: photondb
     app.kubernetes.io/instance: photondb
-    app.kubernetes.io/version: "0.1.4"
+    app.kubernetes.io/version: "0.1.5"
 spec:
   podSelector:
     matchLabels:
@@ -42,7 +42,7 @@ metadata:
   labels:
     app.kubernetes.io/name: photondb
     app.kubernetes.io/instance: photondb
-    app.kubernetes.io/version: "0.1.4"
+    app.kubernetes.io/version: "0.1.5"
 spec:
   # More than half of the servers must stay.
   maxUnavailable: 1
@@ -60,7 +60,7 @@ metadata:
   labels:
     app.kubernetes.io/name: photondb
     app.kubernetes.io/instance: photondb
-    app.kubernetes.io/version: "0.1.4"
+    app.kubernetes.io/version: "0.1.5"
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -69,7 +69,7 @@ metadata:
   labels:
     app.kubernetes.io/name: photondb
     app.kubernetes.io/instance: photondb
-    app.kubernetes.io/version: "0.1.4"
+    app.kubernetes.io/version: "0.1.5"
 rules:
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
@@ -86,7 +86,7 @@ metadata:
   labels:
     app.kubernetes.io/name: photondb
     app.kubernetes.io/instance: photondb
-    app.kubernetes.io/version: "0.1.4"
+    app.kubernetes.io/version: "0.1.5"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -103,7 +103,7 @@ metadata:
   labels:
     app.kubernetes.io/name: photondb
     app.kubernetes.io/instance: photondb
-    app.kubernetes.io/version: "0.1.4"
+    app.kubernetes.io/version: "0.1.5"
 spec:
   type: ClusterIP
   selector:
@@ -121,7 +121,7 @@ metadata:
   labels:
     app.kubernetes.io/name: photondb
     app.kubernetes.io/instance: photondb
-    app.kubernetes.io/version: "0.1.4"
+    app.kubernetes.io/version: "0.1.5"
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -138,7 +138,7 @@ metadata:
   labels:
     app.kubernetes.io/name: photondb
     app.kubernetes.io/instance: photondb
-    app.kubernetes.io/version: "0.1.4"
+    app.kubernetes.io/version: "0.1.5"
 spec:
   serviceName: photondb-servers
   replicas: 3
@@ -155,7 +155,7 @@ spec:
       labels:
         app.kubernetes.io/name: photondb
         app.kubernetes.io/instance: photondb
-        app.kubernetes.io/version: "0.1.4"
+        app.kubernetes.io/version: "0.1.5"
     spec:
       serviceAccountName: photondb
       # The variables of a service such as `photondb-http` would look like settings of the server.
@@ -185,7 +185,7 @@ spec:
               app.kubernetes.io/instance: photondb
       containers:
         - name: photondb
-          image: photondb:0.1.4
+          image: photondb:0.1.5
           imagePullPolicy: IfNotPresent
           # Only the first server may found a cluster, and only if no other one exists.
           command: ["bash", "-c"]

@@ -170,7 +170,7 @@ fn alerts_select_their_release() {
 fn images_have_tags_or_digests() {
     let digest = format!("sha256:{}", "0".repeat(64));
     for (setting, image) in [
-        ("repository=host:5000/db", "host:5000/db:0.1.4"),
+        ("repository=host:5000/db", "host:5000/db:0.1.5"),
         ("repository=host:5000/db:v7", "host:5000/db:v7"),
         ("repository=db:7,image.tag=v8", "db:v8"),
         ("repository=db@DIGEST", "db@DIGEST"),
