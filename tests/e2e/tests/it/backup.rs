@@ -392,6 +392,24 @@ fn verify_finds_wrong_documents_and_indexes_in_intact_files() {
 }
 
 #[test]
+fn verify_without_a_temporary_folder_says_what_it_left_out() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let server = with_people(&folder.path().join("data"));
+    backed_up(&server, &folder.path().join("backups"), &[]);
+
+    let verified = Command::new(server_binary())
+        .current_dir(&folder)
+        .env("TMPDIR", "absent")
+        .args(["backup", "verify", "backups"])
+        .output()
+        .expect("the binary runs");
+    assert!(verified.status.success(), "{verified:?}");
+    assert!(text(&verified.stderr).contains("documents and indexes were not checked"), "{verified:?}");
+
+    assert!(!offline(folder.path(), "backup verify backups --temp-dir absent").status.success());
+}
+
+#[test]
 fn the_log_leads_to_the_state_before_an_accident() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let backups = folder.path().join("backups");

@@ -127,6 +127,8 @@ pub fn verify(
         sentence.push_str(&format!(
             "\nEach full backup was restored and checked. The latest state has {documents}."
         ));
+    } else {
+        sentence.push_str("\nOnly the checksums were compared.");
     }
     if histories > 1 {
         let newest = described_stretches(&[Stretch { files: latest.files }]);

@@ -1,11 +1,12 @@
 //! Trial restores. Checksums only show that a file has what was written, and not that this was right.
 
 use std::fs::Permissions;
+use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use photondb_backup::{Moment, RestorePlan, Stretch, restore_directory};
+use photondb_backup::{BackupError, Moment, RestorePlan, Stretch, restore_directory};
 use photondb_catalog::CheckReport;
 use photondb_table::TableProblem;
 
@@ -32,18 +33,28 @@ pub struct TrialArguments {
 }
 
 impl TrialArguments {
-    /// Restores and checks each stretch, and prints its problems. Returns the number of documents in the last one.
+    /// Restores and checks each stretch, and prints its problems. Returns the number of documents in the last one,
+    /// or `None` if only checksums were compared.
     pub fn check(&self, stretches: &[Stretch], is_quiet: bool) -> Result<Option<u64>, CommandError> {
         if self.checksums_only {
             return Ok(None);
         }
 
-        let mut documents = 0;
+        let parent = self.temp_dir.clone().unwrap_or_else(std::env::temp_dir);
+        let mut documents = None;
         let mut wrong = Vec::new();
         for stretch in stretches {
             let stretch = until_next_base(stretch, stretches);
-            let trial = self.restore(&stretch, is_quiet)?;
-            documents = trial.documents;
+            let trial = match Trial::run(&stretch, &parent, is_quiet) {
+                Ok(trial) => trial,
+                Err(error) => {
+                    self.report_failure(&error, &parent)?;
+                    documents = None;
+                    break;
+                }
+            };
+
+            documents = Some(trial.documents);
             if trial.problems > 0 {
                 let problems = counted(trial.problems, "problem");
                 wrong.push(format!("{problems} in {}", described_stretches(&[stretch])));
@@ -51,7 +62,7 @@ impl TrialArguments {
         }
 
         if wrong.is_empty() {
-            return Ok(Some(documents));
+            return Ok(documents);
         }
         Err(CommandError::Refused(format!(
             "the files are intact, but their content is not: {}. Take a full backup, and verify that",
@@ -59,31 +70,39 @@ impl TrialArguments {
         )))
     }
 
-    fn restore(&self, stretch: &Stretch, is_quiet: bool) -> Result<Trial, CommandError> {
-        let parent = self.temp_dir.clone().unwrap_or_else(std::env::temp_dir);
-        let failed = |error: &dyn std::fmt::Display| {
-            CommandError::Refused(format!(
-                "the trial restore into {} has failed: {error}\n--temp-dir chooses another folder, and --checksums-only needs none",
-                parent.display()
-            ))
-        };
-        let folder = tempfile::Builder::new()
-            .prefix("photondb-verify-")
-            .permissions(Permissions::from_mode(FOLDER_MODE))
-            .tempdir_in(&parent)
-            .map_err(|error| failed(&error))?;
+    /// Only warns if the system's folder has no room: jobs that were written for version 0.1.4 provide none.
+    fn report_failure(&self, error: &TrialError, parent: &Path) -> Result<(), CommandError> {
+        let message = format!(
+            "the trial restore into {} has failed: {error}\n--temp-dir chooses another folder, and --checksums-only needs none",
+            parent.display()
+        );
+        if self.temp_dir.is_some() || !error.is_lack_of_room() {
+            return Err(CommandError::Refused(message));
+        }
+        eprintln!("warning: documents and indexes were not checked, because {message}");
+        Ok(())
+    }
+}
 
-        let plan = RestorePlan { files: stretch.files.clone(), moment: Moment::Latest };
-        let progress = Progress::start(BAR_PARTS, is_quiet);
-        progress.set_message("trial restore");
-        let restored = restore_directory(&plan, folder.path(), &mut |now| {
-            progress.set_share(now.bytes as f64 / now.bytes_total.max(1) as f64);
-            true
-        });
-        progress.finish();
-        restored.map_err(|error| failed(&error))?;
+/// Why a backup could not be restored for a trial.
+#[derive(Debug, thiserror::Error)]
+enum TrialError {
+    #[error(transparent)]
+    Folder(#[from] io::Error),
+    #[error(transparent)]
+    Restore(#[from] BackupError),
+}
 
-        Ok(Trial::of(folder.path()))
+impl TrialError {
+    fn is_lack_of_room(&self) -> bool {
+        match self {
+            Self::Folder(_) => true,
+            Self::Restore(BackupError::Storage(error)) => error.is_full(),
+            Self::Restore(BackupError::Io { source, .. }) => {
+                matches!(source.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+            }
+            Self::Restore(_) => false,
+        }
     }
 }
 
@@ -95,6 +114,25 @@ struct Trial {
 }
 
 impl Trial {
+    fn run(stretch: &Stretch, parent: &Path, is_quiet: bool) -> Result<Self, TrialError> {
+        let folder = tempfile::Builder::new()
+            .prefix("photondb-verify-")
+            .permissions(Permissions::from_mode(FOLDER_MODE))
+            .tempdir_in(parent)?;
+
+        let plan = RestorePlan { files: stretch.files.clone(), moment: Moment::Latest };
+        let progress = Progress::start(BAR_PARTS, is_quiet);
+        progress.set_message("trial restore");
+        let restored = restore_directory(&plan, folder.path(), &mut |now| {
+            progress.set_share(now.bytes as f64 / now.bytes_total.max(1) as f64);
+            true
+        });
+        progress.finish();
+        restored?;
+
+        Ok(Self::of(folder.path()))
+    }
+
     fn of(directory: &Path) -> Self {
         let mut trial = Self::default();
         match check_meaning(directory) {
