@@ -266,7 +266,7 @@ def metrics(site, protocol):
 @guarantee()
 def time_limit(site, protocol):
     client = site.connect(protocol, least_trusted(site, protocol))
-    refusal(lambda: client.run(protocol.language.endless), "may run for|steps|time|back-references")
+    refusal(lambda: client.run(protocol.language.endless), "may (run|compute) for|steps|time|back-references")
 
 
 @guarantee()
