@@ -1,5 +1,5 @@
 //! The foundation of all other crates: typed ids, time and randomness as traits, shared limits,
-//! cancellation, background work, varints, and budgets for work that must be short.
+//! cancellation, checked invariants, background work, varints, and budgets for work that must be short.
 //!
 //! Invariants: only the scheduler blocks, and nothing allocates without a bound. Ids of different kinds of things
 //! cannot be mixed up.
@@ -11,6 +11,7 @@ mod clock;
 mod id;
 mod index_kind;
 pub mod inline_budget;
+mod invariant;
 pub mod limits;
 mod log_positions;
 pub mod platform;
@@ -23,6 +24,7 @@ pub use cancel::Cancel;
 pub use clock::{Clock, ManualClock, SystemClock};
 pub use id::{DatabaseId, IdentifierFormat, IndexId, LogPosition, TableId, TreeId};
 pub use index_kind::{IndexFlags, IndexKind};
+pub use invariant::BrokenInvariant;
 pub use log_positions::{LogId, LogPositions};
 pub use random::{Random, SeededRandom, SystemRandom};
 pub use scheduler::{Scheduler, Task};
