@@ -307,7 +307,7 @@ impl PeerMonitor {
     pub(crate) fn grant_lease(&self, member: u64) -> Option<Option<u64>> {
         let Leading { catalog, engine, leases, .. } = self.leading.lock().clone()?;
         let is_member = self.replica.status().members.by_number.contains_key(&member);
-        (is_member && catalog.state().is_upgraded()).then(|| leases.grant(member, engine.as_ref()))
+        (is_member && catalog.state().allows_catalog_leases()).then(|| leases.grant(member, engine.as_ref()))
     }
 
     /// The rows of a system table, if this server leads and knows the state of its peers.

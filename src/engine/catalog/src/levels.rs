@@ -21,7 +21,7 @@ use crate::model::Table;
 use crate::state::{ClusterMember, State};
 
 /// The level of this version.
-pub const LEVEL: u64 = LEVEL_SERVICE_OPTIONS;
+pub const LEVEL: u64 = LEVEL_PARALLEL_COMMITS;
 /// The level since which servers follow shard maps.
 pub(crate) const LEVEL_SHARD_MAPS: u64 = 1;
 /// The level since which servers know version 2 of text indexes, and their conversion.
@@ -63,6 +63,13 @@ const LEVEL_SQL_OBJECTS: u64 = 3;
 const LEVEL_SPREAD_COLLECTIONS: u64 = 3;
 /// The level since which servers know pushes, change logs, merge rules and the mutations of replicas.
 const LEVEL_SYNC: u64 = 3;
+/// The level since which a new leader waits for the catalog leases of the previous one.
+const LEVEL_CATALOG_LEASES: u64 = 3;
+
+/// The level since which a group holds several prepared commits, and groups prepare in parallel.
+const LEVEL_PARALLEL_COMMITS: u64 = 4;
+/// The level since which servers accept calls in binary envelopes.
+const LEVEL_ENVELOPES: u64 = 4;
 
 impl Edit {
     /// Prepares the metadata for a change log or merge rules, which an earlier version would ignore.
@@ -145,7 +152,8 @@ impl Catalog {
 }
 
 impl State {
-    /// Whether the cluster has the level of this version.
+    /// Whether the cluster has the level of this version. A feature asks for its own level instead, or it would be lost
+    /// during the next upgrade.
     pub fn is_upgraded(&self) -> bool {
         self.level >= LEVEL
     }
@@ -173,6 +181,21 @@ impl State {
     /// Whether all servers know the streams and spread collections of Redis.
     pub fn allows_spread_collections(&self) -> bool {
         !self.is_member || self.level >= LEVEL_SPREAD_COLLECTIONS
+    }
+
+    /// Whether every server that may become the leader respects catalog leases.
+    pub fn allows_catalog_leases(&self) -> bool {
+        !self.is_member || self.level >= LEVEL_CATALOG_LEASES
+    }
+
+    /// Whether all servers know the commits that groups prepare in parallel.
+    pub fn allows_parallel_commits(&self) -> bool {
+        !self.is_member || self.level >= LEVEL_PARALLEL_COMMITS
+    }
+
+    /// Whether all servers accept calls in binary envelopes.
+    pub fn allows_envelopes(&self) -> bool {
+        !self.is_member || self.level >= LEVEL_ENVELOPES
     }
 
     /// Whether columns may be changed in place.
