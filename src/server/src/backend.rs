@@ -74,7 +74,10 @@ pub trait Backend: Send + Sync {
 
     /// Checks whether this server can answer reads now. The error is the reason in a few words.
     fn check_ready(&self) -> BoxFuture<'_, Result<(), &'static str>> {
-        Box::pin(ready(Ok(())))
+        // After a failure of the disk, reads are still right. After a broken invariant, that is not known.
+        let is_broken =
+            self.database().is_some_and(|database| database.sources.engine.poison().broken().is_some());
+        Box::pin(ready(if is_broken { Err("an internal check has failed") } else { Ok(()) }))
     }
 
     /// Has a peer check a password, because this server has no database. Without a password, asks for anonymous access.
@@ -159,5 +162,39 @@ impl Backend for LocalBackend {
 
     fn database(&self) -> Option<Arc<OpenDatabase>> {
         Some(Arc::clone(&self.0))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use photondb_base::BrokenInvariant;
+    use photondb_storage::MemoryEngine;
+
+    use super::*;
+    use crate::database::{DatabaseOptions, DatabaseOwner, DatabaseRole, local_tables};
+    use crate::issues::issues;
+    use crate::process::ProcessState;
+
+    #[tokio::test]
+    async fn a_broken_invariant_is_a_critical_issue_and_ends_readiness() {
+        let options = DatabaseOptions::in_memory();
+        let engine = Arc::new(MemoryEngine::new());
+        let tables = |engine, evaluator, clock| Arc::new(local_tables(engine, evaluator, clock));
+        let opened = DatabaseOwner::assemble(
+            engine,
+            &options,
+            ProcessState::new(&options),
+            DatabaseRole::Single,
+            tables,
+        );
+        let (database, _) = opened.expect("a database");
+        let backend = LocalBackend(database.components());
+        assert_eq!(backend.check_ready().await, Ok(()));
+
+        database.engine.stop_for(BrokenInvariant::new(format_args!("all is well")));
+        assert_eq!(backend.check_ready().await, Err("an internal check has failed"));
+        let issue = &issues(&database.sources)[0];
+        assert_eq!((issue.kind, issue.is_critical), ("writing_stopped", true));
+        assert!(issue.description.contains("all is well. This is a fault in PhotonDB"), "{issue:?}");
     }
 }

@@ -67,7 +67,12 @@ fn of_engine(health: Health) -> Vec<Issue> {
         let info = vec![("reason", Datum::string(reason))];
         issues.push(Issue { kind, is_critical, description, info });
     };
-    if let Some(reason) = health.stopped {
+    if let Some(broken) = health.broken_invariant {
+        let description = format!(
+            "Writes are disabled: {broken}. This is a fault in PhotonDB. Stop the server, run `photondb check` on its data directory, and start it again. Please report this message."
+        );
+        add("writing_stopped", true, broken.to_string(), description);
+    } else if let Some(reason) = health.stopped {
         let description = format!(
             "Writes are disabled: {reason}. All acknowledged data is safe and can be read. Check the disk, then restart the server."
         );
@@ -464,6 +469,7 @@ mod tests {
             refused_write: Some(full.clone()),
             failed_checkpoint: Some(full),
             damage: Some(damage),
+            broken_invariant: None,
         });
         let found: Vec<(&str, bool)> = issues.iter().map(|issue| (issue.kind, issue.is_critical)).collect();
         let expected = [

@@ -11,7 +11,7 @@ use photondb_datum::packed;
 use photondb_storage::stub::{STUB_RANGES, Stubbed, ranges_key, stub_of};
 use photondb_storage::{
     Batch, Cursor, Direction, Engine, FetchCache, Health, KeyRange, LogPosition, LogRecords, Lookup,
-    MemoryEngine, Operation, ScrubReport, Snapshot, Statistics, StorageError, TreeId, WhenReached,
+    MemoryEngine, Operation, Poison, ScrubReport, Snapshot, Statistics, StorageError, TreeId, WhenReached,
 };
 use photondb_table::{Evaluator, answer_scan};
 
@@ -129,6 +129,10 @@ impl Engine for EvictingEngine {
 
     fn statistics(&self) -> Statistics {
         self.own.statistics()
+    }
+
+    fn poison(&self) -> &Poison {
+        self.own.poison()
     }
 
     fn health(&self) -> Health {

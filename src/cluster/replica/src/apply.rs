@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use photondb_base::{BrokenInvariant, invariant};
 use photondb_storage::{Batch, Engine, LogPosition, Snapshot, StorageError, TreeId};
 use protobuf::Message as _;
 use raft::eraftpb::{ConfChange, Entry, EntryType};
@@ -111,18 +112,31 @@ impl Applied {
 pub struct Applier {
     engine: Arc<dyn Engine>,
     members: Members,
+    /// The index of the last applied entry.
+    index: u64,
 }
 
 impl Applier {
     /// Continues after the last entry that the engine contains.
     pub fn open(engine: Arc<dyn Engine>) -> Result<Self, ReplicaError> {
-        let (_, members) =
+        let (applied, members) =
             read(engine.as_ref())?.ok_or(ReplicaError::Damaged("the list of members is missing"))?;
-        Ok(Self { engine, members })
+        Ok(Self { engine, members, index: applied.index })
     }
 
     /// Applies the next entry. If that fails, it has changed nothing and can be repeated.
     pub fn apply(&mut self, entry: &Committed) -> Result<Applied, ReplicaError> {
+        self.engine.poison().enforce(self.check_is_next(entry.id.index))?;
+        self.apply_after_gap(entry)
+    }
+
+    fn check_is_next(&self, index: u64) -> Result<(), BrokenInvariant> {
+        invariant!(index == self.index + 1, "the applied entry {index} directly follows {}", self.index);
+        Ok(())
+    }
+
+    /// The same for a repair, which leaves out the changes of members.
+    pub(crate) fn apply_after_gap(&mut self, entry: &Committed) -> Result<Applied, ReplicaError> {
         let Committed { id, is_batch, data, proposal } = entry;
         let mut members = None;
         let mut batch = match is_batch {
@@ -143,6 +157,7 @@ impl Applier {
         };
         batch.put(STATE, APPLIED, id.encode());
         let position = self.engine.append(batch)?;
+        self.index = id.index;
         if let Some(members) = &members {
             self.members.clone_from(members);
         }

@@ -6,11 +6,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc;
 
 use photondb_base::inline_budget;
-use photondb_storage::ExternalTrees;
 use photondb_storage::{
     BATCH_BYTES_MAX, Batch, Engine, Headroom, Health, LogHistory, LogMark, LogPosition, LogRecords,
     MemoryLoan, ReadSet, ScrubReport, Snapshot, StagedWrite, Statistics, StorageError, WhenReached,
 };
+use photondb_storage::{ExternalTrees, Poison};
 use uuid::Uuid;
 
 use crate::proposals::{Done, Proposal};
@@ -105,6 +105,8 @@ impl ReplicatedEngine {
 
     /// Encodes a batch, unless it has to be refused.
     fn seal(&self, batch: Batch) -> Result<Vec<u8>, StorageError> {
+        // The other servers would apply what this one has evaluated.
+        self.poison().check()?;
         if let Some(full) = self.replica.full() {
             return Err(full);
         }
@@ -229,6 +231,10 @@ impl Engine for ReplicatedEngine {
 
     fn headroom(&self) -> Headroom {
         self.inner.headroom()
+    }
+
+    fn poison(&self) -> &Poison {
+        self.inner.poison()
     }
 
     fn health(&self) -> Health {

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use parking_lot::RwLock;
 use photondb_storage::{
-    Batch, Engine, Headroom, Health, LogHistory, LogMark, LogPosition, LogRecords, MemoryLoan, ScrubReport,
-    Snapshot, Statistics, StorageError, WhenReached,
+    Batch, Engine, Headroom, Health, LogHistory, LogMark, LogPosition, LogRecords, MemoryLoan, Poison,
+    ScrubReport, Snapshot, Statistics, StorageError, WhenReached,
 };
 
 /// Applies the batches of a [`FollowedEngine`], and reports their changes to its readers.
@@ -99,6 +99,10 @@ impl Engine for FollowedEngine {
 
     fn headroom(&self) -> Headroom {
         self.inner.headroom()
+    }
+
+    fn poison(&self) -> &Poison {
+        self.inner.poison()
     }
 
     fn health(&self) -> Health {

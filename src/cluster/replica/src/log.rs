@@ -5,6 +5,7 @@
 
 use std::collections::VecDeque;
 
+use photondb_base::{BrokenInvariant, invariant};
 use photondb_storage::{Batch, Direction, Engine, KeyRange, TreeId};
 use protobuf::Message as _;
 use raft::eraftpb::{ConfState, Entry, EntryType, HardState, Snapshot};
@@ -142,6 +143,30 @@ impl RaftLog {
         // The stored commit index can be out of date, but an applied entry is always committed.
         self.vote.commit = self.vote.commit.max(applied.index);
         (self.term(applied.index).ok() == Some(applied.term)).then_some(self)
+    }
+
+    /// Checks the arguments of [`RaftLog::append`].
+    pub(crate) fn check_append(
+        &self,
+        entries: &[Entry],
+        vote: Option<&HardState>,
+    ) -> Result<(), BrokenInvariant> {
+        let stored = &self.vote;
+        if let Some(Entry { index, .. }) = entries.first() {
+            invariant!(*index > stored.commit, "the committed entry {index} is not replaced");
+            invariant!(*index <= self.end() + 1, "the entry {index} leaves no gap after {}", self.end());
+        }
+
+        let Some(next) = vote else { return Ok(()) };
+        invariant!(
+            next.term >= stored.term,
+            "the term does not go back from {} to {}",
+            stored.term,
+            next.term
+        );
+        let has_voted = next.term == stored.term && stored.vote != 0;
+        invariant!(!has_voted || next.vote == stored.vote, "a server has one vote in term {}", next.term);
+        Ok(())
     }
 
     /// Adds entries, which replace all entries from the first new index on, and sets the hard state.

@@ -1,10 +1,12 @@
 //! Raft for one server, as a state machine without threads, disks, connections and clocks.
 
+mod invariants;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use photondb_storage::{Batch, Engine};
+use photondb_storage::{Batch, Engine, Poison};
 use protobuf::Message as _;
 use raft::eraftpb::{ConfChange, ConfChangeType, Entry, EntryType, Message, MessageType};
 use raft::{CAMPAIGN_TRANSFER, Config, RawNode, StateRole};
@@ -148,6 +150,8 @@ pub struct Node {
     /// successor may arrive at any time, so there is no lease in that term.
     pub(crate) resigned: u64,
     pub(crate) out: Ready,
+    /// That of the data. A broken invariant in any layer ends the node, so that another server leads.
+    poison: Poison,
 }
 
 impl Node {
@@ -203,6 +207,7 @@ impl Node {
             confirmations: Confirmations::default(),
             resigned: 0,
             out: Ready::default(),
+            poison: engine.poison().clone(),
         })
     }
 
@@ -272,6 +277,7 @@ impl Node {
                 (message.index, message.log_term) =
                     if is_known { (wanted.index, wanted.term) } else { (0, 0) };
             }
+            MessageType::MsgAppend if !has_consecutive_entries(&message) => return,
             // The leader sends them again.
             MessageType::MsgAppend if self.unapplied_bytes > UNAPPLIED_BYTES_MAX => return,
             MessageType::MsgAppendResponse => self.peer(message.from).heard = self.now,
@@ -431,8 +437,13 @@ impl Node {
         if self.recovery.has_diverged {
             return Err(ReplicaError::Diverged);
         }
+        if self.poison.broken().is_some() {
+            self.poison.check()?;
+        }
+
         while self.raft.has_ready() {
             let mut ready = self.raft.ready();
+            self.poison.enforce(self.check_ready(&ready))?;
             for state in ready.take_read_states() {
                 let number = state.request_ctx.first_chunk().map_or(0, |number| u64::from_be_bytes(*number));
                 self.confirmations.end(number);
@@ -446,7 +457,7 @@ impl Node {
                 // Clients do not see it, and the others need it for the next election.
                 self.announceable = first.index;
             }
-            self.send(ready.take_messages());
+            self.send(ready.take_messages())?;
             let promises = ready.take_persisted_messages();
             let (number, entries, vote) = (ready.number(), ready.take_entries(), ready.hs().cloned());
             let log = self.raft.mut_store();
@@ -459,9 +470,10 @@ impl Node {
                 vote => log.append(entries, vote.as_ref()),
             };
             self.raft.advance_append_async(ready);
-            self.save(number, batches, promises);
+            self.save(number, batches, promises)?;
             self.hand_over(committed)?;
         }
+        self.poison.enforce(self.check_log_start())?;
         self.check_floor();
         self.update_role();
         Ok(std::mem::take(&mut self.out))
@@ -487,24 +499,26 @@ impl Node {
         }
     }
 
-    fn send(&mut self, messages: Vec<Message>) {
+    fn send(&mut self, messages: Vec<Message>) -> Result<(), ReplicaError> {
         let (is_full, commit_max) = (self.lacks_space(), self.announceable());
         for mut message in messages {
+            self.poison.enforce(self.check_sendable(&message))?;
             self.name_acknowledged(&mut message);
             if message.msg_type == MessageType::MsgHeartbeatResponse {
                 self.options.priority.write_to(&mut message);
             }
             self.out.messages.push(encode(message, is_full, commit_max));
         }
+        Ok(())
     }
 
     /// Sends messages when the changes are stored that they promise.
-    fn save(&mut self, number: u64, batches: Vec<Batch>, promises: Vec<Message>) {
+    fn save(&mut self, number: u64, batches: Vec<Batch>, promises: Vec<Message>) -> Result<(), ReplicaError> {
         let is_heartbeat = |message: &Message| message.msg_type == MessageType::MsgHeartbeatResponse;
         let (heartbeats, promises): (Vec<_>, Vec<_>) = promises.into_iter().partition(is_heartbeat);
-        self.send(heartbeats);
+        self.send(heartbeats)?;
         if batches.is_empty() && self.saving.is_empty() {
-            self.send(promises);
+            self.send(promises)?;
             self.raft.on_persist_ready(number);
         } else if !batches.is_empty() || !promises.is_empty() {
             let messages =
@@ -512,11 +526,14 @@ impl Node {
             self.saving.push_back((number, self.now));
             self.out.saves.push(Save { number: Some(number), messages, batches });
         }
+        Ok(())
     }
 
     /// Returns committed entries for applying them.
     fn hand_over(&mut self, entries: Vec<Entry>) -> Result<(), ReplicaError> {
         let Some(last) = entries.last().map(|entry| entry.index) else { return Ok(()) };
+        self.poison.enforce(self.check_applicable(last))?;
+
         for entry in &entries {
             self.unapplied_bytes += entry.data.len();
             if entry.entry_type == EntryType::EntryConfChange {
@@ -558,6 +575,11 @@ impl Node {
             (self.elected, self.has_abandoned) = (self.now, false);
         }
     }
+}
+
+/// The library trusts the indexes in a message.
+fn has_consecutive_entries(append: &Message) -> bool {
+    (1..).zip(&append.entries).all(|(offset, entry)| append.index.checked_add(offset) == Some(entry.index))
 }
 
 fn encode(mut message: Message, is_full: bool, commit_max: u64) -> (u64, Bytes) {

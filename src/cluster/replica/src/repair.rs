@@ -43,7 +43,7 @@ impl Repair {
             let mut applier = Applier::open(Arc::clone(engine))?;
             // The leader may have acknowledged entries that this server does not know to be committed.
             for entry in stored.batches_after(applied.index) {
-                applier.apply(&entry.clone().into())?;
+                applier.apply_after_gap(&entry.clone().into())?;
             }
             last = stored.last();
         }

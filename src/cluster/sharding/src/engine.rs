@@ -6,8 +6,8 @@ use bytes::Bytes;
 use photondb_storage::stub::Stubbed;
 use photondb_storage::{
     Batch, Cursor, Direction, Engine, FetchCache, Headroom, Health, KeyRange, LogHistory, LogMark,
-    LogPosition, LogRecords, Lookup, MemoryLoan, ScrubReport, Snapshot, Statistics, StorageError, TreeId,
-    WhenReached,
+    LogPosition, LogRecords, Lookup, MemoryLoan, Poison, ScrubReport, Snapshot, Statistics, StorageError,
+    TreeId, WhenReached,
 };
 
 use crate::fetch::Silent;
@@ -141,6 +141,10 @@ impl Engine for ShardedEngine {
 
     fn headroom(&self) -> Headroom {
         self.0.engine.headroom()
+    }
+
+    fn poison(&self) -> &Poison {
+        self.0.engine.poison()
     }
 
     fn health(&self) -> Health {

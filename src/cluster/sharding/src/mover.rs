@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use photondb_base::TreeId;
-use photondb_storage::stub::{FETCH_BYTES_MAX, Stubbed, is_shard_stub, stub_of, value_bytes};
+use photondb_base::{BrokenInvariant, TreeId, invariant};
+use photondb_storage::stub::{FETCH_BYTES_MAX, Stubbed, is_shard_stub, is_value_of, stub_of, value_bytes};
 use photondb_storage::{Direction, Snapshot, StorageError};
 use photondb_table::ShardMap;
 
@@ -145,7 +145,7 @@ impl Sharding {
                 self.writes.lock().changed.insert(tree);
             }
             is_busy |= self.continue_backfill(&placed.map, progress)?;
-            is_busy |= !*keeps_all && self.continue_eviction(&placed, progress)?;
+            is_busy |= !*keeps_all && self.continue_eviction(&placed, own, progress)?;
         }
         Ok(is_busy)
     }
@@ -169,7 +169,12 @@ impl Sharding {
     }
 
     /// Returns whether a pass is under way.
-    fn continue_eviction(&self, placed: &Placed, progress: &mut Progress) -> Result<bool, StorageError> {
+    fn continue_eviction(
+        &self,
+        placed: &Placed,
+        server: u128,
+        progress: &mut Progress,
+    ) -> Result<bool, StorageError> {
         let Progress { own, eviction, .. } = progress;
         if eviction.may_begin(self.clock.monotonic_us())
             && self.writes.lock().changed.remove(&placed.map.tree)
@@ -177,7 +182,7 @@ impl Sharding {
             eviction.next = Some(Bytes::new());
         }
         if eviction.next.is_some() {
-            self.evict(placed, &KeySet::range(Bytes::new(), None).without(own), eviction)?;
+            self.evict(placed, server, &KeySet::range(Bytes::new(), None).without(own), eviction)?;
         }
         Ok(eviction.next.is_some())
     }
@@ -224,7 +229,10 @@ impl Sharding {
         let (mut lookup, mut documents, mut is_complete) = (snapshot.lookup(tree), Vec::new(), true);
         for ((key, stub), document) in fetched {
             // Otherwise, it has been written meanwhile.
-            if lookup.get(&key)? == Some(stub) {
+            if lookup.get(&key)?.as_ref() == Some(&stub) {
+                if let Some(document) = &document {
+                    self.engine.poison().enforce(check_exchange(tree, &stub, document))?;
+                }
                 is_complete &= document.is_some();
                 documents.extend(document.map(|document| (key, document)));
             }
@@ -240,7 +248,13 @@ impl Sharding {
     }
 
     /// Replaces the next documents among the `foreign` keys by stubs.
-    fn evict(&self, placed: &Placed, foreign: &KeySet, pass: &mut Pass) -> Result<(), StorageError> {
+    fn evict(
+        &self,
+        placed: &Placed,
+        server: u128,
+        foreign: &KeySet,
+        pass: &mut Pass,
+    ) -> Result<(), StorageError> {
         let (tree, now_us) = (placed.map.tree, self.clock.monotonic_us());
         let Some((start, end)) = pass.next_range(foreign, &placed.map, now_us) else { return Ok(()) };
         let shard = placed.map.shard_of(&start);
@@ -265,13 +279,37 @@ impl Sharding {
         if replaced.len() < count {
             writes.changed.insert(tree);
         }
-        if !replaced.is_empty() {
-            let mut batch = stubs.begin_exchange(tree);
-            replaced.into_iter().for_each(|(key, stub)| batch.put(tree, key, stub));
-            self.engine.append(batch)?;
-        }
+        self.store_stubs(&placed.map, server, &stubs, replaced)?;
         pass.examined += step.examined;
         pass.continue_at(step.end, self.clock.monotonic_us());
+        Ok(())
+    }
+
+    /// Stores stubs, and the `ranges` that can have them from now on. The lock `writes` must be held.
+    fn store_stubs(
+        &self,
+        map: &ShardMap,
+        server: u128,
+        ranges: &KeySet,
+        stubs: Vec<Stubbed>,
+    ) -> Result<(), StorageError> {
+        let poison = self.engine.poison();
+        let mut lookup = self.engine.snapshot().lookup(map.tree);
+        let mut batch = ranges.begin_exchange(map.tree);
+        let operations_before = batch.len();
+        for (key, stub) in stubs {
+            // Dropping a tree is not noted as a write of its keys.
+            let Some(document) = lookup.get(&key)? else { continue };
+            poison.enforce(check_evictable(map, server, ranges, &key))?;
+            poison.enforce(check_exchange(map.tree, &stub, &document))?;
+            batch.put(map.tree, key, stub);
+        }
+
+        // Its snapshot would make the batch copy every page that it changes.
+        drop(lookup);
+        if batch.len() > operations_before {
+            self.engine.append(batch)?;
+        }
         Ok(())
     }
 
@@ -287,3 +325,26 @@ impl Sharding {
         placed.map.shards[shard].replicas.iter().map(confirmed).min().flatten()
     }
 }
+
+fn check_evictable(map: &ShardMap, server: u128, ranges: &KeySet, key: &[u8]) -> Result<(), BrokenInvariant> {
+    let tree = map.tree.0;
+    let shard = map.shard_of(key);
+    invariant!(
+        !map.shards[shard].is_on(server),
+        "a replica keeps the documents of shard {shard} of tree {tree}"
+    );
+    invariant!(ranges.contains(key), "the stubs of tree {tree} are in its listed ranges");
+    Ok(())
+}
+
+fn check_exchange(tree: TreeId, stub: &[u8], document: &[u8]) -> Result<(), BrokenInvariant> {
+    invariant!(
+        is_value_of(stub, document),
+        "a document of tree {} is only exchanged with its own stub",
+        tree.0
+    );
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests;

@@ -37,10 +37,7 @@ impl BrokenInvariant {
     #[cold]
     #[track_caller]
     pub fn new(promise: fmt::Arguments<'_>) -> Self {
-        Self(Box::new(Details {
-            promise: promise.to_string(),
-            location: Location::caller(),
-        }))
+        Self(Box::new(Details { promise: promise.to_string(), location: Location::caller() }))
     }
 
     /// What should have been true.

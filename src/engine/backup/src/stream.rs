@@ -5,14 +5,14 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use photondb_base::{Clock, LogPosition, Random, SystemRandom, TreeId};
+use photondb_base::{BrokenInvariant, Clock, LogPosition, Random, SystemRandom, TreeId, invariant};
 use photondb_storage::cold::{COLD_FILES, COLD_GENERATION, has_cold_stubs, reshapings, without_cold_stubs};
 use photondb_storage::commit_time::replicated_time_ms;
 use photondb_storage::stub::{
     Fetcher, STUB_RANGES, first_keys, has_stubs, is_exchange, is_stub, is_value_of,
 };
 use photondb_storage::{
-    Batch, Cursor, Direction, Engine, KeyRange, LogHistory, LogMark, Snapshot, StorageError,
+    Batch, Cursor, Direction, Engine, KeyRange, LogHistory, LogMark, Poison, Snapshot, StorageError,
 };
 use photondb_storage::{ExternalEntries, Fork, Gathered};
 
@@ -36,6 +36,7 @@ pub struct BackupStream {
     blocks: BlockWriter,
     totals: Totals,
     is_over: bool,
+    poison: Poison,
 }
 
 enum Source {
@@ -65,6 +66,7 @@ struct Entries {
     cursor: Cursor,
     /// Present if the tree contains stubs whose values are needed.
     fetcher: Option<Fetcher>,
+    poison: Poison,
 }
 
 impl Entries {
@@ -75,13 +77,25 @@ impl Entries {
         let upcoming = |count| first_keys(snapshot, self.tree, rest(), Direction::Forward, count);
         let value = fetcher.resolve(snapshot, self.tree, &key, stored.clone(), &upcoming)?;
 
-        // The checksums of the file would vouch for a wrong value. A reshaped one was compared before it was changed.
-        if is_stub(&stored) && reshapings(&stored).is_none() && !is_value_of(&stored, &value) {
-            let file = format!("a fetched value of tree {}", self.tree.0);
-            return Err(StorageError::Corrupt { file, offset: 0, detail: "it does not have its hash" });
-        }
+        self.poison.enforce(check_fetched(self.tree, &stored, &value))?;
         Ok(Some((key, value)))
     }
+}
+
+/// The checksums of the file would vouch for a wrong value. What peers and files return was compared on its arrival, so a
+/// difference here is a mistake of this server, whose queries get the same value.
+fn check_fetched(tree: TreeId, stored: &[u8], value: &[u8]) -> Result<(), BrokenInvariant> {
+    // A reshaped value was changed after that comparison.
+    if is_stub(stored) && reshapings(stored).is_none() {
+        invariant!(is_value_of(stored, value), "a fetched value of tree {} has the hash of its stub", tree.0);
+    }
+    Ok(())
+}
+
+fn check_durable(engine: &dyn Engine, end: LogPosition) -> Result<(), BrokenInvariant> {
+    let durable = engine.durable();
+    invariant!(end <= durable, "a backup up to {end} has only durable records, which end at {durable}");
+    Ok(())
 }
 
 impl BackupStream {
@@ -100,6 +114,8 @@ impl BackupStream {
         // Keeps the log for later increments.
         engine.keep_history()?;
         let (mut snapshot, mut mark) = durable_snapshot(engine)?;
+        engine.poison().enforce(check_durable(engine, mark.position))?;
+
         let mut external = Vec::new();
         if let Some(others) = engine.external_trees().filter(|_| stubs == Stubs::Fetched)
             && let Some(Gathered { changes, trees }) = others.gather(snapshot.as_ref())?
@@ -111,13 +127,13 @@ impl BackupStream {
             // The log does not continue this state, so no increment may follow it.
             mark.chain = !mark.chain;
         }
-        Self::at_mark(snapshot, external, mark, clock, stubs)
+        Self::at_mark(snapshot, external, mark, clock, stubs, engine.poison().clone())
     }
 
     /// Begins a base that no increment can follow, for an engine without a log on disk.
     pub fn of_snapshot(snapshot: Arc<dyn Snapshot>, clock: &dyn Clock) -> Result<Self, BackupError> {
         let mark = LogMark { position: snapshot.position(), chain: SystemRandom::default().next_u64() };
-        Self::at_mark(snapshot, Vec::new(), mark, clock, Stubs::Fetched)
+        Self::at_mark(snapshot, Vec::new(), mark, clock, Stubs::Fetched, Poison::default())
     }
 
     fn at_mark(
@@ -126,6 +142,7 @@ impl BackupStream {
         mark: LogMark,
         clock: &dyn Clock,
         stubs: Stubs,
+        poison: Poison,
     ) -> Result<Self, BackupError> {
         let time_ms = now_ms(clock);
         let mut trees = snapshot.trees()?;
@@ -140,7 +157,7 @@ impl BackupStream {
         let items = trees.iter().map(|(_, count, _)| count).sum();
         let header = FileHeader { kind: BackupKind::Base, start: mark, end: mark, time_ms, items };
         let left = trees.into_iter().map(|(tree, _, entries)| (tree, entries)).collect();
-        Ok(Self::new(header, Source::Trees { snapshot, left, entries: None, stubs }))
+        Ok(Self::new(header, Source::Trees { snapshot, left, entries: None, stubs }, poison))
     }
 
     /// Begins an increment with the log after a mark. Returns `None` if nothing was written since
@@ -176,20 +193,23 @@ impl BackupStream {
         engine.wait_durable(end)?;
         let history = engine.log_after(after).map_err(discontinued)?;
         let end = engine.log_mark(end)?;
+        engine.poison().enforce(check_durable(engine, end.position))?;
+
         let items = end.position.0 - after.position.0;
         let header = FileHeader { kind: BackupKind::Increment, start: after, end, time_ms, items };
         Ok(Self::new(
             header,
             Source::Log { history, end: end.position, is_replicated: engine.is_replicated() },
+            engine.poison().clone(),
         ))
     }
 
     /// The same file with other marks. No piece must have been taken.
     pub(crate) fn with_marks(self, start: LogMark, end: LogMark) -> Self {
-        Self::new(FileHeader { start, end, ..self.header }, self.source)
+        Self::new(FileHeader { start, end, ..self.header }, self.source, self.poison)
     }
 
-    fn new(header: FileHeader, source: Source) -> Self {
+    fn new(header: FileHeader, source: Source, poison: Poison) -> Self {
         let first = header.encode();
         Self {
             header,
@@ -200,6 +220,7 @@ impl BackupStream {
             first: Some(Bytes::copy_from_slice(&first)),
             totals: Totals::default(),
             is_over: false,
+            poison,
         }
     }
 
@@ -229,12 +250,31 @@ impl BackupStream {
     fn piece(&mut self) -> Result<Bytes, BackupError> {
         while self.content.len() < CONTENT_BYTES_MAX && self.fill()? {}
         if self.content.is_empty() {
+            self.check_complete()?;
             self.is_over = true;
             return Ok(self.blocks.totals(self.totals));
         }
         let content = self.content.split_to(self.content.len().min(CONTENT_BYTES_MAX));
         self.totals.content_bytes += content.len() as u64;
         Ok(self.blocks.content(&content, std::mem::take(&mut self.items_pending)))
+    }
+
+    /// Without its totals, a file never gets its name.
+    fn check_complete(&self) -> Result<(), BackupError> {
+        // The trees in memory are in doubt then, and this base would take the place of a good one.
+        if self.header.kind == BackupKind::Base && self.poison.broken().is_some() {
+            self.poison.check()?;
+        }
+
+        // The counts come from pages and from other servers, so this is no reason to stop the engine.
+        let expected = self.header.items;
+        let found = self.totals.items;
+        if found != expected {
+            return Err(BackupError::Source(format!(
+                "the backup has found {found} entries instead of {expected}"
+            )));
+        }
+        Ok(())
     }
 
     /// Adds an item to the content. Returns `false` if there is none left.
@@ -248,7 +288,12 @@ impl BackupStream {
                     let cursor = snapshot.range(tree, KeyRange::all(), Direction::Forward);
                     let fetches = *stubs == Stubs::Fetched
                         && (has_stubs(snapshot.as_ref(), tree)? || has_cold_stubs(snapshot.as_ref(), tree)?);
-                    let mut own = Entries { tree, cursor, fetcher: fetches.then(Fetcher::default) };
+                    let mut own = Entries {
+                        tree,
+                        cursor,
+                        fetcher: fetches.then(Fetcher::default),
+                        poison: self.poison.clone(),
+                    };
                     let snapshot = Arc::clone(snapshot);
                     let own = std::iter::from_fn(move || own.next(snapshot.as_ref()).transpose());
                     *entries = Some(external.unwrap_or_else(|| Box::new(own)));

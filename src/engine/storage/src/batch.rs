@@ -215,6 +215,14 @@ impl Batch {
         })
     }
 
+    /// The tree of each [push](Batch::push).
+    pub fn pushed_trees(&self) -> impl Iterator<Item = TreeId> {
+        OperationRefs::new(&self.pushes).filter_map(|operation| match operation {
+            OperationRef::Push { tree, .. } => Some(tree),
+            _ => None,
+        })
+    }
+
     /// Whether there is no operation.
     pub fn is_empty(&self) -> bool {
         self.operations == 0

@@ -4,6 +4,8 @@
 use std::collections::VecDeque;
 use std::sync::Weak;
 
+use photondb_base::{BrokenInvariant, LogPosition, invariant};
+
 use crate::dropped;
 use crate::error::StorageError;
 use crate::node::Freed;
@@ -103,7 +105,7 @@ impl Checkpointer {
                 && self.unsettled.is_empty();
             if is_clean && !rewrite {
                 drop(state);
-                self.reclaim(&shared.store);
+                self.reclaim(shared)?;
                 self.give_back(&shared.store);
                 return Ok(false);
             }
@@ -123,7 +125,7 @@ impl Checkpointer {
         let store = &*shared.store;
         self.guards.push_back((frozen.epoch, frozen.guard.clone()));
         self.freed.append(&mut frozen.freed);
-        self.reclaim(store);
+        self.reclaim(shared)?;
 
         let catalog = self.write_trees(shared, &frozen)?;
         self.retire_freed(frozen.epoch);
@@ -160,7 +162,7 @@ impl Checkpointer {
         // frozen view, which counts as a snapshot of its epoch.
         drop(frozen);
         shared.held.note_written(written_bytes, snapshots);
-        self.reclaim(store);
+        self.reclaim(shared)?;
         self.give_back(store);
         shared.log.remove_before(position.0, shared.log_keep_bytes());
         Ok(())
@@ -212,6 +214,10 @@ impl Checkpointer {
         shared.sync_data()?;
         // The log must reach at least as far as the superblock.
         shared.log.sync_to(superblock.position.0)?;
+        shared.poison.enforce(self.check_position(superblock.position, shared.log.durable()))?;
+
+        // Another thread may have stopped the engine since the trees were frozen.
+        shared.poison.check()?;
         for copy in 0..2 {
             // After a failed write, either superblock may be the valid one, so both versions must
             // stay intact: stop the engine.
@@ -221,12 +227,35 @@ impl Checkpointer {
         Ok(())
     }
 
+    fn check_position(&self, next: LogPosition, durable: LogPosition) -> Result<(), BrokenInvariant> {
+        let last = self.superblock.position;
+        invariant!(next >= last, "the checkpoint at {next} follows that at {last}");
+        invariant!(
+            next <= durable,
+            "the checkpoint at {next} is within the durable log, which ends at {durable}"
+        );
+        Ok(())
+    }
+
+    fn check_oldest_snapshot(&self, pinned: u64) -> Result<(), BrokenInvariant> {
+        for (epoch, guard) in &self.guards {
+            invariant!(
+                *epoch >= pinned || guard.strong_count() == 0,
+                "the snapshots of epoch {epoch} keep their space"
+            );
+        }
+        Ok(())
+    }
+
     /// Makes slots available to which neither the superblock nor a snapshot refers.
-    fn reclaim(&mut self, store: &Store) {
+    fn reclaim(&mut self, shared: &Shared) -> Result<(), StorageError> {
+        let store = &shared.store;
         while self.guards.front().is_some_and(|(_, guard)| guard.strong_count() == 0) {
             self.guards.pop_front();
         }
         let pinned = self.guards.front().map_or(u64::MAX, |(epoch, _)| *epoch);
+        shared.poison.enforce(self.check_oldest_snapshot(pinned))?;
+
         while let Some((epoch, pointers)) = self.pending.pop_front() {
             if epoch >= pinned {
                 self.pending.push_front((epoch, pointers));
@@ -238,6 +267,7 @@ impl Checkpointer {
                 self.space.release(pointer);
             }
         }
+        shared.poison.check()
     }
 
     /// Returns free slabs to the file system. This is optional, so failures are only logged.
@@ -257,3 +287,6 @@ impl Checkpointer {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

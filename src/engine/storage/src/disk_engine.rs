@@ -16,6 +16,7 @@ use crate::log_history::{LogHistory, LogMark};
 use crate::memory_loan::MemoryLoan;
 use crate::open;
 use crate::open_options::OpenOptions;
+use crate::poison::Poison;
 use crate::read_set::ReadSet;
 use crate::reserve::Headroom;
 use crate::scrub;
@@ -171,6 +172,10 @@ impl Engine for DiskEngine {
 
     fn headroom(&self) -> Headroom {
         self.shared.reserve.headroom()
+    }
+
+    fn poison(&self) -> &Poison {
+        &self.shared.poison
     }
 
     fn health(&self) -> Health {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use photondb_base::{LogPosition, TreeId};
+use photondb_base::{BrokenInvariant, LogPosition, TreeId};
 
 use crate::batch::Batch;
 use crate::cursor::Cursor;
@@ -13,6 +13,7 @@ use crate::health::Health;
 use crate::log_history::{LogHistory, LogMark};
 use crate::lookup::Lookup;
 use crate::memory_loan::MemoryLoan;
+use crate::poison::Poison;
 use crate::range::{Direction, KeyRange};
 use crate::read_set::ReadSet;
 use crate::reserve::Headroom;
@@ -181,6 +182,14 @@ pub trait Engine: Send + Sync {
 
     /// The current problems of the engine.
     fn health(&self) -> Health;
+
+    /// What stops this engine. An engine that wraps another one returns that of the inner one.
+    fn poison(&self) -> &Poison;
+
+    /// Logs a broken invariant, and refuses all writes and checkpoints until the engine is opened again. Reads go on.
+    fn stop_for(&self, broken: BrokenInvariant) {
+        self.poison().stop_for(broken);
+    }
 
     /// What the space on the disk allows, as it was last measured.
     fn headroom(&self) -> Headroom {

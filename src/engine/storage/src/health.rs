@@ -4,14 +4,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
+use photondb_base::BrokenInvariant;
 
 use crate::error::StorageError;
+use crate::poison::Poison;
 
 /// The current problems of an engine. All fields are empty if there are none.
 #[derive(Clone, Debug, Default)]
 pub struct Health {
     /// Why the engine has stopped writing. A restart recovers.
     pub stopped: Option<Arc<str>>,
+    /// The check that has failed, if a mistake of the program has stopped it. What it has in memory is then in doubt.
+    pub broken_invariant: Option<BrokenInvariant>,
     /// Why the last write was refused. Reset by the next successful one.
     pub refused_write: Option<StorageError>,
     /// Why the last checkpoint failed. Reset by the next successful one. Until then the log keeps
@@ -30,7 +34,9 @@ pub(crate) struct Failures {
 
 impl Failures {
     /// Combines all failures with the reason for stopping and the damage, if any.
-    pub(crate) fn health(&self, stopped: Option<Arc<str>>, damage: Option<StorageError>) -> Health {
+    pub(crate) fn health(&self, poison: &Poison, damage: Option<StorageError>) -> Health {
+        let stopped = poison.reason();
+
         // If the engine has stopped, that is why everything else fails.
         let unless_stopped = |failure: &LastFailure| failure.get().filter(|_| stopped.is_none());
         Health {
@@ -38,6 +44,7 @@ impl Failures {
             failed_checkpoint: unless_stopped(&self.checkpoint),
             damage,
             stopped,
+            broken_invariant: poison.broken().cloned(),
         }
     }
 

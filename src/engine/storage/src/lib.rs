@@ -5,6 +5,9 @@
 //! checksum is never returned. Nothing that a snapshot or the last checkpoint refers to is
 //! overwritten. A failed sync is never retried. `docs/format.md` specifies every byte on disk.
 //!
+//! Commits and checkpoints check their part of this before they write. A failed check, also in a higher layer, stops the
+//! engine through its [`Poison`].
+//!
 //! Does not know about: the meaning of keys and values, tables, indexes, networks, async runtimes.
 //!
 //! # Checkpoints and space
@@ -70,6 +73,7 @@ mod page;
 mod page_writer;
 mod path;
 mod pointer;
+mod poison;
 mod pushes;
 mod range;
 mod read_set;
@@ -122,6 +126,7 @@ pub use open::accept_loss;
 pub use open_options::OpenOptions;
 pub use page::StoredValue;
 pub use photondb_base::{LogPosition, TreeId};
+pub use poison::Poison;
 pub use pushes::{last_pushed, pushed_number};
 pub use range::{Direction, KeyRange};
 pub use read_set::ReadSet;

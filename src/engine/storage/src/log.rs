@@ -6,8 +6,8 @@
 //! stage advances all waiting records with its own.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use parking_lot::{Condvar, Mutex, MutexGuard};
@@ -23,6 +23,7 @@ use crate::log_format::{Payload, SEGMENT_HEADER_BYTES, TIME_FRAME_BYTES, frame_b
 use crate::log_reader::Records;
 use crate::log_spares::{Spare, Spares};
 use crate::log_writer::{Segment, Writer};
+use crate::poison::Poison;
 use crate::sealing::overhead_bytes;
 
 /// Minimum difference between two [coarse](TimePrecision::Coarse) times in the log, in milliseconds.
@@ -39,27 +40,6 @@ pub(crate) enum TimePrecision {
     Coarse,
     /// Each record has its [`commit_time_ms`].
     Exact,
-}
-
-/// The reason why writing has stopped, if it has.
-#[derive(Clone, Default)]
-pub(crate) struct Poison(Arc<OnceLock<Arc<str>>>);
-
-impl Poison {
-    pub(crate) fn check(&self) -> Result<(), StorageError> {
-        match self.0.get() {
-            Some(reason) => Err(StorageError::Poisoned { reason: reason.clone() }),
-            None => Ok(()),
-        }
-    }
-
-    /// Stops all writing because of an error. Returns that error.
-    pub(crate) fn set(&self, error: StorageError) -> StorageError {
-        let reason = error.to_string();
-        tracing::error!(%reason, "storage stops writing");
-        self.0.get_or_init(|| reason.into());
-        error
-    }
 }
 
 /// The log.

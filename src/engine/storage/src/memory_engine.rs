@@ -12,6 +12,7 @@ use crate::engine::{Engine, LogRecords, ScrubReport, Snapshot, Statistics, WhenR
 use crate::error::StorageError;
 use crate::health::Health;
 use crate::node::Root;
+use crate::poison::Poison;
 use crate::pushes;
 use crate::read_set::ReadSet;
 use crate::state::State;
@@ -23,6 +24,7 @@ const LOG_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// An engine in memory. Every write counts as durable immediately.
 pub struct MemoryEngine {
     inner: Mutex<Inner>,
+    poison: Poison,
 }
 
 struct Inner {
@@ -57,7 +59,10 @@ impl MemoryEngine {
     }
 
     fn with_state(state: State) -> Self {
-        Self { inner: Mutex::new(Inner { state, log: VecDeque::new(), log_bytes: 0 }) }
+        Self {
+            inner: Mutex::new(Inner { state, log: VecDeque::new(), log_bytes: 0 }),
+            poison: Poison::default(),
+        }
     }
 }
 
@@ -90,6 +95,7 @@ impl Engine for MemoryEngine {
     fn append(&self, batch: Batch) -> Result<LogPosition, StorageError> {
         let pushes_start = batch.pushes_start();
         let record = batch.seal()?;
+        self.poison.check()?;
         inline_budget::before_change()?;
         self.inner.lock().append(record, pushes_start)
     }
@@ -102,6 +108,7 @@ impl Engine for MemoryEngine {
             return Ok(None);
         }
         drop(reads);
+        self.poison.check()?;
         inline_budget::before_change()?;
         inner.append(record, pushes_start).map(Some)
     }
@@ -156,8 +163,16 @@ impl Engine for MemoryEngine {
         }
     }
 
+    fn poison(&self) -> &Poison {
+        &self.poison
+    }
+
     fn health(&self) -> Health {
-        Health::default()
+        Health {
+            stopped: self.poison.reason(),
+            broken_invariant: self.poison.broken().cloned(),
+            ..Health::default()
+        }
     }
 
     fn scrub(&self) -> Result<ScrubReport, StorageError> {

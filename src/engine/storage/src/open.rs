@@ -11,11 +11,12 @@ use crate::cache_budget::CacheBudget;
 use crate::checkpoint::Checkpointer;
 use crate::disk::{Disk, DiskFile};
 use crate::error::StorageError;
-use crate::log::{Log, Poison};
+use crate::log::Log;
 use crate::log_format::{SEGMENT_HEADER_BYTES, segment_first};
 use crate::log_spares::Spares;
 use crate::node::{NodeRef, Root};
 use crate::open_options::OpenOptions;
+use crate::poison::Poison;
 use crate::recovery::{recover, remove_disconnected};
 use crate::sealing::DataKey;
 use crate::shared::Shared;
@@ -55,7 +56,8 @@ pub(crate) fn open(options: OpenOptions) -> Result<Shared, StorageError> {
         tracing::info!("the data key is sealed with the new encryption key");
     }
     let state = State::new(catalog, checkpoint, Some(store.clone()));
-    let checkpointer = Checkpointer::new(Space::from_slabs(slabs), map, superblock);
+    let checkpointer =
+        Checkpointer::new(Space::from_slabs(slabs).with_poison(poison.clone()), map, superblock);
     let shared = Shared::new(options, poison, store, log, state, checkpointer);
     if end > checkpoint.0 {
         for record in shared.log.since(checkpoint)? {

@@ -143,6 +143,8 @@ impl<'a> PageWriter<'a> {
         if self.run.is_empty() {
             return Ok(());
         }
+        self.space.poison.check()?;
+
         let result = self.store.file().write_all_at(&self.run, self.run_start);
         let bytes = self.run.len() as u64;
         self.run.clear();

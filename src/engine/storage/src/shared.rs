@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::{Condvar, Mutex};
-use photondb_base::{LogPosition, inline_budget};
+use photondb_base::{BrokenInvariant, LogPosition, inline_budget, invariant};
 
 use crate::background::Control;
 use crate::batch::{Batch, OperationRef, OperationRefs, malformed_record};
@@ -18,9 +18,10 @@ use crate::engine::Statistics;
 use crate::error::StorageError;
 use crate::health::{Failures, Health};
 use crate::held::HeldNodes;
-use crate::log::{Log, Poison, TimePrecision};
+use crate::log::{Log, TimePrecision};
 use crate::memory_loan::MemoryLoan;
 use crate::open_options::OpenOptions;
+use crate::poison::Poison;
 use crate::pushes;
 use crate::read_set::ReadSet;
 use crate::reserve::{Demand, Reserve, ReservePolicy};
@@ -246,6 +247,12 @@ impl Shared {
                 &numbered
             }
         };
+        if let Err(broken) = self.check_all_applied() {
+            // If the last record has met a damaged page, that is the reason.
+            self.poison.check()?;
+            return Err(self.poison.stop_for(broken));
+        }
+
         inline_budget::before_change()?;
         let precision = if self.keeps_history() { TimePrecision::Exact } else { TimePrecision::Coarse };
         let appended = self.log.append(record, precision);
@@ -269,6 +276,14 @@ impl Shared {
             *self.before_apply.lock() = None;
         }
         Ok(Attempt::Applied(position))
+    }
+
+    /// Fails if a commit has ended between the log and the trees, as by a panic. Needs the lock `appending`.
+    fn check_all_applied(&self) -> Result<(), BrokenInvariant> {
+        let logged = self.log.appended().0;
+        let applied = self.applied().0;
+        invariant!(logged == applied, "all records up to {logged} are applied, not only up to {applied}");
+        Ok(())
     }
 
     /// Applies a record that recovery found in the log.
@@ -481,11 +496,7 @@ impl Shared {
     }
 
     pub(crate) fn health(&self) -> Health {
-        let stopped = match self.poison.check() {
-            Err(StorageError::Poisoned { reason }) => Some(reason),
-            _ => None,
-        };
-        self.failures.health(stopped, self.store.damage.get())
+        self.failures.health(&self.poison, self.store.damage.get())
     }
 
     pub(crate) fn scrubbed_ms(&self) -> u64 {

@@ -6,7 +6,10 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use photondb_base::{BrokenInvariant, invariant};
+
 use crate::pointer::Pointer;
+use crate::poison::Poison;
 use crate::slab::{
     CLASS_EXTENT, CLASS_EXTENT_BODY, CLASS_FREE, Room, SLAB_BYTES, SLAB_UNITS, Slab, UNIT_BYTES, locate,
     slab_offset, unit_bits, units,
@@ -25,6 +28,8 @@ pub(crate) struct Space {
     closed: BTreeSet<u32>,
     live_bytes: u64,
     busy_bytes: u64,
+    /// Set if space is given away that is in use. Whoever changes the file checks it first.
+    pub poison: Poison,
 }
 
 impl Default for Space {
@@ -44,6 +49,7 @@ impl Space {
             closed: BTreeSet::new(),
             live_bytes: 0,
             busy_bytes: 0,
+            poison: Poison::default(),
         };
         for index in 0..space.slab_count() {
             let slab = space.slab(index);
@@ -56,6 +62,10 @@ impl Space {
             space.offer(index, &slab);
         }
         space
+    }
+
+    pub(crate) fn with_poison(self, poison: Poison) -> Self {
+        Self { poison, ..self }
     }
 
     pub(crate) fn slab_count(&self) -> u32 {
@@ -141,6 +151,10 @@ impl Space {
     /// Marks units of a slab as live.
     fn occupy(&mut self, index: u32, bits: u128) {
         let mut slab = self.slab(index);
+        if let Err(broken) = check_unused(index, slab.busy & bits) {
+            self.poison.stop_for(broken);
+        }
+
         self.withdraw(index, &slab);
         slab.busy |= bits;
         slab.live |= bits;
@@ -172,6 +186,10 @@ impl Space {
             (false, false) => count,
         };
         for index in start..start + slabs {
+            if let Err(broken) = check_unused(index, self.slab(index).busy) {
+                self.poison.stop_for(broken);
+            }
+
             self.free.remove(&index);
             self.emptied.remove(&index);
             if index >= self.slab_count() {
@@ -200,7 +218,11 @@ impl Space {
         let Some(room) = self.room(pointer) else { return };
         for (index, bits) in room.parts() {
             let mut slab = self.slab(index);
-            debug_assert!(slab.busy & bits == bits && slab.live & bits == 0);
+            if self.poison.enforce(check_unused(index, slab.live & bits)).is_err() {
+                return;
+            }
+
+            debug_assert!(slab.busy & bits == bits);
             self.withdraw(index, &slab);
             self.busy_bytes -= slab.bytes(bits);
             slab.busy &= !bits;
@@ -288,6 +310,11 @@ impl Space {
     }
 }
 
+fn check_unused(slab: u32, used_bits: u128) -> Result<(), BrokenInvariant> {
+    invariant!(used_bits == 0, "only unused space is allocated or freed, not {used_bits:#x} of slab {slab}");
+    Ok(())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -325,6 +352,20 @@ mod tests {
         assert_eq!((space.live_bytes(), space.busy_bytes()), (0, 0));
         assert!(space.truncate());
         assert_eq!(space.slab_count(), 0);
+    }
+
+    #[test]
+    fn a_full_slab_in_the_lists_of_free_space_is_noticed() {
+        let mistakes: [fn(&mut Space) -> bool; 2] =
+            [|space| space.free.insert(0), |space| space.partial[1].insert(0)];
+        for plant in mistakes {
+            let mut space = Space::default();
+            space.allocate(SLAB_BYTES);
+            assert!(plant(&mut space) && space.poison.check().is_ok());
+
+            space.allocate(100);
+            assert!(space.poison.broken().unwrap().promise().contains("of slab 0"));
+        }
     }
 
     #[test]

@@ -176,6 +176,85 @@ fn a_needless_request_to_copy_the_data_commits_nothing() {
     }
 }
 
+/// Plants a mistake in a server that leads. From then on, it must have nothing to store, send or apply.
+fn assert_stops(promise: &str, mistake: impl FnOnce(&mut Server)) {
+    let mut server = Server::new();
+    server.work();
+    mistake(&mut server);
+
+    for _ in 0..2 {
+        let error = server.node.ready().expect_err(promise).to_string();
+        assert!(error.contains(promise), "{error}");
+    }
+    let index = server.node.applied.index + 1;
+    assert!(server.applier.apply(&Entry { index, ..Entry::default() }.into()).is_err());
+}
+
+fn propose(node: &mut Node) {
+    node.propose(node.raft.raft.term, [1; 16], Vec::new()).expect("it leads");
+}
+
+#[test]
+fn mistakes_in_elections_stop_the_node() {
+    assert_stops("one vote", |server| server.node.raft.raft.vote = 2);
+    assert_stops("does not go back", |server| server.node.raft.raft.term -= 1);
+    assert_stops("applies all earlier changes", |server| {
+        server.node.applied.term -= 1;
+        propose(&mut server.node);
+    });
+}
+
+#[test]
+fn mistakes_in_the_log_stop_the_node() {
+    for (index, promise) in [(1, "is not replaced"), (100, "leaves no gap")] {
+        assert_stops(promise, |server| {
+            propose(&mut server.node);
+            server.node.raft.raft.raft_log.unstable.entries[0].index = index;
+        });
+    }
+    assert_stops("until it is applied durably", |server| {
+        drop(server.node.raft.mut_store().shorten(u64::MAX, 0))
+    });
+}
+
+#[test]
+fn an_early_promise_stops_the_node() {
+    for msg_type in [MessageType::MsgAppendResponse, MessageType::MsgRequestVoteResponse] {
+        assert_stops("wait for the disk", |Server { node, .. }| {
+            propose(node);
+            node.ready().expect("a save begins");
+            let raft = &mut node.raft.raft;
+            raft.msgs.push(Message { msg_type, term: raft.term, index: 3, to: 2, ..Message::default() });
+        });
+    }
+}
+
+#[test]
+fn only_the_next_committed_entry_is_applied() {
+    let entry = |index| Entry { index, ..Entry::default() };
+    assert_stops("a majority has stored", |server| assert!(server.node.hand_over(vec![entry(100)]).is_err()));
+    for index in [1, 100] {
+        assert_stops("directly follows", |server| {
+            assert!(server.applier.apply(&entry(index).into()).is_err())
+        });
+    }
+}
+
+#[test]
+fn a_message_with_a_gap_is_dropped() {
+    let mut server = Server::new();
+    server.work();
+    server.node.raft.raft.become_follower(9, 0);
+    let EntryId { index, term: log_term } = server.node.status().last;
+    let entries = [1, 3].map(|offset| Entry { index: index + offset, term: 9, ..Entry::default() });
+    let append = Message { msg_type: MessageType::MsgAppend, to: 1, from: 2, term: 9, ..Message::default() };
+
+    server
+        .node
+        .receive(encoded(&Message { index, log_term, entries: entries.to_vec().into(), ..append }).into());
+    assert_eq!((server.work(), server.node.status().last.index), (Vec::new(), index));
+}
+
 fn is_vote(message: &Message) -> bool {
     message.msg_type == MessageType::MsgRequestVoteResponse && !message.reject
 }

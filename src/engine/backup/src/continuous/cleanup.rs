@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
+use photondb_base::{BrokenInvariant, invariant};
 use photondb_storage::LogMark;
 
 use crate::name::{PARTIAL, TimelineName};
@@ -196,7 +197,39 @@ impl Cleanup {
         }
     }
 
+    /// Checks that the latest state can still be restored afterwards.
+    pub(super) fn check_keeps(&self, chain: &Chain) -> Result<(), BrokenInvariant> {
+        let expired = self.expired.iter().flat_map(|(_, names)| names);
+        let removed: HashSet<&String> = self.superseded.iter().chain(expired).collect();
+        for StoredFile { name, .. } in chain.since_newest_base() {
+            invariant!(
+                !removed.contains(&name.to_string()),
+                "{name} is kept, because the latest state needs it"
+            );
+        }
+        Ok(())
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.superseded.is_empty() && self.expired.is_none() && self.merges.is_empty()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn removing_the_only_base_is_noticed() {
+        let end = LogMark::default();
+        let base =
+            TimelineName { number: 1, timestamp_ms: 1, timeline: Timeline::new(1, 1), start: end, end };
+        let listing = Listing::new(vec![(base.to_string(), 100)]);
+        let chain = Chain::ending_at(listing.files.iter().copied(), end).unwrap();
+        let mut cleanup = Cleanup::plan(&listing, &chain, &HashSet::new(), HOUR_MS, MINUTE_MS);
+        assert_eq!(cleanup.check_keeps(&chain), Ok(()));
+
+        cleanup.expired = Some((listing.files[0], vec![base.to_string()]));
+        assert!(cleanup.check_keeps(&chain).unwrap_err().promise().contains("the latest state needs it"));
     }
 }

@@ -448,6 +448,7 @@ impl LogShipper {
         if let Some(retention_ms) = self.options.ended_retention_ms {
             cleanup.expire_ended(listing, &chain, time_ms.saturating_sub(retention_ms));
         }
+        self.marks.engine.poison().enforce(cleanup.check_keeps(&chain))?;
         self.cleanup = (!cleanup.is_empty()).then_some(cleanup);
         Ok(())
     }

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use photondb_base::{LogPosition, TableId};
 use photondb_catalog::{Applied, CatalogOptions, ErrorClass, Principal, State, StateObserver, TableOptions};
 use photondb_storage::{
-    Batch, Cut, DiskEngine, Engine, Health, LogRecords, MemoryEngine, OpenOptions, ScrubReport,
+    Batch, Cut, DiskEngine, Engine, Health, LogRecords, MemoryEngine, OpenOptions, Poison, ScrubReport,
     SimulatedDisk, Snapshot, Statistics, StorageError, WhenReached,
 };
 use photondb_table::{Change, CloseReason, ReadOp, Shards, Subscriber};
@@ -158,6 +158,10 @@ impl Engine for FailingEngine {
 
     fn statistics(&self) -> Statistics {
         self.engine.statistics()
+    }
+
+    fn poison(&self) -> &Poison {
+        self.engine.poison()
     }
 
     fn health(&self) -> Health {

@@ -202,6 +202,8 @@ impl Files<'_> {
     }
 
     fn delete(&self, retired: &[u8], record: &FileRecord) -> Result<(), StorageError> {
+        self.engine.poison().enforce(record.check_unused())?;
+
         // A storage can be dropped if all writes to it have failed.
         if self.storages.exists(self.engine.snapshot().as_ref(), &record.storage)? {
             let store = self.storages.named(self.engine.snapshot().as_ref(), &record.storage)?;
@@ -242,4 +244,60 @@ impl Files<'_> {
 /// The smallest key after a key.
 pub(crate) fn after(key: &[u8]) -> Bytes {
     [key, &[0]].concat().into()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+    use std::sync::Arc;
+
+    use photondb_base::TreeId;
+    use photondb_storage::{DiskEngine, OpenOptions, SimulatedDisk};
+
+    use super::*;
+    use crate::cold::{ColdError, ColdFile, ColdStore, ColdStores, StorageDefinition};
+
+    struct NoStores;
+
+    impl ColdStores for NoStores {
+        fn open(&self, _: &StorageDefinition, _: Option<&Path>) -> Result<Arc<dyn ColdStore>, ColdError> {
+            Err(ColdError("there are no stores".into()))
+        }
+
+        fn check_new(&self, _: &StorageDefinition, _: bool) -> Result<(), ColdError> {
+            Ok(())
+        }
+
+        fn limit_caches(&self, _: u64) -> u64 {
+            0
+        }
+    }
+
+    #[test]
+    fn a_file_that_was_retired_with_a_live_row_is_not_deleted() {
+        let engine = DiskEngine::open(OpenOptions::new(Arc::new(SimulatedDisk::new()))).unwrap();
+        Storages::attach(engine.snapshot().as_ref(), Arc::new(NoStores), None, |_, _| Ok(None));
+        let storages = Storages::of(engine.snapshot().as_ref()).unwrap();
+        let ledger = Ledger(TreeId(20));
+        let files = Files { engine: &engine, storages: &storages, ledger, is_cancelled: &|| false };
+
+        let file = ColdFile { path: "0.parquet".into(), bytes: 100, checksum: 0, key: None };
+        let record = FileRecord {
+            number: 0,
+            storage: "local".into(),
+            file,
+            user: None,
+            rows: 2,
+            live_rows: 1,
+            document_bytes: 50,
+        };
+        let mut batch = Batch::new();
+        ledger.put_file(&mut batch, &record);
+        ledger.put(&mut batch, Kind::Retired, &[0; 12], &[]);
+        files.commit(batch).unwrap();
+
+        assert!(files.delete_retired(|| Ok(1)).is_err());
+        assert!(engine.poison().broken().unwrap().promise().contains("the cold file 0 stays"));
+        assert_eq!(files.count(Kind::File).unwrap(), 1);
+    }
 }

@@ -3,7 +3,7 @@
 use std::ops::{Bound, RangeInclusive};
 
 use bytes::Bytes;
-use photondb_base::TreeId;
+use photondb_base::{BrokenInvariant, TreeId, invariant};
 use photondb_datum::{Datum, Reshaping, Text, packed};
 use photondb_seal::Key;
 use photondb_storage::cold::{COLD_FILES, ColdPlace, RESHAPING_KIND};
@@ -329,6 +329,13 @@ impl FileRecord {
             live_rows: read_whole(&record, "live_rows")?,
             document_bytes: read_whole(&record, "document_bytes")?,
         })
+    }
+
+    /// Checks that the file may be deleted.
+    pub(crate) fn check_unused(&self) -> std::result::Result<(), BrokenInvariant> {
+        let Self { number, live_rows, .. } = self;
+        invariant!(*live_rows == 0, "the cold file {number} stays while {live_rows} stubs refer to it");
+        Ok(())
     }
 
     /// The error for a row that does not match its stub.

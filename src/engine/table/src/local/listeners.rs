@@ -1,10 +1,10 @@
 //! The subscribers of a table, and the order in which they receive changes.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
-use photondb_base::{IndexId, LogPosition};
+use photondb_base::{BrokenInvariant, IndexId, LogPosition, invariant};
 use photondb_datum::Datum;
 use photondb_storage::{Batch, Engine, StorageError};
 
@@ -47,9 +47,15 @@ impl LockedListeners<'_> {
 
     /// Sends the changes of a batch that was appended under this lock.
     #[inline]
-    pub(crate) fn deliver(&self, state: &TableState, position: LogPosition, effects: Vec<Effect>) {
+    pub(crate) fn deliver(
+        &self,
+        engine: &dyn Engine,
+        state: &TableState,
+        position: LogPosition,
+        effects: Vec<Effect>,
+    ) {
         if let Self::Some(ListenerList(list)) = self {
-            deliver(list, state, position, effects);
+            deliver(list, engine, state, position, effects);
         }
     }
 }
@@ -57,6 +63,8 @@ impl LockedListeners<'_> {
 struct Listener {
     subscriber: Arc<dyn Subscriber>,
     options: Arc<ListenerOptions>,
+    /// The position of the last change that it has received.
+    position: AtomicU64,
 }
 
 /// What a subscriber can change.
@@ -122,15 +130,21 @@ impl Listeners {
     ) -> Result<LogPosition, StorageError> {
         let locked = self.lock()?;
         let position = engine.append(batch)?;
-        locked.deliver(state, position, effects);
+        locked.deliver(engine, state, position, effects);
         Ok(position)
     }
 
     /// Sends changes that another server has written and this one has applied.
-    pub(crate) fn send(&self, state: &TableState, position: LogPosition, effects: Vec<Effect>) {
+    pub(crate) fn send(
+        &self,
+        engine: &dyn Engine,
+        state: &TableState,
+        position: LogPosition,
+        effects: Vec<Effect>,
+    ) {
         let mut list = self.list.write();
         list.retain(|listener| !listener.has_ended());
-        deliver(&list, state, position, effects);
+        deliver(&list, engine, state, position, effects);
     }
 
     /// Announces a file after the changes that are being delivered.
@@ -156,7 +170,7 @@ impl Listeners {
         // Their changes are not sent to anyone, so the snapshot must contain them.
         in_flight.wait_for_all();
         let snapshot = to_read_snapshot(engine.snapshot());
-        list.push(Listener { subscriber, options: options.clone() });
+        list.push(Listener { subscriber, options: options.clone(), position: AtomicU64::new(0) });
         drop(list);
         Ok(Subscription::new(snapshot, Source { listeners: Arc::downgrade(self), options }))
     }
@@ -176,6 +190,12 @@ impl Listeners {
 }
 
 impl Listener {
+    fn advance_to(&self, position: LogPosition) -> Result<(), BrokenInvariant> {
+        let last = self.position.swap(position.0, Ordering::Relaxed);
+        invariant!(position.0 >= last, "subscribers receive position {position} before {last}");
+        Ok(())
+    }
+
     fn has_ended(&self) -> bool {
         self.options.ended.load(Ordering::Acquire)
     }
@@ -201,7 +221,19 @@ impl ChangeSource for Source {
     }
 }
 
-fn deliver(list: &[Listener], state: &TableState, position: LogPosition, effects: Vec<Effect>) {
+fn deliver(
+    list: &[Listener],
+    engine: &dyn Engine,
+    state: &TableState,
+    position: LogPosition,
+    effects: Vec<Effect>,
+) {
+    // The oldest subscriber has received all that the others have.
+    if let Some(Err(broken)) = list.first().map(|oldest| oldest.advance_to(position)) {
+        // The batch is applied, so its writer must not be told that it has failed.
+        return engine.stop_for(broken);
+    }
+
     // Read after the change was applied: if an index was requested before the snapshot of a reader, its
     // values are in every change after that snapshot.
     let indexes = requested_indexes(list, state);

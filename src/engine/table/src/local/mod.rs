@@ -18,6 +18,7 @@ mod freeze;
 mod gate;
 mod in_flight;
 mod index_walk;
+mod invariants;
 mod key_locks;
 mod key_lookup;
 mod keys;

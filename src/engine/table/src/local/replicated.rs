@@ -87,7 +87,7 @@ impl LocalShards {
                 // Feeds report that the table is unavailable.
                 table.listeners.close(CloseReason::TableDropped);
             } else if !effects.is_empty() {
-                table.listeners.send(&state, position, effects);
+                table.listeners.send(engine, &state, position, effects);
             }
         }
         Ok(position)

@@ -217,6 +217,10 @@ impl OpenTable {
         self.state.read().clone()
     }
 
+    pub(crate) fn has_state(&self, state: &Arc<TableState>) -> bool {
+        Arc::ptr_eq(&self.state.read(), state)
+    }
+
     /// Whether log messages may quote its documents. Those of a user table would remain after their user is erased.
     pub(crate) fn may_be_quoted(&self) -> bool {
         let state = self.state();

@@ -13,7 +13,7 @@ use std::hash::Hasher;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use photondb_base::TreeId;
+use photondb_base::{BrokenInvariant, TreeId, invariant};
 use photondb_datum::{Datum, json, key, packed};
 use photondb_storage::{Direction, KeyRange, Snapshot, stub};
 use rustc_hash::{FxHashSet, FxHasher};
@@ -84,6 +84,15 @@ impl<'a> ValueLatches<'a> {
     pub(crate) fn wait(&mut self, values: &[ValueHash]) -> Result<(), TableError> {
         self.committed();
         Ok(self.held.replace(values.iter().map(|value| value.0))?)
+    }
+
+    /// Checks that the search for duplicates of some values has seen all their documents, and that none can be added.
+    pub(crate) fn check_claimed(&mut self, values: &[ValueHash]) -> Result<(), BrokenInvariant> {
+        invariant!(
+            self.take(values) == Latched::Before,
+            "a unique value is given away under its latch, and once in a batch"
+        );
+        Ok(())
     }
 
     /// Records values whose documents change with the next commit.

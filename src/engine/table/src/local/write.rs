@@ -7,6 +7,8 @@ mod partitioned;
 mod pending;
 mod reshaping;
 mod rules;
+#[cfg(test)]
+mod tests;
 mod typed;
 
 use std::sync::Arc;
@@ -27,6 +29,7 @@ use super::cold::note_writes;
 use super::effect::Effect;
 use super::expiry::NEVER_DUE;
 use super::in_flight::StageLocks;
+use super::invariants::check_write;
 use super::row;
 use super::table::{OpenTable, TableState};
 use super::transaction::{RowLock, RowModes, Transaction};
@@ -362,7 +365,7 @@ impl<'a> Writer<'a> {
             if let Some(error) = duplicate {
                 return self.refused(&old, error);
             }
-            pending.add(effect, self.expires);
+            pending.add(effect, self.expires)?;
         } else if let Some(transaction) = self.locking_transaction().filter(|_| !old.is_null()) {
             transaction.expect(self.table, key.clone(), old.clone());
         }
@@ -492,6 +495,8 @@ impl<'a> Writer<'a> {
         if effects.len() >= SORTED_ROWS_MIN && !pending.state.indexes.is_empty() {
             batch.sort();
         }
+        self.engine.poison().enforce(check_write(self.table, pending.state, effects.len(), &batch))?;
+
         pending.forget_snapshot();
         let due = std::mem::replace(&mut pending.due, NEVER_DUE);
         let committed = Committed { rows: effects.len() as u64, due, changes_windows };

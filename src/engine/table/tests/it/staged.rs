@@ -8,7 +8,7 @@ use photondb_base::inline_budget::{self, InlineBudget, run_inline};
 use photondb_base::{IndexKind, LogPosition};
 use photondb_datum::Datum;
 use photondb_storage::{
-    Batch, Engine, Health, LogRecords, MemoryEngine, ScrubReport, Snapshot, StagedWrite, Statistics,
+    Batch, Engine, Health, LogRecords, MemoryEngine, Poison, ScrubReport, Snapshot, StagedWrite, Statistics,
     StorageError, WhenReached,
 };
 use photondb_table::{Conflict, IndexLayout, ReadMode, Shards, Verb, WriteOp};
@@ -75,6 +75,10 @@ impl Engine for Replicated {
 
     fn statistics(&self) -> Statistics {
         self.0.statistics()
+    }
+
+    fn poison(&self) -> &Poison {
+        self.0.poison()
     }
 
     fn health(&self) -> Health {

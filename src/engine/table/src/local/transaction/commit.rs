@@ -19,6 +19,7 @@ use crate::error::TableError;
 use crate::local::cold::note_writes;
 use crate::local::effect::{Effect, Scratch};
 use crate::local::expiry::NEVER_DUE;
+use crate::local::invariants::check_transaction;
 use crate::local::rollup::Touched;
 use crate::local::table::{OpenTable, TableState};
 use crate::local::unique::{ValueHash, ValueLatches};
@@ -238,10 +239,13 @@ pub(super) fn store(
     if durability == Durability::Hard {
         batch.expect_sync();
     }
+    let rows = changes.iter().map(|changes| (changes.state.as_ref(), changes.effects.len()));
+    engine.poison().enforce(check_transaction(rows, &batch))?;
+
     let subscribers: Vec<_> = tables.iter().map(|table| table.listeners.lock()).collect::<Result<_, _>>()?;
     let Some(position) = engine.append_if(batch, reads)? else { return Ok(None) };
     for ((changes, subscribers), committed) in changes.iter_mut().zip(&subscribers).zip(notes) {
-        subscribers.deliver(&changes.state, position, std::mem::take(&mut changes.effects));
+        subscribers.deliver(engine, &changes.state, position, std::mem::take(&mut changes.effects));
         committed.note(changes.table.origin.as_ref().unwrap_or(&changes.table));
     }
     Ok(Some(Acknowledgement::of(position, durability)))

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use photondb_datum::{Datum, packed};
 use photondb_storage::stub::{Fetcher, is_stub};
-use photondb_storage::{Batch, Engine, Lookup, Snapshot};
+use photondb_storage::{Batch, Engine, Lookup, Snapshot, StorageError};
 use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use super::{Task, Writer};
@@ -138,10 +138,11 @@ impl<'a> Pending<'a> {
     }
 
     /// Adds a prepared effect to the batch.
-    pub(super) fn add(&mut self, effect: Effect, is_expired: bool) {
+    pub(super) fn add(&mut self, effect: Effect, is_expired: bool) -> Result<(), StorageError> {
         let due = effect.apply(self.state, &mut self.batch, &self.scratch, &mut self.touched, is_expired);
         self.due = self.due.min(due);
         if let Some(values) = &mut self.values {
+            self.engine.poison().enforce(values.check_claimed(&self.scratch.claims))?;
             values.note(&self.scratch.moved);
         }
         if let Some(written) = &mut self.written {
@@ -152,5 +153,6 @@ impl<'a> Pending<'a> {
                 effect.old.iter().chain(&effect.new).map(Datum::packed_bytes).sum::<usize>();
         }
         self.effects.push(effect);
+        Ok(())
     }
 }

@@ -282,7 +282,7 @@ impl Pass<'_> {
         let effects: Vec<_> = stubs.iter().filter_map(|(key, _)| effects.remove(key)).collect();
         table.recorder.log(state, &effects, &mut batch);
         let position = engine.append(batch)?;
-        listeners.deliver(state, position, effects);
+        listeners.deliver(engine, state, position, effects);
         drop(listeners);
         if is_incomplete {
             // Feeds report that the table is unavailable.
