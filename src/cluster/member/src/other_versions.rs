@@ -3,14 +3,14 @@
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use photondb_base::TreeId;
 use photondb_datum::{json, packed};
-use photondb_seal::{KeyRing, SealedWriter};
+use photondb_seal::{KeyRing, SealedWriter, private};
 
 /// A file of NDJSON for each table.
 pub(crate) struct OtherVersions {
@@ -44,8 +44,8 @@ impl OtherVersions {
         let file = match self.files.entry(tree) {
             Entry::Occupied(open) => open.into_mut(),
             Entry::Vacant(missing) => {
-                fs::create_dir_all(&self.folder)?;
-                let file = File::create(self.folder.join(format!("{name}.ndjson")))?;
+                private::create_subdirectories(&self.folder)?;
+                let file = private::create_file(&self.folder.join(format!("{name}.ndjson")))?;
                 missing.insert(BufWriter::new(SealedWriter::new(file, KeyRing::of_process())?))
             }
         };

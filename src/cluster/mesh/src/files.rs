@@ -6,7 +6,7 @@ use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
 use std::path::{Path, PathBuf};
 
 use photondb_replica::Repair;
-use photondb_seal::KeyRing;
+use photondb_seal::{KeyRing, private};
 use uuid::Uuid;
 
 use crate::certificates::{Authority, Identity};
@@ -115,7 +115,8 @@ impl MemberFiles {
     /// Writes the files.
     pub fn write(&self, directory: &Path) -> Result<(), ClusterError> {
         let folder = Self::folder(directory);
-        fs::create_dir_all(&folder).map_err(|source| ClusterError::File { path: folder.clone(), source })?;
+        private::create_subdirectories(&folder)
+            .map_err(|source| ClusterError::File { path: folder.clone(), source })?;
         if let Some(authority) = self.credentials.authority() {
             write_secret(&folder.join(AUTHORITY), &authority.key_text(), KeyRing::of_process())?;
         }

@@ -5,6 +5,8 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
+use photondb_seal::private;
+
 use crate::error::ClusterError;
 use crate::files::MemberFiles;
 use crate::tool::{copy_data, remove_data};
@@ -30,7 +32,8 @@ pub fn prepare_copy(directory: &Path) -> Result<(), ClusterError> {
     let files = MemberFiles::read(directory)?.ok_or(ClusterError::NoLeader)?;
     let next = folder(directory);
     let arriving = MemberFiles::folder(&next);
-    fs::create_dir_all(&arriving).map_err(|source| ClusterError::File { path: arriving, source })?;
+    private::create_subdirectories(&arriving)
+        .map_err(|source| ClusterError::File { path: arriving, source })?;
     // Without the folder, the server no longer counts as copying. It may catch up with another leader.
     copy_data(&next, &files).inspect_err(|_| drop(fs::remove_dir_all(&next)))
 }
@@ -65,7 +68,7 @@ pub fn use_copy<E: From<ClusterError>>(
 
 /// Creates a file durably.
 fn mark(folder: &Path, name: &str) -> io::Result<()> {
-    File::create(folder.join(name))?.sync_all()?;
+    private::create_file(&folder.join(name))?.sync_all()?;
     File::open(folder)?.sync_all()
 }
 

@@ -6,6 +6,8 @@ use std::fs::{File, TryLockError};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use photondb_seal::private;
+
 use crate::error::ClusterError;
 use crate::files::MemberFiles;
 
@@ -23,7 +25,7 @@ impl Readiness {
     pub fn announce(directory: &Path) -> Result<Self, ClusterError> {
         let path = path(directory);
         // Probes only hold their locks for a moment.
-        let locked = File::create(&path).and_then(|file| file.lock().map(|()| file));
+        let locked = private::create_file(&path).and_then(|file| file.lock().map(|()| file));
         Ok(Self { _locked: locked.map_err(|source| ClusterError::File { path, source })? })
     }
 

@@ -4,6 +4,7 @@
 //! * A [`KeyRing`] is the operator's key file. Its keys only seal other keys.
 //! * [`SealedWriter`] and [`SealedReader`] are for files that are read from their start.
 //! * A [`TemporaryFile`] has a key that exists only in memory.
+//! * [`private`] creates files that other users cannot read, whether they are sealed or not.
 //!
 //! Invariants: each piece gets a random nonce, because offsets and positions repeat after crashes and in copies. No byte is
 //! returned before its tag was checked. No error and no `Debug` output contains a key. `docs/format.md` specifies the bytes.
@@ -13,6 +14,7 @@
 #![deny(missing_docs)]
 
 mod key;
+pub mod private;
 mod ring;
 mod stream;
 mod temporary;

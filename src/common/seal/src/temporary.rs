@@ -42,6 +42,7 @@ impl TemporaryFile {
     /// Creates one in a folder.
     pub fn create_in(folder: &Path) -> io::Result<Self> {
         let file = Arc::new(tempfile::tempfile_in(folder)?);
+        crate::private::restrict(&file, folder);
         Ok(Self { file, key: temporary_key(), position: 0, length: 0, tail: Vec::new(), cached: None })
     }
 

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 
-use photondb_seal::KeyRing;
+use photondb_seal::{KeyRing, private};
 
 use crate::block::{BLOCK_HEADER_BYTES, BlockReader, TOTALS_BLOCK_BYTES, last_totals};
 use crate::error::BackupError;
@@ -201,7 +201,7 @@ impl PendingFile {
         keys: Option<&KeyRing>,
     ) -> Result<Self, BackupError> {
         let partial = directory.join(partial_name(number));
-        let file = File::create(&partial).map_err(BackupError::io("create", &partial))?;
+        let file = private::create_file(&partial).map_err(BackupError::io("create", &partial))?;
         Ok(Self {
             directory: directory.to_owned(),
             partial,

@@ -2,12 +2,12 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
-use std::fs::{self, File, TryLockError};
+use std::fs::{self, TryLockError};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{panic, thread};
 
-use photondb_seal::KeyRing;
+use photondb_seal::{KeyRing, private};
 use photondb_storage::{FileLock, LogMark, create_directory};
 
 use crate::error::BackupError;
@@ -508,7 +508,7 @@ fn not_covered(moment: Moment, stretches: &[Stretch]) -> String {
 
 fn lock(directory: &Path) -> Result<FileLock, BackupError> {
     let path = directory.join(LOCK);
-    match FileLock::acquire(File::create(&path).map_err(BackupError::io("open", &path))?) {
+    match FileLock::acquire(private::create_file(&path).map_err(BackupError::io("open", &path))?) {
         Ok(lock) => Ok(lock),
         Err(TryLockError::WouldBlock) => Err(BackupError::Busy { directory: directory.to_owned() }),
         Err(TryLockError::Error(error)) => Err(BackupError::io("lock", &path)(error)),

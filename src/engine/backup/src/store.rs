@@ -5,6 +5,7 @@ use std::io::{self, ErrorKind, Read, Seek, SeekFrom};
 use std::ops::Range;
 use std::path::PathBuf;
 
+use photondb_seal::private;
 use photondb_storage::create_directory;
 
 use crate::name::PARTIAL;
@@ -92,7 +93,7 @@ impl BackupStore for DirectoryStore {
 
     fn create(&self, name: &str) -> io::Result<Box<dyn Upload + '_>> {
         let partial = self.directory.join(format!("{name}{PARTIAL}"));
-        let file = File::create(&partial)?;
+        let file = private::create_file(&partial)?;
         Ok(Box::new(FileUpload { store: self, file, length: 0, partial, path: self.directory.join(name) }))
     }
 

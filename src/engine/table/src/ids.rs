@@ -160,7 +160,8 @@ pub fn stop_reserving_in(path: &Path) {
 
 /// Overwrites a few bytes in place, which is atomic and works on a full disk.
 fn write_reservation(path: &Path, time_ms: u64) -> io::Result<()> {
-    let mut file = std::fs::File::options().write(true).create(true).truncate(false).open(path)?;
+    let directory = path.parent().unwrap_or(path);
+    let mut file = photondb_seal::private::file_options(directory).create(true).truncate(false).open(path)?;
     file.write_all(format!("{time_ms:015}\n").as_bytes())?;
     file.sync_all()
 }

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf, absolute};
 use std::time::UNIX_EPOCH;
 
 use photondb_catalog::State;
+use photondb_seal::private;
 use photondb_storage::{Snapshot, StorageError};
 use photondb_table::cold::{Ledger, Storages, StoreLocation};
 
@@ -158,7 +159,7 @@ fn resolved(path: &Path) -> PathBuf {
 /// Replaces a file completely or not at all.
 fn write_durably(directory: &Path, name: &str, content: impl FnOnce(&Metadata) -> String) -> io::Result<()> {
     let draft = directory.join(format!("{name}.partial"));
-    let mut file = File::create(&draft)?;
+    let mut file = private::create_file(&draft)?;
     file.write_all(content(&file.metadata()?).as_bytes())?;
     file.sync_all()?;
     fs::rename(draft, directory.join(name))?;

@@ -1,11 +1,12 @@
 //! Gives the databases of this process the stores of the program.
 
-use std::io;
+use std::io::{self, Write};
 use std::path::{Path, PathBuf, absolute};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use photondb_catalog::stored_storage;
+use photondb_seal::private;
 use photondb_storage::cold::{self, ColdSource};
 use photondb_storage::{Engine, Snapshot, StorageError, TreeId};
 use photondb_table::cold::{ColdError, ColdStores, Ledger, Storages};
@@ -82,7 +83,7 @@ fn storage_root(given: Option<&Path>, directory: Option<&Path>) -> io::Result<Op
         read => read?.lines().next().map(PathBuf::from),
     };
     if let Some(root) = given.as_ref().filter(|_| given != stored) {
-        std::fs::write(&file, format!("{}\n", root.display()))?;
+        private::create_file(&file)?.write_all(format!("{}\n", root.display()).as_bytes())?;
     }
     given.or(stored).map_or_else(|| absolute(directory.join(DEFAULT_ROOT)), Ok).map(Some)
 }

@@ -1,20 +1,18 @@
 //! Files in a directory.
 
-use std::fs::{self, DirBuilder, File};
+use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
 use std::ops::Range;
-use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
+use std::os::unix::fs::FileExt;
 use std::path::{self, Component, Path, PathBuf};
 
 use bytes::Bytes;
+use photondb_seal::private;
 use photondb_table::cold::ColdError;
 
 use super::Storage;
 use crate::error::FileError;
 
-/// The group of the server's user can read the files with other programs.
-const DIRECTORY_MODE: u32 = 0o750;
-const FILE_MODE: u32 = 0o640;
 /// A deletion can remove an empty directory just before a file is created in it.
 const CREATE_ATTEMPTS: usize = 8;
 
@@ -113,8 +111,8 @@ impl Storage for Directory {
 
 fn create(path: &Path) -> io::Result<File> {
     let attempt = || {
-        DirBuilder::new().recursive(true).mode(DIRECTORY_MODE).create(path.parent().unwrap_or(path))?;
-        File::options().write(true).create(true).truncate(true).mode(FILE_MODE).open(path)
+        private::create_subdirectories(path.parent().unwrap_or(path))?;
+        private::create_file(path)
     };
     (1..CREATE_ATTEMPTS).find_map(|_| if_present(attempt()).transpose()).unwrap_or_else(attempt)
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::{Mutex, RwLock, RwLockReadGuard};
-use photondb_seal::{FileExt, KeyRing};
+use photondb_seal::{FileExt, KeyRing, private};
 
 use super::{Disk, DiskFile, FileLock, ScratchDisk, Traffic};
 use crate::error::StorageError;
@@ -84,9 +84,8 @@ impl RealDisk {
         let name = directory.display().to_string();
         check_key_file(KeyRing::of_process(), directory)?;
         create_directory(directory).map_err(|error| StorageError::io(&name, "create", error))?;
-        let lock = OpenOptions::new()
+        let lock = private::file_options(directory)
             .read(true)
-            .write(true)
             .create(true)
             .truncate(false)
             .open(directory.join(LOCK))
@@ -185,11 +184,11 @@ impl super::DiskSpace {
     }
 }
 
-/// Creates a directory and its missing parents, durably.
+/// Creates a private directory and its missing parents, durably.
 pub fn create_directory(directory: &Path) -> io::Result<()> {
     let missing: Vec<&Path> =
         directory.ancestors().take_while(|path| !path.as_os_str().is_empty() && !path.exists()).collect();
-    fs::create_dir_all(directory)?;
+    private::create_directories(directory)?;
     for created in missing {
         let parent = created.parent().filter(|path| !path.as_os_str().is_empty());
         match File::open(parent.unwrap_or(Path::new("."))) {
@@ -228,7 +227,7 @@ impl Disk for RealDisk {
     }
 
     fn create(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
-        self.file(name, OpenOptions::new().read(true).write(true).create(true).truncate(true))
+        self.file(name, private::file_options(&self.directory).read(true).create(true).truncate(true))
     }
 
     fn list(&self) -> io::Result<Vec<String>> {

@@ -6,12 +6,13 @@ use std::io::{self, ErrorKind, Seek};
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 
+use photondb_seal::private;
 use rustix::fs::{AtFlags, CWD, linkat};
 use tempfile::NamedTempFile;
 
 use crate::command_error::CommandError;
 
-/// A file without a name, in the same folder as its final path. Only its owner can read it.
+/// A file without a name, in the same folder as its final path. Other users cannot read it.
 pub struct NamelessFile {
     file: File,
     path: PathBuf,
@@ -22,6 +23,7 @@ impl NamelessFile {
     pub fn create(path: &Path) -> Result<Self, CommandError> {
         let folder = folder_of(path);
         let file = tempfile::tempfile_in(folder).map_err(CommandError::file("create a file in", folder))?;
+        private::restrict(&file, folder);
         Ok(Self { file, path: path.to_owned() })
     }
 

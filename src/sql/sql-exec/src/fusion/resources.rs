@@ -91,7 +91,7 @@ impl TempFileFactory for SpillDirectory {
         if let Some(files) = &*files {
             return files.create_tmp_file(description).map(protect);
         }
-        std::fs::create_dir_all(&self.path)?;
+        photondb_seal::private::create_directories(&self.path)?;
         let mode = DiskManagerMode::Directories(vec![self.path.to_path_buf()]);
         let manager =
             DiskManager::builder().with_mode(mode).with_max_temp_directory_size(SPILL_BYTES_MAX).build()?;

@@ -20,6 +20,7 @@ use photondb_catalog::describes_plain_view;
 use photondb_datum::Datum;
 use photondb_files::{ExportedCells, Source};
 use photondb_restore::Denials;
+use photondb_seal::private;
 
 use self::losses::Losses;
 use self::table_file::TableFile;
@@ -305,7 +306,7 @@ fn write_table(
     folder: &Path,
     progress: &Progress,
 ) -> Result<Losses, CommandError> {
-    std::fs::create_dir_all(folder).map_err(CommandError::file("create", folder))?;
+    private::create_directories(folder).map_err(CommandError::file("create", folder))?;
     let path = folder.join(format!("{}.{}", file.table.table, arguments.format.extension()));
     let in_file = |error| in_file(error, &path);
     let mut out = NamelessFile::create(&path)?;
@@ -367,7 +368,10 @@ fn write_description(
         text = exported_cells::add_binary_format(&text, format.extension()).unwrap_or(text);
     }
     let path = path.with_extension("info");
-    let written = File::create_new(&path).and_then(|mut file| file.write_all(&text));
+    let written = private::file_options(path.parent().unwrap_or(&path))
+        .create_new(true)
+        .open(&path)
+        .and_then(|mut file| file.write_all(&text));
     written.map_err(CommandError::file("write", &path))
 }
 

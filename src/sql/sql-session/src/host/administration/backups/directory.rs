@@ -7,7 +7,7 @@ use std::path::{Component, Path, PathBuf};
 
 use photondb_archive::{Archive, ArchiveError};
 use photondb_base::Cancel;
-use photondb_seal::{KeyRing, SealedWriter, open_file};
+use photondb_seal::{KeyRing, SealedWriter, open_file, private};
 use photondb_server::backups::Backups;
 use photondb_sql_value::{Error, Result, SqlState};
 use serde::{Deserialize, Serialize};
@@ -138,9 +138,10 @@ impl BackupDirectory {
             ));
         }
         let parent = self.path.parent().unwrap_or(&self.root);
-        fs::create_dir_all(parent)
-            .and_then(|()| TempDir::with_prefix_in(".unfinished-", parent))
-            .map_err(io_error)
+        private::create_directories(parent).map_err(io_error)?;
+        let staged = TempDir::with_prefix_in(".unfinished-", parent).map_err(io_error)?;
+        private::restrict(&File::open(staged.path()).map_err(io_error)?, parent);
+        Ok(staged)
     }
 
     /// Completes the manifest, and gives the staged directory its name. A rename never replaces a directory with files.
@@ -154,7 +155,7 @@ impl BackupDirectory {
         let manifest = Manifest { format: FORMAT, bytes, sha256, ..manifest };
         let mut store = || {
             let mut file =
-                SealedWriter::new(File::create_new(staged.path().join(MANIFEST))?, self.keys.as_ref())?;
+                SealedWriter::new(private::create_file(&staged.path().join(MANIFEST))?, self.keys.as_ref())?;
             file.write_all(&serde_json::to_vec_pretty(&manifest)?)?;
             file.finish()?.sync_all()?;
             sync_directory(staged.path())?;

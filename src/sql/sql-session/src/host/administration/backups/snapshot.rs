@@ -1,6 +1,5 @@
 //! Writing one snapshot of a database into a dump.
 
-use std::fs::File;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -8,7 +7,7 @@ use photondb_archive::{ArchiveWriter, TableDescription, TableSpool};
 use photondb_catalog::{AUTH_DATABASE, Table, is_temporary_database};
 use photondb_datum::Datum;
 use photondb_restore::{Denials, TableName, plugins};
-use photondb_seal::SealedWriter;
+use photondb_seal::{SealedWriter, private};
 use photondb_server::auth::now_ms;
 use photondb_sql_schema::{Host, table_error};
 use photondb_sql_value::{Error, Result, SqlState};
@@ -53,7 +52,7 @@ pub(super) fn take(
         return Err(Error::new(SqlState::SERIALIZATION_FAILURE, message).with_hint("Run it again."));
     }
     let mut manifest = Manifest { database: name.to_owned(), created_at_ms: now_ms(), ..Manifest::default() };
-    let file = File::create_new(staged.path().join(DUMP)).map_err(io_error)?;
+    let file = private::create_file(&staged.path().join(DUMP)).map_err(io_error)?;
     let file = SealedWriter::new(file, directory.keys.as_ref()).map_err(io_error)?;
     let mut archive = ArchiveWriter::new(file, "photondb_dump", manifest.created_at_ms / 1000);
     for label in plugins::used_by(&descriptions) {
