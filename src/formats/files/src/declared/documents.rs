@@ -15,7 +15,7 @@ const NAMES_MAX: usize = 20;
 /// Converts documents, and remembers what users may not expect.
 pub(crate) struct Conversion {
     columns: DeclaredColumns,
-    /// The fields that have the name of a column in another case.
+    /// The fields that have the name of a column in another spelling.
     renamed: BTreeMap<Text, Text>,
     rounded: Occurrences,
 }
@@ -66,12 +66,12 @@ impl Conversion {
     /// Messages about the documents so far, and about the columns of their file.
     pub fn notes(&self, file_columns: &[&str]) -> Vec<Message> {
         let renamed = self.renamed.iter().map(|(name, column)| format!("`{name}` as `{column}`"));
-        let renamed = joined(renamed).map(|names| format!("names are matched without their case: {names}"));
-        let is_free =
-            |name: &&&str| self.columns.for_field(name, |other| file_columns.contains(&other)).is_none();
-        let unfilled = self.columns.iter().filter(|column| {
-            column.is_enforced && !file_columns.iter().any(|name| name.eq_ignore_ascii_case(&column.name))
-        });
+        let renamed = joined(renamed)
+            .map(|names| format!("names are matched without their case and separators: {names}"));
+        let receiver = |name: &str| self.columns.for_field(name, |other| file_columns.contains(&other));
+        let is_free = |name: &&&str| receiver(name).is_none();
+        let filled: Vec<&DeclaredColumn> = file_columns.iter().copied().filter_map(receiver).collect();
+        let unfilled = self.columns.iter().filter(|column| column.is_enforced && !filled.contains(column));
         let free = joined(file_columns.iter().filter(is_free).map(|name| format!("`{}`", excerpt(name))));
         let unmatched = free.and_then(|free| {
             let unfilled = joined(unfilled.map(|column| format!("`{}`", column.name)))?;

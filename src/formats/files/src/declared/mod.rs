@@ -88,14 +88,16 @@ impl DeclaredColumns {
         self.columns.get(*self.positions.get(name)?)
     }
 
-    /// The column that receives a field of a file. Its name may be in another case, unless the file also
-    /// has a field with exactly that name.
+    /// The column that receives a field of a file. Its name may be in another case, or have blanks or hyphens for
+    /// underscores, unless the file also has a field with exactly that name.
     pub fn for_field(&self, name: &str, has_field: impl Fn(&str) -> bool) -> Option<&DeclaredColumn> {
         if self.is_empty() {
             return None;
         }
         self.get(name).or_else(|| {
-            let position = (*self.positions_without_case.get(&name.to_lowercase())?)?;
+            let name = name.to_lowercase();
+            let known = &self.positions_without_case;
+            let position = (*known.get(&name).or_else(|| known.get(&with_underscores(&name)?))?)?;
             self.columns.get(position).filter(|column| !has_field(&column.name))
         })
     }
@@ -117,4 +119,10 @@ impl DeclaredColumns {
         options.retain(|(_, list)| list.as_array().is_some_and(|list| !list.is_empty()));
         options
     }
+}
+
+/// A heading as SQL would name it: `first name` becomes `first_name`. Blanks around it are for its reader to remove.
+fn with_underscores(heading: &str) -> Option<String> {
+    (heading.trim() == heading)
+        .then(|| heading.split_whitespace().collect::<Vec<_>>().join("_").replace('-', "_"))
 }

@@ -9,6 +9,7 @@ use photondb_reql::{Constraint, EXACT_TIMES, Reason, legacy};
 
 use crate::command_error::CommandError;
 use crate::session::{Session, Ticket};
+use crate::transfer::postponed::Postponed;
 
 const FOREIGN_KEY_HINT: &str =
     " To write documents in any order, remove the table's `foreign_keys`, and set them again afterwards.";
@@ -77,6 +78,9 @@ pub struct Loader<'a> {
     refused: Option<Refused>,
     /// Number of documents whose key existed, and for which that was no error.
     conflicts: u64,
+    postponed: Option<Postponed>,
+    /// The position of the first row that was postponed.
+    first_postponed: Option<u64>,
 }
 
 /// The documents of an insert, with their positions in the source.
@@ -101,13 +105,38 @@ impl<'a> Loader<'a> {
     /// Creates a loader. `name` is the source in error messages.
     pub fn new(session: &'a mut Session, table: Term, name: String, options: LoadOptions) -> Self {
         let (batch, unanswered) = (Batch::default(), VecDeque::new());
-        Self { session, table, name, options, batch, unanswered, refused: None, conflicts: 0 }
+        Self {
+            session,
+            table,
+            name,
+            options,
+            batch,
+            unanswered,
+            refused: None,
+            conflicts: 0,
+            postponed: None,
+            first_postponed: None,
+        }
     }
 
     /// Counts documents that cannot be inserted instead of returning an error.
     #[must_use]
     pub fn counting_refused(mut self) -> Self {
         self.refused = Some(Refused::default());
+        self
+    }
+
+    /// Lets rows refer to later ones, if the table with this `info` refers to itself.
+    #[must_use]
+    pub fn allowing_later_parents(mut self, info: &Datum) -> Self {
+        // It takes the permission to read to learn which rows were refused.
+        if let Some(postponed) = Postponed::for_table(info)
+            && self.session.run(&self.table.limit(1).count()).is_ok()
+        {
+            self.postponed = Some(postponed);
+            // An insert must not overtake the one with its parents.
+            self.options.inserts_unanswered_max = 1;
+        }
         self
     }
 
@@ -147,6 +176,13 @@ impl<'a> Loader<'a> {
     fn flush(&mut self) -> Result<(), CommandError> {
         self.send()?;
         while self.receive()? {}
+
+        if let Some(postponed) = self.postponed.take() {
+            for (document, place) in postponed.into_ordered() {
+                self.push(document, place)?;
+            }
+            return self.flush();
+        }
         self.session.run(&self.table.sync()).map(drop)
     }
 
@@ -158,7 +194,15 @@ impl<'a> Loader<'a> {
         if self.unanswered.len() >= self.options.inserts_unanswered_max {
             self.receive()?;
         }
-        let insert = self.table.insert(Term::array(&batch.terms));
+        if let Some(place) = self.postponed.as_ref().and_then(|rows| rows.first_repetition(&batch.rows)) {
+            let error = "It has the key of an earlier document that refers to a later one.";
+            return Err(self.failure(&place.to_string(), error, Reason::Violation(Constraint::ForeignKey)));
+        }
+
+        let mut insert = self.table.insert(Term::array(&batch.terms));
+        if self.postponed.is_some() {
+            insert = insert.option("return_changes", "always");
+        }
         let insert = match self.options.conflict {
             Conflict::Error => insert.option("conflict", "error"),
             Conflict::Replace => insert.option("conflict", "replace"),
@@ -194,17 +238,30 @@ impl<'a> Loader<'a> {
                 Ok(true)
             }
             (Some(error), None) => {
+                if let Some(first) =
+                    self.postponed.as_mut().and_then(|rows| rows.keep_refused(&batch.rows, &summary))
+                {
+                    self.first_postponed.get_or_insert(first);
+                    return Ok(true);
+                }
+
                 let place = self.place_of_failure(&batch, error);
                 // It is unknown whether the pending inserts are executed, so a continued import may
                 // insert their documents again.
-                let name = &self.name;
-                let reason = legacy::reason_of_summary(error);
-                let hint =
-                    if reason == Reason::Violation(Constraint::ForeignKey) { FOREIGN_KEY_HINT } else { "" };
-                let message = format!("{name} {place}: the document cannot be inserted: {error}{hint}");
-                Err(CommandError::Document { message, reason })
+                Err(self.failure(&place, error, legacy::reason_of_summary(error)))
             }
         }
+    }
+
+    fn failure(&self, place: &str, error: &str, reason: Reason) -> CommandError {
+        let mut message = format!("{} {place}: the document cannot be inserted: {error}", self.name);
+        if reason == Reason::Violation(Constraint::ForeignKey) {
+            message.push_str(FOREIGN_KEY_HINT);
+        }
+        if let Some(first) = self.first_postponed {
+            message.push_str(&format!(" Documents that have waited for later ones may be missing from line {first} on, so continue from that line."));
+        }
+        CommandError::Document { message, reason }
     }
 
     /// Returns the position of the document of a batch that has caused an error, or else a range.

@@ -10,6 +10,7 @@ pub mod import;
 pub mod loader;
 pub mod migrate;
 pub mod nameless_file;
+mod postponed;
 pub mod restore;
 mod snapshot;
 pub mod table_choice;

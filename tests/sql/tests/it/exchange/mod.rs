@@ -1,5 +1,6 @@
 //! Declared columns mean the same in SQL, ReQL, HTTP and all file formats.
 
+mod constraints;
 mod files;
 mod round_trips;
 mod values;

@@ -8,10 +8,12 @@ mod inputs;
 mod preview;
 mod redis;
 mod rows;
+mod sequences;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::Arc;
 
 use photondb_datum::Datum;
 use photondb_files::{DeclaredColumns, Destination, ExportedCells, Format, ReadOptions, Source};
@@ -21,10 +23,11 @@ use photondb_restore::{RestoreOptions, Target};
 use crate::command_error::{self, CommandError};
 use crate::output::{counted, number};
 use crate::progress::Progress;
-use crate::session::Session;
+use crate::session::{Session, SessionPool};
 use crate::transfer::destination;
 use crate::transfer::loader::{LoadOptions, Loader};
 use rows::FileRows;
+use sequences::SequenceDefaults;
 
 pub use arguments::{EXAMPLES, ImportArguments};
 pub use flags::flags;
@@ -163,7 +166,8 @@ fn import(arguments: &ImportArguments) -> Result<(), CommandError> {
     }
     let (mut jobs, mut targets) = jobs(arguments)?;
     let progress = Progress::start(jobs.iter().map(|job| job.file.bytes()).sum(), arguments.tool.quiet);
-    let mut session = arguments.tool.session.open()?;
+    let pool = Arc::new(arguments.tool.session.pool()?);
+    let mut session = pool.open()?;
     photondb_restore::look(&mut session, &mut targets)?;
     if arguments.directory.is_none() && arguments.pkey.is_none() {
         // An existing table determines the primary key.
@@ -184,7 +188,7 @@ fn import(arguments: &ImportArguments) -> Result<(), CommandError> {
                 };
                 let rows = job.open(session, table.target, &progress)?;
                 progress.set_message(table.target.name.to_string());
-                load(session, table.target, &job.file, rows, &progress).inspect_err(|_| {
+                load(session, &pool, table.target, &job.file, rows, &progress).inspect_err(|_| {
                     if arguments.file.len() > 1 {
                         let all = arguments.file.len();
                         progress.note(&format!("note: {position} of {all} files are imported completely"));
@@ -267,6 +271,7 @@ fn stored_table(session: &mut Session, target: &Target) -> Option<Destination> {
 
 fn load(
     session: &mut Session,
+    pool: &Arc<SessionPool>,
     target: &Target,
     file: &FileOptions<'_>,
     mut rows: FileRows,
@@ -296,10 +301,15 @@ fn load(
     } else if arguments.file.len() > 1 {
         progress.note(&rows.summary());
     }
-    let mut loader = Loader::new(session, target.term(), format!("{}: line", file.path.display()), options);
+
+    // A user may only be allowed to write. Other errors recur with the first insert.
+    let info = session.run(&target.term().info()).unwrap_or(Datum::Null);
+    let mut defaults = SequenceDefaults::new(&info, pool);
+    let mut loader = Loader::new(session, target.term(), format!("{}: line", file.path.display()), options)
+        .allowing_later_parents(&info);
     let mut bytes_before = rows.bytes_read();
     let loaded = loop {
-        let row = match rows.next_row() {
+        let row = match defaults.next_row(&mut rows) {
             Ok(Some(row)) => row,
             Ok(None) => {
                 let conflicts = loader.finish_with_conflicts().map_err(refused);
@@ -307,7 +317,10 @@ fn load(
             }
             // Finish the inserts, so that all documents before the error are imported and its line
             // is where to continue.
-            Err(error) => break loader.finish().map_err(refused).and(Err(with_hint(error.into(), GO_ON))),
+            Err(error) => {
+                let finished = loader.finish().inspect_err(|_| progress.warn(&format!("photondb: {error}")));
+                break finished.map_err(refused).and(Err(with_hint(error, GO_ON)));
+            }
         };
         if let Err(error) = loader.push(row.document, row.line) {
             break Err(refused(error));
