@@ -4,6 +4,7 @@
 //! Without a majority, the survivor with the lowest id reports the unreachable servers. Delivered alerts are
 //! [records], so a restarted server or a new leader does not repeat them, and reports their end.
 
+mod format;
 mod observation;
 mod tracker;
 mod webhook;
@@ -17,13 +18,16 @@ use tokio::time::sleep;
 use crate::context::Context;
 use crate::process::ProcessState;
 use crate::records;
+pub use format::AlertFormat;
 use observation::Observation;
-use tracker::Tracker;
+use tracker::{Alert, Tracker};
 pub use webhook::Webhook;
 
 /// Pause between two observations, and before the first retry.
 const PERIOD: Duration = Duration::from_secs(1);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(60);
+/// By default, Alertmanager ends an alert that was not repeated for five minutes.
+const REMINDER_PERIOD: Duration = Duration::from_secs(60);
 
 impl ProcessState {
     /// Makes servers that are started from now on post their issues.
@@ -36,11 +40,18 @@ async fn run(context: Arc<Context>, webhook: Arc<Webhook>) {
     let mut tracker = Tracker::default();
     let mut retry_pause = PERIOD;
     let mut retry_at = Instant::now();
+    let mut remind_at = Instant::now();
     loop {
         sleep(PERIOD).await;
         let Some(database) = context.backend.database() else { continue };
         let Ok(observation) = context.workers.run(move || Observation::of(&database)).await else { continue };
         let is_majority_lost = observation.role.is_majority_lost();
+
+        if webhook.needs_reminders() && Instant::now() >= remind_at {
+            remind_at = Instant::now() + REMINDER_PERIOD;
+            remind(tracker.ongoing(&observation), &webhook, &context).await;
+        }
+
         tracker.observe(observation);
         if Instant::now() >= retry_at {
             match deliver(&mut tracker, &webhook, &context).await {
@@ -55,6 +66,17 @@ async fn run(context: Arc<Context>, webhook: Arc<Webhook>) {
         if !is_majority_lost {
             save(&mut tracker, &context).await;
         }
+    }
+}
+
+async fn remind(alerts: Vec<Alert>, webhook: &Arc<Webhook>, context: &Context) {
+    if alerts.is_empty() {
+        return;
+    }
+    let webhook = Arc::clone(webhook);
+    if let Ok(Err(reason)) = spawn_blocking(move || webhook.remind(&alerts)).await {
+        tracing::warn!(%reason, "the webhook has not accepted the repetition of current alerts");
+        context.process.metrics.webhook_failures.add(1);
     }
 }
 

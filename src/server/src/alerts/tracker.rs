@@ -20,6 +20,8 @@ pub(super) enum Event {
     /// The issue has become critical, or has ceased to be.
     Changed,
     Ended,
+    /// Someone wants to see whether alerts arrive.
+    Test,
 }
 
 #[derive(Clone, Debug)]
@@ -33,7 +35,7 @@ pub(super) struct Alert {
 impl Alert {
     fn apply_to(&self, issues: &mut Issues) {
         match self.event {
-            Event::Ended => issues.remove(&self.issue.key()),
+            Event::Ended | Event::Test => issues.remove(&self.issue.key()),
             Event::Began | Event::Changed => issues.insert(self.issue.key(), self.issue.clone()),
         };
     }
@@ -75,6 +77,23 @@ impl Tracker {
         }
     }
 
+    /// The delivered alerts whose issues this server still sees and reports.
+    pub fn ongoing(&self, observation: &Observation) -> Vec<Alert> {
+        let mut alerts = Vec::new();
+        for (key, issue) in &self.delivered {
+            if observation.current.contains_key(key) && observation.reports_beginning(issue) {
+                let server_name = observation.server_name.clone();
+                alerts.push(Alert {
+                    event: Event::Began,
+                    issue: issue.clone(),
+                    server_name,
+                    time: SystemTime::now(),
+                });
+            }
+        }
+        alerts
+    }
+
     /// The oldest waiting alert. Drops those that another server has delivered meanwhile.
     pub fn next_alert(&mut self) -> Option<Alert> {
         loop {
@@ -97,7 +116,7 @@ impl Tracker {
 
     pub fn unsaved_changes(&self) -> Vec<RecordChange> {
         let changes = self.unsaved.iter().map(|(key, alert)| match alert.event {
-            Event::Ended => RecordChange::Delete(key.clone()),
+            Event::Ended | Event::Test => RecordChange::Delete(key.clone()),
             Event::Began | Event::Changed => RecordChange::Insert(key.clone(), alert.issue.encode()),
         });
         changes.collect()
@@ -189,6 +208,8 @@ mod tests {
             let mut alerts = deliver(&mut tracker);
             alerts.sort();
             assert_eq!(alerts.join(", "), expected);
+            let ongoing = tracker.ongoing(&observation(role, &current, &stored));
+            assert_eq!(ongoing.len(), expected.matches("Began").count());
             // Nothing is repeated while the records cannot be saved.
             settle(&mut tracker, role, &current, &stored);
             assert!(deliver(&mut tracker).is_empty());

@@ -1,14 +1,15 @@
 //! The HTTP request of an alert.
 
 use std::sync::Arc;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::{Duration, SystemTime};
 
 use photondb_base::{Cancel, SystemRandom};
 use photondb_datum::{Datum, json};
 use photondb_exec::{FetchBody, FetchMethod, FetchRequest, Fetcher};
 use photondb_fetch::HttpFetcher;
 
-use super::observation::text;
+use super::format::{AlertFormat, alertmanager};
+use super::observation::TrackedIssue;
 use super::tracker::{Alert, Event};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -17,23 +18,25 @@ const RESPONSE_BYTES_MAX: usize = 1 << 20;
 /// The receiver of alerts. Its URL is a secret, which no message contains.
 pub struct Webhook {
     url: String,
+    format: AlertFormat,
     fetcher: HttpFetcher,
 }
 
 impl Webhook {
     /// `None` unless this is a valid URL that begins with `http://` or `https://`.
-    pub fn new(url: &str) -> Option<Self> {
+    pub fn new(url: &str, format: AlertFormat) -> Option<Self> {
         let has_scheme = url.starts_with("http://") || url.starts_with("https://");
         let is_valid = has_scheme && !url.contains(char::is_whitespace) && photondb_fetch::is_valid_url(url);
         is_valid.then(|| Self {
             url: url.to_owned(),
+            format,
             fetcher: HttpFetcher::with_limit(Arc::new(SystemRandom::default()), RESPONSE_BYTES_MAX),
         })
     }
 
     /// Sends an alert once, and returns whether it was accepted. The error is the reason to send it again. Blocks.
     pub(super) fn post(&self, alert: &Alert) -> Result<bool, String> {
-        match self.send(&describe(alert))? {
+        match self.send(&self.format.body(alert))? {
             200..300 => Ok(true),
             // The receiver will never accept this body, which must not hold up later alerts.
             status @ (400 | 413 | 422) => {
@@ -48,22 +51,31 @@ impl Webhook {
     pub fn post_test(&self) -> Result<(), String> {
         const TEST: &str = "test";
         let description = "This alert was sent by hand, to see whether alerts arrive.";
-        let issue = Datum::object([
+        let row = Datum::object([
             ("critical", Datum::Bool(false)),
             ("description", Datum::from(description)),
             ("id", Datum::from(TEST)),
             ("info", Datum::object::<&str>([])),
             ("type", Datum::from(TEST)),
         ]);
-        let body = Datum::object([
-            ("event", Datum::from(TEST)),
-            ("issue", issue),
-            ("server", Datum::from(TEST)),
-            ("text", Datum::string(format!("Test (PhotonDB): {description}"))),
-            ("time", Datum::Number(UNIX_EPOCH.elapsed().unwrap_or_default().as_secs() as f64)),
-        ]);
+        let issue = TrackedIssue { row, owner: None };
+        let alert =
+            Alert { event: Event::Test, issue, server_name: TEST.to_owned(), time: SystemTime::now() };
+        self.send_once(&self.format.body(&alert))
+    }
 
-        match self.send(&body)? {
+    /// Whether the receiver ends an alert that is not repeated.
+    pub(super) fn needs_reminders(&self) -> bool {
+        self.format == AlertFormat::Alertmanager
+    }
+
+    /// Repeats alerts for such a receiver. Blocks.
+    pub(super) fn remind(&self, alerts: &[Alert]) -> Result<(), String> {
+        self.send_once(&Datum::array(alerts.iter().flat_map(alertmanager).collect::<Vec<_>>()))
+    }
+
+    fn send_once(&self, body: &Datum) -> Result<(), String> {
+        match self.send(body)? {
             200..300 => Ok(()),
             status => Err(format!("status {status}")),
         }
@@ -87,23 +99,4 @@ impl Webhook {
         let response = self.fetcher.open(Cancel::default()).fetch(&request);
         Ok(response.map_err(|error| error.to_string())?.status)
     }
-}
-
-fn describe(alert: &Alert) -> Datum {
-    let Alert { issue, server_name, .. } = alert;
-    let severity = if issue.is_critical() { "Critical" } else { "Warning" };
-    let (event, label) = match alert.event {
-        Event::Began => ("began", severity),
-        Event::Changed => ("changed", severity),
-        Event::Ended => ("ended", "Resolved"),
-    };
-    let summary = format!("{label} (PhotonDB server {server_name}): {}", text(&issue.row, "description"));
-    let seconds = alert.time.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
-    Datum::object([
-        ("event", Datum::from(event)),
-        ("issue", issue.row.clone()),
-        ("server", Datum::from(server_name.as_str())),
-        ("text", Datum::string(summary)),
-        ("time", Datum::Number(seconds as f64)),
-    ])
 }

@@ -87,6 +87,22 @@ impl Mailer {
         Ok(Self { from, smtp, keeps_mails, state: Mutex::default(), queued: Notify::new() })
     }
 
+    /// Sends a mail once, without the queue. The error is the reason why it was not accepted.
+    pub async fn send_test(&self, to: &str) -> Result<(), String> {
+        let smtp = self.smtp.as_ref().ok_or("there is no mail server")?;
+        let mail = Mail {
+            to: to.to_owned(),
+            subject: "Test mail from PhotonDB".to_owned(),
+            text: "This mail was sent by hand, to see whether mails arrive.\n".to_owned(),
+        };
+        match smtp.send(&self.from, &mail).await {
+            Ok(()) => Ok(()),
+            Err(Failure::Outage(reason) | Failure::Deferred(reason) | Failure::Refused(reason)) => {
+                Err(reason)
+            }
+        }
+    }
+
     /// The counters and kept mails of this server. It does not know how many wait.
     pub fn status(&self) -> MailStatus {
         let state = self.state.lock();

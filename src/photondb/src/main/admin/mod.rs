@@ -34,6 +34,7 @@ use crate::admin::backup::megabytes;
 use crate::command_error::{self, CommandError};
 use crate::output::{OutputArguments, number};
 use crate::serve::alert_arguments::AlertArguments;
+use crate::serve::mail_arguments::MailArguments;
 use crate::session::SessionArguments;
 
 pub const EXAMPLES: &str = "\
@@ -64,6 +65,15 @@ enum AdminVerb {
     Compact,
     /// Post a test alert to a webhook, without a server
     TestAlert(AlertArguments),
+    /// Hand a test mail to a mail server, without a server of PhotonDB
+    TestMail {
+        /// The recipient
+        #[arg(value_name = "ADDRESS")]
+        recipient: String,
+
+        #[command(flatten)]
+        mail: MailArguments,
+    },
 }
 
 /// Runs the command.
@@ -71,6 +81,7 @@ pub fn run(arguments: &AdminArguments) -> ExitCode {
     command_error::run(|| match &arguments.verb {
         AdminVerb::Compact => compact(arguments),
         AdminVerb::TestAlert(alerts) => test_alert(alerts, arguments),
+        AdminVerb::TestMail { recipient, mail } => test_mail(recipient, mail, arguments),
     })
 }
 
@@ -83,6 +94,19 @@ fn test_alert(alerts: &AlertArguments, arguments: &AdminArguments) -> Result<(),
         CommandError::Refused(format!("the webhook has not accepted the alert: {reason}"))
     })?;
     arguments.output.report("The webhook has accepted the alert.", &[("accepted", Datum::Bool(true))])
+}
+
+fn test_mail(recipient: &str, mail: &MailArguments, arguments: &AdminArguments) -> Result<(), CommandError> {
+    let is_dev_mode = false;
+    let mailer = mail.mailer(is_dev_mode).map_err(|error| CommandError::Usage(error.to_string()))?;
+    let missing =
+        || CommandError::Usage("name the mail server with --smtp-url or --smtp-url-file".to_owned());
+    let mailer = mailer.ok_or_else(missing)?;
+
+    let runtime = tokio::runtime::Runtime::new().map_err(CommandError::Thread)?;
+    let sent = runtime.block_on(mailer.send_test(recipient));
+    sent.map_err(|reason| CommandError::Refused(format!("the mail was not accepted: {reason}")))?;
+    arguments.output.report("The mail server has accepted the mail.", &[("accepted", Datum::Bool(true))])
 }
 
 fn compact(arguments: &AdminArguments) -> Result<(), CommandError> {

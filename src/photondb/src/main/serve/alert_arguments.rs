@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use clap::Args;
-use photondb_server::alerts::Webhook;
+use clap::{Args, ValueEnum};
+use photondb_server::alerts::{AlertFormat, Webhook};
 
 use crate::secret::{self, SecretError};
 use crate::serve::ServeError;
@@ -22,6 +22,18 @@ pub struct AlertArguments {
     /// Read that URL from a file, which keeps it out of the list of processes
     #[arg(long, value_name = "FILE", env = "PHOTONDB_ALERT_WEBHOOK_FILE")]
     alert_webhook_file: Option<PathBuf>,
+
+    /// The body that its receiver expects; for pagerduty, end the URL with ?routing_key=KEY
+    #[arg(long, value_name = "FORMAT", default_value = "json", env = "PHOTONDB_ALERT_FORMAT")]
+    alert_format: FormatName,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum FormatName {
+    Json,
+    Discord,
+    Pagerduty,
+    Alertmanager,
 }
 
 impl AlertArguments {
@@ -32,6 +44,20 @@ impl AlertArguments {
             (Some(url), None) => Some(url.clone()),
             (None, file) => secret::read(FLAG, None, file)?,
         };
-        url.map(|url| Webhook::new(url.trim()).map(Arc::new).ok_or(ServeError::WebhookUrl)).transpose()
+        let Some(url) = url.as_deref().map(str::trim) else { return Ok(None) };
+
+        let (url, format) = match self.alert_format {
+            FormatName::Json => (url, AlertFormat::Json),
+            FormatName::Discord => (url, AlertFormat::Discord),
+            FormatName::Alertmanager => (url, AlertFormat::Alertmanager),
+            // The key belongs in the body. As a part of the URL, it is kept secret in the same ways.
+            FormatName::Pagerduty => match url.split_once("?routing_key=") {
+                Some((url, key)) if !key.is_empty() && !key.contains('&') => {
+                    (url, AlertFormat::PagerDuty { routing_key: key.to_owned() })
+                }
+                _ => return Err(ServeError::RoutingKey),
+            },
+        };
+        Ok(Some(Arc::new(Webhook::new(url, format).ok_or(ServeError::WebhookUrl)?)))
     }
 }

@@ -114,6 +114,8 @@ pub enum ServeError {
     Password(#[source] Box<CommandError>),
     #[error("--alert-webhook needs a valid URL that begins with http:// or https://")]
     WebhookUrl,
+    #[error("--alert-format pagerduty needs a URL that ends with ?routing_key=KEY")]
+    RoutingKey,
     #[error(transparent)]
     Mailer(#[from] MailerError),
     #[error("--mail-from needs --smtp-url")]
