@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use photondb_backup::{BackupError, BackupMode, BackupSet, ContinuousOptions, EngineSource, Moment, take};
+use photondb_server::backups::TrialRunner;
 
 use crate::database::Database;
 
@@ -15,6 +16,14 @@ impl Database {
         photondb_server::backups::check_has_all_rows(self.core.engine.as_ref())?;
         let mut source = EngineSource::new(Arc::clone(&self.core.engine), Arc::clone(&self.core.clock));
         take(backups.as_ref(), &mut source, BackupMode::Automatic, &mut |_| true).map(drop)
+    }
+
+    /// Starts the trial restores of `photondb serve`, unless this is a follower. Not part of the stable interface.
+    #[doc(hidden)]
+    pub fn start_trial_restores(&self, runner: Arc<dyn TrialRunner>, interval_ms: u64) {
+        if let Some(backups) = &self.core.sources.backups {
+            backups.start_trials(runner, interval_ms);
+        }
     }
 
     /// Starts the continuous backup of `photondb serve`. Not part of the stable interface.

@@ -50,6 +50,7 @@ pub fn issues(sources: &Sources) -> Vec<Issue> {
     issues.extend(sources.cold.issues());
     issues.extend(sources.backups.as_ref().and_then(|backups| of_backups(&backups.last()?)));
     issues.extend(sources.backups.as_ref().and_then(|backups| backups.continuous()?.issue()));
+    issues.extend(sources.backups.as_ref().and_then(|backups| backups.trial_status()?.issue()));
     issues.extend(mail_issue(&sources.process));
     issues.extend(erasure_issue(&sources.process));
     issues.sort_by_key(|issue| !issue.is_critical);

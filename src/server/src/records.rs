@@ -1,4 +1,4 @@
-//! Small records that all servers of a cluster share: login sessions, audit events and delivered alerts.
+//! Small records that all servers of a cluster share: login sessions, audit events, delivered alerts, and notes on backups.
 //!
 //! They have a tree of their own, which is replicated like all others and which earlier versions ignore. A key is the
 //! byte of its kind, the time of its creation and an id. So the oldest records of a kind are first, and are removed
@@ -23,16 +23,22 @@ pub enum RecordKind {
     FailedLogin = 3,
     /// An issue whose beginning was posted to the webhook. Its time is always 0. Single servers have these, too.
     Alert = 4,
+    /// The result of the last trial restore. Its time is always 0.
+    Trial = 5,
+    /// A restore point, with its name as the id.
+    RestorePoint = 6,
 }
 
 impl RecordKind {
-    const ALL: [Self; 4] = [Self::Login, Self::AuditEvent, Self::FailedLogin, Self::Alert];
+    const ALL: [Self; 6] =
+        [Self::Login, Self::AuditEvent, Self::FailedLogin, Self::Alert, Self::Trial, Self::RestorePoint];
 
     /// Maximum number of records.
     pub const fn count_max(self) -> usize {
         match self {
             Self::Login | Self::Alert => 10_000,
-            Self::AuditEvent => 1000,
+            Self::Trial => 1,
+            Self::AuditEvent | Self::RestorePoint => 1000,
             Self::FailedLogin => 500,
         }
     }
@@ -96,7 +102,7 @@ impl RecordChange {
     }
 }
 
-/// Applies changes on the leader, and waits until they are durable. Calls must not overlap. Blocks.
+/// Applies changes on the leader, and waits until they are durable. Calls for one kind must not overlap. Blocks.
 pub fn store(engine: &dyn Engine, changes: &[RecordChange]) -> Result<(), StorageError> {
     let snapshot = engine.snapshot();
     let mut batch = Batch::new();

@@ -53,6 +53,15 @@ impl KeyRing {
         Ok(Self { keys: keys.into(), path: None })
     }
 
+    /// Writes the keys in the form of a key file, for a child process. The original may be a pipe, or may have changed.
+    pub fn export(&self, out: &mut dyn io::Write) -> io::Result<()> {
+        for key in self.keys.iter() {
+            key.as_bytes().iter().try_for_each(|byte| write!(out, "{byte:02x}"))?;
+            writeln!(out)?;
+        }
+        Ok(())
+    }
+
     /// Puts a random key before those of a file, atomically, or creates the file. Returns the number of its keys.
     pub fn add_key(path: &Path) -> io::Result<usize> {
         prepend_key(&resolved(path)?).map_err(|error| unusable(path, &error))

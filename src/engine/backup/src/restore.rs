@@ -148,6 +148,16 @@ pub fn restore(
     disk: &Arc<dyn Disk>,
     on_progress: &mut dyn FnMut(RestoreProgress) -> bool,
 ) -> Result<Restored, BackupError> {
+    restore_with_cache(plan, disk, CACHE_BYTES, on_progress)
+}
+
+/// The same with another limit for the memory of the trees, in bytes.
+pub fn restore_with_cache(
+    plan: &RestorePlan,
+    disk: &Arc<dyn Disk>,
+    cache_bytes_max: u64,
+    on_progress: &mut dyn FnMut(RestoreProgress) -> bool,
+) -> Result<Restored, BackupError> {
     let nothing = || BackupError::NotCovered("the plan has no files".to_owned());
     let (base, increments) = plan.files.split_first().ok_or_else(nothing)?;
     let restored = Restored::default();
@@ -155,7 +165,7 @@ pub fn restore(
         Restore { plan, on_progress, bytes_before: 0, items_unreported: 0, is_base_sealed: false, restored };
     restore.base(base, disk)?;
     if !increments.is_empty() {
-        restore.increments(increments, disk)?;
+        restore.increments(increments, disk, cache_bytes_max)?;
     }
     Ok(restore.restored)
 }
@@ -182,9 +192,14 @@ impl Restore<'_> {
         Ok(())
     }
 
-    fn increments(&mut self, increments: &[BackupFile], disk: &Arc<dyn Disk>) -> Result<(), BackupError> {
+    fn increments(
+        &mut self,
+        increments: &[BackupFile],
+        disk: &Arc<dyn Disk>,
+        cache_bytes_max: u64,
+    ) -> Result<(), BackupError> {
         let engine = DiskEngine::open(OpenOptions {
-            cache_bytes_max: CACHE_BYTES,
+            cache_bytes_max,
             log_keep_bytes: 0,
             scrub_bytes_per_second: 0,
             ..OpenOptions::new(Arc::clone(disk))

@@ -66,6 +66,11 @@ fn main() -> ExitCode {
     #[cfg(feature = "sql")]
     photondb_files::enable_parquet(photondb_parquet::open);
     let words: Vec<OsString> = std::env::args_os().collect();
+    if words.get(1).is_some_and(|word| word == backup::trial_process::ARGUMENT) {
+        #[cfg(feature = "sql")]
+        photondb_server::cold::install(std::sync::Arc::new(photondb_cold::ParquetStores::default()), None);
+        return backup::trial_process::run();
+    }
     photondb_server::ProcessFacts::publish_arguments(words.iter().map(|word| word.to_string_lossy().into()));
     let command = match config::prepare(CommandLine::command(), &words) {
         Ok(command) => command,

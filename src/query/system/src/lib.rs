@@ -143,7 +143,7 @@ pub const LISTED: [&str; 12] = [
 
 /// Tables that `tableList` does not return: one for debugging, and those that RethinkDB does not
 /// have.
-pub const UNLISTED: [&str; 13] = [
+pub const UNLISTED: [&str; 14] = [
     "_debug_scratch",
     "audit_log",
     "cold_status",
@@ -152,6 +152,7 @@ pub const UNLISTED: [&str; 13] = [
     "plugin_code",
     "plugins",
     "replication",
+    "restore_points",
     "secrets",
     "slow_queries",
     "stats_history",

@@ -7,11 +7,11 @@ use std::sync::mpsc::{self, Receiver, Sender};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
+use parking_lot::{Condvar, Mutex};
 use photondb_backup::{
     BackupError, ContinuousOptions, Coverage, Job, JobResult, LogShipper, Origin, Timeline,
 };
-use photondb_base::{Clock, Random, SystemRandom, TreeId};
+use photondb_base::{Clock, LogPosition, Random, SystemRandom, TreeId};
 use photondb_datum::Datum;
 use photondb_storage::{Batch, Engine, StorageError};
 
@@ -25,6 +25,8 @@ const JOB_PERIOD: Duration = Duration::from_secs(1);
 const OPEN_PAUSE: Duration = Duration::from_secs(2);
 /// How long a server that stops waits for its last increment.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a restore point waits for its increment.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 /// A lag that exceeds the interval by more than this is an issue.
 const DELAY_MS_MAX: u64 = 9000;
 /// The tree in which replication keeps the id of the cluster. Backups contain it.
@@ -62,12 +64,15 @@ pub(super) struct ContinuousBackup {
 
 struct Shared {
     status: Mutex<ContinuousStatus>,
+    reported: Condvar,
     is_stopping: AtomicBool,
 }
 
 enum Event {
     /// The error is the message of a panic.
     Finished(Result<JobResult, String>),
+    /// Someone waits for the next increment.
+    Flush,
     Stop,
 }
 
@@ -148,7 +153,11 @@ impl ContinuousBackup {
             error: None,
             rivals: BTreeSet::new(),
         };
-        let shared = Arc::new(Shared { status: Mutex::new(status), is_stopping: AtomicBool::new(false) });
+        let shared = Arc::new(Shared {
+            status: Mutex::new(status),
+            reported: Condvar::new(),
+            is_stopping: AtomicBool::new(false),
+        });
         let (sender, events) = mpsc::channel();
         let worker = Worker {
             engine: Arc::clone(&backups.engine),
@@ -177,6 +186,24 @@ impl ContinuousBackup {
             None => now_ms.saturating_sub(self.started_ms),
         };
         ContinuousStatus { lag_ms, ..status }
+    }
+
+    pub(super) fn flush(&self, position: LogPosition) -> Result<Timeline, String> {
+        let deadline = Instant::now() + FLUSH_TIMEOUT;
+        let mut status = self.shared.status.lock();
+        drop(self.events.send(Event::Flush));
+        loop {
+            if let (Some(timeline), Some(coverage)) = (status.timeline, status.coverage)
+                && coverage.local_position >= position
+            {
+                return Ok(timeline);
+            }
+            if self.shared.reported.wait_until(&mut status, deadline).timed_out() {
+                let reason =
+                    status.error.as_deref().unwrap_or("it waits for its destination, or for a full backup");
+                return Err(reason.trim_end_matches('.').to_owned());
+            }
+        }
     }
 
     /// Sends the last writes. A store that does not answer cannot keep the server from stopping.
@@ -215,6 +242,7 @@ impl Shared {
         status.coverage = shipper.coverage();
         status.rivals.clone_from(shipper.rivals());
         drop(status);
+        self.reported.notify_all();
         self.report_error(shipper.error().map(str::to_owned));
     }
 }
@@ -274,6 +302,7 @@ impl Worker {
                         has_job = false;
                     }
                 }
+                Ok(Event::Flush) => next_increment = Instant::now(),
                 Ok(Event::Stop) => break,
                 Err(_) => {}
             }

@@ -9,6 +9,7 @@ mod error;
 mod report;
 mod table;
 mod task;
+mod trials;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -17,21 +18,26 @@ use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 
 use parking_lot::Mutex;
-use photondb_backup::{BackupError, BackupProgress, BackupSet, EngineSource, Moment, Taken, take, time_name};
+use photondb_backup::{
+    BackupError, BackupProgress, BackupSet, EngineSource, Moment, Taken, Timeline, take, time_name,
+};
 use photondb_base::Clock;
 use photondb_catalog::{gather_partitions, may_have_partitions};
 use photondb_seal::KeyRing;
 use photondb_storage::{Engine, encryption_keys};
 
+pub use crate::system::restore_point_name;
 pub use continuous::{ContinuousStatus, back_up_continuously};
 pub use error::BackupsError;
 pub use photondb_backup::BackupMode;
 pub use report::{FileReport, SetReport, Verification};
 pub use table::{RestoredTable, TablePlace, TableRestore, TableRestorer};
 pub use task::{BackupCounts, Finished, LastBackup, Outcome, TaskKind, TaskReport};
+pub use trials::{TrialRunner, TrialStatus};
 
 use continuous::ContinuousBackup;
 use task::{Done, Task};
+use trials::Trials;
 
 /// Maximum length of a set's name in characters.
 const NAME_CHARACTERS_MAX: usize = 64;
@@ -46,6 +52,7 @@ pub struct Backups {
     state: Mutex<State>,
     restorer: OnceLock<Box<dyn TableRestorer>>,
     continuous: OnceLock<ContinuousBackup>,
+    trials: OnceLock<Trials>,
 }
 
 #[derive(Default)]
@@ -70,6 +77,7 @@ impl Backups {
             state: Mutex::default(),
             restorer: OnceLock::new(),
             continuous: OnceLock::new(),
+            trials: OnceLock::new(),
         };
         backups.state.lock().counts.last = backups.newest_backup();
         Arc::new(backups)
@@ -146,6 +154,12 @@ impl Backups {
         Some(self.continuous.get()?.status(self.engine.as_ref(), self.now_ms()))
     }
 
+    /// Sends all writes so far to the continuous backup, and returns the timeline that has them, if there is such a backup.
+    /// The error is the reason why they have not arrived. Blocks.
+    pub(crate) fn flush_continuous(&self) -> Result<Option<Timeline>, String> {
+        self.continuous.get().map(|continuous| continuous.flush(self.engine.applied())).transpose()
+    }
+
     /// Asks the running task to stop. Returns false if there is none.
     pub fn cancel(&self) -> bool {
         let state = self.state.lock();
@@ -154,6 +168,9 @@ impl Backups {
 
     /// Sends the last writes to the continuous backup, and ends it. Blocks for a few seconds at most.
     pub fn stop_continuous(&self) {
+        if let Some(trials) = self.trials.get() {
+            trials.stop();
+        }
         if let Some(continuous) = self.continuous.get() {
             continuous.stop();
         }
@@ -381,7 +398,7 @@ impl Backups {
         name
     }
 
-    fn now_ms(&self) -> u64 {
+    pub(crate) fn now_ms(&self) -> u64 {
         (self.clock.now_seconds() * 1000.0) as u64
     }
 }

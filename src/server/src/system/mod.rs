@@ -13,6 +13,7 @@ mod logs;
 mod permissions;
 mod plugins;
 mod replication;
+mod restore_points;
 mod secrets;
 mod server_config;
 mod server_status;
@@ -49,6 +50,7 @@ use crate::process::ProcessState;
 pub use audit_log::audit_records;
 use leader_rows::LeaderRows;
 pub use permissions::permissions_of;
+pub use restore_points::restore_point_name;
 
 /// Returns the free space of the disk, if it can be determined.
 pub type MeasureDisk = Box<dyn Fn() -> Option<DiskSpace> + Send + Sync>;
@@ -121,6 +123,7 @@ impl SystemCatalog {
             Box::new(plugins::PluginsTable(Arc::clone(&sources))),
             Box::new(groups::GroupsTable(Arc::clone(&sources))),
             Box::new(replication::ReplicationTable(Arc::clone(&sources))),
+            Box::new(restore_points::RestorePoints::new(Arc::clone(&sources))),
             Box::new(secrets::Secrets(Arc::clone(&sources))),
             Box::new(server_config::ServerConfig(Arc::clone(&sources))),
             Box::new(server_status::ServerStatus(Arc::clone(&sources))),

@@ -7,11 +7,12 @@ use clap::Args;
 use photondb_backup::{BackupError, BackupSet, BackupStore, DirectoryStore};
 use photondb_seal::KeyRing;
 use photondb_storage::check_key_file;
+use serde::{Deserialize, Serialize};
 
 use crate::command_error::CommandError;
 
 /// The credentials of an object store.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args, Deserialize, Serialize)]
 pub struct StoreArguments {
     /// Keys and endpoint of the object store with the backups, as a JSON object; or `instance` for those of this
     /// machine and its environment
@@ -53,18 +54,24 @@ impl StoreArguments {
         Ok(BackupSet::open(source)?)
     }
 
+    /// The same credentials without their file, which may be a pipe that can be read only once.
+    pub fn loaded(&self) -> Result<Self, CommandError> {
+        let (None, Some(path)) = (&self.backup_credentials, &self.backup_credentials_file) else {
+            return Ok(self.clone());
+        };
+
+        // The error leaves out the path, which may be misplaced credentials.
+        let text = std::fs::read_to_string(path).map_err(|error| {
+            CommandError::Usage(format!("cannot read the file of --backup-credentials-file: {error}"))
+        })?;
+        Ok(Self { backup_credentials: Some(text), backup_credentials_file: None })
+    }
+
     #[cfg(feature = "sql")]
     fn open_bucket(&self, url: &str) -> Result<Arc<dyn BackupStore>, CommandError> {
-        let credentials = match (&self.backup_credentials, &self.backup_credentials_file) {
-            (Some(text), _) => text.clone(),
-            // The error leaves out the path, which may be misplaced credentials.
-            (None, Some(path)) => std::fs::read_to_string(path).map_err(|error| {
-                CommandError::Usage(format!("cannot read the file of --backup-credentials-file: {error}"))
-            })?,
-            (None, None) => {
-                let text = "an object store needs --backup-credentials or --backup-credentials-file";
-                return Err(CommandError::Usage(text.to_owned()));
-            }
+        let Some(credentials) = self.loaded()?.backup_credentials else {
+            let text = "an object store needs --backup-credentials or --backup-credentials-file";
+            return Err(CommandError::Usage(text.to_owned()));
         };
         let bucket = photondb_cold::BackupBucket::new(url, credentials.trim());
         Ok(Arc::new(bucket.map_err(|error| CommandError::Usage(error.0))?))

@@ -64,11 +64,12 @@ pub fn run(directory: &Path, accepts_loss: bool) -> ExitCode {
         return ExitCode::FAILURE;
     }
     let is_member = MemberFiles::exist(directory);
-    let checked = check_meaning(directory).and_then(|(report, absent)| {
+    let cache_bytes = CacheSize::Automatic.bytes();
+    let checked = check_meaning(directory, cache_bytes).and_then(|(report, absent)| {
         // A member must not change its data alone.
         if accepts_loss && !is_member && report.tables.iter().any(|(_, table)| lacks_cold_files(table)) {
             give_up_cold_files(directory, &report)?;
-            return check_meaning(directory);
+            return check_meaning(directory, cache_bytes);
         }
         Ok((report, absent))
     });
@@ -159,7 +160,7 @@ fn lacks_cold_files(table: &TableReport) -> bool {
 
 /// Deletes the documents whose cold files are missing or damaged.
 fn give_up_cold_files(directory: &Path, report: &CheckReport) -> Result<(), MeaningError> {
-    let engine = open(Arc::new(RealDisk::open_existing(directory)?))?;
+    let engine = open(Arc::new(RealDisk::open_existing(directory)?), CacheSize::Automatic.bytes())?;
     let database = Database::open_on(engine, &DatabaseOptions::directory(directory))?;
     let cold = database.cold_tier();
     let state = database.state();
@@ -181,8 +182,7 @@ fn give_up_cold_files(directory: &Path, report: &CheckReport) -> Result<(), Mean
     Ok(database.close()?)
 }
 
-fn open(disk: Arc<dyn Disk>) -> Result<Arc<dyn Engine>, StorageError> {
-    let cache_bytes_max = CacheSize::Automatic.bytes();
+fn open(disk: Arc<dyn Disk>, cache_bytes_max: u64) -> Result<Arc<dyn Engine>, StorageError> {
     // Keep the whole log, because incremental backups may need it.
     let options = OpenOptions { cache_bytes_max, log_keep_bytes: u64::MAX, ..OpenOptions::new(disk) };
     Ok(Arc::new(DiskEngine::open(options)?))
@@ -192,8 +192,11 @@ fn open(disk: Arc<dyn Disk>) -> Result<Arc<dyn Engine>, StorageError> {
 pub type AbsentDocuments = Vec<(String, u64)>;
 
 /// Compares documents and indexes. Applies the log first, like the start of a server.
-pub fn check_meaning(directory: &Path) -> Result<(CheckReport, AbsentDocuments), MeaningError> {
-    let engine = open(RealDisk::open_to_check(directory)?)?;
+pub fn check_meaning(
+    directory: &Path,
+    cache_bytes: u64,
+) -> Result<(CheckReport, AbsentDocuments), MeaningError> {
+    let engine = open(RealDisk::open_to_check(directory)?, cache_bytes)?;
     photondb_server::cold::attach(engine.as_ref(), Some(directory))?;
     let plugins = open_plugins(Registry::default(), &engine)?;
     let evaluator: Arc<dyn Evaluator> =

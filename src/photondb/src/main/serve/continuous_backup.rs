@@ -1,10 +1,13 @@
 //! The flags for a continuous backup.
 
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
 
 use clap::Args;
+use photondb::Database;
 use photondb_backup::ContinuousOptions;
 
+use crate::admin::backup::trial_process::{TrialProcess, remove_folder};
 use crate::admin::backup_store::{StoreArguments, is_url};
 use crate::command_error::CommandError;
 
@@ -37,20 +40,71 @@ pub struct ContinuousBackupArguments {
     #[arg(long, value_name = "DAYS", env = "PHOTONDB_BACKUP_ENDED_RETENTION", value_parser = days)]
     backup_ended_retention: Option<f64>,
 
+    /// Days after which the server restores this backup into a temporary folder again, and checks it; never by default
+    #[arg(long, value_name = "DAYS", env = "PHOTONDB_BACKUP_VERIFY_AFTER", value_parser = days)]
+    backup_verify_after: Option<f64>,
+
+    /// Folder with room for that copy of the data; the data directory by default
+    #[arg(long, value_name = "DIR", env = "PHOTONDB_BACKUP_VERIFY_DIR")]
+    backup_verify_dir: Option<PathBuf>,
+
     #[command(flatten)]
     store: StoreArguments,
 }
 
+/// The continuous backup of a process, which opens its database again whenever its role in a cluster changes.
+pub struct ContinuousBackup {
+    options: ContinuousOptions,
+    destination: PathBuf,
+    store: StoreArguments,
+    trial_interval_ms: Option<u64>,
+    trial_parent: PathBuf,
+    trial_process: OnceLock<Arc<TrialProcess>>,
+}
+
+impl ContinuousBackup {
+    /// Starts the backup of a database, and its trial restores.
+    pub fn start(&self, database: &Database) {
+        database.back_up_continuously(&self.options);
+
+        let process = self.trial_process.get_or_init(|| {
+            // The servers of a cluster may share the parent.
+            let folder = self.trial_parent.join(format!("trial-restore-{}", database.state().server().id));
+            // The last process may have been killed during a trial, even if this one runs none.
+            remove_folder(&folder);
+            Arc::new(TrialProcess::new(self.destination.clone(), self.store.clone(), folder))
+        });
+        if let Some(interval_ms) = self.trial_interval_ms {
+            database.start_trial_restores(Arc::clone(process) as _, interval_ms);
+        }
+    }
+}
+
 impl ContinuousBackupArguments {
-    /// The options, if there is a destination.
-    pub fn options(&self) -> Result<Option<ContinuousOptions>, CommandError> {
-        let Some(destination) = &self.backup_to else { return Ok(None) };
-        Ok(Some(ContinuousOptions {
-            store: self.store.open(destination)?,
+    /// The backup of a data directory, if there is a destination.
+    pub fn backup(&self, data: &Path) -> Result<Option<ContinuousBackup>, CommandError> {
+        let Some(destination) = &self.backup_to else {
+            if self.backup_verify_after.is_some() {
+                tracing::warn!("--backup-verify-after has no effect without --backup-to");
+            }
+            return Ok(None);
+        };
+
+        let store = if is_url(destination) { self.store.loaded()? } else { self.store.clone() };
+        let options = ContinuousOptions {
+            store: store.open(destination)?,
             full_after_ms: (self.backup_full_after * DAY_MS) as u64,
             retention_ms: (self.backup_retention * DAY_MS) as u64,
             ended_retention_ms: self.backup_ended_retention.map(|days| (days * DAY_MS) as u64),
             interval_ms: self.backup_interval * 1000,
+        };
+        Ok(Some(ContinuousBackup {
+            options,
+            destination: destination.clone(),
+            store,
+            trial_interval_ms: self.backup_verify_after.map(|days| (days * DAY_MS) as u64),
+            trial_parent: self.backup_verify_dir.as_deref().unwrap_or(data).to_owned(),
+            trial_process: OnceLock::new(),
         }))
     }
 

@@ -29,7 +29,7 @@ use crate::serve::{Notices, ServeError, moved, print_password, protocol_argument
 /// The port for other servers, as in RethinkDB.
 pub const CLUSTER_PORT: u16 = 29015;
 /// The program file and the name of this process, on Linux.
-const RUNNING_PROGRAM: &str = "/proc/self/exe";
+pub const RUNNING_PROGRAM: &str = "/proc/self/exe";
 const PROCESS_NAME: &str = "/proc/self/comm";
 
 /// The options for the cluster, if the server belongs or will belong to one.

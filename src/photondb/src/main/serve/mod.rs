@@ -32,7 +32,6 @@ use photondb::{
     Database, DatabaseOptions, HttpOptions, LogBook, MemberError, OpenError, ProtocolPort, QueryMemory,
     RpcOptions, Server, ServerError, ServerOptions,
 };
-use photondb_backup::ContinuousOptions;
 use photondb_base::limits::THREAD_STACK_BYTES;
 use photondb_catalog::{CatalogError, NameKind, check_name};
 use photondb_discovery::DiscoveryError;
@@ -49,6 +48,7 @@ use crate::printable::printable;
 use crate::secret::SecretError;
 use crate::serve::access_arguments::allows_this_machine;
 use crate::serve::certificate_files::CertificateFiles;
+use crate::serve::continuous_backup::ContinuousBackup;
 use crate::serve::service_manager::{READY, STOPPING};
 use crate::serve::tls_arguments::{ClusterTlsError, IncompleteTls};
 use crate::version;
@@ -166,7 +166,7 @@ fn hint(error: &ServeError) -> Option<&'static str> {
 fn configure(
     database: &Database,
     arguments: &ServeArguments,
-    backup: Option<&ContinuousOptions>,
+    backup: Option<&ContinuousBackup>,
     webhook: Option<&Arc<Webhook>>,
     mailer: Option<&Arc<Mailer>>,
 ) {
@@ -181,8 +181,8 @@ fn configure(
         let expiry = Box::new(move || photondb_tls::expiry_seconds(&path));
         database.process().certificates.write().insert("cluster", expiry);
     }
-    if let Some(options) = backup {
-        database.back_up_continuously(options);
+    if let Some(backup) = backup {
+        backup.start(database);
     }
     database.set_http_term_public_only(arguments.http_term_public_only);
     database.set_access(arguments.access.options());
@@ -211,8 +211,10 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
     let rpc = rpc_options(arguments, &server_options)?;
     let ports = arguments.protocols.ports(&server_options, arguments.port_offset)?;
     check_before_the_disk_is_touched(arguments, &server_options)?;
-    let backup =
-        arguments.continuous_backup.options().map_err(|error| ServeError::BackupStore(error.into()))?;
+    let backup = arguments
+        .continuous_backup
+        .backup(&arguments.directory)
+        .map_err(|error| ServeError::BackupStore(error.into()))?;
     let webhook = arguments.alerts.webhook()?;
     let mailer = arguments.mail.mailer(arguments.dev_mode)?;
     let notices = Notices::new(Arc::clone(&logs));

@@ -16,7 +16,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use photondb_server::backups::{
     BackupMode, Backups, BackupsError, ContinuousStatus, FileReport, Finished, SetReport, TablePlace,
-    TableRestore, TaskKind, TaskReport,
+    TableRestore, TaskKind, TaskReport, TrialStatus,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -108,9 +108,14 @@ async fn list(State(shared): State<Arc<Shared>>, AdminBackups(backups): AdminBac
         "running": running.as_ref().map(task_json),
         "last": last.as_ref().map(finished_json),
         "continuous": backups.continuous().as_ref().map(continuous_json),
+        "trial": backups.trial_status().as_ref().map(trial_json),
         "sets": sets.iter().map(set_json).collect::<Vec<_>>(),
     });
     Ok(Json(answer).into_response())
+}
+
+fn trial_json(status: &TrialStatus) -> Value {
+    json!({"proven_ms": status.proven_ms, "error": status.error, "is_overdue": status.is_overdue})
 }
 
 fn continuous_json(status: &ContinuousStatus) -> Value {

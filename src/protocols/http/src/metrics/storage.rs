@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use photondb_datum::Datum;
 use photondb_server::EngineStatistics;
+use photondb_server::backups::TrialStatus;
 use photondb_server::cold::ColdStatistics;
 use photondb_server::database::OpenDatabase;
 use photondb_server::issues;
@@ -116,6 +117,9 @@ pub(super) fn backups(database: &OpenDatabase, families: &mut Families) {
             f64::from(u8::from(status.error.is_some())),
         );
     }
+    if let Some(status) = backups.and_then(|backups| backups.trial_status()) {
+        trials(&status, families);
+    }
     let last = counts.last;
     let at_ms = last.map(|last| last.at_ms).max(*database.sources.process.backup_sent_at_ms.lock());
     let gauges = [
@@ -136,6 +140,15 @@ pub(super) fn backups(database: &OpenDatabase, families: &mut Families) {
             families.gauge(name, help, &[], value);
         }
     }
+}
+
+fn trials(status: &TrialStatus, families: &mut Families) {
+    families.gauge(
+        "photondb_continuous_backup_verified_timestamp_seconds",
+        "When the continuous backup was last restored and checked, in seconds since 1970; 0 if it never was.",
+        &[],
+        status.proven_ms.unwrap_or(0) as f64 / 1000.0,
+    );
 }
 
 /// Adds the number of issues, and the free disk space.

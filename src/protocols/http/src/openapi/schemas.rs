@@ -218,6 +218,14 @@ fn backups() -> Value {
         ],
         &["kind", "set", "started_ms", "ended_ms", "bytes", "outcome", "message", "problems"],
     );
+    let trial = object(
+        &[
+            ("proven_ms", or_null(number())),
+            ("error", or_null(string())),
+            ("is_overdue", json!({ "type": "boolean" })),
+        ],
+        &["proven_ms", "error", "is_overdue"],
+    );
     let continuous = object(
         &[
             ("destination", string()),
@@ -234,6 +242,7 @@ fn backups() -> Value {
         &[
             ("directory", string()),
             ("continuous", or_null(continuous)),
+            ("trial", or_null(trial)),
             ("running", or_null(backup_task())),
             ("last", or_null(finished)),
             ("sets", list(backup_set())),

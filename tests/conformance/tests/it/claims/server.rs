@@ -54,7 +54,15 @@ fn system_tables_can_be_read_and_watched() {
     let listed = fixture.value("r.db('rethinkdb').tableList()");
     let listed: Vec<&str> =
         listed.as_array().expect("a list").iter().filter_map(|name| name.as_str()).collect();
-    let unlisted = ["slow_queries", "stats_history", "audit_log", "connections", "sync_clients", "groups"];
+    let unlisted = [
+        "slow_queries",
+        "stats_history",
+        "audit_log",
+        "connections",
+        "sync_clients",
+        "groups",
+        "restore_points",
+    ];
     assert!(listed.len() == 12 && unlisted.iter().all(|name| !listed.contains(name)), "{listed:?}");
     for name in listed.iter().chain(&unlisted) {
         assert!(fixture.value(&system(name)).is_array(), "{name}");

@@ -1,7 +1,10 @@
 //! Servers with a continuous backup that are killed under writes, and lose their directories.
 
 mod completeness;
+mod modes;
+mod points;
 mod stores;
+mod trials;
 
 use std::collections::BTreeSet;
 use std::io::{Read, Write};

@@ -211,11 +211,15 @@ fn restart_and_back_up(folder: &Path, flags: &[String]) {
 
     server.stop("TERM").unwrap();
     let destination = format!("--backup-to={}", folder.join("continuous").display());
-    let server = start_with(&folder.join("data"), &[flags, &[destination]].concat());
+    let server = start_with(
+        &folder.join("data"),
+        &[flags, &[destination, "--backup-verify-after=1".to_owned()]].concat(),
+    );
     check(&server, "with a continuous backup");
     let is_complete = |metrics: &str| {
         metrics.contains("\nphotondb_continuous_backup_lag_seconds 0\n")
             && !metrics.contains("\nphotondb_continuous_backup_timestamp_seconds 0\n")
+            && !metrics.contains("\nphotondb_continuous_backup_verified_timestamp_seconds 0\n")
     };
     assert!(is_complete(&wait_for(|| ask(&server, "http", "GET /_metrics") + "\n", is_complete)));
     restore_directory(folder, &with_flags("continuous --data-dir latest"));

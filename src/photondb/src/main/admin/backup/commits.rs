@@ -8,6 +8,7 @@ use clap::Args;
 use photondb_backup::{BackupError, BackupFile, BackupItem, BackupSet, Stretch, Timeline, time_text};
 use photondb_catalog::{METADATA_TREE, table_names};
 use photondb_datum::Datum;
+use photondb_server::backups::restore_point_name;
 use photondb_storage::{Batch, Engine, MemoryEngine, Operation, TreeId};
 
 use crate::admin::backup_store::StoreArguments;
@@ -16,7 +17,7 @@ use crate::command_error::CommandError;
 use crate::output::{OutputArguments, RowWriter, number};
 use crate::transfer::table_choice::{DatabaseOption, TableArgument};
 
-const COLUMNS: [&str; 6] = ["position", "time", "table", "action", "written", "deleted"];
+const COLUMNS: [&str; 7] = ["position", "time", "table", "action", "written", "deleted", "point"];
 
 /// Arguments of `photondb backup log`.
 #[derive(Debug, Args)]
@@ -30,6 +31,10 @@ pub struct LogArguments {
 
     #[command(flatten)]
     db: DatabaseOption,
+
+    /// Only the restore points
+    #[arg(long, conflicts_with = "table")]
+    points: bool,
 
     /// Only the commits from this time on
     #[arg(long, value_name = "TIME", value_parser = parse_time_ms)]
@@ -45,6 +50,13 @@ pub struct LogArguments {
 
     #[command(flatten)]
     store: StoreArguments,
+}
+
+/// What a commit did.
+struct Commit {
+    /// By the names of their tables.
+    changes: BTreeMap<String, Change>,
+    points: Vec<String>,
 }
 
 /// What a commit did to one table.
@@ -107,13 +119,19 @@ pub fn print(arguments: &LogArguments, output: OutputArguments) -> Result<(), Co
                 applied = position.0;
 
                 let invalid = || CommandError::Refused(format!("{} has an invalid record", file.name()));
-                let mut changes = tables.apply(Batch::unseal(&record).ok_or_else(invalid)?)?;
-                changes.retain(|table, _| wanted.as_ref().is_none_or(|wanted| wanted == table));
+                let Commit { mut changes, points } =
+                    tables.apply(Batch::unseal(&record).ok_or_else(invalid)?)?;
+                changes.retain(|table, _| {
+                    !arguments.points && wanted.as_ref().is_none_or(|wanted| wanted == table)
+                });
                 if last_position < Some(applied) && time_ms.is_none_or(|time_ms| times_ms.contains(&time_ms))
                 {
                     changes
                         .iter()
                         .try_for_each(|(table, change)| writer.push(change.row(applied, time_ms, table)))?;
+                    for name in &points {
+                        writer.push(point_row(applied, time_ms, name))?;
+                    }
                 }
             }
         }
@@ -133,6 +151,15 @@ fn stretches_from(set: &BackupSet, from_ms: u64) -> Result<Vec<Stretch>, BackupE
     stretches.sort_by_key(Stretch::positions);
     let first = stretches.iter().rposition(|stretch| stretch.times_ms().0 < from_ms);
     Ok(stretches.split_off(first.unwrap_or(0)))
+}
+
+fn point_row(position: u64, time_ms: Option<u64>, name: &str) -> Datum {
+    Datum::object([
+        ("position", number(position)),
+        ("time", time_ms.map_or(Datum::Null, |time_ms| Datum::string(time_text(time_ms)))),
+        ("action", Datum::from("mark")),
+        ("point", Datum::from(name)),
+    ])
 }
 
 impl Change {
@@ -169,11 +196,12 @@ impl Tables {
         Ok(tables)
     }
 
-    /// Returns the changes of a commit by the names of their tables.
-    fn apply(&mut self, commit: Batch) -> Result<BTreeMap<String, Change>, BackupError> {
+    fn apply(&mut self, commit: Batch) -> Result<Commit, BackupError> {
         let mut metadata = Batch::new();
         let mut trees = BTreeMap::<TreeId, Change>::new();
+        let mut points = Vec::new();
         for operation in commit.into_operations() {
+            points.extend(restore_point_name(&operation).map(str::to_owned));
             match operation {
                 Operation::Put { tree: METADATA_TREE, key, value } => metadata.put(METADATA_TREE, key, value),
                 Operation::Delete { tree: METADATA_TREE, key } => metadata.delete(METADATA_TREE, key),
@@ -190,7 +218,7 @@ impl Tables {
         for (name, action) in actions {
             changes.entry(name).or_default().action = action;
         }
-        Ok(changes)
+        Ok(Commit { changes, points })
     }
 
     /// Changes the metadata. Returns the names that have got or lost a tree.

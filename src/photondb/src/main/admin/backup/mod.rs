@@ -1,9 +1,11 @@
 //! `photondb backup`: full and incremental backups of a server into a directory.
 
 mod commits;
+pub mod points;
 mod remote;
 mod report;
 mod trial;
+pub mod trial_process;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -39,6 +41,8 @@ Examples:
   photondb backup list /backups
   photondb backup log /backups --table shop.orders --from 2026-01-31T11:00:00Z
       Print when the table was changed, and how many documents were written and deleted.
+  photondb backup mark before-migration
+      Make a restore point.
   photondb backup verify /backups
       Read every byte, and report damaged files and what can be restored without them. Then restore
       each full backup into a temporary folder, and compare its documents and indexes.
@@ -104,6 +108,11 @@ enum BackupVerb {
     },
     /// Print the commits in the backups with their times and tables, to find the position before an accident
     Log(LogArguments),
+    /// Give the present state of a server a name, for `photondb restore --to-point`
+    Mark {
+        /// The name of the restore point
+        name: String,
+    },
     /// Read every byte of the backups of a directory, and check the documents and indexes in them
     Verify {
         /// The directory, tar file or object store with the backups
@@ -127,6 +136,7 @@ pub fn run(arguments: &BackupArguments) -> ExitCode {
             report::verify(&store.open_set(directory)?, trial, arguments.tool.quiet, arguments.tool.output)
         }
         Some(BackupVerb::Log(log)) => commits::print(log, arguments.tool.output),
+        Some(BackupVerb::Mark { name }) => points::mark(name, &arguments.tool),
         None => back_up(arguments),
     })
 }

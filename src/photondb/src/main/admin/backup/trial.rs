@@ -4,10 +4,13 @@ use std::fs::Permissions;
 use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use clap::Args;
-use photondb_backup::{BackupError, Moment, RestorePlan, Stretch, restore_directory};
+use photondb::CacheSize;
+use photondb_backup::{BackupError, Moment, RestorePlan, Stretch, restore_with_cache};
 use photondb_catalog::CheckReport;
+use photondb_storage::{Disk, RealDisk};
 use photondb_table::TableProblem;
 
 use super::{BAR_PARTS, described_stretches};
@@ -108,9 +111,11 @@ impl TrialError {
 
 /// What the check of a restored directory has found.
 #[derive(Default)]
-struct Trial {
-    documents: u64,
-    problems: u64,
+pub(super) struct Trial {
+    /// The last position of the log in it.
+    pub position: u64,
+    pub documents: u64,
+    pub problems: u64,
 }
 
 impl Trial {
@@ -121,21 +126,37 @@ impl Trial {
             .tempdir_in(parent)?;
 
         let plan = RestorePlan { files: stretch.files.clone(), moment: Moment::Latest };
-        let progress = Progress::start(BAR_PARTS, is_quiet);
+        Ok(Self::restore(
+            &plan,
+            folder.path(),
+            CacheSize::Automatic.bytes(),
+            Progress::start(BAR_PARTS, is_quiet),
+        )?)
+    }
+
+    /// Restores into an empty folder, with the keys of this process, and prints the problems of the result.
+    pub fn restore(
+        plan: &RestorePlan,
+        folder: &Path,
+        cache_bytes: u64,
+        progress: Progress,
+    ) -> Result<Self, BackupError> {
+        let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(folder)?);
         progress.set_message("trial restore");
-        let restored = restore_directory(&plan, folder.path(), &mut |now| {
+        let restored = restore_with_cache(plan, &disk, cache_bytes, &mut |now| {
             progress.set_share(now.bytes as f64 / now.bytes_total.max(1) as f64);
             true
         });
         progress.finish();
-        restored?;
+        disk.close();
+        let position = restored?.position.0;
 
-        Ok(Self::of(folder.path()))
+        Ok(Self { position, ..Self::of(folder, cache_bytes) })
     }
 
-    fn of(directory: &Path) -> Self {
+    fn of(directory: &Path, cache_bytes: u64) -> Self {
         let mut trial = Self::default();
-        match check_meaning(directory) {
+        match check_meaning(directory, cache_bytes) {
             Ok((report, absent)) => {
                 trial.add_report(&report);
                 for (name, count) in absent {

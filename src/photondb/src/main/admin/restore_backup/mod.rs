@@ -13,7 +13,7 @@ use photondb_backup::{
 use photondb_datum::Datum;
 
 use self::web_directory::{WebDirectory, url};
-use crate::admin::backup::{described_stretches, megabytes};
+use crate::admin::backup::{described_stretches, megabytes, points};
 use crate::admin::backup_store::{StoreArguments, is_url};
 use crate::admin::moment::parse_time_ms;
 use crate::command_error::CommandError;
@@ -34,6 +34,10 @@ pub struct RestoreBackupArguments {
     #[arg(long, value_name = "NUM")]
     to_position: Option<u64>,
 
+    /// Restore the state that `photondb backup mark` has given this name
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["to", "to_position"])]
+    to_point: Option<String>,
+
     /// Use only this timeline of a continuous backup; `photondb backup list` shows them
     #[arg(long, value_name = "ID")]
     timeline: Option<Timeline>,
@@ -44,7 +48,8 @@ pub struct RestoreBackupArguments {
 
 /// Whether the arguments refer to backups rather than an archive.
 pub fn applies(path: &Path, arguments: &RestoreBackupArguments) -> bool {
-    let has_moment = arguments.to.is_some() || arguments.to_position.is_some();
+    let has_moment =
+        arguments.to.is_some() || arguments.to_position.is_some() || arguments.to_point.is_some();
     has_moment || arguments.timeline.is_some() || is_url(path) || path.is_dir() || BackupSet::is_set(path)
 }
 
@@ -60,12 +65,16 @@ pub fn restore(
         let text = "backups are restored into a new data directory: set it with --data-dir DIR; exports and extracted dumps are imported with `photondb import -d`";
         return Err(CommandError::Usage(text.to_owned()));
     };
-    let moment = match (arguments.to, arguments.to_position) {
+    let mut moment = match (arguments.to, arguments.to_position) {
         (Some(time_ms), _) => Moment::Time(time_ms),
         (None, Some(position)) => Moment::Position(position),
         (None, None) => Moment::Latest,
     };
     let mut set = open_set(directory, moment, arguments, session)?;
+    if let Some(name) = &arguments.to_point {
+        moment = Moment::Position(points::position_of(&set, name)?);
+    }
+
     let bytes = set.plan(moment)?.files.iter().map(|file| file.bytes).sum();
     let progress = Progress::start(bytes, is_quiet);
     let mut bytes_before = 0;
@@ -113,17 +122,22 @@ fn open_set(
     arguments: &RestoreBackupArguments,
     session: &SessionArguments,
 ) -> Result<BackupSet, CommandError> {
+    let selected = |mut set: BackupSet| {
+        if arguments.timeline.is_some() {
+            set.select_timeline(arguments.timeline);
+        }
+        set
+    };
     let remote: Arc<dyn RemoteDirectory> = match url(source) {
         Some(url) => Arc::new(WebDirectory::new(url, session)?),
         None if is_url(source) => arguments.store.open(source)? as _,
-        None => {
-            let mut set = BackupSet::open(source)?;
-            if arguments.timeline.is_some() {
-                set.select_timeline(arguments.timeline);
-            }
-            return Ok(set);
-        }
+        None => return Ok(selected(BackupSet::open(source)?)),
     };
+
+    // A restore point can be in any file.
+    if arguments.to_point.is_some() {
+        return Ok(selected(BackupSet::open_remote(&remote)?));
+    }
     Ok(BackupSet::open_remote_for(&remote, moment, arguments.timeline)?)
 }
 
