@@ -117,6 +117,14 @@ backup:
     fullAfterDays: 1
     # Every moment of so many days can be restored. Older files are removed.
     retentionDays: 7
+    # Timelines that have ended, as with a recovery, are removed after so many days. 0 keeps them.
+    endedRetentionDays: 0
+    # The time between two uploads, up to 240.
+    intervalSeconds: 1
+    # The leader restores and checks the backup after so many days; 1 is recommended, and 0 means never.
+    verifyAfterDays: 0
+    # The folder with room for that copy of the data. By default it is on the server's volume; /tmp is on its node.
+    verifyDirectory: ""
 
 restore:
   # A new release begins with the backups in this volume claim, or in this bucket (or BUCKET/FOLDER).
@@ -189,6 +197,8 @@ grafanaDashboards:
 alertWebhook:
   # A secret with a URL in the key `url`, to which the servers post their issues.
   existingSecret: ""
+  # json, discord, pagerduty or alertmanager.
+  format: json
 
 mail:
   # A secret with the URL of a mail server in the key `url`, for the mails of accounts.

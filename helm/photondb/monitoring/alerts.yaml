@@ -99,6 +99,15 @@ groups:
           summary: "A backup of {{ $labels.instance }} fails or is behind ({{ $labels.type }})."
           runbook_url: file:///usr/share/doc/photondb/guide/runbook.md#a-backup-is-old-or-failing
 
+      - alert: PhotonDBBackupUnproven
+        expr: >-
+          max by (namespace, job, type) (photondb_current_issues{job!="", type=~"trial_restore_failed|trial_restore_overdue"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The trial restore of {{ $labels.job }} has failed or is overdue ({{ $labels.type }})."
+          runbook_url: file:///usr/share/doc/photondb/guide/runbook.md#a-trial-restore-fails
+
       - alert: PhotonDBCertificateExpiring
         expr: >-
           min without (door) (photondb_certificate_expiry_timestamp_seconds{job!=""}) - time() < 14 * 86400

@@ -217,6 +217,18 @@ app.kubernetes.io/component: restore
 {{- $s3 := .Values.s3 -}}
 - {name: PHOTONDB_BACKUP_FULL_AFTER, value: "{{ $backup.fullAfterDays | default 1 }}"}
 - {name: PHOTONDB_BACKUP_RETENTION, value: "{{ $backup.retentionDays | default 7 }}"}
+{{- with $backup.endedRetentionDays }}
+- {name: PHOTONDB_BACKUP_ENDED_RETENTION, value: {{ quote . }}}
+{{- end }}
+{{- with $backup.intervalSeconds }}
+- {name: PHOTONDB_BACKUP_INTERVAL, value: {{ quote . }}}
+{{- end }}
+{{- with $backup.verifyAfterDays }}
+- {name: PHOTONDB_BACKUP_VERIFY_AFTER, value: {{ quote . }}}
+{{- end }}
+{{- with $backup.verifyDirectory }}
+- {name: PHOTONDB_BACKUP_VERIFY_DIR, value: {{ quote . }}}
+{{- end }}
 {{- if $backup.existingClaim }}
 - {name: PHOTONDB_BACKUP_TO, value: /backups}
 {{- else }}

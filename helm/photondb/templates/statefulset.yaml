@@ -142,6 +142,7 @@ spec:
             {{- with (.Values.alertWebhook).existingSecret }}
             - name: PHOTONDB_ALERT_WEBHOOK
               valueFrom: {secretKeyRef: {name: {{ quote . }}, key: url}}
+            - {name: PHOTONDB_ALERT_FORMAT, value: {{ $.Values.alertWebhook.format | default "json" }}}
             {{- end }}
             {{- with (.Values.mail).existingSecret }}
             - name: PHOTONDB_SMTP_URL

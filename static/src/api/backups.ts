@@ -68,6 +68,8 @@ export interface Backups {
   directory: string;
   /** Earlier versions do not report it. */
   continuous?: ContinuousBackup | null;
+  /** The trial restores of `--backup-verify-after`. */
+  trial?: { proven_ms: number | null; error: string | null; is_overdue: boolean } | null;
   running: BackupTask | null;
   last: BackupOutcome | null;
   sets: BackupSet[];

@@ -49,7 +49,7 @@ export interface Reading {
 export const DETECTED: Reading = { options: {}, types: new Map() };
 
 /** Options that change the names of the columns, so that chosen types would not fit. */
-const RENAMING = new Set(["format", "sheet", "encoding", "delimiter", "header_line", "no_header", "custom_header"]);
+const RENAMING = new Set(["format", "sheet", "encoding", "delimiter", "no_quotes", "header_line", "no_header", "custom_header"]);
 
 /** Sets an option. An empty value returns it to detection. */
 export function withOption(reading: Reading, parameter: string, value: string): Reading {

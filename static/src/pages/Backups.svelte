@@ -119,6 +119,7 @@
   {:else}
     {#if now?.continuous}
       {@const continuous = now.continuous}
+      {@const trial = now.trial}
       <section class="card last" aria-label="Continuous backup">
         <header>
           <h2>Continuous backup</h2>
@@ -126,6 +127,10 @@
             <span class="tag bad">failing</span>
           {:else if continuous.is_behind}
             <span class="tag bad">behind</span>
+          {:else if trial?.error}
+            <span class="tag bad">trial failed</span>
+          {:else if trial?.is_overdue}
+            <span class="tag bad">trial overdue</span>
           {:else if continuous.last_ms === null}
             <span class="tag">starting</span>
           {:else}
@@ -136,9 +141,15 @@
           <dl class="figures">
             <div><dt>Lag</dt><dd>{continuous.lag_ms < PERIOD_MS ? "below 1 s" : formatSeconds(continuous.lag_ms / 1000)}</dd></div>
             <div><dt>Up to</dt><dd>{continuous.last_ms === null ? "nothing yet" : moment(continuous.last_ms)}</dd></div>
+            {#if trial}<div><dt>Last proven restore</dt><dd>{trial.proven_ms === null ? "none yet" : moment(trial.proven_ms)}</dd></div>{/if}
             {#if continuous.timeline}<div><dt>Timeline</dt><dd><code>{continuous.timeline}</code></dd></div>{/if}
           </dl>
           {#if continuous.error}<p class="notice reason">The last attempt failed: {continuous.error}</p>{/if}
+          {#if trial?.error}
+            <p class="notice reason">The last trial restore failed: {trial.error}</p>
+          {:else if !trial}
+            <p class="soft">The server does not try to restore this backup. With <code>--backup-verify-after 1</code>, it does so every day.</p>
+          {/if}
         </div>
         {@render restoreCommand(continuous.destination)}
       </section>

@@ -319,7 +319,7 @@ fn continuous_backup() {
     // The page first shows a failure, because a file is in the way.
     let destination = folder.path().join("store");
     std::fs::write(&destination, "").expect("it is written");
-    let arguments = ["--backup-to", destination.to_str().expect("a path")];
+    let arguments = ["--backup-to", destination.to_str().expect("a path"), "--backup-verify-after=1"];
     run_with_server(
         "continuous-backup.spec.ts",
         &arguments,

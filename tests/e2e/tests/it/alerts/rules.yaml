@@ -92,6 +92,8 @@ tests:
       - {series: 'photondb_current_issues{job="4", type="failed_checkpoint", critical="false"}', values: 0 1+0x9}
       - {series: 'photondb_current_issues{job="5", type="damaged_backup", critical="false"}', values: 0 1+0x9}
       - {series: 'photondb_current_issues{job="6", type="foreign_cluster", critical="true"}', values: 0 1+0x9}
+      - {series: 'photondb_current_issues{job="failed", type="trial_restore_failed", critical="false"}', values: 0 1+0x9}
+      - {series: 'photondb_current_issues{job="overdue", type="trial_restore_overdue", critical="false"}', values: 0 1+0x9}
       - {series: 'photondb_current_issues{job="7", type="empty_rollup", critical="false"}', values: 0 1+0x9}
     promql_expr_test:
       - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
@@ -106,6 +108,8 @@ tests:
           - {labels: '{alertname="PhotonDBStorageFailing", job="3"}', value: 1}
           - {labels: '{alertname="PhotonDBStorageFailing", job="4"}', value: 1}
           - {labels: '{alertname="PhotonDBBackupFailing", job="5"}', value: 1}
+          - {labels: '{alertname="PhotonDBBackupUnproven", job="failed"}', value: 1}
+          - {labels: '{alertname="PhotonDBBackupUnproven", job="overdue"}', value: 1}
           - {labels: '{alertname="PhotonDBCriticalIssue", job="6"}', value: 1}
 
   - name: backups and certificates

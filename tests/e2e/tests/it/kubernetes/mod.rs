@@ -263,6 +263,14 @@ fn continuous_backup_goes_to_a_bucket_or_a_claim() {
             "bucket=files,restore.bucket=files,restore.timeline=00000007000000ab",
             ["_TO, value", " --timeline=00000007000000ab\n"],
         ),
+        (
+            "bucket=files,backup.continuous.intervalSeconds=60,backup.continuous.endedRetentionDays=9",
+            ["_INTERVAL, value: \"60\"", "_ENDED_RETENTION, value: \"9\""],
+        ),
+        (
+            "bucket=files,backup.continuous.verifyAfterDays=2,backup.continuous.verifyDirectory=/tmp",
+            ["_VERIFY_AFTER, value: \"2\"", "_VERIFY_DIR, value: \"/tmp\""],
+        ),
         ("existingClaim=shared", ["_TO, value: /backups", "claimName: \"shared\""]),
     ] {
         let manifest = text(render(&[&format!("backup.continuous.{settings}")]));
