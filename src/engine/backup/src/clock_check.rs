@@ -1,7 +1,8 @@
 //! Refusing to restore a time around which the server's clock was wrong.
 //!
 //! A restore ends before the first record with a later time. If the clock has gone back behind that record afterwards, either
-//! the record or its successors have wrong times, and the files cannot tell which.
+//! the record or its successors have wrong times, and the files cannot tell which. The same holds if it had gone back
+//! shortly before: then the restored records may be later than they say.
 
 use photondb_base::LogPosition;
 
@@ -9,6 +10,10 @@ use crate::error::BackupError;
 use crate::file::BackupFile;
 use crate::reader::BackupItem;
 use crate::time_text::time_text;
+
+/// The time of a file and those of the records around its end are read from the clock at different moments. A smaller
+/// difference between them is not taken for a step of the clock.
+const FILE_TIME_TOLERANCE_MS: u64 = 10_000;
 
 /// The first record that a restore leaves out.
 #[derive(Clone, Copy)]
@@ -38,7 +43,14 @@ pub(crate) fn check_clock(
         }
     }
 
-    let Some(other_end) = check.other_end else { return Ok(()) };
+    // If nothing was written after the step, only the time of a file shows it.
+    let shows_step = |file: &&BackupFile| {
+        file.header.end.position >= boundary.position
+            && file.header.time_ms.saturating_add(FILE_TIME_TOLERANCE_MS) < boundary.time_ms
+    };
+    let end_before_step = increments.iter().find(shows_step).map(|file| file.header.end.position.0);
+
+    let Some(other_end) = check.other_end.or(end_before_step) else { return Ok(()) };
     Err(BackupError::NotCovered(format!(
         "the server's clock was set back, so the state at {} is not certain. Use --to-position {other_end} if the clock \
          was ahead when it showed {}, or --to-position {} if it was right then",
@@ -73,5 +85,49 @@ impl ClockCheck {
             }
         }
         Ok(())
+    }
+}
+
+/// How far the clock has gone back among the restored records, since the latest time that they have.
+pub(crate) struct Setback {
+    latest_ms: u64,
+    latest_position: LogPosition,
+    step_ms: u64,
+    last_ms: u64,
+}
+
+impl Setback {
+    pub(crate) fn after(base: &BackupFile) -> Self {
+        Self::none(base.header.end.position, base.header.time_ms.saturating_sub(FILE_TIME_TOLERANCE_MS))
+    }
+
+    fn none(position: LogPosition, time_ms: u64) -> Self {
+        Self { latest_ms: time_ms, latest_position: position, step_ms: 0, last_ms: time_ms }
+    }
+
+    pub(crate) fn note(&mut self, position: LogPosition, time_ms: u64) {
+        if time_ms >= self.latest_ms {
+            *self = Self::none(position, time_ms);
+        } else {
+            self.step_ms = self.step_ms.max(self.latest_ms - time_ms);
+            self.last_ms = time_ms;
+        }
+    }
+
+    /// Fails if the last restored record, at `end`, may have been written after the wanted time.
+    pub(crate) fn check(&self, wanted_ms: u64, end: LogPosition) -> Result<(), BackupError> {
+        // The real step is longer by the pause between the records around it, for which this allows as much again. Without
+        // a limit, a millisecond between the clocks of two leaders would spoil all moments until the next write.
+        if wanted_ms >= self.last_ms.saturating_add(self.step_ms.saturating_mul(2)) {
+            return Ok(());
+        }
+
+        Err(BackupError::NotCovered(format!(
+            "the server's clock was set back, so the state at {} is not certain. Use --to-position {end} if the clock was \
+             ahead when it showed {}. If it was right then, the state is between that position and --to-position {}",
+            time_text(wanted_ms),
+            time_text(self.latest_ms),
+            self.latest_position,
+        )))
     }
 }

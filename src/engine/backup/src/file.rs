@@ -35,6 +35,8 @@ pub struct BackupFile {
     pub timeline: Option<Timeline>,
     /// The timestamp in its name.
     pub(crate) timestamp_ms: Option<u64>,
+    /// Nothing was written after its end until this time. 0 if that is unknown.
+    pub(crate) idle_until_ms: u64,
     location: Location,
     /// The keys with which it is read, and with which a directory is encrypted that is restored from it.
     pub(crate) keys: Option<KeyRing>,
@@ -55,7 +57,7 @@ pub enum NeededKey {
 impl BackupFile {
     /// Reads the header and the totals of a file.
     pub(crate) fn open(listed: &ListedFile) -> Result<Self, BackupError> {
-        let ListedFile { path, name: FileName { number, timestamp_ms, timeline }, location } = listed;
+        let ListedFile { path, name: FileName { number, timestamp_ms, timeline }, location, .. } = listed;
         let name = name_of(path);
         let bytes = location.length().map_err(BackupError::io("open", path))?;
         if bytes < (HEADER_BYTES + TOTALS_BLOCK_BYTES) as u64 {
@@ -76,9 +78,15 @@ impl BackupFile {
             bytes,
             timeline: *timeline,
             timestamp_ms: *timestamp_ms,
+            idle_until_ms: listed.idle_until_ms,
             location: location.clone(),
             keys: KeyRing::of_process().cloned(),
         })
+    }
+
+    /// The time up to which this file and its predecessors have all writes.
+    pub(crate) fn complete_ms(&self) -> u64 {
+        self.header.time_ms.max(self.idle_until_ms)
     }
 
     pub(crate) fn order(&self) -> Order {
@@ -281,6 +289,7 @@ impl PendingFile {
             timeline: None,
             keys: self.sealer.keys.clone(),
             timestamp_ms: Some(timestamp_ms),
+            idle_until_ms: 0,
         })
     }
 }

@@ -46,8 +46,8 @@ impl Stretch {
 
     /// The first and the last time that can be restored, in milliseconds since 1970.
     pub fn times_ms(&self) -> (u64, u64) {
-        let time = |file: Option<&BackupFile>| file.map_or(0, |file| file.header.time_ms);
-        (time(self.base()), time(self.files.last()))
+        let first_ms = self.base().map_or(0, |base| base.header.time_ms);
+        (first_ms, self.files.last().map_or(0, BackupFile::complete_ms))
     }
 
     /// The file that was written last.

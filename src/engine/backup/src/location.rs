@@ -1,5 +1,6 @@
 //! Where the files of a set are: in a directory, or in a tar file or a remote directory, which are read in place.
 
+use std::collections::HashMap;
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::ops::Range;
@@ -8,7 +9,7 @@ use std::sync::Arc;
 
 use crate::error::BackupError;
 use crate::file::name_of;
-use crate::name::FileName;
+use crate::name::{FileName, IdleNote, TimelineName};
 use crate::remote::{RemoteDirectory, RemoteFile, RemoteReader};
 
 /// Block size of tar files in bytes. An empty block follows the last member.
@@ -28,6 +29,8 @@ pub(crate) struct ListedFile {
     pub path: PathBuf,
     pub name: FileName,
     pub location: Location,
+    /// The time of the newest [`IdleNote`] about its end, or 0.
+    pub idle_until_ms: u64,
 }
 
 /// The backup files of a directory or an archive.
@@ -67,7 +70,22 @@ impl Location {
 pub(crate) fn list_remote(directory: &Arc<dyn RemoteDirectory>) -> Result<Vec<ListedFile>, BackupError> {
     let path = Path::new(directory.address());
     let names = directory.names().map_err(BackupError::io("list", path))?;
-    Ok(names.into_iter().filter_map(|name| remote_file(directory, name)).collect())
+    let files = names.iter().filter_map(|name| remote_file(directory, name.clone())).collect();
+    Ok(with_idle_notes(files, &names))
+}
+
+fn with_idle_notes(mut files: Vec<ListedFile>, names: &[String]) -> Vec<ListedFile> {
+    let mut newest = HashMap::new();
+    for note in names.iter().filter_map(|name| IdleNote::parse(name)) {
+        let until_ms = newest.entry((note.timeline, note.end)).or_insert(0);
+        *until_ms = note.until_ms.max(*until_ms);
+    }
+
+    for file in &mut files {
+        let Some(name) = TimelineName::parse(&name_of(&file.path)) else { continue };
+        file.idle_until_ms = newest.get(&(name.timeline, name.end)).copied().unwrap_or(0);
+    }
+    files
 }
 
 /// A file of a directory on another machine. `None` if its name is not that of a backup.
@@ -76,6 +94,7 @@ pub(crate) fn remote_file(directory: &Arc<dyn RemoteDirectory>, name: String) ->
         path: Path::new(directory.address()).join(&name),
         name: FileName::parse(&name)?,
         location: Location::Remote(RemoteFile { directory: Arc::clone(directory), name }),
+        idle_until_ms: 0,
     })
 }
 
@@ -84,17 +103,24 @@ pub(crate) fn list(path: &Path) -> Result<Listing, BackupError> {
     if path.is_file() {
         return list_archive(path).map_err(BackupError::io("read", path));
     }
-    let listed = |name: String| {
-        let path = path.join(&name);
-        Some(ListedFile { name: FileName::parse(&name)?, location: Location::File(path.clone()), path })
+    let listed = |name: &String| {
+        let path = path.join(name);
+        Some(ListedFile {
+            name: FileName::parse(name)?,
+            location: Location::File(path.clone()),
+            path,
+            idle_until_ms: 0,
+        })
     };
-    Ok(Listing { files: names(path)?.into_iter().filter_map(listed).collect(), damage: None })
+    let names = names(path)?;
+    Ok(Listing { files: with_idle_notes(names.iter().filter_map(listed).collect(), &names), damage: None })
 }
 
 fn list_archive(path: &Path) -> io::Result<Listing> {
     let file = File::open(path)?;
     let length = file.metadata()?.len();
     let mut listing = Listing::default();
+    let mut names = Vec::new();
     let mut end = 0;
     let mut is_intact = true;
     for entry in tar::Archive::new(file).entries_with_seek()? {
@@ -105,10 +131,18 @@ fn list_archive(path: &Path) -> io::Result<Listing> {
         let (offset, bytes) = (entry.raw_file_position(), entry.size());
         end = offset.saturating_add(bytes).checked_next_multiple_of(TAR_BLOCK_BYTES).unwrap_or(u64::MAX);
         let member = entry.path()?;
+        names.push(name_of(&member));
         let name = FileName::parse(&name_of(&member)).filter(|_| entry.header().entry_type().is_file());
         let location = Location::Member { archive: path.to_owned(), offset, bytes };
-        listing.files.extend(name.map(|name| ListedFile { path: path.join(member), name, location }));
+        listing.files.extend(name.map(|name| ListedFile {
+            path: path.join(member),
+            name,
+            location,
+            idle_until_ms: 0,
+        }));
     }
+    listing.files = with_idle_notes(listing.files, &names);
+
     // An interrupted download can end between two members.
     if !listing.files.is_empty() && (!is_intact || length.saturating_sub(end) < TAR_BLOCK_BYTES) {
         let detail = "the rest of the archive is missing or unreadable";

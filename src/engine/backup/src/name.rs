@@ -9,6 +9,7 @@ use crate::header::{BackupKind, FileHeader};
 use crate::timeline::Timeline;
 
 const EXTENSION: &str = ".backup";
+const IDLE_EXTENSION: &str = ".idle";
 pub(crate) const PARTIAL: &str = ".partial";
 /// The highest possible number of a file.
 pub(crate) const NUMBER_MAX: u32 = 999_999;
@@ -40,6 +41,38 @@ pub struct TimelineName {
     /// For a base, the same as `end`.
     pub(crate) start: LogMark,
     pub(crate) end: LogMark,
+}
+
+/// The name of an empty file, which says that nothing was written after a mark of a timeline until a time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct IdleNote {
+    pub timeline: Timeline,
+    pub end: LogMark,
+    pub until_ms: u64,
+}
+
+impl IdleNote {
+    /// `None` unless this is exactly what a continuous backup writes.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let parts: Vec<&str> = text.strip_suffix(IDLE_EXTENSION)?.split('-').collect();
+        let [position, time, chain, timeline] = parts[..] else { return None };
+        let note = Self {
+            timeline: timeline.parse().ok()?,
+            end: LogMark {
+                position: LogPosition(position.parse().ok()?),
+                chain: u64::from_str_radix(chain, 16).ok()?,
+            },
+            until_ms: time.strip_prefix(TIMESTAMP_PREFIX)?.parse().ok()?,
+        };
+        (note.to_string() == text).then_some(note)
+    }
+}
+
+impl fmt::Display for IdleNote {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { timeline, end: LogMark { position, chain }, until_ms } = self;
+        write!(formatter, "{position}-{TIMESTAMP_PREFIX}{until_ms}-{chain:016x}-{timeline}{IDLE_EXTENSION}")
+    }
 }
 
 impl FileName {

@@ -10,7 +10,7 @@ use photondb_storage::{
     Batch, Disk, DiskEngine, Engine, OpenOptions, RealDisk, check_key_file, load, with_keys,
 };
 
-use crate::clock_check::{Boundary, check_clock};
+use crate::clock_check::{Boundary, Setback, check_clock};
 use crate::error::BackupError;
 use crate::file::{BackupFile, name_of, sync_directory};
 use crate::reader::BackupItem;
@@ -55,6 +55,7 @@ struct Restore<'a> {
     bytes_before: u64,
     items_unreported: u64,
     is_base_sealed: bool,
+    setback: Setback,
     restored: Restored,
 }
 
@@ -161,11 +162,21 @@ pub fn restore_with_cache(
     let nothing = || BackupError::NotCovered("the plan has no files".to_owned());
     let (base, increments) = plan.files.split_first().ok_or_else(nothing)?;
     let restored = Restored::default();
-    let mut restore =
-        Restore { plan, on_progress, bytes_before: 0, items_unreported: 0, is_base_sealed: false, restored };
+    let mut restore = Restore {
+        plan,
+        on_progress,
+        bytes_before: 0,
+        items_unreported: 0,
+        is_base_sealed: false,
+        setback: Setback::after(base),
+        restored,
+    };
     restore.base(base, disk)?;
     if !increments.is_empty() {
         restore.increments(increments, disk, cache_bytes_max)?;
+    }
+    if let Moment::Time(wanted_ms) = plan.moment {
+        restore.setback.check(wanted_ms, restore.restored.position)?;
     }
     Ok(restore.restored)
 }
@@ -262,6 +273,9 @@ impl Restore<'_> {
             if engine.commit(batch)? != position {
                 return Err(damaged(reader.bytes_read(), "a record is out of order"));
             }
+            if let Some(time_ms) = time_ms {
+                self.setback.note(position, time_ms);
+            }
             self.restored.position = position;
             self.restored.time_ms = time_ms.unwrap_or(self.restored.time_ms);
             self.restored.records += 1;
@@ -269,7 +283,7 @@ impl Restore<'_> {
         self.bytes_before += increment.bytes;
         // There were no further changes up to this time.
         self.restored.time_ms = match self.plan.moment {
-            Moment::Time(last_ms) => increment.header.time_ms.min(last_ms),
+            Moment::Time(last_ms) => increment.complete_ms().min(last_ms),
             _ => increment.header.time_ms,
         };
         Ok(true)

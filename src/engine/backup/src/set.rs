@@ -364,7 +364,12 @@ impl BackupSet {
         let mut periods: BTreeMap<Timeline, (u64, u64)> = BTreeMap::new();
         for file in &self.files {
             if let (Some(timeline), (time_ms, _)) = (file.timeline, file.order()) {
-                periods.entry(timeline).or_insert((time_ms, time_ms)).1 = time_ms;
+                // A server that was only idle had a state of its own at that time, too.
+                let last_ms = match moment {
+                    Moment::Time(_) => time_ms.max(file.idle_until_ms),
+                    _ => time_ms,
+                };
+                periods.entry(timeline).or_insert((time_ms, time_ms)).1 = last_ms;
             }
         }
         let chosen = stretch.newest().and_then(|file| periods.get(&file.timeline?));

@@ -229,6 +229,11 @@ impl BackupStream {
         &self.header
     }
 
+    /// The time of the last record so far that has one.
+    pub(crate) fn last_time_ms(&self) -> Option<u64> {
+        (self.totals.last_time_ms > 0).then_some(self.totals.last_time_ms)
+    }
+
     /// The next piece of the file. `None` after the last one. After an error, no further pieces
     /// follow.
     pub fn next_piece(&mut self) -> Result<Option<Bytes>, BackupError> {

@@ -182,7 +182,7 @@ impl ContinuousBackup {
         let status = self.shared.status.lock().clone();
         let lag_ms = match status.coverage {
             Some(coverage) if coverage.local_position == engine.applied() => 0,
-            Some(coverage) => now_ms.saturating_sub(coverage.time_ms),
+            Some(coverage) => now_ms.saturating_sub(coverage.checked_ms),
             None => now_ms.saturating_sub(self.started_ms),
         };
         ContinuousStatus { lag_ms, ..status }

@@ -5,7 +5,8 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use photondb_base::{BrokenInvariant, invariant};
 use photondb_storage::LogMark;
 
-use crate::name::{PARTIAL, TimelineName};
+use super::idle::NOTES_KEPT;
+use crate::name::{IdleNote, PARTIAL, TimelineName};
 use crate::timeline::Timeline;
 
 const MINUTE_MS: u64 = 60_000;
@@ -29,6 +30,8 @@ pub(super) struct Listing {
     /// Oldest first.
     pub files: Vec<StoredFile>,
     partial: Vec<TimelineName>,
+    /// Oldest first, with the names of their files, which may be partial.
+    notes: Vec<(IdleNote, String)>,
 }
 
 /// The files that lead to a mark: a base, and then increments and later bases in their order.
@@ -47,8 +50,12 @@ pub(super) struct Cleanup {
 
 impl Listing {
     pub(super) fn new(names: Vec<(String, u64)>) -> Self {
-        let mut listing = Self { files: Vec::new(), partial: Vec::new() };
+        let mut listing = Self { files: Vec::new(), partial: Vec::new(), notes: Vec::new() };
         for (name, bytes) in names {
+            if let Some(note) = IdleNote::parse(name.strip_suffix(PARTIAL).unwrap_or(&name)) {
+                listing.notes.push((note, name));
+                continue;
+            }
             match name.strip_suffix(PARTIAL) {
                 Some(name) => listing.partial.extend(TimelineName::parse(name)),
                 None => {
@@ -57,7 +64,23 @@ impl Listing {
             }
         }
         listing.files.sort_by_key(|file| (file.name.timestamp_ms, file.name.end.position));
+        listing.notes.sort_by_key(|(note, _)| (note.end.position, note.until_ms));
         listing
+    }
+
+    /// Newest first.
+    pub(super) fn notes_of(&self, timeline: Timeline) -> impl Iterator<Item = &(IdleNote, String)> {
+        self.notes.iter().rev().filter(move |(note, _)| note.timeline == timeline)
+    }
+
+    /// The notes that failures have left behind, and those of removed timelines.
+    fn stale_notes(&self, own: Timeline) -> impl Iterator<Item = String> {
+        // One more may be on its way.
+        let replaced = self.notes_of(own).skip(NOTES_KEPT + 1);
+        let orphaned = self.notes.iter().filter(move |(note, _)| {
+            note.timeline.database() == own.database() && self.of(note.timeline).next().is_none()
+        });
+        replaced.chain(orphaned).map(|(_, name)| name.clone())
     }
 
     pub(super) fn of(&self, timeline: Timeline) -> impl Iterator<Item = &StoredFile> {
@@ -158,7 +181,10 @@ impl Cleanup {
         };
         let names = || listing.of(timeline).map(|file| file.name);
         let superseded = names().filter(is_superseded).map(|name| name.to_string());
-        let superseded = superseded.chain(listing.abandoned(timeline, now_ms)).collect();
+        let superseded = superseded
+            .chain(listing.abandoned(timeline, now_ms))
+            .chain(listing.stale_notes(timeline))
+            .collect();
 
         let can_be_oldest = |StoredFile { name, .. }: &&StoredFile| {
             let is_usable = needed.contains(name) || name.end.position < *positions.start();

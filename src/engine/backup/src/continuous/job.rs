@@ -54,7 +54,9 @@ impl Job {
         let store = &self.store;
         let keys = self.keys.as_ref();
         JobResult(match self.work {
-            Work::Base(name, stream) => Outcome::Base(name, send(store, keys, name, *stream, is_cancelled)),
+            Work::Base(name, mut stream) => {
+                Outcome::Base(name, send(store, keys, name, &mut stream, is_cancelled))
+            }
             Work::List(inspection) => Outcome::List(inspection.end, inspection.run(store, is_cancelled)),
             Work::Cleanup(cleanup) => Outcome::Cleanup(clean_up(store, keys, &cleanup, is_cancelled)),
         })
@@ -69,7 +71,7 @@ pub(super) fn send(
     store: &Arc<dyn BackupStore>,
     keys: Option<&KeyRing>,
     name: TimelineName,
-    mut stream: BackupStream,
+    stream: &mut BackupStream,
     is_cancelled: &dyn Fn() -> bool,
 ) -> Transfer {
     let failed = write_error(store);
@@ -214,7 +216,7 @@ fn header_of(file: &StoredFile, bytes: &[u8]) -> Result<FileHeader, BackupError>
     Ok(header)
 }
 
-fn write_error(store: &Arc<dyn BackupStore>) -> impl Fn(io::Error) -> BackupError + Copy {
+pub(super) fn write_error(store: &Arc<dyn BackupStore>) -> impl Fn(io::Error) -> BackupError + Copy {
     |error| BackupError::io("write to", Path::new(store.address()))(error)
 }
 

@@ -9,9 +9,11 @@
 //!   On request, it removes the timelines of its database that had ended before its own began.
 //! * Files are only removed while a base and an unbroken chain of increments lead to the latest state. Merged increments are
 //!   removed after a listing has shown the file that replaces them, and expired files after the next base was read back.
+//! * The store itself shows that it is complete up to the time of its [`Coverage`].
 //! * Nothing waits for the store. If the log no longer reaches back to the last increment, a new base follows.
 
 mod cleanup;
+mod idle;
 mod inspection;
 mod job;
 mod marks;

@@ -9,12 +9,13 @@ use photondb_seal::KeyRing;
 use photondb_storage::{Engine, LogMark, StorageError, encryption_keys};
 
 use super::cleanup::{Chain, Cleanup, Listing};
+use super::idle::{IdleNotes, NOTES_KEPT, STEP_MS_MIN, SentTimes};
 use super::inspection::{Findings, Inspection};
 use super::job::{Job, JobResult, Outcome, Transfer, Work, can_continue, list, send};
 use super::marks::{Marks, Point};
 use super::{ContinuousOptions, Origin};
 use crate::error::BackupError;
-use crate::name::{NUMBER_BEFORE_BASE, NUMBER_MAX, TimelineName};
+use crate::name::{IdleNote, NUMBER_BEFORE_BASE, NUMBER_MAX, TimelineName};
 use crate::stream::{BackupStream, now_ms};
 use crate::timeline::Timeline;
 
@@ -34,8 +35,10 @@ const FAILURES_REMEMBERED: u32 = 1000;
 /// The latest state that can be restored from a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Coverage {
-    /// Everything that was written up to this time is included. In milliseconds since 1970.
+    /// Everything that was written up to this time is included, and it can be restored. In milliseconds since 1970.
     pub time_ms: u64,
+    /// When the server last saw that nothing is missing. While it is idle, the store learns that a few seconds later.
+    pub checked_ms: u64,
     /// The position as the files count it.
     pub position: u64,
     /// The position in the log of this server.
@@ -51,8 +54,11 @@ pub struct LogShipper {
     timeline: Timeline,
     /// The end of the last file, or of the base that is being sent. `None` in a new timeline.
     end: Option<Point>,
-    /// The time up to which that includes all writes.
+    /// The time up to which that includes all writes, as the store shows it and as this server knows it.
     end_time_ms: u64,
+    checked_ms: u64,
+    idle: IdleNotes,
+    sent_times: SentTimes,
     /// The last time at which this server is known to have led. Files are named after it.
     led_ms: u64,
     base: Base,
@@ -139,6 +145,9 @@ impl LogShipper {
             timeline: new_timeline(origin.database),
             end: None,
             end_time_ms: 0,
+            checked_ms: 0,
+            idle: IdleNotes::default(),
+            sent_times: SentTimes::default(),
             led_ms,
             base: Base::Missing,
             coverage: None,
@@ -164,6 +173,11 @@ impl LogShipper {
             shipper.timeline = last.timeline;
             shipper.end = Some(end);
             shipper.end_time_ms = last.timestamp_ms.min(now_ms(shipper.clock.as_ref()));
+            shipper.checked_ms = shipper.end_time_ms;
+            shipper.sent_times.note(last.timestamp_ms);
+            for (note, _) in listing.notes_of(last.timeline).take(NOTES_KEPT) {
+                shipper.idle.stored.push_front(*note);
+            }
             shipper.known_marks = listing.of(last.timeline).map(|file| file.name.end).collect();
             shipper.review(&listing, last.end)?;
 
@@ -197,10 +211,7 @@ impl LogShipper {
 
     /// Sends what was written since the last call, if anything.
     pub fn ship(&mut self) {
-        let result = self.confirmed_time_ms().and_then(|time_ms| {
-            let position = self.marks.engine.applied();
-            self.ship_until(position, time_ms)
-        });
+        let result = self.confirmed_time_ms().and_then(|time_ms| self.ship_all(time_ms));
         if result.is_err() {
             // The store may come back without its files.
             self.listed_us = None;
@@ -215,13 +226,35 @@ impl LogShipper {
         let position = self.marks.engine.applied();
         let result = if self.marks.engine.is_current() {
             self.led_ms = time_ms;
-            self.ship_until(position, time_ms)
+            self.idle.end_pause();
+            self.ship_all(time_ms)
         } else {
             self.ship_committed(position)
         };
 
         self.increments.note(result, self.clock.monotonic_us());
         self.increments.error.is_none() && matches!(self.base, Base::Stored(_))
+    }
+
+    /// Makes the store complete up to a time at which this server has led.
+    fn ship_all(&mut self, time_ms: u64) -> Result<(), BackupError> {
+        self.ship_until(self.marks.engine.applied(), time_ms)?;
+        let (Base::Stored(_), Some(end)) = (self.base, self.end) else { return Ok(()) };
+
+        let clock_ms = now_ms(self.clock.as_ref());
+        if let Some(record) = self.sent_times.record_of_step(clock_ms) {
+            self.marks.engine.commit(record)?;
+            return self.ship_until(self.marks.engine.applied(), time_ms.min(clock_ms));
+        }
+
+        let now_us = self.clock.monotonic_us();
+        if self.end_time_ms != time_ms && self.idle.is_due(now_us) {
+            let note = IdleNote { timeline: self.timeline, end: end.stored, until_ms: time_ms };
+            self.idle.send(&self.options.store, note, now_us)?;
+            self.end_time_ms = time_ms;
+            self.set_base(self.base);
+        }
+        Ok(())
     }
 
     /// What a former leader has applied is committed. It only knows that it has everything up to the last of these commits.
@@ -241,8 +274,14 @@ impl LogShipper {
         let now_us = self.clock.monotonic_us();
         let work = match (self.base, self.end) {
             (Base::Stored(base), Some(end)) => {
-                let age_ms = now_ms(self.clock.as_ref()).saturating_sub(base.timestamp_ms);
-                let is_base_due = age_ms >= self.options.full_after_ms && base.end != end.stored;
+                let time_ms = now_ms(self.clock.as_ref());
+                let age_ms = time_ms.saturating_sub(base.timestamp_ms);
+
+                // A base from a clock that is behind would be restored for moments before its last writes.
+                let is_behind = (STEP_MS_MIN..self.options.full_after_ms)
+                    .contains(&self.timestamp_ms.saturating_sub(time_ms));
+                let is_base_due =
+                    age_ms >= self.options.full_after_ms && base.end != end.stored && !is_behind;
                 self.cleanup_work(end, now_us).or_else(|| is_base_due.then(|| self.base_work(now_us))?)
             }
             _ => self.base_work(now_us),
@@ -334,19 +373,19 @@ impl LogShipper {
             if self.increments.failures < FAILURES_REMEMBERED {
                 self.known_marks.insert(end.stored);
             }
-            let transfer = send(
-                &self.options.store,
-                self.keys.as_ref(),
-                name,
-                stream.with_marks(start.stored, end.stored),
-                &|| false,
-            );
+            let mut stream = stream.with_marks(start.stored, end.stored);
+            let transfer = send(&self.options.store, self.keys.as_ref(), name, &mut stream, &|| false);
             transfer.result?;
             self.lengths.insert(name, transfer.bytes);
             self.known_marks.insert(end.stored);
             self.end = Some(end);
+            self.end_time_ms = time_ms;
+            self.idle.end_pause();
+            if let Some(last_ms) = stream.last_time_ms() {
+                self.sent_times.note(last_ms);
+            }
         }
-        self.end_time_ms = time_ms;
+        self.checked_ms = time_ms;
         self.set_base(self.base);
         Ok(())
     }
@@ -356,8 +395,12 @@ impl LogShipper {
         self.base = base;
         if let (Base::Stored(_), Some(end)) = (base, self.end) {
             let position = end.stored.position.0;
-            self.coverage =
-                Some(Coverage { time_ms: self.end_time_ms, position, local_position: end.local.position });
+            self.coverage = Some(Coverage {
+                time_ms: self.end_time_ms,
+                checked_ms: self.checked_ms,
+                position,
+                local_position: end.local.position,
+            });
         }
     }
 
@@ -393,7 +436,8 @@ impl LogShipper {
         if self.base == Base::Missing {
             self.base = Base::Sending;
             self.end = Some(end);
-            self.end_time_ms = time_ms;
+            self.end_time_ms = stream.header().time_ms;
+            self.checked_ms = time_ms;
         }
         self.known_marks.insert(end.stored);
         Ok(Work::Base(name, Box::new(stream.with_marks(end.stored, end.stored))))

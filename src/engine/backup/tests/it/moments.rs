@@ -79,8 +79,7 @@ fn a_follower_takes_the_time_of_a_commit_from_its_leader() {
     assert_eq!([stamped, batch(1), bookkeeping].map(time_ms), [Some(5), Some(900), None]);
 }
 
-/// Sends twelve writes, one in each second. The clock is wrong for the fourth to the seventh.
-fn write_across_a_jump(directory: &Path, error_seconds: i64) -> (LogShipper, Arc<JumpingClock>) {
+fn started_with_jumping_clock(directory: &Path) -> (Arc<DiskEngine>, LogShipper, Arc<JumpingClock>) {
     let clock = Arc::new(JumpingClock::default());
     clock.right.advance_us(Server::time_ms(0) * 1000);
     let disk = Arc::new(SimulatedDisk::new());
@@ -89,7 +88,12 @@ fn write_across_a_jump(directory: &Path, error_seconds: i64) -> (LogShipper, Arc
     let origin = Origin { database: 7, cluster: Vec::new() };
     let mut shipper = LogShipper::open(engine.clone(), clock.clone(), options(directory), origin).unwrap();
     settle(&mut shipper);
+    (engine, shipper, clock)
+}
 
+/// Sends twelve writes, one in each second. The clock is wrong for the fourth to the seventh.
+fn write_across_a_jump(directory: &Path, error_seconds: i64) -> (LogShipper, Arc<JumpingClock>) {
+    let (engine, mut shipper, clock) = started_with_jumping_clock(directory);
     for number in 1..=12 {
         clock.right.advance_us(1_000_000);
         clock
@@ -127,6 +131,76 @@ fn times_that_a_jump_of_the_clock_makes_uncertain_are_refused() {
         }
         assert!(restored(folder.path(), Moment::Latest) == expected(12));
     }
+}
+
+#[test]
+fn writes_under_a_clock_that_is_behind_are_not_restored_too_early() {
+    let folder = tempdir().unwrap();
+    write_across_a_jump(folder.path(), -7200);
+
+    let refusal =
+        restored_position(&set(folder.path()), Moment::Time(Server::time_ms(5))).unwrap_err().to_string();
+    assert!(refusal.contains("--to-position 7 ") && refusal.ends_with("--to-position 3"), "{refusal}");
+}
+
+#[test]
+fn a_correction_of_the_clock_after_the_last_write_is_recorded() {
+    for (error_seconds, is_certain) in [(7200, false), (8, false), (-7200, true)] {
+        let folder = tempdir().unwrap();
+        let (engine, mut shipper, clock) = started_with_jumping_clock(folder.path());
+        for (number, error_seconds) in [(1, 0), (2, error_seconds)] {
+            clock.right.advance_us(1_000_000);
+            clock.error_seconds.store(error_seconds, Ordering::Relaxed);
+            engine.commit(batch(number)).unwrap();
+            settle(&mut shipper);
+        }
+
+        clock.error_seconds.store(0, Ordering::Relaxed);
+        for _ in 0..4 {
+            clock.right.advance_us(1_000_000);
+            settle(&mut shipper);
+        }
+        assert_eq!(engine.applied().0, 3, "one record is enough");
+
+        let moment = Moment::Time(Server::time_ms(5));
+        if is_certain {
+            assert!(restored(folder.path(), moment) == expected(2));
+        } else {
+            let refusal = restored_position(&set(folder.path()), moment).unwrap_err().to_string();
+            assert!(refusal.contains("--to-position 3 "), "{refusal}");
+        }
+    }
+}
+
+#[test]
+fn an_idle_server_is_restored_to_exactly_the_times_of_its_coverage() {
+    let folder = tempdir().unwrap();
+    let server = Server::new();
+    let mut shipper = started(&server, folder.path());
+    write(&server, &mut shipper, 1..=1);
+
+    let mut covered = std::collections::BTreeSet::new();
+    for second in 2..100 {
+        wait(&server, &mut shipper, 1000);
+        let time_ms = shipper.coverage().unwrap().time_ms;
+        assert!(time_ms + 5000 > Server::time_ms(second));
+        covered.insert(time_ms);
+    }
+    assert!(covered.len() < 40, "notes become rarer");
+    assert_eq!(remote(folder.path()).names().unwrap().len(), 4, "two files and two notes");
+
+    // This write is lost with the server, so later times are not known.
+    server.put(2);
+    let last_ms = covered.pop_last().unwrap();
+    let partial = BackupSet::open_remote_for(&remote(folder.path()), Moment::Time(last_ms), None).unwrap();
+    for set in [set(folder.path()), partial] {
+        assert_eq!(restored_position(&set, Moment::Time(last_ms)).unwrap(), 1);
+        assert!(set.plan(Moment::Time(last_ms + 1)).is_err());
+    }
+
+    // A note says nothing about the files before its own.
+    std::fs::remove_file(&set(folder.path()).files()[1].path).unwrap();
+    assert!(set(folder.path()).plan(Moment::Time(last_ms)).is_err());
 }
 
 #[test]
