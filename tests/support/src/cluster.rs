@@ -35,6 +35,8 @@ pub struct Member {
     pub has_http: bool,
     /// Additional command line arguments for its next start.
     pub arguments: Vec<String>,
+    /// Environment variables for its next start.
+    pub environment: Vec<(String, String)>,
     cluster_port: u16,
     /// The relay in front of it.
     relay: Option<(Arc<Network>, usize)>,
@@ -77,6 +79,7 @@ impl Member {
             has_http: false,
             cluster_port,
             arguments,
+            environment: Vec::new(),
             relay,
         })
     }
@@ -125,7 +128,8 @@ impl Member {
         };
         self.replace_program()?;
         let program = Some(self.directory.with_extension("program"));
-        let options = ServerOptions { arguments, program, http: self.has_http, ..ServerOptions::default() };
+        let options =
+            ServerOptions { arguments, program, http: self.has_http, environment: self.environment.clone() };
         self.server = Some(Server::start_noted(&self.directory, &options, started)?);
         Ok(())
     }
@@ -171,6 +175,21 @@ impl Cluster {
         let member = |name| Member::new(folder, name, None, &[]).map(with_options);
         let [first, second, third] = NAMES.map(member);
         Self::found([first?, second?, third?], prepare)
+    }
+
+    /// Starts servers with the arguments, the environment and the choice of HTTP of some options.
+    pub fn start_with(folder: &Path, options: &ServerOptions) -> Result<Self, SupportError> {
+        let member = |name| {
+            let ServerOptions { arguments, environment, http, .. } = options.clone();
+            Member::new(folder, name, None, &[]).map(|member| Member {
+                has_http: http,
+                arguments,
+                environment,
+                ..member
+            })
+        };
+        let [first, second, third] = NAMES.map(member);
+        Self::found([first?, second?, third?], |_| {})
     }
 
     /// Starts servers that serve HTTP behind a network, each with its own command line arguments.

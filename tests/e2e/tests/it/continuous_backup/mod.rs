@@ -1,5 +1,7 @@
 //! Servers with a continuous backup that are killed under writes, and lose their directories.
 
+#[cfg(target_os = "linux")]
+mod combined;
 mod completeness;
 mod modes;
 mod points;
@@ -46,7 +48,8 @@ fn now_ms() -> u64 {
 fn request(port: u16, method_and_path: &str, body: &str) -> Option<String> {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).ok()?;
     stream.set_read_timeout(Some(PATIENCE)).ok()?;
-    let headers = format!("Host: localhost\r\nContent-Length: {}", body.len());
+    let kind = if body.starts_with('{') { "Content-Type: application/json\r\n" } else { "" };
+    let headers = format!("Host: localhost\r\n{kind}Content-Length: {}", body.len());
     stream.write_all(format!("{method_and_path} HTTP/1.0\r\n{headers}\r\n\r\n{body}").as_bytes()).ok()?;
     let mut response = String::new();
     stream.read_to_string(&mut response).ok()?;
