@@ -58,6 +58,11 @@ pub trait Subscriber: Send + Sync {
     /// Documents have moved to a cold file, which changes none of them. It arrives in log order, too.
     fn flushed(&self, _file: &FlushedFile) {}
 
+    /// The group whose changes are enough, if the table is partitioned. The others then need not be available.
+    fn partition(&self) -> Option<u64> {
+        None
+    }
+
     /// No further changes will follow.
     fn closed(&self, why: CloseReason);
 }

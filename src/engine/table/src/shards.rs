@@ -86,6 +86,16 @@ pub trait Shards: Send + Sync {
     /// Subscribes to the changes of a table.
     fn subscribe(&self, table: TableId, subscriber: Arc<dyn Subscriber>) -> Result<Subscription, TableError>;
 
+    /// The group that has an encoded primary key, if the table is partitioned.
+    fn partition_of(&self, _table: TableId, _key: &[u8]) -> Result<Option<u64>, TableError> {
+        Ok(None)
+    }
+
+    /// Like [`Shards::snapshot`] for a reader of one partition. The others need not be available.
+    fn partition_snapshot(&self, table: TableId, _group: u64) -> Result<ReadSnapshot, TableError> {
+        self.snapshot(table)
+    }
+
     /// The change log of a table, if it has one.
     fn change_log(&self, _table: TableId) -> Result<Option<ChangeLog>, TableError> {
         Ok(None)

@@ -1,7 +1,6 @@
 //! The subscription that all feeds of a table share, and the channels that receive its changes.
 
 use std::collections::HashMap;
-use std::collections::hash_map::Entry;
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
@@ -26,8 +25,12 @@ use crate::routes::{Routes, Wakes, remove_point, under};
 /// The hubs of all tables with feeds.
 pub(crate) struct Hubs {
     context: Arc<FeedContext>,
-    hubs: Mutex<HashMap<TableId, Weak<Hub>>>,
+    /// By their tables, and their groups if they follow only one.
+    hubs: Mutex<HashMap<(TableId, Option<u64>), HubSlot>>,
 }
+
+/// Locked while its hub subscribes. That can wait for a group which the other hubs do not need.
+type HubSlot = Arc<Mutex<Weak<Hub>>>;
 
 /// A request for a feed.
 pub(crate) struct FeedRequest {
@@ -55,6 +58,7 @@ struct Members {
 
 /// Receives the changes of the table.
 struct ChangeRouter {
+    partition: Option<u64>,
     state: Mutex<RouterState>,
 }
 
@@ -82,7 +86,14 @@ impl Hubs {
 
     /// Adds a reader that receives the requested changes.
     pub(crate) fn join(&self, table: TableId, request: FeedRequest) -> Result<Reader, ReqlError> {
-        self.hub(table)?.join(request)
+        self.hub(table, None)?.join(request)
+    }
+
+    /// The same for a reader that only looks at its own keys. If one partition has them all, it needs no other.
+    pub(crate) fn join_by_keys(&self, table: TableId, request: FeedRequest) -> Result<Reader, ReqlError> {
+        let partition =
+            self.partition(table, &request.expression.interest).map_err(|error| failed(&error))?;
+        self.hub(table, partition)?.join(request)
     }
 
     /// A channel without a table. Its owner adds rows to it.
@@ -90,23 +101,43 @@ impl Hubs {
         Channel::new(expression, Squash::Off)
     }
 
-    fn hub(&self, table: TableId) -> Result<Arc<Hub>, ReqlError> {
-        let mut hubs = self.hubs.lock();
-        let entry = hubs.entry(table);
-        if let Entry::Occupied(entry) = &entry
-            && let Some(hub) = entry.get().upgrade().filter(|hub| hub.router.state.lock().closed.is_none())
-        {
+    /// The group that has all keys of a feed, if there is one.
+    fn partition(&self, table: TableId, interest: &Interest) -> Result<Option<u64>, TableError> {
+        let shards = &self.context.shards;
+        match interest {
+            Interest::Point(key) => shards.partition_of(table, key),
+            Interest::Keys(keys) => {
+                let mut common = None;
+                for key in keys.keys() {
+                    let Some(group) = shards.partition_of(table, key)? else { return Ok(None) };
+                    if *common.get_or_insert(group) != group {
+                        return Ok(None);
+                    }
+                }
+                Ok(common)
+            }
+            Interest::All | Interest::Range(_) | Interest::Index { .. } => Ok(None),
+        }
+    }
+
+    fn hub(&self, table: TableId, partition: Option<u64>) -> Result<Arc<Hub>, ReqlError> {
+        let slot = Arc::clone(self.hubs.lock().entry((table, partition)).or_default());
+        let mut current = slot.lock();
+        if let Some(hub) = current.upgrade().filter(|hub| hub.router.state.lock().closed.is_none()) {
             return Ok(hub);
         }
-        let router = Arc::new(ChangeRouter { state: Mutex::default() });
+
+        // A slot that nobody else refers to is not locked.
+        self.hubs.lock().retain(|_, slot| Arc::strong_count(slot) > 1 || slot.lock().strong_count() > 0);
+
+        let router = Arc::new(ChangeRouter { partition, state: Mutex::default() });
         let subscriber = Arc::clone(&router) as Arc<dyn Subscriber>;
         let mut subscription =
             self.context.shards.subscribe(table, subscriber).map_err(|error| failed(&error))?;
         drop(subscription.take_snapshot());
         let members = Mutex::default();
         let hub = Arc::new(Hub { table, router, members, subscription });
-        entry.insert_entry(Arc::downgrade(&hub));
-        hubs.retain(|_, hub| hub.strong_count() > 0);
+        *current = Arc::downgrade(&hub);
         Ok(hub)
     }
 }
@@ -197,6 +228,10 @@ impl Subscriber for ChangeRouter {
         }
     }
 
+    fn partition(&self) -> Option<u64> {
+        self.partition
+    }
+
     fn closed(&self, why: CloseReason) {
         let channels = {
             let mut state = self.state.lock();
@@ -216,8 +251,12 @@ impl Reader {
 
     /// A snapshot of the table. The reader receives all changes after it.
     pub(crate) fn start(&self) -> Result<ReadSnapshot, ReqlError> {
-        let snapshot =
-            self.expression().context.shards.snapshot(self.hub.table).map_err(|error| failed(&error))?;
+        let shards = &self.expression().context.shards;
+        let snapshot = match self.hub.router.partition {
+            Some(group) => shards.partition_snapshot(self.hub.table, group),
+            None => shards.snapshot(self.hub.table),
+        };
+        let snapshot = snapshot.map_err(|error| failed(&error))?;
         self.start_after(snapshot.positions().clone());
         Ok(snapshot)
     }

@@ -135,7 +135,7 @@ impl Feeds {
         let expression = &mut request.expression;
         expression.late_delivery = expression.delivery.take_if(|delivery| !delivery.is_deterministic());
 
-        let reader = self.hubs.join(table, request)?;
+        let reader = self.hubs.join_by_keys(table, request)?;
         let initial = match scope {
             _ if !options.include_initial => reader.skip_earlier().map(|()| None)?,
             FeedScope::Point { key } => Some(Initial::of_key(&reader, &key)?),

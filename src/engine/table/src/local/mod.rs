@@ -391,6 +391,14 @@ impl Shards for LocalShards {
         if table.is_partitioned() { Err(TableError::Moved) } else { Ok(subscription) }
     }
 
+    fn partition_of(&self, table: TableId, key: &[u8]) -> Result<Option<u64>, TableError> {
+        Ok(self.table(table)?.partitioned().map(|table| table.layout.group_of(key)))
+    }
+
+    fn partition_snapshot(&self, table: TableId, group: u64) -> Result<ReadSnapshot, TableError> {
+        self.pinned_in(table, group)
+    }
+
     fn change_log(&self, table: TableId) -> Result<Option<ChangeLog>, TableError> {
         Ok(ChangeLog::of(&self.context.engine, &self.table(table)?))
     }

@@ -14,8 +14,8 @@ use crate::local::listeners::index_values;
 use crate::local::snapshots::{LOG, LocalSnapshot};
 use crate::local::table::OpenTable;
 use crate::{
-    Change, ChangeSource, CloseReason, PartitionedTable, ReadSnapshot, Subscriber, Subscription, TableError,
-    ViewKind,
+    Change, ChangeSource, CloseReason, PartitionLayout, PartitionedTable, ReadSnapshot, Subscriber,
+    Subscription, TableError, ViewKind,
 };
 
 /// Adds index values to the changes of the groups.
@@ -63,6 +63,17 @@ impl ChangeSource for Source {
     fn end(&self) {}
 }
 
+/// A table as if it had only one of its groups. That serves to follow or pin the group, but not to find keys.
+fn narrowed(table: &PartitionedTable, group: u64) -> Result<PartitionedTable> {
+    if !table.layout.groups().contains(&group) {
+        return Err(TableError::Moved);
+    }
+    Ok(PartitionedTable {
+        layout: PartitionLayout { first: group, count: 1, ..table.layout },
+        ..table.clone()
+    })
+}
+
 impl LocalShards {
     pub(crate) fn subscribe_to_partitions(
         &self,
@@ -70,8 +81,12 @@ impl LocalShards {
         partitioned: &PartitionedTable,
         subscriber: Arc<dyn Subscriber>,
     ) -> Result<Subscription> {
+        let followed = match subscriber.partition() {
+            Some(group) => &narrowed(partitioned, group)?,
+            None => partitioned,
+        };
         let relay = Arc::new(Relay { table: Arc::clone(table), indexes: RwLock::default(), subscriber });
-        let (view, groups) = self.partitions()?.subscribe(partitioned, Arc::clone(&relay) as _)?;
+        let (view, groups) = self.partitions()?.subscribe(followed, Arc::clone(&relay) as _)?;
         let mut local =
             table.listeners.subscribe(self.engine(), &table.gate.in_flight, Arc::clone(&relay) as _)?;
         local.take_snapshot();
@@ -79,7 +94,7 @@ impl LocalShards {
         if table.partitioned().is_none_or(|now| now.layout.first != partitioned.layout.first) {
             return Err(TableError::Moved);
         }
-        let positions = view.pin(partitioned)?;
+        let positions = view.pin(followed)?;
         let state = LocalSnapshot { view: view.into(), ..LocalSnapshot::new(self.context.snapshot()) };
         Ok(Subscription::new(
             ReadSnapshot::new(positions, Arc::new(state)),
@@ -108,6 +123,27 @@ impl LocalShards {
             }
         }
         Ok(ReadSnapshot::new(positions, Arc::new(state)))
+    }
+
+    /// A snapshot that also has the position of one group of a table.
+    pub(crate) fn pinned_in(&self, table: TableId, group: u64) -> Result<ReadSnapshot> {
+        loop {
+            let trees = self.context.snapshot();
+            let table = narrowed(&self.table(table)?.partitioned().ok_or(TableError::Moved)?, group)?;
+            let view = self.partitions()?.view(Arc::clone(&trees), ViewKind::Snapshot);
+            match view.pin(&table) {
+                Ok(mut positions) => {
+                    positions.raise(LOG, trees.position());
+                    let state = LocalSnapshot { view: view.into(), ..LocalSnapshot::new(trees) };
+                    return Ok(ReadSnapshot::new(positions, Arc::new(state)));
+                }
+                // A new leader lacks the states before the latest joint commits.
+                Err(TableError::Conflict) if self.engine().applied() > trees.position() => {
+                    TableError::check_cancelled()?;
+                }
+                Err(error) => return Err(error),
+            }
+        }
     }
 
     fn pinned_again(&self, tables: &[TableId]) -> Result<ReadSnapshot> {
