@@ -230,7 +230,7 @@ export interface Methods {
   /** The status document of a table. */ status(): Value<any>;
   /** Waits until tables are ready. */ wait(options?: { [Name in "timeout" | "waitFor"]?: Input }): Value<any>;
   /** Changes the settings for shards and replicas of tables. */ reconfigure(options?: { [Name in "dryRun" | "emergencyRepair" | "nonvotingReplicaTags" | "partition" | "primaryReplicaTag" | "replicas" | "shards"]?: Input }): Value<any>;
-  /** Returns the status of tables. It moves no documents, because those of a table are stored together. */ rebalance(): Value<any>;
+  /** In a cluster, spreads the documents of tables evenly over their shards, or their partitions over the servers. */ rebalance(): Value<any>;
   /** Makes the soft writes of a table durable. */ sync(): Value<any>;
   /** Grants or revokes permissions of a user. */ grant(user: Input, permissions: Input): Value<any>;
   /** Sets or clears the write hook of a table. */ setWriteHook(callback: Input): Value<any>;

@@ -1,5 +1,7 @@
 //! Moving the replicas of sharded tables when servers leave or join a cluster.
 
+use std::sync::Arc;
+
 use photondb_base::TableId;
 
 use crate::catalog::Catalog;
@@ -17,6 +19,10 @@ pub struct ReplicaMoves {
     pub leaving: Vec<ServerId>,
     /// Whether servers with the same tags should have equally many replicas of each table.
     pub balances: bool,
+}
+
+impl ReplicaMoves {
+    pub(crate) const BALANCING: Self = Self { leaving: Vec::new(), balances: true };
 }
 
 impl Catalog {
@@ -53,6 +59,38 @@ impl State {
         table.partitioning.by.is_none()
             || own.peek().is_none()
             || own.any(|own| own.tags.iter().all(|tag| server.tags.contains(tag)))
+    }
+
+    /// Whether a server can expect replicas of partitions that no group names yet: those of a removed server, or those
+    /// that the settings of a table give it.
+    pub fn is_due_for_partitions(&self, id: ServerId) -> bool {
+        let Some(server) = self.server_by_id(id) else { return self.partitioned_tables().next().is_some() };
+        let mut tables = self.partitioned_tables().filter(|table| table.partitioning.by.is_some());
+        tables.any(|table| {
+            table.shards.iter().enumerate().any(|(number, wanted)| {
+                if wanted.replicas.contains(&id) {
+                    let mut groups = table.partitioning.sets().filter_map(|set| set.shards.get(number));
+                    return !groups.any(|group| group.replicas.contains(&id));
+                }
+                let has_vacancy = wanted.replicas.iter().any(|replica| self.server_by_id(*replica).is_none());
+                has_vacancy && self.may_store(table, server)
+            })
+        })
+    }
+
+    /// The tables whose replicas move if a partitioned table is rebalanced. Empty if it is balanced.
+    ///
+    /// The tables of its database in the same groups go with it, because it would have to be copied to leave them.
+    pub fn rebalanced_with(&self, table: &crate::Table) -> Vec<Arc<crate::Table>> {
+        if moved(self, table, &ReplicaMoves::BALANCING) == table.shards {
+            return Vec::new();
+        }
+        let shares_groups = |other: &&Arc<crate::Table>| {
+            other.database == table.database
+                && other.shards == table.shards
+                && other.partitioning.home == table.partitioning.home
+        };
+        self.partitioned_tables().filter(shares_groups).cloned().collect()
     }
 
     /// Whether only servers with other tags could take one of the replicas that a server has of a table.

@@ -21,6 +21,7 @@ use crate::command::{Command, Edit};
 use crate::error::CatalogError;
 use crate::levels::LEVEL_SHARD_MAPS;
 use crate::model::{ShardConfig, Table};
+use crate::replica_moves::{self, ReplicaMoves};
 use crate::tables::store;
 
 /// Where the shards of a table start.
@@ -33,7 +34,7 @@ pub(crate) enum Starts {
 }
 
 impl CatalogEditor<'_> {
-    /// Executes `rebalance`: gives all shards of a table equally many documents.
+    /// Executes `rebalance`: gives all shards of a table equally many documents, or all servers equally many of its partitions.
     pub fn rebalance_table(&self, id: TableId) -> Result<Applied<()>, CatalogError> {
         Ok(self.execute(Command::RebalanceTable(id))?.map(|_, _| ()))
     }
@@ -120,7 +121,15 @@ fn balanced_starts(snapshot: &dyn Snapshot, tree: TreeId, shards: usize) -> Resu
 
 pub(crate) fn rebalance(edit: &mut Edit, id: TableId) -> Result<(), CatalogError> {
     let table = edit.state.table_by_id(id).ok_or(CatalogError::TableGone)?.clone();
-    update(edit, &table, Starts::Balanced)
+    if table.partitioning.home.is_none() {
+        return update(edit, &table, Starts::Balanced);
+    }
+
+    // Hashes keep the partitions equally large, so only their servers can be uneven.
+    for table in edit.state.rebalanced_with(&table) {
+        replica_moves::apply(edit, table.id, &ReplicaMoves::BALANCING)?;
+    }
+    Ok(())
 }
 
 pub(crate) fn erase(

@@ -70,7 +70,7 @@ terms! {
         Status = 175, "STATUS", "status", exactly(1), [], NEVER, Describe, "table.status() -> object", "The status document of a table.";
         Wait = 177, "WAIT", "wait", between(0, 1), ["timeout", "wait_for"], NEVER, Wait, "table.wait() -> object", "Waits until tables are ready.";
         Reconfigure = 176, "RECONFIGURE", "reconfigure", between(0, 1), ["dry_run", "emergency_repair", "nonvoting_replica_tags", "partition", "primary_replica_tag", "replicas", "shards"], NEVER, Write, "table.reconfigure() -> object", "Changes the settings for shards and replicas of tables.";
-        Rebalance = 179, "REBALANCE", "rebalance", between(0, 1), [], NEVER, Write, "table.rebalance() -> object", "Returns the status of tables. It moves no documents, because those of a table are stored together.";
+        Rebalance = 179, "REBALANCE", "rebalance", between(0, 1), [], NEVER, Write, "table.rebalance() -> object", "In a cluster, spreads the documents of tables evenly over their shards, or their partitions over the servers.";
         Sync = 138, "SYNC", "sync", exactly(1), [], NEVER, Wait, "table.sync() -> object", "Makes the soft writes of a table durable.";
         Grant = 188, "GRANT", "grant", between(2, 3), [], NEVER, Write, "table.grant(user, permissions) -> object", "Grants or revokes permissions of a user.";
         SetWriteHook = 189, "SET_WRITE_HOOK", "setWriteHook", exactly(2), [], NEVER, Write, "table.setWriteHook(function) -> object", "Sets or clears the write hook of a table.";

@@ -24,7 +24,7 @@ use photondb_base::{IndexId, IndexKind, TableId};
 use photondb_catalog::{Permission, Scope};
 use photondb_datum::Datum;
 use photondb_plan::feed::FeedOpener;
-use photondb_table::{DatumRange, IndexMethod, IndexProgress, ReadOp, RowError, Shards, Source, Transaction};
+use photondb_table::{IndexMethod, IndexProgress, RowError, Shards, Transaction};
 
 use crate::environment::QueryContext;
 use crate::error::{EvalError, Result};
@@ -224,10 +224,5 @@ impl TableStore {
     /// Number of documents in a table, for deciding where its shards are placed. Not for the result of a query.
     pub(crate) fn rows_to_place(&self, table: TableId) -> Result<u64> {
         Ok(self.shards.statistics(table)?.rows)
-    }
-
-    /// The same for a partitioned table, whose statistics lag behind its groups.
-    pub(crate) fn rows_in_groups(&self, table: TableId) -> Result<u64> {
-        Ok(self.shards.count(&ReadOp::new(table, Source::Primary(DatumRange::all())))?)
     }
 }

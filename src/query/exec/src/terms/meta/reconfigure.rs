@@ -21,6 +21,8 @@ const ROLL_BACK: &str = "unsafe_rollback";
 const ERASE: &str = "unsafe_rollback_or_erase";
 
 const NOT_BROKEN: &str = "This table doesn't need to be repaired.";
+const ONE_WRITER: &str = "The leader of the cluster runs all writes of a table without `partition`, whichever servers are \
+                          its primary replicas. To spread the writes, add `partition: \"key\"`.";
 
 /// The effects of a term on tables. For a database without tables, the summary is empty.
 #[derive(Default)]
@@ -28,6 +30,7 @@ struct Outcome {
     config_changes: Vec<Datum>,
     status_changes: Vec<Datum>,
     count: usize,
+    warning: Option<&'static str>,
 }
 
 pub(crate) fn reconfigure(call: &Invocation<'_>) -> Result<Value> {
@@ -61,6 +64,10 @@ pub(crate) fn reconfigure(call: &Invocation<'_>) -> Result<Value> {
         if partition.is_some() {
             let current = table.partitioning.by.map_or(&[][..], |_| &table.shards);
             shards = catalog.state().shared_shards(table.database, shards, &replicas, current);
+        }
+        let has_several_primaries = shards.iter().any(|shard| shard.primary != shards[0].primary);
+        if partition.is_none() && has_several_primaries && !dry_run {
+            outcome.warning = Some(ONE_WRITER);
         }
         outcome.place(call, table, (shards, partition), dry_run)?;
     }
@@ -163,16 +170,22 @@ pub(crate) fn rebalance(call: &Invocation<'_>) -> Result<Value> {
     }
     let tables = target.tables(&call.env.query()?.catalog())?;
     target.check_config(call, &tables)?;
+
+    let query = call.env.query()?;
+    let before = query.catalog();
     let mut outcome = Outcome::default();
     for table in &tables {
-        // Shards are divided between documents, so there must be enough of them.
-        let query = call.env.query()?;
-        let documents = if query.catalog().is_partitioned(table.id) {
-            query.services.tables.rows_in_groups(table.id)?
+        let rebalanced = if before.is_partitioned(table.id) {
+            let moving = before.rebalanced_with(table);
+            for other in &moving {
+                query.check_permission(Permission::Config, Scope::Table(other.database, other.id))?;
+            }
+            !moving.is_empty()
         } else {
-            query.services.tables.rows_to_place(table.id)?
+            // Shards are divided between documents, so there must be enough of them.
+            query.services.tables.rows_to_place(table.id)? >= table.shards.len() as u64
         };
-        let rebalanced = documents >= table.shards.len() as u64;
+
         let old_status = status(call, table)?;
         if rebalanced && table.shards.len() > 1 {
             query.wrote(query.edit_catalog().rebalance_table(table.id)?.position);
@@ -239,6 +252,9 @@ impl Outcome {
         }
         if !fields.is_empty() {
             fields.push((verb, Datum::Number(self.count as f64)));
+        }
+        if let Some(warning) = self.warning {
+            fields.push(("warnings", Datum::array([Datum::from(warning)])));
         }
         Datum::object(fields)
     }
