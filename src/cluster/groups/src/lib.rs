@@ -27,6 +27,7 @@ mod groups;
 mod host;
 mod message;
 mod ranked;
+mod readiness;
 mod router;
 mod status;
 
@@ -34,6 +35,7 @@ pub use director::Departure;
 pub use environment::{Environment, Lane, RootLeader};
 pub use groups::Groups;
 pub use message::is_well_formed;
+pub use readiness::GroupReadiness;
 pub use router::Router;
 pub use status::{GroupStatus, MoveStatus};
 

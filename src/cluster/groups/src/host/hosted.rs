@@ -47,7 +47,7 @@ pub(crate) struct Hosted {
     pub(super) number: u64,
     pub(crate) store: Arc<Store>,
     pub(super) log: Arc<dyn Engine>,
-    pub(super) replica: Arc<Replica>,
+    pub(crate) replica: Arc<Replica>,
     pub(super) links: Arc<GroupLinks>,
     term: RwLock<Option<Arc<Term>>>,
     figures: Mutex<Figures>,
