@@ -58,6 +58,8 @@ struct Status {
   # Whether it has caught up with the leader, and `isBackfilling` is only set for its shards.
   allowsNonvoting @9 :Bool;
   # Whether all members know non-voting servers.
+  allowsEnvelopes @10 :Bool;
+  # Whether all members accept calls in envelopes.
 }
 
 struct MemberStatus {
@@ -94,4 +96,13 @@ struct Announcement {
   address @2 :Text;
   startedMs @3 :UInt64;
   # When its process has started, in milliseconds since 1970.
+}
+
+struct Envelope {
+  # The call of a procedure that a follower or a proxy passes to the leader. Its body follows this
+  # message in the same frame. The stream determines the principal, and ends with the leader's term.
+
+  procedure @0 :Text;
+  queue @1 :Text;
+  # Where the call waits. Only a call that may write has one.
 }

@@ -15,6 +15,8 @@ pub const CURSORS_PER_CONNECTION_MAX: usize = 100_000;
 pub const HANDLES_PER_OWNER_MAX: usize = 100_000;
 /// How long a leader keeps unread rows, temporary schemas and the errors of ended handles without a renewal.
 pub const HANDLE_LIFETIME: Duration = Duration::from_secs(600);
+/// How long the requests, transactions and locks of another server outlast its last renewal.
+pub const HANDLE_LEASE: Duration = Duration::from_secs(15);
 /// Maximum number of requests for more rows that wait for one cursor.
 pub const CONTINUES_PER_CURSOR_MAX: usize = 64;
 /// Maximum number of response bytes that wait for a slow client. Above it, its queries pause.

@@ -24,6 +24,7 @@ mod archive;
 mod backup;
 mod datum;
 mod declarations;
+mod envelope;
 mod files;
 mod fluxion;
 mod graphql;
@@ -78,6 +79,7 @@ pub const TARGETS: [Target; 31] = [
     Target { name: "backup", check: backup::check, input_bytes_max: 2048 },
     Target { name: "datum", check: datum::check, input_bytes_max: 2048 },
     Target { name: "declarations", check: declarations::check, input_bytes_max: 1024 },
+    Target { name: "envelope", check: envelope::check, input_bytes_max: 512 },
     Target { name: "files", check: files::check, input_bytes_max: 2048 },
     Target { name: "fluxion", check: fluxion::check, input_bytes_max: 1024 },
     Target { name: "graphql", check: graphql::check, input_bytes_max: 2048 },

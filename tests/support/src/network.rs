@@ -63,6 +63,8 @@ struct State {
     /// By the time at which they are sent, and a number.
     waiting: BTreeMap<(Instant, u64), Packet>,
     packets: u64,
+    /// The size of all packets so far.
+    bytes: usize,
 }
 
 #[derive(Debug)]
@@ -86,7 +88,8 @@ impl Network {
     /// Creates a network. The seed determines which packets are lost, and the delays.
     pub fn new(seed: u64) -> Self {
         let (processes, links, waiting) = (Vec::new(), HashMap::new(), BTreeMap::new());
-        let state = Mutex::new(State { seed, has_jitter: true, processes, links, waiting, packets: 0 });
+        let state =
+            Mutex::new(State { seed, has_jitter: true, processes, links, waiting, packets: 0, bytes: 0 });
         let shared = Arc::new(Shared { state, delayed: Condvar::new(), is_over: AtomicBool::new(false) });
         let sending = Arc::clone(&shared);
         thread::spawn(move || sending.send_delayed());
@@ -123,6 +126,11 @@ impl Network {
     /// Changes what happens to the packets from one server to another.
     pub fn set(&self, from: usize, to: usize, link: Link) {
         self.shared.lock().links.insert((from, to), link);
+    }
+
+    /// The number of bytes that have entered the network so far, without the headers of UDP.
+    pub fn sent_bytes(&self) -> usize {
+        self.shared.lock().bytes
     }
 
     /// Makes all links perfect.
@@ -198,6 +206,7 @@ impl Shared {
     /// Sends a packet, now or later, unless it is lost.
     fn send(&self, from: Option<usize>, to: Option<usize>, packet: Packet) {
         let mut state = self.lock();
+        state.bytes += packet.bytes.len();
         let link = from.zip(to).and_then(|way| state.links.get(&way)).copied().unwrap_or_default();
         if link.is_cut || (link.lost > 0 && state.random(1000) < link.lost) {
             return;

@@ -5,11 +5,15 @@ use std::sync::LazyLock;
 use memchr::memmem::Finder;
 use photondb_reql::{Query, decode_query, may_write};
 use photondb_router::Effects;
+use photondb_wire::BinaryMark;
 
 use crate::class::is_part_of_transaction;
 
 /// Determines the effects of a request that is not about an earlier query.
 pub(crate) fn effects(request: &[u8]) -> Effects {
+    if let Some(mark) = BinaryMark::of(request) {
+        return if mark == BinaryMark::WritingCall { Effects::Some } else { Effects::None };
+    }
     match decode_query(request) {
         Ok(Query::Start(query)) if is_part_of_transaction(&query) => Effects::OnHandle,
         Ok(Query::Start(query)) if may_write(&query) => Effects::Some,
@@ -58,6 +62,8 @@ mod tests {
             ("[101]", Effects::Local),
             (r#"[103,["p","q",null]]"#, Effects::Some),
             (r#"[104,["p",null,null]]"#, Effects::None),
+            ("\x01", Effects::None),
+            ("\x02", Effects::Some),
             ("[1,", Effects::None),
         ] {
             assert_eq!(effects(request.as_bytes()), expected, "{request}");

@@ -278,7 +278,13 @@ impl Backend for MemberBackend {
                 Leader::Unknown => "no leader",
                 Leader::Local => "no quorum",
                 Leader::Peer(_) => "not caught up with the leader",
-            })
+            })?;
+
+            // Only the start counts. Otherwise, a new table would take all its servers out of a load balancer at once.
+            if !self.standing.has_been_ready() && self.peers.partitions.groups.may_exist() {
+                return Err("not caught up with its partitions");
+            }
+            Ok(())
         })
     }
 

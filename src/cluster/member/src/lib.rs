@@ -55,7 +55,7 @@ pub use lifecycle::Serving;
 pub use member::Member;
 pub use minority::{given_up_shards, incomplete_tables_in};
 pub use options::{ClusterOptions, ProxyOptions};
-pub use partitions::GROUPS_FOLDER;
+pub use partitions::{GROUPS_FOLDER, lacking_tables};
 pub use proxy::Proxy;
 
 /// The tree with the databases, tables and users.

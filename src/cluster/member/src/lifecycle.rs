@@ -343,6 +343,7 @@ impl<'a> RunningMember<'a> {
             mesh: Arc::clone(&self.mesh),
             replica: Arc::clone(&self.replica),
             sharding: Arc::clone(&self.sharding),
+            groups: Arc::clone(&self.backend.peers.partitions.readiness),
         };
         self.tasks.spawn(monitor.run());
         Ok(())

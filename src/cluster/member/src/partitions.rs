@@ -9,7 +9,7 @@ use photondb_catalog::{
     table_names,
 };
 use photondb_gateway::AcceptsWrites;
-use photondb_groups::{GroupStatus, Groups, MoveStatus, RootLeader, Router};
+use photondb_groups::{GroupReadiness, GroupStatus, Groups, MoveStatus, RootLeader, Router};
 use photondb_mesh::Mesh;
 use photondb_replica::Replica;
 use photondb_server::database::OpenDatabase;
@@ -35,6 +35,7 @@ type TableTest = dyn Fn(Option<&str>, &str) -> bool + Send + Sync;
 
 pub(crate) struct Partitions {
     pub(crate) groups: Arc<Groups>,
+    pub(crate) readiness: Arc<GroupReadiness>,
     pub(crate) options: ShardOptions,
     pub(crate) backend: Arc<OnceLock<Weak<MemberBackend>>>,
     numbers: Arc<MemberNumbers>,
@@ -80,6 +81,7 @@ impl Partitions {
         let groups = Groups::start(own, directory.join(GROUPS_FOLDER), Box::new(environment));
         let asked = Arc::clone(&groups);
         Self {
+            readiness: Arc::new(GroupReadiness::new(&groups)),
             groups,
             options,
             backend,
@@ -166,7 +168,7 @@ impl Partitions {
 }
 
 /// The names of the tables with a group that is missing.
-pub(crate) fn lacking_tables(
+pub fn lacking_tables(
     root: &dyn Snapshot,
     is_missing: impl Fn(u64) -> bool,
 ) -> Result<Vec<String>, CatalogError> {

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
+use photondb_catalog::{LEVEL_ENVELOPES, stored_level};
 use photondb_driver::Origin;
 use photondb_mesh::{Evacuation, Host, IncomingRelay, RelayKind};
 use photondb_server::protocol::{Identity, LoginError, Password, RelayedClient, Ticket};
@@ -79,13 +80,21 @@ impl Host for PeerHost {
     }
 
     fn lacks_shards(&self) -> bool {
+        let peers = &self.backend.peers;
         !self.backend.standing.is_behind()
-            && matches!(self.backend.peers.placement.sharding.is_complete(), Ok(false))
+            && (matches!(peers.placement.sharding.is_complete(), Ok(false))
+                || !peers.partitions.readiness.check())
     }
 
     fn allows_nonvoting(&self) -> bool {
         let replica = self.backend.read_replica.get();
         replica.is_some_and(|replica| check_nonvoting_level(replica.database.engine.as_ref()).is_ok())
+    }
+
+    fn allows_envelopes(&self) -> bool {
+        // The catalog of a member without clients is not kept current.
+        let Some(replica) = self.backend.read_replica.get() else { return false };
+        stored_level(replica.database.engine.snapshot().as_ref()).is_ok_and(|level| level >= LEVEL_ENVELOPES)
     }
 
     fn is_repair_requested(&self) -> bool {
@@ -94,7 +103,9 @@ impl Host for PeerHost {
 
     fn is_backfilling(&self) -> bool {
         let sharding = &self.backend.peers.placement.sharding;
-        !(self.backend.standing.has_caught_up() && sharding.is_complete().unwrap_or_default())
+        !(self.backend.standing.has_caught_up()
+            && sharding.is_complete().unwrap_or_default()
+            && self.backend.peers.partitions.readiness.check())
     }
 
     fn incomplete_tables(&self) -> Result<Vec<String>, String> {

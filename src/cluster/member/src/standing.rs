@@ -5,11 +5,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use photondb_groups::GroupReadiness;
 use photondb_mesh::{Leader, Mesh, Readiness};
 use photondb_replica::{Replica, Role};
 use photondb_router::{GroupState, Leadership, ReplicaState};
 use photondb_sharding::Sharding;
 use tokio::sync::watch;
+use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
 /// A server counts as behind if it takes longer to apply the changes that the leader has.
@@ -46,9 +48,14 @@ impl Standing {
         drop(self.is_behind.subscribe().wait_for(|is_behind| *is_behind).await);
     }
 
+    /// Whether this server has caught up since its start, in the root and in all its groups.
+    pub(crate) fn has_been_ready(&self) -> bool {
+        self.is_ready.load(Ordering::Acquire)
+    }
+
     /// Whether this server has caught up since its start, and has not fallen behind again.
     pub(crate) fn has_caught_up(&self) -> bool {
-        self.is_ready.load(Ordering::Acquire) && !self.is_behind()
+        self.has_been_ready() && !self.is_behind()
     }
 
     /// The group as this server sees it.
@@ -79,6 +86,7 @@ pub(crate) struct StandingMonitor {
     pub(crate) mesh: Arc<Mesh>,
     pub(crate) replica: Arc<Replica>,
     pub(crate) sharding: Arc<Sharding>,
+    pub(crate) groups: Arc<GroupReadiness>,
 }
 
 impl StandingMonitor {
@@ -96,7 +104,7 @@ impl StandingMonitor {
     async fn become_ready(&self) -> Readiness {
         let started = Instant::now();
         self.catch_up().await;
-        while !(self.has_joined() && self.has_shards(started)) {
+        while !(self.has_joined() && self.has_shards(started) && self.has_groups().await) {
             sleep(POLL).await;
         }
         let readiness = announce(&self.directory).await;
@@ -131,6 +139,11 @@ impl StandingMonitor {
         let has_no_source = || self.sharding.backfills().is_ok_and(|backfills| backfills.is_empty());
         self.sharding.is_complete().unwrap_or_default()
             || (started.elapsed() > REPORT_TIME && has_no_source())
+    }
+
+    async fn has_groups(&self) -> bool {
+        let groups = Arc::clone(&self.groups);
+        spawn_blocking(move || groups.check()).await.unwrap_or_default()
     }
 
     /// While no leader reaches this server, asks the peers whether one of them leads.

@@ -81,6 +81,7 @@ impl peer::Server for Calls {
         if let Some(host) = self.mesh.host() {
             out.set_is_repair_requested(host.is_repair_requested());
             out.set_allows_nonvoting(host.allows_nonvoting());
+            out.set_allows_envelopes(host.allows_envelopes());
             out.set_lacks_shards(host.lacks_shards());
         }
         let count = status.members.by_number.len() as u32;

@@ -36,6 +36,11 @@ pub trait Host: Send + Sync {
         false
     }
 
+    /// Whether all members accept calls in envelopes.
+    fn allows_envelopes(&self) -> bool {
+        false
+    }
+
     /// Whether this server was asked to continue as the only member.
     fn is_repair_requested(&self) -> bool {
         false

@@ -65,6 +65,11 @@ impl Mesh {
         self.proxy_view.read().contact
     }
 
+    /// Whether a member has reported to this proxy that all members accept calls in envelopes.
+    pub fn allows_envelopes(&self) -> bool {
+        self.proxy_view.read().allows_envelopes
+    }
+
     /// Whether a member has recently reported a leader to this proxy.
     pub fn has_seen_leader(&self) -> bool {
         self.proxy_view.read().leader_seen_at.is_some_and(|seen_at| seen_at.elapsed() < NEWS_AGE_MAX)
@@ -128,7 +133,12 @@ impl LeaderPoller {
             let instead = follower.filter(|_| asked.is_some_and(|member| member.is_leader));
             let contact = instead.or(asked).map(|member| member.number);
             let leader_seen_at = leader.map(|_| Instant::now());
-            *mesh.proxy_view.write() = ProxyView { addresses: addresses.collect(), contact, leader_seen_at };
+            *mesh.proxy_view.write() = ProxyView {
+                addresses: addresses.collect(),
+                contact,
+                leader_seen_at,
+                allows_envelopes: report.allows_envelopes,
+            };
             mesh.set_leader(leader.map_or(Leader::Unknown, |leader| Leader::Peer(leader.number)));
             self.note(&members);
             match leader {
@@ -174,6 +184,7 @@ pub(crate) struct ProxyView {
     contact: Option<u64>,
     /// When it has named a leader.
     leader_seen_at: Option<Instant>,
+    allows_envelopes: bool,
 }
 
 #[cfg(test)]

@@ -232,6 +232,7 @@ pub(crate) struct Report {
     /// Whether that is all that it lacks.
     pub(crate) lacks_shards: bool,
     pub(crate) is_repair_requested: bool,
+    pub(crate) allows_envelopes: bool,
     pub(crate) members: Vec<MemberStatus>,
     /// The id of its cluster.
     pub(crate) cluster: Option<Uuid>,
@@ -286,6 +287,7 @@ pub(crate) async fn report_of(peer: &peer::Client) -> Result<Report, ClusterErro
         own: status.get_own(),
         last,
         is_backfilling: status.get_is_backfilling(),
+        allows_envelopes: status.get_allows_envelopes(),
         lacks_shards: status.get_lacks_shards(),
         is_repair_requested: status.get_is_repair_requested(),
         members,

@@ -59,6 +59,16 @@ pub enum Reason {
     AcrossPartitions,
     /// A text ends within a string, a name or a comment.
     Unterminated,
+    /// Only the leader can run the request. Nothing was done.
+    NeedsLeader,
+    /// The leader no longer has the transaction of a session, or it is unknown which statements it has run.
+    TransactionLost,
+    /// The leader no longer has the temporary tables of a session.
+    TemporaryTablesLost,
+    /// The request cannot be a part of a transaction.
+    NotTransactional,
+    /// A server cannot read the message of another one, which may have a later version.
+    UnreadableMessage,
 }
 
 /// What is missing or was dropped.
@@ -143,6 +153,11 @@ names! {
     "position_lost" => PositionLost,
     "across_partitions" => AcrossPartitions,
     "unterminated" => Unterminated,
+    "needs_leader" => NeedsLeader,
+    "transaction_lost" => TransactionLost,
+    "temporary_tables_lost" => TemporaryTablesLost,
+    "not_transactional" => NotTransactional,
+    "unreadable_message" => UnreadableMessage,
 }
 
 impl Reason {

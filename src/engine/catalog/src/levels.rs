@@ -69,7 +69,7 @@ const LEVEL_CATALOG_LEASES: u64 = 3;
 /// The level since which a group holds several prepared commits, and groups prepare in parallel.
 const LEVEL_PARALLEL_COMMITS: u64 = 4;
 /// The level since which servers accept calls in binary envelopes.
-const LEVEL_ENVELOPES: u64 = 4;
+pub const LEVEL_ENVELOPES: u64 = 4;
 
 impl Edit {
     /// Prepares the metadata for a change log or merge rules, which an earlier version would ignore.

@@ -86,7 +86,7 @@ pub use declarations::{
 pub use error::{CatalogError, ErrorClass};
 pub use expiry::{Expiry, TimeToLive, TimeToLiveError};
 pub use indexes::{IndexOptions, WriteHookChange};
-pub use levels::{LEVEL, store_first_level, stored_level};
+pub use levels::{LEVEL, LEVEL_ENVELOPES, store_first_level, stored_level};
 pub use model::{
     CacheSetting, ClusterConfig, Database, DatabaseKind, Index, Server, ServerId, ShardConfig, Table, User,
     WriteAcks, WriteHookConfig,

@@ -119,6 +119,11 @@ impl From<ReqlError> for TreeError {
             | Reason::Io
             | Reason::OutdatedStatement
             | Reason::PositionLost
+            | Reason::NeedsLeader
+            | Reason::TransactionLost
+            | Reason::TemporaryTablesLost
+            | Reason::NotTransactional
+            | Reason::UnreadableMessage
             | Reason::Unterminated => match error.kind {
                 ErrorKind::ResourceLimit => Self::TooBig(error.message),
                 // Calls run as the server, so a lack of permission means that the leader does not know this protocol yet.

@@ -170,9 +170,9 @@ fn status_of(error: &ReqlError) -> StatusCode {
         Reason::RateLimited => StatusCode::TOO_MANY_REQUESTS,
         Reason::Conflict => StatusCode::CONFLICT,
         Reason::PositionLost => StatusCode::GONE,
-        Reason::NoTransaction => StatusCode::NOT_FOUND,
+        Reason::NoTransaction | Reason::TransactionLost => StatusCode::NOT_FOUND,
         Reason::LeaderLost if error.kind == ErrorKind::OpIndeterminate => StatusCode::BAD_GATEWAY,
-        Reason::LeaderLost => StatusCode::SERVICE_UNAVAILABLE,
+        Reason::LeaderLost | Reason::NeedsLeader => StatusCode::SERVICE_UNAVAILABLE,
         Reason::Other
         | Reason::Missing(_)
         | Reason::Dropped(_)
@@ -189,6 +189,9 @@ fn status_of(error: &ReqlError) -> StatusCode {
         | Reason::DiskFull
         | Reason::Io
         | Reason::OutdatedStatement
+        | Reason::TemporaryTablesLost
+        | Reason::NotTransactional
+        | Reason::UnreadableMessage
         | Reason::Unterminated => match error.kind {
             ErrorKind::Permission => StatusCode::FORBIDDEN,
             ErrorKind::Internal => StatusCode::INTERNAL_SERVER_ERROR,

@@ -8,6 +8,7 @@
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing))]
 
 mod frame;
+mod mark;
 mod query_error;
 mod response;
 mod version;
@@ -16,6 +17,7 @@ pub use frame::{
     Frame, FrameTooLarge, HEADER_BYTES, Token, WITHDRAW, begin_frame, end_frame, split_header, take_frame,
     write_frame,
 };
+pub use mark::{BinaryMark, write_binary_reply};
 pub use query_error::{Cause, QueryError};
 pub use response::{
     ResponseNote, ResponseType, ResponseWriter, write_atom, write_error, write_server_info,

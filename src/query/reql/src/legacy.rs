@@ -6,6 +6,14 @@
 
 use crate::{Constraint, Entity, ErrorKind, Reason, public};
 
+/// The errors of a leader to which a session of SQL reacts.
+const SQL_SESSIONS: [(&str, Reason); 4] = [
+    ("the transaction was lost, because ", Reason::TransactionLost),
+    ("the temporary tables of this session were lost", Reason::TemporaryTablesLost),
+    ("this request cannot be a part of a transaction", Reason::NotTransactional),
+    ("another server has sent a message that this one cannot read", Reason::UnreadableMessage),
+];
+
 const FAILURES: [(&str, Reason); 8] = [
     ("The position is lost", Reason::PositionLost),
     ("The table has no change log", Reason::PositionLost),
@@ -79,6 +87,7 @@ pub fn reason_of_sql(state: &str, message: &str) -> Reason {
         ("54000", Some((_, "MiB of documents and index entries in one transaction was reached"))) => {
             Reason::TransactionTooLarge
         }
+        ("40001" | "55000" | "XX000", _) => by_beginning(&SQL_SESSIONS, message),
         _ => Reason::Other,
     }
 }

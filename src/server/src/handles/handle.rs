@@ -11,13 +11,14 @@ use tokio::time::{sleep, timeout};
 use uuid::Uuid;
 
 use super::HandleId;
+use crate::limits::HANDLE_LEASE;
 use crate::procedures::Call;
 use crate::protocol::{ClientSession, QueryError};
 
 /// Interval at which a request at another server checks whether it was cancelled.
 pub(crate) const CANCEL_POLL: Duration = Duration::from_millis(100);
 /// A resource survives several lost renewals.
-const RENEWALS_PER_LIFETIME: u32 = 10;
+const RENEWALS_PER_LIFETIME: u32 = 5;
 
 /// The messages with which a protocol reaches the table of another server.
 pub struct HandleCalls {
@@ -39,8 +40,17 @@ pub struct Handle {
     id: HandleId,
     session: ClientSession,
     calls: &'static HandleCalls,
-    renewal: Option<AbortHandle>,
+    renewal: Option<Renewal>,
     is_released: bool,
+}
+
+/// The task that renews an entry, until this is dropped.
+struct Renewal(AbortHandle);
+
+impl Drop for Renewal {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
 }
 
 impl HandleSource {
@@ -68,14 +78,18 @@ impl Handle {
         self.id
     }
 
-    /// Makes a call that the leader lists under this id, and passes a cancellation on to it.
+    /// Makes a call that the leader lists under this id. Renews its lease, and passes a cancellation on to it.
     pub async fn call(&self, mut call: Call, cancel: &Cancel) -> Result<Bytes, QueryError> {
         call.cancel = Some(cancel.clone());
         let mut reply = pin!(self.session.call(call));
+        let mut renewal = None;
         loop {
             if let Ok(reply) = timeout(CANCEL_POLL, &mut reply).await {
                 return reply;
             }
+            // Most calls have ended by now, and need no task.
+            renewal.get_or_insert_with(|| self.start_renewal(HANDLE_LEASE));
+
             // It is repeated, because it may overtake the call.
             if cancel.is_cancelled() {
                 self.release();
@@ -85,9 +99,19 @@ impl Handle {
 
     /// From now on, keeps a resource with this lifetime from expiring.
     pub fn keep_renewing(&mut self, lifetime: Duration) {
-        if self.renewal.is_some() {
-            return;
+        if self.renewal.is_none() {
+            self.renewal = Some(self.start_renewal(lifetime));
         }
+    }
+
+    /// From now on, renews the lease that a resource has if another server keeps it.
+    pub fn keep_lease(&mut self) {
+        if self.session.context().backend.cluster().is_some() {
+            self.keep_renewing(HANDLE_LEASE);
+        }
+    }
+
+    fn start_renewal(&self, lifetime: Duration) -> Renewal {
         let Self { id, calls, .. } = *self;
         let session = self.session.clone();
         let task = tokio::spawn(async move {
@@ -99,7 +123,7 @@ impl Handle {
                 }
             }
         });
-        self.renewal = Some(task.abort_handle());
+        Renewal(task.abort_handle())
     }
 
     /// Notes that the leader has removed the entry, which saves the release.
@@ -121,9 +145,6 @@ impl Handle {
 
 impl Drop for Handle {
     fn drop(&mut self) {
-        if let Some(renewal) = &self.renewal {
-            renewal.abort();
-        }
         if !self.is_released {
             self.release();
         }

@@ -7,6 +7,7 @@
 //!
 //! * Only the principal that has created an entry can use, renew or release it.
 //! * A release may be lost with its server. So a resource expires unless it is renewed, or has a time limit of its own.
+//!   Entries of other servers that can hold locks also have a short [lease](HandleTable::lease).
 //! * The table is closed with its database, which at a leader is the end of the term. That drops all resources, and cancels
 //!   all requests.
 //! * Resources are dropped outside the lock of the table, because they can be large.

@@ -12,7 +12,7 @@ use photondb_datum::Text;
 use photondb_reql::ReqlError;
 
 use super::{HandleError, HandleId, Resource};
-use crate::limits::HANDLE_LIFETIME;
+use crate::limits::{HANDLE_LEASE, HANDLE_LIFETIME};
 
 /// Interval at which expired entries are removed.
 const SWEEP_PAUSE: Duration = Duration::from_secs(1);
@@ -44,6 +44,22 @@ struct Entry {
     owner: Principal,
     renewed_at: Instant,
     content: Content,
+    /// Replaces the lifetime of the current content.
+    lease: Option<Duration>,
+}
+
+impl Entry {
+    fn has_expired(&self, now: Instant) -> bool {
+        let lifetime = self.lease.or_else(|| self.content.lifetime());
+        lifetime.is_some_and(|lifetime| now - self.renewed_at >= lifetime)
+    }
+
+    /// Begins the lifetime of another content, and returns the previous one.
+    fn replace(&mut self, content: Content, now: Instant) -> Content {
+        self.renewed_at = now;
+        self.lease = None;
+        std::mem::replace(&mut self.content, content)
+    }
 }
 
 enum Content {
@@ -124,9 +140,9 @@ impl HandleTable {
     ) -> Result<(Box<T>, RunningRequest<'_>), HandleError> {
         let mut state = self.state.lock();
         let number = state.next_request();
-        let content = &mut state.find(id, owner)?.content;
-        let request = Content::Request(number, cancel_of(content.resource()?));
-        let Content::Resource(resource) = std::mem::replace(content, request) else {
+        let entry = state.find(id, owner)?;
+        let request = Content::Request(number, cancel_of(entry.content.resource()?));
+        let Content::Resource(resource) = entry.replace(request, Instant::now()) else {
             return Err(HandleError::Lost);
         };
         let resource = (resource as Box<dyn Any>).downcast().map_err(|_| HandleError::Lost)?;
@@ -138,7 +154,14 @@ impl HandleTable {
         self.state.lock().find(id, owner)?.content.resource().cloned()
     }
 
-    /// Begins the lifetime of a resource again.
+    /// Releases a request or a resource when it has not been renewed for [`HANDLE_LEASE`].
+    pub fn lease(&self, id: HandleId, owner: &Principal) {
+        if let Ok(entry) = self.state.lock().find(id, owner) {
+            entry.lease = Some(HANDLE_LEASE);
+        }
+    }
+
+    /// Begins the lifetime or the lease of an entry again.
     pub fn renew(&self, id: HandleId, owner: &Principal) {
         self.renew_at(id, owner, Instant::now());
     }
@@ -179,7 +202,9 @@ impl HandleTable {
             content.release();
             return Err(HandleError::Lost);
         }
-        state.entries.insert(id, Entry { owner: owner.clone(), renewed_at: Instant::now(), content });
+        state
+            .entries
+            .insert(id, Entry { owner: owner.clone(), renewed_at: Instant::now(), content, lease: None });
         *state.counts.entry(account(owner)).or_default() += 1;
         if !std::mem::replace(&mut state.has_sweeper, true) {
             tokio::spawn(sweep_until_empty(Arc::downgrade(self)));
@@ -200,9 +225,8 @@ impl HandleTable {
             if let Content::Resource(resource) = &entry.content
                 && let Err(error) = resource.check()
             {
-                entry.renewed_at = now;
-                ended.push(std::mem::replace(&mut entry.content, Content::Ended(error)));
-            } else if entry.content.lifetime().is_some_and(|lifetime| now - entry.renewed_at >= lifetime) {
+                ended.push(entry.replace(Content::Ended(error), now));
+            } else if entry.has_expired(now) {
                 expired.push(*id);
             }
         }
@@ -290,8 +314,7 @@ impl RunningRequest<'_> {
     pub fn finish_with(self, resource: Box<dyn Resource>) {
         let mut state = self.table.state.lock();
         if let Some(entry) = state.entries.get_mut(&self.id).filter(|entry| self.is_own(entry)) {
-            entry.content = Content::Resource(resource);
-            entry.renewed_at = Instant::now();
+            entry.replace(Content::Resource(resource), Instant::now());
         } else {
             drop(state);
             resource.release();

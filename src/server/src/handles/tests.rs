@@ -8,7 +8,7 @@ use photondb_datum::Datum;
 use photondb_reql::ReqlError;
 
 use super::{HandleError, HandleId, HandleTable, Resource};
-use crate::limits::HANDLE_LIFETIME;
+use crate::limits::{HANDLE_LEASE, HANDLE_LIFETIME};
 
 const FIRST: HandleId = HandleId(1);
 const SECOND: HandleId = HandleId(2);
@@ -135,5 +135,33 @@ async fn the_end_of_a_term_ends_all_entries() {
     assert!(probe.cancel.is_cancelled());
     assert_eq!(Arc::strong_count(&probe.releases), 1);
     assert_eq!(table.insert(FIRST, &owner, Box::new(probe.clone())), Err(HandleError::Lost));
+    assert_eq!(probe.releases(), 0);
+}
+
+#[tokio::test]
+async fn resources_and_requests_end_with_their_leases() {
+    let (table, owner, probe) = start();
+    let cancel = Cancel::default();
+    let _running = table.begin_request(SECOND, &owner, cancel.clone()).expect("listed");
+    let renewed_at = Instant::now() + HOUR;
+    for id in [FIRST, SECOND] {
+        table.lease(id, &owner);
+        table.renew_at(id, &owner, renewed_at);
+    }
+
+    table.sweep(renewed_at + HANDLE_LEASE / 2);
+    assert_eq!((probe.releases(), cancel.is_cancelled()), (0, false));
+    table.sweep(renewed_at + HANDLE_LEASE);
+    assert_eq!((probe.releases(), cancel.is_cancelled()), (1, true));
+}
+
+#[tokio::test]
+async fn unread_rows_outlast_the_lease_of_their_request() {
+    let (table, owner, probe) = start();
+    let (rows, running) = table.check_out(FIRST, &owner, |rows: &Probe| rows.cancel.clone()).expect("kept");
+    table.lease(FIRST, &owner);
+    running.finish_with(rows);
+
+    table.sweep(Instant::now() + HOUR);
     assert_eq!(probe.releases(), 0);
 }

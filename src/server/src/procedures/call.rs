@@ -1,4 +1,4 @@
-//! The call of a procedure, and the form in which it passes a gateway.
+//! The call of a procedure, and its form as a query, for the command line and for clusters below level 4.
 
 use bytes::Bytes;
 use photondb_base::Cancel;
@@ -13,6 +13,8 @@ pub const CALL_BYTES_MAX: usize = 47 << 20;
 #[derive(Clone, Debug)]
 pub struct Call {
     pub(super) procedure: Text,
+    /// The procedure that is called instead if the call is sent in an envelope.
+    pub(super) successor: Option<&'static str>,
     pub(super) queue: Option<Text>,
     pub(super) request: Bytes,
     needs_leader: bool,
@@ -36,6 +38,7 @@ impl Call {
     pub fn reading(procedure: &'static str, request: Bytes) -> Self {
         Self {
             procedure: Text::from_static(procedure),
+            successor: None,
             queue: None,
             request,
             needs_leader: false,
@@ -52,6 +55,17 @@ impl Call {
     /// documents should name the same queue. All protocols share these names.
     pub fn writing(procedure: &'static str, queue: Text, request: Bytes) -> Self {
         Self { queue: Some(queue), ..Self::at_leader(procedure, request) }
+    }
+
+    /// A call that another server has passed on.
+    pub(super) fn received(procedure: Text, queue: Option<Text>, request: Bytes) -> Self {
+        Self { procedure, successor: None, queue, request, needs_leader: true, cancel: None }
+    }
+
+    /// Prefers a newer procedure for the same request, which all servers have that accept envelopes.
+    #[must_use]
+    pub fn in_envelopes_to(self, successor: &'static str) -> Self {
+        Self { successor: Some(successor), ..self }
     }
 
     /// The procedure of a call that writes, if the query begins as [`Call::encode`] writes it. The rest is not parsed.
@@ -112,7 +126,7 @@ impl Call {
             return None;
         };
         let queue = if let Datum::String(queue) = queue { Some(queue) } else { None };
-        let call = Self { procedure, queue, request, needs_leader: true, cancel: None };
+        let call = Self::received(procedure, queue, request);
         // The gateway has judged by the type whether the call can be repeated.
         (query_type.as_number()? == call.query_type() as f64).then_some(call)
     }

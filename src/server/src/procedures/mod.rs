@@ -7,6 +7,7 @@
 //! [`ClientSession::call`]: crate::protocol::ClientSession::call
 
 mod call;
+mod envelope;
 mod job;
 mod journal;
 mod queue;
@@ -22,6 +23,7 @@ use photondb_reql::{Reason, ReqlError};
 use photondb_storage::Acknowledgement;
 
 pub use call::{CALL_BYTES_MAX, Call};
+pub use envelope::CallForm;
 pub use job::CallOutline;
 use job::run_listed;
 pub use journal::JournalReader;

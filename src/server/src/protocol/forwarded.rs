@@ -10,7 +10,7 @@ use photondb_base::Cancel;
 use photondb_datum::Datum;
 use photondb_datum::json::{ParseLimits, parse_exact};
 use photondb_frames::{
-    Cause, QueryError, ResponseNote, ResponseType, Token, WITHDRAW, take_frame, write_frame,
+    BinaryMark, Cause, QueryError, ResponseNote, ResponseType, Token, WITHDRAW, take_frame, write_frame,
 };
 use photondb_plan::feed::FeedKind;
 use photondb_reql::{Backtrace, ErrorKind, Frame, Reason, ReqlError, final_error, legacy};
@@ -97,6 +97,9 @@ impl GatewayConnection {
 
     async fn request(&mut self, request: &[u8]) -> Result<Response, QueryError> {
         match self.exchange(request).await {
+            Ok(body) if BinaryMark::of(&body) == Some(BinaryMark::Reply) => {
+                Ok(Response::binary(body.slice(1..)))
+            }
             Ok(body) => Response::parse(&body),
             Err(error) => {
                 tracing::debug!(%error, "the gateway has closed a connection");
@@ -165,6 +168,11 @@ impl ForwardedCursor {
 }
 
 impl Response {
+    fn binary(reply: Bytes) -> Self {
+        let rows = vec![Datum::Binary(reply)];
+        Self { rows, is_value: true, more: false, feed: None, includes_states: false, profile: None }
+    }
+
     fn parse(body: &[u8]) -> Result<Self, QueryError> {
         let malformed = || ReqlError::internal("The gateway has sent a malformed response.");
         let limits = ParseLimits { array_size_max: usize::MAX, ..ParseLimits::default() };

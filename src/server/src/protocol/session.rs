@@ -25,7 +25,7 @@ use crate::auth::SessionLease;
 use crate::context::Context;
 use crate::database::OpenDatabase;
 use crate::metrics::{ProtocolMetrics, QueryKind};
-use crate::procedures::{Call, run_call};
+use crate::procedures::{Call, CallForm, run_call};
 use crate::query_runner::QueryRunner;
 
 /// Maximum number of connections to the gateway that a session keeps for its next queries.
@@ -253,6 +253,7 @@ impl ClientSession {
     pub async fn forward_call(
         &self,
         call: Call,
+        form: CallForm,
         connect: impl FnOnce(SocketAddr, Ticket) -> Box<dyn Stream>,
     ) -> Result<Bytes, QueryError> {
         let mut idle = self.0.idle_connections.lock().pop();
@@ -262,7 +263,12 @@ impl ClientSession {
             Some(idle) => idle,
             None => GatewayConnection::new(connect(self.0.client, self.ticket().await)),
         };
-        let response = connection.start(&call.encode()?, call.writes(), call.cancel.as_ref()).await;
+
+        let request = match form {
+            CallForm::Query => call.encode()?,
+            CallForm::Envelope => call.to_envelope(),
+        };
+        let response = connection.start(&request, call.writes(), call.cancel.as_ref()).await;
         // The gateway disconnects a client whose ticket is refused.
         if !response.as_ref().is_err_and(|error| error.kind == ErrorKind::Permission) {
             self.keep(connection);

@@ -27,7 +27,9 @@ fn state_of(error: &ReqlError) -> SqlState {
         Reason::Cancelled => SqlState::QUERY_CANCELED,
         _ if error.kind == ErrorKind::OpIndeterminate => SqlState::STATEMENT_COMPLETION_UNKNOWN,
         Reason::Missing(Entity::Table) | Reason::Dropped(Entity::Table) => SqlState::UNDEFINED_TABLE,
-        Reason::Conflict | Reason::Dropped(Entity::Index) => SqlState::SERIALIZATION_FAILURE,
+        Reason::Conflict | Reason::TransactionLost | Reason::Dropped(Entity::Index) => {
+            SqlState::SERIALIZATION_FAILURE
+        }
         Reason::Violation(Constraint::PrimaryKey | Constraint::Unique) => SqlState::UNIQUE_VIOLATION,
         Reason::Violation(Constraint::ForeignKey) => SqlState::FOREIGN_KEY_VIOLATION,
         Reason::Violation(Constraint::Other) => SqlState::INTEGRITY_CONSTRAINT_VIOLATION,
@@ -41,12 +43,16 @@ fn state_of(error: &ReqlError) -> SqlState {
         Reason::OutOfMemory => SqlState::OUT_OF_MEMORY,
         Reason::DiskFull => SqlState::DISK_FULL,
         Reason::Io => SqlState::IO_ERROR,
-        Reason::PositionLost => SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+        Reason::PositionLost | Reason::NeedsLeader | Reason::TemporaryTablesLost => {
+            SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE
+        }
         Reason::Unterminated => SqlState::SYNTAX_ERROR,
         Reason::Other
         | Reason::Missing(_)
         | Reason::Dropped(_)
         | Reason::NameTaken
+        | Reason::NotTransactional
+        | Reason::UnreadableMessage
         | Reason::NoTransaction => state_of_kind(error.kind),
     }
 }

@@ -20,6 +20,7 @@ pub(crate) fn transaction_lost() -> Error {
         "the transaction was lost, because its server is no longer reachable as the leader",
     )
     .with_hint("Nothing was written. Run the transaction again.")
+    .because(Reason::TransactionLost)
 }
 
 pub(crate) fn transaction_ended(reason: ReqlError) -> Error {
@@ -42,6 +43,7 @@ pub(crate) fn from_handle(error: HandleError, lost: fn() -> Error) -> Error {
 /// Also the answer of a leader to a request or a syntax that its version lacks.
 pub(crate) fn unreadable_message() -> Error {
     Error::internal("another server has sent a message that this one cannot read")
+        .because(Reason::UnreadableMessage)
 }
 
 pub(crate) fn unsupported_by_leader() -> Error {
@@ -51,7 +53,7 @@ pub(crate) fn unsupported_by_leader() -> Error {
 
 /// A leader before version 0.1.4 also answers definitions with this.
 pub(crate) fn outside_transactions() -> Error {
-    Error::internal("this request cannot be a part of a transaction")
+    Error::internal("this request cannot be a part of a transaction").because(Reason::NotTransactional)
 }
 
 pub(crate) fn outcome_unknown() -> Error {
@@ -62,6 +64,7 @@ pub(crate) fn outcome_unknown() -> Error {
 pub(crate) fn temporary_tables_lost() -> Error {
     Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "the temporary tables of this session were lost")
         .with_hint("They end when the leader changes. This statement has not run.")
+        .because(Reason::TemporaryTablesLost)
 }
 
 pub(crate) fn database_closed() -> Error {
@@ -74,6 +77,7 @@ pub(crate) fn leader_required() -> Error {
         SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
         "only the leader of the cluster can compute these rows",
     )
+    .because(Reason::NeedsLeader)
 }
 
 pub(crate) fn no_namespace(name: &str) -> Error {

@@ -40,6 +40,8 @@ pub use wire::reencode_peer_message;
 
 /// Lets a server run SQL, also for the clients of other servers. Every server needs this, whichever ports it opens.
 pub fn register(process: &ProcessState) {
-    process.leader_calls.register(wire::PROCEDURE, Arc::new(host::ForwardedCalls));
+    for revision in [wire::Revision::First, wire::Revision::Second] {
+        process.leader_calls.register(revision.procedure(), Arc::new(host::ForwardedCalls(revision)));
+    }
     process.sql.get_or_init(|| text::open_channel);
 }

@@ -1,15 +1,15 @@
 //! The form in which requests and responses pass between servers.
 //!
 //! Servers of different versions exchange it during an upgrade, and refuse trailing bytes. So no message can get another
-//! field, and the sender of a new variant must expect [`unreadable_message`]. The fixed errors to which a session reacts,
-//! such as that of a lost transaction, are constants of this form too.
+//! field, and the sender of a new variant must expect [`unreadable_message`]. In `sql1`, the texts of the errors to
+//! which a session reacts, such as that of a lost transaction, are constants of this form too.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_datum::Text;
 use photondb_exec::Marker;
-use photondb_reql::legacy;
+use photondb_reql::{Reason, legacy};
 use photondb_server::handles::{HandleCalls, HandleId};
 use photondb_server::procedures::Call;
 use photondb_server::routing::Access;
@@ -25,8 +25,24 @@ use crate::request::{
 use crate::settings::Settings;
 use crate::statement::Statement;
 
-/// The name under which servers call each other. Another form needs another name.
-pub(crate) const PROCEDURE: &str = "sql1";
+/// What the server of a session knows. A proxy can have an earlier version than the level of its cluster.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Revision {
+    /// It sends its calls within queries.
+    First,
+    /// It sends envelopes, renews the leases of its requests and transactions, and reads the reasons of errors.
+    Second,
+}
+
+impl Revision {
+    /// The name under which the leader is called.
+    pub(crate) fn procedure(self) -> &'static str {
+        match self {
+            Self::First => "sql1",
+            Self::Second => "sql2",
+        }
+    }
+}
 
 pub(crate) static HANDLE_CALLS: HandleCalls =
     HandleCalls { renew: |id| Message::Renew(id).to_call(), release: |id| Message::Release(id).to_call() };
@@ -38,7 +54,7 @@ pub(crate) enum Message {
     Fetch(HandleId),
     /// Cancels a request and drops its rows, or rolls a transaction back.
     Release(HandleId),
-    /// Keeps a temporary schema or unread rows from expiring.
+    /// Keeps a request, a transaction, a temporary schema or unread rows from expiring.
     Renew(HandleId),
 }
 
@@ -50,11 +66,14 @@ impl Message {
             Self::Fetch(_) => false,
             Self::Release(_) | Self::Renew(_) => true,
         };
-        if is_repeatable {
-            Call::at_leader(PROCEDURE, self.to_bytes())
+
+        let procedure = Revision::First.procedure();
+        let call = if is_repeatable {
+            Call::at_leader(procedure, self.to_bytes())
         } else {
-            Call::writing(PROCEDURE, Text::from_static(PROCEDURE), self.to_bytes())
-        }
+            Call::writing(procedure, Text::from_static(procedure), self.to_bytes())
+        };
+        call.in_envelopes_to(Revision::Second.procedure())
     }
 }
 
@@ -63,6 +82,8 @@ pub(crate) enum Answer {
     Failed(Error),
     /// The server does not lead any more, and has done nothing.
     NotLeader,
+    /// Replaces `Failed` in the second revision.
+    FailedBecause(Error, Reason),
 }
 
 /// Decodes a call or an answer of a peer and encodes it again, for fuzzing. `None` if it is malformed.
@@ -186,7 +207,7 @@ wire_structs! {
 
 wire_enums! {
     Message { 0 Run(id, request), 1 Fetch(id), 2 Release(id), 3 Renew(id) }
-    Answer { 0 Done(response), 1 Failed(error), 2 NotLeader }
+    Answer { 0 Done(response), 1 Failed(error), 2 NotLeader, 3 FailedBecause(error, reason) }
     Work {
         0 Connect, 1 Describe(statement, types), 2 Execute(execution), 3 Define(statement), 4 Commit,
         5 CreateTemporarySchema(id), 6 DropCommittedTables, 7 Administer(statement), 8 UpdateUsers(columns, rows),
@@ -201,6 +222,7 @@ wire_as!(usize, u64, |count| *count as u64, |count| count.try_into().ok());
 wire_as!(String, Vec<u8>, |text| text.as_bytes().to_vec(), |bytes| String::from_utf8(bytes).ok());
 wire_as!(Arc<str>, String, |text| text.to_string(), |text| Some(text.into()));
 wire_as!(SqlState, String, |state| state.code().to_owned(), |code| Self::from_code(&code));
+wire_as!(Reason, String, |reason| reason.name().to_owned(), |name| Some(Self::from_name(&name)));
 wire_as!(Error, ErrorFields, |error| ErrorFields::clone(error), |fields| Some(received_error(fields)));
 wire_as!(Statement, String, |statement| statement.text().to_owned(), |text| Self::parse(&text).ok()?.pop());
 wire_as!(Settings, Vec<u8>, settings_bytes, |bytes| Self::decode(&bytes));
@@ -305,5 +327,27 @@ impl<T: Wire> Wire for Arc<T> {
 
     fn read(input: &mut &[u8]) -> Option<Self> {
         T::read(input).map(Self::new)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::errors::{outside_transactions, temporary_tables_lost, transaction_lost};
+
+    #[test]
+    fn errors_of_sessions_keep_their_reasons_in_the_first_revision() {
+        for sent in
+            [transaction_lost(), temporary_tables_lost(), outside_transactions(), unreadable_message()]
+        {
+            let received = Error::from_bytes(&sent.to_bytes()).expect("an error");
+            assert_eq!(received.reason(), sent.reason());
+        }
+    }
+
+    #[test]
+    fn reasons_cross_servers_whatever_the_message_says() {
+        let sent = Answer::FailedBecause(transaction_lost(), Reason::DiskFull).to_bytes();
+        assert!(matches!(Answer::from_bytes(&sent), Ok(Answer::FailedBecause(_, Reason::DiskFull))));
     }
 }

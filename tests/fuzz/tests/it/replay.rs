@@ -22,10 +22,13 @@ fn corpus_is_accepted() {
 }
 
 #[test]
-fn damaged_paths_procedures_and_binary_rows_are_accepted() {
-    for (name, seed) in
-        [("sql_function", "path_language"), ("sql_text", "procedures"), ("sql_copy", "binary")]
-    {
+fn damaged_paths_procedures_binary_rows_and_envelopes_are_accepted() {
+    for (name, seed) in [
+        ("sql_function", "path_language"),
+        ("sql_text", "procedures"),
+        ("sql_copy", "binary"),
+        ("envelope", "writing"),
+    ] {
         let target = Target::named(name).expect("a target");
         let bytes = fs::read(target.corpus().join(seed)).expect(seed);
         for position in 0..bytes.len() {

@@ -20,6 +20,13 @@ const EXCEPTIONS: &[(&str, usize, &str)] = &[
     ("src/sql/sql-plan/src/parser/mod.rs", 2, "the errors of `sqlparser`"),
 ];
 
+/// The same for comparisons of whole errors.
+const WHOLE_EXCEPTIONS: &[(&str, usize, &str)] = &[
+    ("src/photondb/src/main/admin/groups.rs", 1, "avoids repeating a message"),
+    ("src/protocols/redis/src/connection/login.rs", 1, "a reply of Redis's protocol, which is only text"),
+    ("src/query/exec/src/plugin/loaded.rs", 1, "the released `PluginError` has no room for a reason"),
+];
+
 /// Variables, fields and methods that are the text of an error.
 const TEXTS: [&str; 4] = ["message", "first_error", "detail", "hint"];
 /// Variables that are an error or its text.
@@ -54,12 +61,21 @@ const SEARCHES: [&str; 11] = [
 
 #[test]
 fn no_code_matches_the_text_of_an_error() {
+    check_sources(findings, EXCEPTIONS);
+}
+
+#[test]
+fn no_code_compares_whole_errors() {
+    check_sources(whole_comparisons, WHOLE_EXCEPTIONS);
+}
+
+fn check_sources(findings: fn(&str) -> Vec<String>, exceptions: &[(&str, usize, &str)]) {
     let mut found = Vec::new();
     for source in sources().iter().filter(|source| is_checked(source)) {
         let code: Vec<&str> = source.text.lines().take(source.lines_without_tests()).collect();
         let lines = findings(&code.join("\n"));
         let allowed =
-            EXCEPTIONS.iter().find(|(path, ..)| *path == source.path).map_or(0, |(_, count, _)| *count);
+            exceptions.iter().find(|(path, ..)| *path == source.path).map_or(0, |(_, count, _)| *count);
         if lines.len() != allowed {
             found.push(format!("{} may have {allowed}: {lines:#?}", source.path));
         }
@@ -104,6 +120,51 @@ fn other_code_passes() {
     ] {
         assert!(findings(code).is_empty(), "{code}");
     }
+}
+
+#[test]
+fn planted_comparisons_of_whole_errors_are_found() {
+    for (code, count) in [
+        ("Err(error) if error == leader_required() => {", 1),
+        ("is_lost = *error\n    != transaction_lost(),", 1),
+        ("if lost() == failure.error {", 1),
+        ("if first_error == other {", 1),
+        ("if error == Error::Failed(text) {", 1),
+        ("if result == Err(lost()) {", 1),
+        ("if result.err() == Some(lost()) {", 1),
+        ("if Reason::Conflict == error.reason() {", 0),
+        ("if cause(&error) == fatal {", 0),
+        ("if error == ParseError::TooLarge {", 0),
+        ("if received != Err(RecvTimeoutError::Timeout) {", 0),
+    ] {
+        assert_eq!(whole_comparisons(code).len(), count, "{code}");
+    }
+}
+
+/// The comparisons that include the message of an error. A variant without fields has none.
+fn whole_comparisons(code: &str) -> Vec<String> {
+    let lines = code.lines().filter(|line| !line.trim_start().starts_with("//"));
+    let pieces: Vec<&str> = lines.flat_map(str::split_whitespace).collect();
+    let is_finding = |window: &&[&str]| {
+        let [left, "==" | "!=", right] = **window else { return false };
+        let right = right.split([')', ',', ';']).next().unwrap_or_default();
+        (is_whole_error(left) || is_whole_error(right)) && !is_plain_variant(left) && !is_plain_variant(right)
+    };
+    pieces.windows(3).filter(is_finding).map(|window| window.join(" ")).collect()
+}
+
+fn is_whole_error(operand: &str) -> bool {
+    let name = operand.rsplit(|character: char| !character.is_alphanumeric()).next();
+    matches!(name, Some("error" | "err" | "failure"))
+        || operand.starts_with("Err(")
+        || operand.ends_with(".err()")
+}
+
+fn is_plain_variant(operand: &str) -> bool {
+    // The only field may be `()`.
+    let path = operand.trim_end_matches("((");
+    path.rsplit_once("::")
+        .is_some_and(|(_, name)| name.starts_with(char::is_uppercase) && name.chars().all(is_in_word))
 }
 
 fn is_checked(source: &Source) -> bool {

@@ -7,24 +7,27 @@ use bytes::Bytes;
 use photondb_datum::Datum;
 use photondb_reql::ReqlError;
 use photondb_server::limits::INLINE_QUERY_BYTES_MAX;
-use photondb_server::procedures::{Call, run_call};
+use photondb_server::procedures::{Call, CallForm, run_call};
 use photondb_server::query_runner::QueryRunner;
-use photondb_wire::{Token, write_atom};
+use photondb_wire::{Token, write_atom, write_binary_reply};
 
 use super::Session;
 use crate::host::Origin;
 
 impl Session {
-    /// Starts a call. Its reply is a binary value.
-    pub(super) async fn start_call(self: &Arc<Self>, token: Token, body: Bytes) {
+    /// Starts a call. Its reply has the same form.
+    pub(super) async fn start_call(self: &Arc<Self>, token: Token, body: Bytes, form: CallForm) {
         if self.origin != Origin::OtherProtocol && !is_open_to_drivers(&self.runner, &body) {
             return self.send_error(token, &ReqlError::client("Only servers may call procedures."));
         }
         let Ok(permit) = Arc::clone(&self.permits).acquire_owned().await else { return };
         let session = Arc::clone(self);
         tokio::spawn(async move {
-            match call(&session.runner, body).await {
-                Ok(reply) => session.outbox.append(|out| write_atom(token, &Datum::Binary(reply), None, out)),
+            match call(&session.runner, body, form).await {
+                Ok(reply) => session.outbox.append(|out| match form {
+                    CallForm::Query => write_atom(token, &Datum::Binary(reply), None, out),
+                    CallForm::Envelope => write_binary_reply(token, &reply, out),
+                }),
                 Err(error) => session.send_error(token, &error),
             }
             session.outbox.flush();
@@ -38,11 +41,12 @@ fn is_open_to_drivers(runner: &QueryRunner, body: &[u8]) -> bool {
     runner.restricted_limits().is_none() && procedure.is_some_and(|procedure| procedure.is_open_to_drivers())
 }
 
-async fn call(runner: &QueryRunner, body: Bytes) -> Result<Bytes, ReqlError> {
+async fn call(runner: &QueryRunner, body: Bytes, form: CallForm) -> Result<Bytes, ReqlError> {
     runner.lease.check()?;
-    let call = match body.len() {
-        ..=INLINE_QUERY_BYTES_MAX => Call::decode(&body)?,
-        _ => runner.on_worker(move || Call::decode(&body)).await??,
+    let call = match form {
+        CallForm::Envelope => Call::from_envelope(&body)?,
+        CallForm::Query if body.len() <= INLINE_QUERY_BYTES_MAX => Call::decode(&body)?,
+        CallForm::Query => runner.on_worker(move || Call::decode(&body)).await??,
     };
     run_call(&runner.context, &runner.database, &runner.principal, call).await
 }

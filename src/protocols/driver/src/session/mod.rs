@@ -18,8 +18,10 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_datum::Datum;
 use photondb_reql::{Query, ReqlError, decode_query, decode_query_within};
+use photondb_server::procedures::CallForm;
 use photondb_wire::{
-    Frame, ResponseType, ResponseWriter, Token, write_error, write_server_info, write_wait_complete,
+    BinaryMark, Frame, ResponseType, ResponseWriter, Token, write_error, write_server_info,
+    write_wait_complete,
 };
 use tokio::sync::Semaphore;
 
@@ -78,6 +80,10 @@ impl Session {
             self.send_error(token, &error);
             return None;
         }
+        if self.origin == Origin::OtherProtocol && BinaryMark::of(&body).is_some() {
+            self.start_call(token, body, CallForm::Envelope).await;
+            return None;
+        }
         // Before waiting, send the responses to earlier queries.
         let admitted =
             self.runner.context.admission.admit(body.len(), async || self.send_ready_responses().await).await;
@@ -105,7 +111,7 @@ impl Session {
             Ok(Query::Compact) => self.start_compaction(token, body).await,
             Ok(Query::Call { .. }) => match sql::request(&body) {
                 Some(request) => self.start_sql(token, request),
-                None => self.start_call(token, body).await,
+                None => self.start_call(token, body, CallForm::Query).await,
             },
             Err(error) => self.send_error(token, &error),
         }

@@ -7,6 +7,7 @@ use photondb_base::Cancel;
 use photondb_catalog::Principal;
 use photondb_reql::ReqlError;
 use photondb_server::database::OpenDatabase;
+use photondb_server::handles::{HandleId, HandleTable};
 use photondb_server::procedures::LeaderCall;
 use photondb_server::routing::{self, Access, Class, Failure, Refusal, dispatch};
 use photondb_server::{BoxFuture, Context, guarded};
@@ -18,9 +19,9 @@ use crate::errors::{database_closed, from_handle, from_reql, outcome_unknown, ro
 use crate::limits::ConversionLimits;
 use crate::request::{Response, Work};
 use crate::statement::INLINE_TEXT_BYTES_MAX;
-use crate::wire::{Answer, Message, Wire};
+use crate::wire::{Answer, Message, Revision, Wire};
 
-pub(crate) struct ForwardedCalls;
+pub(crate) struct ForwardedCalls(pub(crate) Revision);
 
 impl LeaderCall for ForwardedCalls {
     fn run<'a>(
@@ -33,12 +34,19 @@ impl LeaderCall for ForwardedCalls {
             let _admitted = context.admission.admit(bytes.len(), async || ()).await;
             let answer = match decode(context, principal, bytes).await {
                 Ok(message) => {
-                    let mut received = Received { context, principal, message };
+                    let mut received = Received { context, principal, message, revision: self.0 };
                     dispatch(context.backend.as_ref(), &mut received).await.unwrap_or_else(|answer| *answer)
                 }
                 Err(error) => Answer::Failed(error),
             };
-            Ok(answer.to_bytes())
+
+            Ok(match answer {
+                Answer::Failed(error) if self.0 == Revision::Second => {
+                    let reason = error.reason();
+                    Answer::FailedBecause(error, reason).to_bytes()
+                }
+                answer => answer.to_bytes(),
+            })
         })
     }
 }
@@ -57,6 +65,7 @@ struct Received<'a> {
     context: &'a Context,
     principal: &'a Principal,
     message: Message,
+    revision: Revision,
 }
 
 impl routing::Request for Received<'_> {
@@ -95,8 +104,15 @@ impl routing::Request for Received<'_> {
 }
 
 impl Received<'_> {
+    /// Ends an entry, with its locks, when the server of its session has failed.
+    fn lease(&self, handles: &HandleTable, id: HandleId) {
+        if self.revision == Revision::Second {
+            handles.lease(id, self.principal);
+        }
+    }
+
     async fn serve(&self, database: &Arc<OpenDatabase>) -> Result<Response> {
-        let Self { context, principal, message } = self;
+        let Self { context, principal, message, .. } = self;
         let handles = &database.handles;
         let (running, served) = match message {
             Message::Run(id, request) => {
@@ -106,12 +122,24 @@ impl Received<'_> {
                 }
                 let cancel = Cancel::default();
                 let running = handles.begin_request(*id, principal, cancel.clone()).map_err(convert)?;
-                (running, Host::serve(context, database, principal, cancel, request).await)
+                self.lease(handles, *id);
+                if let Some(part) = &request.transaction {
+                    handles.renew(part.id, principal);
+                }
+
+                let served = Host::serve(context, database, principal, cancel, request).await;
+
+                // A transaction has no entry before its first request, whose lease has covered it so far.
+                if let Some(part) = &request.transaction {
+                    self.lease(handles, part.id);
+                }
+                (running, served)
             }
             Message::Fetch(id) => {
                 let (rows, running) = handles
                     .check_out(*id, principal, |rows: &RowStream| rows.cancel().clone())
                     .map_err(|error| from_handle(error, rows_lost))?;
+                self.lease(handles, *id);
                 (running, rows.fetch(context).await)
             }
             Message::Renew(id) => {

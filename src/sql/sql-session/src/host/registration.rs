@@ -22,7 +22,7 @@ use crate::reply::Notification;
 use crate::request::{Request, Response, Work};
 
 /// A registration that is not renewed ends after this time.
-pub(super) const REGISTRATION_LIFETIME: Duration = Duration::from_secs(15);
+pub(super) const REGISTRATION_LIFETIME: Duration = photondb_server::limits::HANDLE_LEASE;
 /// How long a renewal waits for notifications.
 const WATCH_PAUSE: Duration = Duration::from_secs(2);
 /// How long a session waits for the answer. The last renewal was a pause before its request.

@@ -3,6 +3,7 @@
 //! The transaction at a host only begins with the first statement that needs one.
 
 use photondb_exec::Marker;
+use photondb_reql::Reason;
 use photondb_server::handles::Handle;
 use photondb_sql_value::{Error, Result, SqlState};
 
@@ -10,7 +11,7 @@ use super::SqlSession;
 use super::functions::Functions;
 use super::requests::Rest;
 use super::temporary::TemporaryTables;
-use crate::errors::{temporary_tables_lost, too_many, transaction_lost};
+use crate::errors::{too_many, transaction_lost};
 use crate::reply::Notice;
 use crate::request::{Request, Response, TransactionPart, Work};
 use crate::settings::Settings;
@@ -246,7 +247,8 @@ impl SqlSession {
     /// Makes the next request begin a transaction at the leader, unless there is one.
     pub(super) fn host_block(&mut self) {
         if !self.block().is_hosted() {
-            let handle = self.handles.create();
+            let mut handle = self.handles.create();
+            handle.keep_lease();
             let block = self.block();
             let markers = vec![Marker::Save; block.depth()];
             block.hosted =
@@ -260,7 +262,7 @@ impl SqlSession {
     }
 
     pub(super) fn forget_lost_tables(&mut self, error: &Error) {
-        if *error == temporary_tables_lost() {
+        if error.reason() == Reason::TemporaryTablesLost {
             self.discard_temporary_tables();
         }
     }
@@ -295,7 +297,9 @@ impl SqlSession {
                 hosted.has_begun = true;
                 hosted.markers_before += std::mem::take(&mut hosted.markers).len();
             }
-            (Some(hosted), Err(error)) if hosted.has_begun => hosted.is_lost = *error == transaction_lost(),
+            (Some(hosted), Err(error)) if hosted.has_begun => {
+                hosted.is_lost = error.reason() == Reason::TransactionLost
+            }
             (Some(_), Err(_)) => self.block().hosted = None,
         }
         let (mut response, rest) = result?;

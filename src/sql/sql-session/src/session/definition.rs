@@ -1,10 +1,11 @@
 //! Definitions, and the commands that a host runs within a transaction.
 
+use photondb_reql::Reason;
 use photondb_sql_plan::Command;
 use photondb_sql_value::Result;
 
 use super::SqlSession;
-use crate::errors::{outside_transactions, read_only};
+use crate::errors::read_only;
 use crate::reply::{Reply, Tag};
 use crate::request::{EarlierWork, Response, Work};
 use crate::statement::Statement;
@@ -71,7 +72,7 @@ impl SqlSession {
         }
         match self.send(work.clone()).await {
             // The leader has an earlier version.
-            Err(error) if error == outside_transactions() => {
+            Err(error) if error.reason() == Reason::NotTransactional => {
                 self.commit_early(REASON).await?;
                 Ok(self.send(work).await?.0)
             }

@@ -15,8 +15,7 @@ use photondb_sql_value::{Error, Result, SqlState};
 use super::SqlSession;
 use super::cancellation::Cancellation;
 use crate::errors::{
-    cancelled, from_reql, leader_required, outcome_unknown, rows_lost, transaction_lost, unreadable_message,
-    unsupported_by_leader,
+    cancelled, from_reql, outcome_unknown, rows_lost, transaction_lost, unsupported_by_leader,
 };
 use crate::host::{Host, RowStream};
 use crate::request::{Request, Response};
@@ -97,7 +96,7 @@ impl routing::Request for Routed<'_> {
             pin!(Host::serve(client.context(), &database, client.principal(), cancellation.flag(), request));
         match cancellation.supervise(work).await {
             Ok((response, stream)) => Ok((response, stream.map(Rest::Local))),
-            Err(error) if error == leader_required() => Err(Failure::Declined(error)),
+            Err(error) if error.reason() == Reason::NeedsLeader => Err(Failure::Declined(error)),
             Err(error) => Err(error.into()),
         }
     }
@@ -177,12 +176,15 @@ async fn call(
                 return Ok(Some((response, Some(Rest::Remote(handle)))));
             }
             Answer::Done(response) => Ok(Some((response, None))),
-            Answer::Failed(error) if error == unreadable_message() => Err(unsupported_by_leader()),
+            Answer::FailedBecause(error, reason) => Err(error.because(reason)),
             Answer::Failed(error) => Err(error),
             Answer::NotLeader => Ok(None),
         };
         handle.forget();
-        result
+        result.map_err(|error| match error.reason() {
+            Reason::UnreadableMessage => unsupported_by_leader(),
+            _ => error,
+        })
     };
     cancellation.supervise(pin!(work)).await
 }

@@ -1,5 +1,6 @@
 //! The lifetime of a session's temporary tables.
 
+use photondb_reql::Reason;
 use photondb_server::handles::Handle;
 use photondb_server::limits::HANDLE_LIFETIME;
 use photondb_sql_plan::{Syntax, ast, table_name};
@@ -8,7 +9,6 @@ use photondb_sql_value::{Error, Result};
 
 use super::SqlSession;
 use super::definition::REASON;
-use crate::errors::{outside_transactions, temporary_tables_lost};
 use crate::request::{Request, Work};
 use crate::statement::Statement;
 
@@ -79,8 +79,8 @@ impl SqlSession {
             self.host_block();
             match self.send(work).await {
                 // The leader has an earlier version.
-                Err(error) if error == outside_transactions() => self.commit_early(REASON).await?,
-                Err(error) if error == temporary_tables_lost() && !was_hosted => {}
+                Err(error) if error.reason() == Reason::NotTransactional => self.commit_early(REASON).await?,
+                Err(error) if error.reason() == Reason::TemporaryTablesLost && !was_hosted => {}
                 result => return result.map(drop),
             }
         }

@@ -6,6 +6,7 @@ mod cold_tier;
 mod conflicts;
 mod databases;
 mod declared_values;
+mod forwarding;
 mod freshness;
 mod full_disk;
 mod interleavings;

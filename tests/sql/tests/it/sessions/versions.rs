@@ -28,6 +28,21 @@ fn earlier_sessions_work_with_this_leader() {
     join_and_check(&leader, address, directory.path(), earlier());
 }
 
+/// No level keeps the proxies of an earlier version out.
+#[test]
+#[ignore = "long run; needs the last release"]
+fn earlier_proxy_works_after_the_upgrade() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let (leader, address) = Server::found_cluster(directory.path(), &options(&PORT)).expect("a leader");
+    let proxy = Server::start_proxy_with(&[address], earlier()).expect("a proxy");
+    check_session(connect(&proxy), &mut connect(&leader));
+
+    // It renews no leases, so it must not get one.
+    let client = &mut connect(&proxy);
+    run(client, "BEGIN; DELETE FROM notes; SELECT pg_sleep(17); COMMIT");
+    assert_eq!(run(client, "SELECT count(*) FROM notes"), "0");
+}
+
 fn earlier() -> ServerOptions {
     let program =
         std::env::var_os("PHOTONDB_EARLIER_BIN").expect("`.ci/run long upgrade` sets PHOTONDB_EARLIER_BIN");
@@ -54,9 +69,9 @@ fn join_and_check(leader: &Server, address: String, directory: &Path, mut option
 fn check_definitions(client: &mut Client, observer: &mut Client) {
     run(client, "CREATE TABLE t (id serial PRIMARY KEY, n int); CREATE TEMP TABLE own AS SELECT 7 AS n");
     run(client, "BEGIN; INSERT INTO t (n) TABLE own; SAVEPOINT a; ALTER TABLE t ADD m int");
-    assert_eq!(run(client, "INSERT INTO t (n) VALUES (8); ROLLBACK TO a; COMMIT; TABLE t"), "1 7 NULL");
+    assert_eq!(run(client, "INSERT INTO t (n) VALUES (8); ROLLBACK TO a; COMMIT; TABLE t"), "1 7");
     run(client, "BEGIN; TRUNCATE t RESTART IDENTITY; INSERT INTO t (n) VALUES (9); COMMIT");
-    assert_eq!(run(client, "SELECT currval('t_id_seq'); TABLE t"), "1 1 9 NULL");
+    assert_eq!(run(client, "SELECT currval('t_id_seq'); TABLE t"), "1 1 9");
 
     run(client, "BEGIN ISOLATION LEVEL SERIALIZABLE; TABLE t");
     run(observer, "UPDATE t SET n = 0");
