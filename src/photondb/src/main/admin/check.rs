@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 
 use photondb::{CacheSize, Database, DatabaseOptions, OpenError};
 use photondb_base::{Cancel, SystemClock};
-use photondb_catalog::{CheckProgress, CheckReport, Principal, incomplete_tables};
+use photondb_catalog::{CheckProgress, CheckReport, Principal, incomplete_tables, may_have_partitions};
 use photondb_exec::StoredFunctions;
 use photondb_exec::plugin::Registry;
-use photondb_member::GROUPS_FOLDER;
+use photondb_member::{GROUPS_FOLDER, lacking_tables};
 use photondb_mesh::MemberFiles;
 use photondb_server::cold::TierError;
 use photondb_server::database::open_plugins;
@@ -188,6 +188,16 @@ fn open(disk: Arc<dyn Disk>, cache_bytes_max: u64) -> Result<Arc<dyn Engine>, St
     Ok(Arc::new(DiskEngine::open(options)?))
 }
 
+/// The names of the tables in a directory whose rows are in the partitions of a cluster.
+pub fn tables_in_partitions(directory: &Path) -> Result<Vec<String>, MeaningError> {
+    let engine = open(RealDisk::open_to_check(directory)?, CacheSize::Automatic.bytes())?;
+    let snapshot = engine.snapshot();
+    if !may_have_partitions(snapshot.as_ref()) {
+        return Ok(Vec::new());
+    }
+    Ok(lacking_tables(snapshot.as_ref(), |_| true)?)
+}
+
 /// The names of tables, each with the number of its documents that only other servers of a cluster have.
 pub type AbsentDocuments = Vec<(String, u64)>;
 
@@ -262,7 +272,15 @@ fn print(report: &CheckReport, absent: &AbsentDocuments, is_member: bool) -> Exi
     for (name, count) in absent {
         println!("  {name}: {} {remedy}", counted(*count, "document"));
     }
-    match report.problem_count() + if is_member { 0 } else { absent.len() as u64 } {
+
+    let mut problem_count = report.problem_count();
+    if !is_member {
+        for name in &report.tables_in_partitions {
+            println!("  {name}: unreadable, because its rows were in the partitions of a cluster");
+        }
+        problem_count += (absent.len() + report.tables_in_partitions.len()) as u64;
+    }
+    match problem_count {
         0 => {
             println!("No problems found.");
             ExitCode::SUCCESS

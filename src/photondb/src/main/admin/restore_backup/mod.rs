@@ -15,6 +15,7 @@ use photondb_datum::Datum;
 use self::web_directory::{WebDirectory, url};
 use crate::admin::backup::{described_stretches, megabytes, points};
 use crate::admin::backup_store::{StoreArguments, is_url};
+use crate::admin::check::tables_in_partitions;
 use crate::admin::moment::parse_time_ms;
 use crate::command_error::CommandError;
 use crate::output::{OutputArguments, counted, number};
@@ -89,6 +90,9 @@ pub fn restore(
     let (_, elapsed) = progress.finish();
     let histories = set.histories();
     print_alternatives(&set, &histories, &plan);
+    if restored.records > 0 {
+        check_has_partitions(data)?;
+    }
     if is_quiet {
         return Ok(());
     }
@@ -113,6 +117,20 @@ pub fn restore(
             ("seconds", Datum::Number(seconds)),
         ],
     )
+}
+
+/// Fails if a table was partitioned at the restored moment. Only full backups have the rows of such a table.
+fn check_has_partitions(data: &Path) -> Result<(), CommandError> {
+    let lacking = tables_in_partitions(data).map_err(|error| CommandError::Refused(error.to_string()))?;
+    if lacking.is_empty() {
+        return Ok(());
+    }
+    Err(CommandError::Refused(format!(
+        "{} lacks the rows of {}, because increments do not contain partitions. All other tables were restored. For \
+         these rows, restore a full backup, or a moment at which they were not partitioned",
+        data.display(),
+        lacking.join(", ")
+    )))
 }
 
 /// Opens the backups from which a moment is restored.
