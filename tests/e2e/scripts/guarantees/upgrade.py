@@ -10,7 +10,7 @@ import re
 import sys
 import threading
 
-from clients import GRAPHQL, PROTOCOLS, Postgres, Replica
+from clients import PROTOCOLS, Postgres
 from cluster import PROXY, Cluster
 from failures import conflict, denied, duplicate, expected, provoke
 from installation import PROGRAM, wait_until
@@ -85,9 +85,7 @@ def check_servers(site, acknowledged):
 def main():
     acknowledged = {}
     with contextlib.ExitStack() as cleanup:
-        # Replicas and GraphQL need a cluster level that the last release lacks.
-        protocols = [protocol for protocol in PROTOCOLS if protocol not in (Replica, *GRAPHQL)]
-        site = Cluster(cleanup, sys.argv[1:], EARLIER_PROGRAM, protocols=protocols)
+        site = Cluster(cleanup, sys.argv[1:], EARLIER_PROGRAM, protocols=PROTOCOLS)
         last = site.leader()
         for follower in site.followers():
             replace_under_load(site, follower, PROGRAM, acknowledged)

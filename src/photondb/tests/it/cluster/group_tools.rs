@@ -9,7 +9,7 @@ use tempfile::TempDir;
 use super::shards::{create, run};
 use super::{PROGRAM, Server, cluster, request, wait, wait_for_line};
 
-fn command(server: &Server, line: &str) -> Output {
+pub(super) fn command(server: &Server, line: &str) -> Output {
     let address = format!("127.0.0.1:{}", server.driver_port);
     Command::new(PROGRAM).args(line.split(' ')).args(["-c", &address]).output().expect("it runs")
 }

@@ -6,6 +6,7 @@ mod fluxion;
 mod group_tools;
 mod https;
 mod membership;
+mod partitions;
 mod pods;
 #[path = "../../../../../tests/support/src/port.rs"]
 pub mod port;

@@ -19,7 +19,7 @@ const EARLIER_PROGRAM: &str = "PHOTONDB_EARLIER_BIN";
 /// Number of writes that each client must get acknowledged at least.
 const WRITES_MIN: u32 = 20;
 
-/// A client that inserts documents over one connection. It repeats no query, and fails at the first error.
+/// A client that writes over one connection. It repeats no query, and fails at the first error.
 struct Writer {
     written: Arc<AtomicU32>,
     is_over: Arc<AtomicBool>,
@@ -28,6 +28,13 @@ struct Writer {
 
 impl Writer {
     fn start(server: &Server) -> Self {
+        Self::repeating(server, |connection| {
+            let inserted = ask(connection, "r.table('scores').insert({})('inserted')");
+            assert_eq!(inserted.as_deref(), Ok("1"));
+        })
+    }
+
+    fn repeating(server: &Server, mut write: impl FnMut(&mut Connection) + Send + 'static) -> Self {
         let (written, is_over) = (Arc::<AtomicU32>::default(), Arc::<AtomicBool>::default());
         let (count, stops, port) = (Arc::clone(&written), Arc::clone(&is_over), server.driver_port);
         let thread = thread::spawn(move || {
@@ -35,8 +42,7 @@ impl Writer {
             let open = || Connection::open(&Options::new("127.0.0.1", port));
             let mut connection = open().or_else(|_| open()).expect("a connection");
             while !stops.load(Ordering::Relaxed) {
-                let inserted = ask(&mut connection, "r.table('scores').insert({})('inserted')");
-                assert_eq!(inserted.as_deref(), Ok("1"));
+                write(&mut connection);
                 count.fetch_add(1, Ordering::Relaxed);
             }
         });
@@ -95,7 +101,7 @@ fn cluster_of(program: &Path, folder: &Path, needs_lower_level: bool) -> [Server
     let [first, others @ ..] = &mut servers;
     first.start(&[]);
     first.run(&term("r.tableCreate('scores')"));
-    // The earlier program may have the same level as this one, which leaves no upgrade to finish.
+    // Some features only wait for a level that the earlier program already has.
     if needs_lower_level {
         remove_level(first);
     }
@@ -290,4 +296,61 @@ fn text_indexes_are_converted_when_the_upgrade_is_finished() {
     // No query has used this table at the leader.
     let follower = &servers[(leader(&servers) + 1) % servers.len()];
     wait("the other conversion", || (count_in("archive", follower, "lodz") == Datum::from(1)).then_some(()));
+}
+
+const ACCOUNTS: u32 = 30;
+
+/// Moves units between accounts, and records each transfer in the root. Conflicts are the only errors that it accepts.
+fn start_transfers(server: &Server, mut source: u32) -> Writer {
+    Writer::repeating(server, move |connection| {
+        source = (source + 7) % ACCOUNTS;
+        let add = |id: u32, amount: i32| {
+            format!("r.table('accounts').get({id}).update(row => ({{sum: row('sum').add({amount})}}))")
+        };
+        let target = (source + 1) % ACCOUNTS;
+        let record = format!("r.table('scores').insert({{source: {source}, target: {target}}})");
+        let transfer = term(&format!("[{}, {}, {record}]", add(source, -1), add(target, 1)));
+        let committed = connection.transaction(|transaction| transaction.run_term(&transfer));
+        committed.expect("a transfer");
+
+        assert_eq!(ask(connection, "r.table('accounts').sum('sum')").as_deref(), Ok("0"));
+    })
+}
+
+#[test]
+#[ignore = "long run; needs the last release"]
+fn transfers_across_groups_continue_through_an_upgrade() {
+    let folder = TempDir::new().expect("a folder");
+    let mut servers = earlier_cluster(folder.path(), false);
+    for query in [
+        "r.tableCreate('accounts', {partition: 'key', shards: 3, replicas: 3})",
+        "r.table('accounts').wait()",
+        &format!("r.table('accounts').insert(r.range({ACCOUNTS}).map(id => ({{id: id, sum: 0}})))"),
+    ] {
+        servers[0].run(&term(query));
+    }
+
+    let mut transfers = 0;
+    let mut under_load = |number: usize, change: fn(&mut Server)| {
+        let writers = [1, 2].map(|step| start_transfers(&servers[(number + step) % 3], step as u32));
+        writers.iter().for_each(Writer::wait_for_progress);
+        change(&mut servers[number]);
+        transfers += writers.into_iter().map(Writer::finish).sum::<u32>();
+    };
+    (0..3).for_each(|number| under_load(number, upgrade));
+    under_load(0, |server| {
+        let finish = || Some(tool(server, &["finish-upgrade"])).filter(|output| output.status.success());
+        assert_eq!(wait("the end of the upgrade", finish).stdout.trim_ascii(), br#"{"upgraded":true}"#);
+    });
+    // A restart reads what both levels have stored.
+    under_load(1, upgrade);
+
+    assert_documents(&servers, transfers);
+    let count = |side: &str| format!("r.table('scores')('{side}').count(id => id.eq(row('id')))");
+    let agreeing = format!(
+        "r.table('accounts').count(row => row('sum').eq({}.sub({})))",
+        count("target"),
+        count("source")
+    );
+    assert_eq!(servers[0].run(&term(&agreeing)), Datum::from(ACCOUNTS));
 }
