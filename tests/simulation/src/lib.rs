@@ -3,7 +3,7 @@
 //! nothing is written.
 //!
 //! The servers run the code of `photondb-replica` that real ones run. Only its threads are replaced. [`run_shards`] does
-//! the same for `photondb-sharding`, and [`run_replicas`] for `photondb-sync`.
+//! the same for `photondb-sharding`, [`run_groups`] for `photondb-protocol`, and [`run_replicas`] for `photondb-sync`.
 //!
 //! Invariants: a seed determines a whole run. A run uses no threads and no real time.
 //!
@@ -13,6 +13,7 @@ mod clients;
 mod disaster;
 mod disk_work;
 mod faults;
+mod groups;
 mod history;
 mod idle;
 mod membership;
@@ -27,9 +28,11 @@ mod trace;
 mod transactions;
 mod world;
 
+use std::any::Any;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+pub use groups::{GroupMistake, GroupRun, GroupSummary, run_groups};
 pub use history::{History, Operation, Outcome};
 pub use replicas::{ReplicaSummary, SyncMistake, run_replicas};
 pub use serializability::{Anomaly, AnomalyKind, Dependency, End, Step, Transaction, TransactionHistory};
@@ -99,10 +102,13 @@ impl fmt::Display for Violation {
 pub fn run(run: Run) -> Result<Summary, Violation> {
     let mut world = World::new(run);
     // The Raft library panics when it finds a contradiction.
-    let result = catch_unwind(AssertUnwindSafe(|| world.run())).unwrap_or_else(|panic| {
-        let text = panic.downcast_ref::<String>().map(String::as_str);
-        let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
-        Err(format!("panic: {}", text.unwrap_or("unknown")))
-    });
+    let result = catch_unwind(AssertUnwindSafe(|| world.run()))
+        .unwrap_or_else(|panic| Err(describe_panic(panic.as_ref())));
     result.map_err(|detail| Violation { seed: run.seed, detail, events: world.trace.take_events() })
+}
+
+fn describe_panic(panic: &(dyn Any + Send)) -> String {
+    let text = panic.downcast_ref::<String>().map(String::as_str);
+    let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
+    format!("panic: {}", text.unwrap_or("unknown"))
 }

@@ -1,57 +1,33 @@
-//! Requests to groups: finding their leaders, waiting for answers, and repeating what has had no effect.
+//! Sends requests to groups, and runs those of other servers. `photondb_protocol::call` decides what is repeated.
 
 use std::collections::HashMap;
+use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::mpsc::RecvTimeoutError;
 use std::sync::{Arc, mpsc};
 use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_base::{Cancel, inline_budget};
 use photondb_catalog::ServerId;
+use photondb_protocol::call::{self, Action, Event, Route};
+use photondb_protocol::{Answer, Declined, ROOT_GROUP, decoded, encoded};
+use photondb_router::{Access, Refusal};
 use photondb_storage::StorageError;
 use photondb_table::{ByteForm, ByteReader, ByteWriter, PartitionLayout, TableError};
 
 use crate::Result;
+use crate::blocking::now;
 use crate::environment::Lane;
 use crate::groups::Groups;
-use crate::message::{CommitRequest, Frame, Recipient, Request, decoded, encoded};
-
-/// How long a request waits for a leader.
-const LEADER_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long it waits if the group has had none for longer than that.
-const OUTAGE_TIMEOUT: Duration = Duration::from_millis(600);
-/// How long it is repeated while a leader declines it.
-const BUSY_TIMEOUT: Duration = Duration::from_secs(30);
-const RETRY_PAUSE: Duration = Duration::from_millis(15);
-/// Interval at which a caller checks whether it should still wait.
-const CHECK_PERIOD: Duration = Duration::from_millis(100);
-const CHECKS_PER_PROBE: u32 = 10;
-/// No answer is expected from a server that has been silent for so long, or for the shorter time if it has a successor.
-const SILENCE_MAX: Duration = Duration::from_secs(6);
-const REPLACED_SILENCE_MAX: Duration = Duration::from_secs(1);
+use crate::message::{CommitRequest, Frame, Recipient, Request};
 
 /// The first byte of a reply.
 const DONE: u8 = 0;
 const RETRY: u8 = 1;
 const FAILED: u8 = 2;
-
-/// Why a request has no result.
-#[derive(Debug)]
-pub(crate) enum Declined {
-    /// It has had no effect, and may succeed later or at another server.
-    Retry,
-    Failed(TableError),
-}
-
-impl<E: Into<TableError>> From<E> for Declined {
-    fn from(error: E) -> Self {
-        Self::Failed(error.into())
-    }
-}
-
-pub(crate) type Answer<T = Bytes> = Result<T, Declined>;
 
 /// Where a request goes.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -111,6 +87,153 @@ struct Sent {
     reply: mpsc::Receiver<Bytes>,
 }
 
+/// The way to the group of a call, according to the latest reports.
+struct ReportedRoute<'a> {
+    groups: &'a Groups,
+    call: &'a Call,
+    is_repeated: bool,
+}
+
+impl Route for ReportedRoute<'_> {
+    fn server(&self) -> Option<ServerId> {
+        let Self { groups, call, is_repeated } = self;
+        let leader = groups.leader(call.group);
+        let (server, _) = match call.target {
+            Target::Nearest if !is_repeated && groups.hosted(call.group).is_some() => {
+                return Some(groups.own);
+            }
+            Target::Nearest => leader.or_else(|| groups.replicas(call.group).pop())?,
+            Target::Leader | Target::Server(_) => leader?,
+        };
+        Some(server)
+    }
+
+    fn outage(&self) -> Duration {
+        self.groups.gossip.read().outage(self.call.group)
+    }
+
+    fn silence(&self, server: ServerId) -> Duration {
+        self.groups.gossip.read().silence(server)
+    }
+}
+
+/// Carries out the actions of one call.
+struct Exchange<'a> {
+    groups: &'a Arc<Groups>,
+    call: &'a Call,
+    route: ReportedRoute<'a>,
+    machine: call::Call,
+    sent: Option<Sent>,
+}
+
+impl<'a> Exchange<'a> {
+    /// Sends the request if its server is known. Does not wait.
+    fn begin(groups: &'a Arc<Groups>, call: &'a Call) -> Self {
+        let access = if call.writes { Access::Write } else { Access::AtLeader };
+        let pinned_to = if let Target::Server(server) = call.target { Some(server) } else { None };
+        let route = ReportedRoute { groups, call, is_repeated: false };
+        let mut exchange =
+            Self { groups, call, route, machine: call::Call::new(access, pinned_to, now()), sent: None };
+
+        if let Action::Send(server) = exchange.machine.step(Event::Ready, &exchange.route, now()) {
+            exchange.send(server);
+        }
+        exchange
+    }
+
+    fn send(&mut self, server: ServerId) {
+        let Self { groups, call, .. } = *self;
+        let id = groups.new_id();
+        let (waiter, reply) = mpsc::sync_channel(1);
+        groups.calls.waiting.lock().insert(id, waiter);
+        self.sent = Some(Sent { server, id, reply });
+
+        // Without a known leader, a write for any leader names a term that none has.
+        let term = match (call.writes, call.target, groups.leader(call.group)) {
+            (true, _, Some((_, report))) => Some(report.last.0),
+            (true, Target::Leader, None) => Some(0),
+            _ => None,
+        };
+        let recipient = Recipient { group: call.group, term, root_term: call.root_term };
+        groups.send(server, Lane::Calls, Frame::Call((id, recipient, call.request.clone())));
+    }
+
+    fn complete<T: ByteForm>(mut self) -> Result<(ServerId, T)> {
+        // The answer may have arrived while other calls were completed.
+        let mut action = Action::Listen(Duration::ZERO);
+        loop {
+            let mut event = Event::Ready;
+            match (action, &self.sent) {
+                (Action::Send(server), _) => self.send(server),
+                (Action::Listen(time), Some(sent)) => match self.listen(sent, time) {
+                    ControlFlow::Break(result) => return Ok((sent.server, result?)),
+                    ControlFlow::Continue(heard) => event = heard,
+                },
+                (Action::Probe(server), Some(sent)) => {
+                    self.groups.send(server, Lane::Calls, Frame::Probe(sent.id))
+                }
+                (Action::Listen(_) | Action::Probe(_), None) => {}
+                (Action::Pause(time), _) => {
+                    self.stop_listening();
+                    self.check_still_wanted()?;
+                    self.route.is_repeated = true;
+                    sleep(time);
+                }
+                (Action::Fail(Refusal::OutcomeUnknown), _) => return Err(StorageError::LeadershipLost.into()),
+                (Action::Fail(refusal), _) => {
+                    self.check_still_wanted()?;
+                    return Err(match refusal {
+                        Refusal::HandleLost => TableError::Conflict,
+                        _ => self.groups.unavailable(self.call),
+                    });
+                }
+            }
+            action = self.machine.step(event, &self.route, now());
+        }
+    }
+
+    fn listen<T: ByteForm>(&self, sent: &Sent, time: Duration) -> ControlFlow<Result<T>, Event> {
+        ControlFlow::Continue(
+            match sent.reply.recv_timeout(time).map(|reply| self.groups.read_reply(&reply)) {
+                Ok(Ok(value)) => return ControlFlow::Break(Ok(value)),
+                Ok(Err(Declined::Failed(error))) if !error.is_outcome_unknown() => {
+                    return ControlFlow::Break(Err(error));
+                }
+                Ok(Err(Declined::Retry)) => Event::Declined,
+                Ok(Err(Declined::Failed(_))) | Err(RecvTimeoutError::Disconnected) => Event::Lost,
+                Err(RecvTimeoutError::Timeout) if time.is_zero() => Event::Ready,
+                Err(RecvTimeoutError::Timeout) if self.groups.is_stopped() => Event::Lost,
+                Err(RecvTimeoutError::Timeout) if Cancel::is_current_cancelled() => {
+                    self.groups.send(sent.server, Lane::Calls, Frame::Abandon(sent.id));
+                    // A write waits for its outcome nevertheless.
+                    if self.call.writes { Event::Ready } else { Event::Lost }
+                }
+                Err(RecvTimeoutError::Timeout) => Event::Ready,
+            },
+        )
+    }
+
+    fn check_still_wanted(&self) -> Result<()> {
+        TableError::check_cancelled()?;
+        if self.call.group != ROOT_GROUP && self.groups.directory().is_gone(self.call.group) {
+            return Err(TableError::Moved);
+        }
+        if self.groups.is_stopped() { Err(self.groups.unavailable(self.call)) } else { Ok(()) }
+    }
+
+    fn stop_listening(&mut self) {
+        if let Some(sent) = self.sent.take() {
+            self.groups.calls.finish(sent.id, None);
+        }
+    }
+}
+
+impl Drop for Exchange<'_> {
+    fn drop(&mut self) {
+        self.stop_listening();
+    }
+}
+
 impl Groups {
     pub(crate) fn call<T: ByteForm>(
         self: &Arc<Self>,
@@ -138,94 +261,10 @@ impl Groups {
         }
         let mut results = Vec::with_capacity(calls.len());
         self.env.block(&mut || {
-            let begun = Instant::now();
-            let sent: Vec<_> = calls.iter().map(|call| self.begin(call, true)).collect();
-            results.extend(calls.iter().zip(sent).map(|(call, sent)| self.complete(call, sent, begun)));
+            let exchanges: Vec<_> = calls.iter().map(|call| Exchange::begin(self, call)).collect();
+            results.extend(exchanges.into_iter().map(Exchange::complete));
         });
         results
-    }
-
-    fn begin(self: &Arc<Self>, call: &Call, is_first: bool) -> Option<Sent> {
-        let leader = self.leader(call.group);
-        let term = leader.as_ref().filter(|_| call.writes).map(|(_, report)| report.last.0);
-        let server = match call.target {
-            Target::Server(server) => server,
-            Target::Nearest if is_first && self.hosted(call.group).is_some() => self.own,
-            Target::Nearest => leader.or_else(|| self.replicas(call.group).pop())?.0,
-            Target::Leader => leader?.0,
-        };
-        let id = self.new_id();
-        let (waiter, reply) = mpsc::sync_channel(1);
-        self.calls.waiting.lock().insert(id, waiter);
-        let recipient = Recipient { group: call.group, term, root_term: call.root_term };
-        self.send(server, Lane::Calls, Frame::Call((id, recipient, call.request.clone())));
-        Some(Sent { server, id, reply })
-    }
-
-    fn complete<T: ByteForm>(
-        self: &Arc<Self>,
-        call: &Call,
-        mut sent: Option<Sent>,
-        begun: Instant,
-    ) -> Result<(ServerId, T)> {
-        loop {
-            if let Some(sent) = &sent {
-                match self
-                    .wait(call, sent)
-                    .map_or_else(|| Err(StorageError::LeadershipLost.into()), |reply| self.read_reply(&reply))
-                {
-                    Ok(value) => return Ok((sent.server, value)),
-                    Err(Declined::Failed(error)) if call.writes || !error.is_outcome_unknown() => {
-                        return Err(error);
-                    }
-                    Err(_) => {}
-                }
-            }
-            TableError::check_cancelled()?;
-            if self.directory().is_gone(call.group) && call.group > 0 {
-                return Err(TableError::Moved);
-            }
-            if matches!(call.target, Target::Server(_)) {
-                return Err(TableError::Conflict);
-            }
-            let patience = match sent {
-                Some(_) => BUSY_TIMEOUT,
-                None if self.gossip.read().outage(call.group) > LEADER_TIMEOUT => OUTAGE_TIMEOUT,
-                None => LEADER_TIMEOUT,
-            };
-            if begun.elapsed() > patience || self.is_stopped() {
-                return Err(self.unavailable(call));
-            }
-            sleep(RETRY_PAUSE);
-            sent = self.begin(call, false);
-        }
-    }
-
-    /// The reply to a call, unless it is lost.
-    fn wait(self: &Arc<Self>, call: &Call, sent: &Sent) -> Option<Bytes> {
-        for check in 1.. {
-            match sent.reply.recv_timeout(CHECK_PERIOD) {
-                Err(mpsc::RecvTimeoutError::Timeout) => {}
-                reply => return reply.ok(),
-            }
-            let is_replaced = self.leader(call.group).is_some_and(|(leader, _)| leader != sent.server);
-            let silence = self.gossip.read().silence(sent.server).min(CHECK_PERIOD * check);
-            let is_cancelled = Cancel::is_current_cancelled();
-            if is_cancelled {
-                self.send(sent.server, Lane::Calls, Frame::Abandon(sent.id));
-            }
-            if self.is_stopped()
-                || is_cancelled && !call.writes
-                || silence > if is_replaced { REPLACED_SILENCE_MAX } else { SILENCE_MAX }
-            {
-                break;
-            }
-            if check % CHECKS_PER_PROBE == 0 {
-                self.send(sent.server, Lane::Calls, Frame::Probe(sent.id));
-            }
-        }
-        self.calls.finish(sent.id, None);
-        None
     }
 
     fn read_reply<T: ByteForm>(&self, reply: &Bytes) -> Answer<T> {

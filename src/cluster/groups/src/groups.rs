@@ -12,6 +12,7 @@ use parking_lot::{Mutex, RwLock};
 use photondb_base::limits::THREAD_STACK_BYTES;
 use photondb_base::{Cancel, TableId};
 use photondb_catalog::{ServerId, may_have_partitions};
+use photondb_protocol::{Ledger, ViewId, decoded, encoded, leader};
 use photondb_table::{LocalShards, TableError};
 
 use crate::Result;
@@ -22,9 +23,8 @@ use crate::gossip::{Gossip, Report};
 use crate::host::files::GroupFiles;
 use crate::host::hosted::Hosted;
 use crate::host::keeper::Keeper;
-use crate::host::reads::Kept;
-use crate::message::{Frame, decoded, encoded};
-use crate::router::decisions::Decisions;
+use crate::host::kept::Kept;
+use crate::message::Frame;
 use crate::router::following::Following;
 
 /// Interval at which the catalog is compared with the replicas of this server.
@@ -44,7 +44,9 @@ pub struct Groups {
     pub(crate) keepers: RwLock<BTreeMap<u64, Arc<Keeper>>>,
     pub(crate) kept: Kept,
     pub(crate) followings: Mutex<BTreeMap<u64, (TableId, Weak<Following>)>>,
-    pub(crate) decisions: Decisions,
+    pub(crate) ledger: Mutex<Ledger>,
+    /// See [`Groups::has_parallel_commits`].
+    pub(crate) is_upgraded: AtomicBool,
     pub(crate) director: RwLock<Option<Arc<crate::director::Director>>>,
     next_id: AtomicU64,
     live_ids: Mutex<BTreeSet<u64>>,
@@ -86,7 +88,8 @@ impl Groups {
             keepers: RwLock::default(),
             kept: Kept::default(),
             followings: Mutex::default(),
-            decisions: Decisions::default(),
+            ledger: Mutex::default(),
+            is_upgraded: AtomicBool::new(false),
             director: RwLock::default(),
             next_id: AtomicU64::new(first_id),
             live_ids: Mutex::default(),
@@ -199,7 +202,11 @@ impl Groups {
             Frame::Probe(_) => {}
             Frame::Abandon(id) => self.calls.running(from, id).iter().for_each(Cancel::cancel),
             Frame::Release(id) => self.kept.release(from, id),
-            Frame::EndHolds(id) => self.kept.end_holds(from, id),
+            Frame::EndHolds(number) => self.in_background(move |groups| {
+                for term in groups.all_hosted().iter().filter_map(|hosted| hosted.term()) {
+                    leader::abandon(term.as_ref(), ViewId { server: from, number });
+                }
+            }),
             Frame::Thaw(group) => self.in_background(move |groups| {
                 if let Some(term) = groups.hosted(group).and_then(|hosted| hosted.term()) {
                     drop(term.lift_fences(groups));

@@ -4,20 +4,20 @@
 //! engine and log. On every server, `host` runs the replicas that the catalog assigns to it, and `router` sends the operations of
 //! queries to the groups. The root's leader also runs the `director`, which moves tables and replicas.
 //!
+//! The steps of calls, commits and moves are in `photondb-protocol`. This crate gives them engines, threads and messages.
+//!
 //! Invariants:
 //!
 //! * A group that does not answer is an error, never a shorter result.
-//! * A write that may have reached a leader is not sent again.
 //! * A group accepts a write only for the version of the table that it has logged.
-//! * A joint commit takes effect exactly if the root has logged its decision. A read of several groups contains the joint
-//!   commits up to one decision, and no later one.
-//! * A table switches to another home only while its source is fenced, and its target has all rows.
+//! * A view reads a table only in the groups that its snapshot of the root names.
 //! * A feed receives each change of a group once and in order, or ends with an error.
 //!
 //! Does not know about: queries, permissions, connections. Its messages may be lost, but keep their order within a [`Lane`].
 
 #![deny(missing_docs)]
 
+mod blocking;
 mod calls;
 mod director;
 mod directory;

@@ -3,13 +3,16 @@
 use bytes::Bytes;
 use photondb_base::{IndexId, TableId};
 use photondb_datum::Datum;
+use photondb_protocol::leader::Load;
+use photondb_protocol::{
+    BarrierRequest, CommitId, Cut, Decision, Decisions, Preparation, TableVersion, decoded,
+};
 use photondb_storage::{KeyRange, TreeId};
 use photondb_table::{
-    Budget, ByteForm, ByteFormError, ByteReader, ByteWriter, Change, Evaluator, NarrowOp, PartitionedTable,
-    ReadOp, StoredRow, TableError, byte_form, byte_form_of_choice, byte_form_of_fields,
+    Budget, ByteForm, ByteFormError, ByteReader, ByteWriter, Change, NarrowOp, ReadOp, Source, StoredRow,
+    byte_form_of_choice, byte_form_of_fields,
 };
 
-use crate::Result;
 use crate::gossip::Report;
 use crate::ranked::{RankedRow, Scan};
 
@@ -27,7 +30,7 @@ pub(crate) enum Frame {
     Abandon(u64),
     /// Frees what is kept under an id.
     Release(u64),
-    /// Lets the writers go on that a view holds back.
+    /// Ends the barriers, pauses and reservations of a view.
     EndHolds(u64),
     /// Asks the leader of a group to check at once whether its fences have ended.
     Thaw(u64),
@@ -46,19 +49,6 @@ pub(crate) struct Recipient {
     pub(crate) root_term: Option<u64>,
 }
 
-/// A table as the sender knows it.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct TableVersion {
-    pub(crate) id: TableId,
-    pub(crate) version: u64,
-}
-
-impl From<&PartitionedTable> for TableVersion {
-    fn from(table: &PartitionedTable) -> Self {
-        Self { id: table.id, version: table.layout.version }
-    }
-}
-
 /// What a group is asked to do.
 pub(crate) enum Request {
     /// With an encoded `WriteOp`.
@@ -70,18 +60,28 @@ pub(crate) enum Request {
     Validate((u64, bool)),
     Commit(CommitRequest),
     /// The id of a joint commit, and the number of its decision unless it is aborted.
-    Decide((u128, Option<u64>)),
-    Fence((TableVersion, u128)),
+    Decide((CommitId, Option<u64>)),
+    Fence((TableVersion, CommitId)),
     /// Makes all replicas keep the recent changes of a table.
     Watch(TableVersion),
-    Load(LoadRequest),
+    Load(Load),
     Progress((TableVersion, IndexId)),
     /// Adds the sender as a member.
     Join,
     /// Makes the receiver the only member in this epoch, with the data that it has. The flag allows it to have none.
     Found((u64, bool)),
     /// Asks the root's leader what has become of a joint commit or a fence.
-    Outcome(u128),
+    Outcome(CommitId),
+
+    // The following are only sent from cluster level 4 on.
+    Prepare((CommitRequest, Preparation)),
+    Apply(Vec<Decision>),
+    /// The cut takes the place of the pinning's freshness and decision. The answer is a [`ReadReply`].
+    ReadAt((ReadRequest, Cut, Decisions)),
+    /// With the id of a view, and the version of the catalog that the group must have followed.
+    Barrier((u64, u64, BarrierRequest)),
+    /// With the id of a view.
+    Pause(u64),
 }
 
 pub(crate) struct ReadRequest {
@@ -92,6 +92,16 @@ pub(crate) struct ReadRequest {
     pub(crate) table: Option<TableVersion>,
     /// An encoded [`Query`].
     pub(crate) query: Bytes,
+}
+
+pub(crate) struct ReadReply {
+    /// The index of the state that was read.
+    pub(crate) index: u64,
+    /// See [`photondb_protocol::Pin::is_in_doubt`].
+    pub(crate) is_in_doubt: bool,
+    /// The version of the catalog from which that state has its tables.
+    pub(crate) catalog: u64,
+    pub(crate) result: Bytes,
 }
 
 /// Which state is read.
@@ -129,6 +139,13 @@ pub(crate) enum Query {
     Entries((TreeId, KeyRange)),
 }
 
+impl Query {
+    pub(crate) fn runs_program(&self) -> bool {
+        let Self::Open((_, Scan { op, .. }, _)) = self else { return false };
+        op.program.is_some() || matches!(op.source.unrestricted(), Source::Nearest(_))
+    }
+}
+
 /// Some rows of a stream.
 #[derive(Default)]
 pub(crate) struct Page {
@@ -140,17 +157,8 @@ pub(crate) struct CommitRequest {
     pub(crate) view: u64,
     pub(crate) tables: Vec<(TableVersion, Vec<StoredRow>)>,
     /// If it is set, the rows are only prepared.
-    pub(crate) joint: Option<u128>,
+    pub(crate) joint: Option<CommitId>,
     pub(crate) passes_fences: bool,
-}
-
-/// Rows of a table that moves to the group.
-pub(crate) struct LoadRequest {
-    pub(crate) table: TableVersion,
-    pub(crate) attempt: u64,
-    /// Rises within an attempt, so that a late repetition is ignored.
-    pub(crate) number: u64,
-    pub(crate) rows: Vec<StoredRow>,
 }
 
 /// Asks for the next changes of a table. It can be repeated, at any replica.
@@ -177,12 +185,11 @@ pub(crate) struct ChangeBatch {
 
 byte_form_of_fields! {
     Recipient { group, term, root_term }
-    TableVersion { id, version }
+    ReadReply { index, is_in_doubt, catalog, result }
     ReadRequest { view, pinning, table, query }
     Pinning { freshness, decided, catalog, records_reads }
     Page { rows, has_more }
     CommitRequest { view, tables, joint, passes_fences }
-    LoadRequest { table, attempt, number, rows }
     FollowRequest { id, group, table, after, waits }
     ChangeBatch { request, until, decided, changes }
 }
@@ -195,6 +202,7 @@ byte_form_of_choice! {
     Request {
         Write(it) = 0, Read(it) = 1, Next(it) = 2, Validate(it) = 3, Commit(it) = 4, Decide(it) = 5, Fence(it) = 6,
         Watch(it) = 7, Load(it) = 8, Progress(it) = 9, Join = 10, Found(it) = 11, Outcome(it) = 12,
+        Prepare(it) = 13, Apply(it) = 14, ReadAt(it) = 15, Barrier(it) = 16, Pause(it) = 17,
     }
     Query {
         Nothing = 0, Get(it) = 1, Open(it) = 2, Count(it) = 3, Estimate(it) = 4, Narrow(it) = 5, Skipped(it) = 6,
@@ -203,26 +211,11 @@ byte_form_of_choice! {
     Freshness { Outdated = 0, Current = 1, Held = 2 }
 }
 
-/// The bytes of a value. If it has a function without a byte form, they are empty, and cannot be decoded.
-pub(crate) fn encoded(value: &impl ByteForm) -> Bytes {
-    byte_form::encode(value).unwrap_or_default().into()
-}
-
-/// Decodes a value without functions.
-pub(crate) fn decoded<T: ByteForm>(bytes: Bytes) -> Result<T> {
-    decoded_with(bytes, &byte_form::NoFunctions)
-}
-
-pub(crate) fn decoded_with<T: ByteForm>(bytes: Bytes, evaluator: &dyn Evaluator) -> Result<T> {
-    byte_form::decode(bytes, evaluator)
-        .map_err(|error| TableError::unavailable(format!("A partition cannot be used: {error}.")))
-}
-
 /// Whether a message between servers, with the request and the query in it, can be decoded without loading functions.
 pub fn is_well_formed(message: Bytes) -> bool {
     match decoded(message) {
         Ok(Frame::Call((_, _, request))) => match decoded(request) {
-            Ok(Request::Read(read)) => decoded::<Query>(read.query).is_ok(),
+            Ok(Request::Read(read) | Request::ReadAt((read, ..))) => decoded::<Query>(read.query).is_ok(),
             request => request.is_ok(),
         },
         frame => frame.is_ok(),

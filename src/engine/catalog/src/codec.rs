@@ -123,6 +123,11 @@ pub(crate) fn delete_database(batch: &mut Batch, id: DatabaseId) {
     batch.delete(METADATA_TREE, id_key(DATABASE, id.0));
 }
 
+/// The record of one table.
+pub(crate) fn get_table(snapshot: &dyn Snapshot, id: TableId) -> Result<Option<Table>> {
+    snapshot.get(METADATA_TREE, &id_key(TABLE, id.0))?.map(|record| decode_table(&record)).transpose()
+}
+
 pub(crate) fn put_table(batch: &mut Batch, table: &Table) {
     let hook = table.write_hook.as_ref().map_or(Datum::Null, |hook| {
         Datum::object([

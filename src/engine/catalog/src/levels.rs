@@ -188,11 +188,6 @@ impl State {
         !self.is_member || self.level >= LEVEL_CATALOG_LEASES
     }
 
-    /// Whether all servers know the commits that groups prepare in parallel.
-    pub fn allows_parallel_commits(&self) -> bool {
-        !self.is_member || self.level >= LEVEL_PARALLEL_COMMITS
-    }
-
     /// Whether all servers accept calls in binary envelopes.
     pub fn allows_envelopes(&self) -> bool {
         !self.is_member || self.level >= LEVEL_ENVELOPES
@@ -272,4 +267,9 @@ pub fn store_first_level(engine: &dyn Engine) -> Result<(), CatalogError> {
 /// The level of the cluster. 0 for a new data directory.
 pub fn stored_level(snapshot: &dyn Snapshot) -> Result<u64, CatalogError> {
     Ok(header(snapshot)?.map_or(0, |state| state.level))
+}
+
+/// Whether all servers know groups with several prepared commits, and the barriers of readers.
+pub fn has_parallel_commits(snapshot: &dyn Snapshot) -> bool {
+    stored_level(snapshot).is_ok_and(|level| level >= LEVEL_PARALLEL_COMMITS)
 }

@@ -86,7 +86,7 @@ pub use declarations::{
 pub use error::{CatalogError, ErrorClass};
 pub use expiry::{Expiry, TimeToLive, TimeToLiveError};
 pub use indexes::{IndexOptions, WriteHookChange};
-pub use levels::{LEVEL, LEVEL_ENVELOPES, store_first_level, stored_level};
+pub use levels::{LEVEL, LEVEL_ENVELOPES, has_parallel_commits, store_first_level, stored_level};
 pub use model::{
     CacheSetting, ClusterConfig, Database, DatabaseKind, Index, Server, ServerId, ShardConfig, Table, User,
     WriteAcks, WriteHookConfig,
@@ -94,6 +94,7 @@ pub use model::{
 pub use names::{NameKind, check_name};
 pub use partitions::{
     GroupSet, Move, PartitionStep, PartitionedTrees, Partitioning, gather_partitions, may_have_partitions,
+    stored_partitions, stored_version,
 };
 pub use permissions::{Grants, Permission, Permissions, PermissionsEdit, PermissionsError, Scope};
 pub use placement::{DEFAULT_TAG, Replicas};

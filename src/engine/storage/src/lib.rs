@@ -133,3 +133,4 @@ pub use read_set::ReadSet;
 pub use reserve::{Headroom, Purpose, ReservePolicy};
 pub use sealing::{check_encryption_keys, check_key_file, encryption_keys};
 pub use staged::StagedWrite;
+pub use view::shared;

@@ -255,7 +255,13 @@ impl ReadSet {
         })
     }
 
-    fn contains(&self, tree: TreeId, key: &[u8]) -> bool {
+    /// Whether anything was read from a tree.
+    pub fn has_tree(&self, tree: TreeId) -> bool {
+        self.trees.contains_key(&tree)
+    }
+
+    /// Whether a key was read, alone or in a range.
+    pub fn contains(&self, tree: TreeId, key: &[u8]) -> bool {
         let Some(spans) = self.trees.get(&tree) else { return false };
         let after = spans.partition_point(|span| span.start.as_ref() <= key);
         let span = after.checked_sub(1).and_then(|last| spans.get(last));

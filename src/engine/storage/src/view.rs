@@ -66,6 +66,11 @@ pub(crate) fn tree_of_key(key: &[u8]) -> Option<TreeId> {
     }
 }
 
+/// The trees of a borrowed snapshot, for a longer time. They fetch no values for stubs.
+pub fn shared(snapshot: &dyn Snapshot) -> Arc<dyn Snapshot> {
+    Arc::new(TreeSnapshot(View::behind(snapshot)))
+}
+
 impl View {
     /// The view that a snapshot reads. Other crates can wrap a snapshot, but its lookups still come from here.
     pub(crate) fn behind(snapshot: &dyn Snapshot) -> Arc<Self> {

@@ -140,7 +140,7 @@ pub use merge::{MergeRules, Versions};
 pub use outbox::{LocalWrite, Outbox, Overwrite, PrepareOverwrite};
 pub use partitions::{
     Commit, JointCommit, Overlay, PartSummary, PartitionBy, PartitionLayout, PartitionView, PartitionedTable,
-    Partitions, StoredRow, ViewKind,
+    Partitions, ReadScope, RootSnapshots, StoredRow, ViewKind,
 };
 pub use photondb_storage::{Acknowledgement, Direction, Durability, KeyRange, MemoryLoan};
 pub use raised_limits::index_limit_factor;

@@ -137,17 +137,49 @@ pub enum ViewKind {
     Read(ReadMode),
     /// Several reads, which see the same state of each group.
     Snapshot,
-    /// The same, and the groups record what is read.
+    /// The same for a statement whose results all come from the group that it reads first, at one moment.
+    OneGroup,
+    /// A snapshot whose groups record what is read.
     Transaction,
     /// A transaction of one write. It reads the newest state of each group, whatever the root has.
     Write,
 }
+
+/// The rows on which the result of a statement depends.
+#[derive(Clone, Copy, Debug)]
+pub enum ReadScope<'a> {
+    /// Rows of one partitioned table that are all in the same group.
+    OneGroup,
+    /// Any rows of these tables.
+    Tables(&'a [TableId]),
+}
+
+/// Takes the newest snapshot of the root.
+pub type RootSnapshots<'a> = &'a dyn Fn() -> Result<Arc<dyn Snapshot>>;
 
 /// Reaches the groups of a cluster. The methods may block, and fail with [`TableError::Moved`] if the groups do not have the
 /// table as the caller knows it.
 pub trait Partitions: Send + Sync {
     /// A view with exactly those joint commits that a snapshot of the root has decided.
     fn view(&self, root: Arc<dyn Snapshot>, kind: ViewKind) -> Arc<dyn PartitionView>;
+
+    /// A view of one moment in the root and in the groups of some tables, or of all. `None` if none of them is partitioned.
+    fn moment(
+        &self,
+        tables: Option<&[TableId]>,
+        kind: ViewKind,
+        snapshots: RootSnapshots<'_>,
+    ) -> Result<Option<Arc<dyn PartitionView>>>;
+
+    /// A view in which some tables are [pinned](PartitionView::pin).
+    fn logged(
+        &self,
+        tables: &[PartitionedTable],
+        snapshots: RootSnapshots<'_>,
+    ) -> Result<Arc<dyn PartitionView>>;
+
+    /// Reads where a table is, and returns true, if it may be leaving the root. On the trees of a transaction, that makes the switch a conflict.
+    fn read_home(&self, root: &dyn Snapshot, table: TableId) -> Result<bool>;
 
     /// Executes an encoded [`WriteOp`](crate::WriteOp) in each of some groups.
     fn write(&self, table: &PartitionedTable, parts: Vec<(u64, Bytes)>) -> Vec<Result<PartSummary>>;
@@ -174,11 +206,17 @@ pub trait Partitions: Send + Sync {
 
 /// A state of the groups. Each one is pinned when it is first read.
 pub trait PartitionView: Send + Sync {
-    /// Pins the groups of a table, and returns their positions.
+    /// The state of the root that belongs to it.
+    fn root(&self) -> Arc<dyn Snapshot>;
+
+    /// Pins the groups of a table at positions of their logs, and returns these. They must not have been read before.
     fn pin(&self, table: &PartitionedTable) -> Result<LogPositions>;
 
-    /// Pins all groups that are available.
-    fn pin_all(&self);
+    /// Whether its groups and the root had their states at the same moment.
+    fn is_moment(&self) -> bool;
+
+    /// Whether it may lack a joint commit that came before a write which it has in the same group.
+    fn is_in_doubt(&self) -> bool;
 
     /// The documents with some encoded keys.
     fn get(&self, table: &PartitionedTable, keys: &[Bytes]) -> Result<Vec<Option<Datum>>>;
@@ -212,7 +250,7 @@ pub trait PartitionView: Send + Sync {
     /// Whether nothing that was read has changed. With `only_new`, reads that an earlier such call has accepted are ignored.
     fn validate(&self, only_new: bool) -> Result<bool>;
 
-    /// A view for the next attempt of a transaction. For a short time, other writers wait at the groups that this one has read.
+    /// A view for the next attempt of a transaction. Other writers wait at the tables and groups that this one has read.
     fn holding(&self) -> Arc<dyn PartitionView>;
 
     /// Lets these writers go on.

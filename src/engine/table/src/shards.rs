@@ -109,6 +109,11 @@ pub trait Shards: Send + Sync {
         self.snapshot(table)
     }
 
+    /// A state in which partitions and the root are at one moment. `None` if [`Shards::lazy_snapshot`] is as good.
+    fn moment(&self, _scope: crate::ReadScope<'_>) -> Result<Option<ReadSnapshot>, TableError> {
+        Ok(None)
+    }
+
     /// The newest state of all tables. Before it is returned, the subscribers of `table` and `others` have received all
     /// changes that it contains. May wait for a commit.
     fn delivered_snapshot(&self, table: TableId, _others: &[TableId]) -> Result<ReadSnapshot, TableError> {

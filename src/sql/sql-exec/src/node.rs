@@ -40,6 +40,11 @@ pub(crate) trait Operator: Send + Sync {
         self.is_cheap() && Node::may_all_be_cheap(inputs)
     }
 
+    /// What all its rows have in common, if it scans a table.
+    fn fixed_key(&self) -> Option<crate::FixedKey> {
+        None
+    }
+
     /// Whether it only rearranges the columns of its input, which `EXPLAIN` does not show.
     fn only_copies(&self) -> bool {
         false
@@ -65,6 +70,15 @@ impl Node {
 
     pub fn is_cheap(&self) -> bool {
         self.operator.is_cheap() && self.inputs.iter().chain(&self.subqueries).all(|input| input.is_cheap())
+    }
+
+    /// See [`PreparedQuery::single_scan`](crate::PreparedQuery::single_scan).
+    pub fn single_scan(&self) -> Option<crate::FixedKey> {
+        match (&self.inputs[..], &self.subqueries[..]) {
+            ([], []) => self.operator.fixed_key(),
+            ([input], []) => input.single_scan(),
+            _ => None,
+        }
     }
 
     pub fn may_be_cheap(&self) -> bool {

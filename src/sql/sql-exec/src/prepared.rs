@@ -32,6 +32,17 @@ pub struct PreparedQuery {
     row_counts: Vec<(Arc<Table>, u64)>,
 }
 
+/// The part of the primary key for which the conditions of a scan allow only one value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FixedKey {
+    /// Not even its first column.
+    Nothing,
+    /// At least its first column.
+    FirstColumn,
+    /// All its columns.
+    Whole,
+}
+
 impl PreparedQuery {
     /// Optimizes and compiles a plan. No expression is evaluated.
     pub fn new(plan: Plan, statistics: &dyn Statistics) -> Result<Self> {
@@ -64,6 +75,11 @@ impl PreparedQuery {
     /// The same for any index, which may also find many rows.
     pub fn is_indexed(&self) -> bool {
         self.is_indexed
+    }
+
+    /// What its rows have in common, if they come from one run of one scan.
+    pub fn single_scan(&self) -> Option<FixedKey> {
+        self.root.single_scan()
     }
 
     /// Whether the sizes of tables have changed so much that another plan may be better. It still gives correct rows.

@@ -1,5 +1,7 @@
 //! Partitioned tables with the other features, and when their groups are missing. `failures` and `transactions` have the trials under load.
 
+mod isolation;
+
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 

@@ -1,4 +1,4 @@
-//! Clusters whose servers are 80 ms apart. The last test prints the figures of `docs/performance.md`, and does not judge them.
+//! Clusters whose servers are 80 ms apart. The last tests print the figures of `docs/performance.md`, and do not judge them.
 
 use std::io::Read;
 use std::sync::Arc;
@@ -226,4 +226,54 @@ fn figures() {
         let [one, many] = [1, 32].map(|writers| batch_rate(leader, table, writers));
         println!("{table}: {one:.1} batches a second with one writer, {many:.1} with 32");
     }
+}
+
+/// Updates a second of 24 clients, each of which finds its own rows by an index.
+fn update_rate(connect: impl Fn() -> postgres::Client, table: &str) -> f64 {
+    const WRITERS: usize = 24;
+    const DURATION: Duration = Duration::from_secs(10);
+    let clients: Vec<_> = (0..WRITERS).map(|_| connect()).collect();
+
+    let begun = Instant::now();
+    let write = |first: usize, mut client: postgres::Client| {
+        let update = client
+            .prepare(&format!("UPDATE {table} SET logins = logins + 1 WHERE email = $1"))
+            .expect("a statement");
+        let users = (first..4800).step_by(WRITERS).cycle().take_while(|_| begun.elapsed() < DURATION);
+        users.map(|user| client.execute(&update, &[&format!("user{user}")]).expect("an update")).sum::<u64>()
+    };
+    let updates: u64 = thread::scope(|scope| {
+        let writers: Vec<_> =
+            (0..).zip(clients).map(|(first, client)| scope.spawn(move || write(first, client))).collect();
+        writers.into_iter().map(|writer| writer.join().expect("a writer")).sum()
+    });
+    updates as f64 / begun.elapsed().as_secs_f64()
+}
+
+#[test]
+#[ignore = "long run"]
+fn joint_commit_figures() {
+    let regions = Regions::start([&[CALM, "--postgres-port=0"]; 3]);
+    for number in 0..3 {
+        regions.connect(number, Link { delay: Duration::from_millis(20), ..FAR });
+    }
+    let port = regions.server(0).postgres_port().expect("SQL is on");
+    let address = format!("host=127.0.0.1 port={port} user=admin dbname=test");
+    let connect = || postgres::Client::connect(&address, postgres::NoTls).expect("it connects");
+
+    let tables = [("whole", ""), ("parted", "WITH (partition = 'key', shards = 3, replicas = 3)")];
+    let [whole, parted] = tables.map(|(table, settings)| {
+        for statement in [
+            format!("CREATE TABLE {table} (id int PRIMARY KEY, email text, logins int) {settings}"),
+            format!("CREATE INDEX ON {table} (email)"),
+            format!("INSERT INTO {table} SELECT g, 'user' || g, 0 FROM generate_series(0, 4799) g"),
+        ] {
+            connect().batch_execute(&statement).expect(&statement);
+        }
+        update_rate(connect, table)
+    });
+    println!(
+        "updates a second: {whole:.0} without partitions, {parted:.0} with them, a ratio of {:.2}",
+        parted / whole
+    );
 }

@@ -2,5 +2,6 @@
 
 mod catalog_leases;
 mod clusters;
+mod groups;
 mod replicas;
 mod shards;

@@ -12,6 +12,8 @@ const LONG_FILES: [(&str, &str); 0] = [];
 /// Words that mark unfinished work. They are split so that this file passes the test.
 const LEFT_OVERS: [&str; 4] =
     [concat!("TO", "DO"), concat!("FIX", "ME"), concat!("X", "XX"), concat!("HA", "CK")];
+/// Real clocks, threads and chance.
+const UNREPRODUCIBLE: [&str; 6] = ["Instant", "SystemTime", "sleep", "thread", "Mutex", "new_v4"];
 /// Paths that exist only on specific machines.
 const FOREIGN_PATHS: [&str; 4] =
     [concat!("/wo", "rk/"), concat!("/ho", "me/"), concat!("../sh", "ared"), concat!("/Us", "ers/")];
@@ -57,6 +59,24 @@ fn there_are_no_todo_comments() {
 #[test]
 fn there_are_no_machine_specific_paths() {
     refuse("paths of one machine", &FOREIGN_PATHS, |_| true);
+}
+
+#[test]
+fn the_protocol_between_groups_uses_nothing_that_a_seed_cannot_reproduce() {
+    let mut files = code();
+    files.retain(|source| source.path.starts_with("src/cluster/protocol/"));
+    assert!(!files.is_empty(), "the protocol has moved");
+
+    for source in files {
+        for (index, line) in source.text.lines().enumerate() {
+            // Comments and strings may speak of these things.
+            let without_strings: String = line.split('"').step_by(2).collect();
+            let code = without_strings.split("//").next().unwrap_or_default();
+            for word in UNREPRODUCIBLE {
+                assert!(!code.contains(word), "{}:{}: `{word}` cannot be simulated", source.path, index + 1);
+            }
+        }
+    }
 }
 
 #[test]

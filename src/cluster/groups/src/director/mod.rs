@@ -13,12 +13,15 @@ use photondb_base::TableId;
 use photondb_catalog::{
     CatalogError, GroupSet, PartitionStep, ReplicaMoves, ServerId, ShardConfig, State, Table,
 };
+use photondb_protocol::coordinator;
 use photondb_table::{PartitionBy, TableError};
 
 use crate::Result;
+use crate::blocking::run;
 use crate::director::moves::RunningMove;
 use crate::environment::RootLeader;
 use crate::groups::Groups;
+use crate::router::decisions::RootCoordinator;
 
 pub use self::repair::Departure;
 
@@ -55,6 +58,7 @@ fn has_set(state: &State, table: &Table, shards: &[ShardConfig]) -> bool {
 impl Groups {
     /// Must be called when this server begins or ceases to lead the root.
     pub fn set_director(&self, root: Option<RootLeader>) {
+        self.ledger.lock().forget_acknowledgements();
         let begun = Instant::now();
         let next = root.map(|root| {
             Arc::new(Director {
@@ -88,7 +92,8 @@ impl Director {
         let mut kept_up_at = self.kept_up_at.lock();
         if kept_up_at.elapsed() > UPKEEP_PERIOD {
             *kept_up_at = Instant::now();
-            drop(groups.decisions.trim(groups, &self.root));
+            let is_reachable = |group| groups.directory().is_gone(group) || groups.leader(group).is_some();
+            drop(run(coordinator::tidy(&RootCoordinator(groups), is_reachable)));
             self.repair_orphans(groups);
         }
     }

@@ -1,7 +1,6 @@
 //! Moves a table to other groups, or to the root, while it is in use.
 //!
-//! The rows are copied, and those that change meanwhile are copied again. When few remain, the table is frozen, the rest
-//! follows, and the catalog switches. After a failure, the move begins anew.
+//! This founds the groups and copies the rows. `photondb_protocol::table_move` has the order of the steps.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -14,19 +13,22 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_base::{Cancel, TableId};
-use photondb_catalog::{CatalogError, GroupSet, PartitionStep, ServerId, ShardConfig, Table};
+use photondb_catalog::{CatalogError, GroupSet, PartitionStep, ServerId, ShapeLock, ShardConfig, Table};
 use photondb_datum::Datum;
+use photondb_protocol::leader::Load;
+use photondb_protocol::table_move::{self, Mover};
 use photondb_storage::Batch;
 use photondb_table::{
     Budget, Change, CloseReason, DatumRange, LocalShards, PartitionedTable, Partitions, ReadOp, Shards,
-    Source, StoredRow, Subscriber, TableError, Tables,
+    Source, StoredRow, Subscriber, TableError, Tables, WritePause,
 };
 
 use crate::Result;
+use crate::blocking;
 use crate::calls::{Call, Target};
 use crate::environment::RootLeader;
 use crate::groups::Groups;
-use crate::message::{LoadRequest, Request};
+use crate::message::Request;
 
 use super::{Destination, Director, is_at};
 use crate::Router;
@@ -35,9 +37,6 @@ use crate::Router;
 const BATCH: Budget = Budget { rows_max: 2048, bytes_max: 2 << 20 };
 /// After so many batches, the changed rows are copied, and the scan continues in a newer state.
 const BATCHES_PER_SCAN: usize = 16;
-/// The table is frozen when a round of changed rows takes less time, or after so many rounds.
-const ROUND_TIME: Duration = Duration::from_millis(200);
-const ROUNDS_MAX: usize = 20;
 /// How long new groups may take until their replicas are ready.
 const FOUNDING_TIMEOUT: Duration = Duration::from_secs(45);
 /// Pause after the first failed attempt. It doubles up to the second time.
@@ -54,7 +53,7 @@ pub(crate) struct RunningMove {
     pub(crate) error: Mutex<Option<String>>,
 }
 
-pub(super) fn failure(error: CatalogError) -> TableError {
+pub(crate) fn failure(error: CatalogError) -> TableError {
     match error {
         CatalogError::Table(error) => error,
         other => TableError::unavailable(other.to_string()),
@@ -141,9 +140,19 @@ impl RunningMove {
         let notes = Arc::new(Notes(Mutex::new(Some(BTreeSet::new()))));
         let mut subscription = source.subscribe(id, Arc::clone(&notes) as _)?;
         subscription.take_snapshot();
-        let mut copy = TableCopy { groups, root, source, table, notes, loads: 0 };
-        copy.all_rows(&self.rows_copied)?;
-        copy.finish()?;
+        self.rows_copied.store(0, Ordering::Relaxed);
+        let mut copy = TableCopy {
+            groups,
+            root,
+            source,
+            table,
+            notes,
+            rest: DatumRange::all(),
+            copied: &self.rows_copied,
+            loads: 0,
+            shape: None,
+        };
+        blocking::run(table_move::run(&mut copy))?;
         tracing::info!(table = %table.name, "a table has moved");
         Ok(())
     }
@@ -212,40 +221,85 @@ struct TableCopy<'a> {
     /// As it was when the attempt began.
     table: &'a Table,
     notes: Arc<Notes>,
+    /// The keys that the scan has yet to reach.
+    rest: DatumRange,
+    copied: &'a AtomicU64,
     loads: u64,
+    /// Keeps the columns from changing, once all rows have been scanned.
+    shape: Option<ShapeLock<'a>>,
+}
+
+impl Mover for TableCopy<'_> {
+    type Fence = WritePause;
+
+    fn now(&self) -> Duration {
+        blocking::now()
+    }
+
+    async fn copy_next_rows(&mut self) -> Result<bool> {
+        let mut stream = self.source.read(ReadOp::new(self.table.id, Source::Primary(self.rest.clone())))?;
+        for _ in 0..BATCHES_PER_SCAN {
+            let mut documents = Vec::new();
+            // After a failure, another server provides the rest.
+            let has_more = match stream.next_batch(BATCH, &mut documents) {
+                Err(TableError::Remote(error))
+                    if error.kind == photondb_table::RemoteErrorKind::Unavailable =>
+                {
+                    break;
+                }
+                has_more => has_more?,
+            };
+            if let Some(last) = documents.last().and_then(|last| last.get(&self.table.primary_key)) {
+                self.rest.left = Bound::Excluded(last);
+            }
+
+            self.copied.fetch_add(documents.len() as u64, Ordering::Relaxed);
+            self.load(self.keyed(documents)?)?;
+            if !has_more {
+                self.shape = Some(self.root.catalog.lock_shape(self.table.id).map_err(failure)?);
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    async fn copy_changed_rows(&mut self) -> Result<()> {
+        self.changed_rows()
+    }
+
+    async fn indexed_version(&mut self) -> Result<Option<u64>> {
+        let id = self.table.id;
+        let table = self.root.catalog.state().table_by_id(id).cloned().ok_or(TableError::NoTable(id))?;
+
+        // After a repair, the target may lack rows, and the notes may lack changes.
+        if epochs(&table) != epochs(self.table) {
+            return Err(TableError::unavailable("One of its partitions was repaired meanwhile."));
+        }
+        if self.has_indexes(&table)? {
+            return Ok(Some(table.partitioning.version));
+        }
+        sleep(POLL);
+        Ok(None)
+    }
+
+    async fn fence(&mut self) -> Result<WritePause> {
+        self.root.tables.freeze(&[self.table.id])
+    }
+
+    async fn wait_for_changes(&mut self) -> Result<()> {
+        self.source.delivered_snapshot(self.table.id, &[]).map(drop)
+    }
+
+    async fn switch(&mut self, version: u64) -> Result<bool> {
+        match self.root.catalog.partition_step(PartitionStep::Switch(self.table.id, version)) {
+            Ok(_) => Ok(true),
+            Err(CatalogError::Overtaken) => Ok(false),
+            Err(error) => Err(failure(error)),
+        }
+    }
 }
 
 impl TableCopy<'_> {
-    fn all_rows(&mut self, copied: &AtomicU64) -> Result<()> {
-        copied.store(0, Ordering::Relaxed);
-        let mut rest = DatumRange::all();
-        loop {
-            let mut stream = self.source.read(ReadOp::new(self.table.id, Source::Primary(rest.clone())))?;
-            for _ in 0..BATCHES_PER_SCAN {
-                let mut documents = Vec::new();
-                // After a failure, another server provides the rest.
-                let has_more = match stream.next_batch(BATCH, &mut documents) {
-                    Err(TableError::Remote(error))
-                        if error.kind == photondb_table::RemoteErrorKind::Unavailable =>
-                    {
-                        break;
-                    }
-                    has_more => has_more?,
-                };
-                if let Some(last) = documents.last().and_then(|last| last.get(&self.table.primary_key)) {
-                    rest.left = Bound::Excluded(last);
-                }
-                copied.fetch_add(documents.len() as u64, Ordering::Relaxed);
-                self.load(self.keyed(documents)?)?;
-                if !has_more {
-                    return Ok(());
-                }
-            }
-            drop(stream);
-            self.changed_rows()?;
-        }
-    }
-
     fn changed_rows(&mut self) -> Result<()> {
         let taken = self.notes.0.lock().as_mut().map(std::mem::take);
         let mut keys = taken.ok_or_else(|| TableError::unavailable("Its changes could not be followed."))?;
@@ -297,45 +351,13 @@ impl TableCopy<'_> {
             Call::new(
                 group,
                 Target::Leader,
-                &Request::Load(LoadRequest { table: (&target).into(), attempt, number: self.loads, rows }),
+                &Request::Load(Load { table: (&target).into(), attempt, number: self.loads, rows }),
             )
         };
         self.groups
             .call_all::<()>(&parts.into_iter().map(call).collect::<Vec<_>>())
             .into_iter()
             .try_for_each(|result| result.map(drop))
-    }
-
-    fn finish(&mut self) -> Result<()> {
-        let RootLeader { catalog, tables, .. } = self.root;
-        let id = self.table.id;
-        let _shape = catalog.lock_shape(id).map_err(failure)?;
-        loop {
-            let table = catalog.state().table_by_id(id).cloned().ok_or(TableError::NoTable(id))?;
-            // After a repair, the target may lack rows, and the notes may lack changes.
-            if epochs(&table) != epochs(self.table) {
-                return Err(TableError::unavailable("One of its partitions was repaired meanwhile."));
-            }
-            if !self.has_indexes(&table)? {
-                self.changed_rows()?;
-                sleep(POLL);
-                continue;
-            }
-            for _ in 0..ROUNDS_MAX {
-                let begun = Instant::now();
-                self.changed_rows()?;
-                if begun.elapsed() < ROUND_TIME {
-                    break;
-                }
-            }
-            let _frozen = tables.freeze(&[id])?;
-            self.source.delivered_snapshot(id, &[])?;
-            self.changed_rows()?;
-            match catalog.partition_step(PartitionStep::Switch(id, table.partitioning.version)) {
-                Err(CatalogError::Overtaken) => {}
-                switched => return switched.map(drop).map_err(failure),
-            }
-        }
     }
 
     /// Whether no index is being built, and the target has those that the source has.

@@ -10,6 +10,9 @@ use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use photondb_base::TableId;
 use photondb_catalog::{ServerId, ShardConfig};
+use photondb_protocol::leader::Leader;
+use photondb_protocol::records::{EPOCH, progress};
+use photondb_protocol::{Answer, Declined, Participant, ViewId};
 use photondb_replica::{
     FollowedEngine, Links, Member, Members, Priority, Replica, ReplicaError, ReplicaOptions, Role, Status,
     is_about_leadership, upgrade_log,
@@ -19,7 +22,7 @@ use photondb_table::{Shards, TableError};
 use uuid::Uuid;
 
 use crate::Result;
-use crate::calls::{Answer, Declined};
+use crate::blocking::run;
 use crate::environment::Lane;
 use crate::gossip::{Figures, GroupReport, MemberReport};
 use crate::groups::Groups;
@@ -28,13 +31,13 @@ use crate::host::store::Store;
 use crate::host::term::Term;
 use crate::message::Frame;
 
-use super::records::{EPOCH, progress};
-
 /// The Raft log that each replica keeps in memory, usually and while another one copies the data.
 const LOG_BYTES: usize = 16 << 20;
 const LOG_BYTES_DURING_COPY: usize = 256 << 20;
 /// A replica is ready if it lacks at most so many entries.
 const LAG_MAX: u64 = 1000;
+/// How long a leader that leaves waits for the running writes and commits.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a leader waits for its successor.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Pause after a handover has failed, because each attempt interrupts writes.
@@ -181,10 +184,9 @@ impl Hosted {
 
     fn end_term(&self) {
         let Some(term) = self.term.write().take() else { return };
-        term.is_ending.store(true, Ordering::Release);
+        term.update(Participant::end);
         // A term has only one set of tables, because the proposals of this one may still take effect.
         self.replica.end_term(term.number);
-        term.prepared.lock().take();
         term.writer.shut_down();
     }
 
@@ -268,10 +270,17 @@ impl Hosted {
             .filter(|number| *number != self.number)
             .into_iter()
             .for_each(|number| self.replica.remove(number));
-        term.resolve(groups)?;
+        let is_running = |view: ViewId| {
+            groups.kept.contains((view.server, view.number, self.store.id))
+                && groups.gossip.read().is_connected(view.server)
+        };
+        term.update(|participant| participant.end_reservations(|view| !is_running(view)));
+
+        // A leader that cannot settle its commits, as on a full disk, must still be able to leave.
+        drop(term.resolve(groups));
         let may_try =
             self.failed_handover.lock().is_none_or(|failed| failed.elapsed() > HANDOVER_RETRY_PAUSE);
-        if term.is_ending.load(Ordering::Acquire)
+        if term.update(|participant| participant.is_ending())
             || may_try && (status.successor.is_some() || surplus == Some(self.number))
         {
             self.leave();
@@ -297,8 +306,8 @@ impl Hosted {
             .iter()
             .any(|(number, (_, votes))| *votes && *number != self.number && is_ready(&status, *number));
         let Some(term) = self.term().filter(|_| has_successor) else { return };
-        term.is_ending.store(true, Ordering::Release);
-        let _alone = term.turns.take(true);
+        term.update(Participant::end);
+        run(term.wait_until(DRAIN_TIMEOUT, |participant| participant.is_idle()));
         self.replica.resign();
         let begun = Instant::now();
         while !matches!(self.replica.status().role, Role::Follower { .. }) {

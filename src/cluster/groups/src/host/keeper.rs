@@ -6,21 +6,22 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, RwLock};
 use photondb_catalog::ServerId;
+use photondb_protocol::records::{EPOCH, PROGRESS};
+use photondb_protocol::{Answer, Declined, encoded};
 use photondb_replica::{Repair, Replica, upgrade_log};
 use photondb_storage::{Batch, Engine, KeyRange, StorageError};
 use photondb_table::TableError;
 
 use crate::Result;
-use crate::calls::{Answer, Declined, Target};
+use crate::calls::Target;
 use crate::gossip::GroupReport;
 use crate::groups::Groups;
 use crate::host::files::GroupFiles;
 use crate::host::hosted::Hosted;
-use crate::message::{Request, encoded};
+use crate::message::Request;
 use crate::router::view::View;
 
 use super::hosted::{failure, member};
-use super::records::{EPOCH, PROGRESS};
 
 /// Interval of a replica's maintenance.
 const MAINTENANCE_PERIOD: Duration = Duration::from_millis(400);
@@ -137,7 +138,10 @@ impl Keeper {
             progress.maintained_at = Some(Instant::now());
             drop(hosted.maintain(groups, &config.shard));
         }
-        if let Some(term) = hosted.term().filter(|_| hosted.store.prepared().is_none()) {
+        // This thread must not wait for what only its own maintenance can end.
+        if let Some(term) = hosted.term()
+            && !term.participant.lock().is_held_up(crate::blocking::now())
+        {
             drop(term.follow(groups, &directory));
         }
         Ok(())

@@ -1,174 +1,132 @@
-//! Answers reads, and keeps the states and streams that other servers use.
+//! Answers reads.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_base::{IndexId, TableId};
 use photondb_catalog::ServerId;
 use photondb_datum::packed;
-use photondb_storage::{Direction, Fork};
+use photondb_protocol::{
+    Answer, Cut, Decisions, Declined, Pin, TableVersion, ViewId, decoded_with, encoded, leader,
+};
+use photondb_storage::Direction;
 use photondb_table::{
-    Budget, DocumentSet, NarrowOp, NearestOp, ReadMode, ReadOp, ReadSnapshot, Shards, Source, TableError,
+    DocumentSet, NarrowOp, NearestOp, ReadMode, ReadOp, ReadSnapshot, Shards, Source, TableError,
 };
 
-use crate::Result;
-use crate::calls::{Answer, Declined};
 use crate::groups::Groups;
 use crate::host::hosted::Hosted;
-use crate::host::records::Records;
-use crate::host::store::{Moment, Store};
-use crate::host::turns::Turn;
-use crate::message::{Freshness, Page, Pinning, Query, ReadRequest, TableVersion, encoded};
+use crate::host::kept::Item;
+use crate::host::store::Store;
+use crate::host::term::Term;
+use crate::message::{Freshness, Pinning, Query, ReadReply, ReadRequest};
 use crate::ranked::{RankedStream, Scan};
+use crate::{Result, blocking};
 
-use crate::message::decoded_with;
-
-/// A view holds writers back for at most so long. Then its commit is validated like any other.
-const HOLD_MAX: Duration = Duration::from_secs(2);
-/// What a server has used is released when it has been silent for so long.
-const SILENCE_MAX: Duration = Duration::from_secs(30);
 /// Size after which a page of raw entries is full.
 const PAGE_BYTES: usize = 1 << 20;
 
-/// The server that uses something, its id there, and the group.
-type Key = (ServerId, u64, u64);
+/// The state that a reader wants. Below cluster level 4, its pinning says that instead.
+type Wanted<'a> = Option<(&'a Cut, &'a Decisions)>;
 
-/// The state of a group in a view.
-pub(crate) struct Pin {
-    moment: Moment,
-    /// Records what a transaction reads.
-    pub(super) fork: Option<Fork>,
-    tables: Mutex<BTreeSet<TableId>>,
-    turn: Mutex<Option<Turn>>,
-}
-
-impl Pin {
-    pub(super) fn take_turn(&self) -> Option<Turn> {
-        self.turn.lock().take()
-    }
-
-    /// Whether the tables that were read still have the same versions.
-    pub(super) fn has_same_tables(&self, now: &Records) -> bool {
-        let version = |records: &Records, table| Some(records.served(table).ok()?.version);
-        self.tables.lock().iter().all(|table| version(&self.moment.records, *table) == version(now, *table))
-    }
-}
-
-#[derive(Clone)]
-enum Item {
-    Pin(Arc<Pin>),
-    Stream(Arc<Mutex<RankedStream>>),
-}
-
-/// The pins and streams of all groups of this server, each with the time of its creation.
-#[derive(Default)]
-pub(crate) struct Kept(Mutex<BTreeMap<Key, (Instant, Item)>>);
-
-impl Kept {
-    fn insert(&self, key: Key, item: Item) {
-        self.0.lock().insert(key, (Instant::now(), item));
-    }
-
-    pub(super) fn pin(&self, key: Key) -> Result<Arc<Pin>> {
-        match self.0.lock().get(&key) {
-            Some((_, Item::Pin(pin))) => Ok(Arc::clone(pin)),
-            _ => Err(TableError::Conflict),
-        }
-    }
-
-    pub(super) fn next_page(&self, key: Key, budget: Budget) -> Answer<Page> {
-        let Some((_, Item::Stream(stream))) = self.0.lock().get(&key).cloned() else {
-            return Err(Declined::Retry);
-        };
-        Ok(stream.lock().next_page(budget)?)
-    }
-
-    pub(crate) fn retain(&self, is_kept: impl Fn(ServerId, u64, u64) -> bool) {
-        self.0.lock().retain(|(server, id, group), _| is_kept(*server, *id, *group));
-    }
-
-    pub(crate) fn release(&self, server: ServerId, id: u64) {
-        self.0.lock().extract_if((server, id, 0)..=(server, id, u64::MAX), |_, _| true).for_each(drop);
-    }
-
-    pub(crate) fn end_holds(&self, server: ServerId, id: u64) {
-        for (_, (_, item)) in self.0.lock().range((server, id, 0)..=(server, id, u64::MAX)) {
-            if let Item::Pin(pin) = item {
-                pin.take_turn();
-            }
-        }
-    }
-
-    pub(crate) fn expire(&self, groups: &Groups) {
-        let gossip = groups.gossip.read();
-        self.0.lock().retain(|(server, ..), (since, item)| {
-            if let Item::Pin(pin) = item
-                && since.elapsed() > HOLD_MAX
-            {
-                pin.take_turn();
-            }
-            gossip.silence(*server).min(since.elapsed()) < SILENCE_MAX
-        });
-    }
-}
-
-/// Returns the index of the state that was read, and the result of the query.
-pub(super) fn answer(groups: &Groups, hosted: &Hosted, from: ServerId, request: ReadRequest) -> Answer {
+pub(super) fn answer(
+    groups: &Groups,
+    hosted: &Hosted,
+    from: ServerId,
+    request: ReadRequest,
+    wanted: Wanted<'_>,
+) -> Answer<ReadReply> {
     let store = &hosted.store;
-    let key = (from, request.view.unwrap_or(0), store.id);
-    let pin = match request.pinning {
-        Some(pinning) => Arc::new(new_pin(groups, hosted, pinning, request.table)?),
+    let view = ViewId { server: from, number: request.view.unwrap_or(0) };
+    let key = (from, view.number, store.id);
+    let mut pin = match request.pinning {
+        Some(pinning) => {
+            if pinning.freshness == Freshness::Held {
+                groups.kept.insert_unless_pinned(key, Item::Reserving);
+            }
+            let pin = new_pin(groups, hosted, view, pinning, request.table, wanted)?;
+            Arc::new(if pinning.records_reads { pin.recording_reads() } else { pin })
+        }
         None => groups.kept.pin(key)?,
     };
+
     let query = decoded_with(request.query, store.reader.evaluator().as_ref())?;
-    if let Some(table) = request.table {
-        let record = pin.moment.records.served(table.id)?;
-        if let Some(index) = indexes(&query).into_iter().find(|index| !record.is_ready(*index)) {
-            let is_dropped = record.version >= table.version
-                && record.layout.indexes.iter().all(|known| known.id != index);
-            return Err(if is_dropped { TableError::NoIndex(index).into() } else { Declined::Retry });
-        }
-        // A backup needs the trees that its catalog names.
-        if matches!(query, Query::Trees) && record.version != table.version {
-            return Err(TableError::Moved.into());
-        }
-        pin.tables.lock().insert(table.id);
+    let check = |pin: &Pin| request.table.map_or(Ok(()), |table| check_table(pin, table, &query));
+    check(&pin)?;
+    if request.view.is_some()
+        && request.pinning.is_some()
+        && let Some(first) = groups.kept.insert_unless_pinned(key, Item::Pin(Arc::clone(&pin)))
+    {
+        check(&first)?;
+        pin = first;
     }
+
     let table = request.table.map_or(TableId(0), |table| table.id);
     let result = run(store, &pin, table, query, |id, stream| {
         groups.kept.insert((from, id, store.id), Item::Stream(Arc::new(Mutex::new(stream))))
     });
-    let index = pin.moment.index;
-    if request.view.is_some() && request.pinning.is_some() {
-        groups.kept.insert(key, Item::Pin(pin));
-    }
-    Ok(encoded(&(index, result?)))
+
+    Ok(ReadReply {
+        index: pin.state.index,
+        is_in_doubt: pin.is_in_doubt,
+        catalog: pin.state.records.catalog,
+        result: result?,
+    })
 }
 
-fn new_pin(groups: &Groups, hosted: &Hosted, pinning: Pinning, table: Option<TableVersion>) -> Answer<Pin> {
+/// Fails unless a pinned state has the table and the indexes that a query needs.
+fn check_table(pin: &Pin, table: TableVersion, query: &Query) -> Answer<()> {
+    let record = pin.state.records.served(table.id)?;
+    if let Some(index) = indexes(query).into_iter().find(|index| !record.is_ready(*index)) {
+        let is_dropped =
+            record.version >= table.version && record.layout.indexes.iter().all(|known| known.id != index);
+        return Err(if is_dropped { TableError::NoIndex(index).into() } else { Declined::Retry });
+    }
+
+    // A backup needs the trees that its catalog names.
+    if matches!(query, Query::Trees) && record.version != table.version {
+        return Err(TableError::Moved.into());
+    }
+    Ok(())
+}
+
+fn new_pin(
+    groups: &Groups,
+    hosted: &Hosted,
+    view: ViewId,
+    pinning: Pinning,
+    table: Option<TableVersion>,
+    wanted: Wanted<'_>,
+) -> Answer<Pin> {
     let store = &hosted.store;
-    let mut turn = None;
-    let moment = if pinning.freshness == Freshness::Outdated
+    if pinning.freshness == Freshness::Outdated
         && table.is_none_or(|table| store.records().served(table.id).is_ok())
     {
-        store.newest()
-    } else {
-        let term = hosted.term().ok_or(Declined::Retry)?;
-        term.catch_up(groups, table, pinning.catalog)?;
-        turn = (pinning.freshness == Freshness::Held).then(|| term.turn(true)).transpose()?;
-        term.confirm()?;
-        match store.settled(pinning.decided) {
-            Err(Declined::Failed(_)) if groups.has_lost_decision(store.newest().decided) => {
-                store.settled(None)?
-            }
-            moment => moment?,
+        return Ok(Pin::of(store.newest()));
+    }
+
+    let term = hosted.term().ok_or(Declined::Retry)?;
+    term.catch_up(groups, table, pinning.catalog)?;
+    match blocking::run(pin_current(&term, view, pinning, wanted)) {
+        Err(Declined::Failed(_))
+            if pinning.decided.is_some() && groups.has_lost_decision(store.newest().decided) =>
+        {
+            blocking::run(leader::pin_settled(&*term, None))
         }
-    };
-    let fork = pinning.records_reads.then(|| Fork::new(Arc::clone(&moment.trees)));
-    Ok(Pin { moment, fork, tables: Mutex::default(), turn: Mutex::new(turn) })
+        pin => pin,
+    }
+}
+
+async fn pin_current(term: &Term, view: ViewId, pinning: Pinning, wanted: Wanted<'_>) -> Answer<Pin> {
+    match wanted {
+        Some((cut, decisions)) => leader::pin(term, view, cut, decisions).await,
+        None if pinning.freshness == Freshness::Held => {
+            let all_tables = term.store.records().tables.keys().copied().collect();
+            leader::pin(term, view, &Cut::Reserving(all_tables), &Decisions::default()).await
+        }
+        None => leader::pin_settled(term, pinning.decided).await,
+    }
 }
 
 /// The indexes that must be complete in the state that a query reads.
@@ -199,14 +157,14 @@ fn run(
     query: Query,
     keep: impl FnOnce(u64, RankedStream),
 ) -> Result<Bytes> {
-    let trees = pin.fork.as_ref().map_or_else(|| Arc::clone(&pin.moment.trees), Fork::snapshot);
+    let trees = pin.trees();
     let snapshot = ReadSnapshot::from(Arc::clone(&trees));
     // What a replica has applied is durable.
     let pinned = move |op| ReadOp { snapshot: Some(snapshot.clone()), mode: ReadMode::Single, ..op };
     Ok(match query {
         Query::Nothing => encoded(&()),
         Query::Get(keys) => {
-            let tree = pin.moment.records.served(table)?.layout.tree;
+            let tree = pin.state.records.served(table)?.layout.tree;
             let get = |key: &Bytes| Ok(trees.get(tree, key)?.map(packed::decode).transpose()?);
             encoded(&keys.iter().map(get).collect::<Result<Vec<_>>>()?)
         }
@@ -223,12 +181,12 @@ fn run(
         Query::Estimate(op) => encoded(&store.reader.estimate(&pinned(op))?),
         Query::Narrow(mut op) => {
             // An index may have been completed after the pinned state.
-            let record = pin.moment.records.served(table)?;
+            let record = pin.state.records.served(table)?;
             for candidates in op.branches.iter_mut().chain([&mut op.candidates]) {
                 candidates.retain(|bounds| bounds.index.is_none_or(|index| record.is_ready(index)));
             }
 
-            let snapshot = Some(ReadSnapshot::from(Arc::clone(&pin.moment.trees)));
+            let snapshot = Some(ReadSnapshot::from(Arc::clone(&pin.state.trees)));
             encoded(&store.reader.narrow(&NarrowOp { mode: ReadMode::Single, snapshot, ..op })?)
         }
         Query::Skipped(index) => encoded(&store.reader.index_skipped(table, index)?),

@@ -7,11 +7,11 @@ use bytes::Bytes;
 use photondb_base::{LogId, LogPosition, TableId};
 use photondb_catalog::ServerId;
 use photondb_datum::{Datum, packed};
+use photondb_protocol::records::Records;
 use photondb_storage::{Batch, Engine, Operation, StorageError, TreeId};
 use photondb_table::Change;
 
 use crate::Result;
-use crate::host::records::Records;
 use crate::message::{ChangeBatch, FollowRequest};
 
 /// Changes are kept for so long, and up to so many bytes in each group.

@@ -1,41 +1,31 @@
 //! The trees of one replica. It applies the entries of the log, and provides their states to readers.
 
-use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
-use std::time::{Duration, Instant};
 
-use parking_lot::{Condvar, Mutex, RwLock};
+use parking_lot::{Mutex, RwLock};
 use photondb_base::{LogPosition, SystemClock, TableId};
 use photondb_catalog::ServerId;
+use photondb_protocol::records::{DECIDED, PROGRESS, RECORDS, Records, progress};
+use photondb_protocol::{GroupState, History};
 use photondb_replica::{BatchFollower, Replica};
-use photondb_storage::{Batch, Engine, Snapshot, StorageError};
-use photondb_table::{LocalShards, LocalShardsOptions, TableError, TableLayout, TableLayouts, Tables};
+use photondb_storage::{Batch, Engine, StorageError};
+use photondb_table::{LocalShards, LocalShardsOptions, TableLayout, TableLayouts, Tables};
 
 use crate::Result;
-use crate::calls::{Answer, Declined};
+use crate::blocking::now;
 use crate::environment::Lane;
 use crate::groups::Groups;
 use crate::host::recent::RecentChanges;
-use crate::host::records::Records;
 use crate::message::{FollowRequest, Frame};
-
-use super::records::{DECIDED, PREPARED, PROGRESS, RECORDS, progress};
-
-/// The states before joint commits are kept for so long, and at most so many.
-const HISTORY_AGE_MAX: Duration = Duration::from_secs(10);
-const HISTORY_MAX: usize = 512;
-/// How long a read waits for the decision about a prepared commit, before it is declined.
-const DECISION_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) struct Store {
     pub(super) id: u64,
     pub(crate) disk: Arc<dyn Engine>,
-    /// Reads the tables in any [`Moment`].
+    /// Reads the tables in any [`GroupState`].
     pub(super) reader: LocalShards,
     records: Arc<CurrentRecords>,
     /// Locked while an entry is applied.
     applied: Mutex<Applied>,
-    settled: Condvar,
     groups: Weak<Groups>,
 }
 
@@ -51,22 +41,11 @@ impl TableLayouts for CurrentRecords {
 #[derive(Default)]
 struct Applied {
     index: u64,
-    prepared: Option<u128>,
     decided: u64,
-    /// The last state before each recent joint commit.
-    history: VecDeque<(Instant, Moment)>,
+    history: History,
     recent: RecentChanges,
-}
-
-/// A state of a group.
-#[derive(Clone)]
-pub(crate) struct Moment {
-    pub(super) trees: Arc<dyn Snapshot>,
-    /// The index of its last entry, which is the same on all replicas.
-    pub(super) index: u64,
-    /// The decision of its last joint commit.
-    pub(super) decided: u64,
-    pub(super) records: Arc<Records>,
+    /// The index of the state that a barrier has frozen.
+    frozen_at: Option<u64>,
 }
 
 impl Store {
@@ -85,7 +64,6 @@ impl Store {
             reader,
             records: Arc::default(),
             applied: Mutex::default(),
-            settled: Condvar::new(),
             groups: Arc::downgrade(groups),
         };
         store.reader.open_when_used(Arc::clone(&store.records) as _);
@@ -109,9 +87,7 @@ impl Store {
             drop(self.reader.refresh(|table| self.records.layout(table)));
         }
         if has_progress {
-            applied.prepared = progress(trees.as_ref(), PREPARED)?;
             applied.decided = progress(trees.as_ref(), DECIDED)?.unwrap_or(0);
-            self.settled.notify_all();
         }
         Ok(())
     }
@@ -120,12 +96,8 @@ impl Store {
         Arc::clone(&self.records.0.read())
     }
 
-    pub(super) fn prepared(&self) -> Option<u128> {
-        self.applied.lock().prepared
-    }
-
-    fn moment(&self, applied: &Applied) -> Moment {
-        Moment {
+    fn state(&self, applied: &Applied) -> GroupState {
+        GroupState {
             trees: self.disk.snapshot(),
             index: applied.index,
             decided: applied.decided,
@@ -133,32 +105,26 @@ impl Store {
         }
     }
 
-    pub(super) fn newest(&self) -> Moment {
-        self.moment(&self.applied.lock())
+    pub(super) fn newest(&self) -> GroupState {
+        self.state(&self.applied.lock())
     }
 
-    /// The newest state that has no joint commit after a decision. A prepared one may have been decided, so it is awaited.
-    pub(super) fn settled(&self, decided: Option<u64>) -> Answer<Moment> {
-        let mut applied = self.applied.lock();
-        if let prepared @ Some(_) = applied.prepared {
-            self.settled.wait_while_for(
-                &mut applied,
-                |applied| applied.prepared == prepared,
-                DECISION_TIMEOUT,
-            );
-            if applied.prepared == prepared {
-                return Err(Declined::Retry);
-            }
-        }
-        let Some(decided) = decided.filter(|decided| *decided < applied.decided) else {
-            return Ok(self.moment(&applied));
-        };
-        let (_, earlier) = applied
-            .history
-            .iter()
-            .rfind(|(_, moment)| moment.decided <= decided)
-            .ok_or(TableError::Conflict)?;
-        Ok(earlier.clone())
+    pub(super) fn earlier(&self, decision: u64) -> Option<GroupState> {
+        self.applied.lock().history.through(decision)
+    }
+
+    /// The newest state. Feeds get no later change until the next call, or [`Store::thaw`].
+    pub(super) fn freeze(&self) -> GroupState {
+        let applied = &mut *self.applied.lock();
+        applied.frozen_at = Some(applied.index);
+        self.answer_feeds(applied);
+        self.state(applied)
+    }
+
+    pub(super) fn thaw(&self) {
+        let applied = &mut *self.applied.lock();
+        applied.frozen_at = None;
+        self.answer_feeds(applied);
     }
 
     /// Answers the request of a feed, now or after the next change.
@@ -169,6 +135,9 @@ impl Store {
     }
 
     fn answer_feeds(&self, applied: &mut Applied) {
+        if applied.frozen_at.is_some_and(|frozen| frozen < applied.index) {
+            return;
+        }
         for (server, batch) in applied.recent.take_answers(applied.index, applied.decided) {
             if let Some(groups) = self.groups.upgrade() {
                 groups.send(server, Lane::Calls, Frame::Changes(batch));
@@ -184,9 +153,7 @@ impl Store {
     pub(super) fn trim(&self) {
         let mut applied = self.applied.lock();
         applied.recent.trim();
-        let surplus = applied.history.len().saturating_sub(HISTORY_MAX);
-        let old = applied.history.partition_point(|(at, _)| at.elapsed() > HISTORY_AGE_MAX);
-        applied.history.drain(..old.max(surplus));
+        applied.history.trim(now());
     }
 }
 
@@ -195,13 +162,13 @@ impl BatchFollower for Store {
         let applied = &mut *self.applied.lock();
         let has_records = batch.changes(RECORDS);
         let has_progress = batch.changes(PROGRESS);
-        let before = (has_progress && applied.prepared.is_some()).then(|| self.moment(applied));
+        let before = has_progress.then(|| self.state(applied));
         let changes = applied.recent.collect(self.id, engine, &batch)?;
         let position = engine.append(batch)?;
         self.reload(applied, has_records, has_progress)?;
-        applied.history.extend(
-            before.filter(|before| before.decided != applied.decided).map(|before| (Instant::now(), before)),
-        );
+        if let Some(before) = before {
+            applied.history.note_entry(before, applied.decided, now());
+        }
         applied.recent.add(changes, applied.index);
         self.answer_feeds(applied);
         Ok(position)

@@ -1,12 +1,17 @@
 //! The writable tables of a group's leader, for one term. They follow the catalog.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Weak, mpsc};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
+use parking_lot::{Condvar, Mutex};
 use photondb_base::{IndexId, SystemClock, TableId};
 use photondb_catalog::Table;
+use photondb_protocol::leader::{Leader, lock_group};
+use photondb_protocol::records::{
+    self, CATALOG, LOADED, PROGRESS, RECORDS, TABLE, TableRecord, WATCH, maintenance,
+};
+use photondb_protocol::{Answer, Declined, Participant, TableVersion, encoded};
 use photondb_replica::{Replica, ReplicatedEngine};
 use photondb_storage::{Batch, Engine, Purpose};
 use photondb_table::{
@@ -14,15 +19,10 @@ use photondb_table::{
 };
 
 use crate::Result;
-use crate::calls::{Answer, Declined};
+use crate::blocking::{now, run};
 use crate::directory::{Directory, GroupConfig};
 use crate::groups::Groups;
-use crate::host::records::TableRecord;
 use crate::host::store::Store;
-use crate::host::turns::{Turn, Turns};
-use crate::message::{TableVersion, encoded};
-
-use super::records::{self, CATALOG, LOADED, PROGRESS, RECORDS, TABLE, WATCH};
 
 /// The changes of a table are kept until no feed has asked for them for so long.
 const WATCH_IDLE_MAX: Duration = Duration::from_secs(60);
@@ -32,14 +32,13 @@ pub(crate) struct Term {
     pub(super) engine: Arc<dyn Engine>,
     pub(super) writer: LocalShards,
     pub(super) store: Arc<Store>,
-    pub(super) turns: Arc<Turns>,
-    /// The id of the prepared joint commit, since when it waits, and its exclusive turn.
-    pub(super) prepared: Mutex<Option<(u128, Instant, Turn)>>,
+    /// Locked before the store, if both are needed.
+    pub(super) participant: Mutex<Participant>,
+    pub(super) updated: Condvar,
     /// Held while records are changed.
     editing: Mutex<()>,
     /// The version of the catalog that the tables follow.
     followed: AtomicU64,
-    pub(super) is_ending: AtomicBool,
     begun: Instant,
 }
 
@@ -65,14 +64,9 @@ impl IndexObserver for ReadyRecorder {
     }
 }
 
-pub(super) fn maintenance() -> Batch {
-    let mut batch = Batch::new();
-    batch.set_purpose(Purpose::Maintaining);
-    batch
-}
-
 impl Term {
     pub(super) fn begin(replica: &Arc<Replica>, store: &Arc<Store>, number: u64) -> Result<Arc<Self>> {
+        let participant = Participant::begin(&store.newest(), now())?;
         let engine: Arc<dyn Engine> = Arc::new(ReplicatedEngine::new(Arc::clone(replica), number));
         let writer = LocalShards::new(
             Arc::clone(&engine),
@@ -80,20 +74,16 @@ impl Term {
             Arc::new(SystemClock::default()),
             LocalShardsOptions::default(),
         );
-        let turns = Arc::<Turns>::default();
-        let begun = Instant::now();
-        let prepared = Mutex::new(store.prepared().and_then(|id| Some((id, begun, turns.take(true)?))));
         let term = Arc::new(Self {
             number,
             engine,
             writer,
             store: Arc::clone(store),
-            turns,
-            prepared,
+            participant: Mutex::new(participant),
+            updated: Condvar::new(),
             editing: Mutex::default(),
             followed: AtomicU64::new(0),
-            is_ending: AtomicBool::new(false),
-            begun,
+            begun: Instant::now(),
         });
         term.writer.observe_indexes(Arc::new(ReadyRecorder(Arc::downgrade(&term))));
         let layouts =
@@ -102,26 +92,7 @@ impl Term {
         Ok(term)
     }
 
-    pub(super) fn turn(&self, is_exclusive: bool) -> Answer<Turn> {
-        let is_open = || !self.is_ending.load(Ordering::Acquire);
-        is_open()
-            .then(|| self.turns.take(is_exclusive))
-            .flatten()
-            .filter(|_| is_open())
-            .ok_or(Declined::Retry)
-    }
-
-    /// Makes sure that no other leader has accepted writes so far.
-    pub(super) fn confirm(&self) -> Answer<()> {
-        if self.engine.is_current() {
-            return Ok(());
-        }
-        let (done, confirmed) = mpsc::sync_channel(1);
-        self.engine.when_current(Box::new(move |result| drop(done.send(result))));
-        confirmed.recv().ok().and_then(Result::ok).ok_or(Declined::Retry)
-    }
-
-    /// Follows the catalog until the group is not behind the sender of a request. The caller holds no turn.
+    /// Follows the catalog until the group is not behind the sender of a request. The caller holds no lock.
     pub(super) fn catch_up(&self, groups: &Groups, table: Option<TableVersion>, catalog: u64) -> Answer<()> {
         let is_current = || {
             self.followed.load(Ordering::Acquire) >= catalog
@@ -158,7 +129,7 @@ impl Term {
             })
         };
         let has_changes = records.tables.len() != config.tables.len() || !config.tables.iter().all(is_logged);
-        let _alone = has_changes.then(|| self.turn(true)).transpose()?;
+        let _alone = has_changes.then(|| run(lock_group(self))).transpose()?;
         let _editing = self.editing.lock();
         if has_changes && !is_followed() {
             self.remove_tables(config, directory.version())?;
@@ -222,7 +193,7 @@ impl Term {
         let pause = self.writer.pause_writes(&tables);
         self.engine.commit(batch)?;
         // Otherwise, writes would ignore what is logged. The next term opens the tables again.
-        self.writer.follow(layouts, pause).inspect_err(|_| self.is_ending.store(true, Ordering::Release))?;
+        self.writer.follow(layouts, pause).inspect_err(|_| self.update(Participant::end))?;
         self.record_built(&tables)
     }
 
@@ -270,7 +241,7 @@ impl Term {
             self.engine.commit(batch)?;
         }
         self.store.with_recent(|recent| recent.note_use(table.id));
-        self.confirm()
+        run(self.confirm())
     }
 
     pub(super) fn end_idle_watches(&self) -> Answer<()> {

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_catalog::{gather_partitions, may_have_partitions};
-use photondb_storage::{ExternalTrees, Gathered, KeyRange, Snapshot, StorageError, TreeId};
+use photondb_protocol::TableVersion;
+use photondb_storage::{ExternalTrees, Gathered, KeyRange, Snapshot, StorageError, TreeId, shared};
 use photondb_table::{TableError, ViewKind};
 
 use crate::Result;
-use crate::message::TableVersion;
 use crate::router::view::View;
 
 use super::Router;
@@ -42,7 +42,7 @@ impl ExternalTrees for Router {
             return Ok(None);
         }
         let (changes, tables) = gather_partitions(root).map_err(failure)?;
-        let view = Arc::new(View::new(&self.groups, ViewKind::Snapshot, root));
+        let view = Arc::new(View::new(&self.groups, ViewKind::Snapshot, shared(root)));
         let groups: BTreeSet<_> = tables.iter().flat_map(|table| table.layout.groups()).collect();
         view.pin_groups(None, groups.into_iter()).map_err(read_failure)?;
         let mut trees = Vec::new();

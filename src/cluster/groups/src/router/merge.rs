@@ -215,7 +215,8 @@ impl Merged {
             .into_iter()
             .map(|part| (part.group, Query::Open((lease.id, scan(part.op, part.positions), budget))))
             .collect();
-        let pages = view.ask::<Page>(Some(table.into()), &queries)?;
+        let pages = view.ask::<Page>(table, &queries)?;
+        view.note_scanned(table.id, pages.iter().map(|(_, page)| page));
         let mut merged = Self { lease, inputs: Vec::new(), order, overlay: overlay.clone(), budget };
         for ((group, _), (server, page)) in queries.iter().zip(pages) {
             merged.lease.holders.get_mut().extend(page.has_more.then_some(server));

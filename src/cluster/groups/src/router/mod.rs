@@ -1,9 +1,11 @@
 //! Sends the operations of this server's queries to the groups.
 
 mod backup;
+mod commit;
 pub(crate) mod decisions;
 pub(crate) mod following;
 mod merge;
+mod moment;
 mod plan;
 pub(crate) mod view;
 
@@ -12,18 +14,21 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_base::{IndexId, LogPositions, TableId};
+use photondb_catalog::stored_partitions;
 use photondb_storage::Snapshot;
 use photondb_table::{
-    IndexProgress, PartSummary, PartitionView, PartitionedTable, Partitions, Subscriber, TableError,
-    TableSizes, ViewKind, WritePause,
+    IndexProgress, PartSummary, PartitionView, PartitionedTable, Partitions, RootSnapshots, Subscriber,
+    TableError, TableSizes, ViewKind, WritePause,
 };
 
 use crate::Result;
 use crate::calls::{Call, Target};
+use crate::director::moves::failure;
 use crate::environment::Lane;
 use crate::groups::Groups;
 use crate::message::{Frame, Request};
 use crate::router::following::Following;
+use crate::router::moment::Extent;
 use crate::router::view::View;
 
 /// The way from the tables of a server to their groups.
@@ -41,7 +46,50 @@ impl Router {
 
 impl Partitions for Router {
     fn view(&self, root: Arc<dyn Snapshot>, kind: ViewKind) -> Arc<dyn PartitionView> {
-        Arc::new(View::new(&self.groups, kind, root.as_ref()).in_root_term(self.root_term))
+        Arc::new(View::new(&self.groups, kind, root).in_root_term(self.root_term))
+    }
+
+    fn moment(
+        &self,
+        tables: Option<&[TableId]>,
+        kind: ViewKind,
+        snapshots: RootSnapshots<'_>,
+    ) -> Result<Option<Arc<dyn PartitionView>>> {
+        let groups = &self.groups;
+        let extent = || Extent::of_tables(groups, tables);
+        if !groups.may_exist() || extent() == Extent::default() {
+            return Ok(None);
+        }
+        photondb_base::inline_budget::before_waiting().map_err(photondb_storage::StorageError::from)?;
+
+        let view = if groups.has_parallel_commits() {
+            moment::take(groups, kind, &extent, snapshots)?
+        } else {
+            // Without barriers, this comes closest. A group that fails here is pinned when it is read.
+            let view = View::new(groups, kind, snapshots()?);
+            drop(view.pin_groups(None, extent().included.into_iter()));
+            view
+        };
+        Ok(Some(Arc::new(view.in_root_term(self.root_term))))
+    }
+
+    fn logged(
+        &self,
+        tables: &[PartitionedTable],
+        snapshots: RootSnapshots<'_>,
+    ) -> Result<Arc<dyn PartitionView>> {
+        Ok(Arc::new(moment::logged(&self.groups, tables, snapshots)?))
+    }
+
+    fn read_home(&self, root: &dyn Snapshot, table: TableId) -> Result<bool> {
+        // The director loads the directory before it begins to copy.
+        let directory = self.groups.directory();
+        let stored = directory.state.as_ref().and_then(|state| state.table_by_id(table));
+        let may_be_leaving = stored.is_some_and(|table| table.partitioning.sets().next().is_some());
+        if may_be_leaving {
+            stored_partitions(root, table).map_err(failure)?;
+        }
+        Ok(may_be_leaving)
     }
 
     fn write(&self, table: &PartitionedTable, parts: Vec<(u64, Bytes)>) -> Vec<Result<PartSummary>> {
@@ -83,12 +131,12 @@ impl Partitions for Router {
     }
 
     fn fence(&self, table: &PartitionedTable) -> Result<WritePause> {
-        let pending = decisions::Pending::begin(&self.groups);
-        let request = Request::Fence((table.into(), pending.id));
+        let running = decisions::Running::begin(&self.groups);
+        let request = Request::Fence((table.into(), running.id));
         let groups = Arc::clone(&self.groups);
         let layout = table.layout;
         let pause = WritePause::new(move || {
-            drop(pending);
+            drop(running);
             for (leader, report) in layout.groups().filter_map(|group| groups.leader(group)) {
                 groups.send(leader, Lane::Calls, Frame::Thaw(report.id));
             }

@@ -1,15 +1,16 @@
 //! A state of the groups, as one read, one snapshot or one transaction sees it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::ops::Bound;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use photondb_base::{IndexId, LogId, LogPosition, LogPositions};
-use photondb_catalog::ServerId;
+use photondb_base::{IndexId, LogId, LogPosition, LogPositions, TableId};
+use photondb_catalog::{ServerId, stored_partitions, stored_version};
 use photondb_datum::Datum;
-use photondb_storage::{KeyRange, Snapshot, TreeId, last_pushed};
+use photondb_protocol::{Cut, DecisionLog, TableVersion, decoded, encoded};
+use photondb_storage::{KeyRange, Snapshot, TreeId};
 use photondb_table::{
     ByteForm, Commit, DatumRange, JointCommit, NarrowOp, Narrowed, Overlay, PartitionView, PartitionedTable,
     Partitions, ReadMode, ReadOp, ShardStream, Source, StoredRow, TableError, ViewKind,
@@ -17,24 +18,38 @@ use photondb_table::{
 
 use crate::Result;
 use crate::calls::{Call, Target};
+use crate::director::moves::failure;
 use crate::environment::Lane;
 use crate::groups::{Groups, Lease};
-use crate::message::{
-    CommitRequest, Frame, Freshness, Pinning, Query, ReadRequest, Request, TableVersion, decoded, encoded,
-};
+use crate::message::{Frame, Freshness, Page, Pinning, Query, ReadReply, ReadRequest, Request};
 
-use super::decisions::{DECISIONS, Joint, Pending};
-use super::merge;
+use super::moment::{self, Extent};
 use super::plan::{by_group, divide};
+use super::{commit, merge};
 
 pub(crate) struct View {
     pub(super) groups: Arc<Groups>,
+    kind: ViewKind,
+    /// Has its decisions, and the homes of its tables.
+    pub(super) root: Arc<dyn Snapshot>,
+    pub(super) root_term: Option<u64>,
+    /// The version of the catalog that its groups must have followed.
+    pub(super) catalog: u64,
     /// `None` if the groups keep nothing, because it is read once.
     lease: Option<Lease>,
-    pinning: Pinning,
+    /// How a group is pinned when it is first read. Only leaders follow this; other targets provide what they have applied.
+    cut: Cut,
     target: Target,
-    root_term: Option<u64>,
     pins: Mutex<BTreeMap<u64, Pinned>>,
+    /// The groups in which it has a barrier, a pause or a reservation, with their servers.
+    pub(super) holds: Mutex<BTreeMap<u64, ServerId>>,
+    /// The groups that were pinned at one moment with `root`.
+    pub(super) moment: Option<Extent>,
+    /// Takes over if the first read of a [`ViewKind::OneGroup`] was in doubt.
+    replacement: OnceLock<Box<Self>>,
+    tables: Mutex<BTreeMap<TableId, PartitionedTable>>,
+    /// The first rows of a transaction's last scan. It often writes them next, and then need not fetch them again.
+    scanned: Mutex<HashMap<(TableId, Bytes), Datum>>,
 }
 
 /// The state that a server keeps for a view.
@@ -43,115 +58,218 @@ struct Pinned {
     server: ServerId,
     index: u64,
     is_read: bool,
-    holds_writers: bool,
+    is_in_doubt: bool,
+}
+
+/// Fails unless a table is in these groups in a snapshot of the root. Rows that a move has copied carry no decision, so another
+/// home could show half a transaction.
+pub(super) fn check_home(root: &dyn Snapshot, table: &PartitionedTable) -> Result<()> {
+    let home = stored_partitions(root, table.id).map_err(failure)?;
+    if home.is_some_and(|home| home.groups().contains(&table.layout.first)) {
+        Ok(())
+    } else {
+        Err(TableError::Moved)
+    }
 }
 
 impl View {
-    pub(crate) fn new(groups: &Arc<Groups>, kind: ViewKind, root: &dyn Snapshot) -> Self {
-        // If the number cannot be read, groups with joint commits refuse the view.
-        let decided = (kind != ViewKind::Write).then(|| last_pushed(root, DECISIONS).unwrap_or(0));
-        Self::with(groups, kind, decided)
-    }
-
-    fn with(groups: &Arc<Groups>, kind: ViewKind, decided: Option<u64>) -> Self {
-        let (freshness, target) = match kind {
-            ViewKind::Read(ReadMode::Outdated) => (Freshness::Outdated, Target::Nearest),
-            _ => (Freshness::Current, Target::Leader),
-        };
+    pub(crate) fn new(groups: &Arc<Groups>, kind: ViewKind, root: Arc<dyn Snapshot>) -> Self {
         let lease = (!matches!(kind, ViewKind::Read(_))).then(|| groups.lease());
-        // A later read may concern any table.
-        let catalog = if lease.is_some() { groups.env.catalog_version() } else { 0 };
-        let pinning = Pinning {
-            freshness,
-            decided,
-            catalog,
-            records_reads: matches!(kind, ViewKind::Transaction | ViewKind::Write),
-        };
-        Self { groups: Arc::clone(groups), lease, pinning, target, root_term: None, pins: Mutex::default() }
+        Self {
+            groups: Arc::clone(groups),
+            kind,
+            root,
+            root_term: None,
+            // A later read may concern any table.
+            catalog: if lease.is_some() { groups.env.catalog_version() } else { 0 },
+            lease,
+            cut: if kind == ViewKind::Write { Cut::Newest } else { Cut::AtDecision },
+            target: if kind == ViewKind::Read(ReadMode::Outdated) { Target::Nearest } else { Target::Leader },
+            pins: Mutex::default(),
+            holds: Mutex::default(),
+            moment: None,
+            replacement: OnceLock::new(),
+            tables: Mutex::default(),
+            scanned: Mutex::default(),
+        }
     }
 
-    pub(super) fn in_root_term(self, root_term: Option<u64>) -> Self {
-        Self { root_term, ..self }
+    pub(super) fn in_root_term(mut self, root_term: Option<u64>) -> Self {
+        self.root_term = root_term;
+        self
     }
 
     /// The newest state of each group.
     pub(super) fn newest(groups: &Arc<Groups>) -> Self {
-        Self::with(groups, ViewKind::Snapshot, None)
+        let mut view = Self::new(groups, ViewKind::Snapshot, groups.env.root_snapshot());
+        view.cut = Cut::Newest;
+        view
     }
 
     /// What one server has applied.
     pub(crate) fn of_replica(groups: &Arc<Groups>, server: ServerId) -> Self {
-        let newest = Self::newest(groups);
-        Self {
-            pinning: Pinning { freshness: Freshness::Outdated, ..newest.pinning },
-            target: Target::Server(server),
-            ..newest
-        }
+        let mut view = Self::newest(groups);
+        view.target = Target::Server(server);
+        view
     }
 
-    fn id(&self) -> u64 {
+    pub(super) fn id(&self) -> u64 {
         self.lease.as_ref().map_or(0, |lease| lease.id)
     }
 
-    /// Runs a query in each of some groups. Returns the results with their servers.
-    pub(super) fn ask<T: ByteForm>(
-        &self,
-        table: Option<TableVersion>,
-        queries: &[(u64, Query)],
-    ) -> Result<Vec<(ServerId, T)>> {
-        if self.pinning.records_reads && queries.iter().any(|(_, query)| matches!(query, Query::Open(_))) {
-            // A query can catch the error of a program, whose reads must be validated nevertheless.
-            self.pin_groups(table, queries.iter().map(|(group, _)| *group))?;
-        }
-        let is_alone = self.lease.is_none() && queries.len() == 1;
-        self.ask_with(
-            Pinning { decided: self.pinning.decided.filter(|_| !is_alone), ..self.pinning },
-            table,
-            queries,
-        )
+    fn records_reads(&self) -> bool {
+        matches!(self.kind, ViewKind::Transaction | ViewKind::Write)
     }
 
-    fn ask_with<T: ByteForm>(
+    /// Must precede each read of a table.
+    fn enter(&self, table: &PartitionedTable) -> Result<()> {
+        let mut tables = self.tables.lock();
+        if tables.get(&table.id).is_none_or(|known| known.layout.first != table.layout.first) {
+            check_home(self.root.as_ref(), table)?;
+            tables.insert(table.id, table.clone());
+        }
+        Ok(())
+    }
+
+    /// Runs a query about a table in each of some groups. Returns the results with their servers.
+    pub(super) fn ask<T: ByteForm>(
         &self,
-        pinning: Pinning,
+        table: &PartitionedTable,
+        queries: &[(u64, Query)],
+    ) -> Result<Vec<(ServerId, T)>> {
+        let version = Some(table.into());
+        if self.lease.is_none() && queries.len() == 1 {
+            return self.ask_at(&Cut::Newest, version, queries);
+        }
+        if let Some(replacement) = self.replacement.get() {
+            return replacement.ask(table, queries);
+        }
+
+        self.enter(table)?;
+        let groups = || queries.iter().map(|(group, _)| *group);
+        if let Some(lost) =
+            groups().find(|group| self.moment.as_ref().is_some_and(|it| it.left_out.contains(group)))
+        {
+            // This reports the outage. If that has ended, only a new moment can include the group.
+            Self::newest(&self.groups).pin_groups(None, [lost].into_iter())?;
+            return Err(TableError::Conflict);
+        }
+        if self.records_reads() && queries.iter().any(|(_, query)| query.runs_program()) {
+            // A query can catch the error of a program, whose reads must be validated nevertheless.
+            self.pin_groups(version, groups())?;
+        }
+
+        let may_be_replaced = self.kind == ViewKind::OneGroup && self.pins.lock().is_empty();
+        let answers = self.ask_at(&self.cut, version, queries)?;
+        if may_be_replaced && self.is_in_doubt() {
+            let extent = || Extent { included: groups().collect(), ..Extent::default() };
+            let root = || Ok(self.groups.env.root_snapshot());
+            let replacement = moment::take(&self.groups, ViewKind::Snapshot, &extent, &root)?;
+            return self.replacement.get_or_init(|| Box::new(replacement)).ask(table, queries);
+        }
+        Ok(answers)
+    }
+
+    /// Runs queries, and pins the groups that are not pinned yet at `cut`.
+    pub(super) fn ask_at<T: ByteForm>(
+        &self,
+        cut: &Cut,
         table: Option<TableVersion>,
         queries: &[(u64, Query)],
     ) -> Result<Vec<(ServerId, T)>> {
         let mut pins = self.pins.lock();
+        let is_pinning = queries.iter().any(|(group, _)| !pins.contains_key(group));
+        let log = if is_pinning { DecisionLog::load(self.root.as_ref())? } else { DecisionLog::default() };
+        let sends_decisions =
+            is_pinning && self.target == Target::Leader && self.groups.has_parallel_commits();
+
         let mut calls = Vec::with_capacity(queries.len());
         for (group, query) in queries {
             pins.entry(*group).and_modify(|pinned| pinned.is_read = true);
-            let server = pins.get(group).map(|pinned| pinned.server);
-            let request = ReadRequest {
+            let keeper = pins.get(group).map(|pinned| pinned.server);
+            let decisions = log.of_group(*group);
+            let read = ReadRequest {
                 view: self.lease.as_ref().map(|lease| lease.id),
-                pinning: server.is_none().then_some(pinning),
+                pinning: keeper.is_none().then(|| self.pinning(cut, decisions.through)),
                 table,
                 query: encoded(query),
             };
-            calls.push(Call::new(
-                *group,
-                server.map_or(self.target, Target::Server),
-                &Request::Read(request),
-            ));
+
+            let request = if sends_decisions {
+                Request::ReadAt((read, cut.clone(), decisions))
+            } else {
+                Request::Read(read)
+            };
+            let server = keeper.or_else(|| self.holds.lock().get(group).copied());
+            calls.push(Call::new(*group, server.map_or(self.target, Target::Server), &request));
         }
+
         // No other thread may pin the same group meanwhile.
-        let mut pins = queries.iter().any(|(group, _)| !pins.contains_key(group)).then_some(pins);
-        let results = self.groups.call_all::<(u64, Bytes)>(&calls);
-        for ((group, _), result) in queries.iter().zip(&results) {
-            if let (Some(lease), Some(pins), Ok((server, (index, _)))) = (&self.lease, &mut pins, result) {
+        let mut pins = is_pinning.then_some(pins);
+        let replies = if sends_decisions {
+            self.groups.call_all::<ReadReply>(&calls)
+        } else {
+            self.call_without_decisions(&calls)
+        };
+        if sends_decisions && matches!(cut, Cut::AtDecision | Cut::LoggedAtDecision) {
+            self.check_catalog(replies.iter().flatten().map(|(_, reply)| reply.catalog).max().unwrap_or(0))?;
+        }
+
+        for ((group, _), reply) in queries.iter().zip(&replies) {
+            if let (Some(lease), Some(pins), Ok((server, reply))) = (&self.lease, &mut pins, reply) {
                 lease.holders.lock().insert(*server);
                 pins.entry(*group).or_insert(Pinned {
                     server: *server,
-                    index: *index,
+                    index: reply.index,
                     is_read: table.is_some(),
-                    holds_writers: pinning.freshness == Freshness::Held,
+                    is_in_doubt: reply.is_in_doubt,
                 });
             }
         }
-        results
+        replies
             .into_iter()
-            .map(|result| result.and_then(|(server, (_, value))| Ok((server, decoded(value)?))))
+            .map(|reply| reply.and_then(|(server, reply)| Ok((server, decoded(reply.result)?))))
             .collect()
+    }
+
+    /// Fails if a group has followed a later catalog than that of the view. A table may have arrived there, and a commit needs no
+    /// decision to change it together with another one of the group. The view would see only that other half.
+    fn check_catalog(&self, followed: u64) -> Result<()> {
+        let has_it =
+            |root: &dyn Snapshot| Ok::<_, TableError>(stored_version(root).map_err(failure)? >= followed);
+        if has_it(self.root.as_ref())? {
+            return Ok(());
+        }
+
+        // An emergency repair can set the catalog back.
+        let is_lost = self.groups.env.catch_up() && !has_it(self.groups.env.root_snapshot().as_ref())?;
+        if is_lost { Ok(()) } else { Err(TableError::Conflict) }
+    }
+
+    fn call_without_decisions(&self, calls: &[Call]) -> Vec<Result<(ServerId, ReadReply)>> {
+        let convert =
+            |(server, (index, result))| (server, ReadReply { index, is_in_doubt: false, catalog: 0, result });
+        self.groups.call_all::<(u64, Bytes)>(calls).into_iter().map(|reply| reply.map(convert)).collect()
+    }
+
+    fn pinning(&self, cut: &Cut, last_decision: u64) -> Pinning {
+        let freshness = match cut {
+            _ if self.target != Target::Leader => Freshness::Outdated,
+            Cut::Reserving(_) => Freshness::Held,
+            _ => Freshness::Current,
+        };
+        let decided = matches!(cut, Cut::AtDecision | Cut::LoggedAtDecision).then_some(last_decision);
+        Pinning { freshness, decided, catalog: self.catalog, records_reads: self.records_reads() }
+    }
+
+    /// Notes the first pages of a scan.
+    pub(super) fn note_scanned<'a>(&self, table: TableId, pages: impl Iterator<Item = &'a Page>) {
+        if self.records_reads() {
+            let rows = pages.flat_map(|page| &page.rows).filter(|row| !row.is_evaluated);
+            *self.scanned.lock() = rows
+                .filter_map(|row| Some(((table, row.key.clone()), row.results.first()?.clone())))
+                .collect();
+        }
     }
 
     fn values<T: ByteForm>(
@@ -159,11 +277,7 @@ impl View {
         table: &PartitionedTable,
         queries: impl Iterator<Item = (u64, Query)>,
     ) -> Result<Vec<T>> {
-        Ok(self
-            .ask(Some(table.into()), &queries.collect::<Vec<_>>())?
-            .into_iter()
-            .map(|(_, value)| value)
-            .collect())
+        Ok(self.ask(table, &queries.collect::<Vec<_>>())?.into_iter().map(|(_, value)| value).collect())
     }
 
     pub(super) fn pin_groups(
@@ -171,16 +285,25 @@ impl View {
         table: Option<TableVersion>,
         groups: impl Iterator<Item = u64>,
     ) -> Result<()> {
+        self.pin_groups_at(&self.cut, table, groups)
+    }
+
+    pub(super) fn pin_groups_at(
+        &self,
+        cut: &Cut,
+        table: Option<TableVersion>,
+        groups: impl Iterator<Item = u64>,
+    ) -> Result<()> {
         let missing: Vec<_> = groups
             .filter(|group| !self.pins.lock().contains_key(group))
             .map(|group| (group, Query::Nothing))
             .collect();
-        if missing.is_empty() { Ok(()) } else { self.ask_with::<()>(self.pinning, table, &missing).map(drop) }
+        if missing.is_empty() { Ok(()) } else { self.ask_at::<()>(cut, table, &missing).map(drop) }
     }
 
     /// The trees of a group, with their numbers of entries. It must have `table`, if that is given.
     pub(crate) fn trees(&self, group: u64, table: Option<TableVersion>) -> Result<Vec<(TreeId, u64)>> {
-        Ok(self.ask(table, &[(group, Query::Trees)])?.swap_remove(0).1)
+        Ok(self.ask_at(&self.cut, table, &[(group, Query::Trees)])?.swap_remove(0).1)
     }
 
     /// The first entries of a range, which then begins after them. Empty at its end.
@@ -191,15 +314,24 @@ impl View {
         range: &mut KeyRange,
     ) -> Result<Vec<(Bytes, Bytes)>> {
         let entries: Vec<(Bytes, Bytes)> =
-            self.ask(None, &[(group, Query::Entries((tree, range.clone())))])?.swap_remove(0).1;
+            self.ask_at(&self.cut, None, &[(group, Query::Entries((tree, range.clone())))])?.swap_remove(0).1;
         if let Some((last, _)) = entries.last() {
             range.start = Bound::Excluded(last.clone());
         }
         Ok(entries)
     }
 
-    /// The groups that have been read, in ascending order.
-    fn read_groups(&self) -> Vec<(u64, Target)> {
+    /// The index of the pinned state of each group.
+    pub(super) fn indexes(&self) -> BTreeMap<u64, u64> {
+        self.pins.lock().iter().map(|(group, pinned)| (*group, pinned.index)).collect()
+    }
+
+    pub(super) fn read_tables(&self) -> Vec<PartitionedTable> {
+        self.tables.lock().values().cloned().collect()
+    }
+
+    /// The groups that have been read, with the servers that keep their states.
+    pub(super) fn read_groups(&self) -> BTreeMap<u64, Target> {
         self.pins
             .lock()
             .iter()
@@ -218,27 +350,43 @@ impl View {
     }
 }
 
+impl Drop for View {
+    fn drop(&mut self) {
+        self.end_holds();
+    }
+}
+
 impl PartitionView for View {
+    fn root(&self) -> Arc<dyn Snapshot> {
+        Arc::clone(&self.root)
+    }
+
     fn pin(&self, table: &PartitionedTable) -> Result<LogPositions> {
-        self.pin_groups(Some(table.into()), table.layout.groups())?;
+        self.enter(table)?;
+        let cut = if matches!(self.cut, Cut::Newest) { Cut::LoggedNewest } else { Cut::LoggedAtDecision };
+        self.pin_groups_at(&cut, Some(table.into()), table.layout.groups())?;
+
         let mut positions = LogPositions::default();
-        self.pins
-            .lock()
-            .range(table.layout.groups())
-            .for_each(|(group, pinned)| positions.raise(LogId(*group), LogPosition(pinned.index)));
+        for (group, index) in self.indexes().range(table.layout.groups()) {
+            positions.raise(LogId(*group), LogPosition(*index));
+        }
         Ok(positions)
     }
 
-    fn pin_all(&self) {
-        let directory = self.groups.directory();
-        // The others are pinned when they are read.
-        drop(self.pin_groups(
-            None,
-            directory.groups.keys().copied().filter(|group| self.groups.leader(*group).is_some()),
-        ));
+    fn is_moment(&self) -> bool {
+        self.moment.as_ref().is_some_and(|extent| self.pins.lock().keys().eq(&extent.included))
+    }
+
+    fn is_in_doubt(&self) -> bool {
+        self.pins.lock().values().any(|pinned| pinned.is_in_doubt)
     }
 
     fn get(&self, table: &PartitionedTable, keys: &[Bytes]) -> Result<Vec<Option<Datum>>> {
+        let scanned = |key: &Bytes| self.scanned.lock().get(&(table.id, key.clone())).cloned().map(Some);
+        if let Some(documents) = keys.iter().map(scanned).collect() {
+            return Ok(documents);
+        }
+
         let groups = by_group(table.layout, keys.iter());
         let queries = groups.iter().map(|(group, positions)| {
             (*group, Query::Get(positions.iter().map(|position| keys[*position].clone()).collect()))
@@ -315,75 +463,20 @@ impl PartitionView for View {
     }
 
     fn validate(&self, only_new: bool) -> Result<bool> {
-        let request = Request::Validate((self.id(), only_new));
-        let calls: Vec<_> = self
-            .read_groups()
-            .into_iter()
-            .map(|(group, target)| Call::new(group, target, &request))
-            .collect();
-        self.groups.call_all::<bool>(&calls).into_iter().try_fold(true, |all, result| match result {
-            Err(TableError::Conflict | TableError::Moved) => Ok(false),
-            result => Ok(result?.1 && all),
-        })
+        commit::validate(self, only_new)
     }
 
     fn holding(&self) -> Arc<dyn PartitionView> {
-        let next = Self::with(&self.groups, ViewKind::Write, None).in_root_term(self.root_term);
-        // In ascending order, like joint commits. A group that fails here is read without a hold.
-        for (group, _) in self.read_groups() {
-            drop(next.ask_with::<()>(
-                Pinning { freshness: Freshness::Held, ..next.pinning },
-                None,
-                &[(group, Query::Nothing)],
-            ));
-        }
-        Arc::new(next)
+        Arc::new(commit::reserve(self))
     }
 
     fn end_holds(&self) {
-        for pinned in self.pins.lock().values_mut() {
-            if std::mem::take(&mut pinned.holds_writers) {
-                self.groups.send(pinned.server, Lane::Calls, Frame::EndHolds(self.id()));
-            }
+        for server in std::mem::take(&mut *self.holds.lock()).into_values() {
+            self.groups.send(server, Lane::Calls, Frame::EndHolds(self.id()));
         }
     }
 
     fn commit(&self, commit: Commit) -> Result<Option<Box<dyn JointCommit>>> {
-        let mut parts = BTreeMap::<u64, Vec<_>>::new();
-        for (table, rows) in &commit.tables {
-            for (group, positions) in by_group(table.layout, rows.iter().map(|(key, _)| key)) {
-                parts.entry(group).or_default().push((
-                    table.into(),
-                    positions.into_iter().map(|position| rows[position].clone()).collect(),
-                ));
-            }
-        }
-        let groups = self.read_groups();
-        if parts.keys().any(|written| groups.iter().all(|(read, _)| read != written)) {
-            return Err(TableError::Conflict);
-        }
-        let mut send = |(group, target): (u64, Target), joint| {
-            let request = CommitRequest {
-                view: self.id(),
-                tables: parts.remove(&group).unwrap_or_default(),
-                joint,
-                passes_fences: commit.passes_fences,
-            };
-            let call = Call::new(group, target, &Request::Commit(request)).in_root_term(self.root_term);
-            self.groups.call_all::<()>(&[call]).swap_remove(0).map(drop)
-        };
-        if let ([only], false) = (&groups[..], commit.uses_root) {
-            return send(*only, None).map(|()| None);
-        }
-        let mut joint = Box::new(Joint { pending: Pending::begin(&self.groups), prepared: Vec::new() });
-        // Each group admits one at a time, so the order prevents deadlocks.
-        for group in groups {
-            if let Err(error) = send(group, Some(joint.pending.id)) {
-                joint.finish(false);
-                return Err(error);
-            }
-            joint.prepared.push(group.0);
-        }
-        Ok(Some(joint))
+        commit::commit(self, &commit)
     }
 }

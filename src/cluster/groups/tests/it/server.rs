@@ -23,9 +23,9 @@ use photondb_storage::{
 };
 use photondb_table::{
     Conflict, Evaluator, IndexFunction, IndexProgress, LocalShards, LocalShardsOptions, PartSummary,
-    PartitionBy, PartitionView, PartitionedTable, Partitions, ReadOp, ReturnChanges, RowError, Shards,
-    StoredRow, Subscriber, TableError, TableSizes, ViewKind, WriteHook, WriteKind, WriteOp, WritePause,
-    byte_form,
+    PartitionBy, PartitionView, PartitionedTable, Partitions, ReadOp, ReturnChanges, RootSnapshots, RowError,
+    Shards, StoredRow, Subscriber, TableError, TableSizes, ViewKind, WriteHook, WriteKind, WriteOp,
+    WritePause, byte_form,
 };
 use tempfile::TempDir;
 use uuid::Uuid;
@@ -187,6 +187,27 @@ impl Partitions for LeaderRouter {
 
     fn view(&self, root: Arc<dyn Snapshot>, kind: ViewKind) -> Arc<dyn PartitionView> {
         self.inner.view(root, kind)
+    }
+
+    fn moment(
+        &self,
+        tables: Option<&[TableId]>,
+        kind: ViewKind,
+        snapshots: RootSnapshots<'_>,
+    ) -> Result<Option<Arc<dyn PartitionView>>, TableError> {
+        self.inner.moment(tables, kind, snapshots)
+    }
+
+    fn logged(
+        &self,
+        tables: &[PartitionedTable],
+        snapshots: RootSnapshots<'_>,
+    ) -> Result<Arc<dyn PartitionView>, TableError> {
+        self.inner.logged(tables, snapshots)
+    }
+
+    fn read_home(&self, root: &dyn Snapshot, table: TableId) -> Result<bool, TableError> {
+        self.inner.read_home(root, table)
     }
 
     fn write(

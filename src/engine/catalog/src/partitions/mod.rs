@@ -33,6 +33,19 @@ pub fn may_have_partitions(snapshot: &dyn Snapshot) -> bool {
     !matches!(snapshot.get(MARKER, b"used"), Ok(None))
 }
 
+/// The groups that have the rows of a table in a snapshot of the root, if any.
+pub fn stored_partitions(
+    snapshot: &dyn Snapshot,
+    table: photondb_base::TableId,
+) -> Result<Option<PartitionLayout>> {
+    Ok(codec::get_table(snapshot, table)?.and_then(|table| table.partitioning.layout()))
+}
+
+/// The [version](State::version) of the catalog in a snapshot of the root.
+pub fn stored_version(snapshot: &dyn Snapshot) -> Result<u64> {
+    Ok(crate::load::header(snapshot)?.map_or(0, |state| state.version()))
+}
+
 /// How a table is partitioned, and how it should be.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Partitioning {

@@ -404,7 +404,7 @@ impl Shards for LocalShards {
     }
 
     fn snapshot(&self, table: TableId) -> Result<ReadSnapshot, TableError> {
-        self.pinned(self.context.snapshot(), &[table])
+        self.pinned(&[table], &|| Ok(self.context.snapshot()))
     }
 
     fn lazy_snapshot(&self, table: TableId) -> Result<ReadSnapshot, TableError> {
@@ -412,14 +412,21 @@ impl Shards for LocalShards {
         Ok(to_read_snapshot(self.context.snapshot()))
     }
 
+    fn moment(&self, scope: crate::ReadScope<'_>) -> Result<Option<ReadSnapshot>, TableError> {
+        self.moment_of(scope)
+    }
+
     fn delivered_snapshot(&self, table: TableId, others: &[TableId]) -> Result<ReadSnapshot, TableError> {
-        let snapshot = self.context.snapshot();
-        // Changes are applied and delivered under these locks. Holding two of them could deadlock with a commit.
-        drop(self.following.as_ref().map(Mutex::lock));
-        for table in others.iter().chain([&table]) {
-            self.table(*table)?.listeners.wait_for_delivery()?;
-        }
-        self.pinned_and_delivered(snapshot, &[others, &[table]].concat())
+        let tables = [others, &[table]].concat();
+        self.pinned_and_delivered(&tables, &|| {
+            let snapshot = self.context.snapshot();
+            // Changes are applied and delivered under these locks. Holding two of them could deadlock with a commit.
+            drop(self.following.as_ref().map(Mutex::lock));
+            for table in &tables {
+                self.table(*table)?.listeners.wait_for_delivery()?;
+            }
+            Ok(snapshot)
+        })
     }
 
     fn sync(&self, table: TableId) -> Result<LogPosition, TableError> {

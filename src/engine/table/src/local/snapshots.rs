@@ -24,6 +24,10 @@ impl LocalSnapshot {
         Self { trees, view: OnceLock::new(), overlay: None }
     }
 
+    pub(super) fn of_view(view: Arc<dyn PartitionView>) -> Self {
+        Self { trees: view.root(), view: view.into(), overlay: None }
+    }
+
     pub(super) fn of(snapshot: &ReadSnapshot) -> Result<&Self, TableError> {
         snapshot.state().ok_or(TableError::ForeignSnapshot)
     }

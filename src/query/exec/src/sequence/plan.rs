@@ -134,13 +134,21 @@ impl ReadFacts for TableFacts<'_> {
         let Some(op) = narrowing(table, table.indexes.values(), ranges, rows_per_key_min) else {
             return Ok(IndexUse::None);
         };
-        let op = NarrowOp { mode: self.read.mode, ..op };
+
+        // Otherwise, a commit could change the rows between the round trip that finds them and the one that reads them.
+        let needs_snapshot =
+            table.partitioning.home.is_some() && self.read.mode != photondb_table::ReadMode::Outdated;
+        let snapshot = if needs_snapshot { Some(self.open_table()?.lazy_snapshot()?) } else { None };
+        let op = NarrowOp { mode: self.read.mode, snapshot, ..op };
+
         let mut all = op.candidates.iter().chain(op.branches.iter().flatten());
         let (id, found) = match all.find(|candidate| is_unknown_range(&candidate.range)) {
             Some(postponed) => (postponed.index, FoundRows::postponed(self.table_rows()?)),
-            None => match self.open_table()?.narrow(&op)? {
-                Some(found) => (found.index, FoundRows::new(found)),
-                None => return Ok(IndexUse::TooManyRows),
+            None => match self.open_table()?.narrow(&op) {
+                Ok(Some(found)) => (found.index, FoundRows::new(found, op.snapshot.clone())),
+                // A scan follows the table to its new groups.
+                Ok(None) | Err(photondb_table::TableError::Moved) => return Ok(IndexUse::TooManyRows),
+                Err(error) => return Err(error.into()),
             },
         };
         let used = table.indexes.values().find(|index| Some(index.id) == id);

@@ -9,7 +9,7 @@ use photondb_datum::{Datum, Text};
 use photondb_plan::feed::FeedScope;
 use photondb_reql::TermId;
 use photondb_table::{
-    DatumRange, Direction, KeyRange, Narrowed, Program, ReadMode, ReadOp, Source as ReadSource,
+    DatumRange, Direction, KeyRange, Narrowed, Program, ReadMode, ReadOp, ReadSnapshot, Source as ReadSource,
 };
 
 use crate::error::Result;
@@ -68,15 +68,17 @@ pub(crate) struct FoundRows {
     pub(crate) rows_total: u64,
     /// Whether `keys` is missing, because a query that is only explained does not know the values yet.
     pub(crate) is_postponed: bool,
+    /// The state in which they were found, if they must be read there.
+    snapshot: Option<ReadSnapshot>,
 }
 
 impl FoundRows {
-    pub(crate) fn new(found: Narrowed) -> Self {
-        Self { keys: found.keys.into(), rows_total: found.rows_total, is_postponed: false }
+    pub(crate) fn new(found: Narrowed, snapshot: Option<ReadSnapshot>) -> Self {
+        Self { keys: found.keys.into(), rows_total: found.rows_total, is_postponed: false, snapshot }
     }
 
     pub(crate) fn postponed(rows_total: u64) -> Self {
-        Self { keys: Arc::default(), rows_total, is_postponed: true }
+        Self { keys: Arc::default(), rows_total, is_postponed: true, snapshot: None }
     }
 }
 
@@ -112,6 +114,8 @@ impl TableRead {
 
     /// The operation for the shards.
     pub(crate) fn into_operation(self, program: Option<Arc<dyn Program>>) -> Result<ReadOp> {
+        let snapshot =
+            if let TableSource::Found(found) = &self.source { found.snapshot.clone() } else { None };
         let source = match (self.index, self.source) {
             // If there can be no rows, a missing index or invalid bounds are no errors.
             (_, source) if source.is_empty() => ReadSource::PrimaryKeys(Vec::new()),
@@ -140,7 +144,7 @@ impl TableRead {
             source,
             direction: self.order.unwrap_or(Direction::Forward),
             mode: self.mode,
-            snapshot: None,
+            snapshot,
             program,
             index_values: false,
         })

@@ -102,6 +102,11 @@ impl TableHandle<'_, Read> {
         self.shards().snapshot(self.table.id)
     }
 
+    /// The same without asking partitions before they are read.
+    pub(crate) fn lazy_snapshot(&self) -> Result<ReadSnapshot, TableError> {
+        self.shards().lazy_snapshot(self.table.id)
+    }
+
     /// Number of documents that an index omits. `None` if this kind of index does not count them, or the
     /// principal is restricted.
     pub(crate) fn index_skipped(&self, index: IndexId) -> Result<Option<u64>, TableError> {

@@ -141,7 +141,7 @@ fn run_on_snapshot(caller: Caller<'_>, statement: &Statement) -> Result<Answer, 
     }
     before_waiting()?;
     let fork = attempt::fork(services)?;
-    fork.pin_partitions();
+    fork.pin_partitions().map_err(|error| EvalError::from(error).into_reql(ast))?;
     let tables = services.tables.in_transaction(Arc::new(fork));
     statement
         .start(caller, Arc::new(QueryServices { tables, ..services.clone() }))

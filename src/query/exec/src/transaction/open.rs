@@ -152,8 +152,14 @@ pub(super) struct Turn<'a> {
 
 impl Turn<'_> {
     fn take_attempt(&mut self, caller: Caller<'_>) -> Result<Attempt, ReqlError> {
-        let begin = || Attempt::begin(caller.services, Arc::clone(&self.transaction.budget));
-        self.work.attempt.take().map_or_else(begin, Ok)
+        if let Some(attempt) = self.work.attempt.take() {
+            return Ok(attempt);
+        }
+        let attempt = Attempt::begin(caller.services, Arc::clone(&self.transaction.budget))?;
+
+        // Without one moment, its commit validates what it has read.
+        drop(attempt.transaction.pin_partitions());
+        Ok(attempt)
     }
 
     pub(super) fn run(&mut self, caller: Caller<'_>, statement: Statement) -> QueryEnd {

@@ -34,6 +34,8 @@ pub(super) const REPLANS_MAX: usize = 8;
 /// A table is closed just before the catalog shows the one that replaces it. A statement waits this long for that.
 const PUBLICATION_WAIT_MAX: Duration = Duration::from_secs(1);
 const PUBLICATION_POLL: Duration = Duration::from_millis(1);
+/// The first pause before a query looks for its partitions again. It doubles with each attempt.
+const REROUTE_PAUSE: Duration = Duration::from_millis(5);
 
 /// Runs the statements of one request.
 #[derive(Clone, Copy)]
@@ -282,6 +284,7 @@ impl Runner<'_> {
         let Resources { allowance, tables, environment, handle } = &mut resources;
         let write = statement.effects().write.or((!inputs.rows.is_empty()).then_some("COPY"));
         environment.sequences.lock().effects = crate::statement::Effects { write, ..statement.effects() };
+        plan.take_moment(handle)?;
         let operation = || match &plan.operation {
             Operation::Query(query) => query.run(&context).map(|rows| (0, Vec::new(), Some(rows))),
             Operation::Write(write) => {
@@ -339,6 +342,15 @@ impl Runner<'_> {
                     is_corrected && !response.notices.is_empty() && execution.inputs.expected.is_none()
                 }
                 Err(error) if is_corrected && error.state() == SqlState::DATATYPE_MISMATCH => true,
+                // A query has lost its snapshot of a partition, because the table has moved or a server has failed.
+                Err(error)
+                    if error.reason() == Reason::Conflict
+                        && !execution.writes()
+                        && require_worker().is_ok() =>
+                {
+                    std::thread::sleep(REROUTE_PAUSE * (1 << replans));
+                    true
+                }
                 // `TRUNCATE` and `ALTER TABLE` replace a table by another one.
                 Err(error) => self.may_follow_definition(error, version),
             };

@@ -10,6 +10,7 @@ mod environment;
 mod execution;
 mod forwarded;
 mod locks;
+mod moment;
 mod names;
 mod plans;
 mod registration;

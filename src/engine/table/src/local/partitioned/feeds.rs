@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use parking_lot::RwLock;
 use photondb_base::{IndexId, LogPositions, TableId};
-use photondb_storage::Snapshot;
 
 use super::Result;
 use crate::local::LocalShards;
@@ -14,8 +13,8 @@ use crate::local::listeners::index_values;
 use crate::local::snapshots::{LOG, LocalSnapshot};
 use crate::local::table::OpenTable;
 use crate::{
-    Change, ChangeSource, CloseReason, PartitionLayout, PartitionedTable, ReadSnapshot, Subscriber,
-    Subscription, TableError, ViewKind,
+    Change, ChangeSource, CloseReason, PartitionLayout, PartitionedTable, ReadSnapshot, RootSnapshots,
+    Subscriber, Subscription, TableError,
 };
 
 /// Adds index values to the changes of the groups.
@@ -103,62 +102,44 @@ impl LocalShards {
     }
 
     /// A snapshot that also has the positions of the groups of some tables.
-    pub(crate) fn pinned(&self, trees: Arc<dyn Snapshot>, tables: &[TableId]) -> Result<ReadSnapshot> {
-        let mut positions = LogPositions::of(LOG, trees.position());
-        let state = LocalSnapshot::new(trees);
+    pub(crate) fn pinned(&self, tables: &[TableId], snapshots: RootSnapshots<'_>) -> Result<ReadSnapshot> {
+        let mut partitioned = Vec::new();
         for table in tables {
-            let Some(table) = self.table(*table)?.partitioned() else { continue };
-            let partitions = self.partitions()?;
-            match state
-                .view
-                .get_or_init(|| partitions.view(Arc::clone(&state.trees), ViewKind::Snapshot))
-                .pin(&table)
-            {
-                Ok(pinned) => pinned.iter().for_each(|(log, position)| positions.raise(log, position)),
-                // A new leader has waited for its election, and lacks the states before the latest joint commits.
-                Err(TableError::Conflict) if self.engine().applied() > state.trees.position() => {
-                    return self.pinned_again(tables);
-                }
-                Err(error) => return Err(error),
-            }
+            partitioned.extend(self.table(*table)?.partitioned());
         }
-        Ok(ReadSnapshot::new(positions, Arc::new(state)))
+        if partitioned.is_empty() {
+            Ok(snapshots()?.into())
+        } else {
+            self.with_positions(&partitioned, snapshots)
+        }
     }
 
-    /// A snapshot that also has the position of one group of a table.
+    /// The same for one group of a table.
     pub(crate) fn pinned_in(&self, table: TableId, group: u64) -> Result<ReadSnapshot> {
-        loop {
-            let trees = self.context.snapshot();
-            let table = narrowed(&self.table(table)?.partitioned().ok_or(TableError::Moved)?, group)?;
-            let view = self.partitions()?.view(Arc::clone(&trees), ViewKind::Snapshot);
-            match view.pin(&table) {
-                Ok(mut positions) => {
-                    positions.raise(LOG, trees.position());
-                    let state = LocalSnapshot { view: view.into(), ..LocalSnapshot::new(trees) };
-                    return Ok(ReadSnapshot::new(positions, Arc::new(state)));
-                }
-                // A new leader lacks the states before the latest joint commits.
-                Err(TableError::Conflict) if self.engine().applied() > trees.position() => {
-                    TableError::check_cancelled()?;
-                }
-                Err(error) => return Err(error),
-            }
+        let table = narrowed(&self.table(table)?.partitioned().ok_or(TableError::Moved)?, group)?;
+        self.with_positions(&[table], &|| Ok(self.context.snapshot()))
+    }
+
+    fn with_positions(
+        &self,
+        tables: &[PartitionedTable],
+        snapshots: RootSnapshots<'_>,
+    ) -> Result<ReadSnapshot> {
+        let view = self.partitions()?.logged(tables, snapshots)?;
+        let mut positions = LogPositions::of(LOG, view.root().position());
+        for table in tables {
+            view.pin(table)?.iter().for_each(|(log, position)| positions.raise(log, position));
         }
+        Ok(ReadSnapshot::new(positions, Arc::new(LocalSnapshot::of_view(view))))
     }
 
-    fn pinned_again(&self, tables: &[TableId]) -> Result<ReadSnapshot> {
-        TableError::check_cancelled()?;
-        let (first, others) = tables.split_first().ok_or(TableError::Moved)?;
-        crate::Shards::delivered_snapshot(self, *first, others)
-    }
-
-    /// The same after their subscribers have received the changes in it.
+    /// Like [`LocalShards::pinned`], after the subscribers of the tables have received the changes in it.
     pub(crate) fn pinned_and_delivered(
         &self,
-        trees: Arc<dyn Snapshot>,
         tables: &[TableId],
+        snapshots: RootSnapshots<'_>,
     ) -> Result<ReadSnapshot> {
-        let snapshot = self.pinned(trees, tables)?;
+        let snapshot = self.pinned(tables, snapshots)?;
         if LocalSnapshot::of(&snapshot)?.view.get().is_some() {
             tables
                 .iter()

@@ -19,7 +19,7 @@ use super::table::{OpenTable, TableState};
 use crate::{
     Budget, CloseReason, DatumRange, Evaluator, Flow, KeyVisitor, KeysOp, NarrowOp, Narrowed,
     PartitionLayout, PartitionView, PartitionedTable, Partitions, Program, ProgramError, ReadMode, ReadOp,
-    ReadSnapshot, Row, RowMachine, ShardStream, Shards, Source, TableError, TableSizes, ViewKind,
+    ReadScope, ReadSnapshot, Row, RowMachine, ShardStream, Shards, Source, TableError, TableSizes, ViewKind,
 };
 
 type Result<T> = std::result::Result<T, TableError>;
@@ -92,6 +92,20 @@ impl LocalShards {
 
     pub(super) fn partitions(&self) -> Result<&Arc<dyn Partitions>> {
         self.context.partitions.get().ok_or_else(|| TableError::unavailable("The rows of this table are in the partitions of a cluster. Start this server as a member of it, or restore a backup."))
+    }
+
+    /// See [`Shards::moment`].
+    pub(super) fn moment_of(&self, scope: ReadScope<'_>) -> Result<Option<ReadSnapshot>> {
+        let partitions = self.partitions()?;
+        let view = match scope {
+            ReadScope::OneGroup => Some(partitions.view(self.context.snapshot(), ViewKind::OneGroup)),
+            ReadScope::Tables(tables) => {
+                // Only an open table notices that it arrives in the root after the snapshot.
+                tables.iter().for_each(|table| drop(self.table(*table)));
+                partitions.moment(Some(tables), ViewKind::Snapshot, &|| Ok(self.context.snapshot()))?
+            }
+        };
+        Ok(view.map(|view| LocalSnapshot::of_view(view).share()))
     }
 
     /// Reads the groups of a table, and again if it moves meanwhile. `None` if its rows are in the local trees.

@@ -60,7 +60,7 @@ impl Transaction {
             // It takes effect at its snapshot. What it has read there must survive a power failure.
             return Ok(Acknowledgement::of(fork.base().position(), Durability::Hard));
         }
-        let reads = fork.read_set();
+        let reads = self.reads_with_homes(&fork)?;
         drop(fork);
         let tables: Vec<Arc<OpenTable>> = changes.iter().map(|changes| Arc::clone(&changes.table)).collect();
         let gates = match &self.closed {
@@ -77,8 +77,8 @@ impl Transaction {
             // Waiting for another gate now would break the order of locks.
             Some(_) => return Err(self.conflict()),
         };
-        if let Some(frozen) = tables.iter().find(|table| table.is_frozen() && self.is_frozen_by_others(table))
-        {
+        let frozen = tables.iter().find(|table| table.is_frozen() && self.is_frozen_by_others(table));
+        if let Some(frozen) = frozen.cloned().or_else(|| self.fenced_table()) {
             drop(gates);
             if self.closed.is_none() && may_wait {
                 frozen.wait_until_thawed()?;

@@ -9,7 +9,9 @@ use photondb_storage::{Batch, Direction, Durability, Fork, KeyRange, Snapshot};
 
 use super::Quotas;
 use super::commit::{TableChanges, pass_gates, store};
-use crate::local::effect::Effect;
+use crate::local::effect::{Effect, Scratch};
+use crate::local::rollup::Touched;
+use crate::local::table::OpenTable;
 use crate::local::{FoundEntry, LocalShards, keys, read_document};
 use crate::{StoredRow, TableError};
 
@@ -33,14 +35,7 @@ impl LocalShards {
         let mut changes = Vec::new();
         for (table, (_, rows)) in tables.iter().zip(rows) {
             table.check_open()?;
-            let mut effects = Vec::with_capacity(rows.len());
-            for (key, new) in rows {
-                let old = read_document(table, trees.as_ref(), key)?;
-                let new = new.as_ref().map(packed::encode);
-                if old.as_ref().map(packed::encode) != new {
-                    effects.push(Effect { key: key.clone(), old, new: new.map(packed::decode).transpose()? });
-                }
-            }
+            let effects = effects(table, trees.as_ref(), rows)?;
             changes.push(TableChanges { table: Arc::clone(table), state: table.state(), effects });
         }
         let reads = fork.read_set();
@@ -59,6 +54,25 @@ impl LocalShards {
             TableError::check_cancelled()?;
         }
         Ok(())
+    }
+
+    /// The batch that would store rows with their index entries in some trees. It leaves out the tables that have been closed.
+    pub fn rows_as_batch(&self, trees: &dyn Snapshot, rows: &[(TableId, Vec<StoredRow>)]) -> Result<Batch> {
+        let mut batch = Batch::new();
+        let mut scratch = Scratch::default();
+        for (table, rows) in rows {
+            let table = match self.table(*table) {
+                Err(TableError::NoTable(_)) => continue,
+                table => table?,
+            };
+
+            let state = table.state();
+            for effect in effects(&table, trees, rows)? {
+                effect.prepare(&state, &mut scratch).map_err(TableError::IndexQuery)?;
+                effect.apply(&state, &mut batch, &scratch, &mut Touched::default(), false);
+            }
+        }
+        Ok(batch)
     }
 
     /// Empties the local trees of a partitioned table, before its rows are copied there.
@@ -83,4 +97,17 @@ impl LocalShards {
         }
         Ok(found)
     }
+}
+
+/// The changes that some rows make in some trees.
+fn effects(table: &OpenTable, trees: &dyn Snapshot, rows: &[StoredRow]) -> Result<Vec<Effect>> {
+    let mut effects = Vec::with_capacity(rows.len());
+    for (key, new) in rows {
+        let old = read_document(table, trees, key)?;
+        let new = new.as_ref().map(packed::encode);
+        if old.as_ref().map(packed::encode) != new {
+            effects.push(Effect { key: key.clone(), old, new: new.map(packed::decode).transpose()? });
+        }
+    }
+    Ok(effects)
 }

@@ -141,6 +141,10 @@ impl Transaction {
 
     /// Begins the next attempt, on the newest state. Unfinished results can still read this one.
     pub fn successor(&self) -> Self {
+        self.next_attempt().pinned_again()
+    }
+
+    fn next_attempt(&self) -> Self {
         Self {
             used: Mutex::new(self.used.lock().clone()),
             defaults: self.defaults.take_for_restart(),
@@ -154,13 +158,20 @@ impl Transaction {
     /// Runs the next attempt while other writers wait at all tables that the earlier ones have used. So it can only
     /// have a conflict if it uses further tables. `attempt` must commit it, or never use it again.
     pub fn restart_alone<T>(&self, attempt: impl FnOnce(Self) -> T) -> T {
+        let run = |closed| {
+            *self.progress.lock() = Progress::default();
+            let holding = self.partitions.holding();
+            let result = attempt(Self { partitions: holding.clone(), closed, ..self.next_attempt() });
+            holding.end_holds();
+            result
+        };
+
+        // A read replica has no writers of its own.
         if self.shards.following.is_some() {
-            // A read replica has no writers of its own.
-            return attempt(Self { partitions: self.partitions.holding(), ..self.restart() });
+            run(None)
+        } else {
+            self.with_closed_gates(|closed| run(Some(closed)))
         }
-        self.with_closed_gates(|closed| {
-            attempt(Self { partitions: self.partitions.holding(), closed: Some(closed), ..self.restart() })
-        })
     }
 
     /// Does some work while other writers wait at the used tables, whose ids it gets.

@@ -32,6 +32,10 @@ fn fetched_keys(state: &TableState) -> TreeId {
     TreeId(state.layout.tree.0 | (1 << 48))
 }
 
+fn is_read_in(state: &TableState, reads: &ReadSet) -> bool {
+    reads.has_tree(state.layout.tree) || state.indexes.iter().any(|index| reads.has_tree(index.tree))
+}
+
 /// How an attempt uses partitions.
 #[derive(Clone, Default)]
 pub(super) struct Reach {
@@ -42,14 +46,25 @@ pub(super) struct Reach {
     pub(super) passes_fences: bool,
     /// Set if its reads are only validated when it has written.
     is_snapshot: OnceLock<()>,
+    /// Set if each attempt begins by pinning one moment.
+    needs_moment: OnceLock<()>,
 }
 
 impl Reach {
     pub(super) fn successor(&self) -> Self {
+        self.end_holds();
+        Self {
+            view: OnceLock::new(),
+            is_snapshot: self.is_snapshot.clone(),
+            needs_moment: self.needs_moment.clone(),
+            ..*self
+        }
+    }
+
+    pub(super) fn end_holds(&self) {
         if let Some(view) = self.view.get() {
             view.end_holds();
         }
-        Self { view: OnceLock::new(), is_snapshot: self.is_snapshot.clone(), ..*self }
     }
 
     /// See [`PartitionView::holding`].
@@ -128,13 +143,48 @@ impl Transaction {
         self.used.lock().values().any(|table| table.is_partitioned())
     }
 
-    /// Takes the snapshots of all partitions now, instead of each at its first read.
-    pub fn pin_partitions(&self) {
-        if self.shards.context.partitions.get().is_some()
-            && let Ok(view) = self.view()
-        {
-            view.pin_all();
+    /// Moves it to one moment of the root and all partitions. It must not have read anything. After an error, it pins each partition
+    /// at its first read.
+    pub fn pin_partitions(&self) -> Result<()> {
+        let Some(partitions) = self.shards.context.partitions.get() else { return Ok(()) };
+        self.partitions.needs_moment.get_or_init(|| ());
+
+        let snapshots = || Ok(self.shards.context.snapshot());
+        if let Some(view) = partitions.moment(None, ViewKind::Transaction, &snapshots)? {
+            self.progress.lock().fork = Fork::new(view.root());
+            self.partitions.view.get_or_init(|| view);
         }
+        Ok(())
+    }
+
+    /// Does that for a later attempt if it was done for the first.
+    pub(super) fn pinned_again(self) -> Self {
+        if self.partitions.needs_moment.get().is_some() && self.uses_partitions() {
+            drop(self.pin_partitions());
+        }
+        self
+    }
+
+    /// What it has read from the root, with the homes of the tables that are leaving. Their trees here would never show a later change.
+    pub(super) fn reads_with_homes(&self, fork: &Fork) -> Result<ReadSet> {
+        let reads = fork.read_set();
+        let Some(partitions) = self.shards.context.partitions.get() else { return Ok(reads) };
+
+        let mut has_read_more = false;
+        for table in self.used.lock().values() {
+            if is_read_in(&table.state(), &reads) {
+                has_read_more |= partitions.read_home(fork.snapshot().as_ref(), table.id)?;
+            }
+        }
+        Ok(if has_read_more { fork.read_set() } else { reads })
+    }
+
+    /// A partitioned table that it has used, and that another one has frozen. Its groups refuse even commits that have only read it.
+    pub(super) fn fenced_table(&self) -> Option<Arc<OpenTable>> {
+        self.partitions.used()?;
+        let used: Vec<_> = self.used.lock().values().cloned().collect();
+        used.into_iter()
+            .find(|table| table.is_partitioned() && table.is_frozen() && self.is_frozen_by_others(table))
     }
 
     /// Lets it commit without writes even if the partitions have changed since it read them. That is not serializable.
@@ -303,15 +353,17 @@ impl Transaction {
             .try_for_each(|(write, keys)| self.fetch(&write.table, &write.state, keys.into_iter()))
     }
 
-    fn uses_root(&self) -> bool {
-        self.used.lock().values().any(|table| !table.is_partitioned())
+    fn uses_root(&self, reads: &ReadSet) -> bool {
+        // A table may have left the root since it was read there.
+        self.used.lock().values().any(|table| !table.is_partitioned() || is_read_in(&table.state(), reads))
     }
 
-    /// Groups are pinned one after the other. Their states only belong together if all are still current.
+    /// The states of groups that were pinned one after the other only belong together if all are still current.
     pub(super) fn validate_read_only(&self, fork: &Fork) -> Result<()> {
         let Some(view) = self.partitions.used() else { return Ok(()) };
-        let is_valid = self.partitions.is_snapshot.get().is_some()
-            || view.groups_read() == 1 && !self.uses_root()
+        let is_valid = view.is_moment()
+            || self.partitions.is_snapshot.get().is_some()
+            || view.groups_read() == 1 && !view.is_in_doubt() && !self.uses_root(&fork.read_set())
             || view.validate(false)? && fork.read_set().validate(self.shards.context.snapshot().as_ref())?;
         view.end_holds();
         if is_valid { Ok(()) } else { Err(self.conflict()) }
@@ -326,7 +378,7 @@ impl Transaction {
         reads: (ReadSet, &Quotas),
         metadata: Option<Batch>,
     ) -> Result<Option<Acknowledgement>> {
-        let uses_root = metadata.is_some() || self.uses_root();
+        let uses_root = metadata.is_some() || self.uses_root(&reads.0);
         if self.shards.following.is_some() && (uses_root || view.groups_read() > 1) {
             return Err(not_leading());
         }

@@ -63,6 +63,7 @@ impl StatementTable {
             Ok(stream)
         })?;
         let before = Statement {
+            moment: OnceLock::new(),
             env: Arc::clone(env),
             catalog: catalog.clone(),
             snapshot,

@@ -51,6 +51,8 @@ impl From<RefusedRow> for AccessError {
 
 impl From<TableError> for AccessError {
     fn from(error: TableError) -> Self {
+        // The table still exists, but the statement's snapshot of it does not.
+        let error = if matches!(error, TableError::Moved) { TableError::Conflict } else { error };
         EvalError::from(error).into()
     }
 }
@@ -64,6 +66,8 @@ struct Statement {
     /// Loaded before the snapshot, so that this has all entries of the indexes that are ready here.
     catalog: OnceLock<Arc<State>>,
     snapshot: OnceLock<ReadSnapshot>,
+    /// Replaces that snapshot, which planning may have used, if the statement reads partitions.
+    moment: OnceLock<ReadSnapshot>,
     /// The metadata right after the snapshot, if that is newer.
     later_catalog: OnceLock<Arc<State>>,
     keys: Mutex<Option<KeyGenerator>>,
@@ -111,6 +115,7 @@ impl StatementTables {
             env,
             catalog: OnceLock::new(),
             snapshot: OnceLock::new(),
+            moment: OnceLock::new(),
             later_catalog: OnceLock::new(),
             keys: Mutex::default(),
             own_views: Views::default(),
@@ -159,6 +164,22 @@ impl StatementTables {
         if self.0.snapshot.get().is_none() {
             self.open(table)?.snapshot()?;
         }
+        Ok(())
+    }
+
+    /// Lets the reads from now on see one moment in all partitions. A transaction keeps its own state.
+    pub fn take_moment(&self, scope: photondb_table::ReadScope<'_>) -> Result<()> {
+        let Statement { env, catalog, moment, later_catalog, .. } = self.0.as_ref();
+        let query = env.query()?;
+        let version = catalog.get_or_init(|| query.catalog()).version();
+        let taken = env.cancel.scope(|| query.services.tables.shards.moment(scope))?;
+        let Some(taken) = taken else { return Ok(()) };
+
+        let state = query.catalog();
+        if state.version() != version {
+            later_catalog.get_or_init(|| state);
+        }
+        moment.get_or_init(|| taken);
         Ok(())
     }
 
@@ -225,8 +246,8 @@ impl StatementTable {
     }
 
     fn snapshot(&self) -> Result<&ReadSnapshot> {
-        let Statement { env, snapshot, later_catalog, .. } = self.statement.as_ref();
-        let snapshot = match snapshot.get() {
+        let Statement { env, snapshot, moment, later_catalog, .. } = self.statement.as_ref();
+        let snapshot = match moment.get().or(snapshot.get()) {
             Some(snapshot) => snapshot,
             None => {
                 let taken = env.query()?.services.tables.shards.lazy_snapshot(self.config.id)?;

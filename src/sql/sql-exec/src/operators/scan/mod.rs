@@ -16,6 +16,7 @@ use self::delivery::{BatchReader, read_rows};
 use self::parallel::{PART_ROWS, read_parts};
 use self::selection::{Selection, Selector};
 use super::limit::row_count;
+use crate::FixedKey;
 use crate::compiler::{Compiler, Demand};
 use crate::expression::Scalar;
 use crate::node::{Hints, JoinKeys, Node, Operator};
@@ -166,6 +167,18 @@ impl Operator for TableScan {
         };
         let names: Vec<_> = indexes.into_iter().map(|index| &*self.table.indexes[index].name).collect();
         format!("{method} using {} on {}", names.join(" or "), self.table.name)
+    }
+
+    fn fixed_key(&self) -> Option<FixedKey> {
+        let primary = self.table.indexes.iter().find(|index| index.stored_name.is_none());
+        let columns = primary.map_or(&[][..], |index| &index.columns[..]);
+        let is_fixed =
+            |column: &&usize| primary.is_some_and(|index| self.candidates.constraints.fixes(index, **column));
+        Some(match columns.iter().take_while(is_fixed).count() {
+            0 => FixedKey::Nothing,
+            count if count == columns.len() => FixedKey::Whole,
+            _ => FixedKey::FirstColumn,
+        })
     }
 
     fn is_cheap(&self) -> bool {

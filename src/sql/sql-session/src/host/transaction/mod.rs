@@ -101,7 +101,7 @@ impl OpenTransaction {
             attempt.fork().begin_noting_locks();
         }
         if !facts.settings.is_read_committed() {
-            attempt.fork().pin_partitions();
+            attempt.fork().pin_partitions().map_err(photondb_sql_tables::access_error)?;
         }
         let replays = is_restricted || !facts.settings.is_read_committed();
         let progress = Progress::new(attempt, entry.new_history(), catalog, Arc::clone(&locks), replays);

@@ -208,7 +208,9 @@ impl StatementRun<'_> {
         if findings.wants_restart {
             return Err(conflict());
         }
-        findings.is_beside_fork = self.is_behind
+        // The fork pins partitions one after the other, so it is not at one moment.
+        let needs_moment = plan.uses_partitions() && runner.facts.settings.is_read_committed();
+        findings.is_beside_fork = (self.is_behind || needs_moment)
             && !self.has_definitions
             && !execution.writes()
             && !execution.statement.effects().has_locking_clause

@@ -1,0 +1,49 @@
+//! The protocols between Raft groups: calls, commits, reads of one moment, and moves. `docs/decisions/049-commits-across-groups.md`
+//! describes them, and argues why they are right.
+//!
+//! State is kept in plain machines, such as [`Participant`], [`Ledger`] and [`call::Call`]. Sequences of steps are `async` functions
+//! over traits. A server implements those by blocking calls, and the simulator by its events, so both run the same steps.
+//!
+//! Invariants:
+//!
+//! * A write that may have reached a leader is not sent again.
+//! * A joint commit takes effect exactly if the root has logged its decision.
+//! * Nothing that a prepared commit has read or written changes until it is applied or aborted.
+//! * A group applies decisions in the order of their numbers, and the root keeps each until all its groups have applied it.
+//! * No answer reveals a state that is later than that of a barrier.
+//! * A table switches to another home only while its source is fenced, and its target has all rows.
+//!
+//! Does not know about: threads, clocks, files, networks, queries.
+
+#![deny(missing_docs)]
+#![allow(async_fn_in_trait, reason = "no future of this crate moves to another thread")]
+
+mod answer;
+mod barrier;
+pub mod call;
+pub mod coordinator;
+mod decisions;
+mod footprint;
+pub mod leader;
+mod locks;
+mod message;
+pub mod moment;
+mod participant;
+mod prepared;
+pub mod records;
+mod state;
+pub mod table_move;
+
+pub use answer::{Answer, Declined};
+pub use decisions::{DecisionLog, Ledger};
+pub use message::{
+    BarrierRequest, CommitId, Cut, Decision, Decisions, Preparation, TableRows, TableVersion, ViewId, Vote,
+    decoded, decoded_with, encoded,
+};
+pub use participant::Participant;
+pub use state::{GroupState, History, Pin};
+
+/// The group of all servers, which has the catalog and the decisions.
+pub const ROOT_GROUP: u64 = 0;
+
+type Result<T, E = photondb_table::TableError> = std::result::Result<T, E>;
