@@ -220,7 +220,7 @@ pub(super) async fn read(host: &Rc<Host>, reader: Reader, pause_max: Duration) -
     let opened = world.now_us();
 
     let mut rows = Rows::new();
-    let result = read_tables(&mut view, reader, pause_max, &mut rows).await;
+    let result = read_tables(&mut view, pause_max, &mut rows).await;
     world.note(
         host.number,
         format_args!("view {}, {reader:?}, called at {called}: {result:?}", view.id.number),
@@ -240,12 +240,12 @@ pub(super) async fn read(host: &Rc<Host>, reader: Reader, pause_max: Duration) -
     Ok(())
 }
 
-async fn read_tables(view: &mut View, reader: Reader, pause_max: Duration, seen: &mut Rows) -> Result<()> {
+async fn read_tables(view: &mut View, pause_max: Duration, seen: &mut Rows) -> Result<()> {
     let world = Rc::clone(&view.host.world);
     let mut tables = TABLES;
     tables.sort_by_cached_key(|_| world.below(100));
 
-    for (position, table) in tables.into_iter().enumerate() {
+    for table in tables {
         world.sleep_up_to(pause_max).await;
         let rows = view.read(table, Query::Range(table.keys())).await?.rows;
         seen.extend(with_absent(rows.clone(), table.keys()));

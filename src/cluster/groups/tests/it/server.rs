@@ -33,8 +33,8 @@ use uuid::Uuid;
 const OWN: ServerId = ServerId(1);
 /// The tree of the root with the catalog.
 const METADATA: TreeId = TreeId(0);
-/// Where a group stores the id of its prepared commit.
-const PREPARED: (TreeId, &[u8]) = (TreeId(13), b"prepared");
+/// Where a group stores its prepared commits.
+const PREPARED: TreeId = TreeId(14);
 /// Far longer than any step takes.
 const PATIENCE: Duration = Duration::from_secs(120);
 
@@ -113,7 +113,7 @@ impl Environment for TestEnvironment {
         let engine = DiskEngine::open(OpenOptions::new(Arc::new(RealDisk::open(directory)?)))?;
         if self.root.mistake == Some(Mistake::ForgottenPrepared) && directory.ends_with("data") {
             let mut batch = Batch::new();
-            batch.delete(PREPARED.0, PREPARED.1);
+            batch.drop_tree(PREPARED);
             engine.commit(batch)?;
         }
         Ok(Arc::new(engine))
