@@ -44,12 +44,15 @@ pub(super) struct Replica {
     lacking_space: Cell<u32>,
 }
 
+/// Where a replica stores its last applied entry.
+const LAST_APPLIED: (photondb_base::TreeId, &[u8]) = (photondb_base::TreeId(1), b"applied");
+
 /// Writes the state of a group that all its members have joined.
 pub(super) fn found(
     disks: &Server,
     clock: &Arc<ManualClock>,
     members: &[u64],
-    content: Batch,
+    mut content: Batch,
 ) -> Result<(), Box<dyn Error>> {
     let engine = open(&disks.data, clock)?;
     let log = open(&disks.log, clock)?;
@@ -61,14 +64,17 @@ pub(super) fn found(
     }
 
     // They all count as the first entry, after which the log begins.
+    let (tree, key) = LAST_APPLIED;
+    content.put(tree, key, engine.snapshot().get(tree, key)?.ok_or("no entry is applied")?);
+
     let mut applier = Applier::open(Arc::clone(&engine))?;
-    for (change_type, node_id) in changes {
+    for (index, (change_type, node_id)) in (2..).zip(changes) {
         let member = member(Uuid::from_u128(node_id.into()));
         let context = format!("{}\t{}\t{}", member.id, member.name, member.address).into();
         let data =
             ConfChange { change_type, node_id, context, ..ConfChange::default() }.write_to_bytes()?.into();
         let entry =
-            Entry { entry_type: EntryType::EntryConfChange, index: 1, term: 1, data, ..Entry::default() };
+            Entry { entry_type: EntryType::EntryConfChange, index, term: 1, data, ..Entry::default() };
         applier.apply(&entry.into())?;
     }
     Ok(engine.wait_durable(engine.append(content)?)?)

@@ -65,7 +65,7 @@ fn assert_found(mistake: GroupMistake, known_seed: u64, symptom: &str) {
 
 #[test]
 fn a_snapshot_that_follows_a_moved_table_is_found() {
-    assert_found(GroupMistake::ReadNewestHome, 12, "half of transaction");
+    assert_found(GroupMistake::ReadNewestHome, 4, "half of transaction");
 }
 
 #[test]
@@ -75,7 +75,7 @@ fn a_snapshot_with_states_from_both_sides_of_a_move_is_found() {
 
 #[test]
 fn reads_that_are_validated_behind_a_fence_are_found() {
-    assert_found(GroupMistake::PassFencesWithReads, 1, "Cycle");
+    assert_found(GroupMistake::PassFencesWithReads, 4, "Cycle");
 }
 
 #[test]
@@ -90,15 +90,15 @@ fn a_filter_with_the_index_of_another_view_is_found() {
 
 #[test]
 fn a_validation_that_ends_at_a_push_is_found() {
-    assert_found(GroupMistake::ValidateUntilPush, 9, "Cycle");
+    assert_found(GroupMistake::ValidateUntilPush, 11, "Cycle");
 }
 
 #[test]
 fn a_decision_that_is_forgotten_too_early_is_found() {
-    assert_found(GroupMistake::ForgetDecisionsEarly, 70, "LostAppend");
+    assert_found(GroupMistake::ForgetDecisionsEarly, 11, "LostAppend");
 }
 
 #[test]
 fn a_write_that_is_sent_twice_is_found() {
-    assert_found(GroupMistake::RepeatWrites, 1, "Duplicate");
+    assert_found(GroupMistake::RepeatWrites, 8, "Duplicate");
 }
