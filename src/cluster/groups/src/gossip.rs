@@ -14,7 +14,7 @@ use crate::groups::Groups;
 /// Interval at which each server sends its report to all others.
 pub(crate) const REPORT_PERIOD: Duration = Duration::from_millis(400);
 /// A server counts as connected for so long after its report.
-const SILENCE_MAX: Duration = Duration::from_secs(3);
+pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(3);
 
 #[derive(Clone)]
 pub(crate) struct Report {

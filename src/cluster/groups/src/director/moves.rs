@@ -158,7 +158,7 @@ impl RunningMove {
     }
 }
 
-fn has_majority(shard: &ShardConfig, counts: impl Fn(ServerId) -> bool) -> bool {
+pub(crate) fn has_majority(shard: &ShardConfig, counts: impl Fn(ServerId) -> bool) -> bool {
     2 * shard.voting().filter(|server| counts(*server)).count() > shard.voting().count()
 }
 

@@ -15,6 +15,8 @@ use super::view::View;
 use crate::Result;
 use crate::blocking::run;
 use crate::calls::{Call, Target};
+use crate::director::moves::has_majority;
+use crate::gossip::SILENCE_MAX;
 use crate::groups::Groups;
 use crate::message::Request;
 
@@ -42,9 +44,15 @@ impl Extent {
             config.tables.iter().any(|(table, attempt)| *attempt == 0 && is_wanted(table.id))
         });
         let gossip = groups.gossip.read();
-        let (included, left_out) =
-            homes.map(|(group, _)| *group).partition(|group| gossip.outage(*group) < LEADER_TIMEOUT);
-        Self { included, left_out }
+        let mut extent = Self::default();
+        for (&group, config) in homes {
+            let may_elect = has_majority(&config.shard, |server| gossip.is_connected(server));
+            let patience = if may_elect { LEADER_TIMEOUT } else { SILENCE_MAX };
+            let side =
+                if gossip.outage(group) < patience { &mut extent.included } else { &mut extent.left_out };
+            side.insert(group);
+        }
+        extent
     }
 }
 
