@@ -92,7 +92,7 @@ groups:
 
       - alert: PhotonDBBackupFailing
         expr: >-
-          photondb_current_issues{job!="", type=~"failed_backup|damaged_backup|continuous_backup_behind"} > 0
+          photondb_current_issues{job!="", type=~"failed_backup|damaged_backup|continuous_backup_behind|backup_files_lost"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -37,6 +37,8 @@ pub struct BackupFile {
     pub(crate) timestamp_ms: Option<u64>,
     /// Nothing was written after its end until this time. 0 if that is unknown.
     pub(crate) idle_until_ms: u64,
+    /// A position that its timeline is known to have reached after it, or 0.
+    pub(crate) later_position: u64,
     location: Location,
     /// The keys with which it is read, and with which a directory is encrypted that is restored from it.
     pub(crate) keys: Option<KeyRing>,
@@ -64,6 +66,9 @@ impl BackupFile {
             return Err(BackupError::damaged(&name, 0, "the file is truncated"));
         }
         let (header, seed) = read_header(listed)?;
+        if crate::name::TimelineName::parse(&name).is_some_and(|named| named.end != header.end) {
+            return Err(BackupError::damaged(&name, 0, "it has the content of another file"));
+        }
         let mut last = [0; TOTALS_BLOCK_BYTES];
         let at = bytes - TOTALS_BLOCK_BYTES as u64;
         let read = location.open(at..bytes).and_then(|mut file| file.read_exact(&mut last));
@@ -79,6 +84,7 @@ impl BackupFile {
             timeline: *timeline,
             timestamp_ms: *timestamp_ms,
             idle_until_ms: listed.idle_until_ms,
+            later_position: listed.later_position,
             location: location.clone(),
             keys: KeyRing::of_process().cloned(),
         })
@@ -290,6 +296,7 @@ impl PendingFile {
             keys: self.sealer.keys.clone(),
             timestamp_ms: Some(timestamp_ms),
             idle_until_ms: 0,
+            later_position: 0,
         })
     }
 }

@@ -31,6 +31,8 @@ pub(crate) struct ListedFile {
     pub location: Location,
     /// The time of the newest [`IdleNote`] about its end, or 0.
     pub idle_until_ms: u64,
+    /// The highest position that a later note of its timeline names, or 0.
+    pub later_position: u64,
 }
 
 /// The backup files of a directory or an archive.
@@ -84,6 +86,11 @@ fn with_idle_notes(mut files: Vec<ListedFile>, names: &[String]) -> Vec<ListedFi
     for file in &mut files {
         let Some(name) = TimelineName::parse(&name_of(&file.path)) else { continue };
         file.idle_until_ms = newest.get(&(name.timeline, name.end)).copied().unwrap_or(0);
+
+        let later = newest
+            .iter()
+            .filter(|((timeline, _), until_ms)| *timeline == name.timeline && **until_ms > name.timestamp_ms);
+        file.later_position = later.map(|((_, end), _)| end.position.0).max().unwrap_or(0);
     }
     files
 }
@@ -95,6 +102,7 @@ pub(crate) fn remote_file(directory: &Arc<dyn RemoteDirectory>, name: String) ->
         name: FileName::parse(&name)?,
         location: Location::Remote(RemoteFile { directory: Arc::clone(directory), name }),
         idle_until_ms: 0,
+        later_position: 0,
     })
 }
 
@@ -110,6 +118,7 @@ pub(crate) fn list(path: &Path) -> Result<Listing, BackupError> {
             location: Location::File(path.clone()),
             path,
             idle_until_ms: 0,
+            later_position: 0,
         })
     };
     let names = names(path)?;
@@ -139,6 +148,7 @@ fn list_archive(path: &Path) -> io::Result<Listing> {
             name,
             location,
             idle_until_ms: 0,
+            later_position: 0,
         }));
     }
     listing.files = with_idle_notes(listing.files, &names);

@@ -121,7 +121,10 @@ impl BackupSet {
         let was_removed = |file: &Unreadable| file.timeline.is_some() && file.error.is_missing_file();
         for _ in 1..LISTINGS_MAX {
             let set = read()?;
-            if !set.unreadable.iter().any(was_removed) {
+            // A listing can also miss a file that is added meanwhile, and have the note after it.
+            let lacks_end =
+                set.files.last().is_some_and(|last| last.later_position > last.header.end.position.0);
+            if !lacks_end && !set.unreadable.iter().any(was_removed) {
                 return Ok(set);
             }
         }
@@ -439,6 +442,10 @@ impl BackupSet {
                 "{}, which starts after position {}, has no predecessor; the backups before it end at position {until}, which can still be restored",
                 orphan.name(),
                 orphan.header.start.position
+            ))),
+            None if last.later_position > until => Err(BackupError::NotCovered(format!(
+                "the newest files, up to position {}, are missing; the backups before them end at position {until}, which can still be restored",
+                last.later_position
             ))),
             None => Ok(()),
         }

@@ -9,7 +9,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 use photondb_backup::{
-    BackupError, ContinuousOptions, Coverage, Job, JobResult, LogShipper, Origin, Timeline,
+    BackupError, BackupSet, ContinuousOptions, Coverage, Job, JobResult, LogShipper, Moment, Origin,
+    RemoteDirectory, Timeline,
 };
 use photondb_base::{Clock, LogPosition, Random, SystemRandom, TreeId};
 use photondb_datum::Datum;
@@ -27,6 +28,8 @@ const OPEN_PAUSE: Duration = Duration::from_secs(2);
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a restore point waits for its increment.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
+/// Lost files are an issue for so long. The backup mends itself sooner than an alert would be sent.
+const LOSS_REPORTED_FOR: Duration = Duration::from_secs(3600);
 /// A lag that exceeds the interval by more than this is an issue.
 const DELAY_MS_MAX: u64 = 9000;
 /// The tree in which replication keeps the id of the cluster. Backups contain it.
@@ -52,10 +55,13 @@ pub struct ContinuousStatus {
     pub error: Option<String>,
     /// The timelines that other servers have written to the destination since this one began.
     pub rivals: BTreeSet<Timeline>,
+    /// When files that the latest state needed were last found missing or damaged.
+    pub(super) lost_at: Option<Instant>,
 }
 
 pub(super) struct ContinuousBackup {
     shared: Arc<Shared>,
+    store: Arc<dyn RemoteDirectory>,
     started_ms: u64,
     events: Sender<Event>,
     /// Disconnects when the thread has ended.
@@ -106,13 +112,30 @@ impl ContinuousStatus {
 
     pub(crate) fn issue(&self) -> Option<Issue> {
         let Self { destination, lag_ms, .. } = self;
-        let description = self.describe_lag().or_else(|| self.describe_rivals())?;
+        let Some(description) = self.describe_lag().or_else(|| self.describe_rivals()) else {
+            return self.issue_of_loss();
+        };
         let info = vec![
             ("destination", Datum::from(destination.as_str())),
             ("lag_seconds", Datum::Number((lag_ms / 1000) as f64)),
             ("reason", self.error.as_deref().map_or(Datum::Null, Datum::from)),
         ];
         Some(Issue { kind: "continuous_backup_behind", is_critical: false, description, info })
+    }
+
+    fn issue_of_loss(&self) -> Option<Issue> {
+        if self.lost_at?.elapsed() > LOSS_REPORTED_FOR {
+            return None;
+        }
+        let info = vec![("destination", Datum::from(self.destination.as_str()))];
+        Some(Issue { kind: "backup_files_lost", is_critical: false, description: self.describe_loss(), info })
+    }
+
+    fn describe_loss(&self) -> String {
+        format!(
+            "Files of the continuous backup in {} were removed or damaged. It begins again with a full backup, but earlier moments may be lost. `photondb backup verify` shows what can be restored.",
+            self.destination
+        )
     }
 
     fn describe_lag(&self) -> Option<String> {
@@ -144,6 +167,7 @@ impl ContinuousStatus {
 impl ContinuousBackup {
     fn start(backups: &Backups, options: ContinuousOptions) -> Self {
         let destination = options.store.address().to_owned();
+        let store = Arc::clone(&options.store) as _;
         let status = ContinuousStatus {
             destination,
             timeline: None,
@@ -152,6 +176,7 @@ impl ContinuousBackup {
             interval_ms: options.interval_ms,
             error: None,
             rivals: BTreeSet::new(),
+            lost_at: None,
         };
         let shared = Arc::new(Shared {
             status: Mutex::new(status),
@@ -175,7 +200,7 @@ impl ContinuousBackup {
         if let Err(error) = spawned {
             shared.report_error(Some(format!("cannot start a thread: {error}")));
         }
-        Self { shared, started_ms: backups.now_ms(), events: sender, ended: Mutex::new(Some(ended)) }
+        Self { shared, store, started_ms: backups.now_ms(), events: sender, ended: Mutex::new(Some(ended)) }
     }
 
     pub(super) fn status(&self, engine: &dyn Engine, now_ms: u64) -> ContinuousStatus {
@@ -196,6 +221,8 @@ impl ContinuousBackup {
             if let (Some(timeline), Some(coverage)) = (status.timeline, status.coverage)
                 && coverage.local_position >= position
             {
+                drop(status);
+                self.check_files(timeline, coverage.position).map_err(|error| error.to_string())?;
                 return Ok(timeline);
             }
             if self.shared.reported.wait_until(&mut status, deadline).timed_out() {
@@ -204,6 +231,12 @@ impl ContinuousBackup {
                 return Err(reason.trim_end_matches('.').to_owned());
             }
         }
+    }
+
+    /// Fails unless the destination has the files for a position. The shipper only looks for lost ones every minute.
+    fn check_files(&self, timeline: Timeline, position: u64) -> Result<(), BackupError> {
+        let moment = Moment::Position(position);
+        BackupSet::open_remote_for(&self.store, moment, Some(timeline))?.plan(moment).map(drop)
     }
 
     /// Sends the last writes. A store that does not answer cannot keep the server from stopping.
@@ -238,6 +271,10 @@ impl Shared {
         if status.timeline.replace(shipper.timeline()) != Some(shipper.timeline()) {
             let timeline = shipper.timeline();
             tracing::info!("The continuous backup to {} has the timeline {timeline}.", status.destination);
+        }
+        if status.coverage.is_some() && shipper.coverage().is_none() {
+            tracing::error!("{}", status.describe_loss());
+            status.lost_at = Some(Instant::now());
         }
         status.coverage = shipper.coverage();
         status.rivals.clone_from(shipper.rivals());

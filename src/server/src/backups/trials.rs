@@ -129,7 +129,7 @@ impl TrialStatus {
         };
         let last = self.proven_ms.map(time_text);
         let description = format!(
-            "The trial restore of the continuous backup {problem}. Last proven restore: {}. Run `photondb backup verify` on its destination.",
+            "The trial restore of the continuous backup {problem}. Last proven restore: {}. Run `photondb backup verify` on its destination. If a file is damaged, move it away, and the server takes a full backup.",
             last.as_deref().unwrap_or("none")
         );
         let info = vec![
@@ -195,7 +195,12 @@ impl Worker {
             return TrialRecord { timeline: timeline.to_string(), first_due_ms, ..TrialRecord::default() }
                 .store(engine);
         };
-        if !record.is_due(self.backups.now_ms(), self.interval_ms) {
+
+        // The last trial says nothing about the files that have replaced lost ones.
+        let now_ms = self.backups.now_ms();
+        let lost_at = self.backups.continuous().and_then(|status| status.lost_at);
+        let lost_ms = lost_at.map(|lost_at| now_ms.saturating_sub(lost_at.elapsed().as_millis() as u64));
+        if lost_ms <= record.tried_ms && !record.is_due(now_ms, self.interval_ms) {
             return Ok(());
         }
 

@@ -67,7 +67,9 @@ impl RestorePoints {
 
         // A backup that is behind may go on with a full one, which would skip the point.
         let timeline = backups.flush_continuous().map_err(|reason| {
-            failed(format!("No restore point was made, because the continuous backup is behind: {reason}."))
+            failed(format!(
+                "No restore point was made, because the continuous backup is behind or incomplete: {reason}."
+            ))
         })?;
 
         let naming = self.naming.lock();
@@ -86,7 +88,13 @@ impl RestorePoints {
         ))?;
         drop(naming);
 
-        let reason = match backups.flush_continuous() {
+        let flushed = backups.flush_continuous();
+        if let Some(error) = backups.trial_status().and_then(|status| status.error) {
+            return Err(ReqlError::op_indeterminate(format!(
+                "The restore point `{name}` was made, but the last trial restore of the continuous backup has failed: {error}"
+            )));
+        }
+        let reason = match flushed {
             Ok(reached) if reached == timeline => return Ok(()),
             Ok(_) => "it has begun another timeline".to_owned(),
             Err(reason) => reason,

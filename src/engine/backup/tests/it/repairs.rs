@@ -172,3 +172,21 @@ fn a_large_base_that_is_refused_is_sent_ever_more_rarely() {
     }
     assert_eq!(attempts, [0, 10, 50]);
 }
+
+#[test]
+fn the_loss_of_the_newest_increment_is_noticed() {
+    let folder = tempdir().unwrap();
+    let server = Server::new();
+    let mut shipper = started(&server, folder.path());
+    write(&server, &mut shipper, 1..=3);
+    wait(&server, &mut shipper, 2000);
+    let increments = paths(folder.path(), BackupKind::Increment);
+    let refusal = || set(folder.path()).plan(Moment::Latest).unwrap_err().to_string();
+
+    fs::copy(&increments[1], &increments[2]).unwrap();
+    assert!(refusal().contains("the content of another file"), "{}", refusal());
+
+    fs::remove_file(&increments[2]).unwrap();
+    assert!(refusal().contains("up to position 3, are missing"), "{}", refusal());
+    assert!(restored(folder.path(), Moment::Position(2)) == expected(2));
+}

@@ -91,3 +91,37 @@ fn a_point_needs_the_permission_a_free_name_and_an_increment() {
     printed(back_up(&server, &[&into]));
     assert_eq!(keys_at(&store, "first"), json!([1]));
 }
+
+#[test]
+fn the_log_shows_definitions_and_no_point_is_confirmed_without_its_files() {
+    let folder = tempdir().expect("a folder");
+    let store = Store::directory(folder.path());
+    let server = super::start(&folder.path().join("data"), &store);
+    create_tables(&server);
+    printed(back_up(&server, &["mark", "before"]));
+    ask(&server, "r.table('debits').config().update({durability: 'soft'})");
+    printed(back_up(&server, &["mark", "after"]));
+
+    let log = printed(photondb(&["backup", "log", "--table=test.debits", "-o", "json"], &store.arguments()));
+    let actions: Vec<_> =
+        log.as_array().expect("rows").iter().filter_map(|row| row["action"].as_str()).collect();
+    assert!(actions.ends_with(&["mark", "alter", "mark"]), "{actions:?}");
+
+    let files = folder.path().join("files");
+    std::fs::rename(&files, folder.path().join("lost")).expect("moved");
+    std::fs::create_dir(&files).expect("created");
+    assert_refused(&back_up(&server, &["mark", "lost"]), "No restore point was made");
+
+    // A failed upload makes the server look at its files, which it otherwise does once a minute.
+    let has_issue = |kind: &str| {
+        let kinds = ask(&server, "r.db('rethinkdb').table('current_issues')('type')").to_string();
+        kinds.contains(kind).then_some(())
+    };
+    std::fs::rename(&files, folder.path().join("lost-again")).expect("moved");
+    ask(&server, "r.table('debits').insert({})");
+    wait("a failed upload", || has_issue("continuous_backup_behind"));
+
+    std::fs::create_dir(&files).expect("created");
+    wait("the report of the loss", || has_issue("backup_files_lost"));
+    printed(back_up(&server, &["mark", "mended"]));
+}

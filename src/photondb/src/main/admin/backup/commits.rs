@@ -74,6 +74,8 @@ enum Action {
     Create,
     Drop,
     Rename,
+    /// Its columns, indexes or settings were changed.
+    Alter,
     /// All documents were replaced at once, as by a change of the primary key.
     Replace,
 }
@@ -146,11 +148,20 @@ fn stretches_from(set: &BackupSet, from_ms: u64) -> Result<Vec<Stretch>, BackupE
         eprintln!("photondb: not used: {}", file.error);
     }
 
+    super::report::warn_of_gaps(set);
+
     let none = || BackupError::NoBackup { directory: set.directory().to_owned() };
     let mut stretches = set.histories().pop().ok_or_else(none)?.stretches;
     stretches.sort_by_key(Stretch::positions);
     let first = stretches.iter().rposition(|stretch| stretch.times_ms().0 < from_ms);
     Ok(stretches.split_off(first.unwrap_or(0)))
+}
+
+/// The tree of a table, if a record of the metadata describes one.
+fn described_tree(record: &bytes::Bytes) -> Option<TreeId> {
+    let record = photondb_datum::packed::decode(record.clone()).ok()?;
+    record.get("primary_key")?;
+    Some(TreeId(record.get("tree")?.as_number()? as u64))
 }
 
 fn point_row(position: u64, time_ms: Option<u64>, name: &str) -> Datum {
@@ -169,6 +180,7 @@ impl Change {
             Action::Create => "create",
             Action::Drop => "drop",
             Action::Rename => "rename",
+            Action::Alter => "alter",
             Action::Replace => "replace",
         };
         Datum::object([
@@ -203,7 +215,15 @@ impl Tables {
         for operation in commit.into_operations() {
             points.extend(restore_point_name(&operation).map(str::to_owned));
             match operation {
-                Operation::Put { tree: METADATA_TREE, key, value } => metadata.put(METADATA_TREE, key, value),
+                Operation::Put { tree: METADATA_TREE, key, value } => {
+                    if let Some(tree) = described_tree(&value) {
+                        let change = trees.entry(tree).or_default();
+                        if matches!(change.action, Action::Write) {
+                            change.action = Action::Alter;
+                        }
+                    }
+                    metadata.put(METADATA_TREE, key, value);
+                }
                 Operation::Delete { tree: METADATA_TREE, key } => metadata.delete(METADATA_TREE, key),
                 Operation::Put { tree, .. } => trees.entry(tree).or_default().written += 1,
                 Operation::Delete { tree, .. } => trees.entry(tree).or_default().deleted += 1,

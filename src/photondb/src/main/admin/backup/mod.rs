@@ -222,6 +222,14 @@ fn take_into(
         true
     };
     let keys = source.keys().filter(|_| !arguments.plaintext);
+    if is_due {
+        // Otherwise, no file would have the moments since the last run. The full backup does not depend on it.
+        if let Err(error) =
+            take_with_keys(directory, source, BackupMode::IncrementalOnly, keys.as_ref(), &mut |_| true)
+        {
+            eprintln!("warning: the moments since the last backup cannot be restored: {error}");
+        }
+    }
     Ok(take_with_keys(directory, source, mode, keys.as_ref(), on_progress)?)
 }
 

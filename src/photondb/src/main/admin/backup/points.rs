@@ -66,6 +66,9 @@ pub fn position_of(set: &BackupSet, name: &str) -> Result<u64, BackupError> {
             Err(error) => return Err(error),
         }
     }
+
+    // The point may be behind one.
+    super::report::warn_of_gaps(set);
     Err(BackupError::NotCovered(format!(
         "these backups have no restore point `{name}` in their newest history; `photondb backup log --points` lists its points, and --timeline selects another"
     )))

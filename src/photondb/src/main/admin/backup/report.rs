@@ -40,7 +40,18 @@ pub fn list(set: &BackupSet, output: OutputArguments) -> Result<(), CommandError
 
     let columns: Vec<&str> = COLUMNS.into_iter().chain(has_keys.then_some(KEY)).collect();
     output.list(&columns, rows)?;
+    warn_of_gaps(set);
     refuse_unreadable(set)
+}
+
+/// Says why the latest state cannot be restored, if all files can be read.
+pub fn warn_of_gaps(set: &BackupSet) {
+    if set.unreadable().is_empty()
+        && !set.files().is_empty()
+        && let Err(error) = set.plan(Moment::Latest)
+    {
+        eprintln!("warning: {error}");
+    }
 }
 
 fn described_key(key: NeededKey) -> Datum {
