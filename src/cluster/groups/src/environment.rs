@@ -69,6 +69,11 @@ pub trait Environment: Send + Sync {
     /// The version of the newest metadata that the queries of this server use.
     fn catalog_version(&self) -> u64;
 
+    /// Whether this server certainly leads the root, even if it is about to hand over.
+    fn has_root_lease(&self) -> bool {
+        false
+    }
+
     /// Waits briefly until that replica has all changes that the root's leader has now. Returns whether it has.
     fn catch_up(&self) -> bool;
 

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use photondb_catalog::{ServerId, State};
 use photondb_groups::{Environment, Lane};
 use photondb_mesh::{Mesh, Subject};
-use photondb_replica::{Replica, Status};
+use photondb_replica::{Replica, ReplicatedEngine, Role, Status};
 use photondb_server::Workers;
 use photondb_storage::{DiskEngine, Engine, OpenOptions, RealDisk, ReservePolicy, Snapshot, StorageError};
 use photondb_table::LocalShards;
@@ -172,6 +172,11 @@ impl Environment for GroupEnvironment {
         leading
             .max(self.read_replica().map(|replica| replica.database.catalog.state().version()))
             .unwrap_or(0)
+    }
+
+    fn has_root_lease(&self) -> bool {
+        let Role::Leader { term } = *self.mesh.roles().borrow() else { return false };
+        ReplicatedEngine::new(Arc::clone(&self.numbers.replica), term).is_current()
     }
 
     fn catch_up(&self) -> bool {

@@ -134,6 +134,12 @@ impl Groups {
         self.call_all(&calls).into_iter().map(|result| Ok(result?.1)).collect()
     }
 
+    /// Waits briefly until this server has all changes that the root has now. Returns whether it has.
+    pub(crate) fn catch_up_with_root(&self) -> bool {
+        // A leader that hands over waits for its queries, so these must not wait for the next leader.
+        self.env.has_root_lease() || self.env.catch_up()
+    }
+
     /// Whether this server's replica of the root lacks a decision.
     pub(crate) fn lacks_decision(&self, number: u64) -> bool {
         number > 0 && DecisionLog::last_in(self.env.root_snapshot().as_ref()).is_ok_and(|last| last < number)

@@ -160,7 +160,7 @@ fn hold<T: ByteForm>(view: &View, groups: &BTreeSet<u64>, request: &Request) -> 
 
 fn current_root(groups: &Groups, snapshots: RootSnapshots<'_>) -> Result<Arc<dyn Snapshot>> {
     let begun = crate::blocking::now();
-    while !groups.env.catch_up() {
+    while !groups.catch_up_with_root() {
         TableError::check_cancelled()?;
         if groups.is_stopped() || crate::blocking::now() - begun > LEADER_TIMEOUT {
             return Err(TableError::unavailable(

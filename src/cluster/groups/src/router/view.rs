@@ -242,7 +242,7 @@ impl View {
         }
 
         // An emergency repair can set the catalog back.
-        let is_lost = self.groups.env.catch_up() && !has_it(self.groups.env.root_snapshot().as_ref())?;
+        let is_lost = self.groups.catch_up_with_root() && !has_it(self.groups.env.root_snapshot().as_ref())?;
         if is_lost { Ok(()) } else { Err(TableError::Conflict) }
     }
 
