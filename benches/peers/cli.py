@@ -7,7 +7,7 @@ from peers import chart, tables
 from peers.command import exit_status
 from peers.error import BenchmarkError
 from peers.options import Options, parse
-from peers.products.installed import find
+from peers.products.installed import find_all
 from peers.schedule import Schedule
 
 
@@ -19,12 +19,7 @@ def main() -> int:
 def run(options: Options) -> None:
     if sys.platform != "linux":
         raise BenchmarkError("CPU times can only be measured on Linux")
-    products = [find("photondb", options.photondb)]
-    for name in dict.fromkeys(options.peers):
-        try:
-            products.append(find(name, options.photondb))
-        except BenchmarkError as error:
-            print(f"Skipped {name}: {error}.\n", flush=True)
+    products = find_all(options.peers, options.photondb)
     options.chart.parent.mkdir(parents=True, exist_ok=True)
 
     schedule, finished = Schedule(options, products), []

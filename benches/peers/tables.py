@@ -30,10 +30,15 @@ def wall_cell(figures: Figures) -> str:
 
 def table(section: Section, heading: str, cell: Callable[[Figures], str]) -> str:
     names = section.products()
-    lines = [[heading, *names], ["---", *("---:" for _ in names)]]
-    lines += [
+    rows = [
         [title, *(cell(row[name]) if name in row else "" for name in names)] for title, row in section.rows.items()
     ]
+    return grid([heading, *names], rows)
+
+
+def grid(headings: list[str], rows: list[list[str]]) -> str:
+    """A table with titles in its first column, and figures in the others."""
+    lines = [headings, ["---", *("---:" for _ in headings[1:])], *rows]
     return "\n".join(f"| {' | '.join(line)} |" for line in lines)
 
 

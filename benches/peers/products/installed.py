@@ -9,6 +9,17 @@ from peers.products.interface import Product
 PEERS = ["postgresql", "mongodb", "duckdb"]
 
 
+def find_all(peers: list[str], photondb: Path) -> list[Product]:
+    """Returns PhotonDB and the installed peers, and reports the others as skipped."""
+    products = [find("photondb", photondb)]
+    for name in dict.fromkeys(peers):
+        try:
+            products.append(find(name, photondb))
+        except BenchmarkError as error:
+            print(f"Skipped {name}: {error}.\n", flush=True)
+    return products
+
+
 def find(name: str, photondb: Path) -> Product:
     try:
         match name:

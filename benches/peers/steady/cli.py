@@ -14,8 +14,7 @@ from peers.client import Client
 from peers.command import exit_status, new_parser, positive
 from peers.contestant import Contestant
 from peers.documents import DOCUMENT_BYTES
-from peers.error import BenchmarkError
-from peers.products.installed import find
+from peers.products.installed import find_all
 from peers.products.interface import DocumentConnection, ScanConnection
 from peers.steady.load import Load
 from peers.steady.usage import disk_bytes, memory_bytes
@@ -44,12 +43,7 @@ def main() -> int:
 
 
 def run(options: argparse.Namespace) -> None:
-    products = [find("photondb", options.photondb)]
-    for name in dict.fromkeys(options.peers):
-        try:
-            products.append(find(name, options.photondb))
-        except BenchmarkError as error:
-            print(f"Skipped {name}: {error}.\n", flush=True)
+    products = find_all(options.peers, options.photondb)
     for product in products:
         with ExitStack() as stack:
             folder = Path(stack.enter_context(tempfile.TemporaryDirectory(dir=options.directory))).resolve()

@@ -36,3 +36,14 @@ fn the_steady_load_runs_through_an_index_build_and_a_backup() {
         assert!(output.stdout.contains(part), "{}", output.stdout);
     }
 }
+
+#[test]
+fn naive_everyday_queries_get_the_answers_of_hand_written_ones() {
+    let mut python = PythonClient::fetch().expect("the Python driver can be fetched").command();
+    python.arg(workspace_root().join("benches/peers/everyday")).arg("--photondb").arg(server_binary());
+    python.args(["--peers", "--documents", "2000", "--seconds", "0.001", "--runs", "1", "--timeout", "100"]);
+
+    let output = Script::new(python, TIMEOUT).run().expect("the benchmark starts");
+    assert!(output.success, "{}\n{}", output.stdout, output.stderr);
+    assert!(output.stdout.contains("48 of 48 queries were compared, and are equal"), "{}", output.stdout);
+}
