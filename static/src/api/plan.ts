@@ -9,6 +9,15 @@ export interface Operation {
   body?: Operation;
 }
 
+/** A missing index that would make a query cheaper. */
+export interface SuggestedIndex {
+  db: string;
+  table: string;
+  index: string;
+  /** The ReQL text that creates it. */
+  query: string;
+}
+
 export interface Explanation {
   writes: boolean;
   plan: Operation;

@@ -1,22 +1,22 @@
 <script lang="ts">
   import { messageOf, run } from "../api/client";
+  import type { SuggestedIndex } from "../api/plan";
   import { Query } from "../api/reql";
-  import type { Json } from "../api/types";
+  import type { Document, Json } from "../api/types";
   import Loading from "../components/Loading.svelte";
   import Tree from "../components/Tree.svelte";
-  import { adviseOn } from "../jobs/advice";
-  import { catalog } from "../lib/catalog.svelte";
-  import { href } from "../lib/route";
   import { isDocument } from "../lib/values";
+  import IndexSuggestion from "./IndexSuggestion.svelte";
   import Stages from "./Stages.svelte";
 
   let { query, database }: { query: string; database: string } = $props();
 
   let plan = $state.raw<Json>(null);
+  let suggestions = $state.raw<SuggestedIndex[]>([]);
+  let indexesBuilt = $state(0);
   let failure = $state<string | null>(null);
   const writes = $derived(isDocument(plan) && plan["writes"] === true);
   const tree = $derived(isDocument(plan) ? (plan["plan"] ?? plan) : plan);
-  const advice = $derived(isDocument(plan) ? adviseOn(plan, catalog.tables, database) : []);
   const reads = $derived(isDocument(plan) && Array.isArray(plan["reads"]) ? plan["reads"].filter(isDocument) : []);
   const indexes = $derived([...new Set(reads.map(({ index }) => index).filter((index) => typeof index === "string"))]);
 
@@ -24,12 +24,16 @@
 
   // Request the plan when the user pauses typing. The query does not run.
   $effect(() => {
+    // A new index changes the plan of the same text.
+    void indexesBuilt;
+
     const asked = query;
     const abort = new AbortController();
     const timer = setTimeout(() => {
-      run(new Query(asked), { db: database, explain: true }, abort.signal).then(
+      run<Document & { suggested_indexes?: SuggestedIndex[] }>(new Query(asked), { db: database, explain: true }, abort.signal).then(
         (answer) => {
           plan = answer;
+          suggestions = answer.suggested_indexes ?? [];
           failure = null;
         },
         (error: unknown) => {
@@ -54,10 +58,8 @@
       {#each indexes as index (index)}<span class="tag good">uses the index {index}</span>{/each}
     </p>
     {#if isDocument(plan)}<Stages {plan} />{/if}
-    {#each advice as { text, rewrite, index }, at (at)}
-      <p class="notice info">
-        <span>{text} <code>{rewrite}</code> {#if index}<a href={href(["tables", index.database, index.table, "indexes"])}>Indexes of {index.table}</a>{/if}</span>
-      </p>
+    {#each suggestions as suggestion (suggestion.query)}
+      <IndexSuggestion {suggestion} onready={() => indexesBuilt++} />
     {/each}
     <details>
       <summary class="soft">All operations</summary>

@@ -13,8 +13,19 @@
   const methodOf = (term: Json | undefined): string => (term === "FUNCALL" ? "do" : camelCase(String(term).toLowerCase()));
   const stages = $derived(listed("stages").filter(({ term }) => term !== "DB"));
   const reads = $derived(listed("reads"));
+  const rewrites = $derived(Array.isArray(plan["rewrites"]) ? plan["rewrites"] : []);
 </script>
 
+{#if rewrites.length > 0}
+  <ul aria-label="Rewrites">
+    {#each rewrites as rewrite, index (index)}
+      <li>
+        <span class="tag">rewritten</span>
+        <span class="soft">{rewrite}</span>
+      </li>
+    {/each}
+  </ul>
+{/if}
 {#if stages.length > 0}
   <ol aria-label="Steps">
     {#each stages as stage, index (index)}

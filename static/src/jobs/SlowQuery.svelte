@@ -1,4 +1,5 @@
 <script module lang="ts">
+  import type { SuggestedIndex } from "../api/plan";
   import type { Document } from "../api/types";
 
   /** A row of the table `slow_queries`. */
@@ -16,17 +17,17 @@
     duration_total_sec: number;
     memory_peak_bytes: number;
     last_time: Document;
+    suggested_indexes?: SuggestedIndex[];
   }
 </script>
 
 <script lang="ts">
   import ChevronRight from "@lucide/svelte/icons/chevron-right";
-  import Lightbulb from "@lucide/svelte/icons/lightbulb";
-  import Plus from "@lucide/svelte/icons/plus";
   import Terminal from "@lucide/svelte/icons/terminal";
   import Trash from "@lucide/svelte/icons/trash-2";
   import { messageOf, run, write } from "../api/client";
-  import { Query, reql, SYSTEM_DATABASE, systemTable, tableQuery } from "../api/reql";
+  import { Query, reql, SYSTEM_DATABASE, systemTable } from "../api/reql";
+  import IndexSuggestion from "../explorer/IndexSuggestion.svelte";
   import Stages from "../explorer/Stages.svelte";
   import { catalog } from "../lib/catalog.svelte";
   import { formatBytes, formatMilliseconds, formatMoment, plural } from "../lib/format";
@@ -34,7 +35,6 @@
   import { session } from "../lib/session.svelte";
   import { toasts } from "../lib/toasts.svelte";
   import { momentOf } from "../lib/values";
-  import { adviseOn, type Advice } from "./advice";
 
   let { query, onchange }: { query: SlowRow; onchange: () => void } = $props();
 
@@ -44,37 +44,24 @@
   let plan = $state.raw<Document | null>(null);
   let failure = $state<string | null>(null);
   const database = $derived(query.database ?? DATABASE_DEFAULT);
-  const advice = $derived(plan ? adviseOn(plan, catalog.tables, database) : []);
+  // An index may have been created since the query ran.
+  const suggestions = $derived((query.suggested_indexes ?? []).filter(({ db, table, index }) => !catalog.find(db, table)?.indexes.includes(index)));
   const last = $derived(momentOf(query.last_time));
   /** Whether the text is neither shortened nor without its values, so that it can run. */
   const whole = $derived(/^r\b/.test(query.query) && !query.query.endsWith("...") && !query.values_hidden);
 
   async function turn(): Promise<void> {
     open = !open;
-    if (open && whole) await explain();
+    await explain();
   }
 
   async function explain(): Promise<void> {
+    if (!open || !whole) return;
     try {
       plan = await run<Document>(new Query(query.query), { db: database, explain: true });
       failure = null;
     } catch (error) {
       failure = messageOf(error);
-    }
-  }
-
-  async function create({ index }: Advice): Promise<void> {
-    if (!index) return;
-    try {
-      const table = tableQuery(index.database, index.table);
-      await run(reql`${table}.indexCreate(${index.field})`);
-      toasts.say(`Building the index “${index.field}” of ${index.table}…`);
-      await run(reql`${table}.indexWait(${index.field})`);
-      toasts.say(`The index “${index.field}” is ready.`);
-      await catalog.load();
-      await explain();
-    } catch (error) {
-      toasts.fail(error);
     }
   }
 
@@ -94,24 +81,15 @@
     <code class:open>{query.query}</code>
     <span class="figures time"><strong>{formatMilliseconds(query.duration_total_sec * 1000)}</strong> <span class="soft">{plural(query.count, "run")}</span></span>
   </button>
+  {#each suggestions as suggestion (suggestion.query)}
+    <div class="details"><IndexSuggestion {suggestion} onready={explain} /></div>
+  {/each}
   {#if open}
     <div class="details stack">
       <p class="soft figures">
         {formatMilliseconds((query.duration_total_sec / query.count) * 1000)} on average, {formatMilliseconds(query.duration_max_sec * 1000)} at most{query.memory_peak_bytes > 0 ? `, with up to ${formatBytes(query.memory_peak_bytes)} of memory` : ""}.
         Last {last ? formatMoment(last) : ""}, by {query.user} from {query.client_address}.
       </p>
-      {#each advice as hint (hint.text)}
-        <div class="advice">
-          <Lightbulb />
-          <div class="stack">
-            <p>{hint.text}</p>
-            {#if hint.rewrite}<code>{hint.rewrite}</code>{/if}
-            {#if hint.index && session.may("config", hint.index)}
-              <button class="button" type="button" onclick={() => create(hint)}><Plus />Create index “{hint.index.field}”</button>
-            {/if}
-          </div>
-        </div>
-      {/each}
       {#if failure}<p class="notice info">{failure}</p>
       {:else if plan}<Stages {plan} />
       {:else if query.values_hidden}<p class="soft">The values are hidden, because the query is another user’s or may contain a password. So there is no plan.</p>
@@ -187,31 +165,6 @@
 
   .details {
     padding: var(--space-2) var(--space-4) var(--space-4) 42px;
-  }
-
-  .advice {
-    display: flex;
-    gap: var(--space-3);
-    padding: var(--space-3);
-    border-radius: var(--radius-large);
-    background: var(--surface-selected);
-  }
-
-  .advice > :global(svg) {
-    flex: none;
-    width: 17px;
-    height: 17px;
-    margin-top: 1px;
-    color: var(--accent-ink);
-  }
-
-  .advice .stack {
-    align-items: flex-start;
-    min-width: 0;
-  }
-
-  .advice code {
-    overflow-wrap: anywhere;
   }
 
   .row {

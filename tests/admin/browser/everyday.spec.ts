@@ -77,8 +77,8 @@ job("find a slow query and create its index", 4, async (page, ask) => {
   await goTo(page, "Jobs");
   await page.getByRole("link", { name: "Slow queries" }).click();
   const entry = page.getByRole("listitem").filter({ hasText: 'filter({"city"' }).first();
-  await entry.getByRole("button", { expanded: false }).click();
   await entry.getByRole("button", { name: "Create index “city”" }).click();
+  await page.getByRole("dialog").getByRole("button", { name: "Create index" }).click();
   await expect(page.getByText("The index “city” is ready.")).toBeVisible();
 });
 

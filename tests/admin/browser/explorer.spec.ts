@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import type { Page, WebSocketRoute } from "@playwright/test";
-import { expect, expectAccessible, fillPeople, open, query, test, type } from "./support";
+import { createTable, expect, expectAccessible, fillPeople, open, press, query, test, type } from "./support";
 
 test.beforeAll(async ({ request }) => {
   await fillPeople(request, 2500);
@@ -318,4 +318,25 @@ test("the plan shows how other tables are read", async ({ page }) => {
   const tables = page.getByRole("region", { name: "Plan" }).getByRole("list", { name: "Tables" });
   await expect(tables.getByRole("listitem").filter({ hasText: "MERGE" })).toContainText("reads one row by the primary key");
   await expectAccessible(page, "plan with several tables");
+});
+
+test("the plan shows rewrites, and creates the suggested index", async ({ page, request }) => {
+  await createTable(request, "posts", "r.range(2000).map(n => ({id: n, author: n.mod(200)}))");
+  await type(page, "ReQL query", 'r.table("posts").merge({x: 1}).filter({author: 3})');
+  await page.getByRole("tab", { name: "Plan" }).click();
+  const plan = page.getByRole("region", { name: "Plan" });
+  const rewrites = plan.getByRole("list", { name: "Rewrites" }).getByRole("listitem");
+  await expect(rewrites).toHaveCount(1);
+
+  await type(page, "ReQL query", 'r.table("posts").filter({author: 3})');
+  await expect(plan.getByText("merge")).toHaveCount(0);
+  await press(plan, "Create index “author”");
+  const dialog = page.getByRole("dialog");
+  await expect(dialog).toContainText('.indexCreate("author"');
+  await expectAccessible(page, "suggested index");
+  expect(await query(request, 'r.table("posts").indexList()')).toEqual([]);
+
+  await press(dialog, "Create index");
+  await expect(plan.getByText("uses the index author")).toBeVisible();
+  await expect(plan.getByRole("button", { name: /^Create index/ })).toHaveCount(0);
 });

@@ -6,7 +6,7 @@ test("a slow query is found, and its index is created", async ({ page, request }
   await fillPeople(request, PEOPLE);
   // Queries that differ only in their values are one entry.
   for (const age of [71, 75]) {
-    await query(request, `r.db("test").table("people").filter({city: "Perth", age: ${age}}).map(person => r.range(3000).map(n => n.add(person("age"))).sum()).sum()`);
+    await query(request, `r.db("test").table("people").filter({age: ${age}}).map(person => r.range(3000).map(n => n.add(person("age"))).sum()).sum()`);
   }
   await open(page, "jobs");
   await page.getByRole("link", { name: "Slow queries" }).click();
@@ -19,6 +19,7 @@ test("a slow query is found, and its index is created", async ({ page, request }
   await page.setViewportSize({ width: 360, height: 740 });
   await expectFits(page, "slow queries at 360 px");
   await entry.getByRole("button", { name: "Create index “age”" }).click();
+  await page.getByRole("dialog").getByRole("button", { name: "Create index" }).click();
   await expect(page.getByText("The index “age” is ready.")).toBeVisible();
   await expect(entry.getByRole("list", { name: "Steps" })).toContainText("the index `age` finds");
   await expect(entry.getByRole("button", { name: /^Create index/ })).toHaveCount(0);

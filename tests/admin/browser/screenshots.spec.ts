@@ -156,7 +156,7 @@ test("slow queries", async ({ page, request }) => {
   await query(request, `${orders}.orderBy("state")${work}`);
   await open(page, "jobs/slow");
   await page.getByRole("button", { name: /filter/ }).first().click();
-  await expect(page.getByRole("button", { name: "Create index “state”" })).toBeVisible();
+  await expect(page.getByRole("button", { name: "Create index “state”" }).first()).toBeVisible();
   await shoot(page, "slow-queries-light");
 });
 
