@@ -13,6 +13,8 @@ export interface RunOptions {
   durability?: "hard" | "soft";
   readMode?: "single" | "majority" | "outdated";
   arrayLimit?: number;
+  /** Seconds after which the server stops the query. */
+  queryTimeout?: number;
   maxBatchRows?: number;
   /** Runs the query as this user, under row rules. It needs a `service` key or a higher role. */
   auth?: { uid: string | null; [claim: string]: unknown };

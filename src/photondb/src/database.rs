@@ -248,6 +248,12 @@ impl Database {
             TransactionLimits { idle_timeout, duration_max };
     }
 
+    /// Sets the time limit of ReQL queries without the run option `query_timeout`. Zero, the default, means no limit.
+    /// It does not apply to changefeeds and administration.
+    pub fn set_query_timeout(&self, limit: Duration) {
+        self.core.sources.process.query_timeout.set(limit);
+    }
+
     /// Sets the limits of users with the role `user`, for their queries from now on.
     pub fn set_restricted_limits(&self, limits: RestrictedLimits) {
         *self.core.sources.process.restricted_limits.write() = limits;

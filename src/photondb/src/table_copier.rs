@@ -203,7 +203,8 @@ impl Live<'_> {
         self.answer(term_text::start(term.start())?)
     }
 
-    fn answer(&self, query: Box<StartQuery>) -> Result<Datum, CopyError> {
+    fn answer(&self, mut query: Box<StartQuery>) -> Result<Datum, CopyError> {
+        query.set_option(photondb_exec::QUERY_TIMEOUT, Datum::Number(0.0));
         let executor = self.copier.executor.upgrade().ok_or(CopyError::Closing)?;
         let mut rows =
             Rows::open(&executor, &self.copier.engine, query, self.principal.clone(), Budget::default())?;

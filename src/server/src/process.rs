@@ -8,7 +8,7 @@ use std::time::{Instant, SystemTime};
 
 use parking_lot::{Mutex, RwLock};
 use photondb_base::TableId;
-use photondb_exec::{MemoryPool, RestrictedLimits, TransactionLimits, TransactionMetrics};
+use photondb_exec::{MemoryPool, RestrictedLimits, ServerTimeout, TransactionLimits, TransactionMetrics};
 use photondb_feed::limits::DISK_BYTES_DEFAULT;
 use photondb_table::Shards;
 
@@ -59,6 +59,8 @@ pub struct ProcessState {
     pub capacity: RwLock<Capacity>,
     /// The limits of restricted users.
     pub restricted_limits: Arc<RwLock<RestrictedLimits>>,
+    /// The time limit of queries that set none.
+    pub query_timeout: Arc<ServerTimeout>,
     /// The limits of scripts and trees.
     pub protocol_limits: Arc<RwLock<ProtocolLimits>>,
     /// The last log messages.
@@ -185,6 +187,7 @@ impl ProcessState {
             transaction_limits: Arc::default(),
             capacity: RwLock::default(),
             restricted_limits: Arc::default(),
+            query_timeout: Arc::default(),
             protocol_limits: Arc::default(),
             logs: Arc::clone(&options.logs),
             audit: Arc::default(),

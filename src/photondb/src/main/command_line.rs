@@ -339,6 +339,10 @@ pub struct ServeArguments {
     #[arg(long, value_name = "SIZE", default_value = "auto", env = "PHOTONDB_TOTAL_QUERY_MEMORY_MAX")]
     pub total_query_memory_max: MemorySize,
 
+    /// Seconds after which a ReQL query is stopped, unless it has the option `query_timeout`; 0 for no limit
+    #[arg(long, value_name = "SECONDS", default_value = "0", env = "PHOTONDB_QUERY_TIMEOUT", value_parser = parse_timeout)]
+    pub query_timeout: std::time::Duration,
+
     /// Seconds without a query after which a transaction is rolled back
     #[arg(long, value_name = "SECONDS", default_value_t = 60, env = "PHOTONDB_TRANSACTION_IDLE_TIMEOUT", value_parser = clap::value_parser!(u32).range(1..))]
     pub transaction_idle_timeout: u32,
@@ -470,6 +474,11 @@ impl FromStr for Bind {
                 .map_err(|_| format!("`{other}` is not an address; use one such as 192.168.1.5, or `all`")),
         }
     }
+}
+
+fn parse_timeout(text: &str) -> Result<std::time::Duration, &'static str> {
+    let duration = text.parse().ok().and_then(|seconds| std::time::Duration::try_from_secs_f64(seconds).ok());
+    duration.ok_or("expected a number of seconds, such as 30 or 0.5, or 0 for no limit")
 }
 
 #[cfg(test)]

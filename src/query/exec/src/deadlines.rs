@@ -64,6 +64,14 @@ impl Deadlines {
         Ok(Timed { result, elapsed, is_late })
     }
 
+    /// Runs `work` without a deadline.
+    pub(crate) fn measure<T>(&self, work: impl FnOnce() -> T) -> Timed<T> {
+        let began_us = self.clock.monotonic_us();
+        let result = work();
+        let elapsed = Duration::from_micros(self.clock.monotonic_us().saturating_sub(began_us));
+        Timed { result, elapsed, is_late: false }
+    }
+
     fn register(self: &Arc<Self>, deadline_us: u64, cancel: &Cancel) -> Result<Registration<'_>, ReqlError> {
         let mut state = self.state.lock();
         if !state.is_watched {

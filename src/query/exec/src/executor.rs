@@ -22,12 +22,13 @@ use crate::frame::Frame;
 use crate::memory::{MemoryUse, ParseBudget, Purpose, QUERY_MEMORY_BYTES_MIN};
 use crate::plugin::Plugins;
 use crate::request::{Answer, Failure, Outcome, Request, ResultStream, Services, has_written};
-use crate::restricted::allowance::Allowance;
+use crate::restricted::allowance::{Allowance, Limits};
 use crate::restricted::{RestrictedLimits, acting, allow_list};
 use crate::rules::Views;
 use crate::sequence::{RowStream, Sequence, Terminal, TerminalAnswer};
 use crate::shared_plans::SharedPlans;
 use crate::tables::CursorGuard;
+use crate::time_limit::{QUERY_TIMEOUT, QueryFacts, ServerTimeout, requested_timeout};
 use crate::transaction::{self, Transactions};
 use crate::typed;
 use crate::value::{self, Kind, Value};
@@ -43,7 +44,7 @@ const BATCHES: &[&str] =
 const BATCH_SECONDS: &str = "max_batch_seconds";
 const BATCH_SECONDS_MAX: f64 = 86_400.0;
 /// Global options for the session, which do not affect the evaluation.
-const FOR_THE_SESSION: &[&str] = &["noreply", "time_format", "binary_format", "group_format"];
+const FOR_THE_SESSION: &[&str] = &["noreply", "time_format", "binary_format", "group_format", QUERY_TIMEOUT];
 
 /// Runs queries. Cheap to clone.
 #[derive(Clone)]
@@ -52,6 +53,7 @@ pub struct Executor {
     /// The default options.
     options: Arc<EvaluationOptions>,
     shared_plans: Arc<SharedPlans>,
+    timeout: Arc<ServerTimeout>,
     /// The executor for restricted users. Created for their first query.
     restricted: OnceLock<Arc<Self>>,
 }
@@ -62,7 +64,13 @@ impl Executor {
         let options = Arc::<EvaluationOptions>::default();
         services.catalog.observe(Arc::clone(&options.feed_guards) as Arc<dyn StateObserver>);
         let services = Arc::new(Arc::unwrap_or_clone(services).into());
-        Self { services, options, shared_plans: Arc::default(), restricted: OnceLock::new() }
+        Self {
+            services,
+            options,
+            shared_plans: Arc::default(),
+            timeout: Arc::default(),
+            restricted: OnceLock::new(),
+        }
     }
 
     /// Sets when and how queries are executed in parallel.
@@ -97,6 +105,13 @@ impl Executor {
     #[must_use]
     pub fn with_restricted_limits(mut self, limits: Arc<RwLock<RestrictedLimits>>) -> Self {
         Arc::make_mut(&mut self.services).restricted_limits = limits;
+        self
+    }
+
+    /// Sets where the time limit for queries without the option [`QUERY_TIMEOUT`] is kept.
+    #[must_use]
+    pub fn with_timeout(mut self, timeout: Arc<ServerTimeout>) -> Self {
+        self.timeout = timeout;
         self
     }
 
@@ -138,22 +153,48 @@ impl Executor {
     pub fn run(&self, mut request: Request) -> std::result::Result<Answer, Failure> {
         acting::apply(&mut request.query, &mut request.principal, &self.services.catalog)
             .map_err(|error| Failure::new(error, Acknowledgement::default()))?;
-        match self.restricted_limits(&request.principal) {
+        let timeout = requested_timeout(&request.query)
+            .map_err(|error| Failure::new(error, Acknowledgement::default()))?;
+        if timeout.is_none() && !self.may_limit(&request.principal) {
+            return self.start(request);
+        }
+
+        let is_snapshot = request.query.transaction_mode() == Some(TransactionMode::Snapshot);
+        let facts =
+            QueryFacts { ast: &request.query.ast, principal: &request.principal, timeout, is_snapshot };
+        match self.limits(facts) {
             None => self.start(request),
             Some(limits) => self.within(limits, request.cancel.clone(), |executor| executor.start(request)),
         }
     }
 
-    /// Starts a query of a restricted user, with an executor that uses one thread and no temporary files.
+    /// Whether a query may have limits although it sets none.
+    #[inline]
+    pub(crate) fn may_limit(&self, principal: &Principal) -> bool {
+        !principal.is_admin() || self.timeout.get().is_some()
+    }
+
+    pub(crate) fn limits(&self, query: QueryFacts<'_>) -> Option<Limits> {
+        let Some(mut limits) = self.restricted_limits(query.principal) else {
+            return query.time_limit(&self.timeout).map(Limits::Time);
+        };
+        limits.duration_max = query.lowered(limits.duration_max, &self.timeout);
+        Some(Limits::Restricted(limits))
+    }
+
+    /// Starts a query with limits. That of a restricted user gets an executor that uses one thread and no temporary files.
     #[inline(never)]
     pub(crate) fn within(
         &self,
-        limits: RestrictedLimits,
+        limits: Limits,
         cancel: Cancel,
         start: impl FnOnce(&Self) -> std::result::Result<Answer, Failure>,
     ) -> std::result::Result<Answer, Failure> {
-        let executor = self.for_restricted();
-        Allowance::new(limits, Arc::clone(&self.services.deadlines), cancel).start(|| start(executor))
+        let executor = match limits {
+            Limits::Restricted(_) => self.for_restricted(),
+            Limits::Time(_) => self,
+        };
+        Allowance::of(limits, Arc::clone(&self.services.deadlines), cancel).start(|| start(executor))
     }
 
     pub(crate) fn for_restricted(&self) -> &Self {

@@ -73,6 +73,7 @@ mod stored_function;
 mod tables;
 mod terms;
 mod text_function;
+mod time_limit;
 mod transaction;
 mod typed;
 mod value;
@@ -107,6 +108,7 @@ pub use tables::{
     AccessError, DocumentTable, Documents, GroupCall, GroupOutcome, JournalState, PlannedShape, RowMemory,
     StatementTable, StatementTables, StatementWriter, TableSetup, WriteMark,
 };
+pub use time_limit::{INTERNAL_CLIENT, QUERY_TIMEOUT, ServerTimeout};
 pub use transaction::{
     Digest, HeldMemory, History, Marker, ReplayError, SharedDigest, StatementAllowance, StatementCaller,
     StatementChance, StatementTransaction, TransactionEntry, TransactionLimits, TransactionMetrics,

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use photondb_base::Cancel;
@@ -16,6 +17,7 @@ use crate::executor::{self, Executor};
 use crate::memory::MemoryUse;
 use crate::request::{Answer, Failure, Request};
 use crate::restricted::acting;
+use crate::time_limit::{QueryFacts, requested_timeout};
 use crate::transaction::{self, Caller};
 use crate::typed::{Adapted, Probe, Tables, decode_with_microseconds};
 
@@ -26,6 +28,7 @@ pub struct PreparedQuery {
     options: Vec<(Text, TermId)>,
     placeholders: Box<[TermId]>,
     is_transaction: bool,
+    timeout: Option<Duration>,
     /// The [stamp](photondb_catalog::Catalog::declarations_stamp) of a catalog whose declarations need no other plan.
     plain_stamp: AtomicU64,
     adapted: Mutex<Option<Arc<AdaptedPlan>>>,
@@ -100,6 +103,7 @@ impl PreparedQuery {
             options: optargs.to_vec(),
             placeholders: placeholders.into(),
             is_transaction,
+            timeout: requested_timeout(query).ok()?,
             plain_stamp: AtomicU64::new(0),
             adapted: Mutex::default(),
         };
@@ -148,7 +152,13 @@ impl Executor {
         cancel: Cancel,
         memory: Arc<MemoryUse>,
     ) -> Result<Answer, Failure> {
-        match self.restricted_limits(&principal) {
+        let limits = if query.timeout.is_some() || self.may_limit(&principal) {
+            let ast = &query.plain.plan.ast;
+            self.limits(QueryFacts { ast, principal: &principal, timeout: query.timeout, is_snapshot: false })
+        } else {
+            None
+        };
+        match limits {
             None => self.start_prepared(query, bindings, principal, cancel, memory),
             Some(limits) => self.within(limits, cancel.clone(), |executor| {
                 executor.start_prepared(query, bindings, principal, cancel, memory)

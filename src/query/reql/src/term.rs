@@ -459,6 +459,7 @@ pub static GLOBAL_OPTARGS: &[&str] = &[
     "primary_key",
     "primary_replica_tag",
     "profile",
+    "query_timeout",
     "read_mode",
     "redirects",
     "replicas",

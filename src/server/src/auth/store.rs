@@ -1,13 +1,13 @@
 //! Access to the database `photondb_auth` on behalf of the server.
 
-use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::sync::{Arc, Weak};
 
 use photondb_base::Cancel;
 use photondb_catalog::{ADMIN, APP, AUTH_DATABASE, Principal, State};
 use photondb_datum::Datum;
 use photondb_datum::key::encode_primary;
-use photondb_exec::{Executor, Outcome, Request};
+pub(crate) use photondb_exec::INTERNAL_CLIENT;
+use photondb_exec::{Executor, Outcome, QUERY_TIMEOUT, Request};
 use photondb_frames::QueryError;
 use photondb_reql::text::TextQuery;
 use photondb_reql::{READ_MODE, ReqlError, SERIALIZABLE, TermType};
@@ -41,9 +41,6 @@ const INDEXES: &[(&str, &str)] =
     &[(ACCOUNTS, "deleted_at"), (ACCOUNTS, "login"), (SESSIONS, "account"), (PROVIDERS, "uid_prefix")];
 /// The indexes in which no two rows have the same value.
 const UNIQUE: &[&str] = &["login", "uid_prefix"];
-
-/// The address from which the server's own queries come. No client has it.
-pub(crate) const INTERNAL_CLIENT: SocketAddr = SocketAddr::V4(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0));
 
 /// Reads and writes the database `photondb_auth`, with all permissions. A proxy cannot use it.
 pub struct AuthStore(Weak<Context>);
@@ -215,7 +212,8 @@ pub(super) fn run_here(
     arguments: &[Datum],
     cancel: &Cancel,
 ) -> Result<Datum, ReqlError> {
-    let query = Box::new(query(function, arguments)?.query().clone());
+    let mut query = Box::new(query(function, arguments)?.query().clone());
+    query.set_option(QUERY_TIMEOUT, Datum::Number(0.0));
     let request = Request {
         query,
         principal: Principal::embedded_admin(),

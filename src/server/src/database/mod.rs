@@ -232,6 +232,7 @@ impl DatabaseOwner {
         let executor = Executor::new(Arc::new(services))
             .with_parallelism(options.parallelism)
             .with_plugins(plugins)
+            .with_timeout(Arc::clone(&process.query_timeout))
             .with_restricted_limits(Arc::clone(&process.restricted_limits));
         let executor = Arc::new(executor.with_narrowing(options.narrowing).with_transactions(transactions));
         sources.executor.get_or_init(|| Arc::downgrade(&executor));

@@ -193,6 +193,7 @@ fn configure(
         seconds(arguments.transaction_idle_timeout),
         seconds(arguments.transaction_duration_max),
     );
+    database.set_query_timeout(arguments.query_timeout);
     database.set_restricted_limits(arguments.restricted.limits());
     database.set_protocol_limits(arguments.protocol_limits.limits());
     if arguments.access.audit_log {

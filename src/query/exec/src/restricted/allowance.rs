@@ -1,6 +1,6 @@
-//! The time and the rows that a query of a restricted user has left.
+//! The time and the rows that a query has left. Rows are only counted for restricted users.
 //!
-//! Such a query runs on one thread at a time, and its allowance belongs to that thread while it runs. The time in which a
+//! Their query runs on one thread at a time, and its allowance belongs to that thread while it runs. The time in which a
 //! cursor waits for its client does not count, nor does the work of a changefeed once it is open.
 
 use std::cell::Cell;
@@ -9,12 +9,13 @@ use std::time::Duration;
 
 use photondb_base::{Cancel, inline_budget};
 use photondb_datum::Datum;
-use photondb_reql::ReqlError;
+use photondb_reql::{ErrorKind, ReqlError};
 use photondb_table::{Acknowledgement, Budget, TableError};
 
 use super::{RestrictedLimits, limit_error};
 use crate::deadlines::{Deadlines, Timed};
 use crate::request::{Answer, Failure, Outcome, ResultStream, has_written};
+use crate::time_limit::TimeLimit;
 
 thread_local! {
     /// The rows that are left to the restricted query on this thread.
@@ -28,13 +29,20 @@ struct RowsLeft {
     written: i64,
 }
 
+/// What a query may use in all.
+#[derive(Clone, Copy)]
+pub(crate) enum Limits {
+    Restricted(RestrictedLimits),
+    Time(TimeLimit),
+}
+
 /// What a query may still use.
 pub(crate) struct Allowance {
-    limits: RestrictedLimits,
+    limits: Limits,
     deadlines: Arc<Deadlines>,
     cancel: Cancel,
     time_left: Duration,
-    rows_left: RowsLeft,
+    rows_left: Option<RowsLeft>,
 }
 
 /// Counts rows that the query of this thread reads, if it is restricted.
@@ -89,10 +97,20 @@ impl RowsLeft {
 
 impl Allowance {
     pub(crate) fn new(limits: RestrictedLimits, deadlines: Arc<Deadlines>, cancel: Cancel) -> Self {
+        Self::of(Limits::Restricted(limits), deadlines, cancel)
+    }
+
+    pub(crate) fn of(limits: Limits, deadlines: Arc<Deadlines>, cancel: Cancel) -> Self {
         let signed = |rows: u64| i64::try_from(rows).unwrap_or(i64::MAX);
-        let rows_left =
-            RowsLeft { read: signed(limits.rows_read_max), written: signed(limits.rows_written_max) };
-        Self { limits, deadlines, cancel, time_left: limits.duration_max, rows_left }
+        let (time_left, rows_left) = match limits {
+            Limits::Restricted(limits) => {
+                let rows =
+                    RowsLeft { read: signed(limits.rows_read_max), written: signed(limits.rows_written_max) };
+                (limits.duration_max, Some(rows))
+            }
+            Limits::Time(limit) => (limit.duration, None),
+        };
+        Self { limits, deadlines, cancel, time_left, rows_left }
     }
 
     /// Starts a query. The rest of the allowance passes to its cursor.
@@ -104,10 +122,11 @@ impl Allowance {
             self.spend(start).map_err(|error| Failure::new(error, Acknowledgement::default()))?;
         if let Some(limit) = refusal {
             // Even a result is discarded: a rule that was interrupted has hidden its row.
+            let may_have_written = self.is_outcome_unknown(&started);
             let acknowledgement =
                 started.map_or_else(|failure| failure.acknowledgement, |answer| answer.acknowledgement);
             return Err(Failure {
-                error: limit_error(&limit, has_written(acknowledgement)),
+                error: limit_error(&limit, may_have_written || has_written(acknowledgement)),
                 acknowledgement,
             });
         }
@@ -116,6 +135,14 @@ impl Allowance {
             answer.outcome = Outcome::Stream(Box::new(LimitedStream { stream, allowance: self }));
         }
         Ok(answer)
+    }
+
+    /// Whether a query that was stopped may have writes that the local log does not show: on their way to another
+    /// group, or in an open transaction.
+    fn is_outcome_unknown(&self, started: &Result<Answer, Failure>) -> bool {
+        let has_failed =
+            started.as_ref().is_err_and(|failure| failure.error.kind != ErrorKind::OpIndeterminate);
+        matches!(self.limits, Limits::Time(limit) if limit.may_write) && !has_failed
     }
 
     /// Runs a part of the query. Also returns the limit that it has exceeded.
@@ -127,10 +154,14 @@ impl Allowance {
                 ROWS.set(self.0);
             }
         }
-        let _restore = Restore(ROWS.replace(Some(self.rows_left)));
-        let Timed { result, elapsed, is_late } = self.deadlines.run(&self.cancel, self.time_left, work)?;
+        let _restore = Restore(ROWS.replace(self.rows_left));
+        let Timed { result, elapsed, is_late } = match self.limits {
+            // Its budget keeps such work short, so it need not take the lock that all deadlines share.
+            Limits::Time(_) if inline_budget::is_inline() => self.deadlines.measure(work),
+            _ => self.deadlines.run(&self.cancel, self.time_left, work)?,
+        };
         self.time_left = self.time_left.saturating_sub(elapsed);
-        self.rows_left = ROWS.get().unwrap_or(self.rows_left);
+        self.rows_left = ROWS.get();
         Ok((result, self.exceeded_limit(is_late)))
     }
 
@@ -140,10 +171,21 @@ impl Allowance {
     }
 
     fn exceeded_limit(&self, is_late: bool) -> Option<String> {
-        let RestrictedLimits { rows_read_max, rows_written_max, duration_max, .. } = self.limits;
-        let limit = if self.rows_left.written < 0 {
+        let RestrictedLimits { rows_read_max, rows_written_max, duration_max, .. } = match self.limits {
+            Limits::Restricted(limits) => limits,
+            Limits::Time(_) if !is_late => return None,
+            Limits::Time(limit) => {
+                let seconds = limit.duration.as_secs_f64();
+                return Some(format!(
+                    "this query may run for {seconds} s. Use an index, or raise the run option `query_timeout`"
+                ));
+            }
+        };
+
+        let rows_left = self.rows_left?;
+        let limit = if rows_left.written < 0 {
             format!("write {rows_written_max} rows. Write fewer at a time")
-        } else if self.rows_left.read < 0 {
+        } else if rows_left.read < 0 {
             format!("read {rows_read_max} rows. Use an index, or `limit`")
         } else if is_late {
             format!("run for {} s. Use an index, or work on fewer rows", duration_max.as_secs_f64())
@@ -154,7 +196,7 @@ impl Allowance {
     }
 }
 
-/// The rows of a restricted query.
+/// The rows of a query with limits.
 struct LimitedStream {
     stream: Box<dyn ResultStream>,
     allowance: Allowance,
@@ -164,6 +206,13 @@ impl ResultStream for LimitedStream {
     fn next_batch(&mut self, budget: &Budget, out: &mut Vec<Datum>) -> Result<bool, ReqlError> {
         let rows_before = out.len();
         let (more, refusal) = self.allowance.spend(|| self.stream.next_batch(budget, out))?;
+        if let Limits::Time(limit) = self.allowance.limits
+            && limit.is_per_batch
+            && out.len() > rows_before
+        {
+            self.allowance.time_left = limit.duration;
+        }
+
         // Batches may be so short that no deadline is noticed while they run.
         let is_late = self.allowance.time_left.is_zero() && more == Ok(true);
         let Some(limit) = refusal.or_else(|| self.allowance.exceeded_limit(is_late)) else { return more };

@@ -148,8 +148,11 @@ impl Host for Definer<'_> {
 
     fn run_reql(&self, ast: Ast) -> Result<Datum, ReqlError> {
         let Runner { host, caller, .. } = self.runner;
+        let mut query = Box::new(StartQuery { ast, optargs: GlobalOptions::new(), explain: false });
+        // The statement has its own time limit.
+        query.set_option(photondb_exec::QUERY_TIMEOUT, Datum::Number(0.0));
         let request = Request {
-            query: Box::new(StartQuery { ast, optargs: GlobalOptions::new(), explain: false }),
+            query,
             principal: caller.principal().clone(),
             cancel: caller.cancel().clone(),
             memory: Arc::clone(caller.memory()),
