@@ -75,7 +75,7 @@ export interface Table<T extends TableSchema> extends Range<T> {
   getAll<I extends Index<T>>(...keys: [...NoInfer<IndexKey<T, I>>[], { index: I }]): Selection<T["row"]>;
   getAll(...keys: Deep<Key<T>>[]): Selection<T["row"]>;
   /** Inserts documents. */
-  insert(rows: Deep<NewRow<T>> | Deep<NewRow<T>[]>, options?: WriteOptions & { conflict?: "error" | "replace" | "update" | ((key: Value<Key<T>>, old: Value<T["row"]>, row: Value<T["row"]>) => Input) }): Value<WriteResult<T["row"]>>;
+  insert(rows: Deep<NewRow<T>> | Deep<NewRow<T>[]>, options?: WriteOptions & { conflict?: "error" | "replace" | "update" | "ignore" | ((key: Value<Key<T>>, old: Value<T["row"]>, row: Value<T["row"]>) => Input) }): Value<WriteResult<T["row"]>>;
 }
 
 type TableOptions = Parameters<Methods["table"]>[1];

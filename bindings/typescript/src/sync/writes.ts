@@ -104,7 +104,7 @@ export class Write {
   #insert(given: Json, conflict: Wire): void {
     const { name, primaryKey, needsKey } = this.#view;
     if (!isPlain(given)) throw failed("A row must be an object.");
-    if (conflict !== "error" && conflict !== "replace" && conflict !== "update") throw misuse("In a replica, `conflict` is `error`, `replace` or `update`.");
+    if (conflict !== "error" && conflict !== "replace" && conflict !== "update" && conflict !== "ignore") throw misuse("In a replica, `conflict` is `error`, `replace`, `update` or `ignore`.");
     const row = { [primaryKey]: crypto.randomUUID(), ...given };
     if (!Object.hasOwn(given, primaryKey)) {
       if (needsKey) throw failed(`An insert into \`${name}\` needs the primary key \`${primaryKey}\`: a replica generates only UUIDs, which this key cannot hold.`);
@@ -112,6 +112,7 @@ export class Write {
     }
     this.#change(row[primaryKey]!, (old) => {
       if (old && conflict === "error") throw failed(`Duplicate primary key \`${primaryKey}\`: ${JSON.stringify(row[primaryKey])}.`);
+      if (old && conflict === "ignore") return old;
       return conflict === "update" ? merged(old, row) : row;
     });
   }

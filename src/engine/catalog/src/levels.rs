@@ -70,6 +70,10 @@ const LEVEL_CATALOG_LEASES: u64 = 3;
 const LEVEL_PARALLEL_COMMITS: u64 = 4;
 /// The level since which servers accept calls in binary envelopes.
 pub const LEVEL_ENVELOPES: u64 = 4;
+/// The level since which servers know writes with conditions, and inserts that ignore conflicts.
+const LEVEL_CONDITIONAL_WRITES: u64 = 4;
+/// The level since which servers know the built-in functions of ReQL.
+const LEVEL_BUILTINS: u64 = 4;
 
 impl Edit {
     /// Prepares the metadata for a change log or merge rules, which an earlier version would ignore.
@@ -191,6 +195,16 @@ impl State {
     /// Whether all servers accept calls in binary envelopes.
     pub fn allows_envelopes(&self) -> bool {
         !self.is_member || self.level >= LEVEL_ENVELOPES
+    }
+
+    /// Whether all servers can read writes with conditions, and inserts that ignore conflicts.
+    pub fn allows_conditional_writes(&self) -> bool {
+        !self.is_member || self.level >= LEVEL_CONDITIONAL_WRITES
+    }
+
+    /// Fails while a server of an earlier version would take a built-in function for a script.
+    pub fn check_builtins_level(&self) -> Result<(), CatalogError> {
+        self.require_level(LEVEL_BUILTINS, "Built-in functions")
     }
 
     /// Whether columns may be changed in place.

@@ -11,6 +11,7 @@ use photondb_datum::{Datum, DatumRef, FieldLookup};
 use crate::columns::{ColumnBatch, FieldPath};
 use crate::error::{ProgramError, RowError, TableError};
 use crate::index_method::IndexDefinition;
+use crate::read::Source;
 use crate::view::ViewProgram;
 use crate::write::Verb;
 
@@ -127,16 +128,35 @@ pub trait WriteFunction: Send + Sync {
     /// Returns the new row for the old one, which is null if there is none. Null deletes the row.
     fn new_row(&self, old: &Datum) -> Result<Datum, RowError>;
 
+    /// What a row must satisfy when it is locked. Other rows, and missing ones, are skipped.
+    fn condition(&self) -> Option<&dyn WriteCondition> {
+        None
+    }
+
     /// The function in bytes, for [`Evaluator::write_function`]. See [`Program::encode`].
     fn encode(&self) -> Option<Vec<u8>> {
         None
     }
 }
 
+/// Why a query has selected the rows of a write. Another write may have changed them since.
+pub trait WriteCondition {
+    /// The reads that must still find a row. Only [`Source::Index`] is tested, whose ranges must ascend without overlap.
+    fn sources(&self) -> &[Source];
+
+    /// Whether a row that they find passes the filters.
+    fn holds(&self, row: &Datum) -> Result<bool, RowError>;
+}
+
 /// Resolves the conflict of an insert with an existing document.
 pub trait ConflictFunction: Send + Sync {
     /// Returns the row to store, given the stored and the inserted one.
     fn resolve(&self, old: &Datum, new: &Datum) -> Result<Datum, RowError>;
+
+    /// Whether a stored row is left alone, without a write hook or a new stamp.
+    fn ignores_conflicts(&self) -> bool {
+        false
+    }
 
     /// The function in bytes, for [`Evaluator::conflict_function`]. See [`Program::encode`].
     fn encode(&self) -> Option<Vec<u8>> {

@@ -121,7 +121,7 @@ pub use error::{ProgramError, RemoteError, RemoteErrorKind, RowError, TableError
 pub use exact_sum::ExactSum;
 pub use function::{
     CheckFunction, ConflictFunction, DefaultFunction, Evaluator, Flow, IndexFunction, Program, Row,
-    RowMachine, RowOrder, WriteFunction, WriteHook, WriteHookContext, no_index_kind,
+    RowMachine, RowOrder, WriteCondition, WriteFunction, WriteHook, WriteHookContext, no_index_kind,
 };
 pub use index_method::{
     DocumentFilter, DocumentValues, IndexDefinition, IndexEntries, IndexEntry, IndexMatch, IndexMethod,

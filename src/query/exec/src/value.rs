@@ -13,6 +13,7 @@ use crate::error::{EvalError, Result};
 use crate::function::{Function, is_true};
 use crate::rules::RowView;
 use crate::sequence::{Groups, Sequence, TableRead};
+use crate::terms::write::SelectionConditions;
 
 /// A value and the term that returned it, for errors about its type.
 pub(crate) struct Value {
@@ -65,6 +66,8 @@ pub(crate) struct TableRef {
     pub(crate) needs_caller: bool,
     /// Whether it only stands for a view of SQL, and must not be taken for an empty table.
     pub(crate) is_plain_view: bool,
+    /// Collects how its rows are selected, if they are about to be written.
+    pub(crate) conditions: Option<Arc<SelectionConditions>>,
 }
 
 impl TableRef {

@@ -1,5 +1,6 @@
 //! Writes: evaluate each row once, and commit in batches.
 
+mod conditions;
 mod declared;
 mod foreign_keys;
 mod new_row;
@@ -314,6 +315,9 @@ impl<'a> Writer<'a> {
                 let is_insert = matches!(task.kind, TaskKind::Insert(_, Conflict::Error));
                 let modes = if is_insert { RowModes::CLAIM } else { RowModes::NO_KEY_UPDATE };
                 transaction.note_lock(RowLock::of_key(self.table.id, key, modes));
+            }
+            if task.is_conditional() && self.leave_alone(&mut pending, task, key, &old)? {
+                continue;
             }
             match self.op.rules.as_deref() {
                 Some(rules) => self.row_under_rules(rules, &mut pending, (task, key), old, tasks.len())?,

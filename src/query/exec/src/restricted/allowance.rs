@@ -63,12 +63,27 @@ pub(crate) fn check_written(rows: usize) -> Result<(), TableError> {
 
 /// Runs one attempt of a transaction. If the server has to repeat it, its rows do not count twice.
 pub(crate) fn attempt<T>(work: impl FnOnce() -> Result<T, ReqlError>) -> Result<T, ReqlError> {
-    let before = ROWS.get();
+    let before = RowsMark::now();
     let result = work();
-    if ROWS.get().is_some_and(|left| !left.is_exceeded()) {
-        ROWS.set(before);
-    }
+    before.rewind();
     result
+}
+
+/// The rows that the query of this thread had left before work that the server may repeat.
+#[derive(Clone, Copy)]
+pub(crate) struct RowsMark(Option<RowsLeft>);
+
+impl RowsMark {
+    pub(crate) fn now() -> Self {
+        Self(ROWS.get())
+    }
+
+    /// Gives back the rows that were counted since, unless they have exceeded a limit.
+    pub(crate) fn rewind(self) {
+        if ROWS.get().is_some_and(|left| !left.is_exceeded()) {
+            ROWS.set(self.0);
+        }
+    }
 }
 
 fn count(rows: usize, counter: impl FnOnce(&mut RowsLeft) -> &mut i64) -> Result<(), TableError> {

@@ -49,6 +49,7 @@ fn sample(query: &QueryContext, state: &State, table: &Arc<Table>) -> Result<Vec
         view: None,
         needs_caller: false,
         is_plain_view: false,
+        conditions: None,
     };
     let (handle, all) = (query.open_table::<Read>(&table)?, ReadOp::all(table.id));
     let gap = (handle.estimate(&all)? / SAMPLE_PLACES).saturating_sub(SAMPLE_PLACE_ROWS as u64);

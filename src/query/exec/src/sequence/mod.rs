@@ -247,6 +247,7 @@ impl Sequence {
         if !matches!(stage, Stage::Filter { .. } | Stage::Repeat(_)) {
             self.table = None;
         }
+        self.note_filter(&stage);
         self.stages.push(stage);
         self.is_part = false;
         self

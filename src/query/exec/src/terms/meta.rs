@@ -292,6 +292,7 @@ fn system_row(call: &Invocation<'_>, name: &str, key: Datum, configuration: bool
         view: None,
         needs_caller: false,
         is_plain_view: false,
+        conditions: None,
     });
     Ok(Value::new(Kind::Row(Box::new(Row { table, key, datum, origin: RowOrigin::Key })), call.site))
 }

@@ -21,6 +21,7 @@ use crate::restricted::allow_list;
 use crate::sequence::{IndexRef, RowCount, Sequence, Stage, TableRead, TableSource};
 use crate::tables::Read;
 use crate::terms::array;
+use crate::terms::write::SelectionConditions;
 use crate::transaction::system_table as transactions;
 use crate::value::{DatabaseRef, Kind, Row, RowOrigin, TableRef, Value};
 
@@ -144,6 +145,7 @@ fn resolve(call: &Invocation<'_>, database: DatabaseRef, name: Text) -> Result<T
             view: None,
             needs_caller: false,
             is_plain_view: false,
+            conditions: None,
         });
     }
     let (table, view) = match query.views() {
@@ -163,6 +165,7 @@ fn resolve(call: &Invocation<'_>, database: DatabaseRef, name: Text) -> Result<T
         view,
         needs_caller: table.declarations().needs_caller(),
         is_plain_view: table.is_plain_view(),
+        conditions: SelectionConditions::of_table(call),
     })
 }
 
@@ -188,7 +191,10 @@ pub(crate) fn through_index(call: &Invocation<'_>, read: &mut TableRead, name: &
             );
             Err(EvalError::logic(message).at(call.env.ast.root()))
         }
-        _ => Ok(()),
+        _ => {
+            read.note_index();
+            Ok(())
+        }
     }
 }
 
@@ -363,6 +369,7 @@ pub(crate) fn get_all(call: &Invocation<'_>) -> Result<Value> {
     keys.sort();
     let copies = read.index.as_ref().and_then(|_| Copies::of(&keys));
     read.source = TableSource::Keys(keys);
+    read.note_index();
     let table = Arc::clone(&read.table);
     let mut rows = Sequence::table(*read, call.site);
     if let Some(copies) = copies {
@@ -443,6 +450,7 @@ pub(crate) fn between(call: &Invocation<'_>) -> Result<Value> {
     }
     through_index(call, &mut read, &name)?;
     read.source = TableSource::Between(DatumRange::new(left, right));
+    read.note_index();
     Ok(Value::new(Kind::TableSlice(read), call.site))
 }
 

@@ -1,9 +1,11 @@
 //! Writes: `insert`, `update`, `replace`, `delete`, `sync`.
 
 mod answer;
+mod conditional;
 pub(crate) mod generated_key;
 mod insert;
 mod modify;
+mod selection;
 mod system;
 
 use std::sync::Arc;
@@ -23,8 +25,10 @@ use crate::terms::document::check_mergeable;
 use crate::terms::table;
 use crate::value::{TableRef, Value};
 
+pub(crate) use conditional::decode_write_function;
 pub(crate) use insert::{decode_conflict_function, insert};
-pub(crate) use modify::{decode_write_function, delete, replace, update};
+pub(crate) use modify::{delete, replace, update};
+pub(crate) use selection::SelectionConditions;
 
 /// Maximum number of rows of a `WriteOp`: enough to share the cost of a log record, and few enough
 /// for a fast cancellation.
@@ -36,6 +40,8 @@ const CHANGES_TRUNCATED: &str = "Changes over the memory limit of the query, arr
 /// The byte form of functions that need nothing of their query. Others begin with their version, which is
 /// not 0.
 const WITHOUT_ENVIRONMENT: u8 = 0;
+/// The first byte of a function with a condition, and the only one of `conflict: "ignore"`. It is no version either.
+const CONDITIONAL: u8 = 255;
 
 /// The options that all writes have.
 struct WriteOptions {

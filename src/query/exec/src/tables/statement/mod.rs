@@ -149,6 +149,7 @@ impl StatementTables {
             view: opened.map(|(_, view)| view),
             needs_caller: config.declarations().needs_caller(),
             is_plain_view: false,
+            conditions: None,
         };
         Ok(StatementTable { statement: Arc::clone(&self.0), config, reference })
     }

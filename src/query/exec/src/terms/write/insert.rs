@@ -12,8 +12,8 @@ use uuid::Uuid;
 use super::generated_key::KeyGenerator;
 use super::system::SystemRows;
 use super::{
-    WITHOUT_ENVIRONMENT, WRITE_ROWS_MAX, WriteOptions, Written, check_hook_permission, durability_option,
-    function_error, return_changes,
+    CONDITIONAL, WITHOUT_ENVIRONMENT, WRITE_ROWS_MAX, WriteOptions, Written, check_hook_permission,
+    durability_option, function_error, return_changes,
 };
 use crate::encoding::{self, Decoded, Encode, Loaded};
 use crate::environment::Environment;
@@ -79,6 +79,11 @@ fn conflict(call: &Invocation<'_>, table: &TableRef) -> Result<Conflict> {
                 "error" => Ok(Conflict::Error),
                 "replace" => Ok(Conflict::Replace),
                 "update" => Ok(Conflict::Function(Arc::new(Merge))),
+                "ignore" => {
+                    let has_byte_form = call.env.query()?.catalog().allows_conditional_writes();
+                    Ok(Conflict::Function(Arc::new(Ignore { has_byte_form })))
+                }
+                // The message is RethinkDB's, which programs may compare.
                 other => Err(EvalError::logic(format!(
                     "Conflict option `{other}` unrecognized (options are \"error\", \"replace\" and \"update\")."
                 ))
@@ -109,6 +114,26 @@ impl ConflictFunction for Merge {
     }
 }
 
+/// `conflict: "ignore"`
+struct Ignore {
+    /// False while other servers may have an earlier version.
+    has_byte_form: bool,
+}
+
+impl ConflictFunction for Ignore {
+    fn resolve(&self, old: &Datum, _new: &Datum) -> std::result::Result<Datum, RowError> {
+        Ok(old.clone())
+    }
+
+    fn ignores_conflicts(&self) -> bool {
+        true
+    }
+
+    fn encode(&self) -> Option<Vec<u8>> {
+        self.has_byte_form.then(|| vec![CONDITIONAL])
+    }
+}
+
 /// Decodes the conflict function of an insert.
 pub(crate) fn decode_conflict_function(
     encoded: Bytes,
@@ -116,6 +141,9 @@ pub(crate) fn decode_conflict_function(
 ) -> Decoded<Arc<dyn ConflictFunction>> {
     if encoded.as_ref() == [WITHOUT_ENVIRONMENT] {
         return Ok(Arc::new(Merge));
+    }
+    if encoded.as_ref() == [CONDITIONAL] {
+        return Ok(Arc::new(Ignore { has_byte_form: true }));
     }
     let Loaded { value: (function, primary_key), env, .. } =
         encoding::decode(ByteReader::new(encoded, evaluator), |input, _| {

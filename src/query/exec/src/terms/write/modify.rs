@@ -5,8 +5,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use photondb_datum::Datum;
 use photondb_plan::Operation;
+use photondb_reql::{Ast, TermId};
 use photondb_table::{
-    Budget, ByteReader, Evaluator, ReturnChanges, RowError, Verb, WriteFunction, WriteKind,
+    Budget, ByteReader, Evaluator, ReturnChanges, RowError, Verb, WriteFunction, WriteKind, WriteSummary,
 };
 
 use super::system::SystemRows;
@@ -18,14 +19,17 @@ use crate::encoding::{self, Decoded, Encode, Loaded};
 use crate::environment::Environment;
 use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
+use crate::frame::Frame;
 use crate::function::{Function, Shortcut};
-use crate::restricted::allowance;
+use crate::restricted::allowance::{self, RowsMark};
 use crate::sequence::Sequence;
 use crate::terms::table;
 use crate::value::{Kind, TableRef, Value};
 
 /// The rows of one operation of a restricted user whose changes stay in memory. They are only counted afterwards.
 const KEPT_ROWS_MAX: usize = 16;
+/// How often a write selects its rows, if other writers take all of them each time.
+const SELECTIONS_MAX: usize = 100;
 
 pub(crate) fn update(call: &Invocation<'_>) -> Result<Value> {
     modify(call, Verb::Update)
@@ -46,9 +50,13 @@ fn modify(call: &Invocation<'_>, verb: Verb) -> Result<Value> {
     // An atomic function is applied to the row by the write itself, so the row need not be read
     // here.
     let unread = if is_atomic { table::unread_row(call)? } else { None };
+    let mut start = None;
     let target = match unread {
         Some(row) => row,
-        None => call.value(0)?,
+        None => {
+            start = Some(SelectionStart::of(call));
+            call.value(0)?
+        }
     };
     let non_atomic = verb != Verb::Delete && call.option_bool("non_atomic")?.unwrap_or(false);
     let return_changes = return_changes(call)?;
@@ -71,7 +79,10 @@ fn modify(call: &Invocation<'_>, verb: Verb) -> Result<Value> {
     // Only an atomic `update` may skip a missing row without calling the function.
     let verb = if is_atomic { verb } else { Verb::Replace };
     let mut modifier = Modifier { call, options, function, verb, written: Written::new() };
-    modifier.run(target)?;
+    match start {
+        None => modifier.run(target)?,
+        Some(start) => modifier.run_selection(target, &start)?,
+    }
     if !is_atomic {
         // RethinkDB computes these documents before it writes, and does not return those that failed.
         modifier.written.summary.changes.retain(|change| change.error.is_none());
@@ -94,6 +105,20 @@ fn changes(call: &Invocation<'_>) -> Result<Arc<Function>> {
     Ok(Function::computed(expression, call.frame))
 }
 
+/// The state before a selection, from which it can be evaluated again. Evaluation may consume variables.
+struct SelectionStart {
+    captures: Vec<Datum>,
+    parameters: Vec<Datum>,
+    rows: RowsMark,
+}
+
+impl SelectionStart {
+    fn of(call: &Invocation<'_>) -> Self {
+        let (captures, parameters) = call.frame.to_vecs();
+        Self { captures, parameters, rows: RowsMark::now() }
+    }
+}
+
 struct Modifier<'a> {
     call: &'a Invocation<'a>,
     options: WriteOptions,
@@ -103,6 +128,38 @@ struct Modifier<'a> {
 }
 
 impl Modifier<'_> {
+    /// Writes the rows that still belong to a selection. If other writers have taken all of them, it selects again:
+    /// a worker that has lost the first job of a queue must not conclude that the queue is empty.
+    #[inline(never)]
+    fn run_selection(&mut self, mut target: Value, start: &SelectionStart) -> Result<()> {
+        let call = self.call;
+        let function = Arc::clone(&self.function);
+        let mut selections = 1;
+        loop {
+            let Some(conditions) = table_of(&target).and_then(|table| table.conditions.as_ref()) else {
+                self.function = function;
+                return self.run(target);
+            };
+            self.function = conditions.take().guard(call.env, Arc::clone(&function));
+            self.run(target)?;
+
+            if !has_lost_all(&self.written.summary)
+                || selections == SELECTIONS_MAX
+                || call.first.is_some()
+                || has_effects(&call.env.ast, call.expression(0)?.site)
+            {
+                return Ok(());
+            }
+
+            // Nothing was written, so the query answers as if it had begun later.
+            selections += 1;
+            self.written = Written::new();
+            start.rows.rewind();
+            target =
+                Invocation { frame: Frame::new(&start.captures, &start.parameters), ..*call }.value(0)?;
+        }
+    }
+
     fn run(&mut self, target: Value) -> Result<()> {
         let site = target.site;
         match target.kind {
@@ -166,6 +223,33 @@ impl Modifier<'_> {
     }
 }
 
+fn table_of(selection: &Value) -> Option<&TableRef> {
+    match &selection.kind {
+        Kind::Row(row) => Some(&row.table),
+        Kind::Selection(table, _) | Kind::SelectionArray(table, _) => Some(table),
+        Kind::Table(read) | Kind::TableSlice(read) => Some(&read.table),
+        _ => None,
+    }
+}
+
+fn has_lost_all(summary: &WriteSummary) -> bool {
+    let WriteSummary { inserted, replaced, unchanged, deleted, errors, skipped, .. } = *summary;
+    skipped > 0 && inserted + replaced + unchanged + deleted + errors == 0
+}
+
+/// Whether an expression writes or sends a request, and so must not be evaluated twice.
+fn has_effects(ast: &Ast, root: TermId) -> bool {
+    let mut waiting = vec![root];
+    while let Some(id) = waiting.pop() {
+        if ast.term_type(id).info().effect.may_change_something() {
+            return true;
+        }
+        waiting.extend(ast.args(id));
+        waiting.extend(ast.optargs(id).iter().map(|(_, option)| option));
+    }
+    false
+}
+
 fn keys(table: &TableRef, rows: impl Iterator<Item = Datum>) -> Vec<Datum> {
     rows.filter_map(|row| row.get(&table.primary_key)).collect()
 }
@@ -183,8 +267,8 @@ impl WriteFunction for Remove {
     }
 }
 
-/// Decodes the function of a write.
-pub(crate) fn decode_write_function(
+/// Decodes the function of a write without a condition.
+pub(super) fn decode_unconditional(
     encoded: Bytes,
     evaluator: &dyn Evaluator,
 ) -> Decoded<Arc<dyn WriteFunction>> {

@@ -66,6 +66,10 @@ impl<'a> SystemRows<'a> {
         let old = self.handle.system_row(&key)?;
         let new = match (&old, conflict) {
             (Datum::Null, _) | (_, Conflict::Replace) => Ok(document),
+            (old, Conflict::Function(function)) if function.ignores_conflicts() => {
+                self.note(summary, old, Ok(Written { asked: old.clone(), row: old.clone() }));
+                return Ok(());
+            }
             (old, Conflict::Function(function)) => function.resolve(old, &document),
             (old, Conflict::Error) => {
                 Err(duplicate_key(primary_key, old, &without_credentials(&document)).into())
