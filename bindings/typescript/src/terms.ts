@@ -281,7 +281,7 @@ export interface Methods {
   /** The waves that a series consists of, by the fast Fourier transform. */ fft(time: Input, field: Input): Value<any[]>;
   /** All pairs that satisfy a predicate. */ innerJoin(sequence: Input, predicate: Input): Value<any[]>;
   /** All pairs that satisfy a predicate, and the left elements without a match. */ outerJoin(sequence: Input, predicate: Input): Value<any[]>;
-  /** Joins by equality with a key or index of a table. */ eqJoin(field: Input, table: Input, options?: { [Name in "index" | "ordered"]?: Input }): Value<any[]>;
+  /** Joins by equality with a key or index of a table. */ eqJoin(field: Input, table: Input, options?: { [Name in "index" | "ordered" | "outer"]?: Input }): Value<any[]>;
   /** Merges the two halves of joined pairs. */ zip(): Value<any[]>;
   /** One field of an object, or of each object of a sequence. */ getField(name: Argument<string>): Value<any>;
   /** The names of the fields of an object. */ keys(): Value<any[]>;

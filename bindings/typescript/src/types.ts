@@ -141,6 +141,7 @@ interface TypedMethods<T> {
   group<K extends Field<T>>(field: K): Groups<Row<T>[K], Row<T>[]>;
   group<R extends Input>(callback: Callback<T, R>): Groups<Resolved<R>, Row<T>[]>;
   group(...keys: (Field<T> | Callback<T> | { index?: string; multi?: boolean })[]): Groups<any, Row<T>[]>;
+  eqJoin<R>(field: Field<T> | Callback<T>, table: Query<R[]>, options: { index?: string; ordered?: boolean; outer: boolean }): Value<{ left: Row<T>; right?: R }[]>;
   eqJoin<R>(field: Field<T> | Callback<T>, table: Query<R[]>, options?: { index?: string; ordered?: boolean }): Value<{ left: Row<T>; right: R }[]>;
   zip(): Value<(Row<T> extends { left: infer L; right: infer R } ? Omit<L, keyof R> & R : any)[]>;
   eq(...values: Comparable<T>[]): Value<boolean>;

@@ -451,6 +451,7 @@ pub static GLOBAL_OPTARGS: &[&str] = &[
     "noreply",
     "num_vertices",
     "ordered",
+    "outer",
     "overwrite",
     "page",
     "page_limit",

@@ -139,7 +139,7 @@ terms! {
     Join {
         InnerJoin = 48, "INNER_JOIN", "innerJoin", exactly(3), [], ALWAYS, Read, EachRow, "sequence.innerJoin(sequence, predicate) -> sequence", "All pairs that satisfy a predicate.";
         OuterJoin = 49, "OUTER_JOIN", "outerJoin", exactly(3), [], ALWAYS, Read, EachRow, "sequence.outerJoin(sequence, predicate) -> sequence", "All pairs that satisfy a predicate, and the left elements without a match.";
-        EqJoin = 50, "EQ_JOIN", "eqJoin", exactly(3), ["index", "ordered"], ALWAYS, Read, EachRow, "sequence.eqJoin(field, table) -> sequence", "Joins by equality with a key or index of a table.";
+        EqJoin = 50, "EQ_JOIN", "eqJoin", exactly(3), ["index", "ordered", "outer"], ALWAYS, Read, EachRow, "sequence.eqJoin(field, table) -> sequence", "Joins by equality with a key or index of a table.";
         Zip = 72, "ZIP", "zip", exactly(1), [], ALWAYS, Read, "sequence.zip() -> sequence", "Merges the two halves of joined pairs.";
     }
     Document {

@@ -20,6 +20,7 @@ use crate::terms::join::pair;
 pub(super) struct EqualityJoin {
     pub(super) by: Arc<Function>,
     pub(super) right: TableRead,
+    pub(super) is_outer: bool,
     pub(super) site: TermId,
 }
 
@@ -83,23 +84,34 @@ fn run(
     let Some(((machine, join), rest)) = segments.split_first_mut() else { return Ok(()) };
     let mut rows = Vec::new();
     machine.push(RowRef::Borrowed(row), index_value, &mut rows)?;
-    let Some(EqualityJoin { by, right, site }) = join else {
+    let Some(EqualityJoin { by, right, is_outer, site }) = join else {
         return rows.into_iter().try_for_each(|row| visit(row, partners));
     };
     for left in rows {
         let key = match by.datum(env, slice::from_ref(&left)) {
-            Ok(Datum::Null) => continue,
-            Err(error) if error.is_absent() => continue,
+            Err(error) if error.is_absent() => Datum::Null,
             key => key?,
         };
-        let read = TableRead { source: TableSource::Keys(vec![key]), ..right.clone() };
-        Sequence::table(read, *site).for_each(env, &mut |document| {
-            partners.push(document.get(&right.table.primary_key).unwrap_or(Datum::Null));
-            let joined = pair(left.clone(), Some(document));
+        let mut visit_pair = |document: Option<Datum>| {
+            let partner = document.as_ref().and_then(|document| document.get(&right.table.primary_key));
+            partners.push(partner.unwrap_or(Datum::Null));
+            let joined = pair(left.clone(), document);
             let visited = descend(usize::MAX, || run(env, rest, (&joined, None), partners, visit));
             partners.pop();
             visited
-        })?;
+        };
+
+        let mut has_partner = false;
+        if !key.is_null() {
+            let read = TableRead { source: TableSource::Keys(vec![key]), ..right.clone() };
+            Sequence::table(read, *site).for_each(env, &mut |document| {
+                has_partner = true;
+                visit_pair(Some(document))
+            })?;
+        }
+        if *is_outer && !has_partner {
+            visit_pair(None)?;
+        }
     }
     Ok(())
 }

@@ -160,7 +160,8 @@ impl Planner<'_> {
         };
         self.add_lookup(&right, fields.map(|fields| KeyPath { fields, is_list: false }), method.site)?;
         self.followed_arguments.push(term.expression(2)?.site);
-        let join = Some(EqualityJoin { by, right, site: method.site });
+        let is_outer = term.option_bool("outer")?.unwrap_or(false);
+        let join = Some(EqualityJoin { by, right, is_outer, site: method.site });
         self.segments.push(Segment { stages: std::mem::take(&mut self.stages), join });
         self.passages.push(Passage::Left);
         Ok(())

@@ -27,7 +27,7 @@ pub(super) enum Stage {
     /// itself.
     Apply { function: Function, lookups: Vec<Lookup>, multiplies: bool },
     /// `eqJoin`
-    Join { key: Function, place: Place },
+    Join { key: Function, place: Place, is_outer: bool },
 }
 
 /// Where documents are looked up: a table and an index of it, as positions in [`Names`].
@@ -54,9 +54,15 @@ impl Stage {
             let (Some(names), [_, key, table]) = (names, ast.args(id)) else {
                 return Err(unsupported(ast, id));
             };
+            let is_outer = match ast.optarg(id, "outer").map(|option| ast.constant(option)) {
+                None => false,
+                Some(Some(Datum::Bool(is_outer))) => *is_outer,
+                Some(_) => return Err(ReqlError::logic("In a view, `outer` must be `true` or `false`.")),
+            };
             return Ok(Self::Join {
                 key: selector(ast, *key)?,
                 place: Place::parse(ast, id, *table, names)?,
+                is_outer,
             });
         }
         let mut lookups = Lookups { ast, stage: id, names, found: Vec::new() };
@@ -93,13 +99,21 @@ impl Stage {
                     out.push((extended(multiplies.then_some(Datum::Number(position as f64))), row));
                 }
             }
-            Self::Join { key, place } => {
+            Self::Join { key, place, is_outer } => {
                 let key = match key.datum(env, slice::from_ref(&row)) {
-                    Ok(Datum::Null) => return Ok(()),
-                    Err(error) if error.is_absent() => return Ok(()),
+                    Err(error) if error.is_absent() => Datum::Null,
                     key => key.map_err(failed)?,
                 };
-                let found = place.look_up(&key, tables).map_err(ViewError::Table)?.map_err(failed)?;
+                let found = match key {
+                    Datum::Null => Vec::new(),
+                    key => place.look_up(&key, tables).map_err(ViewError::Table)?.map_err(failed)?,
+                };
+                if *is_outer && found.is_empty() {
+                    // Null cannot be a part of a key.
+                    let path = extended(place.index.map(|_| Datum::Bool(false)));
+                    out.push((path, Datum::object([("left", row.clone())])));
+                }
+
                 // A multi index can have the same value twice for a document.
                 for copies in found.chunk_by(|a, b| a.0 == b.0) {
                     for (copy, (key, right)) in copies.iter().enumerate() {

@@ -37,6 +37,7 @@ pub(crate) fn eq_join(call: &Invocation<'_>) -> Result<Value> {
     // The pairs are always in the order of the left side. As in RethinkDB, the option `ordered`
     // reverses the pairs of each row.
     let reversed = call.option_bool("ordered")?.unwrap_or(false);
+    let is_outer = call.option_bool("outer")?.unwrap_or(false);
     // Errors about the name refer to the whole term.
     if let Some(index) = call.option_datum("index")? {
         let index = value::text(&index)?;
@@ -53,7 +54,11 @@ pub(crate) fn eq_join(call: &Invocation<'_>) -> Result<Value> {
         by,
         reversed,
         right: *read,
+        is_outer,
         rows: Vec::new(),
+        keyed: Vec::new(),
+        returned: 0,
+        postponed: None,
         matches: Matches::default(),
         memory: Reservation::new(Purpose::Join),
     };
@@ -70,14 +75,22 @@ struct EqualityStream {
     /// Whether the documents for a row are in descending key order.
     reversed: bool,
     right: TableRead,
-    /// Left rows that have a key.
+    /// Whether left rows without a partner are returned, too.
+    is_outer: bool,
+    /// The current left rows.
     rows: Vec<Datum>,
+    /// For each key, the position of its row.
+    keyed: Vec<usize>,
+    /// Number of these rows that an outer join has returned at least once.
+    returned: usize,
+    /// A match that waits for the earlier rows without one.
+    postponed: Option<(usize, Datum)>,
     matches: Matches,
     /// Counts the matches of a changefeed, which keeps them for as long as its reader pauses.
     memory: Reservation,
 }
 
-/// The documents for some left rows, with the positions of these rows.
+/// The documents for some left rows, with the positions of their keys.
 enum Matches {
     /// All documents.
     Found(IntoIter<(usize, Datum)>),
@@ -92,17 +105,30 @@ impl Default for Matches {
 }
 
 impl EqualityStream {
-    /// The next document, and the position of its left row. `None` at the end. Reads at most
+    /// The position of the next left row, and its partner. `None` at the end. Reads at most
     /// `rows_max` further left rows at once.
-    fn next_match(&mut self, rows_max: usize) -> Result<Option<(usize, Datum)>> {
+    fn next_match(&mut self, rows_max: usize) -> Result<Option<(usize, Option<Datum>)>> {
         loop {
             let found = match &mut self.matches {
+                _ if self.postponed.is_some() => self.postponed.take(),
                 Matches::Found(found) => found.next(),
                 Matches::Streamed(stream) => stream.next(&self.env, &self.right, &self.by)?,
             };
-            if found.is_some() || !self.more {
-                return Ok(found);
+            let position = found.as_ref().map_or(self.rows.len(), |(key, _)| self.keyed[*key]);
+
+            if self.is_outer && self.returned < position {
+                self.postponed = found;
+                self.returned += 1;
+                return Ok(Some((self.returned - 1, None)));
             }
+            if let Some((_, document)) = found {
+                self.returned = position + 1;
+                return Ok(Some((position, Some(document))));
+            }
+            if !self.more {
+                return Ok(None);
+            }
+
             self.env.check_cancelled()?;
             self.fill(rows_max.clamp(1, LEFT_ROWS_MAX))?;
         }
@@ -111,6 +137,8 @@ impl EqualityStream {
     /// Reads more left rows and looks up their keys.
     fn fill(&mut self, rows_max: usize) -> Result<()> {
         self.rows.clear();
+        self.keyed.clear();
+        self.returned = 0;
         self.matches = Matches::default();
         self.memory = Reservation::new(Purpose::Join);
 
@@ -119,12 +147,12 @@ impl EqualityStream {
         self.more = self.left.next_batch(&budget, &mut rows)?;
         let mut keys = Vec::with_capacity(rows.len());
         let mut failed = None;
-        for row in rows {
-            match self.by.datum(&self.env, std::slice::from_ref(&row)) {
+        for (position, row) in rows.iter().enumerate() {
+            match self.by.datum(&self.env, std::slice::from_ref(row)) {
                 Ok(Datum::Null) => {}
                 Ok(key) => {
                     keys.push(key);
-                    self.rows.push(row);
+                    self.keyed.push(position);
                 }
                 Err(error) if error.is_absent() => {}
                 Err(error) => {
@@ -135,6 +163,7 @@ impl EqualityStream {
         }
         // Report errors about keys before those about later rows.
         self.matches = self.look_up(keys)?;
+        self.rows = rows;
         failed.map_or(Ok(()), Err)
     }
 
@@ -185,8 +214,8 @@ impl RowStream for EqualityStream {
                 return Ok(false);
             };
             let row = self.rows[position].clone();
-            bytes += row.packed_bytes() + document.packed_bytes();
-            out.push(pair(row, Some(document)));
+            bytes += row.packed_bytes() + document.as_ref().map_or(0, Datum::packed_bytes);
+            out.push(pair(row, document));
         }
         Ok(true)
     }
