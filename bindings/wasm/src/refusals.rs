@@ -16,7 +16,7 @@ fn no_scripts() -> ReqlError {
 
 /// Refuses a query before it has any effect, and so that `default` cannot hide the reason.
 pub(crate) fn check_terms(ast: &Ast) -> Result<(), ReqlError> {
-    if ast.has(TermType::Javascript) {
+    if ast.terms().any(|(id, term)| term == TermType::Javascript && ast.builtin_call(id).is_none()) {
         return Err(no_scripts());
     }
     if ast.has(TermType::Http) {

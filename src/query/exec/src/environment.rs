@@ -86,6 +86,8 @@ pub(crate) struct EvaluationOptions {
     pub(crate) profile: bool,
     /// Whether to return the plan instead of running the query.
     pub(crate) explain: bool,
+    /// Whether the results become entries of an index, and so must be the same in later versions.
+    pub(crate) is_for_index: bool,
     /// Options of the query that are the defaults for the options of its terms.
     pub(crate) globals: Arc<[(Text, Expression)]>,
     /// The database of terms that name none, if it is neither `test` nor the option `db`.
@@ -111,6 +113,7 @@ impl Default for EvaluationOptions {
             memory_bytes_max: None,
             profile: false,
             explain: false,
+            is_for_index: false,
             globals: Arc::default(),
             database: None,
             narrowing: Narrowing::default(),

@@ -129,6 +129,12 @@ impl StoredFunctions {
         Arc::new(Environment::detached(Arc::clone(&self.clock)).with_plugins(&self.plugins))
     }
 
+    fn index_environment(&self) -> Arc<Environment> {
+        let mut env = Environment::detached(Arc::clone(&self.clock)).with_plugins(&self.plugins);
+        Arc::make_mut(&mut env.options).is_for_index = true;
+        Arc::new(env)
+    }
+
     /// Decodes the function of an index. If a plugin is missing, this fails, and the index becomes outdated. A unique index
     /// refuses writes instead, because it could not be built again after duplicates.
     fn decode(&self, stored: &[u8]) -> std::result::Result<Ast, RowError> {
@@ -146,7 +152,7 @@ impl Evaluator for StoredFunctions {
         if let Some(field) = RuleField::of_index_function(stored) {
             return Ok(Arc::new(HiddenIndexFunction(field)));
         }
-        Ok(Arc::new(LoadedIndexFunction::new(self.environment(), lowered(self.decode(stored)?)?)))
+        Ok(Arc::new(LoadedIndexFunction::new(self.index_environment(), lowered(self.decode(stored)?)?)))
     }
 
     fn has_index_kind(&self, kind: &IndexKind) -> bool {
@@ -170,7 +176,8 @@ impl Evaluator for StoredFunctions {
             IndexKind::Named(name) => {
                 let open =
                     self.plugins.registry.index_methods.get(name).ok_or_else(|| no_index_kind(kind))?;
-                let (function, options) = named_index::load(name, self.decode(stored)?, &self.environment())?;
+                let (function, options) =
+                    named_index::load(name, self.decode(stored)?, &self.index_environment())?;
                 Ok(IndexDefinition { function, method: open(&options, &self.plugins)? })
             }
         }

@@ -261,7 +261,9 @@ impl Ast {
             {
                 Determinism::ALWAYS
             }
-            Node::Term { term: TermType::Javascript, .. } if self.plugin_call(id).is_some() => {
+            Node::Term { term: TermType::Javascript, .. }
+                if self.plugin_call(id).is_some() || self.builtin_call(id).is_some() =>
+            {
                 Determinism::ALWAYS
             }
             Node::Term { term, .. } => term.info().determinism,

@@ -12,6 +12,7 @@
 //! [`NESTING_DEPTH_MAX`]: photondb_base::limits::NESTING_DEPTH_MAX
 
 mod ast;
+mod builtin_call;
 mod check;
 mod decode;
 mod direct;
@@ -38,6 +39,7 @@ mod tree_size;
 mod usual;
 
 pub use ast::{Args, Ast, Node, Optargs, TermId};
+pub use builtin_call::builtin_name;
 pub use check::{VARIABLE_NOT_FOUND, binds_row, check, row_mistake};
 pub use decode::{
     BACKUP_QUERY_TYPE, COMPACT_QUERY_TYPE, EXACT_TIMES, EXPLAIN_QUERY_TYPE, GlobalOptions, Query,

@@ -91,7 +91,7 @@ pub(crate) fn check_explain(query: &QueryContext) -> Result<()> {
 fn check_terms(env: &Environment) -> Result<()> {
     let ast = &env.ast;
     for (site, term) in ast.terms() {
-        if !is_open_term(term) {
+        if !is_open_term(term) && ast.builtin_call(site).is_none() {
             let closed = || refused(&format!("`{}`", term.info().method)).at(site);
             check_public(env, ast.plugin_call(site).ok_or_else(closed)?).map_err(|error| error.at(site))?;
         }

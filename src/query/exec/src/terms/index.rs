@@ -17,6 +17,7 @@ use crate::named_index;
 use crate::stored_function;
 use crate::tables::{Read, TableStore};
 use crate::terms::table::table_argument;
+use crate::terms::{builtin, time_zone};
 use crate::value::{Kind, TableRef, Value, text};
 
 /// Interval at which `indexWait` checks the status.
@@ -106,6 +107,8 @@ pub(crate) fn index_create(call: &Invocation<'_>) -> Result<Value> {
         }
     };
     call.env.plugins()?.pin(&mut index.function)?;
+    builtin::check_stored(call.env.query()?, &index.function)?;
+    time_zone::check_index_function(&index.function)?;
     let query = Text::from(print_index_create(&name, &index));
     let function = stored_function::blob(&index)?;
     tables.check_index(&index.kind, &function).map_err(|error| EvalError::logic(error.message))?;
@@ -302,6 +305,7 @@ pub(crate) fn set_write_hook(call: &Invocation<'_>) -> Result<Value> {
     let table = config_to_change(call, &read.table)?;
     if let Some(function) = &mut function {
         call.env.plugins()?.pin(function)?;
+        builtin::check_stored(call.env.query()?, function)?;
     }
     let hook = match function {
         None => None,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use photondb_datum::Datum;
 use photondb_plan::Operation;
-use photondb_reql::{ReqlError, TermType, is_plugin_reference};
+use photondb_reql::{ReqlError, TermType, builtin_name, is_plugin_reference};
 
 use crate::encoding::Encoder;
 use crate::environment::Environment;
@@ -14,6 +14,7 @@ use crate::evaluate::Invocation;
 use crate::function::{Function, NativeFunction};
 use crate::plugin;
 use crate::request::{Script, ScriptFunction, ScriptLimits};
+use crate::terms::builtin;
 use crate::value::{Kind, Value};
 
 /// Default of the option `timeout` in seconds, as in RethinkDB.
@@ -30,6 +31,12 @@ pub(crate) fn javascript(call: &Invocation<'_>) -> Result<Value> {
         }
         return Ok(Value::new(Kind::Function(plugin::function(call.env, source, call.site)?), call.site));
     }
+    if let Operation::Constant(Datum::String(source)) = &call.expression(0)?.operation
+        && let Some(name) = builtin_name(source)
+    {
+        return Ok(Value::new(Kind::Function(builtin::function(name, call.site)?), call.site));
+    }
+
     let seconds = match call.option("timeout")? {
         Some(value) => value.into_number()?,
         None => TIMEOUT_DEFAULT_SECONDS,

@@ -17,7 +17,7 @@ use crate::evaluate::Invocation;
 use crate::terms::array::Bounds;
 use crate::value::{Value, text, wrong_type};
 
-pub(crate) use matcher::is_match;
+pub(crate) use matcher::{Found, Search, is_match};
 pub(crate) use prepared::Alternatives;
 
 /// `match`: the first match of a regular expression with its groups, or null. Positions are in

@@ -6,6 +6,7 @@ use photondb_datum::{Datum, DatumError, Object, PseudoType};
 use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
 use crate::terms::array::is_open;
+use crate::terms::time_zone::Zone;
 use crate::value::{Value, text, wrong_type};
 
 impl From<TimeError> for EvalError {
@@ -40,9 +41,14 @@ pub(crate) fn iso8601(call: &Invocation<'_>) -> Result<Value> {
     let site = value.site;
     let zone = call.option_text("default_timezone")?;
     let text = value.into_text()?;
-    let time = pseudo::parse_iso8601(&text, zone.as_ref().map(|zone| zone.as_str()))
-        .map_err(|error| EvalError::from(error).at(site))?;
-    call.answer(time)
+
+    let parsed = pseudo::parse_iso8601(&text, zone.as_ref().map(|zone| zone.as_str()));
+    if let Err(TimeError::DefaultTimeZone(name)) = &parsed
+        && let Some(zone) = Zone::named(call.env, name)?
+    {
+        return call.answer(zone.reinterpret(&pseudo::parse_iso8601(&text, Some(pseudo::TIME_ZONE_UTC))?)?);
+    }
+    call.answer(parsed.map_err(|error| EvalError::from(error).at(site))?)
 }
 
 pub(crate) fn to_iso8601(call: &Invocation<'_>) -> Result<Value> {
@@ -75,6 +81,10 @@ pub(crate) fn time(call: &Invocation<'_>) -> Result<Value> {
         _ => (0, 0, 0.0),
     };
     let zone = call.value(count - 1)?.into_text()?;
+    if let Some(zone) = Zone::named(call.env, &zone)? {
+        let utc = pseudo::civil_time(date, hours, minutes, seconds, pseudo::TIME_ZONE_UTC)?;
+        return call.answer(zone.reinterpret(&utc)?);
+    }
     call.answer(pseudo::civil_time(date, hours, minutes, seconds, &zone)?)
 }
 
@@ -85,7 +95,14 @@ fn part(number: i64) -> u32 {
 
 pub(crate) fn in_timezone(call: &Invocation<'_>) -> Result<Value> {
     let (time, zone) = (call.value(0)?, call.datum(1)?);
-    call.answer(pseudo::in_time_zone(&time_of(time)?, &text(&zone)?)?)
+    let time = time_of(time)?;
+    let zone = text(&zone)?;
+
+    let offset = match Zone::named(call.env, &zone)? {
+        Some(named) => named.offset_at(pseudo::epoch_time(&time))?.into(),
+        None => zone,
+    };
+    call.answer(pseudo::in_time_zone(&time, &offset)?)
 }
 
 pub(crate) fn timezone(call: &Invocation<'_>) -> Result<Value> {

@@ -7,8 +7,10 @@ use photondb_catalog::Table;
 use photondb_datum::{Datum, Text};
 use photondb_reql::{Ast, Node, Optargs, ReqlError, TermId, TermType as T, Variable, binds_row};
 
+use super::comparisons::Need;
 use super::shape::Shape;
 use super::{Adapted, Conversion, Named, Probe, Result, Tables};
+use crate::terms::builtin;
 
 /// The variables of added functions count down from here. They are negative, so `r.row` does not refer to them.
 const FIRST_VARIABLE: i64 = -1_000_000;
@@ -205,7 +207,14 @@ impl<'a> Rewriter<'a> {
         let Some((function, arguments)) = self.source.args(id).split_first() else {
             return self.value(id, T::Funcall);
         };
-        let arguments = self.visit_all(arguments)?;
+        let mut arguments = self.visit_all(arguments)?;
+        let builtin = self.source.builtin_call(*function);
+        if builtin.is_some_and(builtin::takes_numbers) {
+            for argument in &mut arguments {
+                argument.id = self.needed(argument.clone(), Need::Number, &Shape::Plain);
+            }
+        }
+
         let mut shapes: Vec<_> = arguments.iter().map(|argument| argument.shape.clone()).collect();
         let mut key = None;
         if let Some(Shape::Grouped(group)) = shapes.first().cloned() {
@@ -213,8 +222,9 @@ impl<'a> Rewriter<'a> {
             shapes[0] = group.1.clone();
         }
         let result = self.function(*function, &shapes)?;
-        let is_opaque =
-            self.source.term_type(*function) == T::Javascript && !shapes.iter().all(Shape::is_plain);
+        let is_opaque = self.source.term_type(*function) == T::Javascript
+            && builtin.is_none()
+            && !shapes.iter().all(Shape::is_plain);
         let shape = if is_opaque { Shape::Unknown } else { result.shape };
         let ids = [result.id].into_iter().chain(arguments.iter().map(|argument| argument.id));
         let shape = key.map_or(shape.clone(), |key| Shape::grouped(key, shape));

@@ -46,9 +46,9 @@ const COMPILATION_BYTES: usize = 128;
 const UNCOUNTED_BYTES_MAX: usize = 2 << 20;
 
 /// A match and its groups. Groups that did not take part in the match are `None`.
-pub(super) struct Found {
-    pub(super) whole: Range<usize>,
-    pub(super) groups: SmallVec<[Option<Range<usize>>; 4]>,
+pub(crate) struct Found {
+    pub(crate) whole: Range<usize>,
+    pub(crate) groups: SmallVec<[Option<Range<usize>>; 4]>,
 }
 
 /// Returns the first match of a pattern.
@@ -56,17 +56,32 @@ pub(super) fn find(env: &Environment, pattern: &str, subject: &str) -> Result<Op
     if let Some(Ok(found)) = Literal::parse(pattern).map(|literal| literal.find(subject)) {
         return Ok(found.map(|whole| Found { whole, groups: SmallVec::new() }));
     }
-    let check_room = |bytes| if bytes > UNCOUNTED_BYTES_MAX { env.memory.check_room(bytes) } else { Ok(()) };
-    check_room(pattern.len() * COMPILATION_BYTES)?;
-    let matcher = matcher_of_any_size(pattern)?;
-    check_room(matcher.group_bytes)?;
-    let mut slots: SmallVec<[Option<_>; 12]> = smallvec![None; matcher.first.slot_count()];
-    if !matcher.search(subject, &mut slots, || env.check_cancelled())? {
-        return Ok(None);
+    Search::new(env, pattern)?.find(env, subject, 0)
+}
+
+/// A compiled pattern that fits into the memory of its query.
+pub(crate) struct Search(Arc<Matcher>);
+
+impl Search {
+    pub(crate) fn new(env: &Environment, pattern: &str) -> Result<Self> {
+        let check_room =
+            |bytes| if bytes > UNCOUNTED_BYTES_MAX { env.memory.check_room(bytes) } else { Ok(()) };
+        check_room(pattern.len() * COMPILATION_BYTES)?;
+        let matcher = matcher_of_any_size(pattern)?;
+        check_room(matcher.group_bytes)?;
+        Ok(Self(matcher))
     }
-    let mut ranges = slots.chunks_exact(2).map(|ends| Some(ends[0]?.get()..ends[1]?.get()));
-    let whole = ranges.next().flatten();
-    Ok(whole.map(|whole| Found { whole, groups: ranges.collect() }))
+
+    /// The first match from a byte position on. Anchors still see the whole subject.
+    pub(crate) fn find(&self, env: &Environment, subject: &str, from: usize) -> Result<Option<Found>> {
+        let mut slots: SmallVec<[Option<_>; 12]> = smallvec![None; self.0.first.slot_count()];
+        if !self.0.search(subject, from, &mut slots, || env.check_cancelled())? {
+            return Ok(None);
+        }
+        let mut ranges = slots.chunks_exact(2).map(|ends| Some(ends[0]?.get()..ends[1]?.get()));
+        let whole = ranges.next().flatten();
+        Ok(whole.map(|whole| Found { whole, groups: ranges.collect() }))
+    }
 }
 
 /// Whether a pattern has a match. After an error, the caller must use the evaluator,
@@ -123,7 +138,7 @@ impl Matcher {
 
     /// See [`is_match`].
     pub(super) fn is_match(&self, subject: &str) -> Result<bool> {
-        self.search(subject, &mut [], || {
+        self.search(subject, 0, &mut [], || {
             if Cancel::is_current_cancelled() { Err(needs_evaluator()) } else { Ok(()) }
         })
     }
@@ -132,6 +147,7 @@ impl Matcher {
     fn search(
         &self,
         subject: &str,
+        from: usize,
         slots: &mut Slots,
         check_cancelled: impl Fn() -> Result<()>,
     ) -> Result<bool> {
@@ -139,8 +155,9 @@ impl Matcher {
             inline_budget::before_steps(steps)?;
             check_cancelled()
         };
-        self.limited
-            .run(&subject.into(), slots, check, |input, slots| self.search_at_once(subject, input, slots))
+        self.limited.run(&Input::new(subject).range(from..), slots, check, |input, slots| {
+            self.search_at_once(subject, input, slots)
+        })
     }
 
     fn search_at_once(&self, subject: &str, input: &Input<'_>, slots: &mut Slots) -> bool {
