@@ -22,6 +22,7 @@
 
 mod archive;
 mod backup;
+mod builtins;
 mod datum;
 mod declarations;
 mod envelope;
@@ -99,6 +100,7 @@ pub const TARGETS: [Target; 32] = [
     Target { name: "sql_value", check: sql_value::check, input_bytes_max: 256 },
     Target { name: "storage_definition", check: storage_definition::check, input_bytes_max: 512 },
     Target { name: "sync", check: sync::check, input_bytes_max: 1024 },
+    Target { name: "builtins", check: builtins::check, input_bytes_max: 256 },
     Target { name: "text_search", check: text_search::check, input_bytes_max: 1024 },
     Target { name: "token", check: token::check, input_bytes_max: 2048 },
     Target { name: "tree", check: tree::check, input_bytes_max: 2048 },

@@ -39,6 +39,7 @@ mod partitions;
 mod plugins;
 mod process;
 mod proxy;
+mod query_timeout;
 mod queued_mails;
 mod readme;
 mod regions;

@@ -1,5 +1,6 @@
 //! Partitioned tables with the other features, and when their groups are missing. `failures` and `transactions` have the trials under load.
 
+mod claims;
 mod isolation;
 
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -43,6 +43,8 @@ const GROUPS: &[&str] = &[
 /// Queries with rows.
 const ROWS: &[&str] = &[
     "ORDERS.eqJoin('customer', CUSTOMERS)",
+    "ORDERS.eqJoin('customer', CUSTOMERS, {outer: true})",
+    "CUSTOMERS.eqJoin('id', ORDERS, {index: 'customer', outer: true})",
     "ORDERS.filter({paid: true}).without('tags').eqJoin(o => o('customer'), CUSTOMERS).zip()",
     "CUSTOMERS.eqJoin('city', CUSTOMERS, {index: 'city'})",
     "CUSTOMERS.eqJoin('likes', ORDERS, {index: 'tags'}).pluck({left: 'id', right: 'total'})",

@@ -45,6 +45,8 @@ const QUERIES: [(Shape, &str); 24] = [
     (Shape::Rows, ".eqJoin('customer', r.table('customers'), {index: 'id'}).zip()"),
     (Shape::Rows, ".eqJoin(o => o('id').mod(4), r.table('customers'), {index: 'zones'})"),
     (Shape::Rows, ".eqJoin('customer', r.table('orders'))"),
+    (Shape::Rows, ".eqJoin('customer', r.table('customers'), {outer: true})"),
+    (Shape::Rows, ".eqJoin(o => o('id').mod(4), r.table('customers'), {index: 'zones', outer: true})"),
     (Shape::Rows, ".merge(o => ({buyer: r.table('customers').get(o('customer')).default('unknown')}))"),
     (
         Shape::Rows,

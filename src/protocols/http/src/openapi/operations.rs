@@ -52,7 +52,7 @@ pub(super) const QUERY_PARAMETERS: [QueryParameter; 42] = [
     ("durability", || json!({"enum":["hard","soft"]}), "Whether to wait until the write is on disk."),
     (
         "conflict",
-        || json!({"enum":["error","replace","update"]}),
+        || json!({"enum":["error","replace","update","ignore"]}),
         "What to do with documents whose key already exists.",
     ),
     ("name", || json!({"type":"string"}), "The name of the file, whose extension may show its format."),

@@ -2,7 +2,9 @@
 
 mod accumulators;
 mod awkward_vectors;
+mod builtins;
 mod classes;
+mod conditional_writes;
 mod control;
 mod endless;
 mod feeds;
@@ -17,6 +19,7 @@ mod interleave;
 mod many_groups;
 mod multi_index;
 mod narrowing;
+mod outer_join;
 mod plans;
 mod predicates;
 mod prepared;
@@ -30,6 +33,7 @@ mod short_ways;
 mod sorting;
 mod support;
 mod text_index;
+mod time_limit;
 mod transactions;
 mod value_ranges;
 mod vector_index;

@@ -17,7 +17,8 @@ pub(super) fn sqrt(_: &Environment, arguments: &[Datum]) -> Result<Datum> {
 pub(super) fn root(_: &Environment, arguments: &[Datum]) -> Result<Datum> {
     let radicand = number(&arguments[0])?;
     let root = match integer(&arguments[1])? {
-        ..1 => return Err(EvalError::logic("The degree of a root must be at least 1.")),
+        ..=0 => return Err(EvalError::logic("The degree of a root must be at least 1.")),
+        1 => radicand,
         2 => radicand.sqrt(),
         3 => libm::cbrt(radicand),
         degree if radicand < 0.0 && degree % 2 == 0 => f64::NAN,

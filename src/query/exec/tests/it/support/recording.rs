@@ -21,20 +21,28 @@ pub enum Recorded {
     Write(TableId),
 }
 
+type Interception = Box<dyn FnOnce(WriteOp) -> WriteOp + Send>;
+
 /// Passes all operations on.
 pub struct RecordingShards {
     shards: Arc<dyn Shards>,
     recorded: Mutex<Vec<Recorded>>,
+    interception: Mutex<Option<Interception>>,
 }
 
 impl RecordingShards {
     pub fn new(shards: Arc<dyn Shards>) -> Self {
-        Self { shards, recorded: Mutex::default() }
+        Self { shards, recorded: Mutex::default(), interception: Mutex::default() }
     }
 
     /// Returns what was recorded since the last call.
     pub fn take(&self) -> Vec<Recorded> {
         std::mem::take(&mut self.recorded.lock())
+    }
+
+    /// Passes the next write through a function, before it locks anything.
+    pub fn intercept_write(&self, intercept: impl FnOnce(WriteOp) -> WriteOp + Send + 'static) {
+        *self.interception.lock() = Some(Box::new(intercept));
     }
 
     fn record(&self, recorded: Recorded) {
@@ -79,7 +87,11 @@ impl Shards for RecordingShards {
 
     fn write(&self, op: WriteOp) -> Result<WriteSummary, TableError> {
         self.record(Recorded::Write(op.table));
-        self.shards.write(op)
+        let interception = self.interception.lock().take();
+        self.shards.write(match interception {
+            Some(intercept) => intercept(op),
+            None => op,
+        })
     }
 
     fn subscribe(&self, table: TableId, subscriber: Arc<dyn Subscriber>) -> Result<Subscription, TableError> {
