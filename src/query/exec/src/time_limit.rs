@@ -10,7 +10,7 @@ use photondb_reql::{Ast, ReqlError, StartQuery, TermType as T};
 
 /// The run option with the time limit of a query, in seconds. 0 means no limit.
 pub const QUERY_TIMEOUT: &str = "query_timeout";
-/// The client address of the server's own sessions.
+/// The client address of the server's own sessions. No client has it.
 pub const INTERNAL_CLIENT: SocketAddr = SocketAddr::V4(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0));
 
 /// The time limit of queries that set none. There is no limit at first.

@@ -18,7 +18,7 @@ enum Shape {
 }
 
 /// Terms that follow `r.table('orders')`.
-const QUERIES: [(Shape, &str); 24] = [
+const QUERIES: [(Shape, &str); 26] = [
     (Shape::Value, ".count()"),
     (Shape::Value, ".filter({paid: true}).sum('total')"),
     (Shape::Value, ".max('total')('id').default(null)"),

@@ -36,7 +36,7 @@ use crate::stack::with_room;
 pub(super) struct WriteParameters {
     /// `hard` or `soft`; by default the setting of the table.
     durability: Option<String>,
-    /// What to do if a document with the same key exists: `error`, `replace` or `update`.
+    /// What to do if a document with the same key exists: `error`, `replace`, `update` or `ignore`.
     conflict: Option<String>,
     json_key: Option<bool>,
 }

@@ -7,7 +7,6 @@ use photondb_datum::Datum;
 
 use super::pending::Pending;
 use super::{Task, TaskKind, Writer};
-use crate::local::keys;
 use crate::local::table::TableState;
 use crate::{Conflict, DatumRange, RowError, Source, TableError, WriteCondition};
 
@@ -66,9 +65,7 @@ fn is_selected(condition: &dyn WriteCondition, state: &TableState, row: &Datum) 
         let Source::Index { index, ranges } = source else { continue };
         let values = state.index(*index).and_then(|index| index.values(row));
         let values = values.map_err(|error| RowError::new(error.to_string()))?;
-
-        // A value that cannot be a key, such as null, has no entry.
-        if !values.iter().any(|value| is_within(ranges, value) && keys::secondary(value).is_ok()) {
+        if !values.iter().any(|value| is_within(ranges, value)) {
             return Ok(false);
         }
     }
