@@ -338,7 +338,7 @@ mod tests {
                 let [mut slots, mut expected] = [(); 2].map(|()| vec![None; matcher.first.slot_count()]);
                 let expected = second.search_slots(&subject.into(), &mut expected).map(|_| expected);
                 assert_eq!(matcher.is_match(subject).unwrap(), expected.is_some(), "{pattern} in {subject}");
-                let is_found = matcher.search(subject, &mut slots, || Ok(())).unwrap();
+                let is_found = matcher.search(subject, 0, &mut slots, || Ok(())).unwrap();
                 assert_eq!(is_found.then_some(slots), expected, "{pattern} in {subject}");
             }
         }
