@@ -280,3 +280,23 @@ fn passwords_are_read_from_a_file_or_the_input() {
         assert_eq!(ran(command, "secret\n").code, Some(if says_port { 0 } else { 3 }), "{flags:?}");
     }
 }
+
+#[test]
+fn databases_tables_and_indexes_are_renamed() {
+    let fixture = Fixture::start();
+    for command in ["db create shop", "table create shop.a", "index create shop.a x", "index create shop.a y"]
+    {
+        fixture.did(command);
+    }
+    assert_eq!(fixture.did("db rename shop store"), "Renamed database shop to store\n");
+    assert_eq!(fixture.did("table rename store.a b"), "Renamed table store.a to store.b\n");
+    assert_eq!(fixture.did("table rename --db store b test.c"), "Renamed table store.b to test.c\n");
+
+    for refused in
+        ["db rename store test", "table rename c none.c", "table rename none d", "index rename c x y"]
+    {
+        assert_eq!(fixture.command(&refused.split(' ').collect::<Vec<_>>()).code, Some(1), "{refused}");
+    }
+    fixture.did("index rename c x y --overwrite");
+    assert_eq!(fixture.did("index list c -o ndjson"), "\"y\"\n");
+}

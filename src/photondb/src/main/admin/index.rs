@@ -29,6 +29,7 @@ Examples:
   photondb index create shop.people mail --unique
   photondb index create shop.books words --text title,summary --language english
   photondb index create shop.books meaning --vector embedding --dimensions 384
+  photondb index rename shop.people name full_name
   photondb index list --db shop people
   photondb index wait shop.people";
 
@@ -60,6 +61,19 @@ enum IndexVerb {
     /// Create an index and wait until it is built
     #[command(after_help = EXAMPLES)]
     Create(CreateArguments),
+    /// Give an index another name
+    Rename {
+        /// The table; its database is that of --db, or else `test`
+        #[arg(value_name = "[DB.]TABLE")]
+        table: TableArgument,
+        /// The index
+        index: String,
+        /// Its new name
+        new_name: String,
+        /// Replace the index that has the new name
+        #[arg(long)]
+        overwrite: bool,
+    },
     /// Drop an index
     Drop {
         /// The table; its database is that of --db, or else `test`
@@ -124,6 +138,7 @@ impl IndexVerb {
     fn table(&self) -> &TableArgument {
         match self {
             Self::Create(CreateArguments { table, .. })
+            | Self::Rename { table, .. }
             | Self::Drop { table, .. }
             | Self::List { table }
             | Self::Status { table, .. }
@@ -140,6 +155,20 @@ pub fn run(arguments: &IndexArguments) -> ExitCode {
         let output = arguments.output;
         match &arguments.verb {
             IndexVerb::Create(create) => create_index(&mut session, table, create, output),
+            IndexVerb::Rename { index, new_name, overwrite, .. } => {
+                let names = [table.term(), index.as_str().into(), new_name.as_str().into()];
+                session.run(&Term::call(
+                    TermType::IndexRename,
+                    &names,
+                    &[("overwrite", (*overwrite).into())],
+                ))?;
+                let fields = [
+                    ("renamed", index.as_str().into()),
+                    ("to", new_name.as_str().into()),
+                    ("table", table.to_string().into()),
+                ];
+                output.report(&format!("Renamed index {index} of {table} to {new_name}"), &fields)
+            }
             IndexVerb::Drop { index, confirmation, .. } => {
                 confirmation.ask(&format!("drop index {index} of {table}"))?;
                 session.run(&table.term().index_drop(index.as_str()))?;

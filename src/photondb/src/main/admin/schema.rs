@@ -1,4 +1,4 @@
-//! `photondb db` and `photondb table`: list, create and drop databases and tables.
+//! `photondb db` and `photondb table`: list, create, rename and drop databases and tables.
 
 use std::process::ExitCode;
 
@@ -23,7 +23,8 @@ pub const DATABASE_EXAMPLES: &str = "\
 Examples:
   photondb db list
   photondb db create shop
-  photondb db drop shop --yes
+  photondb db rename shop store
+  photondb db drop store --yes
       Drop a database with all tables, without a confirmation.";
 
 pub const TABLE_EXAMPLES: &str = "\
@@ -32,6 +33,8 @@ Examples:
   photondb table create --db shop orders
   photondb table list --db shop -o ndjson
   photondb table info shop.people
+  photondb table rename shop.orders archive.orders
+      Move a table to another database. A new name without `DB.` keeps it where it is.
   photondb table orphans
       List the documents of all tables whose foreign keys refer to missing documents.
   photondb table partition shop.orders --shards 6
@@ -61,6 +64,13 @@ enum DatabaseVerb {
     Create {
         /// Its name
         name: String,
+    },
+    /// Give a database another name
+    Rename {
+        /// Its name
+        name: String,
+        /// Its new name
+        new_name: String,
     },
     /// Permanently delete a database with all its tables
     Drop {
@@ -99,6 +109,15 @@ enum TableVerb {
         /// The field that identifies a document
         #[arg(long, value_name = "FIELD", default_value = "id")]
         primary_key: String,
+    },
+    /// Give a table another name, or move it to another database
+    Rename {
+        /// Its name; its database is that of --db, or else `test`
+        #[arg(value_name = "[DB.]TABLE")]
+        table: TableArgument,
+        /// Its new name; without `DB.`, it stays in its database
+        #[arg(value_name = "[DB.]NEW_NAME")]
+        new_name: TableArgument,
     },
     /// Permanently delete a table with all its documents
     Drop {
@@ -162,6 +181,12 @@ fn work_on_databases(
             session.run(&Term::call(TermType::DbCreate, &[name.as_str().into()], &[]))?;
             output.report(&format!("Created database {name}"), &[("created", name.as_str().into())])
         }
+        DatabaseVerb::Rename { name, new_name } => {
+            let config = Term::call(TermType::Config, &[Term::db(name)], &[]);
+            session.write(&config.update(Term::object(&[("name", new_name.as_str().into())])))?;
+            let fields = [("renamed", name.as_str().into()), ("to", new_name.as_str().into())];
+            output.report(&format!("Renamed database {name} to {new_name}"), &fields)
+        }
         DatabaseVerb::Drop { name, confirmation } => {
             let tables = session.names(&Term::db(name).table_list())?.len();
             confirmation.ask(&format!("drop database {name} with {}", counted(tables as u64, "table")))?;
@@ -197,6 +222,13 @@ fn work_on_tables(session: &mut Session, arguments: &TableArguments) -> Result<(
             session.run(&create.option("primary_key", primary_key.as_str()))?;
             output.report(&format!("Created table {table}"), &[("created", table.to_string().into())])
         }
+        TableVerb::Rename { table, new_name } => {
+            let table = db.table(table)?;
+            let new_name = new_name.or_in(&table.database);
+            rename_table(session, &table, &new_name)?;
+            let fields = [("renamed", table.to_string().into()), ("to", new_name.to_string().into())];
+            output.report(&format!("Renamed table {table} to {new_name}"), &fields)
+        }
         TableVerb::Drop { table, confirmation } => {
             let table = db.table(table)?;
             let info = session.run(&table.term().info());
@@ -231,6 +263,12 @@ fn work_on_tables(session: &mut Session, arguments: &TableArguments) -> Result<(
         }
         TableVerb::Info { table } => print_info(session, &db.table(table)?, *output),
     }
+}
+
+/// Changes the name and the database of a table.
+pub fn rename_table(session: &mut Session, old: &TableName, new: &TableName) -> Result<(), CommandError> {
+    let names = Term::object(&[("db", new.database.as_str().into()), ("name", new.table.as_str().into())]);
+    session.write(&Term::call(TermType::Config, &[old.term()], &[]).update(names)).map(drop)
 }
 
 /// The tables of the chosen database, or else of all.

@@ -30,6 +30,16 @@ pub struct DatabaseOption {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TableArgument(TableChoice);
 
+impl TableArgument {
+    /// The full name, with this database unless another one was written.
+    pub fn or_in(&self, database: &str) -> TableName {
+        match &self.0.table {
+            Some(table) => TableName::new(&self.0.database, table),
+            None => TableName::new(database, &self.0.database),
+        }
+    }
+}
+
 impl DatabaseOption {
     /// Whether the option is set.
     pub fn is_given(&self) -> bool {
@@ -38,11 +48,7 @@ impl DatabaseOption {
 
     /// The full name of a table. Its database is `test` by default.
     pub fn table(&self, TableArgument(written): &TableArgument) -> Result<TableName, CommandError> {
-        let TableChoice { database, table, .. } = self.choice(written)?;
-        Ok(match table {
-            Some(table) => TableName { database, table },
-            None => TableName { database: DATABASE_DEFAULT.to_owned(), table: database },
-        })
+        Ok(TableArgument(self.choice(written)?).or_in(DATABASE_DEFAULT))
     }
 
     /// The database of a command that also takes one as an argument; `test` by default.
