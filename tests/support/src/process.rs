@@ -28,6 +28,11 @@ impl Process {
         Ok(process)
     }
 
+    /// Sends a signal (a name such as `TERM`).
+    pub fn signal(&self, signal: &str) -> io::Result<()> {
+        Command::new("kill").arg(format!("-{signal}")).arg(self.child.id().to_string()).status().map(drop)
+    }
+
     /// How it has ended. `None` while it runs.
     pub fn status(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().ok().flatten()

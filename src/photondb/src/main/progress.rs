@@ -65,6 +65,11 @@ impl Progress {
         self.bar.suspend(|| eprintln!("{}", printable(text)));
     }
 
+    /// Hides the bar while `print` runs.
+    pub fn suspend<T>(&self, print: impl FnOnce() -> T) -> T {
+        self.bar.suspend(print)
+    }
+
     /// Runs `work` while showing the value of a counter that it increases.
     pub fn follow<T>(&self, count: &AtomicU64, work: impl FnOnce() -> T) -> T {
         let (done, before) = (AtomicBool::new(false), self.bar.position());

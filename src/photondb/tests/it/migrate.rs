@@ -58,9 +58,9 @@ fn migrations_copy_everything_and_can_be_resumed() {
     assert_eq!(refused.code, Some(1));
     assert!(refused.errors.contains("already exist: shop.empty, shop.people"), "{}", refused.errors);
     query(&target, "r.table('people').between(15000, r.maxval).delete({ignoreWriteHook: true})");
-    // The second run reads only a few documents again.
+    // The second run writes only what is missing.
     let printed = target.did(&format!("{migrate} --resume -i shop.people --clients 2 -o json"));
-    assert!(printed.starts_with("{\"documents\":7001,"), "{printed}");
+    assert!(printed.starts_with("{\"documents\":5000,"), "{printed}");
     assert!(fingerprint(&target) == before);
     query(&target, "r.table('people').get(3).update({more: 1}, {ignoreWriteHook: true})");
     target.did(&format!("{migrate} --force -q"));

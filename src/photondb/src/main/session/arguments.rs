@@ -156,6 +156,11 @@ pub enum SessionPool {
 }
 
 impl SessionPool {
+    /// The pool for a second server, which other flags describe.
+    pub fn remote(options: Options) -> Self {
+        Self::Remote(Box::new(Login { lacks_password: options.password.is_empty(), options }))
+    }
+
     /// Opens another session.
     pub fn open(&self) -> Result<Session, CommandError> {
         match self {

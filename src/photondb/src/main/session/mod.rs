@@ -83,10 +83,16 @@ impl Session {
     /// Waits for the next batch of a query that [`Rows::pause`] has returned.
     pub fn resume_while(
         &mut self,
-        mut paused: Ticket,
+        paused: Ticket,
         should_continue: &dyn Fn() -> bool,
     ) -> Result<Option<Rows<'_>>, CommandError> {
-        match (&mut *self, &mut paused) {
+        let ticket = self.request_batch(paused)?;
+        self.receive_while(ticket, should_continue)
+    }
+
+    /// Asks for the next batch of a query that [`Rows::pause`] has returned, without waiting for a server.
+    pub fn request_batch(&mut self, mut paused: Ticket) -> Result<Ticket, CommandError> {
+        match (self, &mut paused) {
             (Self::Remote(connection), Ticket::Remote(token)) => connection.continue_query(*token)?,
             (_, Ticket::Embedded(rows)) => {
                 if let Ok(rows) = rows.as_mut() {
@@ -95,7 +101,7 @@ impl Session {
             }
             (Self::Embedded(_), Ticket::Remote(_)) => {}
         }
-        self.receive_while(paused, should_continue)
+        Ok(paused)
     }
 
     /// Ends a query that [`Rows::pause`] has returned.
@@ -108,8 +114,13 @@ impl Session {
 
     /// Removes the timeout that [`receive_while`](Self::receive_while) has set.
     pub fn wait_without_end(&mut self) -> Result<(), CommandError> {
+        self.set_timeout(None)
+    }
+
+    /// Limits how long a server may be silent while an answer is awaited.
+    pub fn set_timeout(&mut self, timeout: Option<Duration>) -> Result<(), CommandError> {
         match self {
-            Self::Remote(connection) => Ok(connection.set_read_timeout(None)?),
+            Self::Remote(connection) => Ok(connection.set_read_timeout(timeout)?),
             Self::Embedded(_) => Ok(()),
         }
     }

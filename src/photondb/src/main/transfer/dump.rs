@@ -271,7 +271,10 @@ pub fn chosen_tables(
 }
 
 /// All tables, and [`NO_TABLE`] for each empty database that a user has created. Adds their schemas to the chosen databases.
-fn list_tables(session: &mut Session, choices: &mut [TableChoice]) -> Result<Vec<TableName>, CommandError> {
+pub fn list_tables(
+    session: &mut Session,
+    choices: &mut [TableChoice],
+) -> Result<Vec<TableName>, CommandError> {
     let mut names = Vec::new();
     for database in session.databases()?.into_iter().filter(|database| database != SYSTEM_DATABASE) {
         if !choices.iter().all(TableChoice::is_table)

@@ -186,7 +186,8 @@ impl<'a> Loader<'a> {
         self.session.run(&self.table.sync()).map(drop)
     }
 
-    fn send(&mut self) -> Result<(), CommandError> {
+    /// Ends the current batch, and sends its insert.
+    pub fn send(&mut self) -> Result<(), CommandError> {
         let batch = std::mem::take(&mut self.batch);
         if batch.rows.is_empty() {
             return Ok(());

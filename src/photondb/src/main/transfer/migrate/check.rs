@@ -1,0 +1,275 @@
+//! `migrate --check`: what will differ, what cannot be moved, and how much space the copy needs.
+
+use photondb_catalog::{ADMIN, AUTH_DATABASE};
+use photondb_datum::Datum;
+use photondb_reql::index_function::{IndexFunction, decode_write_hook};
+use photondb_restore::{Denials, TableName};
+
+use super::catalog::{Catalog, Table, items};
+use super::endpoint::{Endpoint, Servers, if_visible, unless_fatal};
+use super::schema::Schema;
+use super::status::warn;
+use super::users::Accounts;
+use super::{MigrateArguments, portability, refusal};
+use crate::admin::status::field;
+use crate::command_error::CommandError;
+use crate::output::{counted, number};
+use crate::printable::printable;
+use crate::session::Session;
+use crate::transfer::dump::Chosen;
+
+/// Number of documents from which the size of a table is estimated.
+const SAMPLE_DOCUMENTS: u32 = 1_000;
+/// What an entry of a tree takes besides its primary key, including a short indexed value.
+const ENTRY_BYTES: u64 = 24;
+/// Room for the log, for partly filled nodes and for replaced documents.
+const SPACE_FACTOR: u64 = 2;
+
+#[derive(Default)]
+struct Findings {
+    /// What cannot be moved.
+    obstacles: Vec<String>,
+    /// What will differ.
+    notes: Vec<String>,
+}
+
+pub(super) fn run(arguments: &MigrateArguments) -> Result<(), CommandError> {
+    let mut source = Endpoint::source(arguments)?;
+    let mut findings = Findings::default();
+
+    let catalog = match Endpoint::destination(arguments) {
+        Ok(destination) => {
+            let mut servers = Servers::new(source, destination)?;
+            let schema = Schema::read(arguments, &mut servers)?;
+            findings.examine_destination(arguments, &mut servers, &schema.source)?;
+            findings.examine_existing_tables(arguments, &mut servers, &schema)?;
+            source = servers.source;
+            schema.source
+        }
+        // The check may decide which machine to get.
+        Err(CommandError::Connect { host, port, source: cause }) if cause.is_refused() => {
+            findings
+                .notes
+                .push(format!("no server runs at {host}:{port}, so this check assumes an empty PhotonDB"));
+            let choices = arguments.choices()?;
+            Chosen::find(&mut source.session, &choices, "--import", &Denials::default())?;
+            Catalog::read(&mut source.session, &choices)?
+        }
+        Err(error) => return Err(error),
+    };
+
+    findings.obstacles.extend(catalog.gaps());
+    findings.examine_users(arguments, &mut source.session)?;
+    let mut sizes = Vec::new();
+    for (name, table) in catalog.tables.iter().filter(|(_, table)| table.stores_documents()) {
+        findings.examine_table(arguments, name, table);
+        match Size::estimate(&mut source.session, name, table) {
+            Ok(size) => sizes.push(size),
+            Err(error) => findings.obstacles.push(format!("table {name}: {}", unless_fatal(error)?)),
+        }
+    }
+
+    let printed = if arguments.tool.quiet { Ok(()) } else { print(arguments, &sizes, &findings) };
+    findings.verdict().and(printed)
+}
+
+/// The part of the check that precedes every copy.
+pub(super) fn before_copy(
+    arguments: &MigrateArguments,
+    servers: &mut Servers,
+    source: &Catalog,
+) -> Result<(), CommandError> {
+    let mut findings = Findings::default();
+    findings.examine_destination(arguments, servers, source)?;
+    findings.notes.iter().for_each(|note| warn(note));
+    findings.verdict()
+}
+
+impl Findings {
+    fn verdict(&self) -> Result<(), CommandError> {
+        if self.obstacles.is_empty() {
+            return Ok(());
+        }
+        Err(refusal("these prevent the move", &self.obstacles)
+            .unfinished("nothing was written; change them, or choose other tables with --import"))
+    }
+
+    fn examine_destination(
+        &mut self,
+        arguments: &MigrateArguments,
+        servers: &mut Servers,
+        source: &Catalog,
+    ) -> Result<(), CommandError> {
+        let wanted = if_visible(Accounts::read(&mut servers.source.session))?;
+        let present = if_visible(Accounts::read(&mut servers.destination.session))?;
+        if let (Some(wanted), Some(present)) = (&wanted, &present) {
+            if wanted.has_password(ADMIN) && !present.has_password(ADMIN) {
+                self.notes
+                    .push("`admin` has a password at the source, but none at the destination".to_owned());
+            }
+            if arguments.follow && !arguments.users && wanted.users.len() > 1 {
+                self.notes.push("users and permissions are only followed with --users".to_owned());
+            }
+        }
+
+        if servers.destination.is_rethinkdb() {
+            self.obstacles.extend(portability::obstacles(source, arguments.no_secondary_indexes));
+            if arguments.users
+                && let Some(wanted) = wanted
+            {
+                self.obstacles.extend(wanted.obstacles(source).into_values());
+            }
+            self.notes.extend(portability::losses(source));
+            if source.all_databases.contains(AUTH_DATABASE) {
+                self.notes.push(
+                    "API keys, accounts and sessions are not copied, because RethinkDB has none".to_owned(),
+                );
+            }
+        }
+        Ok(())
+    }
+
+    fn examine_existing_tables(
+        &mut self,
+        arguments: &MigrateArguments,
+        servers: &mut Servers,
+        schema: &Schema<'_>,
+    ) -> Result<(), CommandError> {
+        if let Err(error) = schema.check_existing_tables(servers) {
+            self.obstacles.push(unless_fatal(error)?);
+        }
+        if arguments.delete {
+            self.notes.extend(
+                schema
+                    .pairs()
+                    .map(|pair| format!("table {} exists, and loses whatever the source lacks", pair.name)),
+            );
+        }
+        self.notes.extend(
+            schema
+                .orphans()
+                .map(|name| format!("table {name} is only at the destination, and --delete drops it")),
+        );
+        Ok(())
+    }
+
+    fn examine_users(
+        &mut self,
+        arguments: &MigrateArguments,
+        source: &mut Session,
+    ) -> Result<(), CommandError> {
+        let Some(accounts) = if_visible(Accounts::read(source))? else {
+            let list = if arguments.users { &mut self.obstacles } else { &mut self.notes };
+            list.push("the user of --from-user may not read users and permissions".to_owned());
+            return Ok(());
+        };
+        for user in accounts.users.keys() {
+            if user != ADMIN && !arguments.users {
+                self.notes.push(format!("user `{user}` and its permissions are only copied with --users"));
+            } else if accounts.has_password(user) {
+                self.notes
+                    .push(format!("the password of user `{user}` cannot be read; set it at the destination"));
+            }
+        }
+        Ok(())
+    }
+
+    fn examine_table(&mut self, arguments: &MigrateArguments, name: &TableName, table: &Table) {
+        let shards = items(&table.config(&["shards"]));
+        let replicas =
+            shards.iter().map(|shard| items(&field(shard, &["replicas"])).len()).max().unwrap_or(1);
+        if (shards.len() > 1 || replicas > 1) && table.config(&["partition"]).is_null() {
+            self.notes.push(format!(
+                "table {name} has {} with {}; its copy is placed by --shards and --replicas",
+                counted(shards.len() as u64, "shard"),
+                counted(replicas as u64, "replica"),
+            ));
+        }
+
+        let hook = table.description.write_hook.as_ref().and_then(Datum::as_binary);
+        if let Some(Err(error)) = hook.map(|hook| decode_write_hook(hook)) {
+            self.obstacles.push(format!("the write hook of table {name}: {error}"));
+        }
+        if arguments.no_secondary_indexes {
+            return;
+        }
+
+        for (index, status) in table.indexes() {
+            if let Some(Err(error)) =
+                field(&status, &["function"]).as_binary().map(|blob| IndexFunction::decode(blob))
+            {
+                self.obstacles.push(format!("index `{index}` of table {name}: {error}"));
+            } else if field(&status, &["outdated"]).is_truthy() {
+                self.notes.push(format!(
+                    "index `{index}` of table {name} is outdated; its copy follows the rules of 2.4"
+                ));
+            }
+        }
+    }
+}
+
+/// The estimates for one table.
+struct Size {
+    table: String,
+    documents: u64,
+    indexes: u64,
+    bytes: u64,
+}
+
+impl Size {
+    fn estimate(source: &mut Session, name: &TableName, table: &Table) -> Result<Self, CommandError> {
+        let indexes = table.description.indexes.len() as u64;
+        let mut sampled = 0;
+        let mut sampled_bytes = 0;
+        for document in source.rows(&name.term().limit(SAMPLE_DOCUMENTS).start())? {
+            let document = document?;
+            let key_bytes = field(&document, &[&table.description.primary_key]).packed_bytes() as u64;
+            sampled += 1;
+            sampled_bytes += document.packed_bytes() as u64 + (1 + indexes) * (key_bytes + ENTRY_BYTES);
+        }
+
+        let mut documents = sampled;
+        if sampled == u64::from(SAMPLE_DOCUMENTS) {
+            documents = table.description.documents_estimate().unwrap_or_default().max(sampled);
+        }
+        let bytes = (sampled_bytes / sampled.max(1) * SPACE_FACTOR).saturating_mul(documents);
+        Ok(Self { table: name.to_string(), documents, indexes, bytes })
+    }
+}
+
+fn print(arguments: &MigrateArguments, sizes: &[Size], findings: &Findings) -> Result<(), CommandError> {
+    let megabytes = |bytes: u64| bytes.div_ceil(1_000_000);
+    let total = sizes.iter().map(|size| size.bytes).sum();
+
+    let mut lines = Vec::new();
+    let mut tables = Vec::new();
+    for Size { table, documents, indexes, bytes } in sizes {
+        lines.push(format!(
+            "{table}: about {}, {}, {} MB",
+            counted(*documents, "document"),
+            counted(*indexes, "index"),
+            megabytes(*bytes)
+        ));
+        tables.push(Datum::object([
+            ("table", table.as_str().into()),
+            ("documents", number(*documents)),
+            ("indexes", number(*indexes)),
+            ("bytes", number(*bytes)),
+        ]));
+    }
+    lines.push(format!("The copy needs about {} MB of disk space on each server.", megabytes(total)));
+    lines.extend(findings.notes.iter().map(|note| format!("note: {note}")));
+    if findings.obstacles.is_empty() {
+        lines.push("Nothing was found that prevents the move.".to_owned());
+    }
+
+    arguments.tool.output.report(
+        &printable(&lines.join("\n")),
+        &[
+            ("tables", Datum::array(tables)),
+            ("bytes", number(total)),
+            ("notes", Datum::array(findings.notes.iter().map(Datum::string))),
+            ("obstacles", Datum::array(findings.obstacles.iter().map(Datum::string))),
+        ],
+    )
+}
