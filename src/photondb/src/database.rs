@@ -25,6 +25,7 @@ use photondb_table::{Budget, Evaluator, Shards, Tables};
 
 use crate::error::RunError;
 use crate::extension::{NewListener, Registry};
+use crate::rethinkdb_directory::refuse_rethinkdb_directory;
 use crate::rows::Rows;
 use crate::server::{Server, ServerOptions};
 use crate::table_copier::TableCopier;
@@ -64,6 +65,9 @@ impl Database {
         {
             let directory = directory.display().to_string();
             return Err(StorageError::OfCluster { directory }.into());
+        }
+        if let Place::Directory(directory) = &options.place {
+            refuse_rethinkdb_directory(directory)?;
         }
         Self::open_local(open_engine_with_keys(options, ReservePolicy::Enforce, keys)?, options, registry)
     }

@@ -29,6 +29,7 @@ mod encryption;
 mod error;
 pub mod extension;
 mod protocol_port;
+mod rethinkdb_directory;
 mod rows;
 mod server;
 mod session;
@@ -63,6 +64,8 @@ pub use photondb_server::database::{
 pub use photondb_server::tls::{TlsError, TlsFiles};
 pub use photondb_server::{LogBook, ServerError};
 pub use protocol_port::ProtocolPort;
+#[doc(hidden)]
+pub use rethinkdb_directory::refuse_rethinkdb_directory;
 pub use rows::Rows;
 pub use server::{RpcOptions, Server, ServerOptions};
 pub use session::{Cursor, Session};

@@ -39,6 +39,7 @@ mod query_path;
 mod reql;
 mod reql_text;
 mod resp;
+mod rethinkdb_config;
 mod rules;
 mod seal;
 mod sql_copy;
@@ -91,6 +92,7 @@ pub const TARGETS: [Target; 33] = [
     Target { name: "reql", check: reql::check, input_bytes_max: 4096 },
     Target { name: "reql_text", check: reql_text::check, input_bytes_max: 4096 },
     Target { name: "resp", check: resp::check, input_bytes_max: 20_000 },
+    Target { name: "rethinkdb_config", check: rethinkdb_config::check, input_bytes_max: 512 },
     Target { name: "rules", check: rules::check, input_bytes_max: 1024 },
     Target { name: "seal", check: seal::check, input_bytes_max: 512 },
     Target { name: "sql_copy", check: sql_copy::check, input_bytes_max: 512 },

@@ -34,10 +34,12 @@ use crate::serve::access_arguments::AccessArguments;
 use crate::serve::alert_arguments::AlertArguments;
 use crate::serve::continuous_backup::ContinuousBackupArguments;
 use crate::serve::mail_arguments::MailArguments;
+use crate::serve::process_arguments::ProcessArguments;
 use crate::serve::protocol_arguments::ProtocolArguments;
 use crate::serve::protocol_limit_arguments::ProtocolLimitArguments;
 use crate::serve::proxy::{self, ProxyArguments};
 use crate::serve::restricted_arguments::RestrictedArguments;
+use crate::serve::rethinkdb_arguments::RethinkDbArguments;
 use crate::serve::tls_arguments::TlsArguments;
 use crate::shell::query::{self, QueryArguments};
 use crate::shell::repl::{self, ReplArguments};
@@ -95,11 +97,15 @@ pub struct CommandLine {
     /// The command; the default is `serve`.
     #[command(subcommand)]
     pub command: Option<Command>,
-    /// File with values for flags that are not given; photondb.toml of the current folder by
-    /// default
+    /// File with values for flags that are not given, in TOML or in RethinkDB's format; photondb.toml
+    /// of the current folder by default
     // It is read before the other arguments, because it contains their defaults.
     #[arg(long = "config-file", value_name = "FILE", env = "PHOTONDB_CONFIG_FILE", global = true)]
     _config_file: Option<PathBuf>,
+
+    // RethinkDB's spelling of `-V`.
+    #[arg(short = 'v', hide = true, action = clap::ArgAction::Version)]
+    _short_version: (),
 
     #[command(flatten)]
     pub serve: ServeArguments,
@@ -132,13 +138,13 @@ pub enum Command {
     /// Run queries interactively, with completion and history
     #[command(after_help = with_exit_codes(repl::EXAMPLES))]
     Repl(Box<ReplArguments>),
-    /// List, create and drop databases
+    /// List, create, rename and drop databases
     #[command(after_help = with_exit_codes(schema::DATABASE_EXAMPLES))]
     Db(Box<DatabaseArguments>),
-    /// List, create, drop, describe and partition tables
+    /// List, create, rename, drop, describe and partition tables
     #[command(after_help = with_exit_codes(schema::TABLE_EXAMPLES))]
     Table(Box<TableArguments>),
-    /// Create, drop and watch secondary indexes
+    /// Create, rename, drop and watch secondary indexes
     #[command(after_help = with_exit_codes(index::EXAMPLES))]
     Index(Box<IndexArguments>),
     /// Rebuild outdated indexes
@@ -207,7 +213,7 @@ pub enum Command {
     /// Insert the documents of CSV, JSON, Excel or Parquet files into tables
     #[command(after_help = with_exit_codes(import::EXAMPLES))]
     Import(Box<ImportArguments>),
-    /// Copy the data of a running RethinkDB server
+    /// Copy, follow and verify the data of a running RethinkDB, or move it back
     #[command(after_help = with_exit_codes(migrate::EXAMPLES))]
     Migrate(Box<MigrateArguments>),
     /// Import, export and check the JSON trees of Firebase's clients
@@ -278,7 +284,8 @@ pub struct ServeArguments {
 
     /// Join the cluster of the server at this address; may be repeated. A host name stands for all its
     /// addresses, and `kubernetes:SERVICE` for all pods of a service. A member also looks there for servers that have moved
-    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', env = "PHOTONDB_JOIN")]
+    #[arg(short, long, value_name = "HOST:PORT", value_delimiter = ',', env = "PHOTONDB_JOIN")]
+    #[arg(value_parser = crate::serve::join_addresses::parse)]
     pub join: Vec<String>,
 
     /// The token for --join. The name of an existing file stands for its content
@@ -442,6 +449,12 @@ pub struct ServeArguments {
 
     #[command(flatten)]
     pub tls: TlsArguments,
+
+    #[command(flatten)]
+    pub process: ProcessArguments,
+
+    #[command(flatten)]
+    pub rethinkdb: RethinkDbArguments,
 }
 
 /// The format of log messages.

@@ -105,8 +105,8 @@ fn run(command_line: CommandLine, words: &[OsString]) -> ExitCode {
     #[cfg(feature = "sql")]
     install_cold_tier(&command_line);
     match command_line.command {
-        None => serve::run(&command_line.serve),
-        Some(Command::Serve(arguments)) => serve::run(&arguments),
+        None => serve::run(command_line.serve),
+        Some(Command::Serve(arguments)) => serve::run(*arguments),
         Some(Command::Proxy(arguments)) => proxy::run(&arguments),
         Some(Command::Check { directory, accept_loss }) => check::run(&directory, accept_loss),
         Some(Command::Create(arguments)) => create::run(&arguments),

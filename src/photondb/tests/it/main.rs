@@ -30,6 +30,7 @@ mod rule_feeds;
 mod rules;
 mod session;
 mod shell_files;
+mod start_scripts;
 mod support;
 mod system_tables;
 mod transactions;

@@ -22,12 +22,13 @@ fn corpus_is_accepted() {
 }
 
 #[test]
-fn damaged_paths_procedures_binary_rows_and_envelopes_are_accepted() {
+fn damaged_seeds_are_accepted() {
     for (name, seed) in [
         ("sql_function", "path_language"),
         ("sql_text", "procedures"),
         ("sql_copy", "binary"),
         ("envelope", "writing"),
+        ("rethinkdb_config", "instance"),
     ] {
         let target = Target::named(name).expect("a target");
         let bytes = fs::read(target.corpus().join(seed)).expect(seed);

@@ -42,6 +42,10 @@ pub enum MeaningError {
 
 /// Checks a directory and prints the result. The exit code shows whether there are problems.
 pub fn run(directory: &Path, accepts_loss: bool) -> ExitCode {
+    if let Err(error) = photondb::refuse_rethinkdb_directory(directory) {
+        eprintln!("photondb: {error}");
+        return ExitCode::FAILURE;
+    }
     if accepts_loss && let Err(error) = accept(directory) {
         eprintln!("photondb: cannot change {}: {error}", directory.display());
         return ExitCode::FAILURE;

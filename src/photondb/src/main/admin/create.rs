@@ -4,10 +4,12 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
-use photondb::{Database, DatabaseOptions, RunError};
+use photondb::{Database, DatabaseOptions, RunError, refuse_rethinkdb_directory};
 
 use crate::command_error::{self, CommandError};
 use crate::password;
+use crate::serve::GENERATED;
+use crate::serve::process_arguments::AccountArguments;
 
 pub const EXAMPLES: &str = "\
 Examples:
@@ -33,25 +35,56 @@ pub struct CreateArguments {
     /// File with the password of `admin` on its first line; `-` is the standard input
     #[arg(long, value_name = "FILE")]
     initial_password_file: Option<PathBuf>,
+
+    /// Password of `admin`; `auto` generates one and prints it once
+    #[arg(long, value_name = "PASSWORD", conflicts_with = "initial_password_file")]
+    initial_password: Option<String>,
+
+    // RethinkDB's `create` takes these.
+    #[arg(long, hide = true)]
+    cache_size: Option<String>,
+    #[arg(long, hide = true)]
+    log_file: Option<PathBuf>,
+    #[arg(long, hide = true)]
+    io_threads: Option<u32>,
+    #[arg(long, hide = true)]
+    direct_io: bool,
+    #[arg(long = "no-update-check", hide = true)]
+    _no_update_check: bool,
+
+    #[command(flatten)]
+    account: AccountArguments,
 }
 
 /// Runs the command.
 pub fn run(arguments: &CreateArguments) -> ExitCode {
     command_error::run(|| {
         let directory = &arguments.directory;
+        refuse_rethinkdb_directory(directory).map_err(|error| CommandError::Refused(error.to_string()))?;
         let is_used = std::fs::read_dir(directory).is_ok_and(|mut entries| entries.next().is_some());
         if is_used {
             let text = format!("{} already exists and is not empty", directory.display());
             return Err(CommandError::Refused(text));
         }
+        arguments.account.switch(Some(directory))?;
+        if arguments.cache_size.is_some()
+            || arguments.log_file.is_some()
+            || arguments.io_threads.is_some()
+            || arguments.direct_io
+        {
+            println!(
+                "--cache-size, --log-file, --io-threads and --direct-io have no effect on a new directory"
+            );
+        }
+
+        let given = arguments.initial_password.as_deref();
+        let from_file = arguments.initial_password_file.as_deref().map(password::initial).transpose()?;
+        let generated =
+            (from_file.is_none() && given == Some(GENERATED)).then(|| uuid::Uuid::new_v4().to_string());
         let options = DatabaseOptions {
             server_name: arguments.server_name.clone(),
             server_tags: arguments.server_tag.clone(),
-            initial_password: arguments
-                .initial_password_file
-                .as_deref()
-                .map(password::initial)
-                .transpose()?,
+            initial_password: from_file.or(generated.clone()).or(given.map(str::to_owned)),
             ..DatabaseOptions::directory(directory)
         };
         let fail = |source| CommandError::Open { directory: directory.clone(), source };
@@ -59,6 +92,9 @@ pub fn run(arguments: &CreateArguments) -> ExitCode {
         let name = database.state().server().name.clone();
         database.close().map_err(RunError::NotDurable)?;
         println!("Created {} for server \"{name}\"", directory.display());
+        if let Some(password) = generated {
+            println!("Password of user \"admin\": {password}");
+        }
         Ok(())
     })
 }

@@ -7,6 +7,7 @@ use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, Command};
 use toml::de::{DeTable, DeValue};
 
+use super::rethinkdb_syntax::{self, Setting};
 use super::{CLIENT_KEYS, SERVE};
 use crate::command_error::CommandError;
 use crate::suggestion::nearest;
@@ -33,6 +34,15 @@ pub struct ConfigFile {
     pub path: PathBuf,
     /// The values in the order of the file.
     pub entries: Vec<Entry>,
+    /// Its syntax.
+    pub format: Format,
+}
+
+/// The syntax of a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Format {
+    Toml,
+    RethinkDb,
 }
 
 /// A value.
@@ -89,6 +99,15 @@ impl ConfigFile {
     pub fn read(path: &Path, command: &Command) -> Result<Self, CommandError> {
         let text = plain(&photondb_files::read_text(path)?);
         let reader = Reader { path, text: &text, command };
+        if path.extension().is_none_or(|extension| extension != "toml") && rethinkdb_syntax::is_used_by(&text)
+        {
+            return Ok(Self {
+                path: path.to_owned(),
+                entries: reader.rethinkdb_entries()?,
+                format: Format::RethinkDb,
+            });
+        }
+
         let table = DeTable::parse(&text).map_err(|error| reader.syntax_error(&error))?;
         let mut entries = Vec::new();
         for (name, value) in table.get_ref() {
@@ -109,7 +128,7 @@ impl ConfigFile {
             }
         }
         entries.sort_by_key(|entry| entry.line);
-        Ok(Self { path: path.to_owned(), entries })
+        Ok(Self { path: path.to_owned(), entries, format: Format::Toml })
     }
 
     /// Returns the value of a flag, if the file contains one.
@@ -134,9 +153,9 @@ impl Reader<'_> {
     ) -> Result<Entry, CommandError> {
         let flags = section.flags(self.command);
         let Some(flag) = flags.iter().find(|flag| flag.get_long() == Some(key)) else {
-            let known: Vec<&str> = flags.iter().filter_map(Arg::get_long).collect();
-            let suggestion = nearest(&key.replace('_', "-"), known.iter().copied());
-            let suggestion = suggestion.map(|key| format!("; did you mean `{key}`?")).unwrap_or_default();
+            let known: Vec<&str> =
+                flags.iter().filter(|flag| !flag.is_hide_set()).filter_map(Arg::get_long).collect();
+            let suggestion = suggestion(key, &flags);
             let (section, known) = (section.name(), known.join(", "));
             let text = format!("there is no key `{key}` in [{section}], but {known}{suggestion}");
             return Err(self.error(place, &text));
@@ -148,8 +167,61 @@ impl Reader<'_> {
             single => self.scalar(flag, single, value.span()).map(|value| vec![value]),
         }?;
         let entry = Entry { section, key: key.to_owned(), line: self.line(place.start), values };
-        self.check(&entry, flag, value.span())?;
+        self.check(&entry, flag)?;
         Ok(entry)
+    }
+
+    /// Reads a file of RethinkDB, in which a list is a repeated key.
+    fn rethinkdb_entries(&self) -> Result<Vec<Entry>, CommandError> {
+        let flags = Section::Serve.flags(self.command);
+        let mut entries: Vec<Entry> = Vec::new();
+        for Setting { line, key, value } in rethinkdb_syntax::settings(self.text) {
+            let fail = |text: String| self.error_in(line, &text);
+            let Some(flag) = flags.iter().find(|flag| flag.get_long() == Some(key)) else {
+                // The rest of such a line may be a password.
+                return Err(fail(match key.split_once([' ', '\t', ':']) {
+                    Some(_) => "expected `key=value`".to_owned(),
+                    None => format!("there is no key `{key}`{}", suggestion(key, &flags)),
+                }));
+            };
+
+            let value = match (flag.get_action(), value) {
+                (ArgAction::SetTrue, None) => "true",
+                (ArgAction::SetTrue, Some(_)) => {
+                    return Err(fail(format!("`{key}` takes no value: write it alone, or leave it out")));
+                }
+                (_, None | Some("")) => {
+                    return Err(fail(format!("`{key}` needs a value: write `{key}=VALUE`")));
+                }
+                // They would become a part of a path. Only a secret may really have them.
+                (_, Some(value)) if value.starts_with(['"', '\'']) && !flag.is_hide_env_values_set() => {
+                    return Err(fail(
+                        "values have no quotes in RethinkDB's format, and TOML begins with [serve]"
+                            .to_owned(),
+                    ));
+                }
+                (_, Some(value)) => value,
+            };
+            let entry = Entry {
+                section: Section::Serve,
+                key: key.to_owned(),
+                line,
+                values: vec![spelled(flag, value)],
+            };
+            self.check(&entry, flag)?;
+
+            match entries.iter_mut().find(|earlier| earlier.key == key) {
+                None => entries.push(entry),
+                Some(earlier) if is_list(flag) => earlier.values.extend(entry.values),
+                Some(earlier) => {
+                    return Err(fail(format!(
+                        "`{key}` takes one value, and is already set in line {}",
+                        earlier.line
+                    )));
+                }
+            }
+        }
+        Ok(entries)
     }
 
     /// Converts a value to an argument of the flag.
@@ -169,7 +241,7 @@ impl Reader<'_> {
     }
 
     /// Checks a value by parsing it as an argument of the flag.
-    fn check(&self, entry: &Entry, flag: &Arg, place: Range<usize>) -> Result<(), CommandError> {
+    fn check(&self, entry: &Entry, flag: &Arg) -> Result<(), CommandError> {
         if matches!(flag.get_action(), ArgAction::SetTrue) {
             return Ok(());
         }
@@ -189,7 +261,7 @@ impl Reader<'_> {
                     })
                     .filter(|line| !line.is_empty())
                     .collect();
-                Err(self.error(place, lines.join(" ").trim_start_matches("error: ")))
+                Err(self.error_in(entry.line, lines.join(" ").trim_start_matches("error: ")))
             }
             // The error is about another flag or an environment variable.
             _ => Ok(()),
@@ -207,7 +279,11 @@ impl Reader<'_> {
     }
 
     fn error(&self, place: Range<usize>, text: &str) -> CommandError {
-        CommandError::Usage(format!("{}:{}: {text}", self.path.display(), self.line(place.start)))
+        self.error_in(self.line(place.start), text)
+    }
+
+    fn error_in(&self, line: usize, text: &str) -> CommandError {
+        CommandError::Usage(format!("{}:{line}: {text}", self.path.display()))
     }
 
     fn line(&self, offset: usize) -> usize {
@@ -229,6 +305,12 @@ fn spelled(flag: &Arg, text: &str) -> String {
     let known = flag.get_possible_values();
     let found = known.iter().find(|value| value.get_name().eq_ignore_ascii_case(text));
     found.map_or(text, |value| value.get_name()).to_owned()
+}
+
+/// The end of the message for an unknown key.
+fn suggestion(key: &str, flags: &[Arg]) -> String {
+    let nearest = nearest(&key.replace('_', "-"), flags.iter().filter_map(Arg::get_long));
+    nearest.map(|key| format!("; did you mean `{key}`?")).unwrap_or_default()
 }
 
 fn is_list(flag: &Arg) -> bool {

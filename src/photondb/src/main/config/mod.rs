@@ -3,9 +3,10 @@
 //!
 //! Its keys are the long names of flags. `[serve]` contains the flags of `photondb serve`, and
 //! `[client]` those that select the database of other commands. The values become the defaults of
-//! these flags, so they are parsed by the same code.
+//! these flags, so they are parsed by the same code. A file of RethinkDB is read like the section `[serve]`.
 
 mod file;
+mod rethinkdb_syntax;
 mod show;
 
 use std::ffi::OsString;
@@ -16,7 +17,8 @@ use clap::{Args, Command, Subcommand};
 
 use crate::command_error::{self, CommandError};
 use crate::output::{OutputArguments, counted, write_all};
-use file::{ConfigFile, Section};
+use crate::serve::rethinkdb_data::RETHINKDB_DIRECTORY;
+use file::{ConfigFile, Format, Section};
 
 pub const EXAMPLES: &str = "\
 Examples:
@@ -35,7 +37,8 @@ A file has the long flags as keys:
   output = \"json\"
 
 Flags override environment variables, and these override the file. Without --config-file,
-photondb.toml in the current folder is read if it exists.";
+photondb.toml in the current folder is read if it exists. A file of RethinkDB, with lines such as
+bind=all, is also understood.";
 
 /// The default file.
 const NAME: &str = "photondb.toml";
@@ -122,6 +125,9 @@ fn path(arguments: &[OsString]) -> Option<PathBuf> {
 
 /// Sets the values of a file as defaults of the flags.
 fn apply(config: &ConfigFile, mut command: Command) -> Command {
+    if config.format == Format::RethinkDb {
+        return apply_rethinkdb(config, command);
+    }
     for entry in &config.entries {
         let (key, values) = (entry.key.clone(), entry.values.clone());
         let set = move |command: Command| set_default(command, &key, &values);
@@ -143,9 +149,20 @@ fn apply(config: &ConfigFile, mut command: Command) -> Command {
     command
 }
 
+/// As in RethinkDB, one file serves three commands, each of which takes the keys that it knows.
+fn apply_rethinkdb(config: &ConfigFile, command: Command) -> Command {
+    let set = |command: Command| {
+        let command = set_default(command, "directory", &[RETHINKDB_DIRECTORY.to_owned()]);
+        config.entries.iter().fold(command, |command, entry| set_default(command, &entry.key, &entry.values))
+    };
+    [SERVE, "proxy", "create"]
+        .into_iter()
+        .fold(set(command), |command, verb| command.mut_subcommand(verb, set))
+}
+
 fn set_default(command: Command, key: &str, values: &[String]) -> Command {
     let id = command.get_arguments().find(|argument| argument.get_long() == Some(key));
     let Some(id) = id.map(|argument| argument.get_id().clone()) else { return command };
     let values = values.to_vec();
-    command.mut_arg(id, |argument| argument.default_values(values))
+    command.mut_arg(id, |argument| argument.required(false).default_values(values))
 }

@@ -33,7 +33,11 @@ pub fn print(
         let matches = matches.map_err(|error| CommandError::Usage(error.to_string()))?;
         let Some((_, matches)) = matches.subcommand() else { continue };
         let flags = section.flags(&command);
-        rows.extend(flags.iter().map(|flag| describe(section, flag, matches, config)));
+        let is_in_file = |flag: &Arg| {
+            config.zip(flag.get_long()).is_some_and(|(file, key)| file.find(section, key).is_some())
+        };
+        let is_shown = |flag: &&Arg| !flag.is_hide_set() || is_in_file(flag);
+        rows.extend(flags.iter().filter(is_shown).map(|flag| describe(section, flag, matches, config)));
     }
     output.list(&COLUMNS, rows)
 }

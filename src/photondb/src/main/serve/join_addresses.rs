@@ -1,13 +1,23 @@
 //! The servers that `--join` names: by their addresses, by DNS, or by a service of Kubernetes.
 
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 use std::net::{SocketAddr, ToSocketAddrs};
 
 use crate::serve::ServeError;
+use crate::serve::address::HostAndPort;
 use crate::serve::member::CLUSTER_PORT;
 
 /// The prefix of a Kubernetes service.
 pub const KUBERNETES: &str = "kubernetes:";
+
+/// Reads a value of `--join`. A host without a port gets the default one.
+pub fn parse(text: &str) -> Result<String, Infallible> {
+    Ok(match HostAndPort::parse(text) {
+        Ok(HostAndPort { host, port: None }) => format!("{host}:{CLUSTER_PORT}"),
+        _ => text.to_owned(),
+    })
+}
 
 /// An address for each server that is named now.
 pub fn servers(join: &[String]) -> Result<Vec<String>, ServeError> {
@@ -34,6 +44,15 @@ fn servers_of(name: &str, addresses: impl Iterator<Item = SocketAddr>) -> Vec<St
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn hosts_get_the_default_port() {
+        for (text, address) in
+            [("db", "db:29015"), ("::1", "[::1]:29015"), ("db:1", "db:1"), ("kubernetes:db", "kubernetes:db")]
+        {
+            assert_eq!(parse(text).as_deref(), Ok(address));
+        }
+    }
 
     #[test]
     fn each_server_of_a_name_is_listed_once() {

@@ -1,4 +1,4 @@
-//! Log messages: written to stderr, and stored for the system table `logs`.
+//! Log messages: written to stderr and the log file, and stored for the system table `logs`.
 //!
 //! Whatever may quote documents or queries must be logged in the field `detail`, which that table shows only to `admin`.
 
@@ -17,6 +17,7 @@ use tracing_subscriber::{EnvFilter, Layer, fmt, registry};
 
 use crate::command_line::LogFormat;
 use crate::printable::one_line;
+use crate::serve::log_file;
 
 /// These libraries and their subcrates send requests, and may quote their secret URLs at any level.
 const HTTP_CLIENTS: [&str; 3] = ["object_store", "reqwest", "ureq"];
@@ -33,7 +34,7 @@ pub fn start(level: &str, format: LogFormat, book: Arc<LogBook>) -> Result<(), P
     // Without a hint for each part, libraries would pass all their messages on to be filtered.
     let without_values = filter_fn(is_free_of_values).with_max_level_hint(LevelFilter::TRACE);
     let filter = EnvFilter::builder().parse(level)?.and(without_values.clone());
-    let is_terminal = io::stderr().is_terminal();
+    let is_terminal = io::stderr().is_terminal() && !log_file::is_open();
     let output = fmt::layer().with_writer(move || EventWriter { is_terminal }).with_ansi(is_terminal);
     let output = match format {
         LogFormat::Text => output.with_target(false).with_filter(filter).boxed(),
@@ -66,6 +67,7 @@ impl Write for EventWriter {
             true => Cow::Owned(line.replace('\r', "\\r").replace('\n', "\\n")),
             false => one_line(line),
         };
+        log_file::append(&line);
         // A single write, so that lines of several threads are not mixed.
         io::stderr().write_all(format!("{line}\n").as_bytes())?;
         Ok(event.len())

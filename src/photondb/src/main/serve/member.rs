@@ -24,7 +24,7 @@ use crate::serve::entry;
 use crate::serve::join_addresses::KUBERNETES;
 use crate::serve::service_manager::{self, READY};
 use crate::serve::stop_signal::StopSignal;
-use crate::serve::{Notices, ServeError, moved, print_password, protocol_arguments};
+use crate::serve::{Notices, ServeError, daemon, moved, print_password, protocol_arguments};
 
 /// The port for other servers, as in RethinkDB.
 pub const CLUSTER_PORT: u16 = 29015;
@@ -149,6 +149,7 @@ pub fn serve(
     let member = entry::open(arguments, database, server, cluster)?.with_rpc(rpc).with_ports(ports.clone());
     print_password(arguments, database.initial_password.as_deref(), member.is_new());
     let ready = |open: OpenPorts| announce(notices, open, &ports, "Server ready, as a member of a cluster");
+    daemon::detach_eventually()?;
     let stop = StopSignal::listen()?;
     let ended = runtime.block_on(async {
         let reload = reload_after_signals(server)?;
@@ -183,6 +184,7 @@ pub fn announce(notices: &Notices, ports: OpenPorts, further: &[ProtocolPort], s
         tracing::warn!(%error, "cannot write to the standard output");
     }
     service_manager::notify(READY);
+    daemon::detach();
 }
 
 /// Notifies when the certificates should be loaded again: after SIGHUP, or when their files are replaced. Must be called

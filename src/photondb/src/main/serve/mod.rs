@@ -5,18 +5,23 @@ pub mod address;
 pub mod alert_arguments;
 pub mod certificate_files;
 pub mod continuous_backup;
+pub mod daemon;
 pub mod dev_mode;
 pub mod entry;
 pub mod freed_memory;
 pub mod join_addresses;
+pub mod log_file;
 pub mod logging;
 pub mod mail_arguments;
 pub mod member;
+pub mod process_arguments;
 pub mod protocol_arguments;
 pub mod protocol_limit_arguments;
 pub mod proxy;
 pub mod region_arguments;
 pub mod restricted_arguments;
+pub mod rethinkdb_arguments;
+pub mod rethinkdb_data;
 pub mod service_manager;
 pub mod sql;
 pub mod stop_signal;
@@ -24,7 +29,6 @@ pub mod tls_arguments;
 
 use std::io::{self, Write};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, TcpListener};
-use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
 
@@ -35,6 +39,7 @@ use photondb::{
 use photondb_base::limits::THREAD_STACK_BYTES;
 use photondb_catalog::{CatalogError, NameKind, check_name};
 use photondb_discovery::DiscoveryError;
+use photondb_mesh::MemberFiles;
 use photondb_server::alerts::Webhook;
 use photondb_server::auth::{Mailer, MailerError};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -49,12 +54,13 @@ use crate::secret::SecretError;
 use crate::serve::access_arguments::allows_this_machine;
 use crate::serve::certificate_files::CertificateFiles;
 use crate::serve::continuous_backup::ContinuousBackup;
+use crate::serve::rethinkdb_arguments::OtherPorts;
 use crate::serve::service_manager::{READY, STOPPING};
 use crate::serve::tls_arguments::{ClusterTlsError, IncompleteTls};
 use crate::version;
 
 /// The value of `--initial-password` that generates a password.
-const GENERATED: &str = "auto";
+pub const GENERATED: &str = "auto";
 
 /// Why the server cannot run.
 #[derive(Debug, Error)]
@@ -127,11 +133,26 @@ pub enum ServeError {
 }
 
 /// Serves until a signal stops the server.
-pub fn run(arguments: &ServeArguments) -> ExitCode {
-    match dev_mode::check(arguments) {
-        Ok(()) => report(serve(arguments)),
-        Err(error) => command_error::print(&error),
+pub fn run(mut arguments: ServeArguments) -> ExitCode {
+    if let Err(error) = prepare(&mut arguments) {
+        return command_error::print(&error);
     }
+    let directory = (!arguments.in_memory).then_some(arguments.directory.as_path());
+    arguments.process.run(directory, || report(serve(&arguments)))
+}
+
+/// Settles the addresses, and checks what must not even get a pid file or a log.
+fn prepare(arguments: &mut ServeArguments) -> Result<(), CommandError> {
+    if !arguments.in_memory {
+        rethinkdb_data::refuse(&arguments.directory)?;
+    }
+    let has_cluster = arguments.cluster_port.is_some()
+        || !arguments.join.is_empty()
+        || MemberFiles::is_member(&arguments.directory);
+    arguments.bind = arguments
+        .rethinkdb
+        .bind(&arguments.bind, &OtherPorts { has_http: !arguments.no_http_admin, has_cluster })?;
+    dev_mode::check(arguments)
 }
 
 /// Prints why a server has ended, unless it was asked to.
@@ -139,7 +160,9 @@ pub fn report(ended: Result<(), ServeError>) -> ExitCode {
     match ended {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("photondb: {}", printable(&error.to_string()));
+            let line = format!("photondb: {}", printable(&error.to_string()));
+            log_file::append(&line);
+            eprintln!("{line}");
             if let Some(hint) = hint(&error) {
                 eprintln!("hint: {hint}");
             }
@@ -220,6 +243,7 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
     let mailer = arguments.mail.mailer(arguments.dev_mode)?;
     let notices = Notices::new(Arc::clone(&logs));
     notices.print_version()?;
+    arguments.rethinkdb.notices().try_for_each(|notice| notices.print(&notice))?;
     allow_many_files();
     for directory in [&arguments.storage_root, &arguments.backup_dir].into_iter().flatten() {
         service_manager::warn_if_read_only(directory);
@@ -244,12 +268,7 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
             DatabaseOptions::directory(&arguments.directory)
         }
     };
-    let cluster = if arguments.in_memory {
-        None
-    } else {
-        warn_of_other_data(&arguments.directory);
-        member::options(arguments, &server_options)?
-    };
+    let cluster = if arguments.in_memory { None } else { member::options(arguments, &server_options)? };
     freed_memory::watch(arguments.cache_size.bytes(), cluster.is_some())?;
     let configure = &|database: &Database| {
         configure(database, arguments, backup.as_ref(), webhook.as_ref(), mailer.as_ref())
@@ -331,6 +350,7 @@ async fn run_server(
     for issue in database.issues() {
         tracing::warn!("{}", issue.description);
     }
+    daemon::detach();
     let signal = loop {
         tokio::select! {
             signal = signals.next() => break signal,
@@ -393,6 +413,7 @@ impl Notices {
 
     pub fn print(&self, line: &str) -> io::Result<()> {
         self.0.push("info", line.to_owned());
+        log_file::append(line);
         let mut out = io::stdout().lock();
         writeln!(out, "{line}")?;
         out.flush()
@@ -421,17 +442,6 @@ fn check_before_the_disk_is_touched(
         files.check().map_err(ServerError::from)?;
     }
     Ok(())
-}
-
-/// Warns if the directory contains RethinkDB's files, whose tables this server cannot read.
-fn warn_of_other_data(directory: &Path) {
-    let has = |name: &str| directory.join(name).exists();
-    if has("metadata") && has("log_file") && !has("data") {
-        tracing::warn!(
-            directory = %directory.display(),
-            "this directory contains data of RethinkDB, which PhotonDB cannot read. A new database is created next to it. To copy the tables of a running RethinkDB, use `photondb migrate`"
-        );
-    }
 }
 
 fn initial_password(arguments: &ServeArguments) -> Result<Option<String>, ServeError> {

@@ -8,15 +8,18 @@ use clap::Args;
 use clap::builder::FalseyValueParser;
 use photondb::{ClusterProxy, LogBook, OpenPorts, ProxyOptions, ServerOptions};
 
+use crate::command_error;
 use crate::command_line::{Bind, LogFormat};
 use crate::secret::{self, CLUSTER_SECRET, JOIN_TOKEN};
 use crate::serve::join_addresses;
 use crate::serve::logging;
 use crate::serve::member;
+use crate::serve::process_arguments::ProcessArguments;
 use crate::serve::protocol_arguments::ProtocolArguments;
+use crate::serve::rethinkdb_arguments::{OtherPorts, RethinkDbArguments};
 use crate::serve::stop_signal::StopSignal;
 use crate::serve::tls_arguments::TlsArguments;
-use crate::serve::{Notices, ServeError, addresses, allow_many_files, moved, report};
+use crate::serve::{Notices, ServeError, addresses, allow_many_files, daemon, moved, report};
 
 pub const EXAMPLES: &str = "\
 Examples:
@@ -36,6 +39,7 @@ pub struct ProxyArguments {
         value_name = "HOST:PORT",
         value_delimiter = ',',
         required = true,
+value_parser = join_addresses::parse,
         env = "PHOTONDB_JOIN"
     )]
     join: Vec<String>,
@@ -60,6 +64,19 @@ pub struct ProxyArguments {
     /// Listen on this address in addition to the loopback addresses, or on `all`; may be repeated
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',', env = "PHOTONDB_BIND")]
     bind: Vec<Bind>,
+
+    /// Listen only on the addresses of --bind, without the loopback addresses
+    // Without a variable: that of `serve` may be set on this machine, and has never applied to a proxy.
+    #[arg(long, value_parser = FalseyValueParser::new())]
+    no_default_bind: bool,
+
+    // RethinkDB's proxies take these, because they are members of their cluster.
+    #[arg(long, hide = true)]
+    cluster_port: Option<u16>,
+    #[arg(long, hide = true)]
+    canonical_address: Vec<String>,
+    #[arg(long, hide = true)]
+    initial_password: Option<String>,
 
     /// Port for drivers; 0 selects a free one
     #[arg(long, value_name = "PORT", default_value_t = 28015, env = "PHOTONDB_DRIVER_PORT")]
@@ -93,26 +110,46 @@ pub struct ProxyArguments {
     #[arg(long, value_name = "FORMAT", default_value = "text", env = "PHOTONDB_LOG_FORMAT")]
     log_format: LogFormat,
 
-    // This must be the last one, because all further arguments would appear under its heading.
+    // These must be the last ones, because all further arguments would appear under their heading.
     #[command(flatten)]
     tls: TlsArguments,
+
+    #[command(flatten)]
+    process: ProcessArguments,
+
+    #[command(flatten)]
+    rethinkdb: RethinkDbArguments,
 }
 
 /// Serves until a signal stops the proxy.
 pub fn run(arguments: &ProxyArguments) -> ExitCode {
-    report(serve(arguments))
+    match arguments
+        .rethinkdb
+        .bind(&arguments.bind, &OtherPorts { has_http: !arguments.no_http_admin, has_cluster: false })
+    {
+        Ok(bind) => arguments.process.run(None, || report(serve(arguments, &bind))),
+        Err(error) => command_error::print(&error),
+    }
 }
 
-fn serve(arguments: &ProxyArguments) -> Result<(), ServeError> {
+fn serve(arguments: &ProxyArguments, bind: &[Bind]) -> Result<(), ServeError> {
     let logs = Arc::new(LogBook::default());
     logging::start(&arguments.log_level, arguments.log_format, Arc::clone(&logs))
         .map_err(|source| ServeError::LogLevel { level: arguments.log_level.clone(), source })?;
     let notices = Notices::new(logs);
     notices.print_version()?;
+    arguments.rethinkdb.notices().try_for_each(|notice| notices.print(&notice))?;
+    if arguments.cluster_port.is_some()
+        || !arguments.canonical_address.is_empty()
+        || arguments.initial_password.is_some()
+    {
+        notices
+            .print("--cluster-port, --canonical-address and --initial-password have no effect on a proxy")?;
+    }
     allow_many_files();
     let moved = |port| moved(port, arguments.port_offset);
     let server = ServerOptions {
-        addresses: addresses(&arguments.bind, true),
+        addresses: addresses(bind, !arguments.no_default_bind || bind.is_empty()),
         driver_port: moved(arguments.driver_port)?,
         http_port: if arguments.no_http_admin { None } else { Some(moved(arguments.http_port)?) },
         driver_tls: arguments.tls.driver_files()?,
@@ -133,6 +170,7 @@ fn serve(arguments: &ProxyArguments) -> Result<(), ServeError> {
     let proxy = ClusterProxy::open(&options)?.with_ports(ports.clone());
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let ready = |open: OpenPorts| member::announce(&notices, open, &ports, "Proxy ready");
+    daemon::detach_eventually()?;
     let stop = StopSignal::listen()?;
     let ended = runtime.block_on(async {
         let reload = member::reload_after_signals(&server)?;

@@ -1,9 +1,8 @@
 //! Claims about the server and its system tables.
 
 use std::net::TcpListener;
-use std::process::Command;
 
-use photondb_test_support::{Server, ServerOptions, server_binary};
+use photondb_test_support::{Server, ServerOptions};
 use serde_json::json;
 
 use super::{Fixture, wire};
@@ -20,10 +19,7 @@ fn arguments(words: &[&str]) -> ServerOptions {
 }
 
 #[test]
-fn there_are_no_log_files() {
-    let output =
-        Command::new(server_binary()).args(["serve", "--log-file", "log"]).output().expect("it runs");
-    assert!(!output.status.success() && String::from_utf8_lossy(&output.stderr).contains("--log-file"));
+fn messages_go_to_the_output_and_to_a_table() {
     let mut fixture = Fixture::start();
     let messages = fixture.value(&format!("{}('message')", system("logs")));
     let first = messages[0].as_str().expect("a message");
