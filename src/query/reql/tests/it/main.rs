@@ -1,5 +1,6 @@
 //! The integration tests of `photondb-reql`.
 
+mod captured_values;
 mod recorded;
 mod support;
 mod text;

@@ -8,6 +8,8 @@
 //! body is `[number, arguments, options, backtrace number]`, and a value is `[1, value, backtrace
 //! number]`.
 
+mod captures;
+
 use photondb_base::varint::{self, VarintError};
 use photondb_base::{IndexFlags, IndexKind};
 use photondb_datum::{Datum, Text, json};
@@ -15,6 +17,7 @@ use smallvec::smallvec;
 
 use crate::lexer::{Kind, Lexer, Malformed};
 use crate::{Args, Ast, Node, Optargs, ReqlError, TermId, TermType, Variable, decode_term};
+use captures::Captures;
 
 /// Maximum nesting of terms in an index function.
 const BODY_DEPTH_MAX: usize = 500;
@@ -203,12 +206,7 @@ fn read_function(input: &mut Input<'_>) -> Result<Ast, IndexFunctionError> {
     if input.byte()? != KIND_REQL {
         return Err(IndexFunctionError::Malformed("It is written in JavaScript."));
     }
-    if input.varint()? != 0 {
-        return Err(IndexFunctionError::Malformed("It captures variables."));
-    }
-    if u32::from_le_bytes(input.array()?) == 1 && input.byte()? != 0 {
-        return Err(IndexFunctionError::Malformed("It captures `r.row`."));
-    }
+    let captures = Captures::read(input)?;
     let count = input.varint()?;
     let mut parameters = Vec::new();
     for _ in 0..count {
@@ -221,7 +219,7 @@ fn read_function(input: &mut Input<'_>) -> Result<Ast, IndexFunctionError> {
     let text = input.take(length)?;
     input.array::<4>()?;
     let text = text.strip_suffix(&[0]).unwrap_or(text);
-    let body = decode_term(&wire_body(text)?)?;
+    let body = captures.apply(decode_term(&wire_body(text)?)?)?;
     let mut function = Ast::new();
     let parameters = function.add_constant(Datum::array(parameters));
     let body = function.copy_subtree(&body, body.root());
