@@ -33,6 +33,8 @@ pub struct SlowQuery {
     pub slowest: RecordedQuery,
     /// Who sent the slowest query.
     pub principal: Principal,
+    /// The indexes that would have helped the slowest query.
+    pub suggested_indexes: Vec<Datum>,
     /// Number of slow queries.
     pub count: u64,
     /// Duration of all slow queries.
@@ -75,6 +77,7 @@ impl SlowQueries {
             id,
             slowest: RecordedQuery::default(),
             principal: job.principal.clone(),
+            suggested_indexes: Vec::new(),
             count: 0,
             total: Duration::ZERO,
             longest: Duration::ZERO,
@@ -88,6 +91,7 @@ impl SlowQueries {
         if elapsed > entry.longest {
             entry.longest = elapsed;
             entry.slowest = query;
+            entry.suggested_indexes = job.memory.suggested_indexes();
             entry.principal = job.principal.clone();
         }
     }

@@ -1,6 +1,7 @@
 //! Random queries on small tables, executed in several ways that must return the same result: with
 //! an index or a filter, on tables or arrays, with one or several threads, in large or small
-//! batches, and as built or after decoding. [`rules`] compares them under row rules.
+//! batches, and as built or after decoding. [`rules`] compares them under row rules, and
+//! [`rewrites`] with and without the planner.
 //!
 //! Invariants: a seed determines the rows and the query. Queries are well typed if their rows are,
 //! so that most of them succeed. If a query fails, it must fail in the same way each time.
@@ -14,6 +15,7 @@ mod expression;
 mod index;
 mod judge;
 mod recipe;
+pub mod rewrites;
 mod rows;
 pub mod rules;
 mod source;

@@ -9,8 +9,8 @@ use photondb_protocol::{
 };
 use photondb_storage::{KeyRange, TreeId};
 use photondb_table::{
-    Budget, ByteForm, ByteFormError, ByteReader, ByteWriter, Change, NarrowOp, ReadOp, Source, StoredRow,
-    byte_form_of_choice, byte_form_of_fields,
+    Budget, ByteForm, ByteFormError, ByteReader, ByteWriter, Change, FieldPath, NarrowOp, ReadOp, Source,
+    StoredRow, byte_form_of_choice, byte_form_of_fields,
 };
 
 use crate::gossip::Report;
@@ -137,6 +137,8 @@ pub(crate) enum Query {
     Trees,
     /// The first entries of a range.
     Entries((TreeId, KeyRange)),
+    /// A field, and how many documents may be read. Only sent from cluster level 4 on.
+    Survey((FieldPath, u64)),
 }
 
 impl Query {
@@ -206,7 +208,7 @@ byte_form_of_choice! {
     }
     Query {
         Nothing = 0, Get(it) = 1, Open(it) = 2, Count(it) = 3, Estimate(it) = 4, Narrow(it) = 5, Skipped(it) = 6,
-        Rivals(it) = 7, Trees = 8, Entries(it) = 9,
+        Rivals(it) = 7, Trees = 8, Entries(it) = 9, Survey(it) = 10,
     }
     Freshness { Outdated = 0, Current = 1, Held = 2 }
 }

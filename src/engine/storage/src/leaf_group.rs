@@ -28,6 +28,9 @@ pub struct LeafGroups {
     root: Root,
 }
 
+/// Recognizes a tree whose entries have not changed. It holds no snapshot.
+pub struct TreeVersion(Arc<LeafList>);
+
 /// The leaves below one node of level 1. None of them is read until one of its values is needed.
 pub struct LeafGroup {
     view: Arc<View>,
@@ -93,6 +96,21 @@ impl LeafGroups {
     /// Number of entries in the tree.
     pub fn count(&self) -> u64 {
         self.root.count
+    }
+
+    /// The version of the tree. `None` if it is empty.
+    pub fn version(&self) -> Option<TreeVersion> {
+        let parent = AtomicU64::new(self.root.node.as_ref()?.identity());
+        let list = Arc::new(LeafList { parent, identities: Box::default(), ends: Box::default() });
+        if let Some(store) = &self.view.store {
+            store.leaf_lists.register(&list);
+        }
+        Some(TreeVersion(list))
+    }
+
+    /// Whether the tree certainly has the entries of a version.
+    pub fn has_version(&self, version: &TreeVersion) -> bool {
+        self.root.node.as_ref().is_some_and(|top| top.identity() == version.0.parent.load(Ordering::Relaxed))
     }
 
     /// The positions in the tree of the keys in a range.

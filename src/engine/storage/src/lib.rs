@@ -115,7 +115,7 @@ pub use external::{ExternalEntries, ExternalTrees, Gathered};
 pub use fetch_cache::{CachedRun, FetchCache};
 pub use fork::Fork;
 pub use health::Health;
-pub use leaf_group::{LeafGroup, LeafGroups, shared_cache};
+pub use leaf_group::{LeafGroup, LeafGroups, TreeVersion, shared_cache};
 pub use leaf_list::{LeafList, SharedRun};
 pub use load::{Loaded, load};
 pub use log_history::{LogEntry, LogHistory, LogMark};

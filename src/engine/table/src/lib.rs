@@ -101,6 +101,7 @@ mod rollup;
 mod rollup_setup;
 mod shard_map;
 mod shards;
+mod types;
 mod view;
 mod violation;
 mod write;
@@ -155,6 +156,7 @@ pub use shards::{
     ComputedFields, IndexObserver, IndexProgress, KeyVisitor, RollupTargets, Shards, TableSizes,
     TableStatistics, Tables, WritePause,
 };
+pub use types::{SurveyOp, Types};
 pub use view::{
     Aggregate, Contribution, GroupValue, ViewError, ViewInput, ViewLayout, ViewProgram, ViewTables,
     single_group,

@@ -15,7 +15,7 @@ use twox_hash::XxHash3_128;
 
 use crate::{
     IndexProgress, NarrowOp, Narrowed, ReadMode, ReadOp, ReturnChanges, RowError, ShardStream, Subscriber,
-    TableError, TableSizes, WritePause, WriteSummary,
+    SurveyOp, TableError, TableSizes, Types, WritePause, WriteSummary,
 };
 
 type Result<T> = std::result::Result<T, TableError>;
@@ -237,6 +237,9 @@ pub trait PartitionView: Send + Sync {
 
     /// See [`Shards::narrow`](crate::Shards::narrow).
     fn narrow(&self, table: &PartitionedTable, op: &NarrowOp) -> Result<Option<Narrowed>>;
+
+    /// See [`Shards::survey`](crate::Shards::survey).
+    fn survey(&self, table: &PartitionedTable, op: &SurveyOp) -> Result<Option<Types>>;
 
     /// See [`Shards::index_skipped`](crate::Shards::index_skipped).
     fn index_skipped(&self, table: &PartitionedTable, index: IndexId) -> Result<Option<u64>>;

@@ -86,7 +86,7 @@ pub struct NarrowOp {
     pub snapshot: Option<ReadSnapshot>,
 }
 
-/// A range of an index that has at most one entry for each document.
+/// A range of an ordered index.
 #[derive(Clone, Debug)]
 pub struct IndexBounds {
     /// The index, or `None` for the primary key.
@@ -94,7 +94,7 @@ pub struct IndexBounds {
     /// The values.
     pub range: DatumRange,
     /// Whether the index certainly contains every document with such a value. If not, it can only
-    /// be used if it contains all documents of the table.
+    /// be used if it has as many entries as the table has documents, so it must not be a multi index.
     pub is_covered: bool,
 }
 

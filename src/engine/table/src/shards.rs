@@ -17,6 +17,7 @@ use crate::layout::{TableLayout, TableLayouts};
 use crate::local::{ChangeLog, Transaction};
 use crate::outbox::{Outbox, PrepareOverwrite};
 use crate::read::{KeysOp, NarrowOp, Narrowed, ReadMode, ReadOp, ReadSnapshot, ShardStream};
+use crate::types::{SurveyOp, Types};
 use crate::violation::RefusedRow;
 use crate::write::{WriteOp, WriteSummary};
 
@@ -47,6 +48,18 @@ pub trait Shards: Send + Sync {
     /// Searches for an index that avoids reading all documents. Returns `None` if none is
     /// worthwhile.
     fn narrow(&self, op: &NarrowOp) -> Result<Option<Narrowed>, TableError>;
+
+    /// The types that a field has in all documents. `None` if they are not known. Transactions never know them, because
+    /// any write of another client could add one without a conflict.
+    fn survey(&self, _op: &SurveyOp) -> Result<Option<Types>, TableError> {
+        Ok(None)
+    }
+
+    /// Whether a planner may read through an index, or the primary key, that the query has not named. If so, the index is
+    /// complete in all snapshots that are taken from now on.
+    fn may_choose_index(&self, _table: TableId, _index: Option<IndexId>) -> bool {
+        false
+    }
 
     /// Opens a read.
     fn read(&self, op: ReadOp) -> Result<Box<dyn ShardStream>, TableError>;

@@ -93,17 +93,41 @@ fn is_short(ast: &Candidate<'_>, id: TermId) -> bool {
             let (others, table) = args.split_at(args.len().min(2));
             is_table(ast, table.first().copied()) && others.iter().all(|arg| is_short(ast, *arg))
         }
+        // The planner may find an index. If it does not, the query moves to another thread before it reads a row.
+        TermType::Filter | TermType::Min | TermType::Max => is_planned(ast, first) && rest(1),
+        TermType::InnerJoin | TermType::OuterJoin => {
+            first.is_some_and(|left| is_short(ast, left)) && is_planned(ast, args.get(1).copied()) && rest(2)
+        }
         TermType::Limit => {
             let few = args.get(1).and_then(|arg| ast.constant(*arg)?.as_number());
             let few = few.is_some_and(|few| few <= INLINE_ROWS_MAX as f64);
-            (few && is_lazy(ast, first) || rest(0)) && rest(1)
+            (if few { is_planned(ast, first) } else { rest(0) }) && rest(1)
         }
         // These only count, or read a single row.
         TermType::Count if args.len() == 1 => is_lazy(ast, first) || rest(0),
-        TermType::Nth | TermType::IsEmpty => (is_lazy(ast, first) || rest(0)) && rest(1),
+        TermType::Nth | TermType::IsEmpty => is_planned(ast, first) && rest(1),
         _ => rest(0),
     };
     args_are_short && optargs.iter().all(|(_, value)| is_short(ast, *value))
+}
+
+/// Whether a term returns few rows, or rows of a table of which the planner may read only those that are needed.
+fn is_planned(ast: &Candidate<'_>, id: Option<TermId>) -> bool {
+    use TermType as T;
+    let Some(id) = id else { return false };
+    match (ast.term_type(id), ast.args(id)) {
+        (T::Table, _) => is_table(ast, Some(id)),
+        (
+            T::OrderBy | T::Pluck | T::Without | T::Merge | T::Map | T::Zip | T::EqJoin | T::InnerJoin,
+            [rows, rest @ ..],
+        ) => {
+            let is_join = matches!(ast.term_type(id), T::EqJoin | T::InnerJoin);
+            let mut others = rest.iter().chain(ast.optargs(id).iter().map(|(_, value)| value));
+            is_planned(ast, Some(*rows))
+                && others.all(|it| if is_join { is_planned(ast, Some(*it)) } else { is_short(ast, *it) })
+        }
+        _ => is_short(ast, id),
+    }
 }
 
 /// Whether a term returns stored rows, of which only the requested ones are read.
@@ -186,6 +210,8 @@ mod tests {
             "r.db('d').table('t').info()",
             "r.db('d').table('t').typeOf()",
             "r.db('d').tableList()",
+            "r.db('d').table('t').orderBy('a').pluck('b').limit(10)",
+            "r.db('d').table('t').filter({a: 1})",
             "r.db('rethinkdb').table('users').filter({id: 'admin'})",
         ] {
             assert!(is_cheap_text(query), "{query}");
@@ -206,12 +232,12 @@ mod tests {
             "r.db('d').table('t').pluck('a')",
             "r.db('d').table('t').limit(100000)",
             "r.db('d').table('t').orderBy({index: 'a'})",
-            "r.db('d').table('t').orderBy('a').limit(10)",
-            "r.db('d').table('t').filter({a: 1}).limit(10)",
+            "r.db('d').table('t').orderBy('a')",
+            "r.db('d').table('t').filter({a: 1}).delete()",
             "r.db('d').table('t').count({a: 1})",
             "r.db('d').table('t').insert([{}, {}])",
             "r.db('d').table('t').getAll(1).update({a: 1})",
-            "r.db('d').table('t').getAll(1).innerJoin(r.db('d').table('t'), true)",
+            "r.db('d').table('t').innerJoin(r.db('d').table('t'), true)",
             "r.db('d').table('t').changes()",
             "r.http('http://localhost')",
             "r.expr([1, 2]).forEach(row => r.db('d').table('t').insert({}))",

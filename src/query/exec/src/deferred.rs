@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use photondb_datum::Datum;
-use photondb_plan::{Determinism, Expression, Slot};
+use photondb_plan::{Determinism, Expression, Operation, Slot};
 
 use crate::encoding::{Decoded, Decoder, Encoder, OpenExpression, part};
 use crate::environment::Environment;
 use crate::error::Result;
 use crate::evaluate;
 use crate::frame::Frame;
-use crate::function::NativeFunction;
+use crate::function::{Function, NativeFunction, Shortcut};
 use crate::value::Value;
 
 /// An expression with the variables that it can use.
@@ -33,6 +33,12 @@ impl Deferred {
     pub(crate) fn value(&self, env: &Arc<Environment>) -> Result<Value> {
         let frame = Frame::new(&self.captures, &self.parameters);
         evaluate::value(env, &self.expression, frame)
+    }
+
+    /// Its value, if it is a function literal. Evaluating that has no effects.
+    pub(crate) fn function(&self, env: &Arc<Environment>) -> Option<Arc<Function>> {
+        let Operation::Function(_) = self.expression.operation else { return None };
+        Function::from_value(self.value(env).ok()?, Shortcut::None).ok()
     }
 
     pub(crate) fn write(&self, out: &mut Encoder<'_>) -> Option<()> {

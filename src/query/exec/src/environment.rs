@@ -10,7 +10,7 @@ use photondb_base::{Cancel, Clock, Random};
 use photondb_catalog::Principal;
 use photondb_datum::{Datum, Text, pseudo};
 use photondb_plan::Expression;
-use photondb_plan::read::{Narrowing, Parallelism};
+use photondb_plan::read::{Narrowing, Parallelism, Rewrites};
 use photondb_reql::{Ast, Bindings, ErrorKind, Reason, ReqlError, TermId};
 use photondb_table::Acknowledgement;
 
@@ -93,6 +93,7 @@ pub(crate) struct EvaluationOptions {
     /// The database of terms that name none, if it is neither `test` nor the option `db`.
     pub(crate) database: Option<DatabaseRef>,
     pub(crate) narrowing: Narrowing,
+    pub(crate) rewrites: Rewrites,
     pub(crate) parallelism: Parallelism,
     /// Ends changefeeds whose users lose their permissions.
     pub(crate) feed_guards: Arc<FeedGuards>,
@@ -117,6 +118,7 @@ impl Default for EvaluationOptions {
             globals: Arc::default(),
             database: None,
             narrowing: Narrowing::default(),
+            rewrites: Rewrites::ALL,
             parallelism: Parallelism::default(),
             feed_guards: Arc::default(),
         }

@@ -223,6 +223,28 @@ impl<'a> Invocation<'a> {
             .repeated(value, argument.site)
     }
 
+    /// The term that is its first argument, if that has not been evaluated yet.
+    pub(crate) fn input(&self) -> Option<(&'a Expression, Self)> {
+        let expression = self.call.arguments.first()?;
+        match &expression.operation {
+            Operation::Call(call) if self.first.is_none() && !call.spliced => {
+                Some((expression, Self { call, site: expression.site, ..*self }))
+            }
+            _ => None,
+        }
+    }
+
+    /// Evaluates the term, which is that of `expression`, with a value for its first argument.
+    pub(crate) fn applied_to(&self, expression: &Expression, first: Value) -> Result<Value> {
+        let first = RefCell::new(Some(first));
+        let call = Invocation { first: Some(&first), ..*self };
+        let value = match self.env.explainer() {
+            Some(explainer) => explainer.term(expression, &call, evaluate),
+            None => evaluate(expression, &call),
+        };
+        value.map_err(|error| error.at(self.site))
+    }
+
     /// Whether the arguments include `r.args`.
     pub(crate) fn spliced(&self) -> bool {
         self.call.spliced

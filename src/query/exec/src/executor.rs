@@ -6,7 +6,7 @@ use parking_lot::RwLock;
 use photondb_base::Cancel;
 use photondb_catalog::{Principal, StateObserver};
 use photondb_datum::{Datum, Text};
-use photondb_plan::read::{Narrowing, Parallelism};
+use photondb_plan::read::{Narrowing, Parallelism, Rewrite, Rewrites};
 use photondb_plan::{Operation, Plan, lower, lower_expression};
 use photondb_reql::{Ast, NODES_UNCOUNTED, ReqlError, StartQuery, TermId, TermType, TransactionMode};
 use photondb_table::{Acknowledgement, Budget};
@@ -34,7 +34,7 @@ use crate::typed;
 use crate::value::{self, Kind, Value};
 
 /// Global options that affect the whole evaluation, in the order in which they are evaluated.
-const CONSULTED: &[&str] = &["array_limit", "profile", "explain", "memory_limit"];
+const CONSULTED: &[&str] = &["array_limit", "profile", "explain", "memory_limit", "without_rewrites"];
 /// RethinkDB evaluates this option before the others. It is only used by changefeeds.
 const QUEUE_SIZE: &str = "changefeed_queue_size";
 /// Global options that set the size of batches. All except one are integers. They are evaluated
@@ -363,9 +363,31 @@ fn set_option(env: &Environment, options: &mut EvaluationOptions, name: &str, va
                 ))
             })?);
         }
+        "without_rewrites" => options.rewrites = remaining_rewrites(&value.into_datum()?)?,
         _ => options.explain = value.into_bool()?,
     }
     Ok(())
+}
+
+/// The rewrites that the option `without_rewrites` leaves.
+fn remaining_rewrites(option: &Datum) -> Result<Rewrites> {
+    let names = match option {
+        Datum::Bool(true) => return Ok(Rewrites::NONE),
+        Datum::Bool(false) => return Ok(Rewrites::ALL),
+        Datum::Array(names) => names,
+        other => return Err(value::wrong_type("ARRAY", other)),
+    };
+
+    let mut rewrites = Rewrites::ALL;
+    for name in names.iter() {
+        let name = value::text(&name)?;
+        let Some((_, rewrite)) = Rewrite::ALL.iter().find(|(known, _)| *known == name.as_str()) else {
+            let known = Rewrite::ALL.map(|(known, _)| format!("\"{known}\"")).join(", ");
+            return Err(EvalError::logic(format!("Rewrite `{name}` unrecognized (options are {known}).")));
+        };
+        rewrites = rewrites.without(*rewrite);
+    }
+    Ok(rewrites)
 }
 
 /// Whether a global option affects the whole evaluation.

@@ -18,7 +18,8 @@ use crate::evaluate;
 use crate::frame::{Captures, Frame, OwnVariable};
 use crate::kernel::{Kernel, Operand, Truths};
 use crate::pattern::{Match, Pattern, PatternSites};
-use crate::row_expression::{self, Answer, Bounds, Compiled, Fallback, RowExpression, RowPattern};
+use crate::planner::Formula;
+use crate::row_expression::{self, Answer, Compiled, Fallback, RowExpression, RowPattern};
 use crate::terms::object;
 use crate::value::{Kind, Value, wrong_type};
 
@@ -52,6 +53,18 @@ enum Body {
     Native(Arc<dyn NativeFunction>),
 }
 
+/// What a function computes, as the planner sees it.
+pub(crate) enum Definition<'a> {
+    /// A literal with its captured values.
+    Closure(&'a FunctionTemplate, &'a [Datum]),
+    Field(&'a Text),
+    Constant(&'a Datum),
+    Pattern(Datum),
+    ComputedPattern(&'a Function),
+    Native(&'a dyn NativeFunction),
+    Invalid,
+}
+
 /// A function that is implemented in Rust.
 pub(crate) trait NativeFunction: Send + Sync {
     fn call(&self, env: &Arc<Environment>, arguments: &[Datum]) -> Result<Datum>;
@@ -69,6 +82,11 @@ pub(crate) trait NativeFunction: Send + Sync {
     /// Whether the function always returns the same result for the same arguments.
     fn determinism(&self) -> Determinism {
         Determinism::NEVER
+    }
+
+    /// Its result for a row, as the planner sees it.
+    fn formula(&self, _row: &Formula) -> Formula {
+        Formula::Opaque
     }
 
     /// Encodes the function for another server. `None` if it can only run in this process.
@@ -122,6 +140,10 @@ impl Function {
 
     pub(crate) fn field(name: Text, site: TermId) -> Self {
         Self { body: Body::Field(FieldLookup::new(name)), site }
+    }
+
+    pub(crate) fn constant(value: Datum, site: TermId) -> Self {
+        Self { body: Body::Constant(value), site }
     }
 
     pub(crate) fn native(native: Arc<dyn NativeFunction>, site: TermId) -> Self {
@@ -394,19 +416,23 @@ impl Function {
         }
     }
 
-    /// The bounds of fields that follow from the function, if it is the predicate of a filter that
-    /// drops rows with missing fields.
-    pub(crate) fn bounds(&self, env: &Arc<Environment>) -> Bounds {
+    /// The result for one row, without the evaluator if possible.
+    pub(crate) fn of_row(&self, env: &Arc<Environment>, row: &Datum) -> Result<Datum> {
+        match self.answer(env, &[row.view()]) {
+            Ok(value) if !value.is_tree() => Ok(value.to_datum_sharing(row.storage())),
+            _ => self.datum(env, std::slice::from_ref(row)),
+        }
+    }
+
+    pub(crate) fn definition(&self) -> Definition<'_> {
         match &self.body {
-            Body::Closure { template, captures, compiled } if self.arity().is_none_or(|arity| arity == 1) => {
-                let expression = compiled.now(|| row_expression::compile(env, template, captures));
-                expression.map(RowExpression::bounds).unwrap_or_default()
-            }
-            Body::Matching(pattern, _) => pattern.bounds(),
-            Body::MatchingObject { object, compiled, .. } => {
-                compiled.now(|| object.compile_pattern(env)).map(RowPattern::bounds).unwrap_or_default()
-            }
-            _ => Bounds::default(),
+            Body::Closure { template, captures, .. } => Definition::Closure(template, captures),
+            Body::Field(lookup) => Definition::Field(lookup.name()),
+            Body::Constant(value) => Definition::Constant(value),
+            Body::Matching(pattern, _) => Definition::Pattern(Datum::Object(pattern.to_object())),
+            Body::MatchingObject { object, .. } => Definition::ComputedPattern(object),
+            Body::Native(native) => Definition::Native(native.as_ref()),
+            Body::NoField(_) => Definition::Invalid,
         }
     }
 

@@ -12,9 +12,9 @@
 //!
 //! # Reads
 //!
-//! Terms that can run where the documents are stored become stages of the read. Before a read begins, `plan::read`
-//! decides whether an index finds the rows of its filters, whether counting in the tree is enough, and into how many
-//! parts the read is divided. `exec` supplies the facts: the indexes, and numbers of rows.
+//! Terms that can run where the documents are stored become stages of the read. Before a read begins, `planner` moves
+//! stages and chooses among the indexes, and `plan::read` decides whether counting in the tree is enough, and into how many
+//! parts the read is divided.
 //!
 //! `explain` evaluates the query in the same way, over tables whose documents are unknown. Each read is planned and
 //! recorded instead of executed, so a plan cannot differ from what happens
@@ -59,6 +59,7 @@ mod memory;
 mod named_index;
 mod path;
 mod pattern;
+mod planner;
 pub mod plugin;
 mod prepared;
 mod profile;

@@ -5,7 +5,6 @@ use photondb_datum::{Datum, DatumRef, FieldLookup, Object, PseudoType, pseudo};
 use photondb_reql::TermId;
 
 use crate::error::{EvalError, Result};
-use crate::row_expression::Bounds;
 use crate::value::wrong_type;
 
 /// A pattern that matches objects with certain fields and equal values. Nested objects are also
@@ -84,17 +83,6 @@ impl Pattern {
             }
         }
         Match::Yes
-    }
-
-    /// The bounds of fields in matching documents.
-    pub(crate) fn bounds(&self) -> Bounds {
-        let mut bounds = Bounds { never_fails: true, ..Bounds::default() };
-        if let Self::Fields(fields) = self {
-            for (field, ValuePattern::Equal(value) | ValuePattern::Object(value, _)) in fields {
-                bounds.and(Bounds::equal(field.name().clone(), value));
-            }
-        }
-        bounds
     }
 }
 

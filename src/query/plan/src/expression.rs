@@ -97,8 +97,6 @@ pub enum Input {
     Separate,
     /// It is `orderBy` without an index. If the term needs a limited number of rows, only these are kept.
     Sorted,
-    /// It is `skip` after such an `orderBy`.
-    SkippedSorted,
     /// It is `get`, and the term writes to the row. Usually, the write itself reads it.
     Row,
     /// It is `distinct` without an index, and the term only counts its rows. They need not be sorted.

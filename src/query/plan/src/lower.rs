@@ -347,9 +347,6 @@ fn input(term: TermType, arguments: &[Expression]) -> Input {
             TermType::OrderBy,
             TermType::Limit | TermType::Slice | TermType::Nth | TermType::Bracket | TermType::Skip,
         ) if is_sorted() => Input::Sorted,
-        (TermType::Skip, TermType::Limit) if !input.spliced && input.input == Input::Sorted => {
-            Input::SkippedSorted
-        }
         (TermType::Distinct, TermType::Count)
             if !input.spliced && !grouped && arguments.len() == 1 && input.option("index").is_none() =>
         {

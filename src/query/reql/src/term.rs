@@ -480,6 +480,7 @@ pub static GLOBAL_OPTARGS: &[&str] = &[
     "use_outdated",
     "verify",
     "wait_for",
+    "without_rewrites",
 ];
 
 #[cfg(test)]

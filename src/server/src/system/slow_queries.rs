@@ -75,7 +75,11 @@ fn describe(query: SlowQuery, server: Datum) -> Datum {
         ("values_hidden", Datum::Bool(true)),
     ]);
     let Some(text) = query.slowest.with_values else { return row };
-    let fields = [("query", Datum::string(text)), ("values_hidden", Datum::Bool(false))];
+    let mut fields = vec![("query", Datum::string(text)), ("values_hidden", Datum::Bool(false))];
+    // Their functions may contain values of the query.
+    if !query.suggested_indexes.is_empty() {
+        fields.push(("suggested_indexes", query.suggested_indexes.into()));
+    }
     restrict(row, Some(query.principal.user()), Datum::object(fields))
 }
 

@@ -5,4 +5,5 @@ mod changes;
 mod cold;
 mod columns;
 mod partitioned;
+mod rewrites;
 mod rules;

@@ -12,7 +12,7 @@ use photondb_protocol::{
 };
 use photondb_storage::Direction;
 use photondb_table::{
-    DocumentSet, NarrowOp, NearestOp, ReadMode, ReadOp, ReadSnapshot, Shards, Source, TableError,
+    DocumentSet, NarrowOp, NearestOp, ReadMode, ReadOp, ReadSnapshot, Shards, Source, SurveyOp, TableError,
 };
 
 use crate::groups::Groups;
@@ -188,6 +188,17 @@ fn run(
 
             let snapshot = Some(ReadSnapshot::from(Arc::clone(&pin.state.trees)));
             encoded(&store.reader.narrow(&NarrowOp { mode: ReadMode::Single, snapshot, ..op })?)
+        }
+        Query::Survey((path, rows_max)) => {
+            let snapshot = Some(ReadSnapshot::from(Arc::clone(&trees)));
+            encoded(&store.reader.survey(&SurveyOp {
+                table,
+                path,
+                referenced: None,
+                rows_max,
+                mode: ReadMode::Single,
+                snapshot,
+            })?)
         }
         Query::Skipped(index) => encoded(&store.reader.index_skipped(table, index)?),
         Query::Rivals(documents) => {

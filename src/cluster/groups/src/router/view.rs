@@ -13,7 +13,7 @@ use photondb_protocol::{Cut, DecisionLog, TableVersion, decoded, encoded};
 use photondb_storage::{KeyRange, Snapshot, TreeId};
 use photondb_table::{
     ByteForm, Commit, DatumRange, JointCommit, NarrowOp, Narrowed, Overlay, PartitionView, PartitionedTable,
-    Partitions, ReadMode, ReadOp, ShardStream, Source, StoredRow, TableError, ViewKind,
+    Partitions, ReadMode, ReadOp, ShardStream, Source, StoredRow, SurveyOp, TableError, Types, ViewKind,
 };
 
 use crate::Result;
@@ -436,6 +436,17 @@ impl PartitionView for View {
         }
         all.keys.sort();
         Ok(Some(all))
+    }
+
+    fn survey(&self, table: &PartitionedTable, op: &SurveyOp) -> Result<Option<Types>> {
+        if !self.groups.has_parallel_commits() {
+            return Ok(None);
+        }
+
+        let queries =
+            table.layout.groups().map(|group| (group, Query::Survey((op.path.clone(), op.rows_max))));
+        let parts = self.values::<Option<Types>>(table, queries)?;
+        Ok(parts.into_iter().try_fold(Types::NONE, |all, part| Some(all | part?)))
     }
 
     fn index_skipped(&self, table: &PartitionedTable, index: IndexId) -> Result<Option<u64>> {

@@ -44,6 +44,7 @@ mod snapshots;
 mod storable;
 mod stream;
 mod stream_tables;
+mod survey;
 mod table;
 mod transaction;
 mod unique;
@@ -99,6 +100,7 @@ use crate::read::{
     DatumRange, KeysOp, NarrowOp, Narrowed, ReadMode, ReadOp, ReadSnapshot, ShardStream, Source,
 };
 use crate::shards::{IndexProgress, KeyVisitor, Shards, TableSizes, TableStatistics};
+use crate::types::{SurveyOp, Types};
 use crate::write::{WriteOp, WriteSummary};
 
 /// Options of local tables.
@@ -357,6 +359,15 @@ impl Shards for LocalShards {
             return self.narrow_partitions(&table, op);
         };
         narrow::narrow(&table.state(), op, &snapshot)
+    }
+
+    fn survey(&self, op: &SurveyOp) -> Result<Option<Types>, TableError> {
+        self.survey_field(op)
+    }
+
+    fn may_choose_index(&self, table: TableId, index: Option<IndexId>) -> bool {
+        let Some(index) = index else { return true };
+        self.table(table).is_ok_and(|table| table.state().readable_index(index).is_ok())
     }
 
     fn write(&self, op: WriteOp) -> Result<WriteSummary, TableError> {

@@ -1,4 +1,4 @@
-//! Reducing the documents to read, with the most selective of several indexes.
+//! Reducing the documents to read, with the most selective of several indexes or with their intersection.
 
 use std::sync::Arc;
 
@@ -14,6 +14,11 @@ use super::walk::RangeWalk;
 use crate::error::TableError;
 use crate::limits::NARROWED_KEYS_MAX;
 use crate::read::{IndexBounds, NarrowOp, Narrowed};
+
+/// Fewer keys are not worth reading a second index.
+const INTERSECTED_KEYS_MIN: usize = 64;
+/// Number of index entries that are read in less time than one document.
+const ENTRIES_PER_DOCUMENT: u64 = 4;
 
 /// A candidate with its number of entries.
 struct Counted {
@@ -43,21 +48,49 @@ pub(crate) fn narrow_among(
     is_usable: impl Fn(&OpenIndex, bool) -> bool,
 ) -> Result<Option<Narrowed>, TableError> {
     let rows_total = counts.count(state.layout.tree, &KeyRange::all())?;
-    let fewest = |candidates: &[IndexBounds]| {
-        let counted = candidates.iter().map(|bounds| count(state, bounds, rows_total, counts, &is_usable));
-        let counted = counted.collect::<Result<Vec<_>, _>>()?;
-        Ok::<_, TableError>(counted.into_iter().flatten().min_by_key(|counted| counted.entries))
+    let fewest_first = |candidates: &[IndexBounds]| {
+        let mut usable = Vec::new();
+        for bounds in candidates {
+            usable.extend(count(state, bounds, rows_total, counts, &is_usable)?);
+        }
+        usable.sort_by_key(|counted| counted.entries);
+        Ok::<_, TableError>(usable.into_iter())
     };
-    let single = fewest(&op.candidates)?.map(|only| vec![only]);
-    let union: Option<Vec<Counted>> =
-        op.branches.iter().map(|branch| fewest(branch)).collect::<Result<_, _>>()?;
-    let entries = |ranges: &Vec<Counted>| ranges.iter().map(|range| range.entries).sum::<u64>();
-    let best = single.into_iter().chain(union.filter(|union| !union.is_empty())).min_by_key(entries);
+
+    // Each choice is a union of ranges that contains all relevant documents.
+    let mut choices: Vec<Vec<Counted>> = fewest_first(&op.candidates)?.map(|only| vec![only]).collect();
+    if !op.branches.is_empty() {
+        let union = op.branches.iter().map(|branch| fewest_first(branch).map(|mut ranges| ranges.next()));
+        choices.extend(union.collect::<Result<Option<Vec<_>>, _>>()?);
+    }
+    choices.sort_by_key(|ranges| entries(ranges));
+    let mut choices = choices.into_iter();
+
     let keys_max = (rows_total / op.rows_per_key_min.max(1)).min(NARROWED_KEYS_MAX);
-    let Some(best) = best.filter(|best| entries(best) <= keys_max) else { return Ok(None) };
+    let Some(best) = choices.next().filter(|best| entries(best) <= keys_max) else { return Ok(None) };
     let index = best.iter().find_map(|range| range.index);
-    let mut keys: Vec<Bytes> = Vec::with_capacity(entries(&best) as usize);
-    for range in best.into_iter().filter(|range| !range.keys.is_empty()) {
+    let mut keys = primary_keys(best, snapshot)?;
+
+    for other in choices {
+        let entries_max =
+            (keys.len() as u64 * ENTRIES_PER_DOCUMENT).min(rows_total / 2).min(NARROWED_KEYS_MAX);
+        if keys.len() < INTERSECTED_KEYS_MIN || entries(&other) > entries_max {
+            break;
+        }
+        let other_keys = primary_keys(other, snapshot)?;
+        keys.retain(|key| other_keys.binary_search(key).is_ok());
+    }
+    Ok(Some(Narrowed { index, keys, rows_total }))
+}
+
+fn entries(ranges: &[Counted]) -> u64 {
+    ranges.iter().map(|range| range.entries).sum()
+}
+
+/// The keys of the documents in some ranges, in ascending order.
+fn primary_keys(ranges: Vec<Counted>, snapshot: &Arc<dyn Snapshot>) -> Result<Vec<Bytes>, TableError> {
+    let mut keys: Vec<Bytes> = Vec::with_capacity(entries(&ranges) as usize);
+    for range in ranges.into_iter().filter(|range| !range.keys.is_empty()) {
         let mut walk = RangeWalk::new(range.tree, range.keys, Direction::Forward);
         while let Some((key, value)) = walk.next(snapshot)? {
             inline_budget::before_row(0).map_err(StorageError::from)?;
@@ -70,7 +103,7 @@ pub(crate) fn narrow_among(
     }
     keys.sort_unstable();
     keys.dedup();
-    Ok(Some(Narrowed { index, keys, rows_total }))
+    Ok(keys)
 }
 
 /// Counts the entries of a candidate. Returns `None` if the index cannot be used.

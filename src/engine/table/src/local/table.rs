@@ -21,6 +21,7 @@ use super::partitioned::NOT_LOCAL;
 use super::recorder::Recorder;
 use super::rollup::RollupIndex;
 use super::size_estimate::SizeEstimate;
+use super::survey::Surveys;
 use super::view::{NoEntries, OpenView};
 use crate::declarations::DeclarationLayout;
 use crate::error::{RowError, TableError};
@@ -68,6 +69,7 @@ pub(crate) struct OpenTable {
     /// The value of `rows_written` at which the indexes are next checked for upkeep.
     pub(crate) upkeep_at: AtomicU64,
     pub(crate) size_estimate: SizeEstimate,
+    pub(super) surveys: Surveys,
 }
 
 /// The parts of an open table. Immutable.
@@ -187,6 +189,7 @@ impl OpenTable {
             recorder: Arc::clone(recorder),
             log_rewrite: Mutex::default(),
             closed: AtomicBool::new(false),
+            surveys: Surveys::default(),
             rows_read: AtomicU64::new(0),
             rows_written: AtomicU64::new(0),
             upkeep_at: AtomicU64::new(0),

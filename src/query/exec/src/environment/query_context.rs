@@ -1,6 +1,6 @@
 //! What only the query itself can use: the services of its server, its principal and its writes.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use photondb_base::LogPosition;
@@ -11,6 +11,7 @@ use photondb_table::{Acknowledgement, Durability};
 
 use super::QueryServices;
 use crate::error::Result;
+use crate::planner::PlannerState;
 use crate::restricted::RestrictedLimits;
 use crate::rules::Views;
 use crate::shared_plans::SharedPlan;
@@ -27,6 +28,7 @@ pub(crate) struct QueryContext {
     /// `None` for `admin`, whose permissions cannot be revoked.
     pub(crate) read_tables: Option<Arc<ReadTables>>,
     acknowledgement: Mutex<Acknowledgement>,
+    planner: OnceLock<Box<PlannerState>>,
 }
 
 impl QueryContext {
@@ -34,7 +36,15 @@ impl QueryContext {
         // The executor has decided this. If the user gets the role later, the query loses its permissions.
         let views = (services.is_for_restricted && !principal.is_admin()).then(Arc::default);
         let read_tables = (!principal.is_admin()).then(Arc::default);
-        Self { services, principal, views, read_tables, shared_plan: None, acknowledgement: Mutex::default() }
+        Self {
+            services,
+            principal,
+            views,
+            read_tables,
+            shared_plan: None,
+            acknowledgement: Mutex::default(),
+            planner: OnceLock::new(),
+        }
     }
 
     /// A copy that has not written anything.
@@ -46,7 +56,15 @@ impl QueryContext {
     pub(super) fn with_services(&self, services: Arc<QueryServices>) -> Self {
         let (principal, views) = (self.principal.clone(), self.views.clone());
         let read_tables = self.read_tables.clone();
-        Self { services, principal, views, read_tables, shared_plan: None, acknowledgement: Mutex::default() }
+        Self {
+            services,
+            principal,
+            views,
+            read_tables,
+            shared_plan: None,
+            acknowledgement: Mutex::default(),
+            planner: OnceLock::new(),
+        }
     }
 
     /// Makes the query bind the rules of each table again when it is named.
@@ -67,6 +85,10 @@ impl QueryContext {
     /// The limits of the principal, if it is restricted.
     pub(crate) fn restricted_limits(&self) -> Option<RestrictedLimits> {
         self.is_restricted().then(|| *self.services.restricted_limits.read())
+    }
+
+    pub(crate) fn planner(&self) -> &PlannerState {
+        self.planner.get_or_init(Box::default)
     }
 
     /// The current metadata.

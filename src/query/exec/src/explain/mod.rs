@@ -46,10 +46,17 @@ pub(crate) fn explain_query(env: &Environment, plan: &Plan) -> Result<Datum> {
     let state = explainer.state.lock();
     let explained = explain(plan, &|expression| state.notes.get(&expression.site).cloned());
     let reads = Datum::array(state.reads.iter().map(|(_, read)| read.to_datum()));
-    Ok(match explained {
-        Datum::Object(fields) => Datum::Object(fields.with(Text::from_static("reads"), reads)),
-        other => other,
-    })
+    let Datum::Object(mut fields) = explained else { return Ok(explained) };
+
+    let rewrites = state.rewrites.iter().map(|sentence| Datum::from(sentence.as_str())).collect();
+    for (name, list) in
+        [("rewrites", rewrites), ("suggested_indexes", env.memory.usage().suggested_indexes())]
+    {
+        if !Vec::is_empty(&list) {
+            fields = fields.with(Text::from_static(name), list.into());
+        }
+    }
+    Ok(Datum::Object(fields.with(Text::from_static("reads"), reads)))
 }
 
 /// Reads a value like the result of a query. Errors are recorded.
@@ -82,6 +89,8 @@ struct State {
     reads: Vec<(TermId, ReadDescription)>,
     /// What terms do.
     notes: HashMap<TermId, String>,
+    /// How the planner departs from the query.
+    rewrites: Vec<String>,
     /// The terms that were evaluated.
     evaluated: HashSet<TermId>,
     /// The terms whose value is unknown because they have failed.
@@ -149,6 +158,13 @@ impl Explainer {
     /// Records what a term does, if that depends on the query.
     pub(crate) fn note(&self, site: TermId, does: impl Into<String>) {
         self.state.lock().notes.entry(site).or_insert_with(|| does.into());
+    }
+
+    pub(crate) fn note_rewrite(&self, sentence: String) {
+        let rewrites = &mut self.state.lock().rewrites;
+        if !rewrites.contains(&sentence) {
+            rewrites.push(sentence);
+        }
     }
 
     /// Records an error that the query certainly has.

@@ -90,7 +90,7 @@ impl Explainer {
             Source::Table(read) => {
                 let (outcome, parts) = match (method, terminal) {
                     (Method::Count, _) => (Outcome::Count, 1),
-                    // Only planned for rows that are returned one by one.
+                    // The first rows of an order, which are read from its index.
                     (Method::ReadBeginning, _) => (Outcome::Rows, 1),
                     (Method::Read { parts }, _) if is_grouped => (Outcome::Groups, parts),
                     (Method::Read { parts }, Terminal::First(_)) => (Outcome::FirstSorted, parts),
@@ -284,7 +284,8 @@ fn stage_terms(sequence: &Sequence, reader: Option<TermId>) -> Vec<(TermId, Term
         };
         // Terms such as `count` may have a stage of their own.
         let Some(site) = sequence.stage_sites.get(position).copied().or(reader) else { continue };
-        if terms.last().is_none_or(|(last, _)| *last != site) {
+        let is_of_planner = sequence.base_read().is_some_and(|read| read.site == site);
+        if !is_of_planner && terms.last().is_none_or(|(last, _)| *last != site) {
             terms.push((site, role));
         }
     }

@@ -6,17 +6,17 @@
 use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::sync::Arc;
 
-use photondb_catalog::Index;
 use photondb_datum::{Datum, Text};
 use photondb_plan::feed_filter::{Condition, DocumentField, FeedFilter, FieldBound};
 use photondb_plan::{Call, Expression, Operation, Slot};
 use photondb_reql::TermType as T;
-use photondb_table::{DatumRange, NarrowOp};
+use photondb_table::DatumRange;
 
 use crate::environment::Environment;
 use crate::error::Result;
 use crate::function::Function;
-use crate::sequence::{FilterDefault, Stage, TableRead, field_ranges, narrowing};
+use crate::planner::Analysis;
+use crate::sequence::{FilterDefault, Stage, TableRead};
 
 /// Terms that are nested more deeply give no conditions.
 const DEPTH_MAX: usize = 32;
@@ -49,7 +49,8 @@ pub(crate) fn filter_of(
             Stage::Map(_) | Stage::ConcatMap(_) | Stage::Group(_) => break,
         }
     }
-    Ok(FeedFilter::new(conditions, indexes_for(env, read, stages)?))
+    let search = Analysis::of_feed(env, read, stages).and_then(|analysis| analysis.feed_search());
+    Ok(FeedFilter::new(conditions, search))
 }
 
 fn is_unchanged(field: &DocumentField, projections: &[&Stage]) -> bool {
@@ -58,28 +59,6 @@ fn is_unchanged(field: &DocumentField, projections: &[&Stage]) -> bool {
         DocumentField::Elements(name) => name,
     };
     projections.iter().all(|stage| matches!(stage, Stage::Apply(projection) if projection.keeps(name)))
-}
-
-/// The indexes among which the same query without `changes` would choose.
-fn indexes_for(env: &Arc<Environment>, read: &TableRead, stages: &[Stage]) -> Result<Option<NarrowOp>> {
-    let ranges = field_ranges(env, read, stages);
-    if ranges.is_empty() {
-        return Ok(None);
-    }
-    let query = env.query()?;
-    let state = query.catalog();
-    let Some(table) = state.table_by_id(read.table.id) else { return Ok(None) };
-
-    // An index that is complete now is so in all snapshots that the feed will read.
-    let is_complete = |index: &&Arc<Index>| {
-        index.ready || query.index_progress(&read.table, index.id).is_ok_and(|progress| progress.ready)
-    };
-    Ok(narrowing(
-        table,
-        table.indexes.values().filter(is_complete),
-        &ranges,
-        env.options.narrowing.rows_per_key_min,
-    ))
 }
 
 struct Predicate<'a> {

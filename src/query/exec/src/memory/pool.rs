@@ -1,6 +1,10 @@
 //! The memory of all queries on a server.
 
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
+
+use parking_lot::Mutex;
+use photondb_datum::Datum;
 
 const MEBIBYTE: usize = 1024 * 1024;
 /// The lowest limit that a query can specify, in bytes.
@@ -76,14 +80,30 @@ impl Default for MemoryPool {
     }
 }
 
-/// The memory use of a query, which other threads can observe.
+/// A query suggests at most so many indexes.
+const SUGGESTIONS_MAX: usize = 4;
+
+/// What other threads can observe of a query: its memory use, and the indexes that it lacks.
 #[derive(Debug, Default)]
 pub struct MemoryUse {
     used_bytes: AtomicUsize,
     peak_bytes: AtomicUsize,
+    suggested_indexes: OnceLock<Mutex<Vec<Datum>>>,
 }
 
 impl MemoryUse {
+    /// The indexes that would have spared it many documents: their `db`, `table` and `index`, and a `query` that creates them.
+    pub fn suggested_indexes(&self) -> Vec<Datum> {
+        self.suggested_indexes.get().map(|indexes| indexes.lock().clone()).unwrap_or_default()
+    }
+
+    pub(crate) fn suggest_index(&self, index: Datum) {
+        let mut indexes = self.suggested_indexes.get_or_init(Mutex::default).lock();
+        if indexes.len() < SUGGESTIONS_MAX && !indexes.contains(&index) {
+            indexes.push(index);
+        }
+    }
+
     /// Current use in bytes.
     pub fn used_bytes(&self) -> usize {
         self.used_bytes.load(Ordering::Relaxed)

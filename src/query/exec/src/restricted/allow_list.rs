@@ -49,7 +49,7 @@ const OPEN_OPTIONS: &[&str] = &[
     "include_offsets", "include_states", "include_types", "index", "interleave", "left_bound", "max_batch_bytes",
     "max_batch_rows", "max_batch_seconds", "max_dist", "max_results", "memory_limit", "method", "min_batch_rows",
     "multi", "non_atomic", "noreply", "num_vertices", "ordered", "outer", "profile", "query_timeout", "read_mode",
-    "return_changes", "right_bound", "squash", "time_format", "timezone", "unit",
+    "return_changes", "right_bound", "squash", "time_format", "timezone", "unit", "without_rewrites",
 ];
 
 /// The error for something that restricted principals may not use. `what` begins the sentence.

@@ -316,7 +316,7 @@ pub(crate) fn reads(expression: &Expression, variable: Slot) -> bool {
     reads_any(expression, &|slot| slot == variable)
 }
 
-fn reads_any(expression: &Expression, wanted: &dyn Fn(Slot) -> bool) -> bool {
+pub(crate) fn reads_any(expression: &Expression, wanted: &dyn Fn(Slot) -> bool) -> bool {
     match &expression.operation {
         Operation::Constant(_) | Operation::Placeholder(_) | Operation::StrayLiteral(None) => false,
         Operation::Variable(slot) => wanted(*slot),

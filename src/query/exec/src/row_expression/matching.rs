@@ -2,7 +2,7 @@
 
 use photondb_datum::{DatumRef, FieldLookup, ObjectRef};
 
-use super::{Bounds, Fallback, RowExpression};
+use super::{Fallback, RowExpression};
 use crate::pattern::{Match, ValuePattern};
 
 /// Maximum number of computed values in a pattern. They are on the stack during the comparison.
@@ -40,22 +40,6 @@ impl RowPattern {
             return Err(Fallback::Absent);
         }
         matches(&self.fields, row.as_object().ok_or(Fallback::Unsure)?, &values)
-    }
-
-    /// The bounds that follow from the pattern, if it cannot fail for any row.
-    pub(crate) fn bounds(&self) -> Bounds {
-        let mut bounds = Bounds { never_fails: true, ..Bounds::default() };
-        if !self.values.iter().all(|value| value.row_field().is_some()) {
-            return Bounds::default();
-        }
-        for (field, wanted) in &self.fields {
-            if let RowValuePattern::Constant(ValuePattern::Equal(value) | ValuePattern::Object(value, _)) =
-                wanted
-            {
-                bounds.and(Bounds::equal(field.name().clone(), value));
-            }
-        }
-        bounds
     }
 }
 

@@ -29,10 +29,6 @@ impl Members {
         Some(Self { elements: array.iter().collect(), _memory: memory })
     }
 
-    pub(crate) fn values(&self) -> impl Iterator<Item = Datum> {
-        self.elements.iter().cloned()
-    }
-
     pub(crate) fn contain(&self, value: DatumRef<'_>) -> bool {
         self.elements.contains(&KeyRef(value))
     }

@@ -7,7 +7,6 @@
 //! evaluator, and errors always come from the evaluator.
 
 mod answer;
-mod bounds;
 mod compile;
 mod elements;
 mod matching;
@@ -25,8 +24,7 @@ use crate::path::Path;
 use crate::terms::string::Alternatives;
 
 pub(crate) use answer::{INTEGER_MAX, field, number_field, plain_object, truth};
-pub(crate) use bounds::Bounds;
-pub(crate) use compile::{compile, compile_pattern, reads};
+pub(crate) use compile::{compile, compile_pattern, reads, reads_any};
 pub(crate) use matching::RowPattern;
 pub(crate) use members::Members;
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use photondb_datum::{Datum, Text};
 use photondb_plan::read::BEGINNING_ROWS_MAX;
-use photondb_table::{Budget, Flow, Program, ProgramError, Row, RowMachine};
+use photondb_table::{Budget, Direction, Flow, Program, ProgramError, Row, RowMachine};
 
 use crate::environment::Environment;
 use crate::error::{EvalError, Result};
@@ -49,6 +49,7 @@ impl Sequence {
         Ok(Box::new(BeginningFirst {
             env: Arc::clone(env),
             primary_key: read.table.primary_key.clone(),
+            order: read.order,
             beginning: Some(ProgramStream { stream }),
             rest: Rest::Closed(Box::new(self)),
             last: None,
@@ -90,6 +91,7 @@ impl RowMachine for BeginningMachine {
 struct BeginningFirst {
     env: Arc<Environment>,
     primary_key: Text,
+    order: Option<Direction>,
     beginning: Option<ProgramStream>,
     rest: Rest,
     /// The primary key of the last document from the beginning.
@@ -116,7 +118,10 @@ impl BeginningFirst {
         let start = out.len();
         let more = stream.next_batch(budget, out)?;
         if let Some(last) = &self.last {
-            let is_known = |row: &Datum| row.get(&self.primary_key).is_some_and(|key| key <= *last);
+            let is_known = |row: &Datum| match self.order {
+                Some(Direction::Backward) => row.get(&self.primary_key).is_some_and(|key| key >= *last),
+                _ => row.get(&self.primary_key).is_some_and(|key| key <= *last),
+            };
             let known = out.iter().skip(start).take_while(|row| is_known(row)).count();
             out.drain(start..start + known);
             if out.len() > start {

@@ -30,7 +30,7 @@ use crate::sequence::terminal::{Partial, Terminal};
 use crate::sequence::{FilterDefault, GroupStage, RowTransform, Sequence, Stage};
 use crate::value::Kind;
 
-pub(crate) use column_stages::column_fields;
+pub(crate) use column_stages::{column_fields, is_answered_by_columns};
 
 /// Memory of an entry in a table of groups, including free entries.
 const GROUP_ENTRY_BYTES: usize = 2 * size_of::<(Datum, Partial)>();

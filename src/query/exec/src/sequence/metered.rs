@@ -75,7 +75,7 @@ impl Source {
             Self::Union(..) => "Reading a union.".to_owned(),
             Self::Window { .. } => "Reading a part of a sequence.".to_owned(),
             Self::Zip(..) => "Reading sequences side by side.".to_owned(),
-            Self::Stream(_) => "Reading a stream.".to_owned(),
+            Self::Stream(_) | Self::Join(..) => "Reading a stream.".to_owned(),
             Self::Feed(_) => "Reading a changefeed.".to_owned(),
         }
     }

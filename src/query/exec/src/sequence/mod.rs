@@ -8,6 +8,7 @@ mod batch;
 mod beginning;
 mod concat;
 mod distinct_rows;
+mod editing;
 mod group;
 mod groups;
 mod lazy;
@@ -38,6 +39,7 @@ use crate::encoding::Encoder;
 use crate::environment::{Environment, Observer};
 use crate::error::{EvalError, Result};
 use crate::function::Function;
+use crate::planner::{JoinShape, Reshaping};
 use crate::profile::SequenceMeter;
 use crate::row_expression::Fallback;
 use crate::tables::TableFeed;
@@ -46,15 +48,19 @@ use crate::value::{Kind, TableRef, Value, wrong_type};
 pub(crate) use batch::Batch;
 pub(crate) use group::{GroupStage, into_grouped_datum};
 pub(crate) use groups::Groups;
-pub(crate) use machine::{Machine, Output, Pipeline, PipelineProgram, column_fields, keeps};
+pub(crate) use machine::{
+    Machine, Output, Pipeline, PipelineProgram, column_fields, is_answered_by_columns, keeps,
+};
 pub(crate) use numbers::{NumberCollector, Numbers, Statistic};
 pub(crate) use open::{INNER_BUDGET, RowStream};
-pub(crate) use plan::{field_ranges, narrowing};
-pub(crate) use read::{IndexRef, TableRead, TableSource};
+pub(crate) use read::{FoundRows, IndexRef, TableRead, TableSource};
 pub(crate) use row_detacher::{Density, RowDetacher};
 pub(crate) use row_ref::{KeyRef, RowRef};
 pub(crate) use sources::Interleave;
 pub(crate) use terminal::{Partial, Terminal, TerminalAnswer, carried, empty, finite};
+
+/// The planner looks through a chain of at most so many joins.
+const JOINS_PLANNED_MAX: usize = 8;
 
 /// A sequence of rows that has not been read.
 pub(crate) struct Sequence {
@@ -71,7 +77,7 @@ pub(crate) struct Sequence {
     /// Whether the rows are unchanged rows of another sequence, whose location is kept.
     is_part: bool,
     /// Number of rows that are needed, if they are probably not all.
-    rows_needed: Option<u64>,
+    pub(crate) rows_needed: Option<u64>,
 }
 
 /// The source of rows.
@@ -90,8 +96,21 @@ pub(crate) enum Source {
     Zip(Vec<Sequence>, Arc<Function>),
     /// The order of an index, with further sort keys.
     Refined(Box<TableRead>, Arc<dyn Refinement>),
+    /// A join whose left side starts from a table, and which the planner can still change.
+    Join(Box<Sequence>, Arc<dyn Joiner>),
     Stream(Box<dyn RowStream>),
     Feed(Vec<TableFeed>),
+}
+
+/// Finds the partners of the rows on the left side of a join.
+pub(crate) trait Joiner: Send + Sync {
+    fn open(self: Arc<Self>, env: &Arc<Environment>, left: Box<dyn RowStream>) -> Box<dyn RowStream>;
+
+    /// How it finds them. `None` if that cannot be known before the join runs.
+    fn shape(&self, env: &Arc<Environment>) -> Option<JoinShape>;
+
+    /// Whether rows without a partner are returned, too.
+    fn is_outer(&self) -> bool;
 }
 
 /// Sorts rows with equal index values.
@@ -134,6 +153,11 @@ pub(crate) trait RowTransform: Send + Sync {
     /// Whether every object is kept, with this field unchanged.
     fn keeps(&self, _field: &str) -> bool {
         false
+    }
+
+    /// What it does, as the planner sees it.
+    fn reshaping(&self) -> Reshaping<'_> {
+        self.field().map_or(Reshaping::Other, Reshaping::Field)
     }
 
     /// Writes the result for a stored row.
@@ -193,6 +217,18 @@ impl Sequence {
     /// the term that created them.
     pub(crate) fn found(stream: Box<dyn RowStream>, eager: bool, site: TermId) -> Self {
         Self { is_part: true, ..Self::new(Source::Stream(stream), eager, site) }
+    }
+
+    /// The pairs of its rows and their partners.
+    pub(crate) fn join(self, env: &Arc<Environment>, joiner: Arc<dyn Joiner>, site: TermId) -> Self {
+        let eager = self.eager;
+        let source = match self.base_read() {
+            Some(_) if !self.is_grouped() && self.joins() < JOINS_PLANNED_MAX => {
+                Source::Join(Box::new(self), joiner)
+            }
+            _ => Source::Stream(joiner.open(env, self.into_stream(env))),
+        };
+        Self::new(source, eager, site)
     }
 
     pub(crate) fn table(read: TableRead, site: TermId) -> Self {

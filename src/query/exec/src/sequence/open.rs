@@ -15,6 +15,7 @@ use crate::error::{EvalError, Result};
 use crate::explain::Expected;
 use crate::feeds::{FeedInput, FeedRows};
 use crate::memory::{Purpose, Reservation};
+use crate::planner::FirstRowsPlan;
 use crate::sequence::concat::ConcatStream;
 use crate::sequence::groups;
 use crate::sequence::lazy::LazyStream;
@@ -162,7 +163,13 @@ impl Sequence {
     /// Aggregates all rows.
     pub(crate) fn run(mut self, env: &Arc<Environment>, terminal: Terminal) -> Result<TerminalAnswer> {
         self.refuse_infinite()?;
-        let method = self.plan(env, Some(&terminal))?;
+        let mut analysis = self.analyze(env, Some(&terminal));
+        let first_rows = analysis.as_mut().map(|analysis| analysis.first_rows(&mut self, &terminal));
+        let method = match first_rows.transpose()? {
+            Some(FirstRowsPlan::Found(rows)) => return Ok(TerminalAnswer::Single(env.memory.charge(rows)?)),
+            Some(FirstRowsPlan::Explained) => Method::ReadBeginning,
+            Some(FirstRowsPlan::Compared) | None => self.plan_with(env, analysis, Some(&terminal))?,
+        };
         if let Some(explainer) = env.explainer() {
             return explainer.run(env, self, method, &terminal);
         }
@@ -417,6 +424,7 @@ impl Sequence {
                     inputs.into_iter().map(|input| input.open_step(env)).collect::<Result<Vec<_>>>()?;
                 Box::new(ZipStream::new(Arc::clone(env), inputs, function))
             }
+            Source::Join(left, joiner) => joiner.open(env, left.into_stream(env)),
             Source::Stream(stream) => stream,
             source @ Source::Feed(_) => Box::new(FeedRows::open(env, Self::new(source, false, self.site))?),
         };

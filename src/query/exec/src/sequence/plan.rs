@@ -1,104 +1,131 @@
-//! Planning reads: supplies the planner with facts about a sequence, the catalog and the shards.
+//! Planning a sequence before it is read: its rewrites, and then the method of reading its table.
 //!
 //! A filter that uses an index is still applied to each of the documents, so the index may find too
 //! many. They are read in the order of primary keys, like the whole table.
 
 use std::sync::Arc;
 
-use photondb_catalog::{Index, Table};
-use photondb_plan::read::{
-    FieldRanges, IndexUse, Method, ReadFacts, Use, index_ranges, indexed_field, plan_read,
-};
-use photondb_table::{NarrowOp, ReadMode, ReadOp};
+use photondb_base::inline_budget;
+use photondb_plan::read::{IndexUse, Method, ReadFacts, Rewrite, Use, plan_read};
 
 use crate::environment::{Environment, Observer};
 use crate::error::{EvalError, Result};
-use crate::explain::is_unknown_range;
-use crate::row_expression::Bounds;
-use crate::sequence::read::{FoundRows, IndexRef, TableRead, TableSource};
-use crate::sequence::{FilterDefault, Sequence, Source, Stage, Terminal};
+use crate::planner::Analysis;
+use crate::sequence::read::{TableRead, TableSource};
+use crate::sequence::{Sequence, Source, Stage, Terminal, is_answered_by_columns};
 use crate::tables::{Read, TableHandle};
 
+/// A scan of columns competes with an index that finds so many times fewer rows than a scan of documents does.
+const COLUMN_SPEEDUP: u64 = 4;
+/// In smaller tables, asking which of them is faster takes longer than it saves.
+const COLUMN_CHOICE_ROWS_MIN: u64 = 50_000;
+
 impl Sequence {
-    /// Decides how the rows are read, and restricts a read of a table to the rows that an index finds.
-    /// Without a terminal, they are returned.
+    /// Rewrites the sequence, and decides how its rows are read. Without a terminal, they are returned.
     pub(crate) fn plan(&mut self, env: &Arc<Environment>, terminal: Option<&Terminal>) -> Result<Method> {
-        match &mut self.source {
-            Source::Table(read) if !read.table.system => {
-                let options = &env.options;
-                let rows_needed = self.rows_needed;
-                let mut facts = TableFacts { env, read, stages: &self.stages, terminal, rows_needed };
-                plan_read(&mut facts, options.narrowing, options.parallelism)
+        let analysis = self.analyze(env, terminal);
+        self.plan_with(env, analysis, terminal)
+    }
+
+    /// Analyzes the sequence, if it has anything that could be rewritten.
+    #[inline]
+    pub(super) fn analyze<'a>(
+        &self,
+        env: &'a Arc<Environment>,
+        terminal: Option<&Terminal>,
+    ) -> Option<Box<Analysis<'a>>> {
+        let has_choices = match (&self.source, terminal, &self.stages[..]) {
+            (Source::Join(..), ..) => true,
+            (Source::Table(_), None | Some(Terminal::Collect), [] | [Stage::Map(_) | Stage::Apply(_)]) => {
+                false
             }
-            _ => Ok(Method::Read { parts: 1 }),
+            (Source::Table(_), Some(Terminal::Count), []) => false,
+            (source, ..) => matches!(source, Source::Table(_)),
+        };
+        if has_choices { Analysis::of(env, self) } else { None }
+    }
+
+    pub(super) fn plan_with(
+        &mut self,
+        env: &Arc<Environment>,
+        mut analysis: Option<Box<Analysis<'_>>>,
+        terminal: Option<&Terminal>,
+    ) -> Result<Method> {
+        if let Some(analysis) = &mut analysis {
+            analysis.rewrite(self, terminal)?;
+        }
+        let read = match &mut self.source {
+            Source::Table(read) if !read.table.system => read,
+            Source::Window { skip: 1.., .. } => {
+                self.reshape_after_skipping(env);
+                return Ok(Method::Read { parts: 1 });
+            }
+            _ => return Ok(Method::Read { parts: 1 }),
+        };
+
+        let analysis = analysis.as_deref();
+        let narrowing = analysis.map_or(env.options.narrowing, |analysis| analysis.narrowing);
+        let mut facts =
+            TableFacts { env, read, stages: &self.stages, terminal, rows_needed: self.rows_needed, analysis };
+        let method = plan_read(&mut facts, narrowing, env.options.parallelism)?;
+
+        if let (Some(analysis), Method::Read { .. }) = (analysis, method) {
+            if matches!(read.source, TableSource::All)
+                && self.rows_needed.is_none()
+                && env.query()?.views().is_none()
+            {
+                // Such a scan would only use up the budget of a short query, and then begin again.
+                inline_budget::before_waiting()?;
+            }
+            analysis.advise(read);
+        }
+        Ok(method)
+    }
+
+    /// Moves stages out of a window, so that they do not run for the rows before it.
+    fn reshape_after_skipping(&mut self, env: &Arc<Environment>) {
+        let Source::Window { inner, skip, .. } = &mut self.source else { return };
+        if !matches!(inner.stages.last(), Some(Stage::Map(_) | Stage::Apply(_))) {
+            return;
+        }
+
+        inner.rows_needed = Some(*skip);
+        let moved = Analysis::of(env, inner).map(|mut analysis| analysis.take_reshaping(inner));
+        for (position, stage) in moved.into_iter().flatten().enumerate() {
+            self.insert_stage(position, stage);
+            env.note_rewrite(|| "skips rows before it reshapes the others".to_owned());
         }
     }
-}
-
-/// See [`ReadFacts::field_ranges`].
-pub(crate) fn field_ranges(env: &Arc<Environment>, read: &TableRead, stages: &[Stage]) -> FieldRanges {
-    if read.index.is_some() || !matches!(read.source, TableSource::All) {
-        return FieldRanges::default();
-    }
-    let mut bounds = Bounds { never_fails: true, ..Bounds::default() };
-    // Rows outside of the bounds reach no later stage, and cause no error in these filters.
-    for stage in stages {
-        let Stage::Filter { predicate, default: FilterDefault::Skip } = stage else { break };
-        if !bounds.never_fails {
-            break;
-        }
-        bounds.and(predicate.bounds(env));
-    }
-    bounds.fields
-}
-
-/// The search for the rows in some ranges, among some indexes and the primary key. `None` if none of them is suitable.
-pub(crate) fn narrowing<'a>(
-    table: &Table,
-    indexes: impl Iterator<Item = &'a Arc<Index>>,
-    ranges: &FieldRanges,
-    rows_per_key_min: u64,
-) -> Option<NarrowOp> {
-    let secondary =
-        indexes.filter_map(|index| Some((Some(index.id), indexed_field(&index.kind, &index.function)?)));
-    let indexes: Vec<_> = secondary.chain([(None, table.primary_key.clone())]).collect();
-    let candidates = index_ranges(&indexes, &ranges.all);
-    let served = ranges.disjunctions.iter().find_map(|branches| {
-        branches
-            .iter()
-            .map(|branch| Some(index_ranges(&indexes, branch)).filter(|found| !found.is_empty()))
-            .collect()
-    });
-    let branches: Vec<_> = served.unwrap_or_default();
-    if candidates.is_empty() && branches.is_empty() {
-        return None;
-    }
-    Some(NarrowOp {
-        table: table.id,
-        candidates,
-        branches,
-        rows_per_key_min,
-        mode: ReadMode::Single,
-        snapshot: None,
-    })
 }
 
 /// The facts about a read of a table.
-struct TableFacts<'a> {
+struct TableFacts<'a, 'e> {
     env: &'a Arc<Environment>,
     read: &'a mut TableRead,
     stages: &'a [Stage],
     terminal: Option<&'a Terminal>,
     rows_needed: Option<u64>,
+    analysis: Option<&'a Analysis<'e>>,
 }
 
-impl TableFacts<'_> {
+impl TableFacts<'_, '_> {
+    /// Whether a repeated scan would hardly read documents.
+    fn scans_columns(&self) -> Result<bool> {
+        let Some(terminal) = self.terminal.filter(|_| self.env.allows(Rewrite::Columns)) else {
+            return Ok(false);
+        };
+        // A transaction that scans conflicts with every write.
+        Ok(self.env.transaction().is_none()
+            && self.open_table()?.uses_columns(&self.read.clone().into_operation(None)?)
+            && is_answered_by_columns(self.env, self.stages, terminal))
+    }
+
     fn open_table(&self) -> Result<TableHandle<'_, Read>> {
         self.env.query()?.open_table(&self.read.table)
     }
 }
 
-impl ReadFacts for TableFacts<'_> {
+impl ReadFacts for TableFacts<'_, '_> {
     type Error = EvalError;
 
     fn usage(&self) -> Use {
@@ -113,12 +140,12 @@ impl ReadFacts for TableFacts<'_> {
         !self.stages.is_empty()
     }
 
-    fn field_ranges(&self) -> FieldRanges {
-        field_ranges(self.env, self.read, self.stages)
+    fn has_ranges(&self) -> bool {
+        self.analysis.is_some_and(Analysis::filters_scan)
     }
 
     fn table_rows(&self) -> Result<u64> {
-        Ok(self.open_table()?.estimate(&ReadOp::all(self.read.table.id))?)
+        Ok(self.analysis.map_or(0, Analysis::table_rows))
     }
 
     fn rows_needed(&self) -> Option<u64> {
@@ -128,33 +155,18 @@ impl ReadFacts for TableFacts<'_> {
         self.rows_needed.filter(|_| are_documents && !matches!(self.env.observer, Observer::Profiler(_)))
     }
 
-    fn use_index(&mut self, ranges: &FieldRanges, rows_per_key_min: u64) -> Result<IndexUse> {
-        let state = self.env.query()?.catalog();
-        let Some(table) = state.table_by_id(self.read.table.id) else { return Ok(IndexUse::None) };
-        let Some(op) = narrowing(table, table.indexes.values(), ranges, rows_per_key_min) else {
-            return Ok(IndexUse::None);
-        };
-
-        // Otherwise, a commit could change the rows between the round trip that finds them and the one that reads them.
-        let needs_snapshot =
-            table.partitioning.home.is_some() && self.read.mode != photondb_table::ReadMode::Outdated;
-        let snapshot = if needs_snapshot { Some(self.open_table()?.lazy_snapshot()?) } else { None };
-        let op = NarrowOp { mode: self.read.mode, snapshot, ..op };
-
-        let mut all = op.candidates.iter().chain(op.branches.iter().flatten());
-        let (id, found) = match all.find(|candidate| is_unknown_range(&candidate.range)) {
-            Some(postponed) => (postponed.index, FoundRows::postponed(self.table_rows()?)),
-            None => match self.open_table()?.narrow(&op) {
-                Ok(Some(found)) => (found.index, FoundRows::new(found, op.snapshot.clone())),
-                // A scan follows the table to its new groups.
-                Ok(None) | Err(photondb_table::TableError::Moved) => return Ok(IndexUse::TooManyRows),
-                Err(error) => return Err(error.into()),
-            },
-        };
-        let used = table.indexes.values().find(|index| Some(index.id) == id);
-        self.read.index = used.map(|index| IndexRef { name: index.name.clone(), found: Ok(index.id) });
-        self.read.source = TableSource::Found(found);
-        Ok(IndexUse::Used)
+    fn use_index(&mut self, rows_per_key_min: u64) -> Result<IndexUse> {
+        let Some(analysis) = self.analysis else { return Ok(IndexUse::None) };
+        if self.terminal.is_some()
+            && self.table_rows()? >= COLUMN_CHOICE_ROWS_MIN
+            && analysis.is_stored_here()
+        {
+            let outcome = analysis.use_index(self.read, rows_per_key_min.saturating_mul(COLUMN_SPEEDUP))?;
+            if outcome != IndexUse::TooManyRows || self.scans_columns()? {
+                return Ok(outcome);
+            }
+        }
+        analysis.use_index(self.read, rows_per_key_min)
     }
 
     fn rows(&self) -> Result<u64> {

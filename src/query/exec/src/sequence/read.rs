@@ -9,7 +9,8 @@ use photondb_datum::{Datum, Text};
 use photondb_plan::feed::FeedScope;
 use photondb_reql::TermId;
 use photondb_table::{
-    DatumRange, Direction, KeyRange, Narrowed, Program, ReadMode, ReadOp, ReadSnapshot, Source as ReadSource,
+    DatumRange, Direction, DocumentSet, KeyRange, Narrowed, Program, ReadMode, ReadOp, ReadSnapshot,
+    Source as ReadSource, WithinOp,
 };
 
 use crate::error::Result;
@@ -28,6 +29,15 @@ pub(crate) struct TableRead {
     pub(crate) mode: ReadMode,
     /// The `table` term, to which errors about the read as a whole refer.
     pub(crate) site: TermId,
+    pub(crate) choice: Option<Arc<Choice>>,
+}
+
+/// What the planner has added to a read.
+pub(crate) enum Choice {
+    /// It is only right in this state.
+    Pinned(Option<ReadSnapshot>),
+    /// Its filters drop the documents that are in none of these sets.
+    Within(Arc<[DocumentSet]>),
 }
 
 /// A secondary index by name. A missing one only causes an error when it is read.
@@ -104,7 +114,15 @@ impl TableSource {
 
 impl TableRead {
     pub(crate) fn all(table: Arc<TableRef>, mode: ReadMode, site: TermId) -> Self {
-        Self { table, index: None, source: TableSource::All, order: None, mode, site }
+        Self { table, index: None, source: TableSource::All, order: None, mode, site, choice: None }
+    }
+
+    pub(crate) fn pin(&mut self, snapshot: Option<ReadSnapshot>) {
+        self.choice = Some(Arc::new(Choice::Pinned(snapshot)));
+    }
+
+    pub(crate) fn restrict(&mut self, sets: Arc<[DocumentSet]>) {
+        self.choice = Some(Arc::new(Choice::Within(sets)));
     }
 
     /// The name of the index, as in errors and `info`.
@@ -114,9 +132,9 @@ impl TableRead {
 
     /// The operation for the shards.
     pub(crate) fn into_operation(self, program: Option<Arc<dyn Program>>) -> Result<ReadOp> {
-        let snapshot =
+        let mut snapshot =
             if let TableSource::Found(found) = &self.source { found.snapshot.clone() } else { None };
-        let source = match (self.index, self.source) {
+        let mut source = match (self.index, self.source) {
             // If there can be no rows, a missing index or invalid bounds are no errors.
             (_, source) if source.is_empty() => ReadSource::PrimaryKeys(Vec::new()),
             (_, TableSource::Found(found)) => ReadSource::StoredKeys(found.keys.to_vec()),
@@ -139,6 +157,13 @@ impl TableRead {
             (Some(index), TableSource::Search(query)) => ReadSource::Search { index: index.id()?, query },
             (None, TableSource::Raw(_) | TableSource::Search(_)) => ReadSource::PrimaryKeys(Vec::new()),
         };
+        match self.choice.as_deref() {
+            None => {}
+            Some(Choice::Pinned(pinned)) => snapshot.clone_from(pinned),
+            Some(Choice::Within(sets)) => {
+                source = ReadSource::Within(Box::new(WithinOp { source, sets: Arc::clone(sets) }))
+            }
+        }
         Ok(ReadOp {
             table: self.table.id,
             source,

@@ -127,7 +127,7 @@ impl Terminal {
                     let row = row_detacher.keep(row);
                     grown = held_bytes(&row);
                     rows.insert(hash, row);
-                    env.check_array_size(rows.len())?;
+                    self.check_distinct(env, rows.len())?;
                 }
             }
             (Self::First(first), Partial::First(so_far)) => grown = first.offer(env, so_far, row)?,
@@ -137,6 +137,14 @@ impl Terminal {
             _ => return Err(mismatch()),
         }
         Ok(Some(grown))
+    }
+
+    /// Values that are only counted form no array, so only their memory is limited unless the query asks for more.
+    fn check_distinct(&self, env: &Environment, count: usize) -> Result<()> {
+        match self {
+            Self::Distinct { counted: true } if !env.options.has_array_limit => Ok(()),
+            _ => env.check_array_size(count),
+        }
     }
 
     /// Adds the numbers at the start of some rows together, if this is possible. Returns how many rows were
@@ -199,7 +207,7 @@ impl Terminal {
                     _ => return Err(mismatch()),
                 };
                 all.extend(right);
-                env.check_array_size(all.len())?;
+                self.check_distinct(env, all.len())?;
                 Partial::Distinct(all)
             }
             (Partial::First(left), Partial::First(right)) => {

@@ -54,6 +54,11 @@ impl FirstRows {
         Self { directions: keys.directions(), keys, limit, transforms }
     }
 
+    /// The same without stages.
+    pub(crate) fn by(keys: OrderKeys, limit: usize) -> Self {
+        Self { directions: keys.directions(), keys, limit, transforms: Vec::new() }
+    }
+
     pub(crate) fn keys(&self) -> &OrderKeys {
         &self.keys
     }

@@ -29,7 +29,7 @@ pub use photondb_plan::spill::{NoSpill, SpillFile, SpillSpace};
 /// Maximum number of runs that are merged at once. If there are more, some are merged first.
 const RUNS_MAX: usize = 64;
 /// Maximum size of a sort's temporary files in bytes.
-const SPILLED_BYTES_MAX: u64 = 256 << 30;
+pub(crate) const SPILLED_BYTES_MAX: u64 = 256 << 30;
 
 /// The sorted rows.
 pub(crate) enum Sorted {

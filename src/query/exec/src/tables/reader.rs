@@ -4,7 +4,8 @@ use photondb_base::IndexId;
 use photondb_datum::Datum;
 use photondb_table::limits::COLUMN_SCAN_ROWS_MIN;
 use photondb_table::{
-    KeyVisitor, KeysOp, NarrowOp, Narrowed, ReadMode, ReadOp, ReadSnapshot, ShardStream, TableError,
+    KeyVisitor, KeysOp, NarrowOp, Narrowed, ReadMode, ReadOp, ReadSnapshot, ShardStream, SurveyOp,
+    TableError, Types,
 };
 
 use super::{Read, TableHandle};
@@ -95,6 +96,21 @@ impl TableHandle<'_, Read> {
             None => shards.estimate(op),
             Some(view) => view.estimate(shards, op),
         }
+    }
+
+    /// Like [`TableHandle::count`], but includes the rows that rules hide, so only the planner may use it.
+    pub(crate) fn count_with_hidden(&self, op: &ReadOp) -> Result<u64, TableError> {
+        self.shards_for(op.table).count(op)
+    }
+
+    /// The types of a field, also in hidden rows. Only the planner may use them.
+    pub(crate) fn survey(&self, op: &SurveyOp) -> Result<Option<Types>, TableError> {
+        self.shards_for(op.table).survey(op)
+    }
+
+    /// See [`Shards::may_choose_index`](photondb_table::Shards::may_choose_index).
+    pub(crate) fn may_choose_index(&self, index: Option<IndexId>) -> bool {
+        self.shards().may_choose_index(self.table.id, index)
     }
 
     /// The newest state, for several reads that must agree.

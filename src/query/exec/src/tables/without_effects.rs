@@ -9,8 +9,8 @@ use photondb_plan::feed::{FeedOpener, FeedPlan, FeedStream};
 use photondb_reql::ReqlError;
 use photondb_table::{
     IndexMethod, IndexProgress, KeyVisitor, KeysOp, NarrowOp, Narrowed, ProgramError, ReadMode, ReadOp,
-    ReadSnapshot, RowError, ShardStream, Shards, Subscriber, Subscription, TableError, TableSizes,
-    TableStatistics, WriteOp, WriteSummary,
+    ReadSnapshot, RowError, ShardStream, Shards, Subscriber, Subscription, SurveyOp, TableError, TableSizes,
+    TableStatistics, Types, WriteOp, WriteSummary,
 };
 
 use super::TableStore;
@@ -31,6 +31,18 @@ fn refused_by_table<T>() -> Result<T, TableError> {
 }
 
 impl Shards for WithoutEffects {
+    fn survey(&self, op: &SurveyOp) -> Result<Option<Types>, TableError> {
+        self.0.survey(op)
+    }
+
+    fn may_choose_index(&self, table: TableId, index: Option<IndexId>) -> bool {
+        self.0.may_choose_index(table, index)
+    }
+
+    fn lazy_snapshot(&self, table: TableId) -> Result<ReadSnapshot, TableError> {
+        self.0.lazy_snapshot(table)
+    }
+
     fn narrow(&self, op: &NarrowOp) -> Result<Option<Narrowed>, TableError> {
         self.0.narrow(op)
     }

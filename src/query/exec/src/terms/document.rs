@@ -5,7 +5,7 @@ use std::sync::Arc;
 use photondb_datum::packed::Writer;
 use photondb_datum::{Datum, DatumRef, Object, PseudoType, merge_into};
 use photondb_plan::{Determinism, Input, Operation};
-use photondb_reql::TermId;
+use photondb_reql::{TermId, TermType};
 
 use crate::deferred::Deferred;
 use crate::encoding::{Decoded, Decoder, Encode, Encoder, part, unknown};
@@ -15,6 +15,7 @@ use crate::evaluate::Invocation;
 use crate::function::{Function, NativeFunction};
 use crate::kernel::{Kernel, Operand, Truths};
 use crate::path::Path;
+use crate::planner::{Formula, Projection, Reshaping};
 use crate::row_expression::{Answer, Fallback, plain_object};
 use crate::sequence::{FilterDefault, RowTransform, Sequence, Stage};
 use crate::terms::object::{Subject, answer_nested, element, plain, subject};
@@ -85,6 +86,14 @@ impl RowTransform for Reduction {
         }
     }
 
+    fn reshaping(&self) -> Reshaping<'_> {
+        match &self.paths {
+            Ok(paths) if self.keep => Reshaping::Project(Projection::Pluck(paths.clone())),
+            Ok(paths) => Reshaping::Project(Projection::Without(paths.clone())),
+            Err(_) => Reshaping::Other,
+        }
+    }
+
     fn write(&self, row: DatumRef<'_>, out: &mut Writer) -> std::result::Result<(), Fallback> {
         let object = plain_object(row)?;
         let paths = self.paths.as_ref().map_err(|_| Fallback::Unsure)?;
@@ -134,6 +143,11 @@ impl NativeFunction for HasFields {
         kernel.has_fields(self.0.as_ref().ok()?, row)
     }
 
+    fn formula(&self, row: &Formula) -> Formula {
+        let Ok(paths) = &self.0 else { return Formula::Opaque };
+        Formula::Call(TermType::HasFields, vec![row.clone(), Formula::Constant(paths.to_datum())])
+    }
+
     fn determinism(&self) -> Determinism {
         Determinism::ALWAYS
     }
@@ -145,6 +159,11 @@ impl NativeFunction for HasFields {
 }
 
 impl HasFields {
+    /// The predicate that all documents satisfy.
+    pub(crate) fn of_nothing() -> Self {
+        Self(Ok(Path::All(Vec::new())))
+    }
+
     pub(crate) fn decode(input: &mut Decoder<'_>) -> Decoded<Self> {
         decode_paths(input).map(Self)
     }
@@ -302,6 +321,15 @@ impl Merging {
 impl RowTransform for Merging {
     fn apply(&self, env: &Arc<Environment>, row: &Datum) -> Result<Option<Datum>> {
         self.merged(env, row).map(Some).map_err(|error| error.at(self.site))
+    }
+
+    fn reshaping(&self) -> Reshaping<'_> {
+        let function = |patch: &Result<Patch>| match &patch.as_ref().ok()?.source {
+            PatchSource::Value(value) => Some(Arc::new(Function::constant(value.clone(), self.site))),
+            PatchSource::Function(function) => Some(Arc::clone(function)),
+            PatchSource::Expression(_) => None,
+        };
+        self.patches.iter().map(function).collect::<Option<_>>().map_or(Reshaping::Other, Reshaping::Merge)
     }
 
     fn encode(&self, out: &mut Encoder<'_>) -> Option<()> {

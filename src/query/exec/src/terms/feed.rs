@@ -58,7 +58,7 @@ pub(crate) fn changes(call: &Invocation<'_>) -> Result<Value> {
         }
         kind => {
             let sequence = Sequence::from_value(Value::new(kind, site))?;
-            if matches!(sequence.source, Source::Stream(_)) {
+            if matches!(sequence.source, Source::Stream(_) | Source::Join(..)) {
                 refuse_join(call)?;
             }
             let is_array = sequence.eager;

@@ -1,5 +1,7 @@
 //! `group` and `ungroup`, and applying terms to grouped data.
 
+mod partial;
+
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,6 +17,8 @@ use crate::function::{Function, Shortcut};
 use crate::sequence::{GroupStage, Groups, RowStream, Sequence, Source, Stage, Terminal, TerminalAnswer};
 use crate::terms::{self, table};
 use crate::value::{Kind, Value};
+
+use partial::Partial;
 
 pub(crate) fn group(call: &Invocation<'_>) -> Result<Value> {
     let value = call.value(0)?;
@@ -113,7 +117,10 @@ fn into_groups(env: &Arc<Environment>, value: Value) -> Result<std::result::Resu
 
 /// Evaluates a term whose first argument may be grouped.
 pub(crate) fn apply(call: &Invocation<'_>, grouping: Grouping) -> Result<Value> {
-    let first = call.value(0)?;
+    let first = match partial::first_argument(call)? {
+        Partial::Argument(first) => first,
+        Partial::Answer(answer) => return Ok(answer),
+    };
     if grouping == Grouping::EachRow && is_grouped_stream(&first) {
         return with_first(call, first);
     }

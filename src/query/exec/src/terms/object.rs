@@ -354,7 +354,7 @@ pub(crate) fn bracket(call: &Invocation<'_>) -> Result<Value> {
     if let Some(value) = ready_field(call) {
         return call.answer(value);
     }
-    let value = order::first_argument(call, || order::literal_count(call.env, call.expression(1).ok()?))?;
+    let value = order::indexed_argument(call)?;
     let key = call.value(1)?;
     let site = key.site;
     match key.into_datum()? {

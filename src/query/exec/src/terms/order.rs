@@ -1,10 +1,13 @@
 //! `orderBy`: by an index, by keys, or by an index and then by keys.
 
+mod later_terms;
+
 use std::cmp::{Ordering, Reverse};
 use std::sync::Arc;
 
 use photondb_datum::{Datum, DatumRef, Text};
 pub(crate) use photondb_plan::feed_order::Rank;
+use photondb_plan::read::Rewrite;
 use photondb_plan::{Expression, Input, Operation};
 use photondb_reql::TermType;
 use photondb_table::Direction;
@@ -22,8 +25,10 @@ use crate::sort::{FirstRows, Sorted, sort};
 use crate::terms::table;
 use crate::value::{Kind, Value};
 
+pub(crate) use later_terms::filtered_before_sort;
+
 /// Positions from which sorting all rows is cheaper than searching for the first ones.
-const COUNT_MAX: f64 = 4096.0;
+const COUNT_MAX: f64 = 16_384.0;
 
 /// One sort key.
 pub(crate) struct OrderKey {
@@ -71,6 +76,10 @@ pub(crate) fn keys(call: &Invocation<'_>) -> Result<OrderKeys> {
 }
 
 impl OrderKey {
+    pub(crate) fn new(by: Arc<Function>, descending: bool) -> Self {
+        Self { descending, by }
+    }
+
     /// The value of the key for a row; `None` if the row has none.
     fn value(&self, env: &Arc<Environment>, row: &Datum) -> Result<Option<Datum>> {
         match self.by.datum(env, std::slice::from_ref(row)) {
@@ -299,8 +308,7 @@ fn by_keys(call: &Invocation<'_>, sequence: Sequence, keys: OrderKeys) -> Result
 
 /// The first argument of a term that needs at most `count` rows of it.
 pub(crate) fn first_argument(call: &Invocation<'_>, count: impl FnOnce() -> Option<usize>) -> Result<Value> {
-    if call.call.input == Input::Sorted
-        && let Some(count) = count()
+    if let Some(count) = count()
         && let Some(first) = first_rows(call, count)?
     {
         return Ok(first);
@@ -308,13 +316,27 @@ pub(crate) fn first_argument(call: &Invocation<'_>, count: impl FnOnce() -> Opti
     call.value(0)
 }
 
+pub(crate) fn literal_number(env: &Environment, expression: &Expression) -> Option<f64> {
+    match &expression.operation {
+        Operation::Constant(number) => number.as_number(),
+        Operation::Placeholder(placeholder) => env.binding(*placeholder).ok()?.as_number(),
+        _ => None,
+    }
+}
+
+/// The first argument of `nth`, or of a bracket.
+pub(crate) fn indexed_argument(call: &Invocation<'_>) -> Result<Value> {
+    let position = call.expression(1)?;
+    match literal_number(call.env, position) {
+        None => call.value(0),
+        Some(-1.0) => last_argument(call),
+        Some(_) => first_argument(call, || literal_count(call.env, position)),
+    }
+}
+
 /// The number of rows that a literal position includes.
 pub(crate) fn literal_count(env: &Environment, position: &Expression) -> Option<usize> {
-    let position = match &position.operation {
-        Operation::Constant(position) => position.as_number()?,
-        Operation::Placeholder(placeholder) => env.binding(*placeholder).ok()?.as_number()?,
-        _ => return None,
-    };
+    let position = literal_number(env, position)?;
     let is_position = (0.0..COUNT_MAX).contains(&position) && position.fract() == 0.0;
     is_position.then(|| (position as usize).saturating_add(1))
 }
@@ -322,13 +344,13 @@ pub(crate) fn literal_count(env: &Environment, position: &Expression) -> Option<
 /// Evaluates the first argument if it is `orderBy` without an index, with only the first rows in
 /// memory. `None` if it is anything else.
 pub(crate) fn first_rows(call: &Invocation<'_>, count: usize) -> Result<Option<Value>> {
-    let expression = call.expression(0)?;
-    let Operation::Call(inner) = &expression.operation else { return Ok(None) };
-    let is_array = count <= call.env.options.array_size_max;
-    if call.call.input != Input::Sorted || !is_array || call.first.is_some() {
+    let Some((expression, order_by)) = call.input() else { return Ok(None) };
+    if count > call.env.options.array_size_max || expression.grouped {
         return Ok(None);
     }
-    let order_by = Invocation { call: inner, site: expression.site, ..*call };
+    if call.call.input != Input::Sorted {
+        return later_terms::first_rows(expression, order_by, count);
+    }
     let first = call.env.within_term(order_by.site, || sorted_start(&order_by, count));
     first.map(Some).map_err(|error| error.at(order_by.site))
 }
@@ -337,10 +359,43 @@ fn sorted_start(call: &Invocation<'_>, count: usize) -> Result<Value> {
     let value = call.value(0)?;
     let keys = keys(call)?;
     let is_table = matches!(value.kind, Kind::Table(_) | Kind::TableSlice(_));
-    let mut sequence = Sequence::from_value(value)?;
+    let sequence = Sequence::from_value(value)?;
     if !is_table && is_exhausted(&sequence) {
         return call.answer_sequence(sequence);
     }
+    first_sorted(call, sequence, keys, count)
+}
+
+/// The first argument of a term that needs only its last row.
+fn last_argument(call: &Invocation<'_>) -> Result<Value> {
+    let is_sorted = call.call.input == Input::Sorted
+        && call.env.allows(Rewrite::Orders)
+        && !call.env.options.has_array_limit;
+    let Some((expression, order_by)) = call.input().filter(|_| is_sorted) else { return call.value(0) };
+
+    let rows = call.env.within_term(order_by.site, || order_by.value(0))?;
+    // Of equal rows, the one with the highest primary key is last.
+    if let Some(sequence) = later_terms::table_rows(&rows)
+        && let (Source::Table(read), Some(table)) = (&sequence.source, &sequence.table)
+        && read.index.is_none()
+        && read.order.is_none()
+        && let Some(keys) = keys(&order_by).ok().filter(|keys| keys.fields().is_some())
+    {
+        let by_key = OrderKey::new(Arc::new(Function::field(table.primary_key.clone(), order_by.site)), true);
+        let reversed = keys.keys.into_iter().map(|key| OrderKey::new(key.by, !key.descending));
+        let keys = OrderKeys::new(reversed.chain([by_key]).collect());
+        call.env.note_rewrite(|| "finds the last row as the first one of the opposite order".to_owned());
+        return first_sorted(&order_by, sequence, keys, 1).map_err(|error| error.at(order_by.site));
+    }
+    order_by.applied_to(expression, rows)
+}
+
+fn first_sorted(
+    call: &Invocation<'_>,
+    mut sequence: Sequence,
+    keys: OrderKeys,
+    count: usize,
+) -> Result<Value> {
     let table = sequence.table.clone();
     let first = FirstRows::new(keys, count, &mut sequence, call.env.profiler().is_some());
     let rows = match sequence.run(call.env, Terminal::First(Arc::new(first)))? {

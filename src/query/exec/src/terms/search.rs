@@ -7,7 +7,7 @@ use photondb_base::inline_budget;
 use photondb_datum::{Datum, DatumRef};
 use photondb_plan::feed::FeedKind;
 use photondb_plan::{Determinism, Operation};
-use photondb_reql::TermId;
+use photondb_reql::{TermId, TermType};
 use photondb_table::Budget;
 
 use crate::encoding::{Encoder, part};
@@ -17,6 +17,7 @@ use crate::evaluate::Invocation;
 use crate::feeds::FeedInput;
 use crate::function::{Function, NativeFunction};
 use crate::kernel::{Kernel, Operand, Truths};
+use crate::planner::Formula;
 use crate::row_expression::{Answer, Comparison, Members};
 use crate::sequence::{Batch, FilterDefault, INNER_BUDGET, RowRef, RowStream, Sequence, keeps};
 use crate::value::{Kind, Value};
@@ -49,6 +50,10 @@ impl NativeFunction for Equals {
 
     fn truths<'a>(&'a self, kernel: &Kernel<'a>, row: &Operand<'a>) -> Option<Truths> {
         kernel.compare(Comparison::Equal, row, &Operand::Constant(self.0.view()))
+    }
+
+    fn formula(&self, row: &Formula) -> Formula {
+        Formula::Call(TermType::Eq, vec![row.clone(), Formula::Constant(self.0.clone())])
     }
 
     fn determinism(&self) -> Determinism {

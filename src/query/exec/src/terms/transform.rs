@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::sync::Arc;
 
 use photondb_datum::Datum;
+use photondb_plan::read::Rewrite;
 use photondb_plan::{Expression, Input, Operation};
 use photondb_reql::TermType;
 use photondb_table::Direction;
@@ -12,6 +13,7 @@ use crate::deferred::Deferred;
 use crate::error::{EvalError, Result};
 use crate::evaluate::{self, Invocation};
 use crate::function::{Function, Shortcut, is_true};
+use crate::planner::Analysis;
 use crate::sequence::{FilterDefault, Interleave, Sequence, Source, Stage, TableSource};
 use crate::terms::aggregation::check_map_arity;
 use crate::terms::array::Bounds;
@@ -39,6 +41,9 @@ pub(crate) fn concat_map(call: &Invocation<'_>) -> Result<Value> {
 }
 
 pub(crate) fn filter(call: &Invocation<'_>) -> Result<Value> {
+    if let Some(rows) = order::filtered_before_sort(call)? {
+        return Ok(rows);
+    }
     let rows = call.value(0)?;
     let predicate = Function::predicate(call.env, call.value(1)?, call.site)?;
     let default = filter_default(call);
@@ -69,7 +74,10 @@ pub(crate) fn limit(call: &Invocation<'_>) -> Result<Value> {
     let count = count.or_else(|| call.env.explainer().map(|_| 1));
     if let Some(count) = count {
         if let Some(first) = order::first_rows(call, count)? {
-            return Ok(Value { site: call.site, ..first });
+            if call.call.input == Input::Sorted {
+                return Ok(Value { site: call.site, ..first });
+            }
+            return call.answer_sequence(Sequence::from_value(first)?.window(0, Some(count as u64)));
         }
         if let Some(page) = sorted_page(call, count)? {
             return Ok(page);
@@ -83,12 +91,9 @@ pub(crate) fn limit(call: &Invocation<'_>) -> Result<Value> {
 /// Evaluates `orderBy(…).skip(n).limit(count)` with only the rows up to the end of the page in memory.
 /// `None` if the first argument is anything else.
 fn sorted_page(call: &Invocation<'_>, count: usize) -> Result<Option<Value>> {
-    let expression = call.expression(0)?;
-    let Operation::Call(inner) = &expression.operation else { return Ok(None) };
-    if call.call.input != Input::SkippedSorted || call.first.is_some() {
+    let Some((_, skip)) = call.input().filter(|(_, input)| input.call.term == TermType::Skip) else {
         return Ok(None);
-    }
-    let skip = Invocation { call: inner, site: expression.site, ..*call };
+    };
     let Some(skipped) = order::literal_count(call.env, skip.expression(1)?) else { return Ok(None) };
     let Some(first) = order::first_rows(&skip, skipped + count)? else { return Ok(None) };
     let first = RefCell::new(Some(first));
@@ -134,7 +139,7 @@ pub(crate) fn slice(call: &Invocation<'_>) -> Result<Value> {
 }
 
 /// The number of rows up to the end of a slice with literal positions.
-fn slice_end(call: &Invocation<'_>) -> Option<usize> {
+pub(super) fn slice_end(call: &Invocation<'_>) -> Option<usize> {
     let [_, start, end] = call.call.arguments.as_slice() else { return None };
     order::literal_count(call.env, start)?;
     order::literal_count(call.env, end)
@@ -181,7 +186,7 @@ fn slice_stream(call: &Invocation<'_>, sequence: Sequence, bounds: Bounds) -> Re
 }
 
 pub(crate) fn nth(call: &Invocation<'_>) -> Result<Value> {
-    let value = order::first_argument(call, || order::literal_count(call.env, call.expression(1).ok()?))?;
+    let value = order::indexed_argument(call)?;
     nth_of(call, value, call.value(1)?)
 }
 
@@ -227,10 +232,13 @@ fn element_at(call: &Invocation<'_>, value: Value, index: Result<i64>) -> Result
 
 /// Returns the last row. For a table, reads the first row in reverse order.
 fn last(call: &Invocation<'_>, mut sequence: Sequence) -> Result<Option<Datum>> {
+    let may_stop_early = sequence.stages.is_empty()
+        || call.env.allows(Rewrite::Orders)
+            && Analysis::of(call.env, &sequence).is_some_and(|it| it.never_fails());
     if let Source::Table(read) = &mut sequence.source
-        && sequence.stages.is_empty()
-        && read.index.is_none()
-        && matches!(read.source, TableSource::All | TableSource::Between(_))
+        && may_stop_early
+        && !read.table.system
+        && matches!(read.source, TableSource::All | TableSource::Between(_) | TableSource::Keys(_))
     {
         read.order = Some(match read.order {
             Some(Direction::Backward) => Direction::Forward,

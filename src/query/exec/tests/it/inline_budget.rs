@@ -68,7 +68,7 @@ fn abandoned_queries_have_changed_nothing() {
     assert_eq!(answer_of(&executor, "r.table('t').count()"), "200");
     // The function of this write counts rows; if it is stopped, the row must not change.
     let update = "r.table('t').get(1)
-        .update(row => ({n: r.table('t').filter({n: 3}).count()}), {nonAtomic: true})";
+        .update(row => ({n: r.table('t').filter({other: 3}).count()}), {nonAtomic: true})";
     assert_eq!(inline_answer(&executor, update), Err(OverBudget));
     assert_eq!(answer_of(&executor, "r.table('t').get(1)('n')"), "1");
     assert!(

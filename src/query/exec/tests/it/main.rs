@@ -20,6 +20,7 @@ mod many_groups;
 mod multi_index;
 mod narrowing;
 mod outer_join;
+mod planner;
 mod plans;
 mod predicates;
 mod prepared;

@@ -6,11 +6,11 @@
 //! result. [`ReadDescription`] shows it to users.
 
 mod description;
-mod index_range;
+mod rewrites;
 mod settings;
 
 pub use description::{Access, Outcome, ReadDescription, TermRole};
-pub use index_range::{FieldRanges, index_ranges, indexed_field};
+pub use rewrites::{Rewrite, Rewrites};
 pub use settings::{Narrowing, Parallelism};
 
 /// What happens to the rows of a read.
@@ -36,9 +36,8 @@ pub trait ReadFacts {
     /// Whether functions process the rows where the documents are stored.
     fn has_stages(&self) -> bool;
 
-    /// Fields with the ranges in which they are in all rows that the filters keep. Empty if the read is
-    /// already restricted or ordered by an index.
-    fn field_ranges(&self) -> FieldRanges;
+    /// Whether an index may be able to find the rows that the filters keep.
+    fn has_ranges(&self) -> bool;
 
     /// Number of rows in the table.
     fn table_rows(&self) -> Result<u64, Self::Error>;
@@ -48,7 +47,7 @@ pub trait ReadFacts {
 
     /// Restricts the read to the rows that an index finds, if one of them finds at most one of
     /// `rows_per_key_min` rows.
-    fn use_index(&mut self, ranges: &FieldRanges, rows_per_key_min: u64) -> Result<IndexUse, Self::Error>;
+    fn use_index(&mut self, rows_per_key_min: u64) -> Result<IndexUse, Self::Error>;
 
     /// Number of rows that are read.
     fn rows(&self) -> Result<u64, Self::Error>;
@@ -96,15 +95,15 @@ pub fn plan_read<F: ReadFacts>(
 ) -> Result<Method, F::Error> {
     let usage = facts.usage();
     if facts.has_stages() {
-        let ranges = facts.field_ranges();
-        let rows = if ranges.is_empty() { 0 } else { facts.table_rows()? };
-        if !ranges.is_empty() && rows >= narrowing.rows_min {
+        let has_ranges = facts.has_ranges();
+        let rows = if has_ranges { facts.table_rows()? } else { 0 };
+        if has_ranges && rows >= narrowing.rows_min {
             let needs_few = facts.rows_needed().is_some_and(|needed| needed <= ROWS_NEEDED_MAX);
             let rows_per_key_min = match needs_few {
                 true => narrowing.rows_per_key_min.max(rows / BEGINNING_KEYS),
                 false => narrowing.rows_per_key_min,
             };
-            let found = facts.use_index(&ranges, rows_per_key_min)?;
+            let found = facts.use_index(rows_per_key_min)?;
             if needs_few && found == IndexUse::TooManyRows {
                 return Ok(Method::ReadBeginning);
             }
@@ -121,9 +120,6 @@ pub fn plan_read<F: ReadFacts>(
 mod tests {
     use std::cell::RefCell;
     use std::convert::Infallible;
-
-    use photondb_datum::Text;
-    use photondb_table::DatumRange;
 
     use super::*;
 
@@ -178,12 +174,8 @@ mod tests {
             self.has_stages
         }
 
-        fn field_ranges(&self) -> FieldRanges {
-            let range = (Text::from("a"), DatumRange::all());
-            FieldRanges {
-                all: self.has_ranges.then_some(range).into_iter().collect(),
-                ..FieldRanges::default()
-            }
+        fn has_ranges(&self) -> bool {
+            self.has_ranges
         }
 
         fn table_rows(&self) -> Result<u64, Infallible> {
@@ -195,7 +187,7 @@ mod tests {
             self.rows_needed
         }
 
-        fn use_index(&mut self, _: &FieldRanges, rows_per_key_min: u64) -> Result<IndexUse, Infallible> {
+        fn use_index(&mut self, rows_per_key_min: u64) -> Result<IndexUse, Infallible> {
             self.asked.borrow_mut().push("use_index");
             if self.found * rows_per_key_min > TABLE_ROWS {
                 return Ok(IndexUse::TooManyRows);

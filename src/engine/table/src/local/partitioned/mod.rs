@@ -19,7 +19,8 @@ use super::table::{OpenTable, TableState};
 use crate::{
     Budget, CloseReason, DatumRange, Evaluator, Flow, KeyVisitor, KeysOp, NarrowOp, Narrowed,
     PartitionLayout, PartitionView, PartitionedTable, Partitions, Program, ProgramError, ReadMode, ReadOp,
-    ReadScope, ReadSnapshot, Row, RowMachine, ShardStream, Shards, Source, TableError, TableSizes, ViewKind,
+    ReadScope, ReadSnapshot, Row, RowMachine, ShardStream, Shards, Source, SurveyOp, TableError, TableSizes,
+    Types, ViewKind,
 };
 
 type Result<T> = std::result::Result<T, TableError>;
@@ -184,6 +185,12 @@ impl LocalShards {
     #[cold]
     pub(super) fn narrow_partitions(&self, table: &OpenTable, op: &NarrowOp) -> Result<Option<Narrowed>> {
         self.in_partitions(table, op.mode, op.snapshot.as_ref(), |view, table| view.narrow(table, op))
+            .unwrap_or(Ok(None))
+    }
+
+    #[cold]
+    pub(super) fn survey_partitions(&self, table: &OpenTable, op: &SurveyOp) -> Result<Option<Types>> {
+        self.in_partitions(table, op.mode, op.snapshot.as_ref(), |view, table| view.survey(table, op))
             .unwrap_or(Ok(None))
     }
 

@@ -116,6 +116,13 @@ impl Shards for Transaction {
         narrow::narrow_among(&state, op, &self.base(), &self.trees(), is_usable)
     }
 
+    fn may_choose_index(&self, table: TableId, index: Option<IndexId>) -> bool {
+        let Some(index) = index else { return true };
+        let Ok(table) = self.table(table) else { return false };
+        !table.is_partitioned()
+            && table.state().readable_index(index).is_ok_and(|index| self.has_entries(index))
+    }
+
     fn read(&self, op: ReadOp) -> Result<Box<dyn ShardStream>, TableError> {
         let (table, op, scan) = self.scan(op)?;
         if !self.has_rows(&table)? {

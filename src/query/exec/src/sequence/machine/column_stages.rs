@@ -52,6 +52,13 @@ pub(crate) fn column_fields(
     }
 }
 
+/// Whether some stages and an aggregation need hardly any documents if their fields are cached.
+pub(crate) fn is_answered_by_columns(env: &Arc<Environment>, stages: &[Stage], terminal: &Terminal) -> bool {
+    let fields = RefCell::default();
+    let mut probe = ColumnStages::new(env, Kernel::probe(&fields), Vec::new());
+    !matches!(probe.run(stages, Some(terminal)), LastStep::Documents)
+}
+
 impl<'a> ColumnStages<'a> {
     pub(super) fn new(env: &'a Arc<Environment>, kernel: Kernel<'a>, selection: Vec<Tag>) -> Self {
         Self { env, kernel, row: Operand::document(), selection, groups: None, has_filtered: false }

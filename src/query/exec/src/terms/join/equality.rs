@@ -15,7 +15,8 @@ use crate::evaluate::Invocation;
 use crate::feeds::FeedInput;
 use crate::function::{Function, Shortcut};
 use crate::memory::{Purpose, Reservation};
-use crate::sequence::{INNER_BUDGET, RowStream, Sequence, Source, TableRead, TableSource};
+use crate::planner::JoinShape;
+use crate::sequence::{INNER_BUDGET, Joiner, RowStream, Sequence, TableRead, TableSource};
 use crate::tables::Read;
 use crate::terms::table;
 use crate::value::{self, Value};
@@ -46,23 +47,44 @@ pub(crate) fn eq_join(call: &Invocation<'_>) -> Result<Value> {
     if let Some(explainer) = call.env.explainer() {
         explainer.look_up(call.env, &read, Outcome::Joined)?;
     }
-    let eager = left.eager;
-    let stream = EqualityStream {
-        env: Arc::clone(call.env),
-        left: left.into_stream(call.env),
-        more: true,
-        by,
-        reversed,
-        right: *read,
-        is_outer,
-        rows: Vec::new(),
-        keyed: Vec::new(),
-        returned: 0,
-        postponed: None,
-        matches: Matches::default(),
-        memory: Reservation::new(Purpose::Join),
-    };
-    call.answer_sequence(Sequence::new(Source::Stream(Box::new(stream)), eager, call.site))
+    let join = EqualityJoin { by, reversed, right: *read, is_outer };
+    call.answer_sequence(left.join(call.env, Arc::new(join), call.site))
+}
+
+/// The arguments of `eqJoin`. See [`EqualityStream`].
+struct EqualityJoin {
+    by: Arc<Function>,
+    reversed: bool,
+    right: TableRead,
+    is_outer: bool,
+}
+
+impl Joiner for EqualityJoin {
+    fn open(self: Arc<Self>, env: &Arc<Environment>, left: Box<dyn RowStream>) -> Box<dyn RowStream> {
+        Box::new(EqualityStream {
+            env: Arc::clone(env),
+            left,
+            more: true,
+            by: Arc::clone(&self.by),
+            reversed: self.reversed,
+            right: self.right.clone(),
+            is_outer: self.is_outer,
+            rows: Vec::new(),
+            keyed: Vec::new(),
+            returned: 0,
+            postponed: None,
+            matches: Matches::default(),
+            memory: Reservation::new(Purpose::Join),
+        })
+    }
+
+    fn shape(&self, _: &Arc<Environment>) -> Option<JoinShape> {
+        Some(JoinShape::Lookup { key: Arc::clone(&self.by), right: self.right.clone() })
+    }
+
+    fn is_outer(&self) -> bool {
+        self.is_outer
+    }
 }
 
 /// The pairs, in the order of the left side.

@@ -7,8 +7,8 @@ use photondb_base::{IndexId, IndexKind, LogPosition, TableId};
 use photondb_datum::Datum;
 use photondb_table::{
     IndexMethod, IndexProgress, KeyVisitor, KeysOp, NarrowOp, Narrowed, ReadMode, ReadOp, ReadSnapshot,
-    RowError, ShardStream, Shards, Subscriber, Subscription, TableError, TableSizes, TableStatistics,
-    WriteOp, WriteSummary,
+    RowError, ShardStream, Shards, Subscriber, Subscription, SurveyOp, TableError, TableSizes,
+    TableStatistics, Types, WriteOp, WriteSummary,
 };
 
 /// Access to documents.
@@ -65,6 +65,14 @@ impl Shards for RecordingShards {
     fn look_up(&self, op: &KeysOp, visit: KeyVisitor<'_>) -> Result<(), TableError> {
         self.record(Recorded::LookUp(op.clone()));
         self.shards.look_up(op, visit)
+    }
+
+    fn survey(&self, op: &SurveyOp) -> Result<Option<Types>, TableError> {
+        self.shards.survey(op)
+    }
+
+    fn may_choose_index(&self, table: TableId, index: Option<IndexId>) -> bool {
+        self.shards.may_choose_index(table, index)
     }
 
     fn narrow(&self, op: &NarrowOp) -> Result<Option<Narrowed>, TableError> {

@@ -1,0 +1,350 @@
+//! Finding the first rows of an order without processing all documents.
+//!
+//! An index of the first sort keys is read until enough rows have come through the stages. Documents with equal keys are
+//! processed together and in their original order, so the result is that of a stable sort.
+
+use std::cmp::Reverse;
+use std::ops::Bound::{Included, Unbounded};
+use std::sync::Arc;
+
+use photondb_datum::Datum;
+use photondb_plan::read::Rewrite;
+use photondb_reql::TermType as T;
+use photondb_table::{Budget, DatumRange, Direction, Types};
+
+use super::analysis::Analysis;
+use super::bounds::{Bound, Bounds, is_key};
+use super::candidates::Candidate;
+use super::formula::{BASE, Formula};
+use super::formula_function::FilterRole;
+use crate::error::Result;
+use crate::sequence::{INNER_BUDGET, Sequence, Source, TableRead, Terminal, TerminalAnswer, empty};
+use crate::sort::FirstRows;
+use crate::terms::order::{OrderKey, OrderKeys};
+
+/// A walk may read so many times as many entries as expected before its progress is judged.
+const PATIENCE: u64 = 4;
+
+/// How the first rows are found.
+pub(crate) enum FirstRowsPlan {
+    /// All rows have to be compared.
+    Compared,
+    Found(Datum),
+    /// The query is only explained, and its sequence now has the read that would find them.
+    Explained,
+}
+
+struct SortKey {
+    value: Formula,
+    is_descending: bool,
+}
+
+/// What is wanted of a sequence.
+struct Goal {
+    first: Arc<FirstRows>,
+    keys: Vec<SortKey>,
+    /// Whether rows without the first key are ignored, instead of being the least.
+    ignores_missing: bool,
+}
+
+/// The read of an index in the wanted order.
+struct Walk<'i> {
+    candidate: Candidate<'i>,
+    /// The parts of the index that are sort keys.
+    sorted_parts: &'i [Formula],
+    direction: Direction,
+    /// Whether entries with equal keys are in their final order.
+    are_ties_sorted: bool,
+    entries_expected: u64,
+    /// From so many entries on, comparing all rows is cheaper.
+    entries_max: u64,
+}
+
+impl Analysis<'_> {
+    pub(crate) fn first_rows(
+        &mut self,
+        sequence: &mut Sequence,
+        terminal: &Terminal,
+    ) -> Result<FirstRowsPlan> {
+        let Some(goal) = self.goal(terminal) else { return Ok(FirstRowsPlan::Compared) };
+        self.order = goal.keys.first().map(|key| key.value.clone());
+
+        let mut rows = None;
+        if let Some((walk, bounds)) = self.choose_walk(&goal) {
+            if self.env.explainer().is_some() {
+                let index = walk.candidate.index.description();
+                self.env.note_rewrite(|| {
+                    format!("reads the first rows in the order of {index} instead of comparing all")
+                });
+                sequence.base_mut().source = Source::Table(Box::new(self.read_of_walk(&walk)));
+                return Ok(FirstRowsPlan::Explained);
+            }
+
+            // The steps cannot fail. Whatever else does, such as a dropped index, need not fail the query as it is written.
+            rows = self.walk(sequence, &goal, &walk, bounds).ok().flatten();
+            self.env.check_cancelled()?;
+        }
+        if rows.is_none() && !goal.ignores_missing {
+            rows = self.sort_before_reshaping(sequence, &goal).transpose()?;
+        }
+
+        Ok(match (rows, terminal) {
+            (None, _) => FirstRowsPlan::Compared,
+            (Some(rows), Terminal::Extreme { maximum, .. }) => {
+                let term = if *maximum { "max" } else { "min" };
+                FirstRowsPlan::Found(
+                    rows.into_iter().next().ok_or_else(|| empty(&format!("take the {term} of"), term))?,
+                )
+            }
+            (Some(rows), _) => FirstRowsPlan::Found(rows.into()),
+        })
+    }
+
+    fn goal(&mut self, terminal: &Terminal) -> Option<Goal> {
+        let first = match terminal {
+            Terminal::First(first) if first.limit() > 0 => Arc::clone(first),
+            Terminal::Extreme { maximum, by } => {
+                let by = by.clone().or_else(|| Formula::document(BASE).to_function(self.env))?;
+                Arc::new(FirstRows::by(OrderKeys::new(vec![OrderKey::new(by, *maximum)]), 1))
+            }
+            _ => return None,
+        };
+
+        let row = [self.row.clone()];
+        let mut keys = Vec::new();
+        for (function, is_descending) in first.keys().functions().zip(first.keys().directions()) {
+            let is_row = matches!(terminal, Terminal::Extreme { by: None, .. });
+            let value = if is_row { row[0].clone() } else { self.apply(function, &row) };
+            keys.push(SortKey { value, is_descending });
+        }
+        keys.first()?.value.is_of(BASE).then_some(())?;
+        Some(Goal { first, keys, ignores_missing: matches!(terminal, Terminal::Extreme { .. }) })
+    }
+
+    fn fails_for_no_row(&self, goal: &Goal) -> bool {
+        self.never_fails() && goal.keys.iter().all(|key| self.is_within(&key.value, Types::ANY))
+    }
+
+    fn choose_walk(&self, goal: &Goal) -> Option<(Walk<'_>, Bounds)> {
+        let table = self.base();
+        let is_sort_key = |part: &Formula| goal.keys.iter().any(|key| key.value.is_same(part));
+        let indexes =
+            table.indexes().iter().filter(|index| !index.is_multi && index.parts().iter().any(is_sort_key));
+        let indexes: Vec<_> = indexes.collect();
+        if indexes.is_empty() || !self.env.allows(Rewrite::Orders) {
+            return None;
+        }
+
+        let bounds = Bounds::of(self.conditions(usize::MAX).chain([self.source_condition()?]));
+        let mut walks: Vec<_> = indexes
+            .into_iter()
+            .filter_map(|it| self.walk_of(Candidate::new(it, &bounds), goal, &bounds))
+            .collect();
+        walks.sort_by_key(|walk| (Reverse(walk.sorted_parts.len()), walk.candidate.index.parts().len()));
+
+        // If the index alone does not find the rows, they are assumed to be spread evenly over it.
+        let is_direct = |walk: &Walk<'_>| walk.candidate.uses_all(&bounds);
+        if walks.iter().any(is_direct) {
+            walks.retain(is_direct);
+        } else if !walks.is_empty() {
+            let matches = self.fewest_rows(&bounds).max(1);
+            for walk in &mut walks {
+                let entries = table.entries(walk.candidate.index, walk.candidate.range())?;
+                walk.entries_expected = walk.entries_expected.saturating_mul(entries.max(matches)) / matches;
+                walk.entries_max = walk.entries_max.min(matches);
+            }
+        }
+
+        let best = walks.into_iter().min_by_key(|walk| walk.entries_expected)?;
+        (best.entries_expected < best.entries_max && self.fails_for_no_row(goal)).then_some((best, bounds))
+    }
+
+    fn walk_of<'i>(&self, candidate: Candidate<'i>, goal: &Goal, bounds: &Bounds) -> Option<Walk<'i>> {
+        let is_fixed =
+            |key: &SortKey| bounds.range(&key.value).is_some_and(|range| range.as_point().is_some());
+        let keys: Vec<_> = goal.keys.iter().filter(|key| !is_fixed(key)).collect();
+        let is_descending = keys.first()?.is_descending;
+
+        let parts = &candidate.index.parts()[candidate.prefix.len()..];
+        let pairs = keys.iter().zip(parts);
+        let sorted = pairs
+            .take_while(|(key, part)| key.is_descending == is_descending && key.value.is_same(part))
+            .count();
+
+        let direction = if is_descending { Direction::Backward } else { Direction::Forward };
+        let table = self.base();
+        let keeps_source_order =
+            self.is_in_key_order() && table.read.order.unwrap_or(Direction::Forward) == direction;
+        (sorted > 0).then(|| Walk {
+            sorted_parts: &parts[..sorted],
+            direction,
+            are_ties_sorted: candidate.index.id.is_none()
+                || keeps_source_order && sorted == keys.len().max(parts.len()),
+            entries_expected: goal.first.limit() as u64,
+            entries_max: table.rows / self.narrowing.rows_per_key_min.max(1),
+            candidate,
+        })
+    }
+
+    fn read_of_walk(&self, walk: &Walk<'_>) -> TableRead {
+        let mut read = TableRead { order: Some(walk.direction), ..self.read_of(&walk.candidate) };
+        read.pin(self.base().snapshot());
+        read
+    }
+
+    /// The first rows. `None` if finding them takes too long, or if the index may lack some.
+    fn walk(
+        &self,
+        sequence: &Sequence,
+        goal: &Goal,
+        walk: &Walk<'_>,
+        bounds: Bounds,
+    ) -> Result<Option<Vec<Datum>>> {
+        let env = self.env;
+        let wanted = goal.first.limit();
+        let parts = walk.sorted_parts.iter().map(|part| part.to_function(env));
+        let Some(parts) = parts.collect::<Option<Vec<_>>>() else { return Ok(None) };
+        let keys_of = |document: &Datum| -> Result<Vec<Datum>> {
+            parts.iter().map(|part| part.of_row(env, document)).collect()
+        };
+
+        let mut entries = Sequence::table(self.read_of_walk(walk), sequence.site).open(env)?;
+        let mut rows = Vec::new();
+        let mut waiting = Vec::new();
+        let mut entries_read = 0;
+        loop {
+            env.check_cancelled()?;
+            let waited = waiting.len();
+            // One more entry shows whether the last one has a tie.
+            let rows_max = (wanted - rows.len() + 1).max(entries_read / 2).min(INNER_BUDGET.rows_max);
+            let has_more = entries.next_batch(&Budget { rows_max, ..INNER_BUDGET }, &mut waiting)?;
+            entries_read += waiting.len() - waited;
+
+            // The next batch may have further documents with the keys of the last one.
+            let mut complete = waiting.len();
+            if let Some(last) = waiting.last().filter(|_| has_more && !walk.are_ties_sorted) {
+                let last = keys_of(last)?;
+                complete =
+                    waiting.partition_point(|document| keys_of(document).is_ok_and(|keys| keys != last));
+            }
+            let documents: Vec<_> = waiting.drain(..complete).collect();
+
+            let reached = documents.last().map(|last| parts[0].of_row(env, last)).transpose()?;
+            if reached.is_some() {
+                let Some(found) = self.process(sequence, goal, documents) else { return Ok(None) };
+                rows.extend(found?);
+            }
+            if rows.len() >= wanted || !has_more {
+                let reached = reached.filter(|_| rows.len() >= wanted);
+                rows.truncate(wanted);
+                return Ok(self.has_missed_nothing(goal, walk, bounds, reached).then_some(rows));
+            }
+
+            let held_bytes: usize = rows.iter().chain(&waiting).map(Datum::packed_bytes).sum();
+            if held_bytes > env.memory.sort_bytes_max()
+                || self.is_hopeless(walk, entries_read as u64, rows.len(), wanted)
+            {
+                return Ok(None);
+            }
+        }
+    }
+
+    fn is_hopeless(&self, walk: &Walk<'_>, entries_read: u64, found: usize, wanted: usize) -> bool {
+        // A scan of columns is much faster still than one of documents, so a walk that finds nothing ends early.
+        let trial =
+            PATIENCE * walk.entries_expected + walk.entries_max / self.narrowing.rows_per_key_min.max(1);
+        let is_too_slow =
+            entries_read.saturating_mul(wanted as u64) > walk.entries_max.saturating_mul(found as u64);
+        entries_read > trial && is_too_slow
+    }
+
+    /// Whether the index has all documents that sort before the value that the walk has reached, or else all at all.
+    fn has_missed_nothing(
+        &self,
+        goal: &Goal,
+        walk: &Walk<'_>,
+        mut bounds: Bounds,
+        reached: Option<Datum>,
+    ) -> bool {
+        let subject = walk.sorted_parts[0].clone();
+        let range = match (reached.filter(is_key), walk.direction) {
+            (Some(value), Direction::Backward) => DatumRange::new(Included(value), Unbounded),
+            (Some(value), Direction::Forward) => DatumRange::new(Unbounded, Included(value)),
+            (None, _) => DatumRange::all(),
+        };
+
+        // A bound also says that the value exists, but rows without one sort first.
+        let excludes_missing =
+            goal.ignores_missing || !matches!(range.left, Unbounded) || bounds.range(&subject).is_some();
+        if excludes_missing {
+            bounds.add(Bound { subject, is_element: false, range });
+        }
+        self.covers(&walk.candidate, &bounds)
+    }
+
+    /// The first of the rows that the sequence makes of some documents of the table.
+    fn process(
+        &self,
+        sequence: &Sequence,
+        goal: &Goal,
+        mut documents: Vec<Datum>,
+    ) -> Option<Result<Vec<Datum>>> {
+        let table = self.base();
+        let named = match self.is_in_key_order() {
+            true => None,
+            false => Some(table.named_index()?.value.to_function(self.env)?),
+        };
+        documents.sort_by_cached_key(|document| {
+            let value = named.as_ref().and_then(|named| named.of_row(self.env, document).ok());
+            (value, document.get(&table.read.table.primary_key))
+        });
+        if table.read.order == Some(Direction::Backward) {
+            documents.reverse();
+        }
+
+        let mut rows = sequence.over(documents.into());
+        if !table.is_scanned() {
+            rows.base_mut()
+                .insert_stage(0, self.source_condition()?.to_filter(self.env, FilterRole::Required)?);
+        }
+        Some(self.first_of(rows, Arc::clone(&goal.first)))
+    }
+
+    fn first_of(&self, rows: Sequence, first: Arc<FirstRows>) -> Result<Vec<Datum>> {
+        Ok(match rows.run(self.env, Terminal::First(first))? {
+            TerminalAnswer::Single(Datum::Array(rows)) => rows.into_vec(),
+            _ => Vec::new(),
+        })
+    }
+
+    /// Finds the first documents, and reshapes only these.
+    fn sort_before_reshaping(&self, sequence: &Sequence, goal: &Goal) -> Option<Result<Vec<Datum>>> {
+        let table = self.base();
+        let condition = Formula::Call(T::And, self.conditions(usize::MAX).cloned().collect());
+        let is_of_documents = condition.is_of(BASE) && goal.keys.iter().all(|key| key.value.is_of(BASE));
+        // Partitions run stages without lookups themselves.
+        let is_costly = self.is_late && (self.inputs.len() > 1 || !table.is_partitioned);
+        if !is_costly
+            || !is_of_documents
+            || !self.env.allows(Rewrite::Projections)
+            || !self.fails_for_no_row(goal)
+        {
+            return None;
+        }
+
+        let mut documents = Sequence::table(table.read.clone(), sequence.site);
+        if self.conditions(usize::MAX).next().is_some() {
+            documents = documents.with(condition.to_filter(self.env, FilterRole::Required)?);
+        }
+        let key = |key: &SortKey| Some(OrderKey::new(key.value.to_function(self.env)?, key.is_descending));
+        let keys = OrderKeys::new(goal.keys.iter().map(key).collect::<Option<_>>()?);
+
+        self.env.note_rewrite(|| "finds the first rows before it reshapes them".to_owned());
+        let documents = self.first_of(documents, Arc::new(FirstRows::by(keys, goal.first.limit())));
+        Some(
+            documents.and_then(|documents| {
+                self.first_of(sequence.over(documents.into()), Arc::clone(&goal.first))
+            }),
+        )
+    }
+}

@@ -1,0 +1,266 @@
+//! Naive queries read few documents, and keep their answers and errors. `tests/differential` does this with random ones.
+
+use std::sync::Arc;
+
+use photondb_base::SystemClock;
+use photondb_datum::{Datum, json};
+use photondb_exec::{Executor, Services, StoredFunctions};
+use photondb_storage::MemoryEngine;
+
+use crate::support::services;
+use crate::support::spilling::{self, Files, rows};
+
+const AS_WRITTEN: &str = r#"{"without_rewrites":true}"#;
+
+struct Blog {
+    services: Arc<Services>,
+    executor: Executor,
+}
+
+impl Blog {
+    fn new() -> Self {
+        let functions = StoredFunctions::new(Arc::new(SystemClock::default()));
+        let services = Arc::new(services(Arc::new(MemoryEngine::new()), functions));
+        let blog = Self { executor: Executor::new(Arc::clone(&services)), services };
+        for query in [
+            "[r.tableCreate('posts'), r.tableCreate('users')]",
+            "r.expr(['author', 'status', 'created']).forEach(field => POSTS.indexCreate(field))",
+            "POSTS.indexCreate('tags', {multi: true})",
+            "POSTS.indexCreate('lang', p => p('meta')('lang'))",
+            "POSTS.indexCreate('lower', p => p('title').downcase())",
+            "POSTS.indexCreate('team_score', p => [p('team'), p('score')])",
+            "POSTS.indexWait()",
+            "USERS.insert(r.range(1000).map(i => ({id: i, city: i.mod(100)})))",
+            "POSTS.insert(r.range(3000).map(i => ({id: i, author: i.mod(1000), status: i.mod(2), team: i.mod(30),
+                created: r.epochTime(i.mul(7).mod(3000)), score: i.mod(97), views: i.mod(500), tags: [i.mod(200), -1],
+                meta: {lang: i.mod(150)}, title: r.expr('T').add(i.coerceTo('string'))})))",
+        ] {
+            blog.run(query, "{}").expect(query);
+        }
+        blog
+    }
+
+    fn run(&self, query: &str, options: &str) -> Result<Vec<Datum>, String> {
+        let query = query.replace("POSTS", "r.table('posts')").replace("USERS", "r.table('users')");
+        rows(&self.executor, &query, options)
+    }
+
+    fn plan(&self, query: &str, field: &str) -> Option<Datum> {
+        self.run(query, r#"{"explain":true}"#).expect(query)[0].get(field)
+    }
+
+    /// Runs a query, compares it with the same without rewrites, and returns how many documents it has read.
+    fn reads(&self, query: &str) -> u64 {
+        let state = self.services.catalog.state();
+        let of_table =
+            |name| self.services.shards.statistics(state.table("test", name).unwrap().id).unwrap().rows_read;
+        let total = || of_table("posts") + of_table("users");
+
+        let expected = self.run(query, AS_WRITTEN);
+        let before = total();
+        assert_eq!(self.run(query, "{}"), expected, "{query}");
+        total() - before
+    }
+}
+
+#[test]
+fn naive_queries_read_few_documents() {
+    let blog = Blog::new();
+    let with_author = "merge(p => ({by: USERS.get(p('author'))}))";
+    let cases = [
+        ("POSTS.filter(p => p('tags').contains(3))", 15, None),
+        ("POSTS.filter({meta: {lang: 3}})", 20, None),
+        ("POSTS.filter(p => p('title').downcase().eq('t7'))", 1, None),
+        ("POSTS.filter(p => p('title').downcase().match('^t299'))", 11, None),
+        ("POSTS.filter({team: 3}).filter(p => p('score').gt(90))", 10, None),
+        ("POSTS.filter(p => p('created').during(r.epochTime(5), r.epochTime(9)))", 4, None),
+        ("POSTS.filter({team: 3}).filter(p => p('author').lt(50))", 10, None),
+        ("POSTS.filter({status: 1}).count()", 0, Some("counts the entries of the index `status`")),
+        (
+            "POSTS.filter(p => p('tags').contains(-1)).count()",
+            0,
+            Some("counts the entries of the index `tags`"),
+        ),
+        ("POSTS.getAll(1, {index: 'status'}).filter({author: 3})", 3, Some("through `author`")),
+        ("POSTS.orderBy({index: 'created'}).filter({author: 3})", 30, Some("through `author`")),
+        ("POSTS.orderBy({index: 'created'}).nth(-1)", 1, None),
+        ("POSTS.orderBy('created').nth(-1)", 2, Some("opposite order")),
+        ("POSTS.max('created')", 2, Some("order of the index `created`")),
+        (
+            "POSTS.getAll(1, {index: 'status'}).orderBy(r.desc('created')).limit(5)",
+            20,
+            Some("order of the index `created`"),
+        ),
+        ("POSTS.filter({team: 3}).orderBy('score').limit(5)", 6, Some("order of the index `team_score`")),
+        ("POSTS.orderBy('created').pluck('id').skip(5).limit(5)", 12, Some("limit right after the sort")),
+        ("POSTS.orderBy('views').filter({author: 3})", 3, Some("before its rows are sorted")),
+        ("POSTS.WITH_AUTHOR.filter({author: 3})", 6, Some("filters `posts` by `author`")),
+        ("POSTS.WITH_AUTHOR.filter({views: 3})", 3006, Some("filters `posts` by `views`")),
+        ("POSTS.WITH_AUTHOR.orderBy('views').limit(5)", 3005, Some("before it reshapes")),
+        ("POSTS.WITH_AUTHOR.skip(2995)", 10, Some("skips rows before")),
+        (
+            "POSTS.orderBy('created').eqJoin('author', USERS).zip().limit(5)",
+            11,
+            Some("as many of the sorted rows"),
+        ),
+        ("POSTS.WITH_AUTHOR.count()", 0, Some("without reshaping")),
+        ("POSTS.WITH_AUTHOR.pluck('id')", 3000, Some("omits a `merge`")),
+        ("POSTS.map(p => ({by: p('author')})).filter({by: 3})", 3, Some("filters `posts` by `author`")),
+        ("POSTS.limit(9).outerJoin(USERS, (p, u) => p('author').eq(u('id')))", 18, Some("looking up `id`")),
+        (
+            "USERS.limit(3).innerJoin(POSTS, (u, p) => p('tags').contains(u('id')))",
+            48,
+            Some("looking up `tags`"),
+        ),
+        ("USERS.limit(3).innerJoin(POSTS, (u, p) => p('views').eq(u('id')))", 3003, Some("hash table")),
+        ("POSTS.eqJoin('author', USERS).zip().filter({team: 3})", 200, Some("filters `posts` by `team`")),
+        (
+            "POSTS.eqJoin('author', USERS).zip().orderBy('created').limit(5)",
+            12,
+            Some("order of the index `created`"),
+        ),
+        (
+            "POSTS.eqJoin('author', USERS).filter({right: {city: 3}})",
+            1060,
+            Some("right side of a join first"),
+        ),
+        (
+            "POSTS.filter(p => USERS.getAll(1, 2)('city').contains(p('author')))",
+            8,
+            Some("subquery of a `filter` once"),
+        ),
+        (
+            "USERS.limit(40).map(u => POSTS.filter({views: u('id')}).count())",
+            18 * 3000,
+            Some("hash table of `posts`"),
+        ),
+    ];
+
+    let mut wrong = Vec::new();
+    for (query, reads_max, rewrite) in cases {
+        let query = query.replace("WITH_AUTHOR", with_author);
+        assert!(blog.run(&query, "{}").is_ok_and(|rows| !rows.is_empty()), "{query}");
+
+        let reads = blog.reads(&query);
+        let rewrites =
+            blog.plan(&query, "rewrites").map(|list| json::to_string(&list).unwrap()).unwrap_or_default();
+        if reads > reads_max || !rewrites.contains(rewrite.unwrap_or_default()) {
+            wrong.push(format!("{query}: {reads} documents, {rewrites}"));
+        }
+    }
+    assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
+}
+
+#[test]
+fn one_unusual_document_ends_a_rewrite_until_it_is_gone() {
+    let blog = Blog::new();
+    let cases = [
+        // These fail.
+        ("{tags: 'none'}", "POSTS.filter(p => p('tags').contains(3))"),
+        ("{title: 5}", "POSTS.filter(p => p('title').downcase().eq('t7'))"),
+        ("{meta: 5}", "POSTS.filter(p => p('meta')('lang').eq(3))"),
+        ("{author: null}", "POSTS.merge(p => ({by: USERS.get(p('author'))})).filter({author: 3})"),
+        ("{views: 1e308}", "POSTS.orderBy('created').map(p => p('views').mul(2)).limit(1)"),
+        ("{}", "USERS.limit(1).innerJoin(POSTS, (u, p) => p('author').eq(u('id')))"),
+        // An index lacks these, or has them twice.
+        ("{team: 3, score: null}", "POSTS.filter({team: 3})"),
+        ("{}", "POSTS.orderBy('created').limit(1)"),
+        ("{author: {}}", "POSTS.orderBy(r.desc('author')).limit(1)"),
+        ("{tags: [-1, -1]}", "POSTS.filter(p => p('tags').contains(-1)).count()"),
+    ];
+    for (document, query) in cases {
+        let usual = blog.run(query, "{}");
+        assert!(blog.reads(query) <= 100, "{query}");
+
+        blog.run(&format!("POSTS.insert(r.expr({document}).merge({{id: 1500.5}}))"), "{}").unwrap();
+        assert_ne!(blog.run(query, AS_WRITTEN), usual, "{query}");
+        blog.reads(query);
+
+        blog.run("POSTS.get(1500.5).delete()", "{}").unwrap();
+        assert!(blog.reads(query) <= 100, "{query}");
+    }
+}
+
+#[test]
+fn a_lookup_is_skipped_only_while_every_reference_is_valid() {
+    let blog = Blog::new();
+    let query = "POSTS.merge(p => ({city: USERS.get(p('author'))('city')})).filter({id: 3})";
+    let steps = [
+        ("USERS.insert(r.range(1000, 1500).map(id => ({id: id, city: 0})))", true),
+        // The number of users stays the same.
+        ("[USERS.get(700).delete(), USERS.insert({id: 700.5, city: 0})]", false),
+        ("USERS.insert({id: 700})", false),
+        ("USERS.get(700).update({city: 1})", true),
+        ("USERS.get(1200).delete()", true),
+        ("POSTS.get(2000).update({author: 1200})", false),
+        ("POSTS.get(2000).delete()", true),
+    ];
+    for (write, is_valid) in steps {
+        blog.run(write, "{}").expect(write);
+        assert_eq!(blog.run(query, "{}").is_ok(), is_valid, "after {write}");
+        assert_eq!(blog.reads(query) <= 2, is_valid, "after {write}");
+    }
+}
+
+#[test]
+fn the_end_of_a_descending_scan_follows_its_beginning() {
+    let blog = Blog::new();
+    blog.reads("POSTS.orderBy({index: r.desc('id')}).filter({status: 1, views: 3}).limit(5)");
+}
+
+#[test]
+fn suggested_indexes_are_used() {
+    let blog = Blog::new();
+    let cases = [
+        ("POSTS.filter({views: 3})", "views"),
+        ("POSTS.getAll(1, {index: 'status'}).orderBy('title').limit(3)", "status_title"),
+        ("POSTS.filter(p => p('title').upcase().eq('T3'))", "title_upcase"),
+        ("POSTS.filter({'it\\'s \"odd\"': 3})", "it_s__odd_"),
+        ("USERS.filter(u => u('roles').contains('admin'))", "roles"),
+        ("POSTS.limit(2).innerJoin(USERS, (p, u) => p('team').eq(u('city')))", "city"),
+    ];
+    for (query, name) in cases {
+        let suggested = blog.plan(query, "suggested_indexes").expect(query);
+        let suggested = suggested.as_array().unwrap().get(0).unwrap();
+        assert_eq!(suggested.get("index"), Some(name.into()));
+
+        let creation = suggested.get("query").unwrap();
+        blog.run(creation.as_str().unwrap(), "{}").expect(query);
+        blog.run("[POSTS.indexWait(), USERS.indexWait()]", "{}").unwrap();
+        assert!(blog.reads(query) < 30, "{query}");
+        assert_eq!(blog.plan(query, "suggested_indexes"), None, "{query}");
+    }
+
+    // Its index exists, but finds too many rows.
+    assert_eq!(blog.plan("POSTS.filter({status: 1})", "suggested_indexes"), None);
+}
+
+#[test]
+fn a_hash_join_spills() {
+    let right = "r.range(20000).map(i => ({id: i, key: i.mod(10000), text: r.expr('some text ').add(i.coerceTo('string'))}))";
+    let query =
+        format!("r.expr([9999, -1, 0]).innerJoin({right}, (key, row) => row('key').eq(key))('right')('id')");
+
+    assert_eq!(spilling::answer(&spilling::executor(Files::at_most(1)), &query), "[9999,19999,0,10000]");
+    let refusal = spilling::answer(&spilling::executor(Files::at_most(0)), &query);
+    assert!(refusal.contains("putting them on disk failed"), "{refusal}");
+}
+
+#[test]
+fn groups_keep_only_what_their_results_need() {
+    let groups = "r.range(100001).map(i => ({id: i, kind: i.mod(2), size: i.mod(5)})).group('kind')";
+    let cases = [
+        (".orderBy(r.desc('size')).limit(2)('id')", "[[4,14],[9,19]]"),
+        (".nth(1)('id')", "[2,3]"),
+        ("('size').distinct().count()", "[5,5]"),
+    ];
+    let cases =
+        cases.map(|(end, expected)| (format!("{groups}{end}.ungroup()('reduction')"), expected.to_owned()));
+    spilling::check_answers(&spilling::executor(Files::at_most(0)), cases);
+}
+
+#[test]
+fn unknown_rewrites_are_refused() {
+    let refusal = rows(&spilling::small_executor(), "1", r#"{"without_rewrites":[2,["join"]]}"#).unwrap_err();
+    assert!(refusal.starts_with("Rewrite `join` unrecognized (options are \"indexes\""), "{refusal}");
+}
