@@ -158,7 +158,7 @@ def servers_by_role(site):
     return {"leader": site.leader(), "follower": site.followers()[0], "proxy": PROXY}
 
 
-def main():
+def main(is_partitioned=False):
     answers = collections.defaultdict(dict)
     wrong = []
     with contextlib.ExitStack() as cleanup:
@@ -166,6 +166,12 @@ def main():
         for role, server in servers_by_role(site).items():
             for failure, protocol, answer in provoke(site, server, [duplicate, denied, conflict, cancelled]):
                 answers[failure, protocol][role] = answer
+        if is_partitioned:
+            site.use(site.leader())
+            site.partition_notes(replicas=len(site.members))
+            for role, server in servers_by_role(site).items():
+                for failure, protocol, answer in provoke(site, server, [duplicate, denied, conflict, cancelled]):
+                    answers[failure, protocol][f"{role}, partitioned"] = answer
         for role, protocol, first, later in lose_quorum(site, servers_by_role(site)):
             # A proxy already fails to check the key, so only the kind of error is compared.
             kind = re.search(expected("no_leader", protocol), later)

@@ -54,6 +54,12 @@ fn failures_are_the_same_at_a_leader_a_follower_and_a_proxy() {
 }
 
 #[test]
+#[ignore = "long run"]
+fn failures_are_the_same_with_partitions() {
+    run("partitioned_failures.py", 4);
+}
+
+#[test]
 #[ignore = "long run; needs the last release"]
 fn the_last_release_is_upgraded_while_all_protocols_write() {
     run("upgrade.py", 3);
