@@ -15,6 +15,8 @@ export interface RunOptions {
   arrayLimit?: number;
   /** Seconds after which the server stops the query. */
   queryTimeout?: number;
+  /** Switches off these rewrites of the planner, or all. */
+  withoutRewrites?: boolean | string[];
   maxBatchRows?: number;
   /** Runs the query as this user, under row rules. It needs a `service` key or a higher role. */
   auth?: { uid: string | null; [claim: string]: unknown };

@@ -4,7 +4,7 @@
 //! of its tables. The rewrites only look at steps, so they work through any combination of terms.
 //!
 //! Invariant: a rewrite changes neither the rows, nor their order, nor an error other than an exceeded limit. So a step may
-//! only be skipped for some rows if it is *proven* to fail for none (`docs/decisions/050-the-planner-of-reql.md`).
+//! only be skipped for some rows if it is *proven* to fail for none (`docs/decisions/051-the-planner-of-reql.md`).
 
 mod access;
 mod advice;
