@@ -28,6 +28,11 @@ pub trait TableReader: Send + Sync {
         None
     }
 
+    /// Whether each read and each estimate is a request to other servers.
+    fn is_partitioned(&self, _table: &Arc<Table>) -> bool {
+        false
+    }
+
     /// Starts to read all rows in consecutive parts of about `part_rows`, which other threads may read. `None` if one thread
     /// should read them.
     fn open_parts(

@@ -181,6 +181,10 @@ impl TableReader for Tables {
         is_plain(table).then(|| read::estimate(table, &self.stored(table).ok()?, access))?
     }
 
+    fn is_partitioned(&self, table: &Arc<Table>) -> bool {
+        is_plain(table) && self.stored(table).is_ok_and(|stored| stored.config().partitioning.home.is_some())
+    }
+
     fn open_parts(
         &self,
         table: &Arc<Table>,

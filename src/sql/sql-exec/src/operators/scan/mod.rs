@@ -201,8 +201,11 @@ impl TableScan {
         }
         let is_secondary =
             || self.path.index().is_some_and(|index| self.table.indexes[index].stored_name.is_some());
+        // Partitions send each row that is scanned, so asking them whether a scan is cheaper only costs a round trip.
+        let may_scan =
+            || hints.reads_all() && is_secondary() && !scope.context().reader.is_partitioned(&self.table);
         let has_choice = !(self.is_single_row || self.is_path_required)
-            && (!self.candidates.is_empty() || !keys.is_empty() || hints.reads_all() && is_secondary());
+            && (!self.candidates.is_empty() || !keys.is_empty() || may_scan());
         let counted = if has_choice { self.cheapest(hints.reads_all(), scope)? } else { None };
         let cost = counted.as_ref().map_or(self.path_cost, |counted| counted.cost);
         Ok(match (self.join_index(keys, cost), counted) {
