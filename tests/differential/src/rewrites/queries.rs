@@ -15,6 +15,7 @@ const QUERY: &[&str] = &[
     "$ROWS.group($KEY)$EACH",
     "$POSTS.group({index: $KEY})$EACH",
     "$SOURCE.orderBy($ORDER).eqJoin($KEY, $USERS).zip()$STAGE$CUT",
+    "$ROWS.group('status')$EACH",
     "$JOIN$PAIRS",
     "$JOIN$PAIRS",
     "$USERS.limit(24).map(u => $POSTS.filter($OWN)$VALUE)",
@@ -146,12 +147,15 @@ const END: &[&str] = &[
     ".max($KEY)",
     "($KEY).max()",
     "($KEY).distinct()",
+    "('status').distinct()",
 ];
 
 /// What follows `group`.
 const EACH: &[&str] = &[
     ".count()",
     ".max('score')('id')",
+    ".min('created')('id')",
+    ".orderBy(r.desc('created')).limit(3)('id')",
     ".orderBy($ORDER).limit(2)('id')",
     ".orderBy($ORDER).skip(1).limit(1)('id')",
     ".nth(0)('id')",

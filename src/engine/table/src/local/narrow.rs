@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use photondb_base::{IndexId, TreeId, inline_budget};
 use photondb_storage::{Direction, KeyRange, Snapshot, StorageError};
+use rustc_hash::FxHashSet;
 
 use super::entry::FoundEntry;
 use super::index_walk::malformed;
@@ -18,7 +19,7 @@ use crate::read::{IndexBounds, NarrowOp, Narrowed};
 /// Fewer keys are not worth reading a second index.
 const INTERSECTED_KEYS_MIN: usize = 64;
 /// Number of index entries that are read in less time than one document.
-const ENTRIES_PER_DOCUMENT: u64 = 4;
+const ENTRIES_PER_DOCUMENT: u64 = 2;
 
 /// A candidate with its number of entries.
 struct Counted {
@@ -69,7 +70,10 @@ pub(crate) fn narrow_among(
     let keys_max = (rows_total / op.rows_per_key_min.max(1)).min(NARROWED_KEYS_MAX);
     let Some(best) = choices.next().filter(|best| entries(best) <= keys_max) else { return Ok(None) };
     let index = best.iter().find_map(|range| range.index);
-    let mut keys = primary_keys(best, snapshot)?;
+    let mut keys = Vec::with_capacity(entries(&best) as usize);
+    visit_keys(best, snapshot, |key| keys.push(key))?;
+    keys.sort_unstable();
+    keys.dedup();
 
     for other in choices {
         let entries_max =
@@ -77,8 +81,9 @@ pub(crate) fn narrow_among(
         if keys.len() < INTERSECTED_KEYS_MIN || entries(&other) > entries_max {
             break;
         }
-        let other_keys = primary_keys(other, snapshot)?;
-        keys.retain(|key| other_keys.binary_search(key).is_ok());
+        let mut unconfirmed: FxHashSet<Bytes> = keys.drain(..).collect();
+        visit_keys(other, snapshot, |key| keys.extend(unconfirmed.take(&key)))?;
+        keys.sort_unstable();
     }
     Ok(Some(Narrowed { index, keys, rows_total }))
 }
@@ -87,23 +92,24 @@ fn entries(ranges: &[Counted]) -> u64 {
     ranges.iter().map(|range| range.entries).sum()
 }
 
-/// The keys of the documents in some ranges, in ascending order.
-fn primary_keys(ranges: Vec<Counted>, snapshot: &Arc<dyn Snapshot>) -> Result<Vec<Bytes>, TableError> {
-    let mut keys: Vec<Bytes> = Vec::with_capacity(entries(&ranges) as usize);
+/// Visits the primary keys of the documents in some ranges.
+fn visit_keys(
+    ranges: Vec<Counted>,
+    snapshot: &Arc<dyn Snapshot>,
+    mut visit: impl FnMut(Bytes),
+) -> Result<(), TableError> {
     for range in ranges.into_iter().filter(|range| !range.keys.is_empty()) {
         let mut walk = RangeWalk::new(range.tree, range.keys, Direction::Forward);
         while let Some((key, value)) = walk.next(snapshot)? {
             inline_budget::before_row(0).map_err(StorageError::from)?;
-            keys.push(match range.index {
+            visit(match range.index {
                 Some(_) => FoundEntry::parse(key, &value).ok_or_else(malformed)?.primary(),
                 // A slice would keep a whole page of documents in memory.
                 None => Bytes::copy_from_slice(&key),
             });
         }
     }
-    keys.sort_unstable();
-    keys.dedup();
-    Ok(keys)
+    Ok(())
 }
 
 /// Counts the entries of a candidate. Returns `None` if the index cannot be used.

@@ -19,7 +19,7 @@ use crate::sequence::{FilterDefault, Sequence, Source, Stage, TableRead, TableSo
 /// Limits for the work of an analysis. What exceeds them is opaque.
 const NODES_MAX: usize = 8192;
 const STAGES_MAX: usize = 48;
-/// A read within a function is repeated, so it is planned for tables that are this many times smaller than usual.
+/// The rows of a subquery or a join are used repeatedly, so tables are planned that are this many times smaller.
 const REPETITIONS_EXPECTED: u64 = 32;
 /// Reading so many times fewer rows than the smallest planned table has is cheaper than planning.
 const FEW_ROWS_FRACTION: u64 = 16;
@@ -145,7 +145,7 @@ impl<'a> Analysis<'a> {
 
         let base = TableFacts::new(env, read)?;
         let mut narrowing = env.options.narrowing;
-        if base.rows < narrowing.rows_min && is_in_function(env, read) {
+        if base.rows < narrowing.rows_min && is_within(env, read, &[T::Func, T::InnerJoin, T::OuterJoin]) {
             narrowing.rows_min /= REPETITIONS_EXPECTED;
         }
         if base.rows < narrowing.rows_min {
@@ -197,7 +197,7 @@ impl<'a> Analysis<'a> {
 
     /// Whether the query may read the table once for each row of another sequence.
     pub(super) fn is_repeated(&self) -> bool {
-        is_in_function(self.env, &self.base().read)
+        is_within(self.env, &self.base().read, &[T::Func])
     }
 
     /// So many rows are read in less time than a better way is found.
@@ -396,9 +396,9 @@ impl<'a> Analysis<'a> {
     }
 }
 
-fn is_in_function(env: &Environment, read: &TableRead) -> bool {
+fn is_within(env: &Environment, read: &TableRead, terms: &[T]) -> bool {
     let mut above = std::iter::successors(Some(read.site), |site| env.ast.parent(*site));
-    above.any(|site| env.ast.term_type(site) == T::Func)
+    above.any(|site| terms.contains(&env.ast.term_type(site)))
 }
 
 /// Whether a row is a projection that drops all fields which were merged last.

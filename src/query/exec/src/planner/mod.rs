@@ -21,6 +21,7 @@ mod proof;
 mod pushdown;
 mod repeated_scans;
 mod semi_join;
+mod skip_scan;
 mod subqueries;
 mod table_facts;
 mod translation;

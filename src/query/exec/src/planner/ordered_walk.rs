@@ -18,7 +18,10 @@ use super::candidates::Candidate;
 use super::formula::{BASE, Formula};
 use super::formula_function::FilterRole;
 use crate::error::Result;
-use crate::sequence::{INNER_BUDGET, Sequence, Source, TableRead, Terminal, TerminalAnswer, empty};
+use crate::function::Function;
+use crate::sequence::{
+    Density, INNER_BUDGET, RowDetacher, RowRef, Sequence, Source, TableRead, Terminal, TerminalAnswer,
+};
 use crate::sort::FirstRows;
 use crate::terms::order::{OrderKey, OrderKeys};
 
@@ -29,7 +32,7 @@ const PATIENCE: u64 = 4;
 pub(crate) enum FirstRowsPlan {
     /// All rows have to be compared.
     Compared,
-    Found(Datum),
+    Found(TerminalAnswer),
     /// The query is only explained, and its sequence now has the read that would find them.
     Explained,
 }
@@ -40,19 +43,23 @@ struct SortKey {
 }
 
 /// What is wanted of a sequence.
-struct Goal {
-    first: Arc<FirstRows>,
+pub(super) struct Goal {
+    pub(super) first: Arc<FirstRows>,
     keys: Vec<SortKey>,
     /// Whether rows without the first key are ignored, instead of being the least.
     ignores_missing: bool,
 }
 
 /// The read of an index in the wanted order.
-struct Walk<'i> {
+pub(super) struct Walk<'i> {
     candidate: Candidate<'i>,
     /// The parts of the index that are sort keys.
     sorted_parts: &'i [Formula],
     direction: Direction,
+    /// Whether these are all keys that can differ.
+    has_all_keys: bool,
+    /// Whether each entry is a row of the sequence as it is.
+    is_exact: bool,
     /// Whether entries with equal keys are in their final order.
     are_ties_sorted: bool,
     entries_expected: u64,
@@ -66,6 +73,9 @@ impl Analysis<'_> {
         sequence: &mut Sequence,
         terminal: &Terminal,
     ) -> Result<FirstRowsPlan> {
+        if sequence.is_grouped() || matches!(terminal, Terminal::Distinct { .. }) {
+            return Ok(self.skip_scan(sequence, terminal).unwrap_or(FirstRowsPlan::Compared));
+        }
         let Some(goal) = self.goal(terminal) else { return Ok(FirstRowsPlan::Compared) };
         self.order = goal.keys.first().map(|key| key.value.clone());
 
@@ -88,23 +98,24 @@ impl Analysis<'_> {
             rows = self.sort_before_reshaping(sequence, &goal).transpose()?;
         }
 
-        Ok(match (rows, terminal) {
-            (None, _) => FirstRowsPlan::Compared,
-            (Some(rows), Terminal::Extreme { maximum, .. }) => {
-                let term = if *maximum { "max" } else { "min" };
-                FirstRowsPlan::Found(
-                    rows.into_iter().next().ok_or_else(|| empty(&format!("take the {term} of"), term))?,
-                )
+        let Some(rows) = rows else { return Ok(FirstRowsPlan::Compared) };
+        let answer = match terminal {
+            Terminal::Extreme { .. } => {
+                rows.into_iter().next().map_or_else(|| terminal.finish(terminal.start()), Ok)?
             }
-            (Some(rows), _) => FirstRowsPlan::Found(rows.into()),
-        })
+            _ => self.env.memory.charge(rows.into())?,
+        };
+        Ok(FirstRowsPlan::Found(TerminalAnswer::Single(answer)))
     }
 
-    fn goal(&mut self, terminal: &Terminal) -> Option<Goal> {
+    pub(super) fn goal(&mut self, terminal: &Terminal) -> Option<Goal> {
         let first = match terminal {
             Terminal::First(first) if first.limit() > 0 => Arc::clone(first),
             Terminal::Extreme { maximum, by } => {
-                let by = by.clone().or_else(|| Formula::document(BASE).to_function(self.env))?;
+                // The index has the only key, so the walk calls no function that stands for the row itself.
+                let by = by
+                    .clone()
+                    .unwrap_or_else(|| Arc::new(Function::constant(Datum::Null, self.env.ast.root())));
                 Arc::new(FirstRows::by(OrderKeys::new(vec![OrderKey::new(by, *maximum)]), 1))
             }
             _ => return None,
@@ -121,7 +132,7 @@ impl Analysis<'_> {
         Some(Goal { first, keys, ignores_missing: matches!(terminal, Terminal::Extreme { .. }) })
     }
 
-    fn fails_for_no_row(&self, goal: &Goal) -> bool {
+    pub(super) fn fails_for_no_row(&self, goal: &Goal) -> bool {
         self.never_fails() && goal.keys.iter().all(|key| self.is_within(&key.value, Types::ANY))
     }
 
@@ -159,7 +170,12 @@ impl Analysis<'_> {
         (best.entries_expected < best.entries_max && self.fails_for_no_row(goal)).then_some((best, bounds))
     }
 
-    fn walk_of<'i>(&self, candidate: Candidate<'i>, goal: &Goal, bounds: &Bounds) -> Option<Walk<'i>> {
+    pub(super) fn walk_of<'i>(
+        &self,
+        candidate: Candidate<'i>,
+        goal: &Goal,
+        bounds: &Bounds,
+    ) -> Option<Walk<'i>> {
         let is_fixed =
             |key: &SortKey| bounds.range(&key.value).is_some_and(|range| range.as_point().is_some());
         let keys: Vec<_> = goal.keys.iter().filter(|key| !is_fixed(key)).collect();
@@ -178,6 +194,8 @@ impl Analysis<'_> {
         (sorted > 0).then(|| Walk {
             sorted_parts: &parts[..sorted],
             direction,
+            has_all_keys: sorted == keys.len(),
+            is_exact: !bounds.is_loose && candidate.uses_all(bounds) && self.row.is_base_document(),
             are_ties_sorted: candidate.index.id.is_none()
                 || keeps_source_order && sorted == keys.len().max(parts.len()),
             entries_expected: goal.first.limit() as u64,
@@ -193,7 +211,7 @@ impl Analysis<'_> {
     }
 
     /// The first rows. `None` if finding them takes too long, or if the index may lack some.
-    fn walk(
+    pub(super) fn walk(
         &self,
         sequence: &Sequence,
         goal: &Goal,
@@ -204,8 +222,13 @@ impl Analysis<'_> {
         let wanted = goal.first.limit();
         let parts = walk.sorted_parts.iter().map(|part| part.to_function(env));
         let Some(parts) = parts.collect::<Option<Vec<_>>>() else { return Ok(None) };
-        let keys_of = |document: &Datum| -> Result<Vec<Datum>> {
-            parts.iter().map(|part| part.of_row(env, document)).collect()
+        let are_tied = |left: &Datum, right: &Datum| {
+            parts.iter().all(|part| {
+                match (part.answer(env, &[left.view()]), part.answer(env, &[right.view()])) {
+                    (Ok(left), Ok(right)) => left == right,
+                    _ => part.of_row(env, left).ok() == part.of_row(env, right).ok(),
+                }
+            })
         };
 
         let mut entries = Sequence::table(self.read_of_walk(walk), sequence.site).open(env)?;
@@ -223,20 +246,27 @@ impl Analysis<'_> {
             // The next batch may have further documents with the keys of the last one.
             let mut complete = waiting.len();
             if let Some(last) = waiting.last().filter(|_| has_more && !walk.are_ties_sorted) {
-                let last = keys_of(last)?;
-                complete =
-                    waiting.partition_point(|document| keys_of(document).is_ok_and(|keys| keys != last));
+                complete = waiting.partition_point(|document| !are_tied(document, last));
             }
-            let documents: Vec<_> = waiting.drain(..complete).collect();
+            let mut documents: Vec<_> = waiting.drain(..complete).collect();
 
             let reached = documents.last().map(|last| parts[0].of_row(env, last)).transpose()?;
             if reached.is_some() {
-                let Some(found) = self.process(sequence, goal, documents) else { return Ok(None) };
+                if !walk.are_ties_sorted {
+                    documents
+                        .chunk_by_mut(are_tied)
+                        .filter(|ties| ties.len() > 1)
+                        .for_each(|ties| self.restore_order(ties));
+                }
+                let Some(found) = self.process(sequence, goal, walk, documents) else { return Ok(None) };
                 rows.extend(found?);
             }
             if rows.len() >= wanted || !has_more {
                 let reached = reached.filter(|_| rows.len() >= wanted);
                 rows.truncate(wanted);
+                // Otherwise each row could keep a page in memory, for as long as the query keeps the result.
+                let mut detacher = RowDetacher::new(Density::Sparse);
+                let rows = rows.into_iter().map(|row| detacher.keep(RowRef::Owned(row))).collect();
                 return Ok(self.has_missed_nothing(goal, walk, bounds, reached).then_some(rows));
             }
 
@@ -282,18 +312,11 @@ impl Analysis<'_> {
         self.covers(&walk.candidate, &bounds)
     }
 
-    /// The first of the rows that the sequence makes of some documents of the table.
-    fn process(
-        &self,
-        sequence: &Sequence,
-        goal: &Goal,
-        mut documents: Vec<Datum>,
-    ) -> Option<Result<Vec<Datum>>> {
+    /// Puts documents into the order in which the query reads them as it is written.
+    fn restore_order(&self, documents: &mut [Datum]) {
         let table = self.base();
-        let named = match self.is_in_key_order() {
-            true => None,
-            false => Some(table.named_index()?.value.to_function(self.env)?),
-        };
+        let named = if self.is_in_key_order() { None } else { table.named_index() };
+        let named = named.and_then(|index| index.value.to_function(self.env));
         documents.sort_by_cached_key(|document| {
             let value = named.as_ref().and_then(|named| named.of_row(self.env, document).ok());
             (value, document.get(&table.read.table.primary_key))
@@ -301,13 +324,37 @@ impl Analysis<'_> {
         if table.read.order == Some(Direction::Backward) {
             documents.reverse();
         }
+    }
+
+    /// The first of the rows that the sequence makes of some documents of a walk.
+    fn process(
+        &self,
+        sequence: &Sequence,
+        goal: &Goal,
+        walk: &Walk<'_>,
+        documents: Vec<Datum>,
+    ) -> Option<Result<Vec<Datum>>> {
+        let first = &goal.first;
+        let finished = |rows: Vec<Datum>| {
+            rows.into_iter().take(first.limit()).map(|row| first.transformed(self.env, row)).collect()
+        };
+        if walk.is_exact && walk.has_all_keys {
+            return Some(finished(documents));
+        }
 
         let mut rows = sequence.over(documents.into());
-        if !table.is_scanned() {
+        if !self.base().is_scanned() {
             rows.base_mut()
                 .insert_stage(0, self.source_condition()?.to_filter(self.env, FilterRole::Required)?);
         }
-        Some(self.first_of(rows, Arc::clone(&goal.first)))
+        if !walk.has_all_keys {
+            return Some(self.first_of(rows, Arc::clone(first)));
+        }
+        Some(
+            rows.window(0, Some(first.limit() as u64))
+                .collect(self.env)
+                .and_then(|rows| finished(rows.into_vec())),
+        )
     }
 
     fn first_of(&self, rows: Sequence, first: Arc<FirstRows>) -> Result<Vec<Datum>> {

@@ -143,7 +143,7 @@ impl Analysis<'_> {
     }
 
     /// Whether a condition only drops rows without a field that all rows have.
-    fn keeps_all(&self, condition: &Formula) -> bool {
+    pub(super) fn keeps_all(&self, condition: &Formula) -> bool {
         matches!(condition, Formula::Call(T::TypeOf, _)) && self.is_within(condition, Types::VALUES)
     }
 }

@@ -166,7 +166,7 @@ impl Sequence {
         let mut analysis = self.analyze(env, Some(&terminal));
         let first_rows = analysis.as_mut().map(|analysis| analysis.first_rows(&mut self, &terminal));
         let method = match first_rows.transpose()? {
-            Some(FirstRowsPlan::Found(rows)) => return Ok(TerminalAnswer::Single(env.memory.charge(rows)?)),
+            Some(FirstRowsPlan::Found(answer)) => return Ok(answer),
             Some(FirstRowsPlan::Explained) => Method::ReadBeginning,
             Some(FirstRowsPlan::Compared) | None => self.plan_with(env, analysis, Some(&terminal))?,
         };

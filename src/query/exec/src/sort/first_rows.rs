@@ -93,11 +93,14 @@ impl FirstRows {
         let values = self.keys.values(env, &row.datum())?;
         let rank = Rank::all(values, &self.directions);
         let position = so_far.seen;
-        self.take(so_far, rank, position, || {
-            self.transforms.iter().try_fold(row.into_datum(), |row, transform| {
-                Ok(transform.apply(env, &row)?.unwrap_or(Datum::Null))
-            })
-        })
+        self.take(so_far, rank, position, || self.transformed(env, row.into_datum()))
+    }
+
+    /// Applies the stages that were removed from the sequence.
+    pub(crate) fn transformed(&self, env: &Arc<Environment>, row: Datum) -> Result<Datum> {
+        self.transforms
+            .iter()
+            .try_fold(row, |row, transform| Ok(transform.apply(env, &row)?.unwrap_or(Datum::Null)))
     }
 
     /// Keeps a row if it is among the first.

@@ -69,8 +69,8 @@ pub(super) fn hook_obstacle(table: &Table) -> Option<String> {
 
 fn function_obstacle(function: &Ast) -> Option<String> {
     function.terms().find_map(|(_, term)| match term {
-        // Scripts are not deterministic, so a stored function only has this term for a plugin.
-        TermType::Javascript => Some("calls a plugin".to_owned()),
+        // Scripts are not deterministic, so a stored function only has this term for these.
+        TermType::Javascript => Some("calls a plugin or a built-in function".to_owned()),
         _ if term.info().id > TERM_ID_MAX => Some(format!("uses `{}`", term.info().method)),
         _ => None,
     })
