@@ -76,7 +76,7 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 33] = [
+pub const TARGETS: [Target; 34] = [
     Target { name: "archive", check: archive::check, input_bytes_max: 8192 },
     Target { name: "backup", check: backup::check, input_bytes_max: 2048 },
     Target { name: "datum", check: datum::check, input_bytes_max: 2048 },

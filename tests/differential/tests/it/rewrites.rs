@@ -3,7 +3,8 @@
 use photondb_client::{Connection, Options, Term};
 use photondb_datum::Datum;
 use photondb_differential::rewrites::{change, judge, setup};
-use photondb_reql::{TextQuery, encode};
+use photondb_reql::encode;
+use photondb_reql::text::TextQuery;
 use photondb_test_support::{PartitionedCluster, Server, ServerOptions};
 
 use crate::agreement::number;

@@ -204,8 +204,8 @@ impl TableScan {
         // Partitions send each row that is scanned, so asking them whether a scan is cheaper only costs a round trip.
         let may_scan =
             || hints.reads_all() && is_secondary() && !scope.context().reader.is_partitioned(&self.table);
-        let has_choice = !(self.is_single_row || self.is_path_required)
-            && (!self.candidates.is_empty() || !keys.is_empty() || may_scan());
+        let has_rival = || !self.candidates.is_empty() || !keys.is_empty() || may_scan();
+        let has_choice = !self.is_single_row && !self.is_path_required && has_rival();
         let counted = if has_choice { self.cheapest(hints.reads_all(), scope)? } else { None };
         let cost = counted.as_ref().map_or(self.path_cost, |counted| counted.cost);
         Ok(match (self.join_index(keys, cost), counted) {
