@@ -24,7 +24,7 @@ pub struct Placement {
 
     /// Number of replicas of created tables
     #[arg(long, value_name = "NUM")]
-    replicas: Option<u32>,
+    pub replicas: Option<u32>,
 }
 
 impl Placement {

@@ -13,6 +13,7 @@ fn everything_moves_there_and_back() {
     assert_eq!(report["tables"][0]["documents"], 1200);
     assert!(report["bytes"].as_u64() > Some(100_000), "{report}");
     assert_says(&report["notes"].to_string(), &["the password of user `ann` cannot be read"]);
+    assert_says(&old.migrate(&new, "--check --replicas 2", 1), &["the destination has 1 connected server"]);
     assert_eq!(new.ask("r.dbList()"), json!(["rethinkdb", "test"]));
 
     let printed = old.migrate(&new, "--users", 0);
@@ -22,6 +23,7 @@ fn everything_moves_there_and_back() {
     );
     assert_equal(&old.server, &new.server);
     assert_says(&old.migrate(&new, "--check", 1), &["already exist: shop.people, test.keys"]);
+    assert_says(&old.migrate(&new, "--resume", 0), &["2 tables with 0 new or changed documents"]);
 
     let back = Site::start(Role::RethinkDb);
     new.migrate(&back, "--users", 0);

@@ -112,6 +112,16 @@ impl Findings {
             }
         }
 
+        // A resumed copy may create no table, and must not be stopped by a server that is down.
+        if arguments.check
+            && let Some(replicas) = arguments.placement.replicas
+            && let Some(count) = servers.destination.identity.server_count()
+            && replicas as usize > count
+        {
+            let connected = counted(count as u64, "connected server");
+            self.obstacles.push(format!("--replicas is {replicas}, but the destination has {connected}"));
+        }
+
         if servers.destination.is_rethinkdb() {
             self.obstacles.extend(portability::obstacles(source, arguments.no_secondary_indexes));
             if arguments.users

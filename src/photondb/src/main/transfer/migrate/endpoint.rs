@@ -5,6 +5,7 @@ use std::time::Duration;
 use photondb_catalog::SYSTEM_DATABASE;
 use photondb_client::{Connection, Term};
 use photondb_datum::Datum;
+use photondb_exec::QUERY_TIMEOUT;
 use photondb_reql::EXACT_TIMES;
 use photondb_restore::{Cause, Server};
 
@@ -42,6 +43,8 @@ pub(super) struct Identity {
     pub(super) ids: Vec<Datum>,
     /// Its processes, if the user may see them. Unlike the ids, they differ for a restored backup.
     processes: Vec<[Datum; 3]>,
+    /// Whether it knows the run option that lifts its time limit. Earlier versions have no such limit.
+    has_time_limits: bool,
 }
 
 impl Identity {
@@ -68,7 +71,15 @@ impl Identity {
                 field(server, &["process", "pid"]),
             ]
         };
-        Ok(Self { product, ids, processes: servers.iter().map(process).collect() })
+        let probe = Term::value(true).start_with(&[(QUERY_TIMEOUT, 0.into())]);
+        let has_time_limits =
+            product == Product::PhotonDb && !servers.is_empty() && session.value(&probe).is_ok();
+        Ok(Self { product, ids, processes: servers.iter().map(process).collect(), has_time_limits })
+    }
+
+    /// Number of its connected servers, if the user may see them.
+    pub(super) fn server_count(&self) -> Option<usize> {
+        Some(self.processes.len()).filter(|count| *count > 0)
     }
 
     fn shares_data_with(&self, other: &Self) -> bool {
@@ -124,12 +135,17 @@ impl Endpoint {
         self.identity.product == Product::RethinkDb
     }
 
-    /// The query for a term with keys, which may be times with microseconds.
+    /// The query for a term with keys, which may be times with microseconds. It may take any time.
     pub(super) fn query(&self, term: &Term) -> Vec<u8> {
-        match self.identity.product {
-            Product::RethinkDb => term.start(),
-            Product::PhotonDb => term.start_with(&[(EXACT_TIMES.0, EXACT_TIMES.1.into())]),
+        if self.is_rethinkdb() {
+            return term.start();
         }
+
+        let mut options = vec![(EXACT_TIMES.0, EXACT_TIMES.1.into())];
+        if self.identity.has_time_limits {
+            options.push((QUERY_TIMEOUT, 0.into()));
+        }
+        term.start_with(&options)
     }
 }
 

@@ -107,18 +107,21 @@ fn report(migration: &Migration<'_>, elapsed: Duration) -> Result<(), CommandErr
     let differences = migration.differences();
 
     if !arguments.tool.quiet {
+        let compared = migration.tables.values().map(|table| table.compared).sum();
         let (verb, documents, list) = if arguments.verify {
-            ("Compared", migration.tables.values().map(|table| table.compared).sum(), "differences")
+            ("Compared", compared, "differences")
         } else {
             ("Migrated", migration.servers.documents_written, "missing")
         };
         let tables = schema.source.tables.len() as u64;
         let indexes = schema.indexes_at_both_ends();
         let seconds = elapsed.as_secs_f64();
+        let noun =
+            if !arguments.verify && documents < compared { "new or changed document" } else { "document" };
         let sentence = format!(
             "{verb} {} with {} and {} from {} in {seconds:.1} s",
             counted(tables, "table"),
-            counted(documents, "document"),
+            counted(documents, noun),
             counted(indexes, "index"),
             arguments.from,
         );
