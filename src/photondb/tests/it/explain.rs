@@ -114,9 +114,10 @@ fn profiles_contain_parallel_parts() {
     let mut connection = connect(&fixture);
     let table = Term::db("test").table_of("t");
     run(&mut connection, &Term::db("test").table_create("t"));
-    let documents: Vec<Term> = (0..2000).map(|id| Term::from(datum(&format!(r#"{{"id":{id}}}"#)))).collect();
+    let documents: Vec<Term> =
+        (0..2000).map(|id| Term::from(datum(&format!(r#"{{"id":{id},"n":{id}}}"#)))).collect();
     run(&mut connection, &table.insert(Term::array(&documents)));
-    let even = table.filter(Term::function(|row| row.field("id").lt(500))).count();
+    let even = table.filter(Term::function(|row| row.field("n").lt(500))).count();
     let (rows, tasks) = profile(&mut connection, &even);
     assert_eq!(rows, [Datum::from(500)]);
     let read = find(&tasks, "Reading table `test.t`.").expect("a read");

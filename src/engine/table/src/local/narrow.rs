@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use photondb_base::limits::INLINE_ROWS_MAX;
 use photondb_base::{IndexId, TreeId, inline_budget};
 use photondb_storage::{Direction, KeyRange, Snapshot, StorageError};
 use rustc_hash::FxHashSet;
@@ -69,6 +70,11 @@ pub(crate) fn narrow_among(
 
     let keys_max = (rows_total / op.rows_per_key_min.max(1)).min(NARROWED_KEYS_MAX);
     let Some(best) = choices.next().filter(|best| entries(best) <= keys_max) else { return Ok(None) };
+    if 2 * entries(&best) > INLINE_ROWS_MAX as u64 {
+        // The keys and their documents would exceed the budget of a short query only after much work.
+        inline_budget::before_waiting().map_err(StorageError::from)?;
+    }
+
     let index = best.iter().find_map(|range| range.index);
     let mut keys = Vec::with_capacity(entries(&best) as usize);
     visit_keys(best, snapshot, |key| keys.push(key))?;

@@ -1,5 +1,8 @@
 //! Finding or counting the documents of a filtered table through its indexes.
 
+use std::sync::Arc;
+
+use bytes::Bytes;
 use photondb_plan::read::{IndexUse, Rewrite};
 use photondb_table::{IndexBounds, NarrowOp, Narrowed, ReadMode, TableError};
 
@@ -45,11 +48,23 @@ impl Analysis<'_> {
         }
     }
 
+    /// The primary keys of the documents that indexes find, if they are few enough.
+    pub(crate) fn found_keys(&self) -> Result<Option<Arc<[Bytes]>>> {
+        let mut read = self.base().scan();
+        if self.env.allows(Rewrite::Indexes) {
+            self.narrow(&mut read, &self.proven_bounds(), self.narrowing.rows_per_key_min)?;
+        }
+        Ok(if let TableSource::Found(found) = read.source { Some(found.keys) } else { None })
+    }
+
     /// Restricts a scan to the documents that indexes find, if these are at most one of `rows_per_key_min`.
     pub(crate) fn use_index(&self, read: &mut TableRead, rows_per_key_min: u64) -> Result<IndexUse> {
         let mut outcome = IndexUse::None;
         if self.env.allows(Rewrite::Indexes) {
             let bounds = self.proven_bounds();
+            if self.is_repeated() && self.read_exact_point(read, &bounds) {
+                return Ok(IndexUse::Used);
+            }
             outcome = self.narrow(read, &bounds, rows_per_key_min)?;
             if outcome == IndexUse::TooManyRows
                 && self.rows_needed.is_some()
@@ -106,6 +121,21 @@ impl Analysis<'_> {
         read.index = table.indexes().iter().find(|index| index.id == id).and_then(|index| index.reference());
         read.source = TableSource::Found(found);
         Ok(IndexUse::Used)
+    }
+
+    /// Reads like `getAll` if that finds just the rows of the filters. For each row of a subquery, counting them first
+    /// would cost more than it can save.
+    fn read_exact_point(&self, read: &mut TableRead, bounds: &Bounds) -> bool {
+        if bounds.is_loose {
+            return false;
+        }
+
+        let is_exact = |it: &Candidate<'_>| {
+            it.is_point() && it.uses_all(bounds) && it.index.id.is_some() && !it.index.is_multi
+        };
+        let Some(exact) = self.candidates(bounds).into_iter().find(is_exact) else { return false };
+        *read = TableRead { order: read.order, ..self.read_of(&exact) };
+        true
     }
 
     /// Reads the entries of one value as far as they are needed, instead of collecting them all first.

@@ -119,6 +119,11 @@ impl<'a> Analysis<'a> {
             }
 
             (T::Upcase | T::Downcase, [text]) => gives(Types::STRINGS) && has(text, Types::STRINGS | null),
+            (T::CoerceTo, [value, Formula::Constant(Datum::String(name))]) => {
+                name.eq_ignore_ascii_case("string")
+                    && gives(Types::STRINGS)
+                    && has(value, Types::NUMBERS | Types::STRINGS | Types::BOOL)
+            }
             (T::Match, [text, Formula::Constant(Datum::String(pattern))]) => {
                 gives(Types::OBJECT | Types::NULL)
                     && string::is_match(pattern, "").is_ok()
@@ -135,6 +140,7 @@ impl<'a> Analysis<'a> {
             (T::ToEpochTime | T::Year | T::Month | T::Day | T::DayOfWeek | T::Hours | T::Minutes, [time]) => {
                 gives(Types::NUMBER) && has(time, Types::TIME)
             }
+            (T::ToIso8601, [time]) => gives(Types::STRINGS) && has(time, Types::TIME),
             (T::Date, [time]) => gives(Types::TIMES) && has(time, Types::TIME),
             _ => false,
         }

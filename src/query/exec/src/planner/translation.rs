@@ -8,7 +8,7 @@ use photondb_reql::TermType as T;
 use photondb_table::Types;
 
 use super::analysis::Analysis;
-use super::formula::{Formula, Projection};
+use super::formula::{Formula, InputId, Projection};
 use crate::evaluate;
 use crate::frame::Frame;
 use crate::function::{Definition, Function};
@@ -179,11 +179,32 @@ impl Analysis<'_> {
                 let parts = [self.translate(object, scope), self.translate(patch, scope)];
                 return Some(Formula::Merged(Box::new(parts)));
             }
+            (T::Contains, [list, Expression { operation: Operation::Function(predicate), .. }]) => {
+                let sought = self.sought_element(predicate, scope)?;
+                return Some(self.translate(list, scope).compared(T::Contains, sought));
+            }
             (T::Literal, _) => return None,
             _ => {}
         }
         let operands = call.arguments.iter().map(|argument| self.translate(argument, scope));
         Some(Formula::Call(call.term, operands.collect()))
+    }
+
+    /// The value in `element => element.eq(value)`.
+    fn sought_element(&mut self, predicate: &FunctionTemplate, scope: Scope<'_>) -> Option<Datum> {
+        if !predicate.body.determinism.allows_folding() {
+            return None;
+        }
+
+        // No table has this number, so nothing is known about the element.
+        let element = Formula::document(InputId::MAX);
+        let Formula::Call(T::Eq, operands) = self.apply_inner(predicate, &element, scope) else {
+            return None;
+        };
+        match &operands[..] {
+            [subject, Formula::Constant(value)] if subject.is_same(&element) => Some(value.clone()),
+            _ => None,
+        }
     }
 
     pub(super) fn projection(&self, call: &Call, scope: Scope<'_>) -> Option<Arc<Projection>> {

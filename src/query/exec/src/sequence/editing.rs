@@ -45,6 +45,14 @@ impl Sequence {
         }))
     }
 
+    /// A copy, if its rows can be read twice.
+    pub(crate) fn try_repeat(&self) -> Option<Self> {
+        match self.source {
+            Source::Range(start, end) => Some(self.with_source(Source::Range(start, end))),
+            _ => self.try_clone(),
+        }
+    }
+
     fn with_source(&self, source: Source) -> Self {
         Self {
             source,

@@ -2,7 +2,6 @@
 //! there are too many.
 
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use photondb_datum::{Datum, DatumRef};
@@ -117,32 +116,28 @@ fn finish_few(
     terminal: &Terminal,
     parts: Vec<GroupPart>,
 ) -> Result<BTreeMap<Datum, Datum>> {
-    let mut groups: BTreeMap<Datum, Partial> = BTreeMap::new();
+    let mut partials = Vec::new();
     let mut held = Vec::new();
     for part in parts {
         let Taken::Rows(pairs, memory) = part else { return Err(mismatch()) };
         held.push(memory);
         for pair in pairs {
-            let (group, partial) = split(&pair)?;
-            let partial = terminal.partial(partial)?;
-            match groups.entry(group) {
-                Entry::Vacant(entry) => {
-                    entry.insert(partial);
-                }
-                Entry::Occupied(entry) => {
-                    let (group, left) = entry.remove_entry();
-                    groups.insert(group, terminal.merge(env, left, partial)?);
-                }
-            }
+            partials.push(split(&pair)?);
         }
     }
-    let mut answers = BTreeMap::new();
-    for (group, partial) in groups {
-        if let Some(answer) = value(terminal, partial)? {
-            answers.insert(group, answer);
+
+    // The sort is stable, so the parts of a group stay in the order of their rows.
+    partials.sort_by(|(left, _), (right, _)| left.cmp(right));
+    let mut partials = partials.into_iter().peekable();
+    let mut answers = Vec::new();
+    while let Some((group, first)) = partials.next() {
+        let mut whole = terminal.partial(first)?;
+        while let Some((_, next)) = partials.next_if(|(other, _)| *other == group) {
+            whole = terminal.merge(env, whole, terminal.partial(next)?)?;
         }
+        answers.extend(value(terminal, whole)?.map(|answer| (group, answer)));
     }
-    Ok(answers)
+    Ok(answers.into_iter().collect())
 }
 
 /// The value of a group. Groups without relevant rows are omitted instead of raising an error.

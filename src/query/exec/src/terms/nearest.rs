@@ -20,9 +20,8 @@ use crate::evaluate::{self, Invocation};
 use crate::explain::unknown_value;
 use crate::function::{Function, Shortcut};
 use crate::memory::{Purpose, Reservation};
-use crate::sequence::{
-    FilterDefault, INNER_BUDGET, IndexRef, RowRef, Sequence, Source, Stage, TableRead, TableSource, keeps,
-};
+use crate::planner::Analysis;
+use crate::sequence::{FilterDefault, INNER_BUDGET, IndexRef, RowRef, Sequence, Stage, TableRead, keeps};
 use crate::tables::{Read, TableHandle};
 use crate::terms::ranking::{ADDED_RANKS, DISTANCE, DOCUMENT, Ranking, combined};
 use crate::terms::{geometry, table};
@@ -205,15 +204,11 @@ impl Search {
     fn candidates(&self, call: &Invocation<'_>) -> Result<Option<Arc<[bytes::Bytes]>>> {
         let Some(predicate) = &self.functions.condition else { return Ok(None) };
         let filter = Stage::Filter { predicate: Arc::clone(predicate), default: FilterDefault::Skip };
-        let mut sequence = Sequence::table(self.read.clone(), call.site).with(filter);
-        sequence.plan(call.env, None)?;
-        Ok(match sequence.source {
-            Source::Table(read) => match read.source {
-                TableSource::Found(found) => Some(found.keys),
-                _ => None,
-            },
-            _ => None,
-        })
+        let sequence = Sequence::table(self.read.clone(), call.site).with(filter);
+        if let Some(analysis) = Analysis::of(call.env, &sequence) {
+            return analysis.found_keys();
+        }
+        Ok(None)
     }
 
     fn operation(

@@ -69,6 +69,9 @@ fn naive_queries_read_few_documents() {
     let with_author = "merge(p => ({by: USERS.get(p('author'))}))";
     let cases = [
         ("POSTS.filter(p => p('tags').contains(3))", 15, None),
+        ("POSTS.filter(p => p('tags').contains(tag => tag.eq(3)))", 15, None),
+        ("POSTS.merge(p => ({day: p('created').toISO8601()})).filter({author: 3})", 3, None),
+        ("POSTS.merge(p => ({label: p('views').coerceTo('string')})).filter({author: 3})", 3, None),
         ("POSTS.filter({meta: {lang: 3}})", 20, None),
         ("POSTS.filter(p => p('title').downcase().eq('t7'))", 1, None),
         ("POSTS.filter(p => p('title').downcase().match('^t299'))", 11, None),

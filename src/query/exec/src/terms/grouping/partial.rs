@@ -99,8 +99,10 @@ fn first_sorted(sort: &Invocation<'_>, rows: Value, count: usize) -> Result<Part
     let site = rows.site;
     let sequence = Sequence::from_value(rows)?;
     let as_written = |sequence| Ok(Partial::Argument(Value::new(Kind::Sequence(Box::new(sequence)), site)));
-    let second_try = sequence.try_clone().filter(|_| sort.env.is_repeatable());
-    if second_try.is_none() && keys.fields().is_none() {
+    let second_try = sequence.try_repeat().filter(|_| sort.env.is_repeatable());
+    // The fields of documents are keys that cannot fail.
+    let is_safe = keys.fields().is_some() && sequence.table.is_some();
+    if second_try.is_none() && !is_safe {
         return as_written(sequence);
     }
     match (keep_first(sort, sequence, keys, count), second_try) {
