@@ -270,3 +270,22 @@ fn unknown_rewrites_are_refused() {
     let refusal = rows(&spilling::small_executor(), "1", r#"{"without_rewrites":[2,["join"]]}"#).unwrap_err();
     assert!(refusal.starts_with("Rewrite `join` unrecognized (options are \"indexes\""), "{refusal}");
 }
+
+#[test]
+fn the_examples_of_the_guide_hold() {
+    let guide = include_str!("../../../../../docs/guide/planner.md");
+    let block = |fence: &str| guide.split(fence).nth(1).unwrap().split("```").next().unwrap();
+    let (creation, query) = block("```js\n").split_once("\n\n").unwrap();
+
+    let blog = Blog::new();
+    let publish = "POSTS.filter({status: 1}).update({status: 'published'})";
+    for step in [publish, "USERS.update({name: 'Ann'})", creation, "POSTS.indexWait()"] {
+        blog.run(step, "{}").expect(step);
+    }
+    // The first run finds out the types.
+    blog.reads(query);
+    assert!((10..=12).contains(&blog.reads(query)));
+
+    let suggested = blog.plan("POSTS.filter({views: 3})", "suggested_indexes").unwrap();
+    assert_eq!(suggested, json::parse(block("```json\n").as_bytes(), json::ParseLimits::default()).unwrap());
+}

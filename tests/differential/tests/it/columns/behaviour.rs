@@ -32,7 +32,7 @@ fn repeated_scans_need_few_documents() {
         "hasFields('s').group('s', 'n').count()",
         "group('s').max('n')",
         "getField('s').distinct()",
-        "orderBy(r.desc('id')).limit(10)",
+        "orderBy(r.desc('n')).limit(10)",
     ] {
         let served = [(); 3].map(|()| subject.served(&format!("r.table('t').{scan}")));
         assert!(served[2] > 9_800, "{scan}: {served:?}");
