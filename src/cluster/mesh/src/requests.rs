@@ -56,5 +56,7 @@ pub(crate) async fn serve(mesh: &Mesh, mut output: SendStream, mut input: RecvSt
 
 /// Waits for the end of a stream. Dropping it earlier would send another packet.
 async fn read_end(mut input: RecvStream) {
-    drop(input.read_to_end(0).await);
+    // Not `read_to_end`, which reads out of order: it would count a retransmitted copy of the frame again, and Quinn's
+    // flow control would underflow.
+    drop(input.read(&mut [0]).await);
 }
