@@ -72,7 +72,7 @@ impl<'a> Access<'a> {
         let range = self.range_in_order(order).filter(|range| Some(range.selectivity()) >= best);
         self.conditions.extend(cursor.map(|cursor| order.after(cursor)));
         match range {
-            Some(range) => self.in_index_order(&range, order, cursor),
+            Some(range) => self.in_index_order(&range, order, cursor, self.tie_breaker(&range, order)),
             None => order.sort(self.tree, self.source, self.unordered()),
         }
     }
@@ -86,7 +86,7 @@ impl<'a> Access<'a> {
                  more than 15 digits.",
             )
         })?;
-        Ok(self.in_index_order(&range, order, None))
+        Ok(self.in_index_order(&range, order, None, None))
     }
 
     /// The value with which a condition compares a column.
@@ -152,7 +152,25 @@ impl<'a> Access<'a> {
         ranges.max_by_key(Range::selectivity)
     }
 
-    fn in_index_order(&self, range: &Range<'_>, order: &Order, cursor: Option<&[Datum]>) -> TermId {
+    /// An index has ties in the order of the stored primary keys. For long numbers, cursors need that of their values.
+    fn tie_breaker(&self, range: &Range<'_>, order: &Order) -> Option<TermId> {
+        let key = order.keys.last()?;
+        let field = self.source.column(&key.column)?;
+        if range.index.is_primary || !field.is_declared || !field.column_type.stores_numbers_as_strings() {
+            return None;
+        }
+
+        let name = self.tree.value(key.column.clone());
+        Some(if key.is_descending { self.tree.term(T::Desc, [name]) } else { name })
+    }
+
+    fn in_index_order(
+        &self,
+        range: &Range<'_>,
+        order: &Order,
+        cursor: Option<&[Datum]>,
+        tie_breaker: Option<TermId>,
+    ) -> TermId {
         let tree = self.tree;
         let start = cursor.and_then(|cursor| index_value(range, order, cursor)).filter(is_key);
         let name = tree.value(range.index.name.clone());
@@ -161,7 +179,9 @@ impl<'a> Access<'a> {
         } else {
             (self.between(range, start, None), name)
         };
-        filter(tree, self.source, tree.with_options(T::OrderBy, [rows], [("index", index)]), &self.conditions)
+        let ordered =
+            tree.with_options(T::OrderBy, [rows].into_iter().chain(tie_breaker), [("index", index)]);
+        filter(tree, self.source, ordered, &self.conditions)
     }
 
     /// Looks up the fixed values, each time followed by another last one.

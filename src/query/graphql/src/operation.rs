@@ -69,6 +69,7 @@ impl Operation {
             requested_rows: Cell::new(0),
         };
         let mut terms = Vec::new();
+        let mut keys = Vec::new();
         let mut live = None;
         let fields = planner.object(&[&operation.selection_set], |merged| {
             let Some(&(root, position)) = schema.roots.get(merged.field.name.as_str()) else {
@@ -97,6 +98,7 @@ impl Operation {
                 }
             };
             terms.push(term);
+            keys.push(merged.field.response_key().clone());
             Ok(output)
         })?;
         let (kind, root) = match (operation.operation_type, live) {
@@ -112,7 +114,8 @@ impl Operation {
         let introspects = fields.iter().any(|field| matches!(field.output, Output::Introspection));
         let introspection =
             introspects.then(|| Introspection::new(schema, document, operation, &planner.arguments));
-        let responder = Arc::new(Responder { fields, introspection, document: Arc::clone(document) });
+        let places = keys.into_iter().zip(terms.iter().map(|root| query.ast.backtrace(root.term))).collect();
+        let responder = Arc::new(Responder { fields, places, introspection, document: Arc::clone(document) });
         Ok(Self { kind, query, responder })
     }
 }

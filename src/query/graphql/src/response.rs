@@ -7,7 +7,7 @@ use apollo_compiler::validation::Valid;
 use apollo_compiler::{ExecutableDocument, Name};
 use photondb_catalog::graphql::{ExposedField, scalar_name};
 use photondb_datum::{Datum, DatumRef, Text, json};
-use photondb_reql::{ErrorKind, ReqlError, TreeBudget};
+use photondb_reql::{Backtrace, ErrorKind, ReqlError, TreeBudget};
 use serde_json::{Value, json};
 
 use crate::error::{Error, Result, locate};
@@ -51,11 +51,23 @@ pub(crate) enum Output {
 /// Writes the responses of an operation.
 pub struct Responder {
     pub(crate) fields: Vec<Selected>,
+    /// The key of each root field that reads or writes, and where the query has its term.
+    pub(crate) places: Vec<(Name, Backtrace)>,
     pub(crate) introspection: Option<Introspection>,
     pub(crate) document: Arc<Valid<ExecutableDocument>>,
 }
 
 impl Responder {
+    /// The `path` and the `locations` of the root field in which the query has failed. `None` if the error concerns
+    /// several, as that of a commit does.
+    pub fn place_of(&self, error: &ReqlError) -> Option<(Value, Value)> {
+        let (key, _) = match self.places.as_slice() {
+            [only] => only,
+            places => places.iter().find(|(_, place)| error.backtrace.starts_with(place))?,
+        };
+        Some((json!([key.as_str()]), locations(&self.document, key)))
+    }
+
     /// The JSON with `data`, and with `errors` if values have the wrong type. Fails if it is too large.
     pub fn respond(&self, result: &Datum, budget: &dyn TreeBudget) -> Result<Vec<u8>> {
         let mut writer = Writer {
@@ -77,6 +89,11 @@ impl Responder {
         writer.out.push(b'}');
         Ok(writer.out)
     }
+}
+
+fn locations(document: &ExecutableDocument, key: &Name) -> Value {
+    let location = locate(&document.sources, key.location());
+    location.into_iter().map(|(line, column)| json!({ "line": line, "column": column })).collect()
 }
 
 fn internal(error: impl ToString) -> Error {
@@ -240,9 +257,7 @@ impl<'a> Writer<'a> {
             path.push(Value::from(name.as_str()));
             path.extend(position.map(Value::from));
         }
-        let location = locate(&self.document.sources, key.location());
-        let locations =
-            Vec::from_iter(location.map(|(line, column)| json!({ "line": line, "column": column })));
+        let locations = locations(self.document, key);
         let extensions = json!({ "code": ErrorKind::QueryLogic.name() });
         self.errors.push(
             json!({ "message": message, "path": path, "locations": locations, "extensions": extensions }),

@@ -149,3 +149,51 @@ test("each caller has their own rows of a user table", async () => {
     await refused(/_user/, 'mutation { insertDiary(rows: {id: 3, _doc: {_user: "eve"}}) { count } }', {}, token);
   }
 });
+
+test("an error names its root field, and the kind of constraint", async () => {
+  await sql("CREATE TABLE logins (id bigint PRIMARY KEY, name text UNIQUE, boss bigint REFERENCES logins); INSERT INTO logins VALUES (1, 'ann')");
+  await expose("logins");
+  for (const [row, constraint] of [['{id: "1"}', "primary_key"], ['{id: "3", name: "ann"}', "unique"], ['{id: "3", boss: "9"}', "foreign_key"]]) {
+    for (const selected of ["count", "rows { id }"]) {
+      const insert = (rows) => `insertLogins(rows: ${rows}) { ${selected} }`;
+      const { errors } = await request(`mutation { first: ${insert('{id: "2"}')}\nwrong: ${insert(row)} last: ${insert('{id: "4"}')} }`);
+      assert.deepEqual([errors[0].path, errors[0].locations, errors[0].extensions.constraint], [["wrong"], [{ line: 2, column: 1 }], constraint]);
+    }
+  }
+});
+
+test("pages have each row once, although values or keys are below -2^53", async () => {
+  const LOW = -9007199254740995n;
+  const tables = { low_values: [[1, 7], [2, 7], [3, 7], [4, 7], [5, LOW]], low_keys: [[LOW - 2n, 7], [LOW - 1n, 7], [LOW, 7], [1, 7], [2, 6]] };
+  for (const [table, rows] of Object.entries(tables)) {
+    await sql(`CREATE TABLE ${table} (id bigint PRIMARY KEY, hash bigint NOT NULL, n int NOT NULL DEFAULT 0);
+      CREATE INDEX ON ${table} (hash); CREATE INDEX ON ${table} (n); INSERT INTO ${table} VALUES ${rows.map((row) => `(${row})`)}`);
+    await expose(table);
+
+    for (const order of ["{hash: ASC}", "{hash: DESC}", "{n: ASC}", "{n: DESC}", "{id: ASC}", "{id: DESC}"]) {
+      const query = `query ($after: String) { ${table}(orderBy: ${order}, first: 2, after: $after) { nodes { id } pageInfo { endCursor } } }`;
+      const ids = [];
+      let after = null;
+      for (let pages = 0; pages < 3; pages++) {
+        const page = await value(query, { after });
+        ids.push(...page.nodes.map((row) => row.id));
+        after = page.pageInfo.endCursor;
+      }
+      assert.deepEqual(ids.toSorted(), rows.map(([id]) => String(id)).toSorted(), `${table} by ${order}`);
+    }
+  }
+});
+
+test("sampled fields follow a change of columns, and rules warn that their names are public", async () => {
+  await reql('r.tableCreate("shops")');
+  await reql('r.table("shops").insert({id: 1, city: "Oslo", fax: "none", size: "3"})');
+  await expose("shops");
+
+  await sql("ALTER TABLE shops RENAME COLUMN city TO town");
+  await sql("ALTER TABLE shops DROP COLUMN fax, ALTER COLUMN size TYPE int USING size::int");
+  assert.deepEqual(await value("{ shops { nodes { town size } } }"), { nodes: [{ town: "Oslo", size: 3 }] });
+  await refused(/city/, "{ shops { nodes { city } } }");
+  await refused(/fax/, "{ shops { nodes { fax } } }");
+
+  assert.match((await configure("shops", { rules: { owner: "town" } })).warnings[0], /GraphQL shows every user.*"town"/);
+});

@@ -130,6 +130,27 @@ impl Rewriter<'_> {
         is_in_order
     }
 
+    /// Whether `orderBy(PRIMARY_KEY, {index})` has nothing to sort, although that key has long numbers.
+    fn orders_ties_like_index(&mut self, id: TermId) -> Option<bool> {
+        let source = self.source;
+        let &[mut input, selector] = source.args(id) else { return None };
+        if source.term_type(input) == T::Between {
+            input = *source.args(input).first()?;
+        }
+        if source.term_type(input) != T::Table {
+            return None;
+        }
+        let Named::Table(table) = self.tables?.named(source, input) else { return None };
+
+        let is_descending = source.term_type(selector) == T::Desc;
+        let field = if is_descending { *source.args(selector).first()? } else { selector };
+        let has_same_direction = is_descending == (source.term_type(source.optarg(id, "index")?) == T::Desc);
+        if *source.constant(field)?.as_text()? != table.primary_key || !has_same_direction {
+            return None;
+        }
+        Some(self.is_in_order(&IndexKey::new(table, &table.primary_key)?))
+    }
+
     /// Copies a term that reads an index of long numbers. `None` for other terms.
     pub(super) fn indexed(
         &mut self,
@@ -146,8 +167,13 @@ impl Rewriter<'_> {
             }
             _ => false,
         };
-        let arguments = source.args(id);
+        let has_idle_selector =
+            uses_index && term == T::OrderBy && self.orders_ties_like_index(id) == Some(true);
+        let arguments = if has_idle_selector { &source.args(id)[..1] } else { source.args(id) };
         let Some(index) = uses_index.then(|| self.index_of(arguments[0], id)).flatten() else {
+            if has_idle_selector {
+                return Ok(Some(Typed { id: self.add_like(id, vec![input], &[])?, shape: shape.clone() }));
+            }
             return Ok(None);
         };
         let row = shape.element();
@@ -219,15 +245,28 @@ impl Rewriter<'_> {
         if term == T::Between {
             return Ok(rows);
         }
-        let mut selector = self.add_function(|this, row| {
+        let is_descending = source.optarg(id, "index").is_some_and(|name| source.term_type(name) == T::Desc);
+        let directed =
+            |this: &mut Self, selector| if is_descending { this.add(T::Desc, [selector]) } else { selector };
+        let selector = self.add_function(|this, row| {
             let value = Typed { id: this.index_value(index, row), shape: index.shape.clone() };
             Ok(this.needed(value, need, &Shape::Plain))
         })?;
-        if source.optarg(id, "index").is_some_and(|name| source.term_type(name) == T::Desc) {
-            selector = self.add(T::Desc, [selector]);
+        let mut arguments = vec![rows, directed(self, selector)];
+        let row = Shape::of_rows(&index.table);
+        arguments.extend(self.selectors(&source.args(id)[1..], &row, need)?.0);
+
+        // An index has equal values in the order of their primary keys, on which paging relies.
+        if term == T::OrderBy && index.id.is_some() {
+            let primary_key = &index.table.primary_key;
+            let selector = self.add_function(|this, variable| {
+                let parts = [this.add_variable(variable), this.literal(primary_key.clone())];
+                let key = Typed { id: this.add(T::Bracket, parts), shape: row.field(primary_key) };
+                Ok(this.needed(key, need, &Shape::Plain))
+            })?;
+            arguments.push(directed(self, selector));
         }
-        let further = self.selectors(&source.args(id)[1..], &Shape::of_rows(&index.table), need)?.0;
-        Ok(self.add(term, [rows, selector].into_iter().chain(further)))
+        Ok(self.add(term, arguments))
     }
 
     /// The value of an index for the row in a variable.

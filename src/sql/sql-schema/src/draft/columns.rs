@@ -304,6 +304,7 @@ impl Draft<'_> {
         let position = self.position(old)?;
         self.check_new_column(new)?;
         self.check_unused_by_reql(old)?;
+        self.rename_graphql_field(old, Some(new));
         self.keep_sequence_names();
         let comment = self.notes.comments.remove(&format!("sequence {old}"));
         self.notes.comments.extend(comment.map(|comment| (format!("sequence {new}"), comment)));
@@ -330,6 +331,7 @@ impl Draft<'_> {
     pub fn drop_column(&mut self, name: &str) -> Result<()> {
         let position = self.position(name)?;
         self.check_unused_by_reql(name)?;
+        self.rename_graphql_field(name, None);
         let field = Text::from(name);
         if self.key_columns().contains(&field) {
             self.drop_primary_key();

@@ -1,6 +1,7 @@
-//! The settings of a table beside its declarations: rules, expiry, durability and the flush policy.
+//! The settings of a table beside its declarations: rules, expiry, durability, GraphQL and the flush policy.
 
 use photondb_base::IndexId;
+use photondb_catalog::graphql::GraphqlSettings;
 use photondb_catalog::{Command, Rules, ShardConfig, TableEdit, TableOptions, TimeToLive};
 use photondb_datum::Datum;
 use photondb_sql_value::{Error, Result};
@@ -23,6 +24,7 @@ pub(crate) struct Settings {
     pub placement: Option<(Option<PartitionBy>, Vec<ShardConfig>)>,
     /// Whether a new plain view gets the rule `read`.
     pub is_open_view: bool,
+    pub graphql: Option<GraphqlSettings>,
 }
 
 impl Settings {
@@ -72,6 +74,19 @@ impl Draft<'_> {
         }
     }
 
+    /// Makes the fields of GraphQL follow a column that is renamed, or dropped if it has no new name.
+    pub(super) fn rename_graphql_field(&mut self, old: &str, new: Option<&str>) {
+        let stored = self.old.as_ref().and_then(|table| table.graphql.as_deref());
+        let Some(mut graphql) = self.settings.graphql.as_ref().or(stored).cloned() else { return };
+
+        if let Some(fields) = &mut graphql.fields
+            && let Some(column_type) = fields.remove(old)
+        {
+            fields.extend(new.map(|name| (name.into(), column_type)));
+            self.settings.graphql = Some(graphql);
+        }
+    }
+
     /// The command that changes the settings of an existing table.
     pub fn settings_command(&self) -> Option<Command> {
         let (partition, shards) = self.settings.placement.clone().unzip();
@@ -80,16 +95,17 @@ impl Draft<'_> {
             shards,
             ttl: self.settings.ttl().map(Some),
             cold: self.settings.flush_policy.clone().map(Some),
+            graphql: self.settings.graphql.clone().map(Some),
             ..TableEdit::default()
         };
-        (self.old.is_some() && (edit.ttl.is_some() || edit.cold.is_some() || edit.shards.is_some())).then(
-            || Command::ConfigureTable {
-                id: self.id,
-                edit: Box::new(edit),
-                expiry: IndexId(self.host.catalog().new_table_id().0),
-                rollups: Vec::new(),
-                proposal: 0,
-            },
-        )
+        let has_change =
+            edit.ttl.is_some() || edit.cold.is_some() || edit.shards.is_some() || edit.graphql.is_some();
+        (self.old.is_some() && has_change).then(|| Command::ConfigureTable {
+            id: self.id,
+            edit: Box::new(edit),
+            expiry: IndexId(self.host.catalog().new_table_id().0),
+            rollups: Vec::new(),
+            proposal: 0,
+        })
     }
 }

@@ -3,7 +3,8 @@
 use axum::Json;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use photondb_graphql::Error;
+use photondb_graphql::{Error, Responder};
+use photondb_reql::{Constraint, Reason, ReqlError};
 use serde_json::{Value, json};
 
 use crate::error::HttpError;
@@ -20,6 +21,29 @@ pub(super) struct Failure {
 impl Failure {
     pub(super) fn of_execution(cause: HttpError) -> Self {
         Self { has_run: true, ..cause.into() }
+    }
+
+    /// Adds the field in which a query has failed, and the kind of constraint that has refused a row.
+    pub(super) fn with_details(mut self, responder: &Responder, cause: &ReqlError) -> Self {
+        let constraint = match cause.reason {
+            Reason::Violation(Constraint::PrimaryKey) => Some("primary_key"),
+            Reason::Violation(Constraint::Unique) => Some("unique"),
+            Reason::Violation(Constraint::ForeignKey) => Some("foreign_key"),
+            Reason::Violation(Constraint::Rule) => Some("rule"),
+            Reason::Violation(_) => Some("other"),
+            _ => None,
+        };
+
+        for error in &mut self.errors {
+            if let Some((path, locations)) = responder.place_of(cause) {
+                error["path"] = path;
+                error["locations"] = locations;
+            }
+            if let Some(constraint) = constraint {
+                error["extensions"]["constraint"] = constraint.into();
+            }
+        }
+        self
     }
 
     pub(super) fn to_json(&self) -> Value {

@@ -132,11 +132,14 @@ impl Runner {
                 Err(error) => error.into(),
             },
             Ok(_) => ReqlError::internal("An operation has not returned a value.").into(),
-            // In a read, only the limit of rows raises such an error.
-            Err(failure) if failure.kind == ErrorKind::User && !writes => {
-                HttpError::too_large(failure.error.message)
+            Err(failure) => {
+                let cause = failure.error.clone();
+                // In a read, only the limit of rows raises such an error.
+                let is_too_large = cause.kind == ErrorKind::User && !writes;
+                let error =
+                    if is_too_large { HttpError::too_large(failure.error.message) } else { failure.into() };
+                return Err(Failure::of_execution(error).with_details(&prepared.responder, &cause));
             }
-            Err(failure) => failure.into(),
         };
         Err(Failure::of_execution(error))
     }
