@@ -39,7 +39,7 @@ pub const METADATA_TREE: TreeId = TreeId(0);
 
 /// The newest version that this server reads and writes. A data directory keeps the lowest version
 /// that can represent its contents, so that earlier servers can open it, too.
-const FORMAT_VERSION: u64 = FORMAT_VERSION_RESHAPINGS;
+const FORMAT_VERSION: u64 = FORMAT_VERSION_RULE_REFERENCES;
 /// The version of a new data directory.
 pub(crate) const FORMAT_VERSION_FIRST: u64 = 1;
 /// The version since which indexes can have named kinds, and tables can have rollups.
@@ -72,6 +72,8 @@ pub(crate) const FORMAT_VERSION_DEFERRALS: u64 = 5;
 pub(crate) const FORMAT_VERSION_PARTITIONS: u64 = 5;
 /// The format since which tables can have change logs and merge rules, or be replicas.
 pub(crate) const FORMAT_VERSION_SYNC: u64 = 5;
+/// The format since which row rules can follow references.
+pub(crate) const FORMAT_VERSION_RULE_REFERENCES: u64 = 6;
 pub(crate) const HEADER: u8 = 0;
 pub(crate) const DATABASE: u8 = 1;
 pub(crate) const TABLE: u8 = 2;

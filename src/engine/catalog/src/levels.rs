@@ -74,6 +74,8 @@ pub const LEVEL_ENVELOPES: u64 = 4;
 const LEVEL_CONDITIONAL_WRITES: u64 = 4;
 /// The level since which servers know the built-in functions of ReQL.
 const LEVEL_BUILTINS: u64 = 4;
+/// The level since which row rules can follow references.
+const LEVEL_RULE_REFERENCES: u64 = 4;
 
 impl Edit {
     /// Prepares the metadata for a change log or merge rules, which an earlier version would ignore.
@@ -95,6 +97,13 @@ impl Edit {
     pub(crate) fn require_access_level(&mut self, feature: &'static str) -> Result<(), CatalogError> {
         self.state.require_level(LEVEL_ACCESS, feature)?;
         self.state.require_format(FORMAT_VERSION_ACCESS);
+        Ok(())
+    }
+
+    /// The same for rules with `references`, which an earlier version could not read.
+    pub(crate) fn require_rule_references_level(&mut self) -> Result<(), CatalogError> {
+        self.state.require_level(LEVEL_RULE_REFERENCES, "Rules with `references`")?;
+        self.state.require_format(crate::codec::FORMAT_VERSION_RULE_REFERENCES);
         Ok(())
     }
 

@@ -104,7 +104,8 @@ pub use replica_moves::ReplicaMoves;
 pub use role::Role;
 pub use rollup::Rollup;
 pub use rules::{
-    ClauseTest, FieldKind, ReadClause, RuleField, RuleIndex, Rules, RulesError, TableRules, WriteRule,
+    ClauseTest, FieldKind, LookedUpTable, ReadClause, RuleField, RuleIndex, Rules, RulesError, TableRules,
+    WriteRule,
 };
 pub use server::ServerEdit;
 pub use server_record::{stored_server, stored_servers};

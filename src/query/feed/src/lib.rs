@@ -65,6 +65,7 @@ mod ranges;
 mod ranking;
 mod readers;
 mod reading;
+mod related;
 mod routes;
 mod row;
 mod rows;

@@ -23,3 +23,5 @@ pub const UNION_MEMBERS_MAX: usize = 1024;
 /// Rankings, aggregates and joins may have to read documents for a change. For restricted users, that may take as many
 /// steps as this number of changes.
 pub const READING_CHANGES: usize = 100;
+/// Maximum size of the keys by which the shapes of one replica find related rows, in bytes. Restricted users have less.
+pub const RELATION_BYTES_MAX: usize = 256 << 20;

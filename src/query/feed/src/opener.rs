@@ -7,7 +7,7 @@ use photondb_base::{Clock, TableId};
 use photondb_plan::feed::{FeedKind, FeedOpener, FeedPlan, FeedScope, FeedStream, Squash};
 use photondb_plan::feed_access::{FeedWatcher, Watch};
 use photondb_plan::live::LivePlan;
-use photondb_plan::shapes::Shapes;
+use photondb_plan::shapes::{ShapePlan, Shapes};
 use photondb_plan::spill::SpillSpace;
 use photondb_reql::ReqlError;
 use photondb_table::{DatumRange, ReadSnapshot, Shards};
@@ -198,7 +198,7 @@ impl FeedOpener for Feeds {
         Ok(Box::new(Feed::new(members, kind, Arc::clone(format), delivery, initial, states)))
     }
 
-    fn open_shapes(&self, plans: Vec<FeedPlan>) -> Result<Box<dyn Shapes>, ReqlError> {
+    fn open_shapes(&self, plans: Vec<ShapePlan>) -> Result<Box<dyn Shapes>, ReqlError> {
         Ok(Box::new(FollowedShapes::open(&self.hubs, &self.context, self.formats.get(false, false), plans)?))
     }
 

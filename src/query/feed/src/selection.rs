@@ -43,8 +43,16 @@ impl Selection {
 
     /// The selected documents of a snapshot. As in changes, one for which a filter fails is left out.
     pub(crate) fn scan(&self, snapshot: ReadSnapshot) -> Result<Box<dyn LiveRows>, ReqlError> {
-        let read =
-            ReadOp { snapshot: Some(snapshot), ..ReadOp::new(self.expression.table, self.source.clone()) };
+        self.scan_in(self.source.clone(), snapshot)
+    }
+
+    /// The same for a source that replaces the scope of the plan.
+    pub(crate) fn scan_in(
+        &self,
+        source: Source,
+        snapshot: ReadSnapshot,
+    ) -> Result<Box<dyn LiveRows>, ReqlError> {
+        let read = ReadOp { snapshot: Some(snapshot), ..ReadOp::new(self.expression.table, source) };
         Ok(Box::new(Scan { documents: self.expression.read(read)?, expression: self.expression.clone() }))
     }
 }

@@ -1,9 +1,9 @@
 //! Passing a change to channels. Each of them receives only the versions of the document that its readers may see.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 
 use photondb_datum::Datum;
+use photondb_plan::feed_access::ShownVersions;
 use photondb_table::{Change, IndexValues};
 
 use crate::channel::Channel;
@@ -47,9 +47,9 @@ impl<'a> Sending<'a> {
     pub(crate) fn send(&mut self, channel: &Arc<Channel>) {
         let change = self.change;
         let expression = &channel.expression;
-        let Ok(visibility) = match &expression.audience {
-            Audience::Unrestricted => Ok::<_, Infallible>(Visibility::Whole),
-            Audience::Restricted(view) => Visibility::of(change, |document| Ok(view.may_show(document))),
+        let visibility = match &expression.audience {
+            Audience::Unrestricted => Visibility::Whole,
+            Audience::Restricted(view) => Visibility::new(change, view.may_show_change(change)),
             Audience::Watcher(watcher) => return self.wakes.extend(watcher.change(change)),
         };
 
@@ -72,14 +72,18 @@ impl<'a> Sending<'a> {
 
 impl Visibility {
     pub(crate) fn of<E>(change: &Change, shows: impl Fn(&Datum) -> Result<bool, E>) -> Result<Self, E> {
-        let old = change.old.as_ref().map(&shows).transpose()?;
-        let new = change.new.as_ref().map(&shows).transpose()?;
-        Ok(match (old, new) {
-            (Some(true), Some(false)) => Self::Only(Version::Old),
-            (Some(false), Some(true)) => Self::Only(Version::New),
-            (Some(true), _) | (_, Some(true)) => Self::Whole,
-            _ => Self::Hidden,
-        })
+        let old = change.old.as_ref().map_or(Ok(false), &shows)?;
+        let new = change.new.as_ref().map_or(Ok(false), &shows)?;
+        Ok(Self::new(change, ShownVersions { old, new }))
+    }
+
+    fn new(change: &Change, shown: ShownVersions) -> Self {
+        match (shown.old, shown.new) {
+            (false, false) => Self::Hidden,
+            (true, false) if change.new.is_some() => Self::Only(Version::Old),
+            (false, true) if change.old.is_some() => Self::Only(Version::New),
+            _ => Self::Whole,
+        }
     }
 }
 

@@ -13,7 +13,7 @@ use crate::feed_access::{FeedLimits, FeedView, FeedWatcher, Watch};
 use crate::feed_filter::FeedFilter;
 use crate::feed_order::RankingPlan;
 use crate::live::LivePlan;
-use crate::shapes::Shapes;
+use crate::shapes::{ShapePlan, Shapes};
 
 /// The plan of a changefeed on a single table. A union consists of several.
 pub struct FeedPlan {
@@ -415,7 +415,7 @@ pub trait FeedOpener: Send + Sync {
     }
 
     /// Follows the documents of several plans together. Their transformations only filter.
-    fn open_shapes(&self, _plans: Vec<FeedPlan>) -> Result<Box<dyn Shapes>, ReqlError> {
+    fn open_shapes(&self, _plans: Vec<ShapePlan>) -> Result<Box<dyn Shapes>, ReqlError> {
         Err(ReqlError::op_failed("This server has no replicas."))
     }
 

@@ -12,9 +12,13 @@ use crate::feed_filter::FieldRoute;
 
 /// The documents of a table that the readers of a feed may see. All others do not exist for the feed.
 pub trait FeedView: Send + Sync {
-    /// Whether the readers may see a document, as far as that is known without calling functions. Writers call this in
-    /// the order of the log.
+    /// Whether the readers may see a document, as far as that is known without calling functions.
     fn may_show(&self, document: &Datum) -> bool;
+
+    /// The same for both versions of a changed document. Writers call this in the order of the log.
+    fn may_show_change(&self, change: &Change) -> ShownVersions {
+        ShownVersions::of(change, |document| self.may_show(document))
+    }
 
     /// Whether functions have to confirm [`FeedView::may_show`].
     fn has_functions(&self) -> bool {
@@ -42,6 +46,28 @@ pub trait FeedView: Send + Sync {
     /// Searches for an index that finds fewer documents than a read of the view would visit.
     fn narrow(&self, shards: &dyn Shards, op: &NarrowOp) -> Result<Option<Narrowed>, TableError> {
         shards.narrow(op)
+    }
+}
+
+/// The versions of a changed document that exist, and that readers may see.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ShownVersions {
+    /// The document before the change.
+    pub old: bool,
+    /// The document after it.
+    pub new: bool,
+}
+
+impl ShownVersions {
+    /// Decides about each version by itself.
+    pub fn of(change: &Change, shows: impl Fn(&Datum) -> bool) -> Self {
+        Self { old: change.old.as_ref().is_some_and(&shows), new: change.new.as_ref().is_some_and(&shows) }
+    }
+
+    /// The versions that either of them has.
+    #[must_use]
+    pub fn or(self, other: Self) -> Self {
+        Self { old: self.old || other.old, new: self.new || other.new }
     }
 }
 

@@ -49,6 +49,11 @@ pub trait RouteField: Send + Sync {
     fn is_list(&self) -> bool {
         true
     }
+
+    /// What a document has at a path if this field has a value. `None` if that is not known.
+    fn implied_value(&self, _value: &Datum, _path: &[Text]) -> Option<Datum> {
+        None
+    }
 }
 
 /// The values of a field that lead to a feed.
@@ -95,6 +100,14 @@ impl FeedFilter {
 
         let is_useful = !routes.is_empty() || narrowing.is_some();
         is_useful.then(|| Arc::new(Self { routes, narrowing: narrowing.map(Box::new) }))
+    }
+
+    /// The value that all kept documents have at a path, if the filters ask for a single one.
+    pub fn required_value(&self, path: &[Text]) -> Option<Datum> {
+        // The equalities come first.
+        let [route] = self.routes.first()?.as_slice() else { return None };
+        let [value] = route.values.as_slice() else { return None };
+        route.field.implied_value(value, path)
     }
 
     /// False only if the filters drop a document.
@@ -243,5 +256,9 @@ impl RouteField for FieldTuple {
 
     fn is_list(&self) -> bool {
         false
+    }
+
+    fn implied_value(&self, value: &Datum, path: &[Text]) -> Option<Datum> {
+        value.as_array()?.get(self.paths.iter().position(|known| known == path)?)
     }
 }

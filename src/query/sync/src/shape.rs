@@ -3,11 +3,14 @@
 use std::fmt;
 
 use photondb_datum::Text;
+use photondb_plan::shapes::RelationTerm;
 use photondb_reql::{Ast, ReqlError, TermId, TermType, decode_term, encode_canonical};
 
 use crate::limits::{SHAPES_BYTES_MAX, SHAPES_MAX};
 
 const DEFAULT_DATABASE: &str = "test";
+/// Maximum number of relations that lead to the rows of a shape.
+const RELATIONS_MAX: usize = 4;
 
 /// The name that a table has on the server and in its replicas.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,7 +27,7 @@ impl fmt::Display for TableName {
     }
 }
 
-/// A query that selects whole rows of one table, by nothing but their own content.
+/// A query that selects whole rows of one table, by their own content or by their relation to another such query.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Shape {
     /// The table.
@@ -42,11 +45,11 @@ impl Shape {
 
     /// Checks the form of a query.
     pub fn of(ast: &Ast) -> Result<Self, ReqlError> {
-        let table = selected_table(ast).ok_or_else(|| {
-            ReqlError::logic(
+        let table = selected_table(ast, ast.root(), RELATIONS_MAX).ok_or_else(|| {
+            ReqlError::logic(format!(
                 "A shape is a table, perhaps with `get`, `getAll`, `between` and `filter`. Their arguments cannot depend on \
-                 the time, on chance or on other rows.",
-            )
+                 the time, on chance or on other rows, except in `getAll(r.args(SHAPE(\"field\")))`, up to {RELATIONS_MAX} levels deep."
+            ))
         })?;
         Ok(Self {
             table,
@@ -66,12 +69,17 @@ pub(crate) fn check_sizes<'a>(queries: impl Iterator<Item = &'a Text>) -> Result
     )))
 }
 
-fn selected_table(ast: &Ast) -> Option<TableName> {
-    let mut term = ast.root();
+fn selected_table(ast: &Ast, mut term: TermId, relations_max: usize) -> Option<TableName> {
     while matches!(
         ast.term_type(term),
         TermType::Get | TermType::GetAll | TermType::Between | TermType::Filter
     ) {
+        if let Some(relation) = RelationTerm::of(ast, term) {
+            selected_table(ast, relation.parent, relations_max.checked_sub(1)?)?;
+            term = relation.table;
+            break;
+        }
+
         let (input, arguments) = ast.args(term).split_first()?;
         let mut others = arguments.iter().chain(ast.optargs(term).iter().map(|(_, option)| option));
         term = others.all(|other| ast.determinism(*other).allows_sharing()).then_some(*input)?;

@@ -3,8 +3,10 @@
 //! Rules let others read and write a table, and read further tables on their behalf. The user who sets them needs the
 //! permissions to do the same by hand.
 
-use photondb_catalog::{Database, Permission, Rules, Scope, State, Table};
-use photondb_datum::Datum;
+use std::collections::BTreeSet;
+
+use photondb_catalog::{Database, Permission, Rules, RulesError, Scope, State, Table};
+use photondb_datum::{Datum, Text};
 use photondb_exec::{SystemWrite, check_rules};
 use photondb_reql::ReqlError;
 
@@ -20,7 +22,7 @@ pub(super) fn define_rules(
     primary_key: &str,
     rules: &Datum,
 ) -> Result<Option<Rules>, ReqlError> {
-    let invalid = |error: photondb_catalog::RulesError| ReqlError::op_failed(error.to_string());
+    let invalid = |error: RulesError| ReqlError::op_failed(error.to_string());
     let Some(rules) = Rules::parse(rules, primary_key).map_err(invalid)? else { return Ok(None) };
     if table.is_some_and(|table| table.database == database.id && stored_rules(table) == Some(&rules)) {
         return Ok(Some(rules));
@@ -39,7 +41,44 @@ pub(super) fn define_rules(
         };
         require(state, write, Permission::Read, scope)?;
     }
+
+    let name = write.new.get("name").and_then(|name| name.as_text().cloned()).unwrap_or_default();
+    check_references(state, &rules, &database.name, &mut vec![format!("{}.{name}", database.name)])
+        .map_err(invalid)?;
     Ok(Some(rules))
+}
+
+/// Fails if references lead in a circle, or through too many tables. `path` has the tables so far, and ends with that
+/// of `rules`.
+fn check_references(
+    state: &State,
+    rules: &Rules,
+    database: &Text,
+    path: &mut Vec<String>,
+) -> Result<(), RulesError> {
+    let targets: BTreeSet<_> = rules
+        .referenced_tables()
+        .map(|table| (table.database.as_ref().unwrap_or(database), &table.name))
+        .collect();
+    for (database, name) in targets {
+        let full_name = format!("{database}.{name}");
+        if path.contains(&full_name) {
+            let problem =
+                format!("References must not lead in a circle, but these lead back to `{full_name}`.");
+            return Err(RulesError::new("read", problem));
+        }
+        if path.len() > Rules::REFERENCE_DEPTH_MAX {
+            let problem = format!("At most {} references can follow each other.", Rules::REFERENCE_DEPTH_MAX);
+            return Err(RulesError::new("read", problem));
+        }
+
+        if let Some(next) = state.table(database, name).ok().and_then(|table| stored_rules(table)) {
+            path.push(full_name);
+            check_references(state, next, database, path)?;
+            path.pop();
+        }
+    }
+    Ok(())
 }
 
 /// The rules that a table has.

@@ -57,6 +57,17 @@ pub enum ClauseTest {
     FieldAndValue(RuleField, Datum),
     /// A field of `auth` with a constant.
     AuthAndValue(Text, Datum),
+    /// A field of the row with the primary keys of the rows that the user sees in another table.
+    Reference(RuleField, LookedUpTable),
+}
+
+/// A table that rules read, in `with` or `references`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LookedUpTable {
+    /// Its database. `None` for that of the table with the rules.
+    pub database: Option<Text>,
+    /// Its name.
+    pub name: Text,
 }
 
 /// Which rows may be written in one way.
@@ -73,6 +84,17 @@ pub enum WriteRule {
 }
 
 impl Rules {
+    /// Maximum number of references that lead from one table to the next.
+    pub const REFERENCE_DEPTH_MAX: usize = 8;
+
+    /// The tables that the clauses refer to, possibly with repetitions.
+    pub fn referenced_tables(&self) -> impl Iterator<Item = &LookedUpTable> {
+        self.read.iter().filter_map(|clause| match &clause.test {
+            ClauseTest::Reference(_, table) => Some(table),
+            _ => None,
+        })
+    }
+
     /// The value of `rules`, without the keys that were null.
     pub fn describe(&self) -> Datum {
         self.described.clone()
@@ -88,7 +110,9 @@ impl ReadClause {
     /// The field of rows that it compares.
     pub fn field(&self) -> Option<&RuleField> {
         match &self.test {
-            ClauseTest::FieldAndAuth(field, _) | ClauseTest::FieldAndValue(field, _) => Some(field),
+            ClauseTest::FieldAndAuth(field, _)
+            | ClauseTest::FieldAndValue(field, _)
+            | ClauseTest::Reference(field, _) => Some(field),
             ClauseTest::None | ClauseTest::AuthAndValue(..) => None,
         }
     }

@@ -3,12 +3,13 @@
 use photondb_datum::{Datum, Object, Text};
 use thiserror::Error;
 
-use super::{ClauseTest, ReadClause, RuleField, Rules, WriteRule};
+use super::{ClauseTest, LookedUpTable, ReadClause, RuleField, Rules, WriteRule};
+use crate::{AUTH_DATABASE, SYSTEM_DATABASE};
 
 /// Maximum number of clauses in `read`, and of functions in `with`.
 const PARTS_MAX: usize = 16;
 const KEYS: [&str; 7] = ["owner", "rows_max", "with", "read", "insert", "update", "delete"];
-const CLAUSE_KEYS: [&str; 4] = ["field", "auth", "value", "where"];
+const CLAUSE_KEYS: [&str; 5] = ["field", "auth", "value", "references", "where"];
 /// The field of `auth` that identifies the user.
 const UID: &str = "uid";
 /// The fields of `auth` that `with` cannot replace.
@@ -177,17 +178,39 @@ fn clause(place: &str, described: Datum, primary_key: &str) -> Result<ReadClause
     let auth = part("auth").map(|(place, name)| text(&place, "the name of a field of `auth`", &name));
     let value = part("value").map(|(place, value)| constant(&place, value));
     let condition = part("where").map(|(place, text)| function(&place, &text)).transpose()?;
-    let test = match (field, auth.transpose()?, value.transpose()?) {
-        (Some(field), Some(auth), None) => ClauseTest::FieldAndAuth(field, auth),
-        (Some(field), None, Some(value)) => ClauseTest::FieldAndValue(field, value),
-        (None, Some(auth), Some(value)) => ClauseTest::AuthAndValue(auth, value),
-        (None, None, None) if condition.is_some() => ClauseTest::None,
+    let table = part("references").map(|(place, name)| referenced_table(&place, &name)).transpose()?;
+
+    let test = match (field, auth.transpose()?, value.transpose()?, table) {
+        (Some(field), Some(auth), None, None) => ClauseTest::FieldAndAuth(field, auth),
+        (Some(field), None, Some(value), None) => ClauseTest::FieldAndValue(field, value),
+        (None, Some(auth), Some(value), None) => ClauseTest::AuthAndValue(auth, value),
+        (None, None, None, None) if condition.is_some() => ClauseTest::None,
+        (Some(field), None, None, Some(table)) => ClauseTest::Reference(field, table),
+        (.., Some(_)) => {
+            let problem = "A clause with `references` needs a `field`, and has neither `auth` nor `value`.";
+            return Err(RulesError::new(place, problem));
+        }
         _ => {
             let problem = "A clause compares two of `field`, `auth` and `value`, or has only `where`.";
             return Err(RulesError::new(place, problem));
         }
     };
     Ok(ReadClause { name: Text::from(place), described, test, condition })
+}
+
+fn referenced_table(place: &str, datum: &Datum) -> Result<LookedUpTable> {
+    let name = text(place, "the name of a table", datum)?;
+    let Some((database, table)) = name.split_once('.') else {
+        return Ok(LookedUpTable { database: None, name });
+    };
+
+    if database.is_empty() || table.is_empty() {
+        return Err(RulesError::new(place, "Expected `TABLE` or `DATABASE.TABLE`."));
+    }
+    if [SYSTEM_DATABASE, AUTH_DATABASE].contains(&database) {
+        return Err(RulesError::new(place, format!("Rules cannot read the database `{database}`.")));
+    }
+    Ok(LookedUpTable { database: Some(database.into()), name: table.into() })
 }
 
 fn constant(place: &str, value: Datum) -> Result<Datum> {

@@ -147,6 +147,9 @@ pub(crate) fn set(
     let mut former = table.rules.take().map(|former| former.indexes).unwrap_or_default();
     if let Some(rules) = rules {
         edit.require_access_level("Row rules")?;
+        if rules.referenced_tables().next().is_some() {
+            edit.require_rule_references_level()?;
+        }
         let mut indexes: Vec<RuleIndex> = Vec::new();
         for field in rules.fields().filter(|field| field.kind() == FieldKind::Ordinary) {
             let is_on_field = |index: &RuleIndex| index.field == *field.text();

@@ -4,6 +4,7 @@ mod costs;
 mod endings;
 mod joined;
 mod model;
+mod references;
 
 use std::time::Duration;
 

@@ -43,7 +43,8 @@ fn random_note(
 
 fn compare(seed: u64, rules: &str, is_visible: fn(&str, &str, bool, u64) -> bool) {
     let (random, app, copy) = (SeededRandom::new(seed), App::with_rules(rules), App::new());
-    app.run("MEMBERS.insert([{user: 'ann', room: 'a'}, {user: 'bob', room: 'b'}])");
+    app.run("MEMBERS.insert([{id: 'a', user: 'ann', room: 'a'}, {id: 'b', user: 'bob', room: 'b'}])");
+    app.set_rules("MEMBERS", "{owner: 'user'}");
     for index in ["'n'", "'place', {geo: true}", "'words', row => ({text: row('text')})"] {
         for app in [&app, &copy] {
             app.run(&format!("NOTES.indexCreate({index}).do(done => NOTES.indexWait())"));
@@ -91,4 +92,14 @@ fn feeds_under_several_clauses_are_like_those_on_a_copy() {
 #[test]
 fn feeds_under_a_function_are_like_those_on_a_copy() {
     compare(3, r#"{read: [{where: "(auth, row) => row('n').mod(2).eq(0)"}]}"#, |_, _, _, n| n % 2 == 0);
+}
+
+#[test]
+fn feeds_under_a_reference_are_like_those_on_a_copy() {
+    compare(4, "{owner: 'author', read: [{field: 'room', references: 'members'}]}", |author, room, _, _| {
+        room == "'a'" || author.contains("ann")
+    });
+    let with_function =
+        r#"{read: [{field: 'room', references: 'members', where: "(auth, row) => row('n').lt(3)"}]}"#;
+    compare(5, with_function, |_, room, _, n| room == "'a'" && n < 3);
 }

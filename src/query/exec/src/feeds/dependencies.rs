@@ -17,8 +17,10 @@ use photondb_table::{Change, DatumRange, Program, ProgramError, Row};
 
 use super::guard::{Guard, rules_changed};
 use super::guarded::FeedTable;
+use super::references::FollowedReference;
 use crate::environment::Environment;
 use crate::error::{EvalError, Result};
+use crate::rules::RowView;
 use crate::tables::{ObservedRead, ReadObserver, TableStore};
 
 /// Maximum number of reads that the rules may need for one feed.
@@ -31,6 +33,7 @@ type Contribution<'a> = (Option<&'a Datum>, Vec<Datum>);
 pub(super) struct Dependencies {
     store: TableStore,
     tables: Vec<TableId>,
+    references: Vec<FollowedReference>,
     _watches: Vec<Watch>,
 }
 
@@ -59,7 +62,8 @@ struct ReadWatcher {
 impl Dependencies {
     /// Makes changes of what the rules of some tables read end a feed. `None` if they read nothing.
     pub(super) fn watch(env: &Environment, guard: &Arc<Guard>, tables: &[FeedTable]) -> Result<Option<Self>> {
-        let mut views: Vec<_> = tables.iter().filter_map(|table| table.view.as_ref()).collect();
+        let mut views: Vec<_> =
+            tables.iter().filter_map(|table| table.view.as_ref()).flat_map(with_referenced).collect();
         views.retain(|view| view.has_dependencies());
         if views.is_empty() {
             return Ok(None);
@@ -85,13 +89,38 @@ impl Dependencies {
         if watches.len() > READS_MAX {
             return Err(too_many_reads());
         }
-        checked.map(|()| Some(Self { store, tables: guard.tables_read_by_rules(), _watches: watches }))
+        checked?;
+
+        let state = query.catalog();
+        let mut references = Vec::new();
+        for table in tables {
+            if let Some((config, view)) = state.table_by_id(table.id).zip(table.view.as_ref()) {
+                references.extend(FollowedReference::start_all(query, guard, config, view)?);
+            }
+        }
+        Ok(Some(Self { store, tables: guard.tables_read_by_rules(), references, _watches: watches }))
     }
 
-    /// Waits until the subscribers have received all changes of the commits that have reached any feed.
-    pub(super) fn wait_for_commits(&self) -> std::result::Result<(), ReqlError> {
-        self.store.wait_for_delivery(&self.tables).map_err(|_| rules_changed())
+    /// Whether [`Dependencies::settle`] is needed even if the feed has no rows.
+    pub(super) fn is_unsettled(&self) -> bool {
+        self.references.iter().any(FollowedReference::has_unverified_keys)
     }
+
+    /// Waits until the subscribers have received all changes of the commits that have reached any feed. Fails if one of
+    /// them has revealed rows through a reference.
+    pub(super) fn settle(&self) -> std::result::Result<(), ReqlError> {
+        self.store.wait_for_delivery(&self.tables).map_err(|_| rules_changed())?;
+        self.references
+            .iter()
+            .try_for_each(|reference| reference.verify(self.store.unchecked()))
+            .map_err(|_| rules_changed())
+    }
+}
+
+/// A view, and those of the tables to which it refers, also through others.
+fn with_referenced(view: &Arc<RowView>) -> Vec<&Arc<RowView>> {
+    let referenced = view.references().filter_map(|reference| reference.view.as_ref());
+    referenced.flat_map(with_referenced).chain([view]).collect()
 }
 
 fn too_many_reads() -> EvalError {

@@ -16,6 +16,7 @@ use photondb_table::Column;
 
 use super::quota::FeedCounts;
 use crate::error::EvalError;
+use crate::rules::{Reference, readable_rules};
 
 /// The open changefeeds of all users but `admin`, those on credentials, and all subscriptions of SQL.
 #[derive(Debug, Default)]
@@ -31,6 +32,8 @@ pub(crate) struct Guard {
     tables: Box<[GuardedTable]>,
     /// The tables that rules have read, each with a hash of the names under which they found it and its indexes.
     read_by_rules: Mutex<Vec<(TableId, u64)>>,
+    /// The tables to which rules refer, each with the version of the rules that open it.
+    referenced: Mutex<Vec<(TableId, Option<u64>)>>,
     ended: OnceLock<Box<ReqlError>>,
     wake: Mutex<Option<Wake>>,
 }
@@ -81,8 +84,15 @@ impl FeedGuards {
         is_restricted: bool,
         tables: Box<[GuardedTable]>,
     ) -> Arc<Guard> {
-        let (read_by_rules, ended, wake) = Default::default();
-        let guard = Arc::new(Guard { principal, is_restricted, tables, read_by_rules, ended, wake });
+        let guard = Arc::new(Guard {
+            principal,
+            is_restricted,
+            tables,
+            read_by_rules: Mutex::default(),
+            referenced: Mutex::default(),
+            ended: OnceLock::new(),
+            wake: Mutex::default(),
+        });
         let mut guards = self.guards.lock();
         // Remove ended feeds when the list is full, and leave room for as many as remain, so that the costs are amortised.
         if guards.len() == guards.capacity() {
@@ -150,6 +160,13 @@ impl Guard {
         }
     }
 
+    /// Records that rules depend on those of another table.
+    pub(super) fn add_reference(&self, state: &State, reference: &Reference) {
+        self.add_read_by_rules(state, reference.table.id);
+        let version = reference.view.as_ref().map(|view| view.rules().version());
+        self.referenced.lock().push((reference.table.id, version));
+    }
+
     /// The tables that rules have read.
     pub(super) fn tables_read_by_rules(&self) -> Vec<TableId> {
         self.read_by_rules.lock().iter().map(|(table, _)| *table).collect()
@@ -159,7 +176,12 @@ impl Guard {
     pub(super) fn check(&self, state: &State) -> Option<Wake> {
         let has_other_role = state.is_restricted(&self.principal) != self.is_restricted;
         let is_renamed = self.read_by_rules.lock().iter().any(|(table, hash)| names(state, *table) != *hash);
-        if has_other_role || is_renamed {
+        let has_other_rules = self
+            .referenced
+            .lock()
+            .iter()
+            .any(|(table, version)| readable_rules(state, &self.principal, *table) != *version);
+        if has_other_role || is_renamed || has_other_rules {
             return self.end(rules_changed());
         }
         self.end(self.tables.iter().find_map(|table| self.objection(state, table))?)

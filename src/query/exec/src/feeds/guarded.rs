@@ -106,7 +106,7 @@ impl FeedRights {
 
     /// Fails if the rights have changed. May wait for a commit.
     pub(crate) fn check(&self) -> std::result::Result<(), ReqlError> {
-        self.dependencies.as_ref().map_or(Ok(()), Dependencies::wait_for_commits)?;
+        self.dependencies.as_ref().map_or(Ok(()), Dependencies::settle)?;
         self.guard.verdict()
     }
 }
@@ -163,7 +163,7 @@ impl Dependent {
             (rows, batch)
         });
         // An error may quote a document.
-        if rows.is_empty() && batch.is_ok() {
+        if rows.is_empty() && batch.is_ok() && !self.dependencies.is_unsettled() {
             return batch;
         }
         if self.has_promised.get() {
@@ -171,7 +171,7 @@ impl Dependent {
             guard.waker().into_iter().for_each(|wake| wake());
             return Ok(true);
         }
-        self.dependencies.wait_for_commits()?;
+        self.dependencies.settle()?;
         out.extend(rows);
         batch
     }

@@ -10,6 +10,7 @@ mod joined;
 mod mixed;
 mod quota;
 mod read_rights;
+mod references;
 mod rows;
 pub(crate) mod since;
 mod window;
@@ -29,6 +30,7 @@ pub use guard::NeededColumns;
 pub(crate) use guard::{FeedGuards, KnownDefinition};
 pub(crate) use guarded::{FeedRights, FeedTable, GuardedFeed};
 pub(crate) use identity::{SharedQuery, is_feed};
+pub(crate) use references::selected_values;
 pub(crate) use rows::{FeedInput, FeedRows};
 
 use delivery::StageDelivery;

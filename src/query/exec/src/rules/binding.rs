@@ -4,27 +4,43 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use photondb_base::TableId;
-use photondb_catalog::{CatalogError, Permission, Scope, State, Table};
+use photondb_catalog::{
+    CatalogError, ClauseTest, LookedUpTable, Permission, Principal, Rules, Scope, State, Table,
+};
 use photondb_datum::{Datum, Text};
 use photondb_reql::ErrorKind;
+use photondb_table::WriteSummary;
 use smallvec::SmallVec;
 
 use super::report::Report;
-use super::{RowRules, RowView};
+use super::{Reference, RowRules, RowView};
 use crate::environment::Environment;
 use crate::error::{EvalError, Result};
-use crate::value::DatabaseRef;
+use crate::value::{DatabaseRef, TableRef};
 
-/// The views of a restricted query. Each table keeps its first one, so the query sees the same rules everywhere.
+/// The views of a restricted query. Each table keeps its first one, until the query itself changes what its `with` reads.
 #[derive(Default)]
 pub(crate) struct Views(Mutex<SmallVec<[TableView; 2]>>);
 
-type TableView = (TableId, Arc<RowView>);
+struct TableView {
+    table: TableId,
+    view: Arc<RowView>,
+    is_outdated: bool,
+}
 
 /// The only error that restricted principals get for tables that they cannot use, so that they cannot find out which exist.
 pub(crate) fn closed(database: &str, table: &str) -> EvalError {
     let message = format!("Table `{database}.{table}` does not exist, or has no rules that open it to you.");
     EvalError::new(ErrorKind::Permission, message)
+}
+
+/// The version of the rules under which a principal may read a table. `None` if it is closed.
+pub(crate) fn readable_rules(state: &State, principal: &Principal, table: TableId) -> Option<u64> {
+    let table = state.table_by_id(table)?;
+    state
+        .check_access_under_rules(principal, Permission::Read, Scope::Table(table.database, table.id))
+        .ok()?;
+    Some(table.rules.as_ref()?.version)
 }
 
 impl Views {
@@ -35,6 +51,18 @@ impl Views {
         state: &'a State,
         database: &DatabaseRef,
         name: &Text,
+    ) -> Result<(&'a Table, Arc<RowView>)> {
+        self.open_at_depth(env, state, database, name, 0)
+    }
+
+    /// `depth` is the number of references that have led to the table.
+    fn open_at_depth<'a>(
+        &self,
+        env: &Environment,
+        state: &'a State,
+        database: &DatabaseRef,
+        name: &Text,
+        depth: usize,
     ) -> Result<(&'a Table, Arc<RowView>)> {
         let closed = || closed(&database.name, name);
         let table = state.table(&database.name, name).map_err(|error| match error {
@@ -52,25 +80,83 @@ impl Views {
             EvalError::failed(format!("The rules of table `{}.{name}` cannot be loaded.", database.name))
         })?;
         let mut view = RowView::new(env, rules, principal.auth(), database.clone(), table.name.clone())?;
-        view.report = env.options.profile.then(|| Report::new(table.primary_key.clone()));
-        let view = Arc::new(view);
-        // Another thread of the query may have been faster.
-        let mut views = self.0.lock();
-        if let Some((_, first)) = views.iter().find(|(id, _)| *id == table.id) {
-            return Ok((table, Arc::clone(first)));
+        for bound in &mut view.clauses {
+            let ClauseTest::Reference(_, target) = &bound.clause.stored.test else { continue };
+            let reference =
+                self.bind_reference(env, state, database, target, depth + 1).map_err(|error| {
+                    if depth > 0 {
+                        return error;
+                    }
+                    let rule = format!("The rule `{}` of table `{}.{name}`", bound.name(), database.name);
+                    EvalError::new(error.kind(), format!("{rule} cannot be evaluated. {}", error.message()))
+                        .because(error.reason())
+                })?;
+            bound.reference = Some(Box::new(reference));
         }
-        views.push((table.id, Arc::clone(&view)));
+
+        let mut views = self.0.lock();
+        let former = views.iter().position(|known| known.table == table.id);
+        view.report = match former {
+            // Another thread of the query was faster.
+            Some(position) if !views[position].is_outdated => {
+                return Ok((table, Arc::clone(&views[position].view)));
+            }
+            Some(position) => views.remove(position).view.report.clone(),
+            None => env.options.profile.then(|| Report::new(table.primary_key.clone())),
+        };
+        let view = Arc::new(view);
+        views.push(TableView { table: table.id, view: Arc::clone(&view), is_outdated: false });
         Ok((table, view))
+    }
+
+    fn bind_reference(
+        &self,
+        env: &Environment,
+        state: &State,
+        own_database: &DatabaseRef,
+        target: &LookedUpTable,
+        depth: usize,
+    ) -> Result<Reference> {
+        // Rules are checked when they are set, but renaming a table can close a circle.
+        if depth > Rules::REFERENCE_DEPTH_MAX {
+            return Err(EvalError::failed("Its references lead in a circle, or through too many tables."));
+        }
+        let database_name = target.database.as_ref().unwrap_or(&own_database.name);
+        let table = state.table(database_name, &target.name)?;
+
+        let mut view = None;
+        if readable_rules(state, &env.query()?.principal, table.id).is_some() {
+            let database = DatabaseRef { id: table.database, name: database_name.clone() };
+            view = Some(self.open_at_depth(env, state, &database, &target.name, depth)?.1);
+        }
+        Ok(Reference::new(Arc::clone(table), view, Arc::clone(&env.memory)))
+    }
+
+    /// Makes the query evaluate those functions in `with` again that read a table which it has written.
+    pub(crate) fn note_write(&self, written: &TableRef, summary: &WriteSummary) {
+        let has_changed = summary.inserted + summary.replaced + summary.deleted > 0;
+        for known in self.0.lock().iter_mut().filter(|known| known.view.looks_up(written)) {
+            // Rows are often changed one by one. Whoever removes all members must not be stopped at their own row.
+            known.is_outdated |= if known.table == written.id { summary.inserted > 0 } else { has_changed };
+        }
     }
 
     /// The entries of a profile about the decisions of all views.
     pub(crate) fn reports(&self) -> Vec<Datum> {
         let views = self.0.lock();
-        views.iter().filter_map(|(_, view)| Some(view.report.as_ref()?.describe(view))).flatten().collect()
+        views
+            .iter()
+            .filter_map(|known| Some(known.view.report.as_ref()?.describe(&known.view)))
+            .flatten()
+            .collect()
     }
 
     /// The view of a table that the query has named.
     fn find(&self, table: TableId) -> Option<Arc<RowView>> {
-        self.0.lock().iter().find(|(id, _)| *id == table).map(|(_, view)| Arc::clone(view))
+        let views = self.0.lock();
+        views
+            .iter()
+            .find(|known| known.table == table && !known.is_outdated)
+            .map(|known| Arc::clone(&known.view))
     }
 }

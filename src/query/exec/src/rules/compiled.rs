@@ -7,9 +7,10 @@ use photondb_catalog::{ReadClause, RuleField, Rules, RulesError, Table, TableRul
 use photondb_datum::{Datum, Text};
 use photondb_plan::FunctionTemplate;
 
+use super::LookedUpTable;
 use super::feeds::claims_of;
 use super::function::{Uses, parse};
-use super::lookup::{LookedUpTable, Lookup};
+use super::lookup::Lookup;
 use super::writes::WriteKind;
 use crate::environment::Environment;
 use crate::function::Function;
@@ -49,7 +50,8 @@ pub(super) enum WriteFunction {
 /// Checks the functions of rules that will be stored. Returns the tables that they read.
 pub fn check_rules(rules: &Rules) -> Result<Vec<LookedUpTable>, RulesError> {
     let compiled = RowRules::compile(None, Arc::new(rules.clone()), 0, |_| None)?;
-    Ok(compiled.lookups.into_iter().flat_map(|lookup| lookup.tables).collect())
+    let referenced = rules.referenced_tables().cloned();
+    Ok(compiled.lookups.into_iter().flat_map(|lookup| lookup.tables).chain(referenced).collect())
 }
 
 impl RowRules {

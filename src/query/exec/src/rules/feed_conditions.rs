@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use photondb_base::Cancel;
 use photondb_datum::Datum;
-use photondb_plan::feed_access::FeedView;
+use photondb_plan::feed_access::{FeedView, ShownVersions};
 use photondb_plan::feed_filter::FieldRoute;
 use photondb_reql::{ErrorKind, ReqlError};
-use photondb_table::{Budget, NarrowOp, Narrowed, ProgramError, ReadOp, ShardStream, Shards, TableError};
+use photondb_table::{
+    Budget, Change, NarrowOp, Narrowed, ProgramError, ReadOp, ShardStream, Shards, TableError,
+};
 
 use super::function::{Refusal, decide_row};
 use super::{RowView, ViewClause};
@@ -79,6 +81,10 @@ impl FeedView for ConditionalView {
         self.view.may_show(document)
     }
 
+    fn may_show_change(&self, change: &Change) -> ShownVersions {
+        self.view.may_show_change(change)
+    }
+
     fn has_functions(&self) -> bool {
         true
     }
@@ -113,7 +119,7 @@ impl FeedView for ConditionalView {
     }
 
     fn read(self: Arc<Self>, shards: &dyn Shards, op: ReadOp) -> Result<Box<dyn ShardStream>, TableError> {
-        let stream = RowView::read(&self.view, shards, op)?;
+        let stream = FeedView::read(Arc::clone(&self.view), shards, op)?;
         Ok(match self.reads {
             ReadTime::OneQuery => Box::new(TimedStream { stream, time_left: self.duration_max, view: self }),
             ReadTime::LimitedByReader => stream,

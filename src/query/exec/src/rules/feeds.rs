@@ -5,13 +5,13 @@ use std::sync::Arc;
 use photondb_catalog::RuleField;
 use photondb_datum::{Datum, Text};
 use photondb_plan::FunctionTemplate;
-use photondb_plan::feed_access::FeedView;
+use photondb_plan::feed_access::{FeedView, ShownVersions};
 use photondb_plan::feed_filter::{FieldRoute, RouteField};
 use photondb_reql::{TermId, TermType, encode_value};
-use photondb_table::{NarrowOp, Narrowed, ReadOp, ShardStream, Shards, TableError};
+use photondb_table::{Change, NarrowOp, Narrowed, ReadOp, ShardStream, Shards, TableError};
 
 use super::compiled::Clause;
-use super::{RowView, ViewClause};
+use super::{Reference, RowView, ViewClause};
 
 /// Only for a view without `where`: see [`RowView::for_feed`].
 impl FeedView for RowView {
@@ -19,7 +19,31 @@ impl FeedView for RowView {
         self.clauses().iter().any(|clause| clause.matches(document.view()))
     }
 
+    fn may_show_change(&self, change: &Change) -> ShownVersions {
+        let mut certain = ShownVersions::default();
+        let mut possible = ShownVersions::default();
+        for clause in self.clauses() {
+            let shown = match clause.field().zip(clause.reference.as_deref().and_then(Reference::followed)) {
+                Some((field, keys)) => keys.on_referring_change(field, change),
+                None => ShownVersions::of(change, |row| clause.matches(row.view())),
+            };
+            possible = possible.or(shown);
+            if !clause.has_condition() {
+                certain = certain.or(shown);
+            }
+        }
+
+        // The reader decides about this change later, when a key of another clause must not have entered.
+        if possible != certain && self.clauses().len() > 1 {
+            self.references().filter_map(Reference::followed).for_each(|keys| keys.fix());
+        }
+        possible
+    }
+
     fn routes(&self) -> Option<Vec<FieldRoute>> {
+        if self.has_references() {
+            return None;
+        }
         let route = |bound: &ViewClause| {
             let field = Arc::clone(&bound.clause) as Arc<dyn RouteField>;
             bound.field().map(|_| FieldRoute { field, values: bound.values().to_vec(), ranges: Vec::new() })
@@ -28,7 +52,11 @@ impl FeedView for RowView {
     }
 
     fn read(self: Arc<Self>, shards: &dyn Shards, op: ReadOp) -> Result<Box<dyn ShardStream>, TableError> {
-        Self::read(&self, shards, op)
+        // The snapshot can be older than the followed keys.
+        match self.references().find_map(Reference::followed) {
+            Some(keys) => Self::read(&self.looking_up(&keys.shards, op.snapshot.as_ref()), shards, op),
+            None => Self::read(&self, shards, op),
+        }
     }
 
     fn narrow(&self, shards: &dyn Shards, op: &NarrowOp) -> Result<Option<Narrowed>, TableError> {
@@ -52,6 +80,11 @@ impl RowView {
     /// Appends all that decides which rows are visible. Views of a table with the same bytes show the same rows.
     pub(crate) fn write_identity(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&self.rules().version().to_le_bytes());
+        // Each feed verifies its own keys, so it shares nothing.
+        for keys in self.references().filter_map(Reference::followed) {
+            out.extend_from_slice(&Arc::as_ptr(keys).addr().to_le_bytes());
+        }
+
         // A missing field differs from null.
         let claim = |name: &Text| Datum::array(self.auth().get(name));
         let describe = |bound: &ViewClause| {

@@ -7,8 +7,9 @@ use photondb_datum::{Datum, Text};
 use photondb_plan::FunctionTemplate;
 use photondb_reql::{Ast, TermId, TermType};
 
+use super::LookedUpTable;
 use super::function::{Uses, parse};
-use super::lookup::{LookedUpTable, Lookup};
+use super::lookup::Lookup;
 use super::writes::WriteKind;
 
 /// What the rules of a table read.
@@ -17,7 +18,7 @@ use super::writes::WriteKind;
 pub struct RuleInputs {
     /// The fields of the rows that they decide about.
     pub own: UsedNames,
-    /// The tables in `with`, each with the names of its fields and indexes.
+    /// The tables in `with` and `references`, each with the names of its fields and indexes.
     pub looked_up: Vec<(LookedUpTable, UsedNames)>,
 }
 
@@ -57,6 +58,9 @@ impl RuleInputs {
             names.add_function(&lookup.template);
             looked_up.extend(lookup.tables.into_iter().map(|table| (table, names.clone())));
         }
+
+        let primary_key = UsedNames { has_primary_key: true, ..UsedNames::default() };
+        looked_up.extend(rules.referenced_tables().map(|table| (table.clone(), primary_key.clone())));
         Ok(Self { own, looked_up })
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use photondb_catalog::{AUTH_DATABASE, RulesError, SYSTEM_DATABASE};
+use photondb_catalog::{AUTH_DATABASE, LookedUpTable, RulesError, SYSTEM_DATABASE};
 use photondb_datum::{Datum, Text};
 use photondb_plan::FunctionTemplate;
 use photondb_reql::{Ast, ErrorKind, TermId, TermType};
@@ -19,15 +19,6 @@ use crate::value::{DatabaseRef, Value};
 const VALUES_MAX: usize = 10_000;
 /// Maximum size of a result in bytes.
 const BYTES_MAX: usize = 1 << 20;
-
-/// A table that a function in `with` reads.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LookedUpTable {
-    /// Its database. `None` for that of the table with the rules.
-    pub database: Option<Text>,
-    /// Its name.
-    pub name: Text,
-}
 
 /// A function in `with`.
 pub(super) struct Lookup {

@@ -2,29 +2,34 @@
 //!
 //! The rules of a table are [compiled](RowRules) once. When a query names the table, they are [bound](binding) to the
 //! principal's `auth` and to the results of their [lookups](lookup). The result is a [`RowView`], which makes every
-//! decision about a row. The table handle passes all [reads] through it.
+//! decision about a row. The table handle passes all [reads] through it. A clause with a [reference](mod@reference) asks the view of
+//! another table.
 
 mod binding;
 mod compiled;
 mod feed_conditions;
 mod feeds;
+mod followed_keys;
 mod function;
 mod hidden_index;
 mod inputs;
 mod lookup;
 mod reads;
+mod reference;
 mod report;
 mod view;
 mod warnings;
 mod writes;
 
-pub(crate) use binding::{Views, closed};
+pub(crate) use binding::{Views, closed, readable_rules};
 pub(crate) use compiled::RowRules;
 pub use compiled::check_rules;
 pub(crate) use feed_conditions::ReadTime;
+pub(crate) use followed_keys::{FollowedKeys, KeyEvent};
 pub(crate) use hidden_index::HiddenIndexFunction;
 pub use inputs::{RuleInputs, UsedNames};
-pub use lookup::LookedUpTable;
+pub use photondb_catalog::LookedUpTable;
+pub(crate) use reference::Reference;
 pub(crate) use view::{RowView, ViewClause};
 pub(crate) use warnings::warnings;
 pub(crate) use writes::{Denial, WriteKind};

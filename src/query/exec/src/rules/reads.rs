@@ -14,16 +14,21 @@ use photondb_table::{
 };
 
 use super::report::SCANNED_ROWS_MAX;
-use super::{RowView, ViewClause};
+use super::{Reference, RowView, ViewClause};
 use crate::error::EvalError;
 use crate::restricted::allowance::count_read;
+
+/// A read of fewer rows looks up their references, instead of listing the visible keys first.
+const LISTING_ROWS_MIN: u64 = 256;
+/// Listing a key and finding its rows costs about as much as checking this many rows.
+const ROWS_PER_LISTED_KEY: u64 = 2;
 
 type Result<T> = std::result::Result<T, TableError>;
 
 impl ViewClause {
-    /// Appends sets that contain all rows for which the clause holds. `None` if only the whole table does.
-    fn add_sets(&self, sets: &mut Vec<DocumentSet>) -> Option<()> {
-        let values = self.values().iter().cloned();
+    /// Appends sets that contain all rows with some values in its field. `None` if only the whole table does.
+    fn add_sets(&self, values: &[Datum], sets: &mut Vec<DocumentSet>) -> Option<()> {
+        let values = values.iter().cloned();
         // No document has a key that cannot be encoded.
         let is_key = |key: &Datum| key::encode_long_primary(key).is_ok();
         match self.field()?.kind() {
@@ -44,6 +49,16 @@ impl ViewClause {
         Some(())
     }
 
+    /// A source with the rows that have a value in its field, and perhaps a few others. `None` while its index is built.
+    pub(crate) fn rows_with(&self, value: &Datum) -> Option<Source> {
+        let mut sets = Vec::new();
+        self.add_sets(std::slice::from_ref(value), &mut sets)?;
+        Some(Source::Within(Box::new(WithinOp {
+            source: Source::Primary(DatumRange::all()),
+            sets: sets.into(),
+        })))
+    }
+
     /// Whether its sets contain no other rows.
     fn is_exact(&self) -> bool {
         let is_whole = |value: &Datum| match value {
@@ -51,21 +66,43 @@ impl ViewClause {
             Datum::String(text) if 2 * text.len() + 3 <= key::SECONDARY_KEY_BYTES_MAX => true,
             other => key::encode_secondary(other).is_ok_and(|key| !key.truncated),
         };
-        !self.has_condition() && self.values().iter().all(is_whole)
+        !self.has_condition() && self.reference.is_none() && self.values().iter().all(is_whole)
     }
 }
 
-/// Restricts a source to the sets of some clauses. `None` if they have none, or the source names its keys.
-fn within(source: &Source, clauses: &[ViewClause]) -> Option<Source> {
-    if !matches!(
-        source,
+/// Restricts a read to the sets of some clauses. `None` if they have none, or the source names its keys.
+fn within(shards: &dyn Shards, op: &ReadOp, clauses: &[ViewClause]) -> Result<Option<Source>> {
+    let has_range = matches!(
+        op.source,
         Source::Primary(_) | Source::Index { .. } | Source::Search { .. } | Source::Nearest(_)
-    ) {
-        return None;
+    );
+    if !has_range || clauses.iter().any(|clause| clause.field().is_none()) {
+        return Ok(None);
     }
+
     let mut sets = Vec::new();
-    clauses.iter().try_for_each(|clause| clause.add_sets(&mut sets))?;
-    Some(Source::Within(Box::new(WithinOp { source: source.clone(), sets: sets.into() })))
+    for clause in clauses {
+        let added = match &clause.reference {
+            None => clause.add_sets(clause.values(), &mut sets),
+            Some(reference) => {
+                keys_worth_listing(shards, op, reference)?.and_then(|keys| clause.add_sets(&keys, &mut sets))
+            }
+        };
+        if added.is_none() {
+            return Ok(None);
+        }
+    }
+    Ok(Some(Source::Within(Box::new(WithinOp { source: op.source.clone(), sets: sets.into() }))))
+}
+
+/// The visible keys of a reference, unless checking each row of a read is cheaper.
+fn keys_worth_listing(shards: &dyn Shards, op: &ReadOp, reference: &Reference) -> Result<Option<Vec<Datum>>> {
+    let rows = match op.source {
+        // A search may have to pass any number of hidden rows.
+        Source::Search { .. } | Source::Nearest(_) => shards.estimate(&ReadOp::all(op.table))?,
+        _ => shards.estimate(&ReadOp { program: None, ..op.clone() })?,
+    };
+    if rows < LISTING_ROWS_MIN { Ok(None) } else { reference.list_keys(rows / ROWS_PER_LISTED_KEY) }
 }
 
 impl RowView {
@@ -82,7 +119,7 @@ impl RowView {
         if is_reported && shards.estimate(&ReadOp::all(op.table))? <= SCANNED_ROWS_MAX {
             return run(op, false);
         }
-        if let Some(source) = within(&op.source, self.clauses()) {
+        if let Some(source) = within(shards, &op, self.clauses())? {
             let is_exact = !is_reported
                 && matches!(op.source, Source::Primary(_))
                 && self.clauses().iter().all(ViewClause::is_exact);
@@ -137,6 +174,34 @@ impl RowView {
         self.restricted(shards, self.guard(op), |op, _| shards.read_split(op, parts))
     }
 
+    /// Visits the primary keys of the visible rows for a rule of another table, so they do not count as read.
+    pub(super) fn visit_keys(
+        self: &Arc<Self>,
+        shards: &dyn Shards,
+        op: ReadOp,
+        primary_key: &str,
+        mut visit: impl FnMut(Datum) -> Result<Flow>,
+    ) -> Result<Flow> {
+        let program: Arc<dyn Program> =
+            Arc::new(Guarded { view: Arc::clone(self), inner: None, counts_rows: false });
+        let mut stream =
+            self.restricted(shards, ReadOp { program: Some(program), ..op }, |op, _| shards.read(op))?;
+        loop {
+            TableError::check_cancelled()?;
+            let mut rows = Vec::new();
+            let has_more = stream.next_batch(Budget::default(), &mut rows)?;
+
+            for key in rows.iter().filter_map(|row| row.view().get(primary_key)) {
+                if visit(key.to_datum())? == Flow::Stop {
+                    return Ok(Flow::Stop);
+                }
+            }
+            if !has_more {
+                return Ok(Flow::Continue);
+            }
+        }
+    }
+
     /// Number of visible rows of a read. Ignores its program.
     pub(crate) fn count(self: &Arc<Self>, shards: &dyn Shards, op: &ReadOp) -> Result<u64> {
         let op = self.guard(ReadOp { program: None, index_values: false, ..op.clone() });
@@ -161,8 +226,12 @@ impl RowView {
 
     /// Whether a row is visible. Fails if the query was stopped, which may have interrupted a `where`.
     #[inline]
-    fn admits(&self, row: DatumRef<'_>) -> Result<bool> {
-        if self.shows(row) { Ok(true) } else { TableError::check_cancelled().map(|()| false) }
+    pub(super) fn admits(&self, row: DatumRef<'_>) -> Result<bool> {
+        if self.shows(row) {
+            return Ok(true);
+        }
+        self.check_lookups()?;
+        TableError::check_cancelled().map(|()| false)
     }
 
     /// The document that a read has found by its key, if it is visible.

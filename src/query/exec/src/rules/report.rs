@@ -1,6 +1,7 @@
 //! The report on which rule has decided about the rows of a query, for those who try rules as another user.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use parking_lot::Mutex;
 use photondb_catalog::{ClauseTest, ReadClause, WriteRule};
@@ -39,8 +40,8 @@ struct Tally {
 }
 
 impl Report {
-    pub(super) fn new(primary_key: Text) -> Box<Self> {
-        Box::new(Self { primary_key, state: Mutex::default() })
+    pub(super) fn new(primary_key: Text) -> Arc<Self> {
+        Arc::new(Self { primary_key, state: Mutex::default() })
     }
 
     /// Records what the clauses say about a row, up to the first that shows it.
@@ -144,9 +145,10 @@ impl Tally {
 fn objection(view: &RowView, clause: &ViewClause, row: DatumRef<'_>) -> Option<String> {
     if let Some(field) = clause.field().filter(|_| !clause.matches(row)) {
         let found = field.value(row).map(|value| value.to_datum());
-        let wanted = match clause.values() {
-            [only] => quote(only),
-            values => {
+        let wanted = match (&clause.reference, clause.values()) {
+            (Some(reference), _) => format!("the key of a visible row of `{}`", reference.table.name),
+            (None, [only]) => quote(only),
+            (None, values) => {
                 format!("one of {}", quote(&Datum::array(values.iter().take(QUOTED_CHARACTERS_MAX).cloned())))
             }
         };
@@ -162,7 +164,9 @@ fn why_unusable(view: &RowView, clause: &ReadClause) -> String {
     match &clause.test {
         ClauseTest::FieldAndAuth(_, name) => format!("{}, which matches no row", of_auth(name)),
         ClauseTest::AuthAndValue(name, value) => format!("{}, not {}", of_auth(name), quote(value)),
-        ClauseTest::FieldAndValue(..) | ClauseTest::None => "its value matches no row".to_owned(),
+        ClauseTest::FieldAndValue(..) | ClauseTest::Reference(..) | ClauseTest::None => {
+            "its value matches no row".to_owned()
+        }
     }
 }
 

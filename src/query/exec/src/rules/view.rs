@@ -8,37 +8,41 @@ use photondb_catalog::{ClauseTest, RuleField};
 use photondb_datum::{Datum, DatumRef, Text};
 use smallvec::SmallVec;
 
-use super::RowRules;
 use super::compiled::Clause;
 use super::function::decide_row;
 use super::report::Report;
+use super::{LookedUpTable, Reference, RowRules};
 use crate::environment::Environment;
 use crate::error::Result;
 use crate::function::Function;
-use crate::value::DatabaseRef;
+use crate::value::{DatabaseRef, TableRef};
 
 type Values = SmallVec<[Datum; 1]>;
 
-/// The rules of a table for one `auth`. It holds nothing of the query that has made it.
+/// The rules of a table for one `auth`. Only its references hold anything of the query that has made it.
+#[derive(Clone)]
 pub(crate) struct RowView {
     rules: Arc<RowRules>,
     /// With the results of `with`.
     auth: Datum,
     /// Without them.
     own_auth: Datum,
-    clauses: SmallVec<[ViewClause; 1]>,
+    pub(super) clauses: SmallVec<[ViewClause; 1]>,
     database: DatabaseRef,
     table: Text,
     /// The time of the query, if a function uses it.
     pub(super) now_seconds: f64,
     /// Only if the query has a profile.
-    pub(super) report: Option<Box<Report>>,
+    pub(super) report: Option<Arc<Report>>,
 }
 
 /// A clause that can hold for the principal.
+#[derive(Clone)]
 pub(crate) struct ViewClause {
     pub(super) clause: Arc<Clause>,
     values: Values,
+    /// Takes the place of the values.
+    pub(crate) reference: Option<Box<Reference>>,
 }
 
 impl fmt::Debug for RowView {
@@ -115,9 +119,22 @@ impl RowView {
         format!("{}.{}", self.database.name, self.table)
     }
 
-    /// Whether the view depends on documents, which the functions in `with` have read.
+    /// Whether the view depends on documents, which the functions in `with` have read, or to which rows refer.
     pub(crate) fn has_dependencies(&self) -> bool {
-        self.rules.lookups.iter().any(|lookup| !lookup.tables.is_empty())
+        self.has_references() || self.rules.lookups.iter().any(|lookup| !lookup.tables.is_empty())
+    }
+
+    /// Whether a function in `with` reads a table, in these rules or in those of a referenced table.
+    pub(super) fn looks_up(&self, table: &TableRef) -> bool {
+        let is_table = |read: &LookedUpTable| {
+            read.name == table.name
+                && *read.database.as_ref().unwrap_or(&self.database.name) == table.database.name
+        };
+        self.rules.lookups.iter().flat_map(|lookup| &lookup.tables).any(is_table)
+            || self
+                .references()
+                .filter_map(|reference| reference.view.as_ref())
+                .any(|view| view.looks_up(table))
     }
 
     /// Evaluates the functions in `with` again, over the tables of `env`. Returns whether their results are the same.
@@ -171,7 +188,7 @@ impl ViewClause {
         let stored =
             |value, is_claim| crate::typed::stored_for_rule(value, clause.long_type.as_ref(), is_claim);
         let values = match &clause.stored.test {
-            ClauseTest::None => Values::new(),
+            ClauseTest::None | ClauseTest::Reference(..) => Values::new(),
             ClauseTest::FieldAndAuth(_, name) => {
                 comparable(claim(auth, name).map(|claim| stored(claim, true)))
             }
@@ -182,8 +199,13 @@ impl ViewClause {
                 Values::new()
             }
         };
-        (clause.stored.field().is_none() || !values.is_empty())
-            .then(|| Self { clause: Arc::clone(clause), values })
+        let needs_values =
+            matches!(clause.stored.test, ClauseTest::FieldAndAuth(..) | ClauseTest::FieldAndValue(..));
+        (!needs_values || !values.is_empty()).then(|| Self {
+            clause: Arc::clone(clause),
+            values,
+            reference: None,
+        })
     }
 
     /// Its place in the rules: `owner`, `read` or `read[0]`.
@@ -216,10 +238,11 @@ impl ViewClause {
         self.clause.condition.is_some()
     }
 
-    /// Whether the field of a row has one of the values. Ignores `where`.
+    /// Whether the field of a row has one of the values, or refers to a visible row. Ignores `where`.
     #[inline]
     pub(crate) fn matches(&self, row: DatumRef<'_>) -> bool {
         let is_accepted = |found: DatumRef<'_>| match self.values.as_slice() {
+            [] => self.reference.as_ref().is_some_and(|reference| reference.shows(found)),
             [only] => only.view() == found,
             values => values.binary_search_by(|value| value.view().cmp(&found)).is_ok(),
         };

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use photondb_base::{IdentifierFormat, TableId};
-use photondb_catalog::{ClauseTest, ReadClause, State, Table};
+use photondb_catalog::{ReadClause, Rules, State, Table};
 use photondb_datum::Datum;
 use photondb_table::{Budget, ReadOp};
 
@@ -18,8 +18,32 @@ const SAMPLE_PLACES: u64 = 20;
 /// Number of rows that are read at each of them.
 const SAMPLE_PLACE_ROWS: usize = 25;
 
-/// The warnings for a row of `table_config` that has been written. There are none unless its rules have changed.
+/// The warnings for a row of `table_config` that has been written.
 pub(crate) fn warnings(query: &QueryContext, old: &Datum, new: &Datum) -> Vec<String> {
+    let mut warnings = of_new_rules(query, old, new);
+    warnings.extend(published_fields(&query.catalog(), old, new));
+    warnings
+}
+
+/// GraphQL has one schema for all users, but its fields may be sampled from rows that the rules hide.
+fn published_fields(state: &State, old: &Datum, new: &Datum) -> Option<String> {
+    let table = state.table_by_id(TableId::parse(new.get("id")?.as_str()?)?)?;
+    let fields = table.graphql.as_ref()?.fields.as_ref()?;
+    let is_sampled = new.get("graphql")?.get("fields").is_none_or(|fields| fields.is_null());
+    let was_closed = old.get("rules").is_none_or(|rules| rules.is_null());
+    if table.rules.is_none() || fields.is_empty() || !(is_sampled || was_closed) {
+        return None;
+    }
+
+    let names = Datum::array(fields.keys().cloned().map(Datum::String)).print_truncated();
+    Some(format!(
+        "GraphQL shows every user the names in `graphql.fields`, also if they come from hidden rows. Remove those that are \
+         private: {}",
+        names.split_whitespace().collect::<Vec<_>>().join(" ")
+    ))
+}
+
+fn of_new_rules(query: &QueryContext, old: &Datum, new: &Datum) -> Vec<String> {
     let state = query.catalog();
     let id = new.get("id").filter(|_| new.get("rules") != old.get("rules"));
     let table = id.and_then(|id| state.table_by_id(TableId::parse(id.as_str()?)?));
@@ -31,7 +55,7 @@ pub(crate) fn warnings(query: &QueryContext, old: &Datum, new: &Datum) -> Vec<St
     let mut warnings: Vec<_> =
         stored.rules.read.iter().filter_map(|clause| unused_field(clause, &rows)).collect();
     let tables = check_rules(&stored.rules).unwrap_or_default();
-    warnings.extend(tables.iter().filter_map(|read| missing_table(&state, table, read)));
+    warnings.extend(tables.iter().filter_map(|read| unusable_table(&state, table, &stored.rules, read)));
     warnings.dedup();
     warnings
 }
@@ -64,9 +88,7 @@ fn sample(query: &QueryContext, state: &State, table: &Arc<Table>) -> Result<Vec
 }
 
 fn unused_field(clause: &ReadClause, rows: &[Datum]) -> Option<String> {
-    let (ClauseTest::FieldAndAuth(field, _) | ClauseTest::FieldAndValue(field, _)) = &clause.test else {
-        return None;
-    };
+    let field = clause.field()?;
     let is_unused = !rows.is_empty() && rows.iter().all(|row| field.value(row.view()).is_none());
     is_unused.then(|| {
         let (place, field, count) = (&clause.name, field.text(), rows.len());
@@ -74,8 +96,15 @@ fn unused_field(clause: &ReadClause, rows: &[Datum]) -> Option<String> {
     })
 }
 
-fn missing_table(state: &State, table: &Table, read: &LookedUpTable) -> Option<String> {
+fn unusable_table(state: &State, table: &Table, rules: &Rules, read: &LookedUpTable) -> Option<String> {
     let database = read.database.clone().unwrap_or_else(|| state.database_name(table));
-    state.table(&database, &read.name).err()?;
-    Some(format!("`rules.with` reads the table `{database}.{}`, which does not exist.", read.name))
+    let is_referenced = rules.referenced_tables().any(|referenced| referenced == read);
+    let problem = match state.table(&database, &read.name) {
+        Err(_) => "does not exist",
+        Ok(found) if is_referenced && found.rules.is_none() => "has no rules, and so no visible rows",
+        Ok(_) => return None,
+    };
+
+    let subject = if is_referenced { "`rules.read` refers to" } else { "`rules.with` reads" };
+    Some(format!("{subject} the table `{database}.{}`, which {problem}.", read.name))
 }

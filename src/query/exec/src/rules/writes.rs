@@ -68,7 +68,7 @@ impl RowView {
     pub(crate) fn allows_write(&self, kind: WriteKind, old: &Datum, new: &Datum) -> Result<(), Denial> {
         let old = (kind != WriteKind::Insert).then_some(old);
         let new = (kind != WriteKind::Delete).then_some(new);
-        let objection = self.objection(kind, old, new);
+        let objection = self.objection(kind, old, new).or_else(|| self.objection_of_references(old, new?));
         if let Some((report, row)) = self.report.as_ref().zip(new.or(old)) {
             report.note_write(kind, row, objection.clone());
         }
@@ -90,6 +90,26 @@ impl RowView {
             WriteRule::Function(_) => return self.call(kind, old, new).err().map(Refusal::describe),
         };
         Some(reason.to_owned())
+    }
+
+    /// A write may only add references to visible rows. Otherwise anyone could show rows to the readers of any other.
+    fn objection_of_references(&self, old: Option<&Datum>, new: &Datum) -> Option<String> {
+        let references =
+            || self.clauses().iter().filter_map(|clause| clause.field().zip(clause.reference.as_deref()));
+        for (field, reference) in references() {
+            let former: BTreeSet<_> = old.into_iter().flat_map(|old| field.values(old.view())).collect();
+            let mut added = field.values(new.view()).filter(|key| !key.is_null() && !former.contains(key));
+
+            // Several clauses can give one field several tables.
+            if !added.all(|key| references().any(|(other, target)| other == field && target.shows(key))) {
+                return Some(format!(
+                    "`{}` refers to no row of `{}` that you can read",
+                    field.text(),
+                    reference.table.name
+                ));
+            }
+        }
+        None
     }
 
     /// The decision for a write that `owner` implies.

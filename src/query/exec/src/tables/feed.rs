@@ -4,6 +4,7 @@ use std::slice;
 use std::sync::Arc;
 
 use photondb_base::IndexId;
+use photondb_catalog::RuleField;
 use photondb_datum::Datum;
 use photondb_plan::feed::{
     FeedDelivery, FeedIdentity, FeedKind, FeedOptions, FeedPlan, FeedScope, FeedStream, FeedTransform,
@@ -16,7 +17,7 @@ use photondb_plan::live::{LiveInput, LivePlan};
 use super::{Read, TableHandle};
 use crate::environment::Environment;
 use crate::error::Result;
-use crate::feeds::{FeedTable, GuardedFeed};
+use crate::feeds::{FeedTable, GuardedFeed, selected_values};
 use crate::rules::ReadTime;
 
 /// The plan of a changefeed on a table that its principal may read. Only a table handle creates one.
@@ -56,7 +57,7 @@ impl TableHandle<'_, Read> {
         options: FeedOptions,
     ) -> Result<DocumentsFeed> {
         let FeedStages { filter, transform, ranking } = stages;
-        let table = self.feed_table();
+        let table = self.feed_table(&scope, filter.as_deref());
         let plan = FeedPlan {
             table: self.table.id,
             primary_key: self.table.primary_key.clone(),
@@ -81,18 +82,20 @@ impl TableHandle<'_, Read> {
         scope: FeedScope,
         filter: Option<Arc<FeedFilter>>,
     ) -> Result<FollowedInput> {
-        let table = self.feed_table();
+        let table = self.feed_table(&scope, filter.as_deref());
         let input = LiveInput { table: table.id, scope, view: feed_view(env, &table)?, filter };
         Ok(FollowedInput { input, table })
     }
 
-    fn feed_table(&self) -> FeedTable {
-        FeedTable {
-            database: self.table.database.id,
-            id: self.table.id,
-            view: self.view().cloned(),
-            definition: None,
-        }
+    fn feed_table(&self, scope: &FeedScope, filter: Option<&FeedFilter>) -> FeedTable {
+        let values_of = |field: &RuleField| {
+            selected_values(self.query.catalog().table_by_id(self.table.id)?, field, scope, filter)
+        };
+        let view = self.view().map(|view| match view.has_references() {
+            true => view.following(&self.query.services.tables.shards, &values_of),
+            false => Arc::clone(view),
+        });
+        FeedTable { database: self.table.database.id, id: self.table.id, view, definition: None }
     }
 
     /// The values under which an index lists a document.

@@ -17,6 +17,7 @@ mod without_effects;
 mod write_rules;
 mod writer;
 
+use std::borrow::Cow;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
@@ -24,7 +25,7 @@ use photondb_base::{IndexId, IndexKind, TableId};
 use photondb_catalog::{Permission, Scope};
 use photondb_datum::Datum;
 use photondb_plan::feed::FeedOpener;
-use photondb_table::{IndexMethod, IndexProgress, RowError, Shards, Transaction};
+use photondb_table::{IndexMethod, IndexProgress, ReadSnapshot, RowError, Shards, Transaction};
 
 use crate::environment::QueryContext;
 use crate::error::{EvalError, Result};
@@ -46,6 +47,8 @@ pub use statement::{AccessError, RowMemory, StatementTable, StatementTables, Sta
 pub(crate) struct TableStore {
     shards: Arc<dyn Shards>,
     feeds: Arc<dyn FeedOpener>,
+    /// The same as `shards` if those are [at a moment](TableStore::at).
+    moment: Option<Arc<moment::ShardsAt>>,
 }
 
 /// What a table is opened for.
@@ -146,6 +149,12 @@ impl<M> TableHandle<'_, M> {
         self.table.view.as_ref()
     }
 
+    /// The view for one operation, which can follow references.
+    #[inline]
+    fn view_at(&self, snapshot: Option<&ReadSnapshot>) -> Option<Cow<'_, Arc<RowView>>> {
+        Some(self.query.services.tables.bind(self.view()?, snapshot))
+    }
+
     /// The row of a system table with a primary key, or null if there is none. Writes need it, too.
     pub(crate) fn system_row(&self, key: &Datum) -> Result<Datum> {
         if self.table.is_transactions() {
@@ -178,7 +187,17 @@ impl TableStore {
     }
 
     pub(crate) fn new(shards: Arc<dyn Shards>, feeds: Arc<dyn FeedOpener>) -> Self {
-        Self { shards, feeds }
+        Self { shards, feeds, moment: None }
+    }
+
+    /// Lets a view look up referenced rows in these tables.
+    #[inline]
+    fn bind<'a>(&self, view: &'a Arc<RowView>, snapshot: Option<&ReadSnapshot>) -> Cow<'a, Arc<RowView>> {
+        match &self.moment {
+            // Nothing has to be undone, because a feed ends when a referenced row changes what is visible.
+            Some(at) => view.looking_up(&at.shards, Some(&at.moment.snapshot)),
+            None => view.looking_up(&self.shards, snapshot),
+        }
     }
 
     /// Begins a transaction. `None` if the shards have none.
@@ -188,12 +207,12 @@ impl TableStore {
 
     /// The same tables as the queries of a transaction see them.
     pub(crate) fn in_transaction(&self, transaction: Arc<Transaction>) -> Self {
-        Self { shards: transaction, feeds: Arc::clone(&self.feeds) }
+        Self::new(transaction, Arc::clone(&self.feeds))
     }
 
     /// The same tables with the definitions of a transaction.
     pub(crate) fn on_branch(&self, shards: Arc<photondb_table::LocalShards>) -> Self {
-        Self { shards, feeds: Arc::clone(&self.feeds) }
+        Self::new(shards, Arc::clone(&self.feeds))
     }
 
     /// For a caller that checks permissions itself.

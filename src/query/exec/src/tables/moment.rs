@@ -45,13 +45,13 @@ impl TableStore {
     /// A store of the same tables that can only look up keys, at a moment.
     pub(crate) fn at(&self, moment: Moment) -> Self {
         let shards = Arc::new(ShardsAt { shards: Arc::clone(&self.shards), moment });
-        Self { shards, feeds: Arc::clone(&self.feeds) }
+        Self { moment: Some(Arc::clone(&shards)), shards, feeds: Arc::clone(&self.feeds) }
     }
 }
 
-struct ShardsAt {
-    shards: Arc<dyn Shards>,
-    moment: Moment,
+pub(super) struct ShardsAt {
+    pub(super) shards: Arc<dyn Shards>,
+    pub(super) moment: Moment,
 }
 
 /// The error for a table or an index that has received the name of a followed one.

@@ -39,7 +39,7 @@ impl TableStore {
     /// A store of the same tables that only reads their newest state, and announces each read.
     pub(crate) fn observed(&self, observer: Arc<dyn ReadObserver>) -> Self {
         let shards = Arc::new(Observed { shards: Arc::clone(&self.shards), observer });
-        Self { shards, feeds: Arc::clone(&self.feeds) }
+        Self::new(shards, Arc::clone(&self.feeds))
     }
 
     /// Subscribes to the changes of documents that rules read. They must not reach the principal.

@@ -1,5 +1,8 @@
 //! Reading, counting and searching through a table handle.
 
+use std::borrow::Cow;
+use std::sync::Arc;
+
 use photondb_base::IndexId;
 use photondb_datum::Datum;
 use photondb_table::limits::COLUMN_SCAN_ROWS_MIN;
@@ -10,7 +13,7 @@ use photondb_table::{
 
 use super::{Read, TableHandle};
 use crate::error::EvalError;
-use crate::rules::closed;
+use crate::rules::{RowView, closed};
 use crate::transaction::system_table as transactions;
 use crate::value::TableRef;
 
@@ -29,7 +32,7 @@ impl TableHandle<'_, Read> {
         snapshot: Option<&ReadSnapshot>,
     ) -> Result<Option<Datum>, TableError> {
         let found = self.shards().get(self.table.id, key, mode, snapshot);
-        match self.view() {
+        match self.view_at(snapshot) {
             None => found,
             Some(view) => view.found(found?),
         }
@@ -38,7 +41,7 @@ impl TableHandle<'_, Read> {
     /// Visits the documents of many keys.
     pub(crate) fn look_up(&self, op: &KeysOp, visit: KeyVisitor<'_>) -> Result<(), TableError> {
         let shards = self.shards_for(op.table);
-        match self.view() {
+        match self.view_at(None) {
             None => shards.look_up(op, visit),
             Some(view) => view.look_up(shards, op, visit),
         }
@@ -58,10 +61,19 @@ impl TableHandle<'_, Read> {
         self.view().is_none() && self.estimate(op).is_ok_and(|rows| rows >= COLUMN_SCAN_ROWS_MIN)
     }
 
+    /// The view for a read. With references, the read keeps one snapshot, in which the referenced rows are found, too.
+    #[inline]
+    fn view_for(&self, op: &mut ReadOp) -> Result<Option<Cow<'_, Arc<RowView>>>, TableError> {
+        if op.snapshot.is_none() && self.view().is_some_and(|view| view.has_references()) {
+            op.snapshot = Some(self.lazy_snapshot()?);
+        }
+        Ok(self.view_at(op.snapshot.as_ref()))
+    }
+
     /// Opens a read.
-    pub(crate) fn read(&self, op: ReadOp) -> Result<Box<dyn ShardStream>, TableError> {
+    pub(crate) fn read(&self, mut op: ReadOp) -> Result<Box<dyn ShardStream>, TableError> {
         let shards = self.shards_for(op.table);
-        match self.view() {
+        match self.view_for(&mut op)? {
             None => shards.read(op),
             Some(view) => view.read(shards, op),
         }
@@ -70,11 +82,11 @@ impl TableHandle<'_, Read> {
     /// Opens a read as up to `parts` streams, which can be read in parallel.
     pub(crate) fn read_split(
         &self,
-        op: ReadOp,
+        mut op: ReadOp,
         parts: usize,
     ) -> Result<Vec<Box<dyn ShardStream>>, TableError> {
         let shards = self.shards_for(op.table);
-        match self.view() {
+        match self.view_for(&mut op)? {
             None => shards.read_split(op, parts),
             Some(view) => view.read_split(shards, op, parts),
         }
@@ -83,10 +95,13 @@ impl TableHandle<'_, Read> {
     /// Number of rows of a read. Ignores its program.
     pub(crate) fn count(&self, op: &ReadOp) -> Result<u64, TableError> {
         let shards = self.shards_for(op.table);
-        match self.view() {
-            None => shards.count(op),
-            Some(view) => view.count(shards, op),
+        if self.view().is_some() {
+            let mut op = op.clone();
+            if let Some(view) = self.view_for(&mut op)? {
+                return view.count(shards, &op);
+            }
         }
+        shards.count(op)
     }
 
     /// Like [`TableHandle::count`], for the planner. A transaction does not conflict with changes of this number.

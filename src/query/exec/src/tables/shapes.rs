@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use photondb_base::{Cancel, IndexId, TableId};
-use photondb_catalog::SYSTEM_DATABASE_ID;
+use photondb_catalog::{SYSTEM_DATABASE_ID, Table};
 use photondb_datum::Datum;
 use photondb_plan::feed::{FeedPlan, FeedTransform, Wake};
 use photondb_plan::live::{Difference, LiveRows};
 use photondb_plan::lower;
-use photondb_plan::shapes::Shapes;
-use photondb_reql::{Ast, ErrorKind, ReqlError, StartQuery, TermType};
-use photondb_table::Budget;
+use photondb_plan::shapes::{Relation, RelationTerm, ShapePlan, Shapes};
+use photondb_reql::{Ast, ErrorKind, ReqlError, StartQuery, TermId, TermType};
+use photondb_table::{Budget, TableError};
 
 use super::TableFeed;
 use crate::environment::{Environment, terminated};
@@ -32,20 +32,41 @@ type Result<T> = std::result::Result<T, ReqlError>;
 
 /// A shape that its user may follow. It counts as one of their changefeeds.
 pub struct PlannedShape {
-    plan: FeedPlan,
-    rights: Option<FeedRights>,
+    plan: ShapePlan,
+    rights: Vec<FeedRights>,
 }
 
 impl PlannedShape {
     /// Its table.
     pub fn table(&self) -> TableId {
-        self.plan.table
+        self.plan.rows.table
     }
 }
 
 impl Executor {
     /// Plans a query that selects whole rows of one table.
-    pub fn plan_shape(&self, allowance: &ShapeAllowance, mut ast: Ast) -> Result<PlannedShape> {
+    pub fn plan_shape(&self, allowance: &ShapeAllowance, ast: Ast) -> Result<PlannedShape> {
+        let Some((own_rows, relation)) = split_relation(&ast) else {
+            return self.plan_selection(allowance, ast);
+        };
+        let mut shape = self.plan_selection(allowance, own_rows)?;
+        let parent = self.plan_shape(allowance, ast.extract(relation.parent))?;
+
+        let state = self.borrowed_services().catalog.state();
+        let table =
+            state.table_by_id(shape.table()).ok_or_else(|| ReqlError::op_failed("The table was dropped."))?;
+        shape.plan.relation = Some(Box::new(Relation {
+            parent: parent.plan,
+            index: index_of_relation(table, &relation).map_err(|error| error.without_location())?,
+            keys: relation.keys,
+            has_long_keys: table.long_keys,
+        }));
+        shape.rights.extend(parent.rights);
+        Ok(shape)
+    }
+
+    /// Plans a shape without a relation.
+    fn plan_selection(&self, allowance: &ShapeAllowance, mut ast: Ast) -> Result<PlannedShape> {
         let feed = ast.add_term(TermType::Changes, [ast.root()].into_iter().collect(), Default::default());
         ast.set_root(feed);
         let mut query = StartQuery::of_tree(ast, Default::default(), false)?;
@@ -77,18 +98,55 @@ impl Executor {
         let mut rights = Vec::new();
         let mut filters = Vec::new();
         for mut shape in shapes {
-            let filter = Arc::new(ShapeFilter {
-                inner: shape.plan.transform.take(),
-                allowance: Arc::clone(&allowance),
-                is_refused: AtomicBool::new(false),
-            });
-            plans.push(FeedPlan { transform: Some(filter.clone()), ..shape.plan });
+            let filter = ShapeFilter::install(&mut shape.plan, &allowance, Arc::default());
+            plans.push(shape.plan);
             rights.extend(shape.rights);
             filters.push(filter);
         }
 
         let inner = self.borrowed_services().tables.feeds.open_shapes(plans)?;
         Ok(Box::new(GuardedShapes { inner: Arc::new(Mutex::new(inner)), rights, allowance, filters }))
+    }
+}
+
+/// Divides a shape into its relation, and its table with the filters. `None` if it has no relation.
+fn split_relation(ast: &Ast) -> Option<(Ast, RelationTerm)> {
+    let mut filters: Vec<TermId> = Vec::new();
+    let mut term = ast.root();
+    while ast.term_type(term) == TermType::Filter {
+        filters.push(term);
+        term = *ast.args(term).first()?;
+    }
+    let relation = RelationTerm::of(ast, term)?;
+
+    let mut rows = ast.extract(relation.table);
+    for filter in filters.into_iter().rev() {
+        let input = std::iter::once(rows.root());
+        let arguments =
+            input.chain(ast.args(filter)[1..].iter().map(|id| rows.copy_subtree(ast, *id))).collect();
+        let options = ast
+            .optargs(filter)
+            .iter()
+            .map(|(name, id)| (name.clone(), rows.copy_subtree(ast, *id)))
+            .collect();
+        let filtered = rows.add_term(TermType::Filter, arguments, options);
+        rows.set_root(filtered);
+    }
+    Some((rows, relation))
+}
+
+/// The index in which related rows are found. `None` for the primary key.
+fn index_of_relation(table: &Table, relation: &RelationTerm) -> EvalResult<Option<IndexId>> {
+    let Some(name) = relation.index.as_ref().filter(|name| **name != table.primary_key) else {
+        return Ok(None);
+    };
+    match table.indexes.get(name) {
+        None => Err(EvalError::no_index(format!("Index `{name}` was not found on table `{}`.", table.name))),
+        Some(index) if !index.kind.is_ordered() => Err(EvalError::logic(format!(
+            "Related rows are found by an ordinary index, but `{name}` is of another kind."
+        ))),
+        Some(index) if !index.ready => Err(TableError::IndexNotReady(index.id).into()),
+        Some(index) => Ok(Some(index.id)),
     }
 }
 
@@ -103,8 +161,8 @@ fn plan(env: &Arc<Environment>) -> EvalResult<PlannedShape> {
         let view =
             feed.table.view.as_ref().map(|view| view.for_feed(env, ReadTime::LimitedByReader)).transpose()?;
         return Ok(PlannedShape {
-            rights: FeedRights::watch(env, slice::from_ref(&feed.table))?,
-            plan: FeedPlan { view, ..feed.plan },
+            rights: FeedRights::watch(env, slice::from_ref(&feed.table))?.into_iter().collect(),
+            plan: ShapePlan { rows: FeedPlan { view, ..feed.plan }, relation: None },
         });
     }
     Err(EvalError::logic("A shape selects rows of one table, which is not a system table."))
@@ -115,7 +173,27 @@ struct ShapeFilter {
     inner: Option<Arc<dyn FeedTransform>>,
     allowance: Arc<ShapeAllowance>,
     /// Whether the load has exceeded a limit. The changes of such a shape are not sent, and must cost nothing.
-    is_refused: AtomicBool,
+    is_refused: Arc<AtomicBool>,
+}
+
+impl ShapeFilter {
+    /// Takes the place of the filters in a plan and in its ancestors.
+    fn install(
+        plan: &mut ShapePlan,
+        allowance: &Arc<ShapeAllowance>,
+        is_refused: Arc<AtomicBool>,
+    ) -> Arc<Self> {
+        if let Some(relation) = &mut plan.relation {
+            Self::install(&mut relation.parent, allowance, Arc::clone(&is_refused));
+        }
+        let filter = Arc::new(Self {
+            inner: plan.rows.transform.take(),
+            allowance: Arc::clone(allowance),
+            is_refused,
+        });
+        plan.rows.transform = Some(filter.clone());
+        filter
+    }
 }
 
 impl FeedTransform for ShapeFilter {

@@ -20,7 +20,7 @@ impl TableStore {
     /// A store of the same tables that refuses everything that has effects or may take long.
     pub(crate) fn without_effects(&self) -> Self {
         let restricted = Arc::new(WithoutEffects(Arc::clone(&self.shards)));
-        Self { shards: restricted.clone(), feeds: restricted }
+        Self::new(restricted.clone(), restricted)
     }
 }
 

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use photondb_base::inline_budget;
 use photondb_catalog::{AUTH_DATABASE, TREE_DATABASE, TREE_META_SUFFIX};
 use photondb_datum::Datum;
 use photondb_reql::ReqlError;
-use photondb_table::{Conflict, RowError, TableError, WriteKind, WriteOp, WriteSummary};
+use photondb_table::{Conflict, ProgramError, RowError, TableError, WriteKind, WriteOp, WriteSummary};
 
 use super::write_rules::PrincipalRules;
 use super::{Delete, TableHandle, Write};
@@ -33,13 +34,19 @@ impl TableHandle<'_, Write> {
             // Any function can return null.
             _ => self.check_delete().err().map(|error| RowError::new(error.message())),
         };
-        if self.view().is_some()
+        let view = self.view_at(None);
+        if view.as_ref().is_some_and(|view| view.has_references()) {
+            // A lookup may have to wait, and by then the query could not be repeated on another thread.
+            inline_budget::before_waiting().map_err(|error| ProgramError::from(EvalError::from(error)))?;
+        }
+        if view.is_some()
             || deletion_refusal.is_some()
             || self.table.needs_caller
             || self.may_reach_hidden_rows(&op)
         {
             let caller = self.table.needs_caller.then(|| self.query.principal.uid()).flatten();
-            op.rules = Some(Arc::new(PrincipalRules::new(self.view(), deletion_refusal).with_caller(caller)));
+            op.rules =
+                Some(Arc::new(PrincipalRules::new(view.as_deref(), deletion_refusal).with_caller(caller)));
         }
         if let (Some(view), Some(transaction)) = (self.view(), &self.query.services.transaction) {
             transaction.note_rules(self.table.id, view.rules().version());
@@ -50,6 +57,10 @@ impl TableHandle<'_, Write> {
             error
         })?;
         self.query.acknowledge_after(summary.acknowledgement);
+        if let Some((view, views)) = view.as_ref().zip(self.query.views()) {
+            views.note_write(self.table, &summary);
+            view.check_lookups()?;
+        }
         if self.controls_access() && summary.inserted + summary.replaced + summary.deleted > 0 {
             self.query
                 .services

@@ -62,7 +62,14 @@ impl StatementTable {
             None => {
                 let opened = StatementTables(Arc::clone(&self.statement)).open(origin.id);
                 let view = opened.ok().and_then(|table| table.reference.view);
-                view.is_some_and(|view| view.allows_write(RuleKind::Delete, old, &Datum::Null).is_ok())
+                view.is_some_and(|view| {
+                    query
+                        .services
+                        .tables
+                        .bind(&view, None)
+                        .allows_write(RuleKind::Delete, old, &Datum::Null)
+                        .is_ok()
+                })
             }
         };
         let mut kept = Vec::new();

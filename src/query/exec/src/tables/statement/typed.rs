@@ -78,7 +78,9 @@ impl StatementWriter<'_> {
         if self.env.query()?.is_restricted() {
             allowance::count_written(keys.len())?;
         }
-        let function = Arc::new(Removal(PrincipalRules::new(table.reference.view.as_ref(), None)));
+        let store = &self.env.query()?.services.tables;
+        let view = table.reference.view.as_ref().map(|view| store.bind(view, None));
+        let function = Arc::new(Removal(PrincipalRules::new(view.as_deref(), None)));
         let summary = table.write_deleted(
             self.env,
             &deleted,

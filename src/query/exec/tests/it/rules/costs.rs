@@ -8,7 +8,7 @@ const ROWS: &str =
     "r.range(4000).map(n => ({id: [n.mod(200), n], by: n.mod(200), n: n, k: n.mod(3), text: 'same words'}))";
 
 /// The answer to a query, which must visit at most so many documents and index entries.
-fn within(site: &Site, rows_max: usize, auth: &str, query: &str) -> String {
+pub(super) fn within(site: &Site, rows_max: usize, auth: &str, query: &str) -> String {
     let budget = InlineBudget { rows_max, bytes_max: usize::MAX };
     run_inline(budget, || site.ask(auth, query))
         .unwrap_or_else(|_| panic!("{query} as {auth} reads too much"))

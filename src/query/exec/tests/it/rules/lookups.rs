@@ -83,3 +83,27 @@ fn options_of_the_query_do_not_reach_lookups() {
         assert!(answer == "[4]" || answer.contains("`default`"), "{options}: {answer}");
     }
 }
+
+#[test]
+fn a_query_gains_the_rights_that_its_own_writes_give_it() {
+    for options in ["{}", "{readMode: 'serializable'}"] {
+        let site = rooms(ROOMS);
+        site.set_rules("members", "{owner: 'user'}");
+        let query = "[r.table('t').count(), r.table('members').insert({room: 'b'})('inserted'), r.table('t').count()]";
+        assert_eq!(answer_text(site.run(user(ANN), query, options)), "[3,1,4]", "{options}");
+    }
+}
+
+#[test]
+fn whoever_removes_all_members_is_not_stopped_at_their_own_row() {
+    let site = rooms(ROOMS);
+    site.insert("members", "{id: 4, user: 'eve', room: 'a'}");
+    site.set_rules(
+        "members",
+        &format!("{{with: {{rooms: \"{ROOMS}\"}}, read: [{{field: 'room', auth: 'rooms'}}], delete: true}}"),
+    );
+    assert_eq!(
+        site.ask(ANN, "r.expr([1, 4]).forEach(id => r.table('members').get(id).delete())('deleted')"),
+        "2"
+    );
+}

@@ -7,6 +7,7 @@ mod definitions;
 mod interruptions;
 mod lookups;
 mod paths;
+mod references;
 mod report;
 mod row_limits;
 mod searches;
