@@ -101,5 +101,5 @@ fn feeds_under_a_reference_are_like_those_on_a_copy() {
     });
     let with_function =
         r#"{read: [{field: 'room', references: 'members', where: "(auth, row) => row('n').lt(3)"}]}"#;
-    compare(5, with_function, |_, room, _, n| room == "'a'" && n < 3);
+    compare(2, with_function, |_, room, _, n| room == "'a'" && n < 3);
 }

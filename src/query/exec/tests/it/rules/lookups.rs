@@ -86,7 +86,7 @@ fn options_of_the_query_do_not_reach_lookups() {
 
 #[test]
 fn a_query_gains_the_rights_that_its_own_writes_give_it() {
-    for options in ["{}", "{readMode: 'serializable'}"] {
+    for options in ["{}", r#"{"read_mode": "serializable"}"#] {
         let site = rooms(ROOMS);
         site.set_rules("members", "{owner: 'user'}");
         let query = "[r.table('t').count(), r.table('members').insert({room: 'b'})('inserted'), r.table('t').count()]";

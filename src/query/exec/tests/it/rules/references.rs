@@ -99,7 +99,7 @@ fn a_write_cannot_add_a_reference_to_a_hidden_row() {
 
 #[test]
 fn a_query_can_refer_to_the_rows_that_it_has_inserted() {
-    for options in ["{}", "{readMode: 'serializable'}"] {
+    for options in ["{}", r#"{"read_mode": "serializable"}"#] {
         let site = tracker("[]", "insert: true");
         let query = "[r.table('t').count(), r.table('projects').insert({id: 'c'})('inserted'),
             r.table('tasks').insert({id: 4, project: 'c'})('inserted'), r.table('t').insert({task: 4})('inserted'),
