@@ -135,13 +135,14 @@ fn under_random_writes_a_feed_has_the_rows_of_its_query_or_ends() {
     let mut endings = 0;
     for round in 0..300 {
         for _ in 0..=random.below(4) {
-            let [note, task, other] = [8, 12, 12].map(|bound| random.below(bound));
+            let note = random.below(8);
+            let task = random.below(12);
+            let task = if task < 8 { task.to_string() } else { format!("[{task}, 1]") };
             app.run(&match random.below(12) {
                 0 => format!("r.table('tasks').get({task}).delete()"),
                 1 => format!("r.table('tasks').get({task}).replace({{id: {task}, room: 'b'}})"),
                 2 | 3 => format!("r.table('tasks').get({task}).replace({{id: {task}, room: 'a'}})"),
                 4..7 => format!("NOTES.get({note}).delete()"),
-                7 => format!("NOTES.get({note}).replace({{id: {note}, task: [{task}, {other}]}})"),
                 _ => format!("NOTES.get({note}).replace({{id: {note}, task: {task}}})"),
             });
         }

@@ -101,6 +101,8 @@ impl FollowedReference {
     }
 
     fn verify_key(&self, shards: &dyn Shards, key: &Datum, referring_rows: ReadOp) -> Result<()> {
+        let refers =
+            |row: &&Datum| self.clause.field().and_then(|field| field.value(row.view())) == Some(key.view());
         let is_received = |row: &Datum| {
             row.get(&self.table.primary_key).is_some_and(|row_key| self.keys.has_received(key, &row_key))
         };
@@ -109,7 +111,7 @@ impl FollowedReference {
         loop {
             let mut rows = Vec::new();
             let has_more = stream.next_batch(Budget::default(), &mut rows)?;
-            if !rows.iter().all(is_received) {
+            if !rows.iter().filter(refers).all(is_received) {
                 return Err(rules_changed().into());
             }
             if !has_more {
@@ -171,7 +173,7 @@ pub(crate) fn selected_values(
         None => indexed_values(table, &path, scope)?,
     };
 
-    // An array refers to rows by its elements.
+    // An index of one field could also have made the array itself.
     values.iter().all(|value| value.as_array().is_none()).then_some(values)
 }
 

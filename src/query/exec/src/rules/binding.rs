@@ -43,6 +43,19 @@ pub(crate) fn readable_rules(state: &State, principal: &Principal, table: TableI
     Some(table.rules.as_ref()?.version)
 }
 
+fn find_referenced<'a>(
+    state: &'a State,
+    own_database: &DatabaseRef,
+    target: &LookedUpTable,
+    depth: usize,
+) -> Result<&'a Arc<Table>> {
+    // Rules are checked when they are set, but renaming a table can close a circle.
+    if depth > Rules::REFERENCE_DEPTH_MAX {
+        return Err(EvalError::failed("Its references lead in a circle, or through too many tables."));
+    }
+    Ok(state.table(target.database.as_ref().unwrap_or(&own_database.name), &target.name)?)
+}
+
 impl Views {
     /// Finds a table by its name, with what the principal of the query may see of it.
     pub(crate) fn open<'a>(
@@ -82,15 +95,12 @@ impl Views {
         let mut view = RowView::new(env, rules, principal.auth(), database.clone(), table.name.clone())?;
         for bound in &mut view.clauses {
             let ClauseTest::Reference(_, target) = &bound.clause.stored.test else { continue };
-            let reference =
-                self.bind_reference(env, state, database, target, depth + 1).map_err(|error| {
-                    if depth > 0 {
-                        return error;
-                    }
-                    let rule = format!("The rule `{}` of table `{}.{name}`", bound.name(), database.name);
-                    EvalError::new(error.kind(), format!("{rule} cannot be evaluated. {}", error.message()))
-                        .because(error.reason())
-                })?;
+            let referenced = find_referenced(state, database, target, depth + 1).map_err(|error| {
+                let rule = format!("The rule `{}` of table `{}.{name}`", bound.name(), database.name);
+                EvalError::new(error.kind(), format!("{rule} cannot be evaluated. {}", error.message()))
+                    .because(error.reason())
+            })?;
+            let reference = self.bind_reference(env, state, referenced, depth + 1)?;
             bound.reference = Some(Box::new(reference));
         }
 
@@ -113,21 +123,13 @@ impl Views {
         &self,
         env: &Environment,
         state: &State,
-        own_database: &DatabaseRef,
-        target: &LookedUpTable,
+        table: &Arc<Table>,
         depth: usize,
     ) -> Result<Reference> {
-        // Rules are checked when they are set, but renaming a table can close a circle.
-        if depth > Rules::REFERENCE_DEPTH_MAX {
-            return Err(EvalError::failed("Its references lead in a circle, or through too many tables."));
-        }
-        let database_name = target.database.as_ref().unwrap_or(&own_database.name);
-        let table = state.table(database_name, &target.name)?;
-
         let mut view = None;
         if readable_rules(state, &env.query()?.principal, table.id).is_some() {
-            let database = DatabaseRef { id: table.database, name: database_name.clone() };
-            view = Some(self.open_at_depth(env, state, &database, &target.name, depth)?.1);
+            let database = DatabaseRef { id: table.database, name: state.database_name(table) };
+            view = Some(self.open_at_depth(env, state, &database, &table.name, depth)?.1);
         }
         Ok(Reference::new(Arc::clone(table), view, Arc::clone(&env.memory)))
     }
@@ -136,7 +138,7 @@ impl Views {
     pub(crate) fn note_write(&self, written: &TableRef, summary: &WriteSummary) {
         let has_changed = summary.inserted + summary.replaced + summary.deleted > 0;
         for known in self.0.lock().iter_mut().filter(|known| known.view.looks_up(written)) {
-            // Rows are often changed one by one. Whoever removes all members must not be stopped at their own row.
+            // Rows are often changed one by one. A user who removes all members must not be stopped at their own row.
             known.is_outdated |= if known.table == written.id { summary.inserted > 0 } else { has_changed };
         }
     }

@@ -154,20 +154,17 @@ impl FollowedKeys {
 
     /// Follows a change of a referring row. Returns the versions that refer to a visible key.
     pub(super) fn on_referring_change(&self, field: &RuleField, change: &Change) -> ShownVersions {
-        let keys_of = |row: Option<&Datum>| -> Vec<Fingerprint> {
-            let values = row.into_iter().flat_map(|row| field.values(row.view()));
-            values.filter_map(|value| self.fingerprint_of(&value.to_datum())).collect()
-        };
-        let old = keys_of(change.old.as_ref());
-        let new = keys_of(change.new.as_ref());
+        let key_of = |row: &Datum| self.fingerprint_of(&field.value(row.view())?.to_datum());
+        let old = change.old.as_ref().and_then(key_of);
+        let new = change.new.as_ref().and_then(key_of);
 
         // One lock, so that no key enters between the note and the decision.
         let mut state = self.state.lock();
         if !state.unverified.is_empty() {
-            state.note_referring_row(self.fingerprint(&change.key), &old, &new);
+            state.note_referring_row(self.fingerprint(&change.key), old, new);
         }
-        let has_visible = |keys: &[Fingerprint]| keys.iter().any(|key| state.visible.contains(key));
-        ShownVersions { old: has_visible(&old), new: has_visible(&new) }
+        let is_visible = |key: Fingerprint| state.visible.contains(&key);
+        ShownVersions { old: old.is_some_and(is_visible), new: new.is_some_and(is_visible) }
     }
 
     pub(crate) fn is_outdated(&self) -> bool {
@@ -200,19 +197,17 @@ impl FollowedKeys {
 }
 
 impl State {
-    fn note_referring_row(&mut self, row: Fingerprint, old: &[Fingerprint], new: &[Fingerprint]) {
+    fn note_referring_row(&mut self, row: Fingerprint, old: Option<Fingerprint>, new: Option<Fingerprint>) {
         // If the row is deleted, the reader could no longer find out that it is older than the key.
         let is_older =
-            old.iter().filter_map(|key| self.unverified.get(key)).any(|key| !key.rows.contains(&row));
+            old.and_then(|key| self.unverified.get(&key)).is_some_and(|key| !key.rows.contains(&row));
         if is_older || self.unverified_count >= UNVERIFIED_MAX {
             self.phase = Phase::Outdated;
             return;
         }
 
-        for key in new {
-            if self.unverified.get_mut(key).is_some_and(|key| key.rows.insert(row)) {
-                self.unverified_count += 1;
-            }
+        if new.and_then(|key| self.unverified.get_mut(&key)).is_some_and(|key| key.rows.insert(row)) {
+            self.unverified_count += 1;
         }
     }
 }

@@ -3,11 +3,13 @@
 //! Each document passes [`RowView::shows`] before any function of the query sees it. The sets of a view only save the work
 //! of reading other documents. Only counting and skipping rely on them, and only if they are exactly the view.
 
+use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use photondb_catalog::FieldKind;
+use photondb_catalog::{FieldKind, RuleField};
 use photondb_datum::{Datum, DatumRef, key};
+use photondb_table::limits::INDEX_ENTRIES_PER_ROW_MAX;
 use photondb_table::{
     Budget, DatumRange, DocumentSet, Flow, KeyVisitor, KeysOp, NarrowOp, Narrowed, Program, ProgramError,
     ReadOp, Row, RowMachine, RowOrder, ShardStream, Shards, Source, TableError, WithinOp,
@@ -32,6 +34,18 @@ impl ViewClause {
         // No document has a key that cannot be encoded.
         let is_key = |key: &Datum| key::encode_long_primary(key).is_ok();
         match self.field()?.kind() {
+            FieldKind::Ordinary if self.reference.is_some() => {
+                let index = self.index()?;
+                // The index lists a key that is an array under each of its elements.
+                let listed = |key: Datum| match &key {
+                    Datum::Array(parts) => {
+                        parts.iter().take(INDEX_ENTRIES_PER_ROW_MAX).filter(RuleField::is_comparable).last()
+                    }
+                    _ => Some(key),
+                };
+                let values: BTreeSet<Datum> = values.map(listed).collect::<Option<_>>()?;
+                sets.extend(values.into_iter().map(|value| DocumentSet::IndexValue { index, value }));
+            }
             FieldKind::Ordinary => {
                 let index = self.index()?;
                 sets.extend(values.map(|value| DocumentSet::IndexValue { index, value }));
@@ -49,7 +63,7 @@ impl ViewClause {
         Some(())
     }
 
-    /// A source with the rows that have a value in its field, and perhaps a few others. `None` while its index is built.
+    /// A source with the rows that have a value in its field, and perhaps others. `None` while its index is built.
     pub(crate) fn rows_with(&self, value: &Datum) -> Option<Source> {
         let mut sets = Vec::new();
         self.add_sets(std::slice::from_ref(value), &mut sets)?;

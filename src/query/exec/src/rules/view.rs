@@ -241,8 +241,12 @@ impl ViewClause {
     /// Whether the field of a row has one of the values, or refers to a visible row. Ignores `where`.
     #[inline]
     pub(crate) fn matches(&self, row: DatumRef<'_>) -> bool {
+        if let Some(reference) = &self.reference {
+            // An array is one key. Its elements could be the keys of other users' rows.
+            return self.field().and_then(|field| field.value(row)).is_some_and(|key| reference.shows(key));
+        }
+
         let is_accepted = |found: DatumRef<'_>| match self.values.as_slice() {
-            [] => self.reference.as_ref().is_some_and(|reference| reference.shows(found)),
             [only] => only.view() == found,
             values => values.binary_search_by(|value| value.view().cmp(&found)).is_ok(),
         };

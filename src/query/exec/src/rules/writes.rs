@@ -68,7 +68,9 @@ impl RowView {
     pub(crate) fn allows_write(&self, kind: WriteKind, old: &Datum, new: &Datum) -> Result<(), Denial> {
         let old = (kind != WriteKind::Insert).then_some(old);
         let new = (kind != WriteKind::Delete).then_some(new);
-        let objection = self.objection(kind, old, new).or_else(|| self.objection_of_references(old, new?));
+        let objection = new
+            .and_then(|new| self.objection_of_references(old, new))
+            .or_else(|| self.objection(kind, old, new));
         if let Some((report, row)) = self.report.as_ref().zip(new.or(old)) {
             report.note_write(kind, row, objection.clone());
         }
@@ -97,11 +99,13 @@ impl RowView {
         let references =
             || self.clauses().iter().filter_map(|clause| clause.field().zip(clause.reference.as_deref()));
         for (field, reference) in references() {
-            let former: BTreeSet<_> = old.into_iter().flat_map(|old| field.values(old.view())).collect();
-            let mut added = field.values(new.view()).filter(|key| !key.is_null() && !former.contains(key));
+            let Some(key) = field.value(new.view()) else { continue };
+            if key.is_null() || old.and_then(|old| field.value(old.view())) == Some(key) {
+                continue;
+            }
 
             // Several clauses can give one field several tables.
-            if !added.all(|key| references().any(|(other, target)| other == field && target.shows(key))) {
+            if !references().any(|(other, target)| other == field && target.shows(key)) {
                 return Some(format!(
                     "`{}` refers to no row of `{}` that you can read",
                     field.text(),

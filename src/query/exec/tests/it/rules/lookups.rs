@@ -95,7 +95,7 @@ fn a_query_gains_the_rights_that_its_own_writes_give_it() {
 }
 
 #[test]
-fn whoever_removes_all_members_is_not_stopped_at_their_own_row() {
+fn a_user_who_removes_all_members_is_not_stopped_at_their_own_row() {
     let site = rooms(ROOMS);
     site.insert("members", "{id: 4, user: 'eve', room: 'a'}");
     site.set_rules(

@@ -21,13 +21,13 @@ fn tracker(comments: &str, writes: &str) -> Site {
 #[test]
 fn a_row_is_visible_with_the_row_that_it_refers_to() {
     let long = "x".repeat(500);
-    let tasks = format!("[1, 2, [2, 3], 9, null, {{id: 1}}, '1', '{long}', []]");
+    let tasks = format!("[1, 2, 3, [1, 2], 9, null, {{id: 1}}, '1', '{long}', []]");
     let site = tracker(
         &format!("r.map(r.range(), {tasks}, (id, task) => ({{id: id, task: task}}))"),
         "insert: false",
     );
     assert_eq!(site.visible(ANN), "[0,2]");
-    assert_eq!(site.visible("{uid: 'bob'}"), "[1,2]");
+    assert_eq!(site.visible("{uid: 'bob'}"), "[1]");
     assert_eq!(site.visible("{uid: null}"), "[]");
 
     site.admin("r.table('tasks').get(1).update({project: 'b'})");
@@ -40,9 +40,26 @@ fn a_row_is_visible_with_the_row_that_it_refers_to() {
     site.admin("r.tableDrop('projects')");
     let error = site.ask(ANN, "r.table('t').count()");
     assert!(
-        error.starts_with("The rule `read[0]` of table `test.t` cannot be evaluated. Table `test.projects`"),
+        error.starts_with(
+            "The rule `read[0]` of table `test.tasks` cannot be evaluated. Table `test.projects`"
+        ),
         "{error}"
     );
+}
+
+#[test]
+fn an_array_is_one_key() {
+    for others in [0, 400] {
+        let site = tracker("[{id: -1, task: ['a', 1]}, {id: -2, task: ['b', 1]}]", "insert: true");
+        site.insert("t", &format!("r.range({others}).map(id => ({{id: id, task: 2}}))"));
+        site.insert("tasks", "[{id: ['a', 1], project: 'a'}, {id: ['b', 1], project: 'b'}]");
+
+        assert_eq!(site.visible(ANN), "[-1]");
+        assert_eq!(
+            site.ask(ANN, "r.table('t').insert([{task: ['a', 1]}, {task: ['b', 1]}])('inserted')"),
+            "1"
+        );
+    }
 }
 
 #[test]
@@ -91,7 +108,7 @@ fn a_write_cannot_add_a_reference_to_a_hidden_row() {
     {
         assert!(error(write).contains("`task` refers to no row of `tasks` that you can read"), "{write}");
     }
-    for write in ["insert({task: 1})", "insert({task: null})", "get(1).update({task: [2, 3]})"] {
+    for write in ["insert({task: 1})", "insert({task: null})", "get(1).update({text: 1})"] {
         assert_eq!(error(write), "\"\"", "{write}");
     }
     assert_eq!(site.ask(ANN, "r.table('t').get(2).delete()('skipped')"), "1");

@@ -267,7 +267,7 @@ impl Subscription {
 
 /// The error that ends a subscription whose query no longer fits its table.
 pub(crate) fn table_changed() -> Error {
-    let message = "the table was altered or dropped, or the rules for reading it have changed";
+    let message = "the table was altered or dropped, or the rules for reading it have changed, or rows that they depend on";
     Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
         .with_hint("Subscribe again.")
         .because(Reason::Dropped(Entity::Table))
