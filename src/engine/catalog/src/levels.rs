@@ -68,6 +68,8 @@ const LEVEL_CATALOG_LEASES: u64 = 3;
 
 /// The level since which a group holds several prepared commits, and groups prepare in parallel.
 const LEVEL_PARALLEL_COMMITS: u64 = 4;
+/// The level since which servers know templates of mails, invitations, login links and numbered refresh tokens.
+const LEVEL_EXTENDED_ACCOUNTS: u64 = 4;
 /// The level since which servers accept calls in binary envelopes.
 pub const LEVEL_ENVELOPES: u64 = 4;
 /// The level since which servers know writes with conditions, and inserts that ignore conflicts.
@@ -184,6 +186,11 @@ impl State {
     /// Whether providers and storages may have the options that servers of level 2 cannot read.
     pub fn allows_service_options(&self) -> bool {
         !self.is_member || self.level >= LEVEL_SERVICE_OPTIONS
+    }
+
+    /// Whether accounts may store what servers of level 3 cannot read.
+    pub fn allows_extended_accounts(&self) -> bool {
+        !self.is_member || self.level >= LEVEL_EXTENDED_ACCOUNTS
     }
 
     /// Whether all servers know the schemas, enums and sequences of SQL.
