@@ -99,6 +99,17 @@ groups:
           summary: "A backup of {{ $labels.instance }} fails or is behind ({{ $labels.type }})."
           runbook_url: file:///usr/share/doc/photondb/guide/runbook.md#a-backup-is-old-or-failing
 
+      - alert: PhotonDBBackupStopped
+        expr: >-
+          max by (namespace, job) (last_over_time(photondb_continuous_backup_lag_seconds{job!=""}[15d]))
+          unless on (namespace, job) photondb_continuous_backup_lag_seconds{job!=""}
+          unless on (namespace, job) max by (namespace, job) (photondb_cluster_has_leader{job!=""}) == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "No server of {{ $labels.job }} runs the continuous backup any more."
+          runbook_url: file:///usr/share/doc/photondb/guide/runbook.md#a-backup-is-old-or-failing
+
       - alert: PhotonDBBackupUnproven
         expr: >-
           max by (namespace, job, type) (photondb_current_issues{job!="", type=~"trial_restore_failed|trial_restore_overdue"}) > 0
@@ -116,6 +127,24 @@ groups:
         annotations:
           summary: "A certificate of {{ $labels.instance }} expires within 14 days."
           runbook_url: file:///usr/share/doc/photondb/guide/runbook.md#a-certificate-is-expiring
+
+      - alert: PhotonDBMailFailing
+        expr: >-
+          max by (namespace, job) (photondb_current_issues{job!="", type="mail_delivery"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The mail server does not accept the mails of {{ $labels.job }}."
+          runbook_url: file:///usr/share/doc/photondb/guide/runbook.md#mails-or-alerts-do-not-get-through
+
+      - alert: PhotonDBWebhookFailing
+        expr: >-
+          increase(photondb_webhook_failures_total{job!=""}[10m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The webhook does not accept the alerts of {{ $labels.instance }}."
+          runbook_url: file:///usr/share/doc/photondb/guide/runbook.md#mails-or-alerts-do-not-get-through
 
       - alert: PhotonDBCriticalIssue
         expr: >-

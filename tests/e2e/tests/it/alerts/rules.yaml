@@ -132,3 +132,20 @@ tests:
         exp_samples:
           - {labels: '{alertname="PhotonDBBackupOld", job="restarted"}', value: 1}
           - {labels: '{alertname="PhotonDBCertificateExpiring", job="soon"}', value: 1}
+
+  - name: continuous backups, mails and the webhook
+    interval: 1m
+    input_series:
+      - {series: 'photondb_continuous_backup_lag_seconds{job="stopped"}', values: 0 0 stale}
+      - {series: 'photondb_continuous_backup_lag_seconds{job="failover", instance="a"}', values: 0 0 stale}
+      - {series: 'photondb_continuous_backup_lag_seconds{job="failover", instance="b"}', values: _ _ _ 60 0+0x20}
+      - {series: 'photondb_current_issues{job="mail", type="mail_delivery", critical="false"}', values: 0 1+0x20}
+      - {series: 'photondb_webhook_failures_total{job="failing"}', values: 0+1x20}
+      - {series: 'photondb_webhook_failures_total{job="once"}', values: 0 0 0 1+0x20}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="PhotonDBBackupStopped", job="stopped"}', value: 1}
+          - {labels: '{alertname="PhotonDBMailFailing", job="mail"}', value: 1}
+          - {labels: '{alertname="PhotonDBWebhookFailing", job="failing"}', value: 1}
