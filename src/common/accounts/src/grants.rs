@@ -7,8 +7,9 @@ use serde::Deserialize;
 use crate::codes::WRONG_CODE;
 use crate::error::{AccountError, Result, invalid};
 use crate::jwt::Jwt;
+use crate::language::Language;
 use crate::mail::{Letter, Order};
-use crate::password::{Checked, PasswordHash};
+use crate::password::Checked;
 use crate::provider::Provider;
 use crate::provider_claims::{Purpose, Subject};
 use crate::rate_limit::network_of;
@@ -21,11 +22,13 @@ const NAME_CHARACTERS_MAX: usize = 254;
 /// Maximum length of the description of a device, in characters.
 const USER_AGENT_CHARACTERS_MAX: usize = 300;
 
-/// Who asks for tokens.
+/// Who asks for tokens or a mail.
 #[derive(Clone, Debug)]
 pub struct Client {
     pub(crate) address: IpAddr,
     pub(crate) user_agent: Option<String>,
+    /// The preferred one first.
+    pub(crate) languages: Vec<Language>,
 }
 
 impl Client {
@@ -34,7 +37,13 @@ impl Client {
         Self {
             address,
             user_agent: user_agent.map(|text| text.chars().take(USER_AGENT_CHARACTERS_MAX).collect()),
+            languages: Vec::new(),
         }
+    }
+
+    /// Adds the value of its header `Accept-Language`.
+    pub fn accepting(self, languages: &str) -> Self {
+        Self { languages: Language::accepted(languages), ..self }
     }
 }
 
@@ -84,13 +93,29 @@ pub enum Grant {
         /// The secret whose hash was the `code_challenge`.
         code_verifier: String,
     },
-    /// Sets a new password, and ends all other sessions.
+    /// Logs in with the code of a mail.
+    LoginCode {
+        /// The address to which it was sent.
+        email: String,
+        /// The code.
+        code: String,
+    },
+    /// Sets a new password, and ends all other sessions. Also accepts an invitation.
     ResetCode {
         /// The code.
         code: String,
         /// The new password.
         password: String,
     },
+}
+
+impl Settings {
+    /// Checks the fields of a sign-up.
+    pub(crate) fn check_signup(&self, email: &str, password: &str, page: Option<&String>) -> Result<()> {
+        check_email(email)?;
+        self.check_page(page)?;
+        self.check_chosen_password(password, email)
+    }
 }
 
 impl Accounts {
@@ -101,24 +126,26 @@ impl Accounts {
         settings.require_signup(signup.guest)?;
         self.count_signup(client.address)?;
         let mut account = Account::guest(self.host.now_ms());
+        account.language = client.languages.first().cloned();
         self.admit(&account, None)?;
         let page = signup.redirect_uri;
         match (signup.email, signup.password, signup.guest) {
             (Some(email), Some(password), false) => {
-                let password = self.first_password(&settings, &email, password, page.as_ref()).await?;
+                settings.check_signup(&email, &password, page.as_ref())?;
                 if settings.verify_email {
-                    let letter = Letter::SignUp { password, guest: None };
-                    let order = Order { letter, to: &email, page, client: Some(client.address) };
+                    let password = self.note_signup(&email, password, None).await?;
+                    let letter = Letter::SignUp { password, guest: None, request: 0 };
+                    let order = Order::new(letter, &email, page, &client);
                     return self.queue_mail(order).await.map(|()| None);
                 }
                 account.set_email(&email)?;
-                account.password = Some(password);
+                account.password = Some(self.passwords.hash(password).await?);
             }
             (None, None, true) => {}
             _ => return Err(invalid("Expected either `email` and `password`, or `guest: true`.")),
         }
         self.store.insert(&account).await?;
-        self.welcome(&account, page, client.address).await;
+        self.welcome(&account, page, &client).await;
         self.begin_session(&account, client).await.map(Some)
     }
 
@@ -126,25 +153,10 @@ impl Accounts {
         self.signups.count(network_of(client), self.host.now_ms())
     }
 
-    /// Checks the fields of a sign-up, and hashes its password.
-    pub(crate) async fn first_password(
-        &self,
-        settings: &Settings,
-        email: &str,
-        password: String,
-        page: Option<&String>,
-    ) -> Result<PasswordHash> {
-        check_email(email)?;
-        settings.check_page(page)?;
-        settings.check_chosen_password(&password, email)?;
-        self.passwords.hash(password).await
-    }
-
     /// Asks a new member to confirm the address, if the server sends mail.
-    pub(crate) async fn welcome(&self, account: &Account, page: Option<String>, client: IpAddr) {
+    pub(crate) async fn welcome(&self, account: &Account, page: Option<String>, client: &Client) {
         if let Some(to) = &account.email {
-            let letter = Letter::Address { account: account.id.clone(), epoch: account.epoch };
-            self.try_to_queue_mail(Order { letter, to, page, client: Some(client) }).await;
+            self.try_to_queue_mail(Order::new(Letter::address(account), to, page, client)).await;
         }
     }
 
@@ -159,6 +171,7 @@ impl Accounts {
             Grant::AuthorizationCode { code, code_verifier } => {
                 self.redeem_code(&code, &code_verifier).await?
             }
+            Grant::LoginCode { email, code } => self.redeem_login_code(&code, &email).await?,
             Grant::ResetCode { code, password } => self.reset_password(&code, password).await?,
             Grant::IdToken { provider, id_token } => {
                 let provider = self.store.read::<Provider>(&provider).await?;
@@ -196,10 +209,20 @@ impl Accounts {
     /// verifies the address.
     async fn reset_password(&self, code: &str, password: String) -> Result<Account> {
         let code = self.check_reset_code(code).await?;
-        let account = self.store.read(&code.account).await?.filter(|account| code.fits(account));
-        let email = account.ok_or(WRONG_CODE)?.email.unwrap_or_default();
-        self.settings().await?.check_chosen_password(&password, &email)?;
+        let account = code.subject(self.store.read(&code.account).await?, self.host.now_ms())?;
+        let email = account.email.as_deref().or(code.sent_to.as_deref()).unwrap_or_default();
+        let settings = self.settings().await?;
+        settings.check_chosen_password(&password, email)?;
         let password = self.passwords.hash(password).await?;
+
+        if let Some(invitation) = &code.invitation {
+            return self.accept_invitation(&code, invitation, password).await;
+        }
+        if code.is_new {
+            settings.require_signup(false)?;
+            return self.create_with_code(&code, |account| account.password = Some(password.clone())).await;
+        }
+
         let reset = |account: Option<Account>| {
             let mut account = account.filter(|account| code.fits(account)).ok_or(WRONG_CODE)?;
             account.password = Some(password.clone());

@@ -21,6 +21,13 @@ pub trait Host: Send + Sync {
     /// Whether all servers know mails, imported hashes, and providers with scopes, a response mode or several audiences.
     fn is_upgraded(&self) -> bool;
 
+    /// Whether all servers also know templates, invitations, login links, other imported hashes than bcrypt, and the
+    /// counters of addresses and refresh tokens.
+    fn has_extended_accounts(&self) -> bool;
+
+    /// Whether this is the server that delivers the mails of its cluster.
+    fn is_leader(&self) -> bool;
+
     /// Whether the tables have been created.
     fn has_tables(&self) -> HostFuture<'_, bool>;
 
@@ -100,11 +107,11 @@ pub enum Table {
     Accounts,
     /// The sessions, which are deleted at `expires_at`.
     Sessions,
-    /// Codes that can be used once, and queued mails. Both are deleted at `expires_at`.
+    /// Codes that can be used once, applicants for addresses, invitations and queued mails. All are deleted at `expires_at`.
     Codes,
     /// The identity providers by their names.
     Providers,
-    /// The settings and the signing keys.
+    /// The settings, the templates of mails and the signing keys.
     Settings,
 }
 

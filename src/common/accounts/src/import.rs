@@ -5,6 +5,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::error::{AccountError, Result, invalid};
+use crate::firebase_export::{FirebaseHashConfig, FirebaseUser};
+use crate::language::Language;
 use crate::management::{AccountView, Manager};
 use crate::password::PasswordHash;
 use crate::rows::{Account, Time};
@@ -15,17 +17,18 @@ use crate::{Accounts, Object, claims};
 const IMPORTED_MAX: usize = 1000;
 
 /// A request for an account with an address.
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NewAccount {
-    uid: Option<String>,
-    email: String,
-    email_verified: Option<bool>,
-    password: Option<String>,
-    password_hash: Option<String>,
-    claims: Option<Object>,
-    user: Option<String>,
-    created_at: Option<String>,
+    pub(crate) uid: Option<String>,
+    pub(crate) email: String,
+    pub(crate) email_verified: Option<bool>,
+    pub(crate) password: Option<String>,
+    pub(crate) password_hash: Option<String>,
+    pub(crate) claims: Option<Object>,
+    pub(crate) user: Option<String>,
+    pub(crate) language: Option<Language>,
+    pub(crate) created_at: Option<String>,
 }
 
 /// The accounts of another system.
@@ -33,7 +36,46 @@ pub struct NewAccount {
 #[serde(deny_unknown_fields)]
 pub struct Import {
     /// They are parsed one by one, so that a wrong one does not hold up the others.
-    accounts: Vec<Value>,
+    accounts: Option<Vec<Value>>,
+    /// The same in the form of Firebase.
+    users: Option<Vec<Value>>,
+    /// A [`FirebaseHashConfig`] as text or as an object.
+    hash_config: Option<Value>,
+}
+
+/// In which form the accounts of an import are written.
+enum Form {
+    Own,
+    Firebase(Option<FirebaseHashConfig>),
+}
+
+impl Import {
+    fn into_parts(self) -> Result<(Vec<Value>, Form)> {
+        let config = match self.hash_config {
+            Some(Value::String(text)) => Some(FirebaseHashConfig::parse(&text)?),
+            Some(fields) => Some(FirebaseHashConfig::parse(&fields.to_string())?),
+            None => None,
+        };
+        match (self.accounts, self.users, config) {
+            (Some(accounts), None, None) => Ok((accounts, Form::Own)),
+            (None, Some(users), config) => Ok((users, Form::Firebase(config))),
+            _ => {
+                Err(invalid("Expected either `accounts`, or the `users` and the `hash_config` of Firebase."))
+            }
+        }
+    }
+}
+
+impl Form {
+    fn read(&self, fields: Value) -> Result<NewAccount> {
+        let malformed = |error| invalid(format!("The account is invalid: {error}."));
+        match self {
+            Self::Own => NewAccount::deserialize(fields).map_err(malformed),
+            Self::Firebase(config) => {
+                FirebaseUser::deserialize(fields).map_err(malformed)?.into_account(config.as_ref())
+            }
+        }
+    }
 }
 
 /// The outcome of an import. Each account is either imported or has an error.
@@ -62,15 +104,16 @@ impl Accounts {
 
     /// Creates the accounts that are valid and do not exist yet. Those without a hash get a password by resetting it.
     pub async fn import(&self, manager: Manager, import: Import) -> Result<ImportReport> {
-        if import.accounts.len() > IMPORTED_MAX {
+        let (accounts, form) = import.into_parts()?;
+        if accounts.len() > IMPORTED_MAX {
             return Err(invalid(format!("An import has at most {IMPORTED_MAX} accounts. Send several.")));
         }
         let mut report = ImportReport::default();
         let mut outage = None;
-        for (index, fields) in import.accounts.into_iter().enumerate() {
-            let outcome = match (&outage, NewAccount::deserialize(fields)) {
+        for (index, fields) in accounts.into_iter().enumerate() {
+            let outcome = match (&outage, form.read(fields)) {
                 (Some(reason), _) => Err(invalid(format!("Not tried, after this error: {reason}"))),
-                (None, Err(error)) => Err(invalid(format!("The account is invalid: {error}."))),
+                (None, Err(error)) => Err(error),
                 (None, Ok(NewAccount { password: Some(_), .. })) => {
                     Err(invalid("An import takes `password_hash`, because hashing passwords is slow."))
                 }
@@ -95,6 +138,7 @@ impl Accounts {
         account.email_verified = new.email_verified.unwrap_or(false);
         account.claims = new.claims.unwrap_or_default();
         account.user = new.user;
+        account.language = new.language;
         claims::check(&account.claims)?;
         if let Some(text) = new.created_at {
             account.created_at = parse_time(&text)?;
@@ -114,6 +158,10 @@ impl Accounts {
             (None, None) => PasswordHash::unusable(),
             (Some(_), Some(_)) => return Err(invalid("Expected either `password` or `password_hash`.")),
         });
+        if account.language.is_some() || matches!(account.password, Some(PasswordHash::Foreign { .. })) {
+            self.require_extended_accounts("Languages, and other hashes than those of bcrypt,")?;
+        }
+
         let insert = |stored: Option<Account>| match stored {
             Some(_) => Err(AccountError::Conflict("An account with this uid exists.".to_owned())),
             None => Ok((Some(account.clone()), ())),

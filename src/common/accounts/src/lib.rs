@@ -14,17 +14,23 @@
 //! Does not know about: queries, HTTP routes, connections, clusters.
 
 mod addresses;
+mod applicants;
 mod browser;
 mod claims;
 mod codes;
 mod common_passwords;
 mod error;
+mod firebase_export;
+mod foreign_hash;
 mod grants;
 mod host;
 mod import;
+mod invitations;
 mod jwk;
 mod jwt;
 mod key_cache;
+mod language;
+mod login_links;
 mod mail;
 mod management;
 mod own_account;
@@ -45,15 +51,22 @@ mod verification;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-pub use addresses::ResetRequest;
+pub use addresses::MailRequest;
+pub use applicants::Proof;
 pub use browser::{BrowserLogin, Callback};
 pub use error::AccountError;
+pub use firebase_export::FirebaseHashConfig;
+pub use foreign_hash::ForeignHash;
 pub use grants::{Client, Grant, Signup};
 pub use host::{Erasure, Host, HostFuture, ProviderRequest, ProviderResponse, Standing, Swap, Table};
 pub use import::{Import, ImportReport, NewAccount};
+pub use invitations::{InvitationPage, InvitationView, NewInvitation};
 pub use jwk::KeySet;
 pub use jwt::{Jwt, TOKEN_BYTES_MAX};
-pub use mail::{KeptMail, MailStatus, Mailer, MailerError, QUEUE_PREFIX};
+pub use mail::{
+    KeptMail, MailKind, MailStatus, MailText, Mailer, MailerError, QUEUE_PREFIX, Sample, Template,
+    TemplateList,
+};
 pub use management::{AccountChange, AccountView, Manager, Page, PageRequest, ResetCode};
 pub use own_account::{NewAddress, PasswordChange, SessionList, SessionView};
 pub use port_tokens::PORT_ISSUER;
@@ -101,6 +114,18 @@ impl Accounts {
         if self.host.is_upgraded() {
             return Ok(());
         }
-        Err(AccountError::Conflict(format!("{feature} need `photondb cluster finish-upgrade` first.")))
+        Err(needs_upgrade(feature))
     }
+
+    /// The same for what [`Host::has_extended_accounts`] lists.
+    fn require_extended_accounts(&self, feature: &str) -> error::Result<()> {
+        if self.host.has_extended_accounts() {
+            return Ok(());
+        }
+        Err(needs_upgrade(feature))
+    }
+}
+
+fn needs_upgrade(feature: &str) -> AccountError {
+    AccountError::Conflict(format!("{feature} need `photondb cluster finish-upgrade` first."))
 }

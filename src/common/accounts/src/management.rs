@@ -8,6 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use crate::codes::{Code, RESET_CODE_MS};
 use crate::error::{AccountError, Result, invalid, unavailable};
 use crate::host::{Erasure, Standing};
+use crate::language::Language;
 use crate::provider::Provider;
 use crate::rows::{Account, PASSWORD, Time};
 use crate::sessions::User;
@@ -37,6 +38,7 @@ pub struct AccountChange {
     email_verified: Option<bool>,
     password: Option<String>,
     claims: Option<Object>,
+    language: Option<Language>,
     /// `null` restores the default.
     #[serde(default, deserialize_with = "present")]
     user: Option<Option<String>>,
@@ -50,6 +52,7 @@ impl AccountChange {
             ("email_verified", self.email_verified.is_some()),
             ("password", self.password.is_some()),
             ("claims", self.claims.is_some()),
+            ("language", self.language.is_some()),
             ("user", self.user.is_some()),
         ];
         fields.into_iter().filter_map(|(name, is_set)| is_set.then_some(name)).collect()
@@ -68,6 +71,8 @@ pub struct AccountView {
     #[serde(flatten)]
     owner: User,
     user: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    language: Option<Language>,
     created_at: String,
     deleted_at: Option<String>,
 }
@@ -81,12 +86,23 @@ impl AccountView {
 
 impl From<Account> for AccountView {
     fn from(account: Account) -> Self {
-        let Account { id, provider, email, email_verified, claims, user, created_at, deleted_at, .. } =
-            account;
+        let Account {
+            id,
+            provider,
+            email,
+            email_verified,
+            claims,
+            user,
+            language,
+            created_at,
+            deleted_at,
+            ..
+        } = account;
         let owner = User { uid: id, provider, email, email_verified, claims };
         Self {
             owner,
             user,
+            language,
             created_at: created_at.to_iso8601(),
             deleted_at: deleted_at.map(Time::to_iso8601),
         }
@@ -140,7 +156,10 @@ impl Accounts {
     /// Changes an account. A new address, password or database user ends its sessions. A guest that gets an address and a
     /// password keeps its uid.
     pub async fn change(&self, manager: Manager, uid: &str, change: AccountChange) -> Result<AccountView> {
-        let AccountChange { email, email_verified, password, claims, user } = change;
+        let AccountChange { email, email_verified, password, claims, language, user } = change;
+        if language.is_some() {
+            self.require_extended_accounts("Languages of accounts")?;
+        }
         if email_verified == Some(true) {
             self.require_upgrade("Verified addresses")?;
         }
@@ -167,6 +186,7 @@ impl Accounts {
             account.email_verified = email_verified.unwrap_or(account.email_verified);
             account.password = password.clone().or(account.password.take());
             account.claims = claims.clone().unwrap_or(std::mem::take(&mut account.claims));
+            account.language = language.clone().or(account.language.take());
             account.user = user.clone().unwrap_or(account.user.take());
             if account.login.is_some() != account.password.is_some()
                 || account.email_verified && account.login.is_none()

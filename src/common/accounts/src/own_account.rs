@@ -6,13 +6,16 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
+use crate::applicants::Applicant;
 use crate::error::{AccountError, Result, invalid};
 use crate::grants::Client;
 use crate::host::Erasure;
+use crate::language::Language;
 use crate::mail::{Letter, Order};
-use crate::password::Checked;
+use crate::password::{Checked, PasswordHash};
 use crate::rows::{Account, GUEST, PASSWORD, Time, check_email, normalized};
 use crate::sessions::{ENDED, SESSION_MS, Session, Tokens, User};
+use crate::settings::require;
 use crate::{Accounts, Settings};
 
 /// Maximum number of sessions in a list.
@@ -91,25 +94,29 @@ impl Accounts {
         &self,
         session: &str,
         new: NewAddress,
-        client: IpAddr,
+        client: impl Into<Client>,
     ) -> Result<Option<User>> {
+        let client = client.into();
         let NewAddress { email, password, redirect_uri: page } = new;
         let settings = self.settings().await?;
         settings.require_self_service()?;
         settings.check_page(page.as_ref())?;
         check_email(&email)?;
         let (_, account) = self.owner_of(session).await?;
-        self.check_own_password(&account, password, client).await?;
+        self.check_own_password(&account, password, client.address).await?;
+
         // Without mail, the answer tells whether the address is taken. That is news unless signing up tells it, too.
         if self.mailer().is_ok() || !settings.signup || settings.verify_email {
-            let letter = Letter::Address { account: account.id, epoch: account.epoch };
-            return self
-                .queue_mail(Order { letter, to: &email, page, client: Some(client) })
-                .await
-                .map(|()| None);
+            self.mailer()?;
+            let account = self.begin_address_request(&account).await?;
+            self.note_applicant(&email, Applicant { account: Some(account.id.clone()), password: None })
+                .await?;
+            self.queue_mail(Order::new(Letter::address(&account), &email, page, &client)).await?;
+            return Ok(None);
         }
-        self.count_signup(client)?;
-        let account = self.change_own(&account, |account| account.set_email(&email)).await?;
+
+        self.count_signup(client.address)?;
+        let account = self.change_own(&account, |account| self.move_to_address(account, &email)).await?;
         self.admitted_user(&account).await.map(Some)
     }
 
@@ -118,7 +125,7 @@ impl Accounts {
         &self,
         session: &str,
         page: Option<String>,
-        client: IpAddr,
+        client: impl Into<Client>,
     ) -> Result<()> {
         self.settings().await?.check_page(page.as_ref())?;
         let (_, account) = self.owner_of(session).await?;
@@ -126,8 +133,7 @@ impl Accounts {
         if account.email_verified {
             return Err(AccountError::Conflict("The address is verified already.".to_owned()));
         }
-        let letter = Letter::Address { account: account.id.clone(), epoch: account.epoch };
-        self.queue_mail(Order { letter, to, page, client: Some(client) }).await
+        self.queue_mail(Order::new(Letter::address(&account), to, page, &client.into())).await
     }
 
     /// Gives a guest an address and a password. It keeps its uid and its session. Returns no user if the address has to be
@@ -136,8 +142,9 @@ impl Accounts {
         &self,
         session: &str,
         new: NewAddress,
-        client: IpAddr,
+        client: impl Into<Client>,
     ) -> Result<Option<User>> {
+        let client = client.into();
         let NewAddress { email, password, redirect_uri: page } = new;
         let settings = self.settings().await?;
         settings.require_signup(false)?;
@@ -147,23 +154,48 @@ impl Accounts {
             _ => Err(AccountError::Conflict("This account is no guest.".to_owned())),
         };
         require_guest(&guest)?;
-        self.count_signup(client)?;
-        let password = self.first_password(&settings, &email, password, page.as_ref()).await?;
+        self.count_signup(client.address)?;
+        settings.check_signup(&email, &password, page.as_ref())?;
+
         if settings.verify_email {
-            let letter = Letter::SignUp { password, guest: Some(guest.id) };
-            return self
-                .queue_mail(Order { letter, to: &email, page, client: Some(client) })
-                .await
-                .map(|()| None);
+            let password = self.note_signup(&email, password, Some(guest.id.clone())).await?;
+            let request = self.begin_address_request(&guest).await?.address_requests;
+            let letter = Letter::SignUp { password, guest: Some(guest.id), request };
+            self.queue_mail(Order::new(letter, &email, page, &client)).await?;
+            return Ok(None);
         }
+
+        let password = self.passwords.hash(password).await?;
         let enrol = |account: &mut Account| {
             require_guest(account)?;
             account.password = Some(password.clone());
-            account.set_email(&email)
+            self.move_to_address(account, &email)
         };
         let account = self.change_own(&guest, enrol).await?;
-        self.welcome(&account, page, client).await;
+        self.welcome(&account, page, &client).await;
         self.admitted_user(&account).await.map(Some)
+    }
+
+    /// The earlier request may have gone to a mistyped address, so it ends before the new mail is sent.
+    async fn begin_address_request(&self, account: &Account) -> Result<Account> {
+        let begin = |account: &mut Account| {
+            self.end_address_requests(account);
+            Ok(())
+        };
+        self.change_own(account, begin).await
+    }
+
+    /// Sets the language of the caller's mails.
+    pub async fn set_own_language(&self, session: &str, language: &str) -> Result<()> {
+        self.require_extended_accounts("Languages of accounts")?;
+        let language = Language::parse(language)?;
+        let (_, account) = self.owner_of(session).await?;
+
+        let set = |account: &mut Account| {
+            account.language = Some(language.clone());
+            Ok(())
+        };
+        self.change_own(&account, set).await.map(drop)
     }
 
     /// Lists the caller's sessions.
@@ -235,7 +267,7 @@ impl Accounts {
         Ok(erase.await.is_ok())
     }
 
-    async fn owner_of(&self, session: &str) -> Result<(Session, Account)> {
+    pub(crate) async fn owner_of(&self, session: &str) -> Result<(Session, Account)> {
         let session = self.store.read::<Session>(session).await?.ok_or(ENDED)?;
         if session.password_version.is_some() {
             return Err(AccountError::Forbidden("A database user has no account.".to_owned()));
@@ -245,10 +277,19 @@ impl Accounts {
         Ok((session, account))
     }
 
-    /// A wrong password is no refusal of the token, which clients would then discard.
     async fn check_own_password(&self, account: &Account, password: String, client: IpAddr) -> Result<()> {
-        let name = normalized(address_of(account)?);
-        match self.passwords.check(password, account.password.clone(), client, name).await? {
+        self.require_password(password, account.password.as_ref(), address_of(account)?, client).await
+    }
+
+    /// A wrong password is no refusal of the token, which clients would then discard.
+    pub(crate) async fn require_password(
+        &self,
+        password: String,
+        stored: Option<&PasswordHash>,
+        email: &str,
+        client: IpAddr,
+    ) -> Result<()> {
+        match self.passwords.check(password, stored.cloned(), client, normalized(email)).await? {
             Checked::Wrong => Err(AccountError::Forbidden("The password is wrong.".to_owned())),
             Checked::Right | Checked::Rehashed(_) => Ok(()),
         }
@@ -271,10 +312,7 @@ impl Accounts {
 
 impl Settings {
     pub(crate) fn require_self_service(&self) -> Result<()> {
-        if self.self_service {
-            return Ok(());
-        }
-        Err(AccountError::Forbidden("This is switched off by the setting `self_service`.".to_owned()))
+        require(self.self_service, "self_service")
     }
 }
 

@@ -14,6 +14,7 @@ use tokio::task::spawn_blocking;
 use unicode_normalization::UnicodeNormalization;
 
 use crate::error::{AccountError, Result, invalid, unavailable};
+use crate::foreign_hash::ForeignHash;
 use crate::host::Host;
 use crate::secret::{encode, is_same, random_text};
 
@@ -25,6 +26,8 @@ const PASSWORD_BYTES_MAX: usize = 1024;
 const PENDING_MAX: usize = 128;
 /// Each step doubles the time. The last one takes seconds.
 const BCRYPT_COSTS: RangeInclusive<u32> = 4..=15;
+/// Bcrypt ignores the rest of a password.
+const BCRYPT_PASSWORD_BYTES: usize = 72;
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
@@ -32,12 +35,13 @@ pub(crate) enum PasswordHash {
     /// PBKDF2-HMAC-SHA-256.
     Pbkdf2 { rounds: NonZeroU32, salt: String, hash: String },
     /// From another system. The first login replaces it.
-    Imported { bcrypt: String },
+    Bcrypt { bcrypt: String },
+    /// The same for the text of a [`ForeignHash`].
+    Foreign { foreign: String },
 }
 
 impl PasswordHash {
-    fn new(password: &str) -> Self {
-        let salt = random_text();
+    fn new(password: &str, salt: String) -> Self {
         Self::Pbkdf2 { rounds: ROUNDS, hash: derive(password, &salt, ROUNDS), salt }
     }
 
@@ -46,13 +50,22 @@ impl PasswordHash {
         Self::Pbkdf2 { rounds: ROUNDS, salt: random_text(), hash: random_text() }
     }
 
-    /// Checks the form of a bcrypt hash.
+    /// Checks the form and the cost of another system's hash.
     pub(crate) fn imported(text: String) -> Result<Self> {
+        // Django marks accounts without a password so.
+        if text.starts_with('!') {
+            return Ok(Self::unusable());
+        }
+        if !text.starts_with("$2") {
+            ForeignHash::parse(&text)?;
+            return Ok(Self::Foreign { foreign: text });
+        }
+
         // `$2x$` marks the hashes of an implementation that misread other characters than ASCII.
         let has_version = ["$2a$", "$2b$", "$2y$"].iter().any(|version| text.starts_with(version));
         let parts = text.parse::<bcrypt::HashParts>().ok().filter(|_| has_version);
         if parts.is_some_and(|parts| BCRYPT_COSTS.contains(&parts.get_cost())) {
-            return Ok(Self::Imported { bcrypt: text });
+            return Ok(Self::Bcrypt { bcrypt: text });
         }
         Err(invalid(format!(
             "`password_hash` must be a bcrypt hash: 60 characters that begin with $2a$, $2b$ or $2y$, with a cost from {} to {}.",
@@ -64,7 +77,19 @@ impl PasswordHash {
     fn matches(&self, password: &str) -> bool {
         match self {
             Self::Pbkdf2 { rounds, salt, hash } => is_same(&derive(password, salt, *rounds), hash),
-            Self::Imported { bcrypt } => bcrypt::verify(password, bcrypt).unwrap_or(false),
+            Self::Bcrypt { bcrypt } => bcrypt::verify(password, bcrypt).unwrap_or(false),
+            Self::Foreign { foreign } => ForeignHash::parse(foreign).is_ok_and(|hash| hash.matches(password)),
+        }
+    }
+
+    /// Whether our own hash of a password that matches should replace this one.
+    fn is_replaced_by(&self, password: &str) -> bool {
+        // Other texts than the password can match: bcrypt cuts it or repeats it after a NUL, and HMAC pads it with NULs.
+        match self {
+            Self::Pbkdf2 { .. } => false,
+            _ if password.contains('\0') => false,
+            Self::Bcrypt { .. } => password.len() < BCRYPT_PASSWORD_BYTES,
+            Self::Foreign { .. } => true,
         }
     }
 }
@@ -116,10 +141,14 @@ impl Passwords {
 
     /// Checks the length of a new password, and hashes it.
     pub(crate) async fn hash(&self, password: String) -> Result<PasswordHash> {
+        self.hash_with_salt(password, random_text()).await
+    }
+
+    pub(crate) async fn hash_with_salt(&self, password: String, salt: String) -> Result<PasswordHash> {
         check_length(&password)?;
         // Older servers compare the bytes that the client has sent.
         let password = if self.host.is_upgraded() { password.nfc().collect() } else { password };
-        self.in_turn(move || PasswordHash::new(&password)).await
+        self.in_turn(move || PasswordHash::new(&password, salt)).await
     }
 
     /// Checks the password of a login, and counts a failure. Takes as long without a stored hash, so that the time does
@@ -142,14 +171,16 @@ impl Passwords {
             wait(&*host, &name)?;
             let stored = stored.unwrap_or_else(PasswordHash::unusable);
             let forms = unicode_forms(password);
-            if !forms.iter().any(|form| matches_in_usual_time(&stored, form, &usual_time)) {
+            let Some(form) = forms.iter().find(|form| matches_in_usual_time(&stored, form, &usual_time))
+            else {
                 host.note_failed_login(client, &name);
                 return Ok(Checked::Wrong);
+            };
+
+            if stored.is_replaced_by(form) {
+                return Ok(Checked::Rehashed(PasswordHash::new(&forms[0], random_text())));
             }
-            Ok(match stored {
-                PasswordHash::Pbkdf2 { .. } => Checked::Right,
-                PasswordHash::Imported { .. } => Checked::Rehashed(PasswordHash::new(&forms[0])),
-            })
+            Ok(Checked::Right)
         };
         self.in_turn(check).await?
     }

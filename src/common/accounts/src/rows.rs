@@ -9,6 +9,7 @@ use uuid::Uuid;
 use crate::Object;
 use crate::error::{Result, invalid};
 use crate::host::Table;
+use crate::language::Language;
 use crate::password::PasswordHash;
 use crate::secret::hash;
 use crate::store::Row;
@@ -74,6 +75,18 @@ pub(crate) struct Account {
     /// overlaps a change of the password does not survive it.
     #[serde(default)]
     pub epoch: u64,
+    /// Grows with each new address, so that no code revives when the account returns to a former one.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub address_changes: u64,
+    /// Grows with each request for another address. Only the code of the last one can change it.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub address_requests: u64,
+    /// The id of the last code that has confirmed an address. So one write both uses a code and ends it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub used_code: Option<String>,
+    /// The language of its mails.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub language: Option<Language>,
     pub created_at: Time,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deleted_at: Option<Time>,
@@ -101,6 +114,10 @@ impl Account {
             provider_claims: Object::new(),
             user: None,
             epoch: 0,
+            address_changes: 0,
+            address_requests: 0,
+            used_code: None,
+            language: None,
             created_at: Time(now_ms),
             deleted_at: None,
         }
@@ -126,6 +143,11 @@ impl Account {
         Ok(())
     }
 
+    /// Whether this is its present address, in any spelling.
+    pub(crate) fn has_address(&self, email: &str) -> bool {
+        self.email.as_deref().map(normalized) == Some(normalized(email))
+    }
+
     /// Leaves only what the erasure needs. The account counts as deleted in 1970, so that is due, and its address is free.
     pub(crate) fn purge(&mut self) {
         *self = Self {
@@ -139,6 +161,10 @@ impl Account {
     pub(crate) fn is_purged(&self) -> bool {
         self.deleted_at == Some(Time(0))
     }
+}
+
+pub(crate) fn is_zero(counter: &u64) -> bool {
+    *counter == 0
 }
 
 pub(crate) fn check_email(email: &str) -> Result<()> {

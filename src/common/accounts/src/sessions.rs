@@ -1,8 +1,12 @@
 //! Sessions and their refresh tokens.
 //!
 //! A refresh token has two parts. The first is the same for the whole session, and its hash is the session's id; it proves
-//! that a client has had one of the session's tokens. The second changes with each use. It is derived from its predecessor
-//! and a random salt, so the server can repeat its last answer although it stores only hashes.
+//! that a client has had one of the session's tokens. The second, its secret, changes with each use. It is a number that
+//! the server has signed. So the server can repeat its last answer, and after a restore it can tell a token that is newer than the
+//! stored session from an old one that was stolen.
+//!
+//! The first secret is random. Until the upgrade of a cluster is finished, the next ones are derived from their predecessor and a
+//! salt instead.
 
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -11,8 +15,9 @@ use crate::error::{AccountError, Result};
 use crate::grants::Client;
 use crate::host::Table;
 use crate::provider::Provider;
-use crate::rows::{Account, Time};
+use crate::rows::{Account, Time, is_zero};
 use crate::secret::{hash, is_same, mac, random_text};
+use crate::signing_keys::SigningKeys;
 use crate::store::Row;
 use crate::verification::OWN_ISSUER;
 use crate::{Accounts, Object};
@@ -67,6 +72,9 @@ pub(crate) struct Session {
     /// The hash of the newest secret, which has not been used yet.
     current: String,
     previous: Option<Rotation>,
+    /// The number of the newest secret, or 0 if it has none.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    generation: u64,
     /// By which its owner recognizes the device.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user_agent: Option<String>,
@@ -90,22 +98,66 @@ impl Row for Session {
     }
 }
 
+/// How the next secret of a session is made.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Succession {
+    Numbered,
+    Salted,
+}
+
 impl Session {
     /// Uses a secret, and returns its successor. `None` if the session has to end.
-    fn rotate(mut self, secret: &str, now_ms: u64) -> Option<(Self, String)> {
-        let used = hash(secret);
+    fn rotate(
+        mut self,
+        secret: &str,
+        key: &str,
+        succession: Succession,
+        now_ms: u64,
+    ) -> Option<(Self, String)> {
         if self.expires_at.0 <= now_ms {
             return None;
         }
+
+        // A restore has taken the row back to before this secret was issued.
+        let used = hash(secret);
+        if let Some(generation) = self.generation_of(secret, key)
+            && generation > self.generation
+        {
+            self.generation = generation;
+            self.current.clone_from(&used);
+        }
+
         if is_same(&used, &self.current) {
-            let salt = random_text();
-            self.current = hash(mac(secret, &salt));
-            self.previous = Some(Rotation { hash: used.clone(), salt });
+            if succession == Succession::Numbered || self.generation > 0 {
+                self.generation = self.generation.checked_add(1)?;
+            }
+            self.previous = Some(Rotation { hash: used, salt: random_text() });
+            self.current = hash(self.successor_of(secret, key)?);
             self.expires_at = Time(now_ms + SESSION_MS);
         }
-        let rotation = self.previous.as_ref().filter(|rotation| is_same(&used, &rotation.hash))?;
-        let successor = mac(secret, &rotation.salt);
+
+        let successor = self.successor_of(secret, key)?;
         Some((self, successor))
+    }
+
+    /// The newest secret, if this is its predecessor.
+    fn successor_of(&self, secret: &str, key: &str) -> Option<String> {
+        let rotation = self.previous.as_ref().filter(|rotation| is_same(&hash(secret), &rotation.hash))?;
+        Some(match self.generation {
+            0 => mac(secret, &rotation.salt),
+            generation => self.numbered_secret(generation, key),
+        })
+    }
+
+    fn numbered_secret(&self, generation: u64, key: &str) -> String {
+        // The key also signs the states of browser logins, which have no spaces.
+        format!("{generation}_{}", mac(key, &format!("refresh {} {generation}", self.id)))
+    }
+
+    /// The number of a secret, if it was issued for this session.
+    fn generation_of(&self, secret: &str, key: &str) -> Option<u64> {
+        let generation = secret.split_once('_')?.0.parse().ok()?;
+        is_same(secret, &self.numbered_secret(generation, key)).then_some(generation)
     }
 }
 
@@ -150,19 +202,30 @@ impl Accounts {
             password_version,
             current: hash(&secret),
             previous: None,
+            generation: 0,
             user_agent,
             created_at: Time(now_ms),
             expires_at: Time(now_ms + SESSION_MS),
         };
-        let tokens = self.tokens(account, user, &family, &secret).await?;
+        let tokens = self.tokens(&self.signing_keys().await?, account, user, &family, &secret).await?;
         self.store.insert(&session).await?;
         Ok(tokens)
     }
 
     pub(crate) async fn refresh(&self, refresh_token: &str) -> Result<Tokens> {
         let ((family, secret), now_ms) = (split(refresh_token)?, self.host.now_ms());
+        let keys = match self.existing_signing_keys().await? {
+            Some(keys) => keys,
+            // No anonymous request creates the keys.
+            None if self.store.read::<Session>(&hash(family)).await?.is_none() => return Err(ENDED),
+            None => self.signing_keys().await?,
+        };
+
+        let succession =
+            if self.host.has_extended_accounts() { Succession::Numbered } else { Succession::Salted };
         let rotate = |session: Option<Session>| {
-            let rotated = session.and_then(|session| session.rotate(secret, now_ms));
+            let rotated =
+                session.and_then(|session| session.rotate(secret, &keys.state_secret, succession, now_ms));
             Ok((rotated.as_ref().map(|(session, _)| session.clone()), rotated))
         };
         let (session, successor) = self.store.change(&hash(family), rotate).await?.ok_or(ENDED)?;
@@ -174,7 +237,7 @@ impl Accounts {
                     .await?
             }
         };
-        self.tokens(&session.account, user, family, &successor).await
+        self.tokens(&keys, &session.account, user, family, &successor).await
     }
 
     /// Ends the session of a refresh token, unless it has ended already.
@@ -207,8 +270,15 @@ impl Accounts {
         Ok(self.admit(account, provider.as_ref())?.1)
     }
 
-    async fn tokens(&self, account: &str, user: User, family: &str, secret: &str) -> Result<Tokens> {
-        let (keys, lifetime_sec) = (self.signing_keys().await?, self.settings().await?.token_lifetime_sec);
+    async fn tokens(
+        &self,
+        keys: &SigningKeys,
+        account: &str,
+        user: User,
+        family: &str,
+        secret: &str,
+    ) -> Result<Tokens> {
+        let lifetime_sec = self.settings().await?.token_lifetime_sec;
         let now_ms = self.host.now_ms();
         let access_token = keys.sign(&json!({
             "iss": OWN_ISSUER,

@@ -7,6 +7,8 @@ use url::Url;
 use crate::common_passwords::is_common;
 use crate::error::{AccountError, Result, invalid};
 use crate::host::Table;
+use crate::language::Language;
+use crate::mail::LANGUAGES_MAX;
 use crate::password::check_length;
 use crate::store::{Row, damaged};
 use crate::{Accounts, Object};
@@ -44,6 +46,18 @@ pub struct Settings {
     /// Whether users may choose passwords that are easy to guess.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub allow_common_passwords: bool,
+    /// Whether confirming an address always needs the password or a session of whoever has asked for it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub strict_verification: bool,
+    /// Whether users may log in with a mailed link.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub login_links: bool,
+    /// Whether users with a verified address may invite others.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub invitations: bool,
+    /// The languages whose built-in mails are used. The first is the default. If there is none, that is English.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) mail_languages: Vec<Language>,
 }
 
 fn is_true(flag: &bool) -> bool {
@@ -61,6 +75,10 @@ impl Default for Settings {
             verify_email: false,
             self_service: true,
             allow_common_passwords: false,
+            strict_verification: false,
+            login_links: false,
+            invitations: false,
+            mail_languages: Vec::new(),
         }
     }
 }
@@ -133,6 +151,9 @@ impl Settings {
         if self.redirect_urls.len() > REDIRECT_URLS_MAX {
             return Err(invalid(format!("`redirect_urls` has at most {REDIRECT_URLS_MAX} entries.")));
         }
+        if self.mail_languages.len() > LANGUAGES_MAX {
+            return Err(invalid(format!("`mail_languages` has at most {LANGUAGES_MAX} entries.")));
+        }
         let parse = |text: &str| {
             Url::parse(text).ok().filter(|url| url.fragment().is_none() && text.len() <= URL_BYTES_MAX)
         };
@@ -150,6 +171,14 @@ impl Settings {
     }
 }
 
+/// Fails unless a setting allows something.
+pub(crate) fn require(is_allowed: bool, setting: &str) -> Result<()> {
+    if is_allowed {
+        return Ok(());
+    }
+    Err(AccountError::Forbidden(format!("This is switched off by the setting `{setting}`.")))
+}
+
 impl Accounts {
     /// Returns the settings.
     pub async fn settings(&self) -> Result<Settings> {
@@ -161,11 +190,21 @@ impl Accounts {
         let change = |row: Option<SettingsRow>| {
             let former = row.map(SettingsRow::into_settings).unwrap_or_default();
             let settings = former.with(changes)?;
-            if settings.verify_email && !former.verify_email {
+            if settings.verify_email && !former.verify_email
+                || settings.login_links && !former.login_links
+                || settings.invitations && !former.invitations
+            {
                 self.mailer()?;
             }
             if !settings.self_service {
                 self.require_upgrade("Settings for `self_service`")?;
+            }
+            if settings.strict_verification
+                || settings.login_links
+                || settings.invitations
+                || !settings.mail_languages.is_empty()
+            {
+                self.require_extended_accounts("These settings")?;
             }
             Ok((Some(SettingsRow::of(settings.clone())), settings))
         };

@@ -26,7 +26,7 @@ pub(crate) struct SigningKeys {
     /// Its public part as a JWK.
     public_key: Value,
     retired: Vec<RetiredKey>,
-    /// Signs the state of browser logins.
+    /// Signs the state of browser logins, and refresh tokens.
     pub state_secret: String,
 }
 

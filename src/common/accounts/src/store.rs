@@ -52,6 +52,18 @@ impl Store {
         self.0.list(R::TABLE, after, search, limit).await?.iter().map(parse).collect()
     }
 
+    /// Reads rows whose ids begin with a prefix, in a table that has other kinds of rows too. `after` lacks the prefix.
+    pub(crate) async fn list_within<R: Row>(
+        &self,
+        prefix: &str,
+        after: &str,
+        limit: usize,
+    ) -> Result<Vec<R>> {
+        let rows = self.0.list(R::TABLE, &format!("{prefix}{after}"), "", limit).await?;
+        let has_prefix = |row: &&Value| row["id"].as_str().is_some_and(|id| id.starts_with(prefix));
+        rows.iter().take_while(has_prefix).map(parse).collect()
+    }
+
     pub(crate) async fn sessions_of(&self, uid: &str, limit: usize) -> Result<Vec<Session>> {
         self.0.sessions_of(uid, limit).await?.iter().map(parse).collect()
     }

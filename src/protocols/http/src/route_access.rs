@@ -44,6 +44,9 @@ const RESTRICTED: &[(Method, &str)] = &[
     (Method::DELETE, "/api/auth/me/sessions"),
     (Method::DELETE, "/api/auth/me/sessions/{id}"),
     (Method::POST, "/api/auth/me/delete"),
+    (Method::POST, "/api/auth/me/language"),
+    (Method::POST, "/api/auth/me/invitations"),
+    (Method::POST, "/api/auth/verify"),
     (Method::POST, "/api/auth/logout"),
 ];
 
@@ -53,6 +56,7 @@ const PUBLIC: &[&str] = &[
     "/api/auth/token",
     "/api/auth/verify",
     "/api/auth/password-reset",
+    "/api/auth/login-link",
     "/api/auth/logout",
     "/api/auth/jwks",
     "/v1/api/auth/login",

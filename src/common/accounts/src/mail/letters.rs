@@ -1,14 +1,17 @@
-//! What mails say. They are plain text, and contain nothing that a user has typed.
+//! Decides which mail a request leads to, and what its code does.
 
 use serde::{Deserialize, Serialize};
 
+use super::built_in::MailKind;
+use super::queue::Queued;
+use super::wording::MailText;
 use crate::Accounts;
 use crate::codes::{Code, RESET_CODE_MS};
 use crate::error::Result;
+use crate::invitations::{InvitationRef, OpenInvitation};
+use crate::language::Language;
 use crate::password::PasswordHash;
-use crate::rows::{Account, GUEST, Time, login_of};
-
-const IGNORE: &str = "If you did not ask for this, ignore this mail.";
+use crate::rows::{Account, GUEST, Time};
 
 /// Why a mail is wanted. The accounts decide what it says.
 #[derive(Clone, Serialize, Deserialize)]
@@ -18,19 +21,31 @@ pub(crate) enum Letter {
     SignUp {
         password: PasswordHash,
         guest: Option<String>,
+        /// The guest's `address_requests`.
+        #[serde(default)]
+        request: u64,
     },
     /// An account wants this address, or has it and wants it verified.
     Address {
         account: String,
         epoch: u64,
+        /// Its `address_requests`.
+        #[serde(default)]
+        request: u64,
     },
     Reset,
+    Login,
+    Invitation(InvitationRef),
     PasswordChanged,
     /// To the former address.
     AddressChanged,
 }
 
 impl Letter {
+    pub(crate) fn address(account: &Account) -> Self {
+        Self::Address { account: account.id.clone(), epoch: account.epoch, request: account.address_requests }
+    }
+
     /// Letters of different kinds have limits of their own.
     pub(super) fn kind(&self) -> std::mem::Discriminant<Self> {
         std::mem::discriminant(self)
@@ -39,116 +54,130 @@ impl Letter {
 
 pub(super) struct Mail {
     pub to: String,
-    pub subject: String,
-    pub text: String,
+    pub content: MailText,
 }
 
-/// A mail whose code has not been issued yet.
+/// A mail that has no words yet, and whose code has not been issued.
 pub(super) struct Draft {
-    to: String,
-    subject: &'static str,
-    /// The first paragraph.
-    opening: &'static str,
-    /// The code, with its `photondb_action`, and for how long it works.
-    pub code: Option<(Code, &'static str, &'static str)>,
+    pub kind: MailKind,
+    pub to: String,
+    /// That of the account which the mail is about.
+    pub language: Option<Language>,
+    pub code: Option<Code>,
+    pub inviter: Option<String>,
+    pub message: Option<String>,
 }
 
 impl Draft {
-    fn notice(to: &str, subject: &'static str, opening: &'static str) -> Self {
-        Self { to: to.to_owned(), subject, opening, code: None }
-    }
-
-    fn confirmation(to: &str, opening: &'static str, code: Code) -> Self {
-        Self { code: Some((code, "verify", "a day")), ..Self::notice(to, "Confirm your address", opening) }
-    }
-
-    /// Goes to the stored address, never to a typed one that only equals it in lower case.
-    fn reset(account: &Account, subject: &'static str, opening: &'static str, now_ms: u64) -> Option<Self> {
-        let to = account.email.as_deref().filter(|_| account.deleted_at.is_none())?;
-        let mut code = Code::new(account, None, Time(now_ms + RESET_CODE_MS));
-        code.sent_to = Some(to.to_owned());
-        Some(Self { code: Some((code, "reset", "an hour")), ..Self::notice(to, subject, opening) })
-    }
-
-    fn taken(to: &str) -> Self {
-        let opening = "Somebody has asked to use this address for an account, but it belongs to one already. Nothing has changed.";
-        Self::notice(to, "You have an account already", opening)
-    }
-
-    pub(super) fn finish(self, secret: Option<&str>, page: Option<&str>, application: Option<&str>) -> Mail {
-        let mut text = format!("{}\n", self.opening);
-        if let Some(((_, action, duration), secret)) = self.code.zip(secret) {
-            let (step, thing, line) = match page {
-                Some(page) => ("Open", "link", format!("{page}#photondb_action={action}&code={secret}")),
-                None => ("Enter", "code", format!("Code: {secret}")),
-            };
-            text +=
-                &format!("\n{step} this {thing}:\n\n{line}\n\nIt works once, within {duration}. {IGNORE}\n");
-        }
-        let subject = match application {
-            Some(application) => format!("{application}: {}", self.subject),
-            None => self.subject.to_owned(),
-        };
-        Mail { to: self.to, subject, text }
+    pub(super) fn new(kind: MailKind, to: &str, account: Option<&Account>, code: Option<Code>) -> Self {
+        let language = account.and_then(|account| account.language.clone());
+        Self { kind, to: to.to_owned(), language, code, inviter: None, message: None }
     }
 }
 
 impl Accounts {
-    /// Decides what to write to an address. `None` if there is nothing to say.
-    pub(super) async fn draft(&self, letter: &Letter, to: &str) -> Result<Option<Draft>> {
+    /// Decides what to write. `None` if there is nothing to say.
+    pub(super) async fn draft(&self, row: &Queued) -> Result<Option<Draft>> {
+        let holder = self.account_with_address(&row.to).await?;
+        let mut draft = match (&row.letter, &holder) {
+            (Letter::PasswordChanged, _) => Some(Draft::new(MailKind::PasswordChanged, &row.to, None, None)),
+            (Letter::AddressChanged, _) => Some(Draft::new(MailKind::AddressChanged, &row.to, None, None)),
+            (Letter::Invitation(invitation), _) => {
+                self.draft_invitation(invitation, &row.to, holder.as_ref()).await?
+            }
+            (letter, Some(holder)) => self.draft_to_holder(letter, &row.to, holder).await?,
+            (letter, None) => self.draft_to_free_address(letter, &row.to).await?,
+        };
+
+        if let Some(Draft { code: Some(code), .. }) = &mut draft
+            && code.is_new
+        {
+            code.language = row.languages.first().cloned();
+        }
+        Ok(draft)
+    }
+
+    async fn draft_to_holder(&self, letter: &Letter, typed: &str, holder: &Account) -> Result<Option<Draft>> {
         let now_ms = self.host.now_ms();
-        let holder = self.account_with_address(to).await?;
-        Ok(match (letter, holder) {
-            (Letter::Reset, holder) => holder.and_then(|account| {
-                Draft::reset(&account, "Reset your password", "You can now choose a new password.", now_ms)
-            }),
-            (Letter::SignUp { .. }, Some(account)) => {
-                let opening = "Somebody has tried to sign up with this address, but it has an account already. \
-                               If that was you, log in, or choose a new password.";
-                let may_reset = self.settings().await?.self_service;
-                let reset = Draft::reset(&account, "You have an account already", opening, now_ms);
-                Some(reset.filter(|_| may_reset).unwrap_or_else(|| Draft::taken(to)))
+        let is_active = holder.deleted_at.is_none();
+
+        // A way into the account goes to the stored address, never to a typed one that only equals it in lower case.
+        let to = holder.email.as_deref().unwrap_or_default();
+        let draft = |kind, code| Some(Draft::new(kind, to, Some(holder), code));
+        let reset = Some(Code::for_password(Some(holder), to, Time(now_ms + RESET_CODE_MS)));
+
+        Ok(match letter {
+            Letter::Reset if is_active => draft(MailKind::Reset, reset),
+            Letter::Login if is_active => {
+                draft(MailKind::Login, Some(Code::for_login(Some(holder), to, now_ms)))
             }
-            (Letter::SignUp { password, guest }, None) => {
-                let account = match guest {
-                    Some(uid) => self.store.read::<Account>(uid).await?,
-                    None => Some(Account::guest(now_ms)),
-                };
-                account.filter(|account| account.provider == GUEST).map(|account| {
-                    let mut code = Code::for_address(&account, to, now_ms);
-                    code.password = Some(password.clone());
-                    code.is_new = guest.is_none();
-                    Draft::confirmation(
-                        to,
-                        "Confirm this address to finish signing up. This replaces any earlier sign-up.",
-                        code,
-                    )
-                })
+            Letter::SignUp { .. } if is_active && self.settings().await?.self_service => {
+                draft(MailKind::AccountExists, reset)
             }
-            (Letter::Address { account, .. }, Some(holder)) if holder.id != *account => {
-                Some(Draft::taken(to))
+            Letter::Address { account, epoch, .. } if *account == holder.id => {
+                let code = Code::for_address(Some(holder), typed, now_ms);
+                (holder.epoch == *epoch)
+                    .then(|| Draft::new(MailKind::Verify, typed, Some(holder), Some(code)))
             }
-            (Letter::Address { account, epoch }, _) => {
-                let account = self.store.read::<Account>(account).await?;
-                account.filter(|account| account.epoch == *epoch).map(|account| {
-                    let opening = if account.login == Some(login_of(to)) {
-                        "Confirm that this is the address of your account."
-                    } else {
-                        "Confirm that this is the new address of your account."
-                    };
-                    Draft::confirmation(to, opening, Code::for_address(&account, to, now_ms))
-                })
-            }
-            (Letter::PasswordChanged, _) => Some(Draft::notice(
-                to,
-                "Your password has changed",
-                "The password of your account has changed. If that was not you, reset it now.",
-            )),
-            (Letter::AddressChanged, _) => Some(Draft::notice(
-                to,
-                "Your address has changed",
-                "Your account now has another address. If that was not you, contact the support of the application.",
-            )),
+            Letter::SignUp { .. } | Letter::Address { .. } => draft(MailKind::AddressTaken, None),
+            _ => None,
         })
+    }
+
+    async fn draft_to_free_address(&self, letter: &Letter, to: &str) -> Result<Option<Draft>> {
+        let now_ms = self.host.now_ms();
+        let confirmation = |kind, account: Option<&Account>, password: Option<&PasswordHash>| {
+            let mut code = Code::for_address(account, to, now_ms);
+            code.password = password.cloned();
+            Draft::new(kind, to, account, Some(code))
+        };
+
+        Ok(match letter {
+            Letter::SignUp { password, guest: None, .. } => {
+                Some(confirmation(MailKind::Signup, None, Some(password)))
+            }
+            Letter::SignUp { password, guest: Some(uid), request } => {
+                let guest = self.store.read::<Account>(uid).await?;
+                let guest =
+                    guest.filter(|guest| guest.provider == GUEST && guest.address_requests == *request);
+                guest.map(|guest| confirmation(MailKind::Signup, Some(&guest), Some(password)))
+            }
+            Letter::Address { account, epoch, request } => {
+                let account = self.store.read::<Account>(account).await?;
+                let account =
+                    account.filter(|account| account.epoch == *epoch && account.address_requests == *request);
+                account.map(|account| confirmation(MailKind::NewAddress, Some(&account), None))
+            }
+            Letter::Login if self.settings().await?.signup => {
+                Some(Draft::new(MailKind::Login, to, None, Some(Code::for_login(None, to, now_ms))))
+            }
+            // So the owner of a contested address gets an account, even in an application that sends no proof.
+            Letter::Reset if self.host.has_extended_accounts() && self.is_contested(to).await? => {
+                let code = Code::for_password(None, to, Time(now_ms + RESET_CODE_MS));
+                self.settings().await?.signup.then(|| Draft::new(MailKind::Reset, to, None, Some(code)))
+            }
+            _ => None,
+        })
+    }
+
+    async fn draft_invitation(
+        &self,
+        reference: &InvitationRef,
+        to: &str,
+        holder: Option<&Account>,
+    ) -> Result<Option<Draft>> {
+        let Some(OpenInvitation { invitation, inviter }) = self.open_invitation(reference).await? else {
+            return Ok(None);
+        };
+        let draft = match holder {
+            Some(holder) if holder.deleted_at.is_some() => return Ok(None),
+            Some(_) => Draft::new(MailKind::InvitationNotice, to, holder, None),
+            None => {
+                let mut code = Code::for_password(None, to, invitation.expires_at);
+                code.invitation = Some(reference.clone());
+                Draft::new(MailKind::Invitation, to, None, Some(code))
+            }
+        };
+        Ok(Some(Draft { inviter, message: invitation.message, ..draft }))
     }
 }

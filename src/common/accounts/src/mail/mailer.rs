@@ -1,20 +1,26 @@
 //! Where the mails of a server go, and how that has gone so far.
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
 use lettre::message::Mailbox;
 use parking_lot::Mutex;
 use serde::Serialize;
 use tokio::sync::Notify;
+use tokio::time::timeout;
 
+use super::conversation::{Failure, Verdict};
 use super::letters::Mail;
-use super::smtp::{Failure, MailerError, Smtp};
+use super::smtp::{MailerError, Smtp};
+use super::wording::MailText;
 use crate::rows::Time;
 
 /// Number of mails that are kept for the admin interface.
 const KEPT_MAX: usize = 200;
 /// After so many different mails in a row were refused or deferred, the cause is probably our sender and not the recipients.
 const REFUSALS_REPORTED_MIN: u32 = 3;
+/// Time limit for a test mail, for which somebody waits.
+const TEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// The sender of mails that are only kept.
 const DEVELOPMENT_SENDER: &str = "no-reply@localhost";
 
@@ -83,23 +89,21 @@ impl Mailer {
         let from = from.or(url.is_none().then_some(DEVELOPMENT_SENDER)).ok_or(MailerError::Sender)?;
         let from: Mailbox =
             from.parse().ok().filter(|_| !from.contains(char::is_control)).ok_or(MailerError::Sender)?;
-        let smtp = url.map(|url| Smtp::new(url, &from)).transpose()?;
+        let smtp = url.map(|url| Smtp::new(url, &from).ok_or(MailerError::Url)).transpose()?;
         Ok(Self { from, smtp, keeps_mails, state: Mutex::default(), queued: Notify::new() })
     }
 
     /// Sends a mail once, without the queue. The error is the reason why it was not accepted.
     pub async fn send_test(&self, to: &str) -> Result<(), String> {
-        let smtp = self.smtp.as_ref().ok_or("there is no mail server")?;
-        let mail = Mail {
-            to: to.to_owned(),
-            subject: "Test mail from PhotonDB".to_owned(),
-            text: "This mail was sent by hand, to see whether mails arrive.\n".to_owned(),
-        };
-        match smtp.send(&self.from, &mail).await {
-            Ok(()) => Ok(()),
-            Err(Failure::Outage(reason) | Failure::Deferred(reason) | Failure::Refused(reason)) => {
-                Err(reason)
-            }
+        self.smtp.as_ref().ok_or("there is no mail server")?;
+        self.send_by_hand(&Mail { to: to.to_owned(), content: MailText::test() }).await
+    }
+
+    /// Changes no counter, because the caller learns the outcome.
+    pub(super) async fn send_by_hand(&self, mail: &Mail) -> Result<(), String> {
+        match timeout(TEST_TIMEOUT, self.hand_over(mail)).await {
+            Ok(outcome) => outcome.map_err(|failure| failure.reason),
+            Err(_) => Err(format!("no answer in {} seconds", TEST_TIMEOUT.as_secs())),
         }
     }
 
@@ -146,43 +150,55 @@ impl Mailer {
         self.from.name.as_deref()
     }
 
-    pub(super) async fn send(&self, mail: Mail, was_deferred: bool, now_ms: u64) -> Result<(), Failure> {
-        let outcome = match &self.smtp {
-            Some(smtp) => smtp.send(&self.from, &mail).await,
-            None => Ok(()),
+    /// Sends a mail of the queue, which has been deferred so often, and counts the outcome.
+    pub(super) async fn send(&self, mail: Mail, deferrals: u32, now_ms: u64) -> Result<(), Failure> {
+        let Err(failure) = self.hand_over(&mail).await else {
+            self.keep(mail, now_ms);
+            let mut state = self.state.lock();
+            state.sent += 1;
+            state.refusals_in_a_row = 0;
+            state.is_down = false;
+            state.error = None;
+            return Ok(());
         };
+
+        let Failure { verdict, reason } = &failure;
         let mut state = self.state.lock();
-        state.is_down = matches!(outcome, Err(Failure::Outage(_)));
-        if !was_deferred && matches!(outcome, Err(Failure::Refused(_) | Failure::Deferred(_))) {
+        state.error = Some(reason.clone());
+        state.is_down = *verdict == Verdict::Outage;
+        if deferrals == 0 && !state.is_down {
             state.refusals_in_a_row = state.refusals_in_a_row.saturating_add(1);
         }
-        let domain = mail.to.rsplit('@').next().unwrap_or_default().to_owned();
-        match &outcome {
-            Ok(()) => {
-                state.sent += 1;
-                state.refusals_in_a_row = 0;
-                state.error = None;
-                if self.keeps_mails {
-                    let Mail { to, subject, text } = mail;
-                    state.kept.push_front(KeptMail { to, subject, text, sent_at: Time(now_ms).to_iso8601() });
-                    state.kept.truncate(KEPT_MAX);
-                }
-            }
-            Err(Failure::Refused(reason)) => {
-                tracing::warn!(reason, domain, "the mail server has refused a mail, which is dropped");
-                state.refused += 1;
-                state.error = Some(reason.clone());
-            }
-            Err(Failure::Outage(reason) | Failure::Deferred(reason)) => {
-                tracing::warn!(
-                    reason,
-                    domain,
-                    "the mail server has not accepted a mail, which will be sent again"
-                );
-                state.failed_attempts += 1;
-                state.error = Some(reason.clone());
-            }
+
+        let domain = mail.to.rsplit('@').next().unwrap_or_default();
+        if *verdict == Verdict::Refused {
+            tracing::warn!(reason, domain, "the mail server has refused a mail, which is dropped");
+            state.refused += 1;
+        } else {
+            tracing::warn!(
+                reason,
+                domain,
+                "the mail server has not accepted a mail, which will be sent again"
+            );
+            state.failed_attempts += 1;
         }
-        outcome
+        Err(failure)
+    }
+
+    /// Keeps a mail for the admin interface, if this is a server for development.
+    pub(super) fn keep(&self, mail: Mail, now_ms: u64) {
+        if self.keeps_mails {
+            let Mail { to, content: MailText { subject, text } } = mail;
+            let mut state = self.state.lock();
+            state.kept.push_front(KeptMail { to, subject, text, sent_at: Time(now_ms).to_iso8601() });
+            state.kept.truncate(KEPT_MAX);
+        }
+    }
+
+    async fn hand_over(&self, mail: &Mail) -> Result<(), Failure> {
+        match &self.smtp {
+            Some(smtp) => smtp.send(&self.from, mail).await,
+            None => Ok(()),
+        }
     }
 }

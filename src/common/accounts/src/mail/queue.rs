@@ -8,13 +8,14 @@ use serde::{Deserialize, Serialize};
 
 use super::letters::Letter;
 use super::mailer::{MailStatus, Mailer};
-use super::smtp::{Failure, recipient};
-use crate::codes::Code;
-use crate::error::{AccountError, Result, invalid, unavailable};
+use super::smtp::recipient;
+use crate::error::{AccountError, Result, invalid};
+use crate::grants::Client;
 use crate::host::Table;
+use crate::language::Language;
 use crate::rate_limit::{RateLimit, network_of};
 use crate::rows::{Account, Time, check_email, login_of};
-use crate::secret::{hash, random_text};
+use crate::secret::random_text;
 use crate::store::Row;
 use crate::{Accounts, Settings};
 
@@ -22,21 +23,22 @@ use crate::{Accounts, Settings};
 pub const QUEUE_PREFIX: &str = "~";
 const HOUR_MS: u64 = 3600 * 1000;
 /// For how long the delivery of a mail is tried.
-const QUEUE_MS: u64 = 24 * HOUR_MS;
+pub(crate) const QUEUE_MS: u64 = 24 * HOUR_MS;
 /// Maximum numbers of mails that are queued at one server in an hour.
 const MAILS_OF_KIND_TO_ADDRESS_MAX: u32 = 5;
 const MAILS_OF_CLIENT_MAX: u32 = 200;
 const MAILS_MAX: u32 = 20_000;
-/// Number of rows that are read together.
-const PAGE_ROWS: usize = 1000;
-/// The pause before a mail that the server has deferred is sent again. It doubles, up to the maximum.
-const DEFERRAL_MS: u64 = 5000;
-const DEFERRAL_MS_MAX: u64 = 10 * 60 * 1000;
+/// The share of members' invitations, which thus cannot crowd out sign-ups and resets.
+const INVITATIONS_MAX: u32 = 2000;
+/// Maximum number of one member's invitations at one server in a day.
+const INVITATIONS_OF_MEMBER_MAX: u32 = 20;
 
 pub(crate) struct MailLimits {
     clients: RateLimit<IpAddr>,
     addresses: RateLimit<(String, Discriminant<Letter>)>,
     total: RateLimit<()>,
+    inviters: RateLimit<String>,
+    invitations: RateLimit<()>,
 }
 
 impl Default for MailLimits {
@@ -45,7 +47,20 @@ impl Default for MailLimits {
             clients: RateLimit::new(MAILS_OF_CLIENT_MAX, HOUR_MS),
             addresses: RateLimit::new(MAILS_OF_KIND_TO_ADDRESS_MAX, HOUR_MS),
             total: RateLimit::new(MAILS_MAX, HOUR_MS),
+            inviters: RateLimit::new(INVITATIONS_OF_MEMBER_MAX, 24 * HOUR_MS),
+            invitations: RateLimit::new(INVITATIONS_MAX, HOUR_MS),
         }
+    }
+}
+
+impl MailLimits {
+    pub(super) fn count_client(&self, client: IpAddr, now_ms: u64) -> Result<()> {
+        self.clients.count(network_of(client), now_ms)
+    }
+
+    pub(crate) fn count_invitation(&self, uid: &str, now_ms: u64) -> Result<()> {
+        self.inviters.count(uid.to_owned(), now_ms)?;
+        self.invitations.count((), now_ms)
     }
 }
 
@@ -57,17 +72,38 @@ pub(crate) struct Order<'a> {
     pub page: Option<String>,
     /// Who has asked for it.
     pub client: Option<IpAddr>,
+    /// They follow the language of the recipient's account.
+    pub languages: Vec<Language>,
+}
+
+impl<'a> Order<'a> {
+    pub(crate) fn new(letter: Letter, to: &'a str, page: Option<String>, client: &Client) -> Self {
+        Self { letter, to, page, client: Some(client.address), languages: client.languages.clone() }
+    }
 }
 
 #[derive(Clone, Serialize, Deserialize)]
-struct Queued {
-    id: String,
-    letter: Letter,
-    to: String,
-    page: Option<String>,
-    deferrals: u32,
-    due_at: Time,
-    expires_at: Time,
+pub(crate) struct Queued {
+    pub id: String,
+    pub letter: Letter,
+    pub to: String,
+    pub page: Option<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub languages: Vec<Language>,
+    pub deferrals: u32,
+    pub due_at: Time,
+    pub expires_at: Time,
+}
+
+impl Queued {
+    pub(super) fn is_due(&self, now_ms: u64) -> bool {
+        (self.due_at..self.expires_at).contains(&Time(now_ms))
+    }
+}
+
+pub(super) fn check_recipient(to: &str) -> Result<()> {
+    check_email(to)?;
+    recipient(to).map(drop).ok_or_else(|| invalid("No mail can be sent to an address of this form."))
 }
 
 impl Row for Queued {
@@ -98,27 +134,37 @@ impl Accounts {
 
     /// Stores a mail in the queue. Does the same for every address, whether or not it has an account.
     pub(crate) async fn queue_mail(&self, order: Order<'_>) -> Result<()> {
-        let mailer = self.mailer()?;
-        let Order { letter, to, page, client } = order;
-        check_email(to)?;
-        recipient(to).ok_or_else(|| invalid("No mail can be sent to an address of this form."))?;
+        self.enqueue(&self.admit_mail(order)?).await
+    }
+
+    /// Checks an order, and counts it against the limits.
+    pub(crate) fn admit_mail(&self, order: Order<'_>) -> Result<Queued> {
+        self.mailer()?;
+        let Order { letter, to, page, client, languages } = order;
+        check_recipient(to)?;
+
         let now_ms = self.host.now_ms();
         if let Some(client) = client {
-            self.mail_limits.clients.count(network_of(client), now_ms)?;
+            self.mail_limits.count_client(client, now_ms)?;
         }
         self.mail_limits.addresses.count((login_of(to), letter.kind()), now_ms)?;
         self.mail_limits.total.count((), now_ms)?;
-        let row = Queued {
+
+        Ok(Queued {
             id: format!("{QUEUE_PREFIX}{now_ms:015}{}", random_text()),
             letter,
             to: to.to_owned(),
             page,
+            languages,
             deferrals: 0,
             due_at: Time(0),
             expires_at: Time(now_ms + QUEUE_MS),
-        };
-        self.store.insert(&row).await?;
-        mailer.note_queued();
+        })
+    }
+
+    pub(crate) async fn enqueue(&self, mail: &Queued) -> Result<()> {
+        self.store.insert(mail).await?;
+        self.mailer()?.note_queued();
         Ok(())
     }
 
@@ -134,54 +180,8 @@ impl Accounts {
     /// Tells the verified address of an account about a change.
     pub(crate) async fn notify(&self, account: &Account, letter: Letter) {
         if let Some(to) = account.email.as_deref().filter(|_| account.email_verified) {
-            self.try_to_queue_mail(Order { letter, to, page: None, client: None }).await;
-        }
-    }
-
-    /// Sends the mails that are due, the oldest first. Fails at an outage. One server of a cluster does this at a time.
-    pub async fn deliver_mails(&self) -> Result<()> {
-        let mailer = self.mailer()?;
-        let mut after = QUEUE_PREFIX.to_owned();
-        loop {
-            let page: Vec<Queued> = self.store.list(&after, "", PAGE_ROWS).await?;
-            for row in &page {
-                if (row.due_at..row.expires_at).contains(&Time(self.host.now_ms())) {
-                    self.deliver(&mailer, row).await?;
-                }
-            }
-            match page.last() {
-                Some(last) if page.len() == PAGE_ROWS => after.clone_from(&last.id),
-                _ => return Ok(()),
-            }
-        }
-    }
-
-    async fn deliver(&self, mailer: &Mailer, row: &Queued) -> Result<()> {
-        let Some(draft) = self.draft(&row.letter, &row.to).await? else {
-            return self.store.take::<Queued>(&row.id).await.map(drop);
-        };
-        let secret = match &draft.code {
-            Some((code, ..)) => Some(self.issue_code(code.clone()).await?),
-            None => None,
-        };
-        let mail = draft.finish(secret.as_deref(), row.page.as_deref(), mailer.application());
-        let outcome = mailer.send(mail, row.deferrals > 0, self.host.now_ms()).await;
-        match secret.map(hash) {
-            Some(code) if outcome.is_err() => drop(self.store.take::<Code>(&code).await?),
-            Some(code) if matches!(row.letter, Letter::SignUp { .. }) => {
-                self.replace_signup(&row.to, code).await?
-            }
-            _ => {}
-        }
-        match outcome {
-            Ok(()) | Err(Failure::Refused(_)) => self.store.take::<Queued>(&row.id).await.map(drop),
-            Err(Failure::Outage(reason)) => Err(unavailable(reason)),
-            Err(Failure::Deferred(_)) => {
-                let pause_ms = DEFERRAL_MS.saturating_mul(2_u64.saturating_pow(row.deferrals));
-                let due_at = Time(self.host.now_ms() + pause_ms.min(DEFERRAL_MS_MAX));
-                let defer = |row: Queued| Queued { deferrals: row.deferrals + 1, due_at, ..row };
-                self.store.change(&row.id, |row: Option<Queued>| Ok((row.map(defer), ()))).await
-            }
+            let languages = Vec::from_iter(account.language.clone());
+            self.try_to_queue_mail(Order { letter, to, page: None, client: None, languages }).await;
         }
     }
 

@@ -3,23 +3,31 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use lettre::message::header::{ContentType, HeaderName, HeaderValue};
 use lettre::message::{Mailbox, SinglePart};
-use lettre::{Address, AsyncSmtpTransport, AsyncTransport, Message, Tokio1Executor};
+use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS};
+use lettre::transport::smtp::client::{AsyncSmtpConnection, Tls, TlsParameters};
+use lettre::transport::smtp::extension::{ClientId, Extension, MailBodyParameter, MailParameter};
+use lettre::transport::smtp::{SMTP_PORT, SUBMISSION_PORT, SUBMISSIONS_PORT, commands};
+use lettre::{Address, Message};
+use percent_encoding::percent_decode_str;
 use thiserror::Error;
 use tokio::time::timeout;
 use unicode_normalization::UnicodeNormalization;
 use url::Url;
 use uuid::Uuid;
 
+use super::conversation::{Failure, Step, Verdict};
 use super::letters::Mail;
 
-/// Time limit for connecting and handing over one mail.
-const SEND_TIMEOUT: Duration = Duration::from_secs(30);
-/// The replies that concern the connection or our login, and so every mail (RFC 5321 and RFC 4954).
-const REPLIES_OF_OUTAGES: [u16; 7] = [421, 432, 454, 530, 534, 535, 538];
-/// Maximum length of a server's reply in reports, in characters.
-const REASON_CHARACTERS_MAX: usize = 300;
+/// Time limit for opening a TCP connection.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
+/// Time limit for `QUIT`, whose answer changes nothing.
+const QUIT_TIMEOUT: Duration = Duration::from_secs(1);
+/// So many characters fit into an encoded word of a header's first line, even with four bytes each.
+const ENCODED_WORD_CHARACTERS: usize = 9;
 
 /// Why the settings for mail cannot be used. No text quotes the URL, which may contain a password.
 #[derive(Debug, Error, PartialEq, Eq)]
@@ -35,65 +43,114 @@ pub enum MailerError {
     Sender,
 }
 
-/// Why a mail was not accepted.
-#[derive(Debug)]
-pub(super) enum Failure {
-    /// No mail can be sent now.
-    Outage(String),
-    /// The server asks to send this one later.
-    Deferred(String),
-    /// This one will never be accepted.
-    Refused(String),
+pub(super) struct Smtp {
+    host: String,
+    port: u16,
+    tls: Tls,
+    /// Our name in `EHLO`.
+    name: ClientId,
+    credentials: Option<Credentials>,
 }
-
-pub(super) struct Smtp(AsyncSmtpTransport<Tokio1Executor>);
 
 impl Smtp {
-    pub(super) fn new(url: &str, from: &Mailbox) -> Result<Self, MailerError> {
-        let mut url = with_default_tls(url).ok_or(MailerError::Url)?;
-        // The path is the name in the greeting, where strict servers refuse the default `[127.0.0.1]`.
-        if url.path().len() <= 1 && from.email.domain().is_ascii() {
-            url.set_path(from.email.domain());
-        }
-        let builder =
-            AsyncSmtpTransport::<Tokio1Executor>::from_url(url.as_str()).map_err(|_| MailerError::Url)?;
-        Ok(Self(builder.timeout(Some(SEND_TIMEOUT)).build()))
+    /// `None` if the URL is malformed.
+    pub(super) fn new(url: &str, from: &Mailbox) -> Option<Self> {
+        let url = Url::parse(url).ok().filter(|url| url.fragment().is_none())?;
+        let host = url.host_str()?.trim_matches(['[', ']']);
+
+        // Mails contain credentials, so they leave this machine encrypted unless the URL says otherwise.
+        let is_local =
+            host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
+        let parameters = || TlsParameters::new(host.to_owned()).ok();
+        let (tls, usual_port) = match (url.scheme(), url.query()) {
+            ("smtp", Some("tls=off" | "")) => (Tls::None, SMTP_PORT),
+            ("smtp", None) if is_local => (Tls::None, SMTP_PORT),
+            ("smtp", None | Some("tls=required")) => (Tls::Required(parameters()?), SUBMISSION_PORT),
+            ("smtp", Some("tls=opportunistic")) => (Tls::Opportunistic(parameters()?), SUBMISSION_PORT),
+            ("smtps", None) => (Tls::Wrapper(parameters()?), SUBMISSIONS_PORT),
+            _ => return None,
+        };
+
+        // Strict servers refuse the default name, `[127.0.0.1]`.
+        let name = match url.path().trim_matches('/') {
+            "" if from.email.domain().is_ascii() => ClientId::Domain(from.email.domain().to_owned()),
+            "" => ClientId::default(),
+            name => ClientId::Domain(name.to_owned()),
+        };
+
+        let unescape = |text: &str| percent_decode_str(text).decode_utf8().ok().map(String::from);
+        let credentials = match url.password() {
+            Some(password) => Some(Credentials::new(unescape(url.username())?, unescape(password)?)),
+            None => None,
+        };
+        Some(Self { host: host.to_owned(), port: url.port().unwrap_or(usual_port), tls, name, credentials })
     }
 
+    /// Hands one mail over, on a connection of its own.
     pub(super) async fn send(&self, from: &Mailbox, mail: &Mail) -> Result<(), Failure> {
-        let message =
-            message(from, mail).ok_or_else(|| Failure::Refused("the address is malformed".into()))?;
-        let error = match timeout(SEND_TIMEOUT, self.0.send(message)).await {
-            Ok(Ok(_)) => return Ok(()),
-            Ok(Err(error)) => error,
-            Err(_) => {
-                return Err(Failure::Outage(format!("no answer in {} seconds", SEND_TIMEOUT.as_secs())));
-            }
+        let malformed =
+            || Failure { verdict: Verdict::Refused, reason: "the address is malformed".to_owned() };
+        let to = recipient(&mail.to).ok_or_else(malformed)?;
+        let text = message(from, &to, mail).ok_or_else(malformed)?.formatted();
+
+        let mut connection = self.connect().await?;
+        let outcome = transfer(&mut connection, &from.email, to, &text).await;
+        drop(timeout(QUIT_TIMEOUT, connection.abort()).await);
+        outcome
+    }
+
+    async fn connect(&self) -> Result<AsyncSmtpConnection, Failure> {
+        let wrapper = match &self.tls {
+            Tls::Wrapper(parameters) => Some(parameters.clone()),
+            _ => None,
         };
-        let reason = without_addresses(&error.to_string());
-        Err(match error.status().map(u16::from) {
-            Some(code) if REPLIES_OF_OUTAGES.contains(&code) => Failure::Outage(reason),
-            Some(_) if error.is_transient() => Failure::Deferred(reason),
-            Some(_) => Failure::Refused(reason),
-            // The server lacks SMTPUTF8.
-            None if error.is_client() && !mail.to.is_ascii() => Failure::Refused(reason),
-            None => Failure::Outage(reason),
-        })
+        let address = (self.host.as_str(), self.port);
+        let connecting =
+            AsyncSmtpConnection::connect_tokio1(address, Some(CONNECT_TIMEOUT), &self.name, wrapper, None);
+        let mut connection = Step::Greeting.run(Box::pin(connecting)).await?;
+
+        let upgrade = match &self.tls {
+            Tls::Required(parameters) => Some(parameters),
+            Tls::Opportunistic(parameters) if connection.can_starttls() => Some(parameters),
+            _ => None,
+        };
+        if let Some(parameters) = upgrade {
+            Step::StartTls.run(Box::pin(connection.starttls(parameters.clone(), &self.name))).await?;
+        }
+
+        if let Some(credentials) = &self.credentials {
+            Step::Login.command(connection.auth(DEFAULT_MECHANISMS, credentials)).await?;
+        }
+        Ok(connection)
     }
 }
 
-/// Mails contain credentials, so they leave this machine encrypted unless the URL says otherwise.
-fn with_default_tls(url: &str) -> Option<Url> {
-    let mut url = Url::parse(url).ok()?;
-    let host = url.host_str()?.trim_matches(['[', ']']);
-    let is_local = host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
-    match (url.scheme(), url.query()) {
-        ("smtp", Some("tls=off")) => url.set_query(None),
-        ("smtp", None) if !is_local => url.set_query(Some("tls=required")),
-        ("smtp", _) | ("smtps", None) => {}
-        _ => return None,
+async fn transfer(
+    connection: &mut AsyncSmtpConnection,
+    from: &Address,
+    to: Address,
+    text: &[u8],
+) -> Result<(), Failure> {
+    let has_international_sender = !from.to_string().is_ascii();
+    let has_international_recipient = !to.user().is_ascii();
+    let mut parameters = Vec::new();
+    if has_international_sender || has_international_recipient {
+        if !connection.server_info().supports_feature(Extension::SmtpUtfEight) {
+            let verdict = if has_international_sender { Verdict::Outage } else { Verdict::Refused };
+            return Err(Failure {
+                verdict,
+                reason: "an address needs SMTPUTF8, which the server lacks".to_owned(),
+            });
+        }
+        // All else is encoded in seven bits, but these addresses are in the headers as they are.
+        parameters = vec![MailParameter::SmtpUtfEight, MailParameter::Body(MailBodyParameter::EightBitMime)];
     }
-    Some(url)
+
+    let sender = if has_international_recipient { Step::InternationalSender } else { Step::Sender };
+    sender.command(connection.command(commands::Mail::new(Some(from.clone()), parameters))).await?;
+    Step::Recipient.command(connection.command(commands::Rcpt::new(to, Vec::new()))).await?;
+    Step::Data.command(connection.command(commands::Data)).await?;
+    Step::Text.command(connection.message(text)).await
 }
 
 /// An address as SMTP takes it, with an international domain in its ASCII form. `None` if no mail can be sent to it.
@@ -105,23 +162,29 @@ pub(super) fn recipient(email: &str) -> Option<Address> {
     Address::new(address.user(), url::Host::parse(address.domain()).ok()?.to_string()).ok()
 }
 
-fn message(from: &Mailbox, mail: &Mail) -> Option<Message> {
+fn message(from: &Mailbox, to: &Address, mail: &Mail) -> Option<Message> {
     // RFC 3834: keeps out-of-office replies away.
     let automatic =
         HeaderValue::new(HeaderName::new_from_ascii_str("Auto-Submitted"), "auto-generated".into());
     Message::builder()
         .from(from.clone())
-        .to(Mailbox::new(None, recipient(&mail.to)?))
-        .subject(mail.subject.as_str())
+        .to(Mailbox::new(None, to.clone()))
+        .raw_header(subject(&mail.content.subject))
         .message_id(Some(format!("<{}@{}>", Uuid::new_v4(), from.email.domain())))
         .raw_header(automatic)
-        .singlepart(SinglePart::builder().header(ContentType::TEXT_PLAIN).body(mail.text.clone()))
+        .singlepart(SinglePart::builder().header(ContentType::TEXT_PLAIN).body(mail.content.text.clone()))
         .ok()
 }
 
-/// Replies often repeat the recipient, who belongs in no log.
-fn without_addresses(reply: &str) -> String {
-    let words = reply.split_whitespace().map(|word| if word.contains('@') { "(address)" } else { word });
-    let text = words.collect::<Vec<_>>().join(" ");
-    text.chars().filter(|character| !character.is_control()).take(REASON_CHARACTERS_MAX).collect()
+fn subject(text: &str) -> HeaderValue {
+    let name = HeaderName::new_from_ascii_str("Subject");
+    if !text.contains("=?") {
+        return HeaderValue::new(name, text.to_owned());
+    }
+
+    // Readers would decode what looks like an encoded word (RFC 2047), so it is encoded itself.
+    let characters: Vec<char> = text.chars().collect();
+    let encode = |word: &[char]| format!("=?utf-8?b?{}?=", STANDARD.encode(String::from_iter(word)));
+    let words: Vec<String> = characters.chunks(ENCODED_WORD_CHARACTERS).map(encode).collect();
+    HeaderValue::dangerous_new_pre_encoded(name, text.to_owned(), words.join("\r\n "))
 }

@@ -1,6 +1,6 @@
 //! Confirming addresses and resetting passwords by mail.
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::sync::atomic::Ordering;
 
 use photondb_accounts::{AccountError, Mailer, MailerError, Manager};
@@ -17,8 +17,8 @@ async fn a_confirmed_address_becomes_a_claim() {
     assert_eq!(json!(tokens.user.claims), json!({}));
     let code = world.code_for("Ann@Example.com").await;
     assert_fails(world.reset(&code, "another long secret").await, "The code is wrong");
-    assert_eq!(world.accounts.confirm_address(&code).await.as_deref(), Ok("Ann@Example.com"));
-    assert_fails(world.accounts.confirm_address(&code).await, "The code is wrong");
+    assert_eq!(world.confirm(&code).await.as_deref(), Ok("Ann@Example.com"));
+    assert_fails(world.confirm(&code).await, "The code is wrong");
     let user = world.accounts.verify(&tokens.access_token).await.expect("the session goes on").user;
     assert_eq!((user.email_verified, json!(user.claims)), (true, json!({"email": "ann@example.com"})));
 
@@ -38,12 +38,12 @@ async fn a_reset_goes_to_the_stored_address_and_takes_it_from_a_squatter() {
     }
     let code = world.code_for("kim@example.com").await;
     assert_eq!(world.mails().await.len(), 2);
-    assert_fails(world.accounts.confirm_address(&code).await, "The code is wrong");
+    assert_fails(world.confirm(&code).await, "The code is wrong");
     assert_fails(world.reset(&code, "password1").await, "too easy");
     let owner = world.reset(&code, "another long secret").await.expect("the code is not used up");
     assert!(owner.user.email_verified);
     assert_fails(world.uid(&squatter.access_token).await, "has ended");
-    assert_fails(world.accounts.confirm_address(&welcome).await, "The code is wrong");
+    assert_fails(world.confirm(&welcome).await, "The code is wrong");
     assert_fails(world.reset(&code, "a third long secret").await, "The code is wrong");
 }
 
@@ -59,9 +59,7 @@ async fn with_verify_email_a_sign_up_tells_nothing_and_takes_no_address() {
             .sign_up(from(json!({"email": email, "password": password, "redirect_uri": PAGE})), CLIENT)
     };
     let mut codes = Vec::new();
-    for (email, password) in
-        [("ann", "not her own secret"), ("bob", "the secret of another"), ("bob", PASSWORD)]
-    {
+    for (email, password) in [("ann", "not her own secret"), ("bob", PASSWORD), ("bob", PASSWORD)] {
         let email = format!("{email}@example.com");
         assert!(sign_up(&email, password).await.expect("accepted").is_none());
         codes.push(world.code_for(&email).await);
@@ -73,8 +71,8 @@ async fn with_verify_email_a_sign_up_tells_nothing_and_takes_no_address() {
             && mails[2].subject == "Shop: You have an account already"
     );
     assert_fails(world.log_in("bob@example.com", PASSWORD).await, "Wrong e-mail");
-    assert_fails(world.accounts.confirm_address(&codes[1]).await, "The code is wrong");
-    world.accounts.confirm_address(&codes[2]).await.expect("confirmed");
+    assert_fails(world.confirm(&codes[1]).await, "The code is wrong");
+    world.confirm(&codes[2]).await.expect("confirmed");
     assert!(world.log_in("bob@example.com", PASSWORD).await.expect("a member").user.email_verified);
     world.log_in("ann@example.com ", PASSWORD).await.expect("unchanged");
 }
@@ -94,7 +92,7 @@ async fn links_lead_only_to_listed_pages_and_expire() {
     world.advance_sec(3600);
     assert_fails(world.reset(&code, "another long secret").await, "has expired");
     world.advance_sec(24 * 3600);
-    assert_fails(world.accounts.confirm_address(&welcome).await, "has expired");
+    assert_fails(world.confirm(&welcome).await, "has expired");
     assert!(!json!(world.host.rows.lock().values().collect::<Vec<_>>()).to_string().contains(&code));
 }
 
@@ -103,7 +101,7 @@ async fn mails_are_limited_alike_for_known_and_unknown_addresses() {
     let world = World::with_mail().await;
     world.member("ann@example.com").await;
     let request = |email: &str, client: u8| {
-        world.accounts.request_reset(from(json!({"email": email})), Ipv4Addr::new(127, 0, 1, client).into())
+        world.accounts.request_reset(from(json!({"email": email})), IpAddr::from([127, 0, 1, client]))
     };
     for email in ["ann@example.com", "nobody@example.com"] {
         for client in 0..5 {

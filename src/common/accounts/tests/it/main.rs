@@ -1,7 +1,12 @@
 //! The integration tests of `photondb-accounts`.
 
+mod applicants;
 mod browser;
+mod delivery;
+mod foreign_hashes;
+mod invitations;
 mod key_cache;
+mod login_links;
 mod mail;
 mod management;
 mod own_account;
@@ -9,4 +14,5 @@ mod passwords;
 mod providers;
 mod sessions;
 mod support;
+mod templates;
 mod tokens;

@@ -1,15 +1,11 @@
 //! What users do with their own accounts.
 
-use photondb_accounts::{AccountError, Client, Erasure, Manager, Tokens};
+use photondb_accounts::{AccountError, Client, Erasure, Manager};
 use serde_json::{Value, json};
 
-use crate::support::{CLIENT, PASSWORD, World, assert_fails, claims_of, from};
+use crate::support::{CLIENT, PASSWORD, World, assert_fails, from, session};
 
 const NEW_PASSWORD: &str = "another long secret";
-
-fn session(tokens: &Tokens) -> String {
-    claims_of(&tokens.access_token)["sid"].as_str().expect("a session").to_owned()
-}
 
 fn address(email: &str, password: &str) -> Value {
     json!({"email": email, "password": password})
@@ -19,7 +15,7 @@ fn address(email: &str, password: &str) -> Value {
 async fn a_new_password_needs_the_old_one_and_ends_all_sessions() {
     let world = World::with_mail().await;
     let old = world.member("ann@example.com").await;
-    world.accounts.confirm_address(&world.code_for("ann@example.com").await).await.expect("confirmed");
+    world.confirm(&world.code_for("ann@example.com").await).await.expect("confirmed");
     let id = session(&old);
     let change = |current: &str, new: &str| {
         world.accounts.change_password(
@@ -44,7 +40,7 @@ async fn an_address_changes_when_it_is_confirmed() {
     world.member("bob@example.com").await;
     world.mails().await;
     let ann = world.member("ann@example.com").await;
-    world.accounts.confirm_address(&world.code_for("ann@example.com").await).await.expect("confirmed");
+    world.confirm(&world.code_for("ann@example.com").await).await.expect("confirmed");
     world.accounts.request_reset(from(json!({"email": "ann@example.com"})), CLIENT).await.expect("accepted");
     let reset_at_old_address = world.code_for("ann@example.com").await;
     let id = session(&ann);
@@ -56,7 +52,7 @@ async fn an_address_changes_when_it_is_confirmed() {
     let code = world.code_for("new@example.com").await;
     assert_fails(world.log_in("new@example.com", PASSWORD).await, "Wrong e-mail");
 
-    world.accounts.confirm_address(&code).await.expect("confirmed");
+    world.confirm(&code).await.expect("confirmed");
     let user = world.accounts.verify(&ann.access_token).await.expect("the session goes on").user;
     assert_eq!(user.claims["email"], "new@example.com");
     let notice = &world.mails().await[0];
@@ -84,7 +80,7 @@ async fn a_guest_keeps_its_uid_and_session() {
         let id = session(&guest);
         let sign_up = || world.accounts.sign_up_guest(&id, from(address(email, PASSWORD)), CLIENT);
         assert_eq!(sign_up().await.expect("accepted").is_none(), verify_email);
-        world.accounts.confirm_address(&world.code_for(email).await).await.expect("confirmed");
+        world.confirm(&world.code_for(email).await).await.expect("confirmed");
         assert_eq!(world.refresh(&guest).await.expect("the session goes on").user.provider, "password");
         assert_eq!(world.log_in(email, PASSWORD).await.expect("a member").user.uid, guest.user.uid);
         assert_fails(sign_up().await, "no guest");

@@ -86,7 +86,7 @@ async fn imported_accounts_keep_their_uids_and_passwords() {
         "database user",
         "colons",
         "bcrypt",
-        "bcrypt",
+        "16 to 128 bytes",
         "slow",
         "Your role",
         "invalid",

@@ -1,5 +1,7 @@
 //! Sessions, refresh tokens and signing keys.
 
+use std::sync::atomic::Ordering;
+
 use photondb_accounts::{AccountError, Manager};
 use serde_json::json;
 
@@ -100,4 +102,42 @@ async fn a_client_signs_up_60_times_a_minute() {
     assert!(sign_up(CLIENT).await.is_ok());
     world.advance_sec(60);
     assert!(sign_up(neighbour).await.is_ok());
+}
+
+#[tokio::test]
+async fn a_session_survives_the_restore_of_any_backup_and_still_notices_theft() {
+    let world = World::new().await;
+    let mut tokens = vec![world.guest().await];
+    let mut backups = Vec::new();
+    for round in 0..6 {
+        world.host.has_servers_of_level_3.store(round < 2, Ordering::Relaxed);
+        backups.push(world.host.rows.lock().clone());
+        tokens.push(world.refresh(&tokens[round]).await.expect("tokens"));
+        world.accounts.rotate_signing_key().await.expect("rotates");
+    }
+
+    for (age, backup) in backups.into_iter().enumerate() {
+        *world.host.rows.lock() = backup;
+        let next = world.refresh(&tokens[6]).await.expect("the session goes on");
+        assert_eq!(world.uid(&next.access_token).await, Ok(tokens[0].user.uid.clone()));
+        assert_eq!(world.refresh(&tokens[6]).await.expect("a second tab").refresh_token, next.refresh_token);
+
+        assert_fails(world.refresh(&tokens[age]).await, "has ended");
+        assert_fails(world.refresh(&next).await, "has ended");
+    }
+}
+
+#[tokio::test]
+async fn a_token_cannot_pose_as_a_newer_one() {
+    let world = World::new().await;
+    let mut renumbered = world.refresh(&world.guest().await).await.expect("tokens");
+    let mut grafted = world.guest().await;
+    let (family, _) = grafted.refresh_token.split_once('.').expect("two parts");
+    let (_, secret) = renumbered.refresh_token.split_once('.').expect("two parts");
+
+    grafted.refresh_token = format!("{family}.{secret}");
+    renumbered.refresh_token = renumbered.refresh_token.replace(".1_", ".9_");
+    for forged in [grafted, renumbered] {
+        assert_fails(world.refresh(&forged).await, "has ended");
+    }
 }

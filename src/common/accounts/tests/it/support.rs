@@ -12,8 +12,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use parking_lot::Mutex;
 use photondb_accounts::{
-    AccountError, Accounts, Erasure, Host, HostFuture, KeptMail, Mailer, Manager, Object, ProviderRequest,
-    ProviderResponse, Standing, Swap, Table, Tokens,
+    AccountError, Accounts, Erasure, Host, HostFuture, KeptMail, Mailer, Manager, Object, Proof,
+    ProviderRequest, ProviderResponse, Standing, Swap, Table, Tokens,
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -30,6 +30,8 @@ pub const START_SEC: u64 = 1_800_000_000;
 pub struct MemoryHost {
     elapsed_ms: AtomicU64,
     pub has_older_servers: AtomicBool,
+    pub has_servers_of_level_3: AtomicBool,
+    pub is_follower: AtomicBool,
     pub rows: Mutex<BTreeMap<(Table, String), Value>>,
     /// What providers answer, by URL. A number is a status. Other URLs cannot be reached.
     pub documents: Mutex<BTreeMap<String, Value>>,
@@ -61,6 +63,14 @@ impl Host for MemoryHost {
 
     fn is_upgraded(&self) -> bool {
         !self.has_older_servers.load(Ordering::Relaxed)
+    }
+
+    fn has_extended_accounts(&self) -> bool {
+        self.is_upgraded() && !self.has_servers_of_level_3.load(Ordering::Relaxed)
+    }
+
+    fn is_leader(&self) -> bool {
+        !self.is_follower.load(Ordering::Relaxed)
     }
 
     fn has_tables(&self) -> HostFuture<'_, bool> {
@@ -196,8 +206,12 @@ impl World {
 
     /// With a mailer that keeps its mails.
     pub async fn with_mail() -> Self {
+        Self::with_mail_server(None).await
+    }
+
+    pub async fn with_mail_server(url: Option<&str>) -> Self {
         let world = Self::new().await;
-        let mailer = Mailer::new(None, Some("Shop <no-reply@shop.example>"), true).expect("a mailer");
+        let mailer = Mailer::new(url, Some("Shop <no-reply@shop.example>"), true).expect("a mailer");
         world.host.mailer.get_or_init(|| Arc::new(mailer));
         world
     }
@@ -216,8 +230,27 @@ impl World {
     pub async fn code_for(&self, email: &str) -> String {
         let mail = self.mails().await.swap_remove(0);
         assert_eq!(mail.to, email);
-        let code = mail.text.lines().find_map(|line| line.split_once("Code: ").or(line.split_once("&code=")));
-        code.expect("a code").1.to_owned()
+        code_in(&mail.text)
+    }
+
+    pub async fn confirm(&self, code: &str) -> Result<String, AccountError> {
+        self.confirm_with(code, None, None).await
+    }
+
+    pub async fn confirm_with(
+        &self,
+        code: &str,
+        password: Option<&str>,
+        tokens: Option<&Tokens>,
+    ) -> Result<String, AccountError> {
+        let proof =
+            Proof { password: password.map(str::to_owned), session: tokens.map(session), client: CLIENT };
+        self.accounts.confirm_address(code, proof).await
+    }
+
+    /// Returns the report.
+    pub async fn import(&self, import: Value) -> Value {
+        json!(self.accounts.import(Manager::Service, from(import)).await.expect("a report"))
     }
 
     pub async fn member(&self, email: &str) -> Tokens {
@@ -314,6 +347,15 @@ pub fn unsigned(header: &Value, claims: &Value) -> String {
 
 pub fn encode(bytes: impl AsRef<[u8]>) -> String {
     URL_SAFE_NO_PAD.encode(bytes)
+}
+
+pub fn code_in(text: &str) -> String {
+    let code = text.lines().find_map(|line| line.split_once("Code: ").or(line.split_once("&code=")));
+    code.expect("a code").1.to_owned()
+}
+
+pub fn session(tokens: &Tokens) -> String {
+    claims_of(&tokens.access_token)["sid"].as_str().expect("a session").to_owned()
 }
 
 pub fn claims_of(token: &str) -> Value {

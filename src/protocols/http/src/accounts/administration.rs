@@ -10,7 +10,6 @@ use photondb_accounts::{
     AccountChange, AccountView, ImportReport, Manager, NewAccount, Object, Page, PageRequest, ResetCode,
     Settings,
 };
-use photondb_server::auth::mail_status;
 use photondb_server::protocol::Principal;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -23,15 +22,15 @@ use crate::error::HttpError;
 use crate::extract::{PathParameters, QueryParameters};
 use crate::limits::ACCOUNT_IMPORT_BYTES_MAX;
 
-type Server = State<Arc<Shared>>;
-type Answer<T> = Result<Json<T>, HttpError>;
-type Created<T> = Result<(StatusCode, Json<T>), HttpError>;
+pub(super) type Server = State<Arc<Shared>>;
+pub(super) type Answer<T> = Result<Json<T>, HttpError>;
+pub(super) type Created<T> = Result<(StatusCode, Json<T>), HttpError>;
 
 /// A caller who may manage accounts.
-pub(super) struct AccountManager(Manager, Principal);
+pub(super) struct AccountManager(pub Manager, pub Principal);
 
 /// A caller who may also manage providers and settings.
-pub(super) struct Administrator(Manager, Principal);
+pub(super) struct Administrator(pub Manager, pub Principal);
 
 async fn manager(parts: &mut Parts, shared: &Arc<Shared>) -> Result<Option<(Manager, Principal)>, HttpError> {
     let principal = Caller::from_request_parts(parts, shared).await?.principal();
@@ -104,15 +103,6 @@ pub(super) async fn import(
         format!("{} accounts were imported.", report.imported),
     );
     Ok(Json(report))
-}
-
-/// The kept mails contain codes for any account, so only those who control all accounts get them.
-pub(super) async fn mail(State(shared): Server, Administrator(manager, _): Administrator) -> Answer<Value> {
-    let mut status = mail_status(&shared.context).await?;
-    if manager != Manager::System {
-        status["items"] = json!([]);
-    }
-    Ok(Json(status))
 }
 
 pub(super) async fn account(

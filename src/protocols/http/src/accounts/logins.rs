@@ -9,7 +9,7 @@ use axum::http::StatusCode;
 use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Redirect, Response};
-use photondb_accounts::{BrowserLogin, Callback, Grant, Object, ResetRequest, Signup, Tokens, User};
+use photondb_accounts::{BrowserLogin, Callback, Grant, MailRequest, Object, Proof, Signup, Tokens, User};
 use photondb_web::called;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -33,6 +33,7 @@ struct Logout {
 #[serde(deny_unknown_fields)]
 pub(super) struct Confirmation {
     code: String,
+    password: Option<String>,
 }
 
 pub(super) async fn sign_up(
@@ -46,18 +47,36 @@ pub(super) async fn sign_up(
 
 pub(super) async fn verify(
     State(shared): State<Arc<Shared>>,
-    JsonBody(confirmation): JsonBody<Confirmation>,
+    mut parts: Parts,
+    JsonBody(Confirmation { code, password }): JsonBody<Confirmation>,
 ) -> Result<Json<Value>, HttpError> {
-    Ok(Json(json!({ "email": shared.context.accounts.confirm_address(&confirmation.code).await? })))
+    // Most codes need no session, so a token that has expired is no reason to refuse one.
+    let mut session = None;
+    if parts.headers.contains_key(AUTHORIZATION)
+        && let Ok(caller) = Caller::from_request_parts(&mut parts, &shared).await
+    {
+        session = caller.identity.session().map(ToString::to_string);
+    }
+
+    let proof = Proof { password, session, client: Peer::of_request(&parts.extensions)?.client.ip() };
+    Ok(Json(json!({ "email": shared.context.accounts.confirm_address(&code, proof).await? })))
 }
 
 pub(super) async fn request_reset(
     State(shared): State<Arc<Shared>>,
     parts: Parts,
-    JsonBody(request): JsonBody<ResetRequest>,
+    JsonBody(request): JsonBody<MailRequest>,
 ) -> Result<Response, HttpError> {
-    let client = Peer::of_request(&parts.extensions)?.client.ip();
-    shared.context.accounts.request_reset(request, client).await?;
+    shared.context.accounts.request_reset(request, client_of(&parts)?).await?;
+    Ok(accepted())
+}
+
+pub(super) async fn request_login_link(
+    State(shared): State<Arc<Shared>>,
+    parts: Parts,
+    JsonBody(request): JsonBody<MailRequest>,
+) -> Result<Response, HttpError> {
+    shared.context.accounts.request_login_link(request, client_of(&parts)?).await?;
     Ok(accepted())
 }
 

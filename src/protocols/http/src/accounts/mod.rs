@@ -2,13 +2,14 @@
 
 mod administration;
 mod logins;
+mod mail;
 mod own_account;
 
 use std::sync::Arc;
 
 use axum::extract::{FromRequest, Request};
 use axum::http::StatusCode;
-use axum::http::header::USER_AGENT;
+use axum::http::header::{ACCEPT_LANGUAGE, USER_AGENT};
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{delete, get, post, put};
@@ -32,6 +33,9 @@ pub(crate) fn routes() -> Router<Arc<Shared>> {
         .route("/api/auth/me", get(logins::me))
         .route("/api/auth/verify", post(logins::verify))
         .route("/api/auth/password-reset", post(logins::request_reset))
+        .route("/api/auth/login-link", post(logins::request_login_link))
+        .route("/api/auth/me/language", post(own_account::set_language))
+        .route("/api/auth/me/invitations", post(own_account::invite))
         .route("/api/auth/me/password", post(own_account::change_password))
         .route("/api/auth/me/email", post(own_account::change_address))
         .route("/api/auth/me/verification", post(own_account::request_verification))
@@ -48,7 +52,16 @@ pub(crate) fn routes() -> Router<Arc<Shared>> {
         .route("/api/auth/accounts/{uid}/reset-code", post(admin::reset_code))
         .route("/api/auth/accounts/{uid}/sessions", delete(admin::end_sessions))
         .route("/api/auth/import", post(admin::import))
-        .route("/api/auth/mail", get(admin::mail))
+        .route("/api/auth/mail", get(mail::status))
+        .route("/api/auth/mail/preview", post(mail::preview))
+        .route("/api/auth/mail/test", post(mail::send_test))
+        .route("/api/auth/mail/templates", get(mail::templates))
+        .route(
+            "/api/auth/mail/templates/{kind}/{language}",
+            put(mail::set_template).delete(mail::remove_template),
+        )
+        .route("/api/auth/invitations", get(mail::invitations).post(mail::invite))
+        .route("/api/auth/invitations/{id}", delete(mail::revoke_invitation))
         .route("/api/auth/providers", get(admin::providers))
         .route("/api/auth/providers/{name}", put(admin::set_provider).delete(admin::remove_provider))
         .route("/api/auth/settings", get(admin::settings).patch(admin::change_settings))
@@ -57,7 +70,9 @@ pub(crate) fn routes() -> Router<Arc<Shared>> {
 
 fn client_of(parts: &Parts) -> Result<Client, HttpError> {
     let user_agent = parts.headers.get(USER_AGENT).and_then(|value| value.to_str().ok());
-    Ok(Client::new(Peer::of_request(&parts.extensions)?.client.ip(), user_agent))
+    let languages = parts.headers.get(ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok());
+    Ok(Client::new(Peer::of_request(&parts.extensions)?.client.ip(), user_agent)
+        .accepting(languages.unwrap_or_default()))
 }
 
 /// The answer to a request that is not finished yet, which tells nothing else.

@@ -7,7 +7,7 @@ use axum::extract::{FromRequest, FromRequestParts, Request, State};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
-use photondb_accounts::{NewAddress, PasswordChange, SessionList, Tokens, User};
+use photondb_accounts::{NewAddress, NewInvitation, PasswordChange, SessionList, Tokens, User};
 use photondb_datum::Text;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -91,9 +91,10 @@ pub(super) async fn change_password(
 pub(super) async fn change_address(
     State(shared): Server,
     owner: Owner,
+    parts: Parts,
     JsonBody(new): JsonBody<NewAddress>,
 ) -> Result<Response, HttpError> {
-    let user = shared.context.accounts.change_address(&owner.session, new, owner.address()).await?;
+    let user = shared.context.accounts.change_address(&owner.session, new, client_of(&parts)?).await?;
     owner.note(&shared, "has asked for another address");
     Ok(user_or_accepted(user))
 }
@@ -101,9 +102,12 @@ pub(super) async fn change_address(
 pub(super) async fn sign_up(
     State(shared): Server,
     owner: Owner,
+    parts: Parts,
     JsonBody(new): JsonBody<NewAddress>,
 ) -> Result<Response, HttpError> {
-    Ok(user_or_accepted(shared.context.accounts.sign_up_guest(&owner.session, new, owner.address()).await?))
+    Ok(user_or_accepted(
+        shared.context.accounts.sign_up_guest(&owner.session, new, client_of(&parts)?).await?,
+    ))
 }
 
 fn user_or_accepted(user: Option<User>) -> Response {
@@ -113,9 +117,40 @@ fn user_or_accepted(user: Option<User>) -> Response {
 pub(super) async fn request_verification(
     State(shared): Server,
     owner: Owner,
+    parts: Parts,
     OptionalBody(link): OptionalBody<Link>,
 ) -> Result<Response, HttpError> {
-    shared.context.accounts.request_verification(&owner.session, link.redirect_uri, owner.address()).await?;
+    shared
+        .context
+        .accounts
+        .request_verification(&owner.session, link.redirect_uri, client_of(&parts)?)
+        .await?;
+    Ok(accepted())
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct OwnLanguage {
+    language: String,
+}
+
+pub(super) async fn set_language(
+    State(shared): Server,
+    owner: Owner,
+    JsonBody(own): JsonBody<OwnLanguage>,
+) -> Result<StatusCode, HttpError> {
+    shared.context.accounts.set_own_language(&owner.session, &own.language).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+pub(super) async fn invite(
+    State(shared): Server,
+    owner: Owner,
+    parts: Parts,
+    JsonBody(new): JsonBody<NewInvitation>,
+) -> Result<Response, HttpError> {
+    shared.context.accounts.invite_as_member(&owner.session, new, client_of(&parts)?).await?;
+    owner.note(&shared, "has invited somebody");
     Ok(accepted())
 }
 

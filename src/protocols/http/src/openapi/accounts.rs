@@ -1,5 +1,6 @@
 //! The schemas of accounts, tokens and identity providers.
 
+use photondb_accounts::MailKind;
 use serde_json::{Value, json};
 
 use super::schemas::{boolean, closed, list, number, object, or_null, string};
@@ -12,6 +13,7 @@ pub(super) fn all() -> Vec<(&'static str, Value)> {
         ("email_verified", boolean()),
         ("password", string()),
         ("claims", claims()),
+        ("language", string()),
         ("user", or_null(string())),
     ];
     let imported_fields = ["uid", "password_hash", "created_at"].map(|name| (name, string()));
@@ -42,7 +44,7 @@ pub(super) fn all() -> Vec<(&'static str, Value)> {
         ("Account", account()),
         ("Accounts", page(account())),
         ("NewAccount", new_account.clone()),
-        ("AccountImport", closed(all_required(&[("accounts", list(new_account))]))),
+        ("AccountImport", import(new_account)),
         (
             "AccountImportReport",
             all_required(&[
@@ -50,6 +52,8 @@ pub(super) fn all() -> Vec<(&'static str, Value)> {
                 ("errors", list(all_required(&[("index", number()), ("message", string())]))),
             ]),
         ),
+        ("Invitation", invitation()),
+        ("Invitations", page(invitation())),
         ("MailStatus", mail_status()),
         ("AccountChange", closed(object(&account_fields, &[]))),
         ("ResetCode", object(&[("code", string()), ("expires_at", string())], &["code", "expires_at"])),
@@ -62,6 +66,7 @@ pub(super) fn all() -> Vec<(&'static str, Value)> {
         ("LoginSettings", settings()),
     ];
     schemas.extend(self_service());
+    schemas.extend(mails());
     schemas
 }
 
@@ -78,14 +83,56 @@ fn self_service() -> Vec<(&'static str, Value)> {
     vec![
         ("Accepted", object(&[], &[])),
         ("Address", texts(&["email"], &[])),
-        ("Confirmation", texts(&["code"], &[])),
+        ("Confirmation", texts(&["code"], &["password"])),
         ("MailLink", texts(&[], &["redirect_uri"])),
         ("NewAddress", texts(&["email", "password"], &["redirect_uri"])),
         ("OwnDeletion", texts(&[], &["password"])),
+        ("OwnLanguage", texts(&["language"], &[])),
         ("OwnSessions", object(&sessions, &["items", "next"])),
         ("PasswordChange", texts(&["current_password", "password"], &[])),
         ("ResetRequest", texts(&["email"], &["redirect_uri"])),
     ]
+}
+
+fn import(new_account: Value) -> Value {
+    let fields = [
+        ("accounts", list(new_account)),
+        ("users", list(json!({ "type": "object", "description": "An account of `firebase auth:export`." }))),
+        (
+            "hash_config",
+            json!({ "type": ["object", "string"], "description": "Firebase's hash parameters." }),
+        ),
+    ];
+    closed(object(&fields, &[]))
+}
+
+fn mails() -> Vec<(&'static str, Value)> {
+    let kind = json!({ "enum": MailKind::ALL });
+    let text = closed(all_required(&[("subject", string()), ("text", string())]));
+    let by_language = json!({ "type": "object", "additionalProperties": text });
+    let templates = [
+        ("kind", kind.clone()),
+        ("variables", list(string())),
+        ("built_in", by_language.clone()),
+        ("custom", by_language),
+    ];
+    let sample = [("to", string()), ("kind", kind), ("language", string()), ("template", text.clone())];
+
+    let of_member = ["email", "redirect_uri", "language", "message"].map(|name| (name, string()));
+    let of_manager = [("claims", claims()), ("user", string())];
+    vec![
+        ("MailText", text),
+        ("MailTemplates", all_required(&[("items", list(all_required(&templates)))])),
+        ("MailSample", closed(object(&sample, &[]))),
+        ("OwnInvitation", closed(object(&of_member, &["email"]))),
+        ("NewInvitation", closed(object(&[&of_member[..], &of_manager].concat(), &["email"]))),
+    ]
+}
+
+fn invitation() -> Value {
+    let mut fields = ["id", "email", "expires_at"].map(|name| (name, string())).to_vec();
+    fields.extend([("inviter", or_null(string())), ("claims", claims()), ("user", or_null(string()))]);
+    all_required(&fields)
 }
 
 fn mail_status() -> Value {
@@ -120,6 +167,7 @@ fn user() -> Value {
 
 fn account() -> Value {
     let mut fields = user_fields();
+    fields.push(("language", string()));
     fields.extend([("user", or_null(string())), ("created_at", string()), ("deleted_at", or_null(string()))]);
     object(&fields, &["uid", "provider", "email", "claims", "user", "created_at", "deleted_at"])
 }
@@ -135,6 +183,7 @@ fn grant() -> Value {
         grant("refresh_token", &["refresh_token"]),
         grant("id_token", &["provider", "id_token"]),
         grant("authorization_code", &["code", "code_verifier"]),
+        grant("login_code", &["email", "code"]),
         grant("reset_code", &["code", "password"]),
     ] })
 }
@@ -180,6 +229,10 @@ fn settings() -> Value {
         ("verify_email", boolean()),
         ("self_service", boolean()),
         ("allow_common_passwords", boolean()),
+        ("strict_verification", boolean()),
+        ("login_links", boolean()),
+        ("invitations", boolean()),
+        ("mail_languages", list(string())),
     ];
     closed(object(&fields, &[]))
 }

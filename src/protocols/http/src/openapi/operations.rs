@@ -209,8 +209,9 @@ operations! {
     "post" "/api/auth/keys" "createKey" "keys" "Creates an API key. Its secret is returned only once." [] [Payload::Json("NewKey")] &[("201", "The new key.", &[Payload::Json("Key")])];
     "delete" "/api/auth/keys/{id}" "revokeKey" "keys" "Revokes an API key, and closes its connections." [] [] NOTHING;
     "post" "/api/auth/signup" "signUp" "accounts" "Creates an account and logs it in, if the settings allow that." [] [Payload::Json("Signup")] &[("201", "The tokens.", &[Payload::Json("Tokens")]), MAIL_QUEUED];
-    "post" "/api/auth/verify" "verifyAddress" "accounts" "Confirms an address with the code of its mail." [] [Payload::Json("Confirmation")] &[("200", "The address.", &[Payload::Json("Address")])];
+    "post" "/api/auth/verify" "verifyAddress" "accounts" "Confirms an address with the code of its mail. A contested one also needs the password or a session of the applicant." [] [Payload::Json("Confirmation")] &[("200", "The address.", &[Payload::Json("Address")])];
     "post" "/api/auth/password-reset" "requestReset" "accounts" "Mails a reset code, if the address has an account." [] [Payload::Json("ResetRequest")] &[MAIL_QUEUED];
+    "post" "/api/auth/login-link" "requestLoginLink" "accounts" "Mails a code for the grant `login_code`, if the settings allow that." [] [Payload::Json("ResetRequest")] &[MAIL_QUEUED];
     "post" "/api/auth/token" "token" "accounts" "Exchanges a password, a token or a code for tokens." [] [Payload::Json("Grant")] &[("200", "The tokens.", &[Payload::Json("Tokens")])];
     "post" "/api/auth/logout" "endSession" "accounts" "Ends the session of the refresh token, or else that of the access token." [] [Payload::Json("Logout")] NOTHING;
     "get" "/api/auth/me" "me" "accounts" "The caller as row rules see it." [] [] &[("200", "The user.", &[Payload::Json("User")])];
@@ -218,6 +219,8 @@ operations! {
     "post" "/api/auth/me/email" "changeOwnAddress" "accounts" "Changes the caller's address, once it is confirmed." [] [Payload::Json("NewAddress")] USER_OR_MAIL;
     "post" "/api/auth/me/verification" "requestVerification" "accounts" "Mails the code for the caller's address again." [] [Payload::Json("MailLink")] &[MAIL_QUEUED];
     "post" "/api/auth/me/signup" "signUpGuest" "accounts" "Gives a guest an address and a password." [] [Payload::Json("NewAddress")] USER_OR_MAIL;
+    "post" "/api/auth/me/language" "setOwnLanguage" "accounts" "Sets the language of the caller's mails." [] [Payload::Json("OwnLanguage")] NOTHING;
+    "post" "/api/auth/me/invitations" "inviteAsMember" "accounts" "Mails an invitation in the caller's name." [] [Payload::Json("OwnInvitation")] &[MAIL_QUEUED];
     "get" "/api/auth/me/sessions" "ownSessions" "accounts" "The caller's sessions." [] [] &[("200", "The sessions, the last used one first.", &[Payload::Json("OwnSessions")])];
     "delete" "/api/auth/me/sessions" "endOtherSessions" "accounts" "Ends the caller's other sessions." [] [] NOTHING;
     "delete" "/api/auth/me/sessions/{id}" "endOwnSession" "accounts" "Ends one of the caller's sessions." [] [] NOTHING;
@@ -234,8 +237,16 @@ operations! {
     "post" "/api/auth/accounts/{uid}/restore" "restoreAccount" "accounts" "Lets a deleted account log in again." [] [] ACCOUNT;
     "post" "/api/auth/accounts/{uid}/reset-code" "resetCode" "accounts" "Issues a code that sets a new password." [] [] &[("200", "The code.", &[Payload::Json("ResetCode")])];
     "delete" "/api/auth/accounts/{uid}/sessions" "endSessions" "accounts" "Ends all sessions of an account." [] [] NOTHING;
-    "post" "/api/auth/import" "importAccounts" "accounts" "Creates accounts with their uids and bcrypt hashes." [] [Payload::Json("AccountImport")] &[("200", "What was imported, and what was not.", &[Payload::Json("AccountImportReport")])];
+    "post" "/api/auth/import" "importAccounts" "accounts" "Creates accounts with their uids and password hashes." [] [Payload::Json("AccountImport")] &[("200", "What was imported, and what was not.", &[Payload::Json("AccountImportReport")])];
     "get" "/api/auth/mail" "mailStatus" "accounts" "How the leader's mails have fared." [] [] &[("200", "The counters, and in development the mails.", &[Payload::Json("MailStatus")])];
+    "post" "/api/auth/mail/preview" "previewMail" "accounts" "Writes a mail with invented values." [] [Payload::Json("MailSample")] &[("200", "The mail.", &[Payload::Json("MailText")])];
+    "post" "/api/auth/mail/test" "sendTestMail" "accounts" "Sends a mail with invented values to `to`, without the queue." [] [Payload::Json("MailSample")] &[("200", "The mail was accepted.", &[Payload::Json("MailText")])];
+    "get" "/api/auth/mail/templates" "mailTemplates" "accounts" "The built-in templates of mails, and those of the application." [] [] &[("200", "The templates by kind and language.", &[Payload::Json("MailTemplates")])];
+    "put" "/api/auth/mail/templates/{kind}/{language}" "putMailTemplate" "accounts" "Adds or replaces a template." [] [Payload::Json("MailText")] &[("200", "The template.", &[Payload::Json("MailText")])];
+    "delete" "/api/auth/mail/templates/{kind}/{language}" "deleteMailTemplate" "accounts" "Removes a template of the application." [] [] NOTHING;
+    "get" "/api/auth/invitations" "invitations" "accounts" "A page of open invitations." [&["after"]] [] &[("200", "The invitations, ordered by id.", &[Payload::Json("Invitations")])];
+    "post" "/api/auth/invitations" "invite" "accounts" "Mails an invitation, also while signing up is off." [] [Payload::Json("NewInvitation")] &[("201", "The invitation.", &[Payload::Json("Invitation")])];
+    "delete" "/api/auth/invitations/{id}" "revokeInvitation" "accounts" "Ends an invitation and its code." [] [] NOTHING;
     "get" "/api/auth/providers" "providers" "accounts" "The identity providers, without their secrets." [] [] &[("200", "All providers.", &[Payload::Json("Providers")])];
     "put" "/api/auth/providers/{name}" "putProvider" "accounts" "Adds or replaces a provider. Secrets that are left out are kept." [] [Payload::Json("NewProvider")] &[("200", "The provider.", &[Payload::Json("Provider")])];
     "delete" "/api/auth/providers/{name}" "deleteProvider" "accounts" "Removes a provider. Its accounts remain." [] [] NOTHING;

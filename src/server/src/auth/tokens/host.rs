@@ -87,6 +87,14 @@ impl Host for ServerHost {
         self.state().is_some_and(|state| state.allows_service_options())
     }
 
+    fn has_extended_accounts(&self) -> bool {
+        self.state().is_some_and(|state| state.allows_extended_accounts())
+    }
+
+    fn is_leader(&self) -> bool {
+        self.context.upgrade().is_some_and(|context| context.led_database().is_some())
+    }
+
     fn has_tables(&self) -> HostFuture<'_, bool> {
         Box::pin(async {
             let is_missing = || self.state().is_some_and(|state| state.database(AUTH_DATABASE).is_err());
