@@ -6,6 +6,8 @@ use clap::{ArgGroup, Args, Subcommand};
 use photondb_datum::Datum;
 use ureq::http::Method;
 
+use super::account_import::Import;
+use super::account_mail::{Invitation, TestMail};
 use super::api::{Api, ApiArguments, escaped};
 use super::auth::parse_object;
 use super::settings::Settings;
@@ -26,6 +28,9 @@ Examples:
       Print a code with which the account's owner can set a new password.
   photondb account delete ann@example.com
       Block its logins. It can be restored for 30 days, and is then erased with the rows that it owns.
+  photondb account invite bob@example.com --redirect-url https://app.example.com/
+  photondb account import users.json --hash-config hash_config.txt
+      Import what `firebase auth:export users.json` has written.
   photondb account settings --signup yes --redirect-url https://app.example.com/
 
 Accounts belong to the users of an application, and row rules apply to them. `photondb user` manages the
@@ -54,6 +59,10 @@ enum AccountVerb {
         #[command(flatten)]
         source: PasswordSource,
     },
+    /// Mail an invitation, with which its recipient creates an account
+    Invite(Invitation),
+    /// Import accounts with their uids and password hashes from a JSON file
+    Import(Import),
     /// Print the accounts
     List {
         /// Only those whose uid or e-mail address matches this text
@@ -96,6 +105,8 @@ enum AccountVerb {
     Logout(Account),
     /// Print or change the settings for sign-up and logins
     Settings(Settings),
+    /// Let the running server send a mail, and fail unless its mail server accepts it
+    TestMail(TestMail),
     /// Sign access tokens with a new key from now on
     RotateSigningKey,
 }
@@ -227,6 +238,9 @@ fn work(verb: &AccountVerb, api: &Api, output: OutputArguments) -> Result<(), Co
             eprintln!("The code can be used once, until {}.", text_of("expires_at"));
             output.report(&text_of("code"), &fields_of(&issued, &["code", "expires_at"]))
         }
+        AccountVerb::Invite(invitation) => invitation.send(api, output),
+        AccountVerb::Import(import) => import.run(api, output),
+        AccountVerb::TestMail(mail) => mail.send(api, output),
         AccountVerb::Settings(settings) => settings.apply(api, output),
         AccountVerb::RotateSigningKey => {
             api.call(Method::POST, "signing-keys")?;

@@ -1,6 +1,8 @@
 //! The commands for applications that connect directly: API keys, accounts, identity providers and row rules.
 
 pub mod account;
+mod account_import;
+mod account_mail;
 pub mod api;
 pub mod auth;
 pub mod key;

@@ -11,6 +11,8 @@ use crate::command_error::CommandError;
 use crate::output::OutputArguments;
 
 const FIELDS: [&str; 5] = ["signup", "guests", "redirect_urls", "public_url", "token_lifetime_sec"];
+/// These are printed only if they differ from their defaults.
+const MAIL_FIELDS: [&str; 4] = ["login_links", "invitations", "strict_verification", "mail_languages"];
 
 /// The settings to change. The others keep their values.
 #[derive(Debug, Args)]
@@ -21,6 +23,18 @@ pub struct Settings {
     /// Whether anyone can create a guest account, which has neither
     #[arg(long, value_name = "yes|no", value_parser = BoolishValueParser::new())]
     guests: Option<bool>,
+    /// Whether users can log in with a mailed link
+    #[arg(long, value_name = "yes|no", value_parser = BoolishValueParser::new())]
+    login_links: Option<bool>,
+    /// Whether users with a verified address can invite others
+    #[arg(long, value_name = "yes|no", value_parser = BoolishValueParser::new())]
+    invitations: Option<bool>,
+    /// Whether confirming an address always needs the password or the session that asked for it
+    #[arg(long, value_name = "yes|no", value_parser = BoolishValueParser::new())]
+    strict_verification: Option<bool>,
+    /// The languages of mails, such as de,en; the first is the default
+    #[arg(long, value_name = "TAGS", value_delimiter = ',')]
+    mail_languages: Vec<String>,
     /// A page to which logins with a provider may return; may be repeated, and replaces the list
     #[arg(long, value_name = "URL")]
     redirect_url: Vec<String>,
@@ -43,6 +57,10 @@ impl Settings {
         let changes = object_of([
             ("signup", self.signup.map(Datum::Bool)),
             ("guests", self.guests.map(Datum::Bool)),
+            ("login_links", self.login_links.map(Datum::Bool)),
+            ("invitations", self.invitations.map(Datum::Bool)),
+            ("strict_verification", self.strict_verification.map(Datum::Bool)),
+            ("mail_languages", texts(&self.mail_languages)),
             ("redirect_urls", texts(&self.redirect_url).or(no_urls)),
             ("public_url", self.public_url.as_deref().map(public_url)),
             ("token_lifetime_sec", self.token_lifetime.map(Datum::from)),
@@ -51,6 +69,9 @@ impl Settings {
             true => api.call(Method::GET, "settings")?,
             false => api.send(Method::PATCH, "settings", &changes)?,
         };
-        output.record(fields_of(&settings, &FIELDS))
+
+        let mut fields = fields_of(&settings, &FIELDS);
+        fields.extend(fields_of(&settings, &MAIL_FIELDS).into_iter().filter(|(_, value)| !value.is_null()));
+        output.record(fields)
     }
 }

@@ -130,3 +130,33 @@ fn providers_are_stored_without_showing_their_secrets() {
     server.did("provider remove staff --yes");
     assert_eq!(json(&server, "provider list"), json!([]));
 }
+
+#[test]
+fn an_export_of_firebase_is_imported_in_batches() {
+    let server = Fixture::start();
+    let folder = tempfile::tempdir().expect("a folder");
+    let write = |name: &str, text: &str| std::fs::write(folder.path().join(name), text).expect("written");
+    let import = |arguments: &[&str]| {
+        server.command_with(folder.path(), &[&["account", "import"], arguments].concat(), "")
+    };
+
+    // The example of Firebase's own scrypt program, after a batch of anonymous users.
+    let key = "jxspr8Ki0RYycVU8zykbdLGjFQ3McFUH0uiiTvC8pVMXAn210wjLNmdZJzxUECKbm0QsEmYUSDzZvpjeJ9WmXA==";
+    let hash = "lSrfV15cpx95/sZS2W9c9Kp6i/LVgQNDNC/qzrCnh1SAyZvqmZqAjTdn3aoItz+VHjoZilo78198JAdRuid5lQ==";
+    let mut users = vec![json!({"localId": "anonymous"}); 201];
+    users.push(json!({"localId": "u1", "email": ANN, "passwordHash": hash, "salt": "42xEC+ixf3L2lw=="}));
+    let config =
+        json!({"base64_signer_key": key, "base64_salt_separator": "Bw==", "rounds": 8, "mem_cost": 14});
+    write("users.json", &format!("\u{feff}{}\r\n", json!({"users": users})));
+    write("users.csv", "u1,ann@example.com,false");
+    write("broken.json", "[\n{},]");
+    write("config", &config.to_string());
+
+    assert_fails(&import(&["users.csv"]), 1, "is not JSON");
+    assert_fails(&import(&["broken.json"]), 1, "trailing comma at line 2");
+    assert_fails(&import(&["users.json"]), 2, "--hash-config");
+    let ran = import(&["users.json", "--hash-config", "config"]);
+    assert_fails(&ran, 1, "account 201 (anonymous): The account has no e-mail address.");
+    assert_eq!(ran.output, "Imported 1 of 202 accounts\n");
+    assert!(log_in(&server, "user1password").is_some());
+}
