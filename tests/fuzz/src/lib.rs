@@ -20,6 +20,7 @@
 //!   cargo test -p photondb-fuzz fuzz::`.
 //! * A new target is a module with a function `check` and a line in [`TARGETS`].
 
+mod accounts;
 mod archive;
 mod backup;
 mod builtins;
@@ -76,7 +77,8 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 34] = [
+pub const TARGETS: [Target; 35] = [
+    Target { name: "accounts", check: accounts::check, input_bytes_max: 2048 },
     Target { name: "archive", check: archive::check, input_bytes_max: 8192 },
     Target { name: "backup", check: backup::check, input_bytes_max: 2048 },
     Target { name: "datum", check: datum::check, input_bytes_max: 2048 },
