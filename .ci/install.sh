@@ -64,6 +64,18 @@ install_ruby() {
   for package in ruby-activerecord ruby-pg; do from_debian "/usr/share/doc/$package" "$package" || return; done
 }
 
+# The package is only unpacked, because installing it would set up a mail service. Postfix runs only as root.
+unpack_postfix() (
+  local folder=$tools/postfix package
+  [ "$(id -u)" = 0 ] || return
+  for package in libdb5.3 libnsl2 libsasl2-2; do from_debian "/usr/share/doc/$package" "$package" || return; done
+  if [ ! -e "$folder/bin/postconf" ]; then
+    rm -rf "$folder" && mkdir -p "$folder" && cd "$folder" && apt-get update -qq &&
+      apt-get download -qq -o APT::Sandbox::User=root postfix && dpkg -x postfix_*.deb . && ln -s usr/sbin bin || return
+  fi
+  LD_LIBRARY_PATH=$folder/usr/lib/postfix "$folder/bin/postconf" -d mail_version
+)
+
 # provide NAME COMMAND...: if the command fails, the tests that are ignored because they need NAME stay skipped.
 provide() {
   local name=$1
@@ -92,6 +104,7 @@ install_programs() {
   provide "user namespaces" unshare --map-root-user --mount true
   if [ "${PHOTONDB_LONG:-0}" = 1 ]; then
     provide PgBouncer from_debian /usr/sbin/pgbouncer pgbouncer
+    provide Postfix unpack_postfix
     provide rethinkdb-go install_go_suite
     provide Ruby install_ruby
   fi

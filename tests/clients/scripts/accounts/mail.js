@@ -187,6 +187,33 @@ async function onlyAccountsManageThemselves() {
   await call(403, "GET", "mail", { as: basic("service", "secret") });
 }
 
+async function theTextOfAnInvitationStaysText() {
+  await manage(200, "PATCH", "settings", { invitations: true, signup: false });
+  await manage(200, "PUT", "mail/templates/invitation/de", { subject: "Grüße: {{message}}", text: "{{message}}\n{{link}}\n" });
+  const member = await logIn(200, "member0@example.com");
+  const messages = ["a\r\nBcc: eve@example.com", "=?utf-8?q?a=0D=0Ab?= 😀", "{{code}} <b>&amp;", "."];
+  for (const [number, message] of messages.entries()) {
+    const email = `invited${number}@example.com`;
+    await own(202, member, "POST", "invitations", { email, message, language: "de-AT", redirect_uri: PAGE });
+    const { subject, text, recipients, bcc, html, invited } = await receive(email);
+    const line = message.replace("\r\n", "  ");
+    assert.deepEqual([subject, text.split("\n")[0]], [`Grüße: ${line}`, line]);
+    assert.deepEqual([recipients, bcc, html, invited], [[email], undefined, false, "true"]);
+  }
+}
+
+async function servicesInviteButWriteNoMails() {
+  const as = basic("service", "secret");
+  const { id } = await call(201, "POST", "invitations", { as, body: { email: "di@example.com" } });
+  assert.equal((await call(200, "GET", "invitations", { as })).items.length, 5);
+  await call(204, "DELETE", `invitations/${id}`, { as });
+  for (const route of ["GET templates", "PUT templates/reset/en", "DELETE templates/reset/en", "POST preview", "POST test"]) {
+    const [method, path] = route.split(" ");
+    await call(403, method, `mail/${path}`, { as });
+  }
+  await manage(400, "DELETE", "mail/templates/unknown/en");
+}
+
 support.run([
   anAnonymousRequestCreatesNothing,
   anOutageLosesNothingAndIsReported,
@@ -198,4 +225,6 @@ support.run([
   aGuestJoinsMovesAndLeaves,
   importedAccountsLogInAndAreErased,
   onlyAccountsManageThemselves,
+  theTextOfAnInvitationStaysText,
+  servicesInviteButWriteNoMails,
 ]);

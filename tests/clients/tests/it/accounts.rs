@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use photondb_clients::file;
-use photondb_test_support::{JavascriptClient, Script, Server, ServerOptions, free_port};
+use photondb_test_support::{JavascriptClient, Script, Server, ServerOptions, free_port, installed_program};
 
 const FOLDER: &str = "accounts-8.2.3-9.16.1-6.3.1";
 const PACKAGES: [&str; 4] =
@@ -24,6 +24,18 @@ fn providers_and_browser_logins() {
 
 #[test]
 fn mails_and_own_accounts() {
+    run_with_mail("scripts/accounts/mail.js", 12, &[]);
+}
+
+#[test]
+#[ignore = "long run; needs Postfix"]
+fn mails_through_postfix() {
+    let postconf = installed_program("postfix", "postconf").display().to_string();
+    run_with_mail("scripts/accounts/postfix.js", 5, &[("POSTCONF", postconf)]);
+}
+
+/// The script runs the mail server.
+fn run_with_mail(script: &str, checks: usize, more: &[(&str, String)]) {
     let client =
         JavascriptClient::fetch_packages(MAIL_FOLDER, &MAIL_PACKAGES).expect("the packages can be fetched");
     let folder = tempfile::tempdir().expect("a temporary folder");
@@ -43,7 +55,7 @@ fn mails_and_own_accounts() {
         ("SMTP_KEY", write("key.pem", identity.signing_key.serialize_pem())),
         ("SMTP_PORT", port.to_string()),
     ];
-    run_with(&client, "scripts/accounts/mail.js", 10, &environment);
+    run_with(&client, script, checks, &[&environment[..], more].concat());
 }
 
 fn run(script: &str, checks: usize) {
