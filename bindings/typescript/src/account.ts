@@ -1,15 +1,17 @@
 /** What users do with their own accounts, and with the codes that they get by mail. */
 
-import { type Auth, LOGIN_PATIENCE, postOnce, reachable, sendOnce } from "./auth.js";
+import { type Auth, languages, LOGIN_PATIENCE, postOnce, reachable, sendOnce } from "./auth.js";
 import type { Connection } from "./connection.js";
 import { misuse, type PhotonError, unsent } from "./error.js";
 import { USER_CHANGED } from "./runner.js";
-import type { Session, Tokens, User } from "./session.js";
+import { type Session, storageOf, type Tokens, type User } from "./session.js";
 
 /** What the link in a mail asks for. Its code is for `verifyEmail` or `resetPassword`. */
 export interface MailLink {
   action: "verify" | "reset";
   code: string;
+  /** Whether the reset is an invitation, and so sets the first password of a new account. */
+  invited?: true;
 }
 
 /** A login of the user on some device. Times are in ISO 8601. */
@@ -33,8 +35,21 @@ export interface AccountAuth extends Auth {
    * address, so only the first call finds it there.
    */
   takeMailLink(url?: string): MailLink | null;
-  /** Confirms an address with the code of a mail, and returns the address. It needs no login, and gives none. */
-  verifyEmail(code: string): Promise<string>;
+  /**
+   * Confirms an address with the code of a mail, and returns the address. It gives no login. If others have asked for the address too,
+   * or with the setting `strict_verification`, it needs the login or the password of whoever has asked, and else has the status 403.
+   */
+  verifyEmail(code: string, password?: string): Promise<string>;
+  /** Sends a mail with a code for `logInWithCode`, if the server has the setting `login_links`. This device remembers the address. */
+  sendLoginLink(email: string, redirectUri?: string): Promise<void>;
+  /** Like `takeMailLink`, for such a mail. `email` is null on another device, where the user has to type it. */
+  takeLoginLink(url?: string): { code: string; email: string | null } | null;
+  /** Never take `email` from a URL: anybody could then send a link that logs its reader into the sender's account. */
+  logInWithCode(email: string, code: string): Promise<User>;
+  /** Mails an invitation in the user's name. It needs a verified address, and the server's setting `invitations`. */
+  invite(email: string, options?: { redirectUri?: string; message?: string; language?: string }): Promise<void>;
+  /** Chooses the language of mails, such as `de`, in place of the browser's. The account of a logged-in user keeps it. */
+  setLanguage(language: string): Promise<void>;
   /** Sends another mail to verify the user's address. */
   sendVerification(redirectUri?: string): Promise<void>;
   /** Sends a mail with a code for `resetPassword`. The answer does not reveal whether the address has an account. */
@@ -74,14 +89,44 @@ async function asUser<T>(session: Session, send: (headers: Headers) => Promise<T
   return attempt();
 }
 
-function takeMailLink(address = globalThis.location?.href): MailLink | null {
+/** Returns the parameters of a link with one of these actions, and removes them from the page's address. */
+function takeLink(actions: string[], address = globalThis.location?.href): URLSearchParams | null {
   const [page, fragment] = address?.split("#") ?? [];
   const parameters = new URLSearchParams(fragment);
-  const action = parameters.get("photondb_action");
-  const code = parameters.get("code");
-  if (!code || (action !== "verify" && action !== "reset")) return null;
+  if (!parameters.get("code") || !actions.includes(parameters.get("photondb_action")!)) return null;
   if (address === globalThis.location?.href) globalThis.history?.replaceState(history.state, "", page);
-  return { action, code };
+  return parameters;
+}
+
+function takeMailLink(url?: string): MailLink | null {
+  const link = takeLink(["verify", "reset"], url);
+  if (!link) return null;
+  return { action: link.get("photondb_action") as MailLink["action"], code: link.get("code")!, ...(link.has("invited") && { invited: true }) };
+}
+
+/** A link opens in a new tab, so its address waits in the storage that all tabs share. */
+function loginLinks(connection: Connection, session: Session): Pick<AccountAuth, "sendLoginLink" | "takeLoginLink" | "logInWithCode"> {
+  const storage = storageOf("localStorage");
+  const name = "photondb-login-address";
+  return {
+    async sendLoginLink(email, redirectUri) {
+      await postOnce(connection, "login-link", { email, redirect_uri: redirectUri });
+      try {
+        storage.setItem(name, email);
+      } catch {
+        // The storage is full, so the user types the address again.
+      }
+    },
+    takeLoginLink(url) {
+      const link = takeLink(["login"], url);
+      return link && { code: link.get("code")!, email: storage.getItem(name) };
+    },
+    async logInWithCode(email, code) {
+      session.set(await postOnce(connection, "token", { grant_type: "login_code", email, code }));
+      storage.removeItem(name);
+      return session.user!;
+    },
+  };
 }
 
 /** Adds the account's functions to `auth`. `erase` logs a user out, and deletes what the device keeps of them. */
@@ -103,8 +148,20 @@ export function withAccount(auth: Auth, connection: Connection, session: Session
   };
   return Object.assign(auth, {
     takeMailLink,
-    async verifyEmail(code) {
-      const { email } = await postOnce<{ email: string }>(connection, "verify", { code });
+    ...loginLinks(connection, session),
+    async invite(email, { redirectUri, message, language } = {}) {
+      await change("POST", "invitations", { email, redirect_uri: redirectUri, message, language });
+    },
+    async setLanguage(language) {
+      if (!/^[a-z]{2,3}(-[a-z\d]{1,8})*$/i.test(language)) throw misuse("A language is a tag such as `pt-BR`.");
+      languages.set(connection, language);
+      if (session.user) await change("POST", "language", { language });
+    },
+    async verifyEmail(code, password) {
+      const url = `${await reachable(connection)}verify`;
+      const token = await session.accessToken();
+      const headers: Headers = token ? { Authorization: `Bearer ${token}` } : {};
+      const { email } = await sendOnce<{ email: string }>(connection, "POST", url, { body: { code, password }, headers });
       await catchUp();
       return email;
     },

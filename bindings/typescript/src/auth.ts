@@ -25,7 +25,7 @@ export interface Auth {
   logInAsGuest(): Promise<User>;
   /** Logs in with an ID token that the application has got from a provider. */
   logInWithIdToken(provider: string, idToken: string): Promise<User>;
-  /** Sets a new password with a reset code, and logs in. */
+  /** Sets a new password with the code of a reset or an invitation, and logs in. */
   resetPassword(code: string, password: string): Promise<User>;
   /**
    * Goes to the login page of a provider, which returns to `redirectUri` (by default the current page
@@ -62,9 +62,14 @@ export async function reachable({ servers, timeoutMs }: Connection): Promise<str
   return servers.each(async (url) => (await requestWithin("GET", `${url}auth/jwks`, {}, timeoutMs), `${url}auth/`));
 }
 
+/** The languages that clients have chosen for their mails. Without one, a browser sends its own. */
+export const languages = new WeakMap<Connection, string>();
+
 /** Sends a request that must not be repeated, to a server that is `reachable`. */
-export function sendOnce<T>({ timeoutMs }: Connection, method: string, url: string, options: RequestOptions): Promise<T> {
-  return requestWithin<T>(method, url, options, timeoutMs * LOGIN_PATIENCE).catch((error: PhotonError) => {
+export function sendOnce<T>(connection: Connection, method: string, url: string, options: RequestOptions): Promise<T> {
+  const language = languages.get(connection);
+  const headers = { ...(language && { "Accept-Language": language }), ...options.headers };
+  return requestWithin<T>(method, url, { ...options, headers }, connection.timeoutMs * LOGIN_PATIENCE).catch((error: PhotonError) => {
     if (error.kind !== UNREACHABLE) throw error;
     throw new PhotonError({ kind: "OutcomeUnknown", message: "The server has not answered. The request may or may not have taken effect." });
   });
