@@ -91,6 +91,43 @@ test("with verify_email, a sign-up logs nobody in", async () => {
   expect((await r.auth.logIn("max@example.com", PASSWORD)).email_verified).toBe(true);
 });
 
+test("a contested address is confirmed by the session or the password that has asked for it", async () => {
+  await requireVerification();
+  for (const [email, password] of [["uma@example.com", undefined], ["val@example.com", PASSWORD]] as const) {
+    const [owner, rival] = [clientOf(server), clientOf(server)];
+    const { uid } = await owner.auth.logInAsGuest();
+    await owner.auth.upgradeGuest(email, PASSWORD);
+    const own = await mailbox.code(email);
+    await rival.auth.logInAsGuest();
+    await rival.auth.upgradeGuest(email, NEW_PASSWORD);
+
+    const device = password ? clientOf(server) : owner;
+    expect((await failureOf(device.auth.verifyEmail(await mailbox.code(email), password))).status).toBe(403);
+    await device.auth.verifyEmail(own, password);
+    expect(await owner.auth.reloadUser()).toMatchObject({ uid, email });
+  }
+});
+
+test("a user logs in by a link, chooses a language, and invites another", async () => {
+  const [r, other] = [clientOf(server), clientOf(server)];
+  expect((await failureOf(r.auth.sendLoginLink("ada@example.com", PAGE))).status).toBe(403);
+  await server.request("PATCH", "auth/settings", { login_links: true, invitations: true });
+  await r.auth.setLanguage("de");
+  await r.auth.sendLoginLink("ada@example.com", PAGE);
+  const url = await mailbox.link("ada@example.com", "login");
+  const { email, code } = r.auth.takeLoginLink(url)!;
+  expect([r.auth.takeMailLink(url), other.auth.takeLoginLink(url)]).toEqual([null, { code, email: null }]);
+  const { uid } = await r.auth.logInWithCode(email!, code);
+  expect(await server.request("GET", `auth/accounts/${uid}`)).toMatchObject({ email, language: "de" });
+  await r.auth.setLanguage("fr");
+  expect(await server.request("GET", `auth/accounts/${uid}`)).toMatchObject({ language: "fr" });
+
+  await r.auth.invite("joe@example.com", { redirectUri: PAGE, message: "Join us" });
+  const link = other.auth.takeMailLink(await mailbox.link("joe@example.com", "reset"))!;
+  expect(link.invited).toBe(true);
+  expect((await other.auth.resetPassword(link.code, PASSWORD)).claims).toEqual({ email: "joe@example.com" });
+});
+
 test("a guest who becomes a member keeps the replica and its pending writes", async () => {
   const r = clientOf(server);
   const { uid } = await r.auth.logInAsGuest();

@@ -34,7 +34,7 @@ export class Mailbox {
   }
 
   /** Waits for an unread mail to an address, and returns its link. */
-  link(to: string, action: "verify" | "reset"): Promise<string> {
+  link(to: string, action: "verify" | "reset" | "login"): Promise<string> {
     return this.#take(to, new RegExp(`(\\S+#photondb_action=${action}&\\S+)`));
   }
 
