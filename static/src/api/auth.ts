@@ -25,6 +25,8 @@ export interface Account {
   email: string | null;
   email_verified?: boolean;
   claims: Document;
+  /** The language of its mails. */
+  language?: string;
   /** The user of the database whose permissions it has. */
   user: string | null;
   created_at: string | null;
@@ -36,6 +38,7 @@ export interface AccountChange {
   email_verified?: boolean;
   password?: string;
   claims?: Document;
+  language?: string;
   user?: string;
 }
 
@@ -56,10 +59,14 @@ export interface AuthSettings {
   verify_email: boolean;
   self_service: boolean;
   allow_common_passwords: boolean;
+  strict_verification: boolean;
+  login_links: boolean;
+  invitations: boolean;
+  mail_languages: string[];
 }
 
 /** The settings that the server omits while they have their default. */
-const OMITTED_SETTINGS = { verify_email: false, self_service: true, allow_common_passwords: false };
+const OMITTED_SETTINGS = { verify_email: false, self_service: true, allow_common_passwords: false, strict_verification: false, login_links: false, invitations: false, mail_languages: [] };
 
 export interface MailState {
   mode: "smtp" | "dev" | "off";
@@ -71,6 +78,36 @@ export interface MailState {
   error: string | null;
   /** The mails of `--dev-mode`, beginning with the newest. */
   items?: { to: string; subject: string; text: string; sent_at: string }[];
+}
+
+/** What a mail says, or the template for that. */
+export interface MailText {
+  subject: string;
+  text: string;
+}
+
+/** The templates of one kind of mail, by their languages. */
+export interface MailTemplates {
+  kind: string;
+  variables: string[];
+  built_in: Record<string, MailText>;
+  custom: Record<string, MailText>;
+}
+
+/** A template that the server fills with invented values. */
+export interface MailSample {
+  kind: string;
+  template: MailText;
+}
+
+export interface Invitation {
+  id: string;
+  email: string;
+  /** The uid of a member, or null for a manager. */
+  inviter: string | null;
+  claims: Document;
+  user: string | null;
+  expires_at: string;
 }
 
 /** A page of a list, with the cursor of the next one. */
@@ -123,3 +160,13 @@ export const changeAuthSettings = (change: Partial<AuthSettings>): Promise<unkno
 export const rotateSigningKey = (): Promise<unknown> => request("POST", "auth/signing-keys");
 
 export const fetchMail = (): Promise<MailState> => request("GET", "auth/mail");
+export const previewMail = (sample: MailSample): Promise<MailText> => request("POST", "auth/mail/preview", sample);
+export const sendTestMail = (to: string, sample?: MailSample): Promise<MailText> => request("POST", "auth/mail/test", { to, ...sample });
+
+export const fetchTemplates = (): Promise<MailTemplates[]> => fetchAll("mail/templates");
+export const storeTemplate = (kind: string, language: string, template: MailText): Promise<unknown> => request("PUT", pathOf(`mail/templates/${kind}`, language), template);
+export const removeTemplate = (kind: string, language: string): Promise<unknown> => request("DELETE", pathOf(`mail/templates/${kind}`, language));
+
+export const fetchInvitations = (): Promise<Invitation[]> => fetchAll("invitations");
+export const invite = (fields: object): Promise<Invitation> => request("POST", "auth/invitations", fields);
+export const revokeInvitation = (id: string): Promise<unknown> => request("DELETE", pathOf("invitations", id));

@@ -15,18 +15,25 @@
   let edits = $state<Partial<AuthSettings>>({});
   /** The return URLs as they are typed. */
   let lines = $state<string | null>(null);
+  /** The same for the languages. */
+  let tags = $state<string | null>(null);
   let failure = $state<string | null>(null);
   let rotating = $state(false);
   const shown = $derived(settings.value && { ...settings.value, ...edits });
   const dirty = $derived(lines !== null || Object.keys(edits).length > 0);
   guardUnsaved(() => dirty);
 
+  function typeLanguages(text: string): void {
+    tags = text;
+    edits.mail_languages = text.split(/[\s,]+/).filter(Boolean);
+  }
+
   async function save(event: SubmitEvent): Promise<void> {
     event.preventDefault();
     try {
       await changeAuthSettings({ ...edits, ...(lines === null ? {} : { redirect_urls: lines.split(/\s+/).filter(Boolean) }) });
       await settings.reload();
-      [edits, lines, failure] = [{}, null, null];
+      [edits, lines, tags, failure] = [{}, null, null, null];
       toasts.say("Saved.");
     } catch (error) {
       failure = messageOf(error);
@@ -51,6 +58,14 @@
         <label class="check"><input type="checkbox" bind:checked={() => shown.verify_email, (value) => (edits.verify_email = value)} />A sign-up counts only when its address is verified by mail</label>
         <label class="check"><input type="checkbox" bind:checked={() => shown.self_service, (value) => (edits.self_service = value)} />Users can change their address, change or reset their password, and delete their account</label>
         <label class="check"><input type="checkbox" bind:checked={() => shown.allow_common_passwords, (value) => (edits.allow_common_passwords = value)} />Common passwords are allowed</label>
+        <label class="check"><input type="checkbox" bind:checked={() => shown.strict_verification, (value) => (edits.strict_verification = value)} />Confirming an address always needs the password or the session that asked</label>
+        <label class="check"><input type="checkbox" bind:checked={() => shown.login_links, (value) => (edits.login_links = value)} />Users can log in with a mailed link</label>
+        <label class="check"><input type="checkbox" bind:checked={() => shown.invitations, (value) => (edits.invitations = value)} />Users with a verified address can invite others</label>
+        <label class="field">
+          <span>Languages of mails</span>
+          <input class="input" spellcheck="false" autocapitalize="none" placeholder="en" bind:value={() => tags ?? shown.mail_languages.join(", "), typeLanguages} />
+          <small>The first is the default. Built in are de, en, es and fr. Your own templates count in any language.</small>
+        </label>
         <label class="field">
           <span>Return URLs</span>
           <textarea class="input" rows="3" spellcheck="false" placeholder="https://app.example.com/" bind:value={() => lines ?? shown.redirect_urls.join("\n"), (text) => (lines = text)}></textarea>

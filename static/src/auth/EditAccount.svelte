@@ -12,8 +12,8 @@
   let { account, onsaved, onclose }: { account: Account | null; onsaved: () => void; onclose: () => void } = $props();
 
   // svelte-ignore state_referenced_locally
-  const initial = { email: account?.email ?? "", claims: printNotation(account?.claims ?? {}), user: account?.user ?? APP_USER };
-  let { email, claims, user } = $state(initial);
+  const initial = { email: account?.email ?? "", claims: printNotation(account?.claims ?? {}), user: account?.user ?? APP_USER, language: account?.language ?? "" };
+  let { email, claims, user, language } = $state(initial);
   let password = $state("");
   /** The user's choice. Until there is one, the mark stays with the address that has it. */
   let marked = $state<boolean | undefined>();
@@ -28,6 +28,7 @@
       ...(isVerified === wasVerified ? {} : { email_verified: isVerified }),
       ...(password === "" ? {} : { password }),
       ...(claims === initial.claims ? {} : { claims: parseObject(claims.trim() || "{}", "The claims") }),
+      ...(language === initial.language ? {} : { language }),
       ...(user === initial.user ? {} : { user }),
     };
     await (account ? changeAccount(account.uid, change) : createAccount(change));
@@ -47,6 +48,10 @@
     <label class="field">
       <span>Password</span>
       <input class="input" type="password" bind:value={password} required={account === null} placeholder={account ? "unchanged" : ""} autocomplete="new-password" />
+    </label>
+    <label class="field">
+      <span>Language</span>
+      <input class="input" bind:value={language} required={initial.language !== ""} placeholder="of its mails, such as de" autocapitalize="none" spellcheck="false" />
     </label>
   {/if}
   <div class="field">

@@ -5,10 +5,12 @@
   import { formatCount, formatMoment } from "../lib/format";
   import { Poll } from "../lib/poll.svelte";
   import { splitLinks } from "./mail";
+  import TestMail from "./TestMail.svelte";
 
   const PERIOD_MS = 3000;
 
   const mail = new Poll(fetchMail, PERIOD_MS);
+  let testing = $state(false);
 </script>
 
 <PollFailure poll={mail} what="the state of the mail" />
@@ -42,6 +44,7 @@
             <dt>Refused</dt><dd>{formatCount(refused)}</dd>
           </dl>
         {/if}
+        {#if mode !== "off"}<div><button class="button" type="button" onclick={() => (testing = true)}>Send a test mail</button></div>{/if}
       </div>
     </section>
     {#each items as { to, subject, text, sent_at }}
@@ -58,6 +61,7 @@
     {/each}
   </div>
 {/if}
+{#if testing}<TestMail onclose={() => (testing = false)} />{/if}
 
 <style>
   .card {

@@ -9,3 +9,28 @@ export function splitLinks(text: string): TextPart[] {
   const parts = text.split(/(?<!\S)(https?:\/\/\S+)/i).map((part, index) => ({ text: part, isLink: index % 2 === 1 && URL.canParse(part) }));
   return parts.filter((part) => part.text !== "");
 }
+
+/** What the kinds of mails are called. */
+export const MAIL_KINDS: Record<string, string> = {
+  signup: "Finish a sign-up",
+  verify: "Verify the address",
+  new_address: "Confirm a new address",
+  reset: "Reset the password",
+  login: "Log in by link",
+  invitation: "Invitation",
+  invitation_notice: "Invitation to an existing account",
+  account_exists: "Sign-up with a taken address",
+  address_taken: "Request for a taken address",
+  password_changed: "The password has changed",
+  address_changed: "The address has changed",
+};
+
+/** The English name of a language, followed by its tag. */
+export function nameOfLanguage(tag: string): string {
+  try {
+    return `${new Intl.DisplayNames("en", { type: "language" }).of(tag)} (${tag})`;
+  } catch {
+    // The server takes some tags that browsers do not.
+    return tag;
+  }
+}

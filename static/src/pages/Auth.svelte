@@ -1,17 +1,21 @@
 <script lang="ts">
   import Accounts from "../auth/Accounts.svelte";
   import AuthSettings from "../auth/AuthSettings.svelte";
+  import Invitations from "../auth/Invitations.svelte";
   import Keys from "../auth/Keys.svelte";
   import Mail from "../auth/Mail.svelte";
   import Providers from "../auth/Providers.svelte";
+  import Templates from "../auth/Templates.svelte";
   import { router } from "../lib/router.svelte";
   import { session } from "../lib/session.svelte";
 
   const PARTS = [
     { name: "accounts", label: "Accounts", component: Accounts },
+    { name: "invitations", label: "Invitations", component: Invitations },
     { name: "keys", label: "API keys", component: Keys },
     { name: "providers", label: "Providers", component: Providers },
     { name: "mail", label: "Mail", component: Mail },
+    { name: "templates", label: "Templates", component: Templates },
     { name: "settings", label: "Settings", component: AuthSettings },
   ] as const;
 

@@ -1,5 +1,5 @@
 import type { Page } from "@playwright/test";
-import { expect, expectAccessible, expectFits, open, test } from "./support";
+import { expect, expectAccessible, expectComplaint, expectFits, open, test } from "./support";
 
 test.describe.configure({ mode: "serial" });
 
@@ -20,11 +20,12 @@ test("the settings show their defaults, and are saved", async ({ page, request }
   await open(page, "auth/settings");
   await expect(page.getByLabel("Users can change their address")).toBeChecked();
   await page.getByLabel("Users can change their address").uncheck();
-  for (const label of ["Anyone can sign up", "A sign-up counts only", "Common passwords"]) await page.getByLabel(label).check();
+  for (const label of ["Anyone can sign up", "A sign-up counts only", "Common passwords", "mailed link"]) await page.getByLabel(label).check();
+  await page.getByLabel("Languages of mails").fill("en, fr");
   await page.getByLabel("Return URLs").fill("http://localhost:5173/\napp://done");
   await page.getByRole("button", { name: "Save" }).click();
   await expect(page.getByRole("button", { name: "Save" })).toBeDisabled();
-  expect(await (await request.get("/api/auth/settings")).json()).toMatchObject({ verify_email: true, self_service: false, allow_common_passwords: true });
+  expect(await (await request.get("/api/auth/settings")).json()).toMatchObject({ verify_email: true, self_service: false, allow_common_passwords: true, login_links: true, mail_languages: ["en", "fr"] });
   await inspect(page, "settings");
 });
 
@@ -59,6 +60,54 @@ test("an account loses its verified mark, and is erased", async ({ page, request
   await page.getByRole("button", { name: "Erase account" }).click();
   await expect(page.getByText("No accounts yet.")).toBeVisible();
   expect((await request.post("/api/auth/accounts", { data: { email: "ann@example.com", password: PASSWORD } })).status()).toBe(201);
+});
+
+test("a template is previewed as text, tried, used for an invitation, and removed", async ({ page }) => {
+  const click = (name: string) => page.getByRole("button", { name, exact: true }).click();
+  const preview = page.getByRole("region", { name: "Preview" });
+  const text = page.getByRole("textbox", { name: "Text" });
+  await open(page, "auth/templates");
+  await page.getByLabel("Kind of mail").selectOption("invitation");
+  await page.getByLabel("Language").selectOption("de");
+  await expect(preview).toContainText("bob@example.com hat Sie eingeladen.");
+  await inspect(page, "templates");
+
+  await click("Language");
+  await page.getByLabel("Language tag").fill("SV");
+  await click("Add");
+  expectComplaint(/status of 400/);
+  await text.fill("{{lnik}}");
+  await expect(preview.getByRole("alert")).toContainText("`lnik` is no variable");
+  await text.fill("<b>Hej</b> {{email}} {{link}}");
+  await expect(preview).toContainText("<b>Hej</b> ann@example.com http://localhost:5173/#");
+  await click("Send a test mail");
+  await page.getByLabel("E-mail address").fill("me@example.com");
+  await click("Send");
+  await click("Save");
+  await expect(page.getByText("your own")).toBeVisible();
+
+  await page.getByRole("link", { name: "Invitations" }).click();
+  await click("Invitation");
+  await page.getByLabel("E-mail address").fill("cy@example.com");
+  await page.getByLabel("Language").fill("sv-FI");
+  await page.getByLabel("Claims").fill('{"tenant": 7}');
+  await inspect(page, "invite");
+  await click("Invite");
+  await expect(page.getByRole("list", { name: "invitations" })).toContainText('{"tenant":7}');
+  await inspect(page, "invitations");
+  await page.getByRole("link", { name: "Mail", exact: true }).click();
+  await expect(page.getByRole("article")).toContainText(["<b>Hej</b> cy@example.com http", "<b>Hej</b> me@example.com"]);
+
+  await page.getByRole("link", { name: "Invitations" }).click();
+  await click("Revoke cy@example.com");
+  await click("Revoke invitation");
+  await expect(page.getByText("No open invitations.")).toBeVisible();
+  await page.getByRole("link", { name: "Templates" }).click();
+  await page.getByLabel("Kind of mail").selectOption("invitation");
+  await page.getByLabel("Language").selectOption("sv");
+  await click("Remove");
+  await click("Remove template");
+  await expect(preview).toContainText("has invited you");
 });
 
 test("an outage is shown with its reason, and a server without mail names the flag", async ({ page }) => {

@@ -6,7 +6,7 @@ const EMPTY = /\bNo (?!login)|Nothing|\bno (documents|text index|times|values|ta
 const BROKEN = "The disk is on fire.";
 
 const TABS = ["documents", "search", "schema", "design", "series", "map", "indexes", "rules", "shards", "changes"].map((tab) => `tables/test/stations/${tab}`);
-const PAGES = ["dashboard", "tables", "trees", "users", "auth", "auth/keys", "auth/providers", "auth/settings", "plugins", "jobs", "jobs/slow", "jobs/connections", "jobs/replicas", "backups", "logs", "logs/audit", "settings", ...TABS];
+const PAGES = ["dashboard", "tables", "trees", "users", "auth", "auth/invitations", "auth/templates", "auth/keys", "auth/providers", "auth/settings", "plugins", "jobs", "jobs/slow", "jobs/connections", "jobs/replicas", "backups", "logs", "logs/audit", "settings", ...TABS];
 
 test.beforeAll(async ({ request }) => {
   await createTable(request, "stations", 'r.range(30).map(n => ({id: n, name: "Station", at: r.epochTime(n), level: n, place: r.point(n, n)}))');
