@@ -29,7 +29,7 @@ fn the_examples_of_the_guide_work() {
 
 #[test]
 fn the_examples_of_accounts_work() {
-    run_examples_with("docs/guide/accounts.md", 6, &["--dev-mode"]);
+    run_examples_with("docs/guide/accounts.md", 8, &["--dev-mode"]);
 }
 
 #[test]
