@@ -36,4 +36,9 @@ export const TEMPLATES: Template[] = [
       ...WRITES,
     }),
   },
+  {
+    name: "Reference",
+    about: "Users read the rows whose field “task” has the key of a row that they see in the table “tasks”. They write their own, and only for such tasks.",
+    rules: () => ({ owner: "owner", read: [{ field: "task", references: "tasks" }] }),
+  },
 ];
