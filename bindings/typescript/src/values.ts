@@ -35,18 +35,26 @@ function fromBase64(base64: string): Uint8Array {
 
 /** Converts times to `Date`, binary data to `Uint8Array`, and groups to `{group, reduction}`. */
 export function decode(value: Json): unknown {
-  if (typeof value !== "object" || value === null) return value;
-  if (Array.isArray(value)) return value.map(decode);
-  switch (value["$reql_type$"]) {
-    case "TIME":
-      return new Date(Math.round((value["epoch_time"] as number) * 1000));
-    case "BINARY":
-      return fromBase64(value["data"] as string);
-    case "GROUPED_DATA":
-      return (value["data"] as [Json, Json][]).map(([group, reduction]) => decode({ group, reduction }));
-    default:
-      return mapValues(value, decode);
+  // Stored values can be nested more deeply than calls, so the copies wait in a list for their own conversion.
+  const root: Document = { value };
+  const waiting = [root];
+  for (const copy of waiting) {
+    for (const name of Array.isArray(copy) ? copy.keys() : Object.keys(copy)) {
+      const part = copy[name] as Document | null;
+      if (typeof part !== "object" || part === null) continue;
+
+      const type = part["$reql_type$"];
+      if (type === "TIME") copy[name] = new Date(Math.round((part["epoch_time"] as number) * 1000));
+      else if (type === "BINARY") copy[name] = fromBase64(part["data"] as string);
+      else waiting.push((copy[name] = copyOf(part) as Document));
+    }
   }
+  return root["value"];
+}
+
+function copyOf(value: Document): object {
+  if (value["$reql_type$"] === "GROUPED_DATA") return (value["data"] as [Json, Json][]).map(([group, reduction]) => ({ group, reduction }));
+  return Array.isArray(value) ? [...value] : { ...value };
 }
 
 /** ReQL orders values of different types by the names of the types. A missing value comes first. */
@@ -72,7 +80,7 @@ export function compare(left: unknown, right: unknown): number {
 }
 
 /** Compares by code points. JavaScript's own order differs for emoji and other characters above U+FFFF. */
-function compareTexts(left: string, right: string): number {
+export function compareTexts(left: string, right: string): number {
   let at = 0;
   while (at < left.length && left[at] === right[at]) at++;
   return (left.codePointAt(at) ?? -1) - (right.codePointAt(at) ?? -1);

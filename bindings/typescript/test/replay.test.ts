@@ -26,7 +26,7 @@ test.skipIf(!existsSync(FILE))("the SDK sends the same messages and shows the sa
         else if (kind === "receive") exchange.receive(draft, value);
         else if (kind === "send") expect(exchange.nextMessage(draft) ?? null).toEqual(value);
         else if (kind === "rejected") expect([...store.all(REJECTED).values()]).toEqual(value);
-        else expect(view.refresh().all().sort((left: any, right: any) => left.id - right.id)).toEqual(value);
+        else expect(Array.from(view.refresh().keys(), (key) => view.get(key)).sort((left: any, right: any) => left.id - right.id)).toEqual(value);
       });
     }
   }

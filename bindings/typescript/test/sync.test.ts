@@ -53,7 +53,7 @@ test("reads and writes have the results of the server", async () => {
   expect(await local.table("mixed").run()).toEqual(expected);
 
   const table = local.table("mixed");
-  for (const query of [table.pluck("id"), table.filter((row) => row("b").gt(1)), table.filter({ a: 1 }, { default: true }), table.changes(), local.table("twin")]) {
+  for (const query of [table.pluck("id"), table.filter((row) => row("b").mod(2).eq(1)), table.filter({ a: 1 }, { default: true }), table.changes(), local.table("twin")]) {
     expect((await failureOf(query.run())).kind).toBe("ReqlDriverError");
   }
   expect((await failureOf(table.insert([{ id: "new" }, { id: 2 }]).run())).kind).toBe("WriteFailed");
@@ -67,7 +67,7 @@ test("the SDK and the server merge alike", async () => {
   const local = await replicaOf(r, "merged");
   for (const [id, each] of cases.entries()) {
     const [current, old, next, result] = [each.current, each.old, each.new, each.result === "conflict" ? each.current : each.result].map((row) => row && { id, ...row });
-    expect(merge(current ?? undefined, { db: "", table: "", key: id, old, new: next }, each.rules) ?? null, `case ${id}`).toEqual(result);
+    expect(merge(current ?? undefined, { db: "", table: "", key: id, old, new: next }, { primary_key: "id", merge: each.rules }) ?? null, `case ${id}`).toEqual(result);
     await r.table("merged").config().update({ merge: r.literal(each.rules) }).run();
     await r.table("merged").get(id).replace(old).run();
     await local.sync.wait(PATIENT);
@@ -181,4 +181,145 @@ test("a replica follows the logins of its client", async () => {
   expect((await failureOf(reader.table("owned").insert({}).run())).message).toContain("The replica is read-only");
   await r.auth.logIn("ida@example.com", "a long password");
   await shown.shows([{ id: 1, user: uid }, { id: 2, user: uid }]);
+});
+
+const OPEN = "{read: true, insert: true, update: true, delete: true}";
+
+async function guestOf(): Promise<Client> {
+  await server.request("PATCH", "auth/settings", { guests: true });
+  const r = clientOf(server);
+  await r.auth.logInAsGuest();
+  return r;
+}
+
+test("while the index of a rule is replaced, writes wait and rows stay", async () => {
+  const rules = { with: { teams: "auth => r.table('teams').getAll(true, {index: 'open'})('id')" }, read: true, insert: "(auth, row) => auth('teams').contains(row('team'))" };
+  const createIndex = ["r.table('teams').indexCreate('open')", "r.table('teams').indexWait()"];
+  await server.run("r.tableCreate('teams')", "r.table('teams').insert({id: 1, open: true})", ...createIndex);
+  await server.run("r.tableCreate('ruled')", "r.table('ruled').insert({id: 0})", `r.table('ruled').config().update({rules: ${JSON.stringify(rules)}})`);
+  const local = await replicaOf(await guestOf(), "ruled");
+
+  await local.sync.pause();
+  await local.table("ruled").insert({ id: 1, team: 1 }).run();
+  await server.run("r.table('teams').indexDrop('open')");
+  await local.sync.resume();
+  await expect.poll(() => local.sync.current?.error ?? "").toContain("`open`");
+  expect(await local.table("ruled").count().run()).toBe(2);
+
+  await server.run(...createIndex);
+  await local.sync.wait(PATIENT);
+  expect([await local.sync.rejected(), await server.run("r.table('ruled').count()")]).toEqual([[], 2]);
+});
+
+test("a shape keeps its rows without its index, and loses them without access", async () => {
+  await server.run("r.tableCreate('kept')", `r.table('kept').config().update({rules: ${OPEN}})`, "r.table('kept').insert({id: 1, n: 1})");
+  await server.run("r.table('kept').indexCreate('n')", "r.table('kept').indexCreate('salted', row => row('name').add('a secret'))", "r.table('kept').indexWait()");
+  const r = await guestOf();
+  const local = await replicaOf(r, "kept", { follow: [r.table("kept").getAll(1, { index: "n" })] });
+  expect((await failureOf(local.table("kept").getAll("", { index: "salted" }).run())).message).toContain("has no index `salted`");
+
+  await server.run("r.table('kept').indexDrop('n')");
+  expect((await failureOf(local.sync.wait(PATIENT))).message).toContain("`n`");
+  expect(await local.table("kept").count().run()).toBe(1);
+
+  await server.run("r.table('kept').config().update({rules: r.literal()})");
+  expect((await failureOf(local.sync.wait(PATIENT))).kind).toBe("Denied");
+  expect(await local.table("kept").count().run()).toBe(0);
+});
+
+test("the shapes of two devices do not count as changefeeds", async () => {
+  await server.run("r.tableCreate('many')", `r.table('many').config().update({rules: ${OPEN}})`, "r.table('many').insert(r.range(110).map(id => ({id: id})))");
+  const r = await guestOf();
+  const follow = Array.from({ length: 110 }, (_, id) => r.table("many").get(id));
+  for (const local of [await replicaOf(r, "many", { follow }), await replicaOf(r, "many", { follow })]) expect(await local.table("many").count().run()).toBe(110);
+  await watch(r.table("many").get(1)).shows({ id: 1 });
+});
+
+test("a deep row is refused for a user, and stops no reader if an administrator stores it", async () => {
+  await server.run("r.tableCreate('deep')", `r.table('deep').config().update({rules: ${OPEN}})`);
+  const r = await guestOf();
+  const post = (depth: number, headers = {}) =>
+    fetch(`${server.url}/api/tables/deep/documents`, { method: "POST", headers: { "Content-Type": "application/json", ...headers }, body: `{"id": ${depth}, "v": ${"[".repeat(depth - 1)}${"]".repeat(depth - 1)}}` });
+  const asUser = { Authorization: `Bearer ${await r.auth.accessToken()}` };
+  await post(500, asUser);
+  expect(await (await post(501, asUser)).text()).toContain("nested 500 levels");
+  await post(10_000);
+
+  const local = await replicaOf(r, "deep");
+  expect((await r.table("deep").orderBy("id").run()).map(({ id }) => id)).toEqual([500, 10_000]);
+  expect((await local.table("deep").run()).map(({ id }) => id)).toEqual([500]);
+  expect(await local.sync.status()).toMatchObject({ state: "live", error: expect.stringContaining("The row 10000") });
+
+  await local.table("deep").update({ seen: true }).run();
+  await server.run("r.table('deep').get(10000).delete()");
+  await local.sync.wait(PATIENT);
+  expect(local.sync.current).toMatchObject({ error: null, rejected: [] });
+});
+
+test("writes are merged in their stored forms, also those from before the first connection", async () => {
+  const r = clientOf(server);
+  await r.sql`CREATE TABLE bids (id uuid PRIMARY KEY, best numeric, least bigint, longest interval, users uuid[])`.run();
+  await server.run("r.table('bids').config().update({merge: {best: 'max', least: 'min', longest: 'max', users: 'set'}})");
+  const id = "ABCDEF01-2345-4789-8BCD-EF0123456789";
+  const other = id.replace("01", "02");
+  const local = createReplica(r, { follow: [r.table("bids")], writable: true });
+  const bids = local.table("bids");
+  const worse = { best: "9", least: "-9007199254740993", longest: "P9D" };
+
+  await local.sync.pause();
+  await bids.insert([{ id, best: 10, least: "-9007199254740994", longest: "P10D", users: [id] }, { id: other }]).run();
+  await bids.get(id).update({ ...worse, users: [] }).run();
+  await bids.get(other).delete().run();
+  await local.sync.resume();
+  await local.sync.wait(PATIENT);
+  const expected = [{ id: id.toLowerCase(), best: "10.0000000000", least: "-0009007199254740994", longest: "P10D", users: [] }];
+  expect([await local.sync.rejected(), await server.run("r.table('bids')")]).toEqual([[], expected]);
+
+  await local.sync.pause();
+  await bids.update(worse).run();
+  expect(await bids.run()).toEqual(expected);
+});
+
+test("writes to a renamed column are rejected, and can be mended and sent again", async () => {
+  const r = clientOf(server);
+  await r.sql`CREATE TABLE renamed (id int PRIMARY KEY, title text, n int, at timestamptz)`.run();
+  await server.run("r.table('renamed').config().update({merge: {n: 'counter'}})", "r.table('renamed').insert({id: 1, n: 0, at: '2030-01-01T00:00:00.000001Z'})");
+  const local = await replicaOf(r, "renamed");
+  const table = local.table("renamed");
+
+  await local.sync.pause();
+  for (const write of [table.get(1).update({ title: "a", n: 1 }), table.insert({ id: 2, title: "b" }), table.insert({ id: 3, extra: true })]) await write.run();
+  await r.sql`ALTER TABLE renamed RENAME title TO name`.run();
+  // This copies the table.
+  await r.sql`ALTER TABLE renamed ALTER n TYPE bigint USING n + 10`.run();
+  await local.sync.resume();
+  await local.sync.wait(PATIENT);
+  const rejected = await local.sync.rejected();
+  expect(rejected.map(({ kind }) => kind)).toEqual(["Conflict", "Conflict"]);
+
+  for (const { id, writes } of rejected) {
+    for (const rows of [[], [{}], [{ id: 3 }]]) await failureOf(local.sync.resend(id, rows));
+    const { title, ...others } = writes[0]!.new as any;
+    await local.sync.resend(id, [{ ...others, name: title }]);
+    expect((await failureOf(local.sync.resend(id))).message).toBe("No rejected write has this id.");
+  }
+  await local.sync.wait(PATIENT);
+  expect(await local.sync.rejected()).toEqual([]);
+  expect(await server.run("r.table('renamed').orderBy('id')")).toMatchObject([{ name: "a", n: 11, at: { epoch_time: 1_893_456_000.000_001 } }, { name: "b" }, { extra: true }]);
+});
+
+test("a query of related rows follows both of its tables", async () => {
+  await server.run("r.tableCreate('parents')", "r.tableCreate('children')", "r.table('children').indexCreate('parent')", "r.table('children').indexWait()");
+  await server.run("r.table('parents').insert([{id: 1, open: true}, {id: 2}])", "r.table('children').insert([{id: 'a', parent: 1}, {id: 'b', parent: 2}])");
+  const r = clientOf(server);
+  const local = await replicaOf(r, "parents", { follow: [r.table("parents"), r.table("children")] });
+  const children = local.table("children").getAll(r.args(local.table("parents").filter({ open: true })("id")), { index: "parent" });
+  const shown = watch(children);
+  const parents = watch(local.table("parents").getAll(r.args(children("parent").coerceTo("array"))));
+  await shown.shows([{ id: "a", parent: 1 }]);
+
+  await local.table("parents").get(2).update({ open: true }).run();
+  await server.run("r.table('parents').get(1).delete()");
+  await shown.shows([{ id: "b", parent: 2 }]);
+  await parents.shows([{ id: 2, open: true }]);
 });

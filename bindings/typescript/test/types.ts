@@ -106,3 +106,8 @@ export function logins(standIn: Auth): void {
   expectTypeOf<Auth>().not.toHaveProperty("deleteAccount");
   expectTypeOf(useAuth(createClient({ urls: "" })).upgradeGuest).returns.toEqualTypeOf<Promise<User | null>>();
 }
+
+// Shapes with related rows.
+const ownNotes = notes.getAll("ida", { index: "author" });
+expectTypeOf(notes.getAll(r.args(ownNotes("stars")), { index: "stars" }).run()).resolves.toEqualTypeOf<Note[]>();
+expectTypeOf(notes.getAll(r.args(orders("note").coerceTo("array"))).run()).resolves.toEqualTypeOf<Note[]>();

@@ -2,14 +2,18 @@
 
 import type { Json } from "../connection.js";
 import { unsent } from "../error.js";
-import { bytesOf, clearRows, empty, entriesOf, ENVELOPE_BYTES, INSERTED, keyText, leave, LINK, OUTBOX, PROGRESS, REJECTED, rowOf, rowsOf, SETTINGS, stagedOf, TABLES } from "./records.js";
+import { isDeeperThan } from "./json.js";
+import { bytesOf, clearRows, empty, entriesOf, ENVELOPE_BYTES, INSERTED, keyText, leave, LINK, omittedOf, OUTBOX, PROGRESS, REJECTED, rowOf, rowsOf, SETTINGS, stagedOf, TABLES } from "./records.js";
 import type { Mutation, OwnShape, Rejection, Row, TableFacts } from "./records.js";
+import { partitionPoint } from "./sorted-list.js";
 import type { Draft, Records } from "./store.js";
 
 const BUCKET_ROWS = 16;
 const HASH_DIGITS = 16;
 const PUSH_MUTATIONS_MAX = 100;
 const PUSH_BYTES = 1 << 20;
+/** A little more than restricted users may write. Browsers fail to store or compare much deeper rows. */
+const ROW_DEPTH_MAX = 512;
 
 interface RowsMessage {
   type: "rows";
@@ -23,7 +27,7 @@ export type ServerMessage =
   | RowsMessage
   | { type: "hello"; uid: string; limits: { bytes_max: number; rows_max: number }; servers?: string[] }
   | { type: "shapes"; tables: (TableFacts | null)[] }
-  | { type: "refused"; shape: number; error: Rejection }
+  | { type: "refused"; shape: number; error: Rejection; keeps_rows?: boolean }
   | { type: "answers"; answers: (Rejection | null)[] }
   | { type: "error"; message: string }
   | { type: "checkpoint" | "reload" | "pong" | "authenticated" };
@@ -71,7 +75,7 @@ export class Exchange {
       this.#phase = "loading";
       message.tables.forEach((facts, at) => this.#adopt(draft, this.#shapeAt(draft, at)?.table, facts));
     } else if (message.type === "refused" && shape) {
-      empty(draft, shape);
+      if (!message.keeps_rows) empty(draft, shape);
       this.#refusal ??= `A shape of \`${shape.table}\` is refused: ${message.error.message}`;
     } else if (message.type === "rows" && shape) {
       stage(draft, shape, message);
@@ -146,8 +150,16 @@ export class Exchange {
       this.#push = undefined;
     }
     this.#phase = "live";
-    LINK.update(draft, { state: this.#refusal ? "denied" : "live", error: this.#refusal, syncedAt: Date.now() });
+    LINK.update(draft, { state: this.#refusal ? "denied" : "live", error: this.#refusal ?? omissionOf(draft), syncedAt: Date.now() });
   }
+}
+
+function omissionOf(records: Records): string | null {
+  for (const table of records.all(TABLES).keys()) {
+    const [key] = records.all(omittedOf(table)).keys();
+    if (key) return `The row ${key} of \`${table}\` is left out, because it is nested more than ${ROW_DEPTH_MAX} levels deep.`;
+  }
+  return null;
 }
 
 /** The shapes with their digests. Buckets grow as far as the size of a message requires. */
@@ -171,7 +183,12 @@ function stage(draft: Draft, shape: OwnShape, { ranges, rows, removed }: RowsMes
   for (const [keyHash, hash, row] of rows) {
     const key = keyText(row[draft.get(TABLES, table)!.primary_key]);
     const entry = draft.get(entriesOf(table), key);
-    if (entry?.hash !== hash) draft.set(stagedOf(table), key, row);
+    if (entry?.hash !== hash) {
+      // An omitted row keeps its entry, so the server does not send it again.
+      const isTooDeep = isDeeperThan(row, ROW_DEPTH_MAX);
+      draft.set(stagedOf(table), key, isTooDeep ? null : row);
+      draft.set(omittedOf(table), key, isTooDeep || undefined);
+    }
     draft.set(entriesOf(table), key, { keyHash, hash, shapes: [...new Set(entry?.shapes).add(id)] });
     gone.delete(key);
   }
@@ -180,11 +197,6 @@ function stage(draft: Draft, shape: OwnShape, { ranges, rows, removed }: RowsMes
 
 /** The ranges ascend. */
 function isWithin(ranges: RowsMessage["ranges"], value: number): boolean {
-  let low = 0;
-  for (let high = ranges.length; low < high; ) {
-    const middle = (low + high) >> 1;
-    if (ranges[middle]![1] <= value) low = middle + 1;
-    else high = middle;
-  }
-  return low < ranges.length && ranges[low]![0] <= value;
+  const range = ranges[partitionPoint(ranges, ([, end]) => end <= value)];
+  return range !== undefined && range[0] <= value;
 }

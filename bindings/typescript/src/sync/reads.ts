@@ -1,74 +1,104 @@
-/** The reads that a replica evaluates. It refuses everything else, so that no result differs from the server's unnoticed. */
+/** Plans the reads of a replica. A plan decides about each row by itself, so that a result can follow single changes. */
 
 import type { Json } from "../connection.js";
-import { misuse, type PhotonError } from "../error.js";
+import { misuse } from "../error.js";
 import { TERMS as T } from "../terms.js";
-import { isDocument, mapValues } from "../values.js";
-import { isTerm, MAKE_ARRAY, type Term, type Wire } from "../wire.js";
-import { type Field, fieldIn, identityOf, isPlain, order } from "./merge.js";
-import { keyText, type Row } from "./records.js";
+import { mapValues } from "../values.js";
+import { FUNC, isTerm, MAKE_ARRAY, type Term, type Wire } from "../wire.js";
+import { longTypeOf, ranked, searched } from "./columns.js";
+import { bodyOf, compile, fieldNamed, isTrue, unlessAbsent } from "./expressions.js";
+import { hasDecimals, type Index, indexOf, isKey } from "./indexes.js";
+import { type Field, fieldIn, isPlain, order } from "./json.js";
+import type { Row, TableFacts } from "./records.js";
+import { isTable, nameOf, optionsOf, unsupported, valueOf } from "./terms.js";
 import type { TableView } from "./view.js";
 
-const NAMES = new Map<number, string>(Object.entries(T).map(([name, { id }]) => [id, `\`${name}\``]));
+/** They stand for `r.minval` and `r.maxval` within a bound, and are recognised by their identity. */
+const MINVAL: Json = {};
+const MAXVAL: Json = {};
 
-export function unsupported(wire: Wire | undefined): PhotonError {
-  const name = Array.isArray(wire) ? (NAMES.get(wire[0]) ?? "a function") : "this argument";
-  return misuse(`A replica cannot evaluate ${name} here. Compute it in JavaScript, or ask the server.`);
+/** Finds the table with which a query begins. */
+export type Views = (query: Wire) => TableView;
+
+export interface SortKey {
+  /** `value` is that of the row's entry in the index. */
+  of: (row: Row, value: Json) => Field;
+  direction: number;
 }
 
-/** Returns the options of a term, and refuses others. */
-export function optionsOf([id, , options = {}]: Term, ...known: string[]): Record<string, Wire | undefined> {
-  const other = Object.keys(options).find((name) => !known.includes(name));
-  if (other !== undefined) throw misuse(`A replica has no option \`${other}\` for ${NAMES.get(id)}.`);
-  return options;
+/** The terms up to and including a `skip` and a `limit`. */
+export interface Stage {
+  filters: ((row: Row, value: Json) => boolean)[];
+  order: SortKey[];
+  start: number;
+  end: number;
 }
 
-/** Returns a value as it is stored. `compute` evaluates the terms within it. */
-export function valueOf(wire: Wire | undefined, compute?: (term: Term) => Json): Json {
-  if (wire === undefined || typeof wire === "symbol") throw unsupported(wire);
-  if (!Array.isArray(wire)) return isDocument(wire) ? mapValues(wire, (field) => valueOf(field, compute)) : wire;
-  if (wire[0] === MAKE_ARRAY) return wire[1].map((element) => valueOf(element, compute));
-  if (!compute) throw unsupported(wire);
-  return compute(wire);
+export interface Plan {
+  view: TableView;
+  /** A row occurs once for each of its entries in this index. */
+  index: Index;
+  /** For `getAll`: its constant keys, and the fields of other queries that provide further ones. */
+  lookup?: { keys: Json[]; parents: { plan: Plan; field: string }[] };
+  /** The order of the first one is total. The others work on its result. */
+  stages: [Stage, ...Stage[]];
 }
 
-/** Returns a row, null, an array of rows, or their number. */
-export function read(wire: Wire, view: TableView): Json {
-  if (isTerm(wire, T.get.id)) return view.get(keyText(keyOf(wire))) ?? null;
-  const term = wire as Wire;
-  return isTerm(term, T.count.id) && term[1].length === 1 ? select(term[1][0], view).length : sorted(term, view);
-}
+const newStage = (): Stage => ({ filters: [], order: [], start: 0, end: Infinity });
+const hasWindow = ({ start, end }: Stage): boolean => start > 0 || end < Infinity;
 
 /** The key of `get`. */
-export function keyOf(get: Term): Json {
+export function keyOf(get: Term, facts: TableFacts): Json {
   if (!isTable(get[1][0]) || get[1].length !== 2) throw unsupported(get);
-  return valueOf(get[1][1]);
+  return searched(valueOf(get[1][1]), longTypeOf(facts, facts.primary_key));
 }
 
-export const isTable = (wire: Wire | undefined): boolean => isTerm(wire, T.table.id) && wire[2] === undefined;
-
-/** The rows of a sequence. Without `orderBy`, they have the order of their keys. */
-export function sorted(wire: Wire | undefined, view: TableView): Row[] {
-  const rows = select(wire, view);
-  for (let term = wire; Array.isArray(term); term = term[1][0]) if (term[0] === T.orderBy.id) return rows;
-  return rows.sort((left, right) => order(left[view.primaryKey], right[view.primaryKey]));
-}
-
-function select(wire: Wire | undefined, view: TableView): Row[] {
-  if (isTable(wire)) return view.all();
+/** Plans a sequence. Without `orderBy`, its rows have the order of their keys. */
+export function planOf(wire: Wire | undefined, views: Views): Plan {
   if (!Array.isArray(wire)) throw unsupported(wire);
-  const [id, [input, ...args]] = wire;
-  if (id === T.getAll.id) return getAll(wire, view);
-  if (id === T.between.id && args.length === 2) return between(wire, view);
-  if (id === T.orderBy.id) return orderBy(wire, view);
-  optionsOf(wire);
-  if (id === T.filter.id && args.length === 1) {
-    const pattern = valueOf(args[0]);
-    if (isPlain(pattern)) return select(input, view).filter((row) => matches(row, pattern));
+  if (isTable(wire)) {
+    const view = views(wire);
+    const name = view.facts.primary_key;
+    return { view, index: indexOf(view.facts, name), stages: [{ ...newStage(), order: [{ of: (row) => row[name], direction: 1 }] }] };
   }
-  const [count] = args;
-  if ((id !== T.limit.id && id !== T.skip.id) || typeof count !== "number" || !Number.isInteger(count) || count < 0) throw unsupported(wire);
-  return id === T.limit.id ? sorted(input, view).slice(0, count) : sorted(input, view).slice(count);
+
+  const [id, [input, ...args]] = wire;
+  if (!isTerm(wire, T.getAll.id, T.between.id, T.orderBy.id, T.filter.id, T.limit.id, T.skip.id)) throw unsupported(wire);
+  const plan = planOf(input, views);
+  if (id === T.getAll.id) return getAll(plan, wire, views);
+  if (id === T.between.id) return between(plan, wire);
+  if (id === T.orderBy.id) return orderBy(plan, wire);
+
+  optionsOf(wire);
+  const [argument] = args;
+  if (args.length !== 1) throw unsupported(wire);
+  if (id === T.filter.id) {
+    openStage(plan).filters.push(predicateOf(argument, plan.view.facts));
+    return plan;
+  }
+
+  if (typeof argument !== "number" || !Number.isInteger(argument) || argument < 0) throw unsupported(wire);
+  const stage = plan.stages.at(-1)!;
+  stage[id === T.skip.id ? "start" : "end"] = Math.min(stage.end, stage.start + argument);
+  return plan;
+}
+
+/** The stage for a further filter or order. */
+function openStage({ stages }: Plan): Stage {
+  if (hasWindow(stages.at(-1)!)) stages.push(newStage());
+  return stages.at(-1)!;
+}
+
+function predicateOf(wire: Wire | undefined, facts: TableFacts): (row: Row) => boolean {
+  if (isPlain(wire)) {
+    const pattern = mapValues(valueOf(wire) as Row, (value, name) => searched(value, longTypeOf(facts, name)));
+    return (row) => matches(row, pattern);
+  }
+
+  // The server takes an object in the body for a pattern.
+  if (!isTerm(wire, FUNC) || isPlain(bodyOf(wire))) throw unsupported(wire);
+  const condition = compile(bodyOf(wire), { facts });
+  return (row) => isTrue(unlessAbsent(condition, row, false));
 }
 
 function matches(value: Field, pattern: Json): boolean {
@@ -76,56 +106,108 @@ function matches(value: Field, pattern: Json): boolean {
   return isPlain(value) && Object.entries(pattern).every(([name, part]) => matches(fieldIn(value, name), part));
 }
 
-function nameOf(wire: Wire | undefined): string {
-  if (typeof wire !== "string") throw unsupported(wire);
-  return wire;
-}
-
-/** The rows that an index has. It means the field of its name. */
-function indexed(rows: Row[], field: string): Row[] {
-  return rows.filter((row) => (fieldIn(row, field) ?? null) !== null && !isPlain(row[field]));
-}
-
-function getAll(term: Term, view: TableView): Row[] {
+function getAll(plan: Plan, term: Term, views: Views): Plan {
   const [input, ...args] = term[1];
   if (!isTable(input)) throw unsupported(term);
-  const field = nameOf(optionsOf(term, "index")["index"] ?? view.primaryKey);
-  const keys = args.flatMap((key) => (isTerm(key, T.args.id) ? [valueOf(key[1][0])].flat() : [valueOf(key)]));
-  if (field === view.primaryKey) return keys.map((key) => view.get(keyText(key))).filter((row) => row !== undefined);
-  const found = new Map<string, Row[]>(keys.map((key) => [identityOf(key), []]));
-  for (const row of indexed(view.all(), field)) found.get(identityOf(row[field]!))?.push(row);
-  return keys.flatMap((key) => found.get(identityOf(key))!);
+  plan.index = indexOf(plan.view.facts, nameOf(optionsOf(term, "index")["index"] ?? plan.index.name));
+
+  const lookup: Plan["lookup"] = { keys: [], parents: [] };
+  for (const argument of args) {
+    const list: Wire | undefined = isTerm(argument, T.args.id) ? argument[1][0] : [MAKE_ARRAY, [argument]];
+    if (isTerm(list, MAKE_ARRAY)) for (const key of list[1]) lookup.keys.push(valueOf(key));
+    else lookup.parents.push(parentOf(list, views));
+  }
+  return { ...plan, lookup };
 }
 
-/** Compares a value with a bound, which may contain `minval` and `maxval`. */
-function compareWith(value: Json, bound: Wire): number {
-  if (!Array.isArray(bound)) return order(value, valueOf(bound));
-  if (bound[0] === T.minval.id || bound[0] === T.maxval.id) return bound[0] === T.minval.id ? 1 : -1;
-  if (bound[0] !== MAKE_ARRAY) throw unsupported(bound);
-  if (!Array.isArray(value)) return order(value, []);
-  return bound[1].slice(0, value.length).reduce<number>((result, part, at) => result || compareWith(value[at]!, part), 0) || value.length - bound[1].length;
+/** Reads `sequence(field)`, perhaps with `coerceTo("array")`. */
+function parentOf(wire: Wire | undefined, views: Views): { plan: Plan; field: string } {
+  const fields = isTerm(wire, T.coerceTo.id) && nameOf(wire[1][1]).toLowerCase() === "array" ? wire[1][0] : wire;
+  if (!isTerm(fields, T.bracket.id, T.getField.id)) throw unsupported(fields);
+
+  const plan = planOf(fields[1][0], views);
+  if (hasWindow(plan.stages[0])) throw misuse("In a replica, the query within `args` cannot have `skip` or `limit`.");
+  return { plan, field: nameOf(fields[1][1]) };
 }
 
-function between(term: Term, view: TableView): Row[] {
-  const [input, lower, upper] = term[1];
-  const ordering = isTerm(input, T.orderBy.id) ? input[2]?.["index"] : undefined;
-  const { index = sortKey(ordering ?? view.primaryKey)[0], left_bound = "closed", right_bound = "open" } = optionsOf(term, "index", "left_bound", "right_bound");
+/** Lets a plan walk an index for `between` or `orderBy`. Each can follow the table, or the other one with the same index. */
+function walk(plan: Plan, term: Term, name: string, direction: number): void {
+  const [id, [input]] = term;
+  const isSecond = isTerm(input, T.between.id, T.orderBy.id) && input[0] !== id && isTable(input[1][0]) && (input[0] === T.between.id || input[1].length === 1);
+  if (isSecond ? name !== plan.index.name : !isTable(input)) throw misuse("`between`, and `orderBy` with an index, must follow a table and use the same index.");
+
+  const index = (plan.index = indexOf(plan.view.facts, name));
+  if (index.type && (index.isMulti || String(index.type).includes("[]"))) throw misuse(`The index \`${name}\` has arrays of long numbers, so a replica cannot read it in order.`);
+  if (id === T.between.id && (isSecond || hasDecimals(index))) return;
+
+  // Equal values follow their keys in the direction of the walk, unless the server has to sort.
+  const [stage] = plan.stages;
+  const byKey = { ...stage.order.at(-1)!, direction: hasDecimals(index) ? 1 : direction };
+  stage.order = [{ of: (_, value) => placeIn(index, value), direction }, byKey];
+}
+
+/** A value that sorts like an entry of an index. */
+function placeIn(index: Index, value: Json): Json {
+  const { type } = index;
+  if (Array.isArray(type) && Array.isArray(value) && !hasDecimals(index)) {
+    // The order of the server then depends on rows that the replica may lack.
+    const isMisplaced = (part: Json, at: number): boolean => at > 0 && type[at] === "bigint" && typeof part === "string" && Number(part) <= -(2 ** 53);
+    if (value.some(isMisplaced)) throw misuse(`The index \`${index.name}\` has integers below -2^53, so a replica cannot read it in order.`);
+  }
+  return ranked(value, type)!;
+}
+
+function boundOf(wire: Wire | undefined, index: Index): Json {
+  const bound = valueOf(wire, (term) => {
+    if (term[0] !== T.minval.id && term[0] !== T.maxval.id) throw unsupported(term);
+    return term[0] === T.minval.id ? MINVAL : MAXVAL;
+  });
+  const isValid = (part: Json): boolean => (Array.isArray(part) ? part.every(isValid) : part === MINVAL || part === MAXVAL || isKey(part));
+  if (!isValid(bound)) throw misuse("A bound of `between` cannot contain null or an object. Use `r.minval` or `r.maxval`.");
+  return placeIn(index, bound);
+}
+
+function compareWith(value: Json, bound: Json): number {
+  if (bound === MINVAL || bound === MAXVAL) return bound === MINVAL ? 1 : -1;
+  if (!Array.isArray(value) || !Array.isArray(bound)) return order(value, bound);
+  return bound.slice(0, value.length).reduce<number>((result, part, at) => result || compareWith(value[at]!, part), 0) || value.length - bound.length;
+}
+
+function between(plan: Plan, term: Term): Plan {
+  const { index = plan.index.name, left_bound = "closed", right_bound = "open" } = optionsOf(term, "index", "left_bound", "right_bound");
+  if (term[1].length !== 3) throw unsupported(term);
   if (![left_bound, right_bound].every((bound) => bound === "open" || bound === "closed")) throw misuse("A bound is `open` or `closed`.");
-  const field = nameOf(index);
+  walk(plan, term, nameOf(index), 1);
+
+  const lower = boundOf(term[1][1], plan.index);
+  const upper = boundOf(term[1][2], plan.index);
   const passes = (distance: number, bound: Wire): boolean => distance > 0 || (distance === 0 && bound === "closed");
-  return indexed(select(input, view), field).filter((row) => passes(compareWith(row[field]!, lower!), left_bound) && passes(-compareWith(row[field]!, upper!), right_bound));
+  plan.stages[0].filters.push((_, value) => {
+    const place = placeIn(plan.index, value);
+    return passes(compareWith(place, lower), left_bound) && passes(-compareWith(place, upper), right_bound);
+  });
+  return plan;
 }
 
-function sortKey(wire: Wire): [field: string, direction: number] {
-  return isTerm(wire, T.asc.id, T.desc.id) ? [nameOf(wire[1][0]), wire[0] === T.desc.id ? -1 : 1] : [nameOf(wire), 1];
+function directed(wire: Wire): { key: Wire | undefined; direction: number } {
+  return isTerm(wire, T.asc.id, T.desc.id) ? { key: wire[1][0], direction: wire[0] === T.desc.id ? -1 : 1 } : { key: wire, direction: 1 };
 }
 
-function orderBy(term: Term, view: TableView): Row[] {
-  const [input, ...fields] = term[1];
+function orderBy(plan: Plan, term: Term): Plan {
   const { index } = optionsOf(term, "index");
-  const keys = (index === undefined ? fields : [index, ...fields]).map(sortKey);
-  if (!keys[0]) throw unsupported(term);
-  const rows = index === undefined ? sorted(input, view) : indexed(select(input, view), keys[0][0]);
-  if (index !== undefined) keys.push([view.primaryKey, keys[0][1]]);
-  return rows.sort((left, right) => keys.reduce((result, [field, direction]) => result || direction * order(fieldIn(left, field), fieldIn(right, field)), 0));
+  const keys = term[1].slice(1).map(directed).map(({ key, direction }): SortKey => {
+    const expression = compile(isTerm(key, FUNC) ? bodyOf(key) : fieldNamed(nameOf(key)), { facts: plan.view.facts });
+    return { of: (row) => ranked(unlessAbsent(expression, row, undefined), expression.type), direction };
+  });
+
+  if (index === undefined) {
+    if (keys.length === 0) throw unsupported(term);
+    openStage(plan).order.unshift(...keys);
+    return plan;
+  }
+
+  const { key, direction } = directed(index);
+  walk(plan, term, nameOf(key), direction);
+  plan.stages[0].order.splice(1, 0, ...keys);
+  return plan;
 }

@@ -34,6 +34,11 @@ export interface TableFacts {
   merge: MergeRules;
   /** An insert has to bring its key, because the table takes no UUID. */
   needs_key?: boolean;
+  /** The rest is missing before the first connection, and with a server of an earlier version. */
+  columns?: { name: string; type: string; default?: Json }[];
+  key_columns?: string[];
+  /** Each function is a term as JSON. */
+  indexes?: { name: string; kind: string; multi: boolean; function: string }[];
 }
 
 export interface Shape {
@@ -59,6 +64,8 @@ export const rowsOf = (table: string): Collection<Row> => `rows ${table}`;
 /** The rows that wait for their checkpoint. Null deletes one. */
 export const stagedOf = (table: string): Collection<Row | null> => `staged ${table}`;
 export const entriesOf = (table: string): Collection<Entry> => `entries ${table}`;
+/** The rows that are left out, because they are nested too deeply. */
+export const omittedOf = (table: string): Collection<true> => `omitted ${table}`;
 export const TABLES: Collection<TableFacts> = "own tables";
 /** By their numbers, from `first` to `next`. */
 export const OUTBOX: Collection<Mutation> = "own outbox";
@@ -124,6 +131,8 @@ export function keyText(key: Json | undefined): string {
   throw misuse("A primary key is a string, a number, a boolean, a date, bytes, or an array of those.");
 }
 
+export const newMutation = (writes: RowWrite[]): Mutation => ({ id: crypto.randomUUID().replaceAll("-", ""), writes });
+
 /** Adds a mutation to the outbox, unless the server would refuse its size. */
 export function enqueue(draft: Draft, { id, writes }: Mutation): void {
   const needs = [...new Set(writes.flatMap((write) => (write.old && draft.get(INSERTED, rowOf(write))) ?? []))].sort();
@@ -163,6 +172,7 @@ export function leave(draft: Draft, { table, id }: OwnShape, key: string): boole
   if (!entry?.shapes.includes(id)) return false;
   const shapes = entry.shapes.filter((other) => other !== id);
   draft.set(entriesOf(table), key, shapes.length > 0 ? { ...entry, shapes } : undefined);
+  if (shapes.length === 0) draft.set(omittedOf(table), key, undefined);
   return shapes.length === 0;
 }
 
@@ -176,5 +186,5 @@ export function empty(draft: Draft, shape: OwnShape): void {
 }
 
 export function clearRows(draft: Draft, table: string): void {
-  for (const collection of [rowsOf, stagedOf, entriesOf]) draft.clear(collection(table));
+  for (const collection of [rowsOf, stagedOf, entriesOf, omittedOf]) draft.clear(collection(table));
 }

@@ -9,11 +9,14 @@ import { TERMS as T } from "../terms.js";
 import { notify } from "../timers.js";
 import type { RunOptions } from "../types.js";
 import { decode } from "../values.js";
-import { isTerm, isWrite, type Term, toJson, WIRE, type Wire } from "../wire.js";
+import { encode, isTerm, isWrite, toJson, WIRE, type Wire } from "../wire.js";
 import { liveOf, type LiveSource } from "./live.js";
-import { read } from "./reads.js";
-import { enqueue, follow, LINK, REJECTED, type Shape, unfollow } from "./records.js";
-import type { Store } from "./store.js";
+import type { Views } from "./reads.js";
+import { enqueue, follow, LINK, newMutation, REJECTED, type Shape, unfollow } from "./records.js";
+import { resend } from "./resend.js";
+import { resultOf } from "./results.js";
+import type { Draft, Store } from "./store.js";
+import { unsupported, valueOf } from "./terms.js";
 import type { Replica, ReplicaOptions, Sync, SyncState } from "./types.js";
 import { UserReplica } from "./user-replica.js";
 import { Write, WRITES } from "./writes.js";
@@ -32,9 +35,15 @@ function shapeOf(query: unknown, tables: Tables): Shape {
   const length = chain.findIndex(([id]) => !SELECTING.includes(id));
   const { table, primaryKey } = tableOf(wire, tables);
   if (!table || chain[length]?.[0] !== T.table.id || chain[length][2]) throw misuse("A shape is a table, perhaps with `get`, `getAll`, `between` and `filter`.");
-  const [db, name] = table.split(".") as [string, string];
-  const apply = (input: Term, [id, [, ...args], options]: Term): Term => (options ? [id, [input, ...args], options] : [id, [input, ...args]]);
-  return { table, primaryKey, query: JSON.stringify(toJson(chain.slice(0, length).reduceRight(apply, [T.table.id, [[T.db.id, [db]], name]]))) };
+  return { table, primaryKey, query: JSON.stringify(toJson(inDatabase(wire!, tables.db))) };
+}
+
+/** Names the database of each table, also in the queries that find related rows. */
+function inDatabase(wire: Wire, db: string): Wire {
+  if (!Array.isArray(wire)) return wire;
+  const [id, args, options] = wire;
+  const named: Wire[] = id === T.table.id && args.length === 1 ? [[T.db.id, [db]], ...args] : args.map((argument) => inDatabase(argument, db));
+  return options ? [id, named, options] : [id, named];
 }
 
 /** Returns a replica at once. In a browser it is kept in IndexedDB, and elsewhere in memory. */
@@ -52,7 +61,8 @@ export function createReplica<Schema extends SchemaOf<Schema> = AnySchema>(clien
     live(this: Built, given: object = {}) {
       refuseOptions(given);
       if (isWrite(this[WIRE])) throw misuse("A write cannot be a live query.");
-      return liveOf(core, this[WIRE], core.tableOf(this[WIRE]));
+      core.tableOf(this[WIRE]);
+      return liveOf(core, this[WIRE]);
     },
     toString(this: Built) {
       return JSON.stringify(toJson(this[WIRE]));
@@ -103,19 +113,38 @@ class Core implements LiveSource {
     return table;
   }
 
+  viewsOf(replica: UserReplica): Views {
+    return (query) => replica.view(this.tableOf(query));
+  }
+
   async run(query: Wire, { signal, ...unknown }: RunOptions = {}): Promise<unknown> {
     refuseOptions(unknown);
     signal?.throwIfAborted();
     const { replica } = this;
-    const table = this.tableOf(query);
-    if (!isTerm(query, ...WRITES)) return replica.change(() => decode(read(query, replica.view(table))));
+    const views = this.viewsOf(replica);
+    if (!isTerm(query, ...WRITES)) return replica.change(() => decode(resultOf(query, views)()));
+
+    return this.#write((draft) => {
+      const { writes, result } = new Write(query, views);
+      if (writes.length > 0) enqueue(draft, newMutation(writes));
+      return result;
+    });
+  }
+
+  async resend(id: string, rows: unknown = null): Promise<void> {
+    const { replica } = this;
+    const refuse = (wire: Wire): never => {
+      throw unsupported(wire);
+    };
+    const stored = valueOf(encode(rows, refuse, "`resend`"));
+    await this.#write((draft) => resend(draft, id, stored, (table) => replica.view(table)));
+  }
+
+  #write<R>(work: (draft: Draft) => R): Promise<R> {
+    const { replica } = this;
     if (!this.#isWritable) throw unsent("ReqlOpFailedError", "The replica is read-only. Create it with the option `writable`, or write to the server.");
     if (!this.host.hasCredential() && !replica.token) throw unsent("Unauthorized", "No user is logged in, and the client has no key.");
-    return replica.change((draft) => {
-      const { writes, result } = new Write(query, replica.view(table));
-      if (writes.length > 0) enqueue(draft, { id: crypto.randomUUID().replaceAll("-", ""), writes });
-      return result;
-    }, "strict");
+    return replica.change(work, "strict");
   }
 
   async clear(): Promise<void> {
@@ -176,11 +205,12 @@ function syncOf(core: Core): Sync {
       const { query } = shapeOf(shape, core.host.tables);
       await core.replica.change((draft) => unfollow(draft, (own) => own.query === query));
     },
-    rejected: () => core.replica.change(() => core.replica.state().rejected),
+    rejected: () => core.replica.change(() => [...core.replica.state().rejected]),
     dismiss: (id) =>
       core.replica.change((draft) => {
         for (const [key, rejected] of draft.all(REJECTED)) if (rejected.id === id) draft.set(REJECTED, key, undefined);
       }),
+    resend: (id, rows) => core.resend(id, rows),
     setToken: (token) => core.replica.setToken(token),
     pause: () => core.replica.change((draft) => LINK.update(draft, { isPaused: true, connection: null, state: "offline", error: null })),
     resume: () => core.replica.change((draft) => LINK.update(draft, { isPaused: false })),

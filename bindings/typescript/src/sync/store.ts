@@ -14,6 +14,8 @@ const EMPTY = new Map<string, never>();
 export type Collection<T> = string & { readonly type?: T };
 type Key = [collection: string, key: string];
 type Collections = Map<string, Map<string, unknown>>;
+/** Learns that a record changes, and what it was. Other records may not have their new values yet. */
+type Observer<T> = (key: string, old: T | undefined) => void;
 
 const storeOf = ([collection]: Key): string => (collection.startsWith("own") ? "own" : "received");
 
@@ -67,15 +69,19 @@ export class Store implements Records {
   readonly #name: string | undefined;
   readonly #changed: (isOwn: boolean) => void;
   readonly #collections: Collections = new Map();
-  readonly #versions = new Map<string, number>();
+  readonly #observers = new Map<string, Observer<unknown>[]>();
+  readonly #restored: string[];
   #database: IDBDatabase | undefined;
   /** The number of the last transaction that the memory contains. Undefined if everything has to be read. */
   #last: number | undefined;
   #queue: Promise<unknown> = Promise.resolve();
+  /** Whether the running transaction has changed the memory. */
+  #hasChanged = false;
   #isClosed = false;
 
-  /** Without a name, it is only in memory. */
-  constructor(name: string | undefined, changed: (isOwn: boolean) => void) {
+  /** Without a name, it is only in memory. The `restored` collections are stored again if the browser deletes the database. */
+  constructor(name: string | undefined, changed: (isOwn: boolean) => void, restored: string[] = []) {
+    this.#restored = restored;
     this.#name = name;
     this.#changed = changed;
   }
@@ -88,9 +94,8 @@ export class Store implements Records {
     return (this.#collections.get(collection) as Map<string, T> | undefined) ?? EMPTY;
   }
 
-  /** A number that grows when a collection changes. */
-  versionOf(collection: string): number {
-    return this.#versions.get(collection) ?? 0;
+  observe<T>(collection: Collection<T>, observer: Observer<T>): void {
+    this.#observers.set(collection, [...(this.#observers.get(collection) ?? []), observer as Observer<unknown>]);
   }
 
   /** Runs `work` on the newest records, and resolves when its changes are committed. Calls keep their order. */
@@ -119,7 +124,7 @@ export class Store implements Records {
 
   async #run<T>(work: (draft: Draft) => T, durability: IDBTransactionDurability): Promise<T> {
     const draft = new Draft(this);
-    const before = this.#last;
+    this.#hasChanged = false;
     let isOwn = false;
     try {
       const result = this.#name === undefined ? work(draft) : await this.#commit(this.#name, draft, work, durability);
@@ -127,7 +132,7 @@ export class Store implements Records {
       isOwn = draft.changes.size > 0;
       return result;
     } finally {
-      if (isOwn || this.#last !== before) this.#changed(isOwn);
+      if (this.#hasChanged) this.#changed(isOwn);
     }
   }
 
@@ -185,6 +190,10 @@ export class Store implements Records {
       const values = await Promise.all(keys.map((key) => resultOf<unknown>(transaction.objectStore(storeOf(key)).get(key))));
       keys.forEach((key, at) => this.#apply(key, values[at]));
     } else {
+      // Every transaction leaves a change, so this database is new.
+      const isNew = numbers.length === 0 && (await resultOf(transaction.objectStore("own").count())) === 0;
+      if (isNew) this.#restore(transaction.objectStore("own"));
+
       const stores = await Promise.all([read("received"), read("own")]);
       for (const [collection, records] of this.#collections) for (const key of records.keys()) this.#apply([collection, key], undefined);
       for (const [keys, values] of stores) keys.forEach((key, at) => this.#apply(key as Key, values[at]));
@@ -192,10 +201,17 @@ export class Store implements Records {
     this.#last = (numbers.at(-1) as number | undefined) ?? this.#last ?? 0;
   }
 
+  #restore(store: IDBObjectStore): void {
+    for (const collection of this.#restored) {
+      for (const [key, value] of this.all(collection)) store.put(value, [collection, key]);
+    }
+  }
+
   #apply([collection, key]: Key, value: unknown): void {
     const records = collectionIn(this.#collections, collection);
+    for (const observer of this.#observers.get(collection) ?? []) observer(key, records.get(key));
     if (value === undefined) records.delete(key);
     else records.set(key, value);
-    this.#versions.set(collection, this.versionOf(collection) + 1);
+    this.#hasChanged = true;
   }
 }

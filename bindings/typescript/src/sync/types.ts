@@ -58,6 +58,8 @@ export interface Sync {
   /** The rejected writes, beginning with the oldest. They stay until they are dismissed. */
   rejected(): Promise<RejectedWrite[]>;
   dismiss(id: string): Promise<void>;
+  /** Makes the changes of a rejected write again on today's rows, and dismisses it. `rows` replaces the `new` of each of its `writes`. */
+  resend(id: string, rows?: readonly (object | null)[]): Promise<void>;
   /** Uses a token of the same user in place of the client's login, which otherwise renews itself. */
   setToken(token: string): Promise<void>;
   /** Stays offline until `resume`, or until all tabs are closed. */

@@ -1,22 +1,18 @@
 /** The replica of one user in one tab: its store, its share of the connection, and the operations of `sync`. */
 
-import type { Json } from "../connection.js";
 import { misuse, type PhotonError, UNREACHABLE, unsent } from "../error.js";
 import type { ReplicaHost } from "../replica-host.js";
-import { notify } from "../timers.js";
-import { decode } from "../values.js";
+import { inBackground, notify } from "../timers.js";
+import { type Lead, Leadership, untilAborted } from "./leadership.js";
+import { WriteLists } from "./listing.js";
 import { clearRows, follow, INSERTED, LINK, OUTBOX, PROGRESS, REJECTED, SETTINGS, type Shape, TABLES, unfollow } from "./records.js";
-import { type Collection, type Draft, Store } from "./store.js";
-import type { PendingWrite, RejectedWrite, SyncState, SyncStatus } from "./types.js";
+import { type Draft, Store } from "./store.js";
+import type { SyncState, SyncStatus } from "./types.js";
 import { Uplink } from "./uplink.js";
 import { TableView } from "./view.js";
 
-const decodedValues = new WeakMap<object, unknown>();
-
-/** Decodes a stored value once, so that unchanged rows keep their identity. */
-export function shared(value: object): unknown {
-  return decodedValues.get(value) ?? decodedValues.set(value, decode(value as Json)).get(value);
-}
+/** The pause before a replica tries again to store its shapes. */
+const REOPEN_PAUSE_MS = 5000;
 
 export class UserReplica {
   readonly store: Store;
@@ -28,38 +24,39 @@ export class UserReplica {
   token: string | undefined;
   readonly #listed: Shape[] | undefined;
   readonly #views = new Map<string, TableView>();
+  readonly #lists: WriteLists;
   readonly #closing = new AbortController();
   readonly #channel: BroadcastChannel | undefined;
   /** Whether no other tab had the replica. */
   readonly #isFirst: Promise<boolean>;
   #opening: Promise<void> | undefined;
+  /** Why it is open for reading, but has not stored its shapes. */
+  #openingFailure: PhotonError | undefined;
   #uplink: Uplink | undefined;
 
   /** Without a name, it is in memory. */
   constructor(host: ReplicaHost, name: string | undefined, listed: Shape[] | undefined) {
     const { signal } = this.#closing;
     this.#listed = listed;
-    this.store = new Store(name, (isOwn) => this.#changed(isOwn));
-    const lead = async (): Promise<void> => {
+    this.store = new Store(name, (isOwn) => this.#changed(isOwn), [SETTINGS.collection, TABLES]);
+    this.#lists = new WriteLists(this.store);
+
+    const lead: Lead = async (deposed) => {
       await this.refresh();
-      if (signal.aborted) return;
-      this.#uplink = new Uplink(this.store, host.connect(() => this.token, signal), signal, (error) => this.#fail(error));
+      if (deposed.aborted) return;
+      this.#uplink = new Uplink(this.store, host.connect(() => this.token, deposed), deposed, (error) => this.#fail(error));
       this.#changed(false);
-      await new Promise((resolve) => signal.addEventListener("abort", resolve));
-      await this.store.close();
+      await untilAborted(deposed);
+      if (signal.aborted) await this.store.close();
     };
     if (name === undefined) {
       this.#isFirst = Promise.resolve(true);
-      void lead();
+      void lead(signal);
       return;
     }
     this.#channel = new BroadcastChannel(name);
     this.#channel.onmessage = ({ data }: MessageEvent<string | null>) => (data === null ? this.refresh() : this.#useToken(data));
-    this.#isFirst = new Promise((resolve) => {
-      const leadOrWait = (lock: Lock | null): Promise<unknown> => (resolve(lock !== null), lock ? lead() : navigator.locks.request(name, { signal }, lead));
-      // This fails after `close`, and where the browser blocks the storage, which the store reports.
-      navigator.locks.request(name, { ifAvailable: true }, leadOrWait).catch(() => resolve(false));
-    });
+    this.#isFirst = new Leadership(name, signal, lead).isFirst;
     void this.refresh();
   }
 
@@ -85,8 +82,14 @@ export class UserReplica {
   }
 
   state(): SyncState {
-    const inOrder = (collection: Collection<object>): unknown[] => [...this.store.all(collection)].sort(([a], [b]) => Number(a) - Number(b)).map(([, value]) => shared(value));
-    return { ...this.status(), outbox: inOrder(OUTBOX) as PendingWrite[], rejected: inOrder(REJECTED) as RejectedWrite[] };
+    const outbox = this.#lists.outbox();
+    return {
+      ...this.status(),
+      get outbox() {
+        return outbox();
+      },
+      rejected: this.#lists.rejected(),
+    };
   }
 
   async wait(timeoutMs: number): Promise<void> {
@@ -148,12 +151,23 @@ export class UserReplica {
   async #open(): Promise<void> {
     const isFirst = await this.#isFirst;
     const listed = this.#listed;
-    await this.store.change((draft) => {
+    const storeShapes = (draft: Draft): void => {
       if (isFirst) LINK.update(draft, { connection: null, state: "offline", error: null, isPaused: false });
       // Another tab may show another page, which still needs its shapes.
       if (isFirst && listed) unfollow(draft, (own) => !own.isPinned && !listed.some(({ query }) => query === own.query));
       for (const shape of listed ?? []) follow(draft, shape, false);
-    });
+    };
+
+    try {
+      await this.store.change(storeShapes);
+      this.#openingFailure = undefined;
+    } catch (error) {
+      // When the site's quota is used up, the stored rows can still be read.
+      const failure = error as PhotonError;
+      if (failure.kind !== "StorageFailed" || this.store.all(TABLES).size === 0) throw error;
+      this.#openingFailure = failure;
+      inBackground(() => void this.#open().catch((next: PhotonError) => this.#fail(next)), REOPEN_PAUSE_MS);
+    }
     this.isOpen = true;
     this.#changed(false);
   }
@@ -166,13 +180,8 @@ export class UserReplica {
   #changed(isOwn: boolean): void {
     if (isOwn) this.#channel?.postMessage(null);
     if (this.#closing.signal.aborted || !this.isOpen) return;
-    this.failure = undefined;
-    // The browser has deleted the site's data while the page was open.
-    if (this.#listed?.length && this.store.all(TABLES).size === 0) {
-      this.isOpen = false;
-      return void this.refresh();
-    }
-    this.#uplink?.poll();
+    this.failure = this.#openingFailure;
+    if (!this.failure) this.#uplink?.poll();
     notify(this.listeners, undefined);
   }
 

@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { renderToString } from "react-dom/server";
 import { build, preview, type PreviewServer } from "vite";
 import { startProvider } from "../provider.js";
-import { Server } from "../servers.js";
+import { IS_LONG, Server } from "../servers.js";
 import { pageOf } from "./hooks/page.js";
 
 const server = new Server();
@@ -167,6 +167,21 @@ test("a replica reports a full storage, and recovers", async ({ page, context })
     await server.run("r.table('saved').get('large').delete()");
     await expect.poll(() => page.evaluate(`local.table("saved").count().live().state`)).toEqual({ status: "live", data: 1 });
   });
+
+  await test.step("the first write after such a deletion succeeds", async () => {
+    await devtools.send("Storage.clearDataForOrigin", { origin, storageTypes: "indexeddb" });
+    await page.evaluate(`local.table("saved").insert({ id: "next" }).run()`);
+    await catchUp(page);
+    expect(await page.evaluate(`local.table("saved").count().run()`)).toBe(2);
+  });
+
+  await test.step("rows can be read after a reload, although nothing can be stored", async () => {
+    await page.reload();
+    await page.evaluate(`void (IDBObjectStore.prototype.put = () => { throw new DOMException("Full", "QuotaExceededError"); })`);
+    await openReplica(page);
+    expect(await page.evaluate(`local.table("saved").count().run()`)).toBe(2);
+    expect(await page.evaluate("local.sync.status()")).toMatchObject({ state: "offline", error: expect.stringContaining("QuotaExceededError") });
+  });
 });
 
 test("without IndexedDB a replica fails, and the option `offline` does not", async ({ page }) => {
@@ -195,4 +210,30 @@ test("tabs share the connection of a replica, and take it over", async ({ page, 
   await Promise.all([page.evaluate(count).then(() => page.close()), tab.evaluate(count)]);
   await catchUp(tab);
   expect([sockets, await server.run("r.table('saved')('n')")]).toEqual([1, [120]]);
+});
+
+test("a tab takes the connection from a suspended one, which can get it back", async ({ page, context }) => {
+  test.skip(!IS_LONG, "long run");
+  await signUp(page);
+  await openReplica(page);
+  await catchUp(page);
+  const tab = await context.newPage();
+  await tab.goto(url);
+  await openReplica(tab);
+  await catchUp(tab);
+
+  const devtools = await context.newCDPSession(page);
+  await devtools.send("Debugger.enable");
+  await devtools.send("Debugger.pause");
+  await tab.evaluate(`local.table("saved").insert({ id: "awake" }).run()`);
+  await catchUp(tab);
+  expect(await server.run("r.table('saved')('id')")).toEqual(["awake"]);
+
+  await devtools.send("Debugger.disable");
+  await catchUp(page);
+  await expect.poll(() => server.run("r.db('rethinkdb').table('sync_clients').count()")).toBe(1);
+  await tab.close();
+  await page.evaluate(`local.table("saved").delete().run()`);
+  await catchUp(page);
+  expect(await server.run("r.table('saved').count()")).toBe(0);
 });

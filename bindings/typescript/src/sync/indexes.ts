@@ -1,0 +1,54 @@
+/** The indexes of the server, as far as a replica can evaluate their functions. */
+
+import type { Json } from "../connection.js";
+import { misuse } from "../error.js";
+import { TERMS as T } from "../terms.js";
+import { isTerm, MAKE_ARRAY, type Wire } from "../wire.js";
+import { elementOf, type LongType } from "./columns.js";
+import { ABSENT, bodyOf, compile, fieldNamed, isRow, WRONG_TYPE } from "./expressions.js";
+import { typeOf } from "./json.js";
+import type { Row, TableFacts } from "./records.js";
+
+const KEY_TYPES = ["boolean", "number", "string", "ptype TIME", "ptype BINARY"];
+
+export interface Index {
+  name: string;
+  isMulti: boolean;
+  /** That of its values. */
+  type: LongType;
+  /** The value of each entry that a row has. */
+  valuesOf(row: Row): Json[];
+}
+
+export const isKey = (value: Json): boolean => (Array.isArray(value) ? value.every(isKey) : KEY_TYPES.includes(typeOf(value)));
+
+const isField = (wire: Wire | undefined): boolean => isTerm(wire, T.bracket.id, T.getField.id) && isRow(wire[1][0]);
+
+export function indexOf(facts: TableFacts, name: string): Index {
+  // Until a server has listed the indexes, each is assumed to contain the field of its name.
+  const isPlainField = name === facts.primary_key || !facts.indexes;
+  const described = facts.indexes?.find((index) => index.name === name);
+  if (!isPlainField && described?.kind !== "ordered") throw misuse(`The replica has no index \`${name}\`. It copies only the ordered indexes of the server.`);
+
+  const body = described ? bodyOf(JSON.parse(described.function) as Wire) : fieldNamed(name);
+  const isMulti = described?.multi ?? false;
+  const { type } = compile(body, { facts });
+  const isOfFields = isTerm(body, MAKE_ARRAY) ? !isMulti && body[1].length > 1 && body[1].every(isField) : isField(body);
+  if (type && !isOfFields) throw misuse(`A replica cannot use the index \`${name}\`, which computes long numbers.`);
+
+  // The function of an index sees long numbers as they are stored.
+  const expression = compile(body, { facts: { ...facts, columns: [] } });
+  const valuesOf = (row: Row): Json[] => {
+    try {
+      const value = expression.of(row);
+      return (isMulti && Array.isArray(value) ? value : [value]).filter(isKey);
+    } catch (error) {
+      if (error !== ABSENT && error !== WRONG_TYPE) throw error;
+      return [];
+    }
+  };
+  return { name, isMulti, type: isMulti && typeof type === "string" ? elementOf(type) : type, valuesOf };
+}
+
+/** Whether its numbers are all strings. The server then scans the table for a range or an order. */
+export const hasDecimals = (index: Index): boolean => String(index.type).includes("numeric");
