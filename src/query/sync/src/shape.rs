@@ -3,7 +3,7 @@
 use std::fmt;
 
 use photondb_datum::Text;
-use photondb_reql::{Ast, ReqlError, TermId, TermType, decode_term, encode_canonical};
+use photondb_reql::{Ast, ReqlError, TermId, TermType, decode_term, encode};
 
 use crate::limits::{SHAPES_BYTES_MAX, SHAPES_MAX};
 
@@ -48,10 +48,7 @@ impl Shape {
                  the time, on chance or on other rows.",
             )
         })?;
-        Ok(Self {
-            table,
-            query: String::from_utf8_lossy(&encode_canonical(ast, ast.root())).into_owned().into(),
-        })
+        Ok(Self { table, query: String::from_utf8_lossy(&encode(ast, ast.root())).into_owned().into() })
     }
 }
 
