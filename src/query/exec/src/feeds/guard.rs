@@ -22,6 +22,7 @@ use crate::error::EvalError;
 pub(crate) struct FeedGuards {
     guards: Mutex<Vec<Weak<Guard>>>,
     pub(super) counts: Arc<FeedCounts>,
+    pub(super) shape_counts: Arc<FeedCounts>,
 }
 
 /// The rights with which a changefeed was opened, and the error after they have changed.

@@ -59,7 +59,26 @@ pub(crate) struct FeedRights {
 impl FeedRights {
     /// Begins to watch for changes of the rights. `None` if they cannot be changed.
     pub(crate) fn watch(env: &Environment, tables: &[FeedTable]) -> Result<Option<Self>> {
-        let (query, guards) = (env.query()?, &env.options.feed_guards);
+        let counts = &env.options.feed_guards.counts;
+        Self::watch_counted(env, tables, |feeds_max| {
+            counts.add(&env.query()?.principal, tables.len(), feeds_max)
+        })
+    }
+
+    /// The same for the shape of a replica. Shapes are counted apart from changefeeds.
+    pub(crate) fn watch_shape(env: &Environment, tables: &[FeedTable]) -> Result<Option<Self>> {
+        let counts = &env.options.feed_guards.shape_counts;
+        Self::watch_counted(env, tables, |feeds_max| {
+            counts.add_shapes(&env.query()?.principal, tables.len(), feeds_max)
+        })
+    }
+
+    fn watch_counted(
+        env: &Environment,
+        tables: &[FeedTable],
+        count: impl FnOnce(usize) -> Result<CountedFeeds>,
+    ) -> Result<Option<Self>> {
+        let query = env.query()?;
         // Even `admin` loses the credentials when its password is replaced.
         let has_credentials = |table: &FeedTable| {
             query
@@ -75,10 +94,7 @@ impl FeedRights {
         if query.is_restricted() && tables.iter().any(|table| table.view.is_none()) {
             return Err(EvalError::from(ReqlError::internal("a restricted changefeed without rules")));
         }
-        let limits = query.restricted_limits();
-        let counted =
-            limits.map(|limits| guards.counts.add(&query.principal, tables.len(), limits.feeds_max));
-        let counted = counted.transpose()?;
+        let counted = query.restricted_limits().map(|limits| count(limits.feeds_max)).transpose()?;
         Ok(Some(Self { counted, ..Self::watch_uncounted(env, tables)? }))
     }
 

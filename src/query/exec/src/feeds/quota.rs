@@ -7,9 +7,13 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use photondb_catalog::Principal;
 use photondb_datum::Text;
+use photondb_reql::Reason;
 
 use crate::error::{EvalError, Result};
 use crate::restricted::client_network;
+
+/// For each changefeed that a user may have, their replicas may follow this many shapes together.
+const SHAPES_PER_FEED: usize = 32;
 
 /// The users who have open feeds, with their numbers.
 #[derive(Debug, Default)]
@@ -31,6 +35,24 @@ pub(super) struct CountedFeeds {
 }
 
 impl FeedCounts {
+    /// Counts more shapes of a principal who may have `feeds_max` changefeeds.
+    pub(super) fn add_shapes(
+        self: &Arc<Self>,
+        principal: &Principal,
+        count: usize,
+        feeds_max: usize,
+    ) -> Result<CountedFeeds> {
+        let count_max = feeds_max.saturating_mul(SHAPES_PER_FEED);
+        self.add(principal, count, count_max).map_err(|error| {
+            let message = format!(
+                "Limit reached: the connected replicas of a user may follow {count_max} shapes together."
+            );
+
+            // There is room again when another device disconnects.
+            error.reworded(message).because(Reason::RateLimited)
+        })
+    }
+
     /// Counts more feeds of a principal. Fails if it would have more than `count_max`.
     pub(super) fn add(
         self: &Arc<Self>,

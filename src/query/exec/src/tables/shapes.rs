@@ -30,7 +30,7 @@ use crate::{evaluate, typed};
 
 type Result<T> = std::result::Result<T, ReqlError>;
 
-/// A shape that its user may follow. It counts as one of their changefeeds.
+/// A shape that its user may follow. It counts towards their limit of shapes.
 pub struct PlannedShape {
     plan: FeedPlan,
     rights: Option<FeedRights>,
@@ -103,7 +103,7 @@ fn plan(env: &Arc<Environment>) -> EvalResult<PlannedShape> {
         let view =
             feed.table.view.as_ref().map(|view| view.for_feed(env, ReadTime::LimitedByReader)).transpose()?;
         return Ok(PlannedShape {
-            rights: FeedRights::watch(env, slice::from_ref(&feed.table))?,
+            rights: FeedRights::watch_shape(env, slice::from_ref(&feed.table))?,
             plan: FeedPlan { view, ..feed.plan },
         });
     }
