@@ -45,8 +45,10 @@ pub enum Reason {
     RateLimited,
     /// The key or token of the session has expired.
     Expired,
-    /// The memory of the query, or that of all queries, is used up.
+    /// The memory of the query is used up.
     OutOfMemory,
+    /// The memory of all queries is used up, so the same request may succeed later.
+    Overloaded,
     /// The disk is full.
     DiskFull,
     /// A disk or an object store has failed.
@@ -147,6 +149,7 @@ names! {
     "rate_limited" => RateLimited,
     "expired" => Expired,
     "out_of_memory" => OutOfMemory,
+    "overloaded" => Overloaded,
     "disk_full" => DiskFull,
     "io" => Io,
     "outdated_statement" => OutdatedStatement,

@@ -115,6 +115,7 @@ impl From<ReqlError> for TreeError {
             | Reason::NoProcedure
             | Reason::Expired
             | Reason::OutOfMemory
+            | Reason::Overloaded
             | Reason::DiskFull
             | Reason::Io
             | Reason::OutdatedStatement

@@ -186,6 +186,7 @@ fn status_of(error: &ReqlError) -> StatusCode {
         | Reason::NoProcedure
         | Reason::Expired
         | Reason::OutOfMemory
+        | Reason::Overloaded
         | Reason::DiskFull
         | Reason::Io
         | Reason::OutdatedStatement

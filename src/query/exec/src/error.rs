@@ -104,7 +104,12 @@ impl EvalError {
         Self::failed(message).because(Reason::Missing(Entity::Index))
     }
 
-    /// The memory of the query, or that of all queries, is used up.
+    /// The memory of all queries is used up.
+    pub(crate) fn overloaded(message: String) -> Self {
+        Self::resource(message).because(Reason::Overloaded)
+    }
+
+    /// The memory of the query is used up.
     pub(crate) fn out_of_memory(message: String) -> Self {
         Self::resource(message).because(Reason::OutOfMemory)
     }

@@ -29,9 +29,9 @@ const LIMITS: [(&str, Reason); 6] = [
     ("Too many queries: ", Reason::RateLimited),
     ("Limit reached: too many queries. ", Reason::RateLimited),
     ("Query over its memory limit ", Reason::OutOfMemory),
-    ("Server over its memory limit ", Reason::OutOfMemory),
+    ("Server over its memory limit ", Reason::Overloaded),
     ("Limit reached: query over its memory limit ", Reason::OutOfMemory),
-    ("Limit reached: the server has too little memory ", Reason::OutOfMemory),
+    ("Limit reached: the server has too little memory ", Reason::Overloaded),
 ];
 
 const REFUSED_ROWS: [(&str, Reason); 3] = [

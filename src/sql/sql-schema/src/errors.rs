@@ -40,7 +40,7 @@ fn state_of(error: &ReqlError) -> SqlState {
         Reason::Stopping | Reason::LeaderLost => SqlState::CANNOT_CONNECT_NOW,
         Reason::NoProcedure | Reason::OutdatedStatement => SqlState::FEATURE_NOT_SUPPORTED,
         Reason::RateLimited => SqlState::CONFIGURATION_LIMIT_EXCEEDED,
-        Reason::OutOfMemory => SqlState::OUT_OF_MEMORY,
+        Reason::OutOfMemory | Reason::Overloaded => SqlState::OUT_OF_MEMORY,
         Reason::DiskFull => SqlState::DISK_FULL,
         Reason::Io => SqlState::IO_ERROR,
         Reason::PositionLost | Reason::NeedsLeader | Reason::TemporaryTablesLost => {

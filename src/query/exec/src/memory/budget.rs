@@ -226,7 +226,7 @@ impl MemoryBudget {
 
     fn over_total(&self, purpose: Purpose, bytes: usize) -> EvalError {
         if self.is_restricted {
-            return EvalError::out_of_memory(format!(
+            return EvalError::overloaded(format!(
                 "{LIMIT_REACHED}the server has too little memory left. Try again later."
             ));
         }
@@ -239,7 +239,7 @@ impl MemoryBudget {
         self.print_use(&mut message);
         message
             .push_str(&format!(".  {RUN_LATER} start the server with a higher `--total-query-memory-max`."));
-        EvalError::out_of_memory(message)
+        EvalError::overloaded(message)
     }
 
     /// Appends the memory use of this query by purpose, largest first.

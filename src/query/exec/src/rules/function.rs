@@ -76,7 +76,9 @@ pub(super) fn decide(
         Ok(Datum::Bool(false)) => Err(Refusal::False),
         Ok(other) => Err(Refusal::NoBoolean(other.type_name())),
         Err(error) if error.kind() == ErrorKind::NonExistence => Err(Refusal::Absent),
-        Err(error) if error.reason() == Reason::OutOfMemory => Err(Refusal::OutOfMemory),
+        Err(error) if matches!(error.reason(), Reason::OutOfMemory | Reason::Overloaded) => {
+            Err(Refusal::OutOfMemory)
+        }
         Err(_) => Err(Refusal::Failed),
     }
 }
