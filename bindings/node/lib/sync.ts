@@ -95,6 +95,14 @@ export class Sync {
     call(this.#handle, "sync_dismiss", id);
   }
 
+  /**
+   * Makes the changes of a rejected write again on today's rows, and dismisses it. `rows` replaces the `new` of each of
+   * its `writes`.
+   */
+  resend(id: string, rows?: readonly (object | null)[]): void {
+    call(this.#handle, "sync_resend", id, encodeArguments([rows ?? null]));
+  }
+
   /** Continues with another token of the same user. */
   setToken(token: string): void {
     call(this.#handle, "sync_token", token);

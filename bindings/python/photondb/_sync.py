@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Literal, TypedDict
 from ._values import decode, encode_arguments, encode_json
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
     from datetime import datetime
 
     from ._native import Handle
@@ -94,6 +94,13 @@ class Sync:
     def dismiss(self, id: str) -> None:
         """Forgets a rejected write."""
         self._call("dismiss", id)
+
+    def resend(self, id: str, rows: Sequence[Mapping[str, object] | None] | None = None) -> None:
+        """Makes the changes of a rejected write again on today's rows, and dismisses it.
+
+        `rows` replaces the `new` of each of its `writes`.
+        """
+        self._call("resend", id, encode_arguments((rows,)))
 
     def set_token(self, token: str) -> None:
         """Continues with another token of the same user."""

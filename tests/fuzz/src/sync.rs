@@ -17,7 +17,7 @@ pub(crate) fn check(bytes: &[u8]) {
         assert!(push.unreadable.drain(..).all(|(position, _)| position < count));
         // Without a concurrent change, a write has the result that the replica saw.
         for write in push.mutations.iter().flat_map(|mutation| &mutation.writes) {
-            if let Ok(merged) = write.apply(write.old.as_ref(), &MergeRules::default()) {
+            if let Ok(merged) = write.apply(write.old.as_ref(), &MergeRules::default(), &[]) {
                 assert_eq!(merged, write.new);
             }
         }

@@ -298,3 +298,74 @@ test("a reopened replica works without answers, and keeps the shapes of `follow(
   relay.cut();
   assert.deepEqual(ids(await synced(db), t), [2, 3]);
 });
+
+test("the server's indexes and types are copied, stay while offline, and give way to the application's", async (context) => {
+  const t = await createTable([{ id: 1, cost: 10, n: 1 }, { id: 2, cost: 9, n: 2 }], { columns: [{ name: "cost", type: "numeric" }] });
+  await server.run(`[${t}.indexCreate('n'), ${t}.indexCreate('twice', row => row('n').mul(2)), ${t}.indexWait()]`);
+  const directory = mkdtempSync("data-");
+  (await synced(replica(context, `${t}.getAll(1, 2, {index: 'n'})`, { directory }))).close();
+
+  const db = replica(context, `${t}.getAll(1, 2, {index: 'n'})`, { directory });
+  db.sync.pause();
+  assert.deepEqual([db.runSync(`${t}.orderBy('cost')('id')`), ids(db, `${t}.getAll(4, {index: 'twice'})`)], [[2, 1], [2]]);
+  assert.throws(() => write(db, `${t}.insert({cost: 'much'})`), /has the type numeric/);
+  assert.match(db.runSync(`${t}.config().update({columns: []})`).first_error, /is a replica/);
+  db.runSync(`[${t}.indexCreate('n'), ${t}.indexWait()]`);
+
+  await server.run(`[${t}.indexDrop('n'), ${t}.indexDrop('twice')]`);
+  db.sync.follow(`${t}.get(0)`);
+  await assert.rejects(synced(db), { code: "Denied" });
+  assert.deepEqual([db.runSync(`${t}.indexList()`), ids(db, t)], [["n"], [1, 2]]);
+});
+
+test("a rejected commit can be mended and sent again", async (context) => {
+  const t = await createTable([{ id: 1, n: 0, title: "old" }], { merge: { n: "counter", title: "strict" } });
+  const db = await synced(replica(context, t));
+  db.sync.pause();
+  write(db, `[${t}.get(1).update({n: 1, title: 'mine'}), ${t}.insert({id: 2})]`);
+  await server.run(`[${t}.get(1).update({n: 10, title: 'theirs'}), ${t}.insert({id: 2, owner: '${ann.uid}'})]`);
+  const [{ id, writes }] = (await synced(db)).sync.rejected();
+
+  db.sync.pause();
+  for (const rows of [undefined, [], [{ id: 5 }, null], [1, 2]]) assert.throws(() => db.sync.resend(id, rows), { code: "Invalid" });
+  db.sync.resend(id, [writes[0].new, { id: 3 }]);
+  assert.throws(() => db.sync.resend(id), /No rejected write/);
+  const all = `${t}.orderBy('id').without('owner')`;
+  const expected = [{ id: 1, n: 11, title: "mine" }, { id: 2 }, { id: 3 }];
+  assert.deepEqual([db.runSync(all), db.sync.status().pending], [expected, 1]);
+  assert.deepEqual([(await synced(db)).sync.rejected(), await server.run(all)], [[], expected]);
+});
+
+test("a stall of the server rejects no write", async (context) => {
+  const limited = await new Server().start(1000);
+  context.after(() => limited.stop());
+  await limited.run("r.tableCreate('busy')");
+  await limited.run("r.table('busy').config().update({rules: {owner: 'owner'}})");
+  // The hook makes it likely that the stall begins within a write.
+  await limited.run("r.table('busy').setWriteHook((context, old, row) => row.merge({sum: r.range(row('id'), 100000).map(n => n.mod(7)).sum()}))");
+  const { token } = await limited.newUser();
+  const db = replica(context, "r.table('busy')", { urls: limited.url, token });
+  db.sync.pause();
+  for (let id = 0; id < 20; id++) db.runSync("id => r.table('busy').insert({id: id})", id);
+
+  db.sync.resume();
+  while (await limited.run("r.table('busy').isEmpty()")) await pause(1);
+  limited.child.kill("SIGSTOP");
+  await pause(1400);
+  limited.child.kill("SIGCONT");
+  assert.deepEqual([(await synced(db)).sync.rejected(), await limited.run("r.table('busy').count()")], [[], 20]);
+});
+
+test("a shape can have a function, also after a reopening", async (context) => {
+  const t = await createTable([{ id: 1 }, { id: 2 }, { id: 3 }]);
+  const directory = mkdtempSync("data-");
+  const above = `least => ${t}.filter(row => row('id').gt(least))`;
+  const first = replica(context, `${t}.filter(r.row('id').eq(1))`, { directory });
+  first.sync.follow(above, 2);
+  (await synced(first)).close();
+
+  const db = replica(context, `${t}.filter(r.row('id').eq(1))`, { directory });
+  assert.deepEqual(ids(db, t), [1, 3]);
+  db.sync.unfollow(above.replaceAll("row", "task"), 2);
+  assert.deepEqual(ids(await synced(db), t), [1]);
+});

@@ -63,6 +63,19 @@ def test_offline_writes_are_merged_or_rejected(server, sync, tmp_path):
         assert db.sync.rejected() == []
 
 
+def test_a_rejected_write_is_mended_and_sent_again(server, sync):
+    with photondb.open(sync=sync) as db:
+        db.sync.pause()
+        db.run(TASKS + ".insert({id: 3, title: 'mine'})")
+        server.run(TASKS + ".insert({id: 3})")
+        db.sync.resume()
+        db.sync.wait()
+        [rejected] = db.sync.rejected()
+        db.sync.resend(rejected["id"], [{**rejected["writes"][0]["new"], "id": 4}])
+        db.sync.wait()
+        assert (db.sync.rejected(), db.run(TASKS + ".get(4)('title')")) == ([], "mine")
+
+
 def test_a_killed_replica_loses_nothing_acknowledged(server, sync, tmp_path):
     script = f"""
 import os, photondb

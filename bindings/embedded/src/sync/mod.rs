@@ -117,6 +117,9 @@ impl ReplicaLink {
             // The writes of a tree fail at once.
             ("rejected", LocalCopy::Tree(_)) => return Reply::value(&Datum::array([])),
             ("dismiss", LocalCopy::Tree(_)) => {}
+            ("resend", LocalCopy::Tree(_)) => {
+                return Err(Error::Invalid("No rejected write has this id.".to_owned()));
+            }
             _ => return Err(Error::unknown_operation(operation)),
         }
         Ok(Reply::null())

@@ -5,6 +5,7 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use photondb_datum::Datum;
+use photondb_datum::json::{self, ParseLimits};
 use photondb_server::auth::random_bytes;
 use photondb_storage::Engine;
 use photondb_sync::{CatalogTables, Replica, ServerMessage, Shape, SyncError};
@@ -23,6 +24,7 @@ pub(super) struct TableCopy {
     replica: Mutex<Option<Replica>>,
     engine: Weak<dyn Engine>,
     control: Arc<Control>,
+    is_writable: bool,
 }
 
 impl TableCopy {
@@ -38,7 +40,7 @@ impl TableCopy {
             Arc::clone(&database.catalog),
             Arc::clone(&database.sources.shards),
             Arc::clone(&database.engine),
-            || u128::from_le_bytes(random_bytes()),
+            new_id,
             Arc::new(move || woken.changed.notify_one()),
         );
         let outbox = tables.outbox();
@@ -54,6 +56,7 @@ impl TableCopy {
             replica: Mutex::new(Some(replica)),
             engine: Arc::downgrade(&database.engine),
             control: Arc::clone(control),
+            is_writable,
         }))
     }
 
@@ -73,6 +76,13 @@ impl TableCopy {
                 "follow" => replica.follow(&parse_shape(text, json)?)?,
                 "unfollow" => replica.unfollow(&parse_shape(text, json)?)?,
                 "dismiss" => replica.dismiss(text)?,
+                "resend" if !self.is_writable => {
+                    return Err(Error::Invalid("The replica is read-only.".to_owned()));
+                }
+                "resend" => {
+                    let rows = json::parse_exact(json.as_bytes(), ParseLimits::default())?;
+                    replica.resend(text, &rows, new_id())?;
+                }
                 "rejected" => return Reply::value(&Datum::array(replica.rejected()?)),
                 _ => return Err(Error::unknown_operation(operation)),
             }
@@ -123,6 +133,10 @@ impl TableCopy {
         let copy = Arc::clone(self);
         spawn_blocking(move || copy.with(work)).await.map_err(|panic| Error::Panic(panic.to_string()))?
     }
+}
+
+fn new_id() -> u128 {
+    u128::from_le_bytes(random_bytes())
 }
 
 /// Handles a message, if there is one, and returns those to send.

@@ -93,7 +93,10 @@ pub(crate) fn create(
     let mut table = find(edit, table)?;
     let IndexOptions { name, kind, function, query } = options;
     check_index_name(&table, &name)?;
-    if table.indexes.contains_key(&name) {
+    if let Some(copied) = table.indexes.get(&name).filter(|index| index.is_copied()) {
+        // An application cannot know whether the copy has arrived yet, so its own index replaces that.
+        edit.batch.drop_tree(copied.tree);
+    } else if table.indexes.contains_key(&name) {
         let (database, table) = names(edit, &table);
         return Err(CatalogError::IndexExists { index: name.to_string(), database, table });
     }

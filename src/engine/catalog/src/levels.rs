@@ -72,6 +72,8 @@ const LEVEL_PARALLEL_COMMITS: u64 = 4;
 pub const LEVEL_ENVELOPES: u64 = 4;
 /// The level since which servers know writes with conditions, and inserts that ignore conflicts.
 const LEVEL_CONDITIONAL_WRITES: u64 = 4;
+/// The level since which servers keep the former names of columns.
+const LEVEL_FORMER_COLUMNS: u64 = 4;
 /// The level since which servers know the built-in functions of ReQL.
 const LEVEL_BUILTINS: u64 = 4;
 
@@ -205,6 +207,11 @@ impl State {
     /// Fails while a server of an earlier version would take a built-in function for a script.
     pub fn check_builtins_level(&self) -> Result<(), CatalogError> {
         self.require_level(LEVEL_BUILTINS, "Built-in functions")
+    }
+
+    /// Whether all servers keep the former names of columns.
+    pub(crate) fn allows_former_columns(&self) -> bool {
+        !self.is_member || self.level >= LEVEL_FORMER_COLUMNS
     }
 
     /// Whether columns may be changed in place.

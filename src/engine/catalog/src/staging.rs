@@ -71,6 +71,7 @@ pub(crate) fn publish(edit: &mut Edit, id: TableId, name: Text, replaced: Option
         dependents = views::take_dependents(edit, &old)?;
         copy_grants(edit, old.database, old.id, id);
         tables::remove(edit, &TableChoice::Id(old.id))?;
+        table.inherit_former_columns(&edit.state, &old);
         table.write_hook.clone_from(&old.write_hook);
         table.graphql.clone_from(&old.graphql);
         table.durability = old.durability;

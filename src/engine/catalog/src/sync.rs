@@ -2,11 +2,11 @@
 
 use photondb_base::TreeId;
 use photondb_datum::{Datum, DatumRef, Text};
-use photondb_table::{ChangeLogLayout, MergeRules, Retention};
+use photondb_table::{ChangeLogLayout, DeclarationLayout, MergeRules, Retention};
 
 use crate::command::Edit;
 use crate::error::CatalogError;
-use crate::model::Table;
+use crate::model::{Index, Table};
 use crate::record::Fields;
 use crate::state::State;
 
@@ -68,6 +68,16 @@ impl SyncSettings {
     }
 }
 
+impl Index {
+    /// Begins the `query` of an index that a replica has copied from its server.
+    pub const COPY_MARK: &str = "/* from the server */ ";
+
+    /// Whether a replica has copied it from its server.
+    pub fn is_copied(&self) -> bool {
+        self.query.starts_with(Self::COPY_MARK)
+    }
+}
+
 pub(crate) fn set(edit: &mut Edit, table: &mut Table, changes: SyncEdit) -> Result<()> {
     match (&mut table.sync.change_log, changes.change_log) {
         (_, None) => {}
@@ -125,7 +135,17 @@ pub(crate) fn check(old: &State, new: &State) -> Result<()> {
 fn changes_or_refuses_rows(table: &Table) -> bool {
     table.write_hook.is_some()
         || table.expiry.is_some()
-        || table.declared.is_some()
+        || table.declared.as_deref().is_some_and(|declared| !is_copied(declared))
         || table.cold.is_some()
         || table.indexes.values().any(|index| index.kind.is_unique())
+}
+
+/// Whether these are only the columns that a replica copies. The declarations of a user would begin as a proposal.
+fn is_copied(declared: &DeclarationLayout) -> bool {
+    declared.proposed.is_none()
+        && declared.referrers.is_empty()
+        && declared.leftovers.is_empty()
+        && declared.current.checks.is_empty()
+        && declared.current.foreign_keys.is_empty()
+        && declared.current.table_type.is_none()
 }

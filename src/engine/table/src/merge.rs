@@ -1,10 +1,12 @@
 //! Merges the change that a replica has made to its copy of a row into the current row.
 
+use std::cmp::{max_by_key, min_by_key};
 use std::collections::{BTreeMap, BTreeSet};
 
 use photondb_base::stack::descend;
 use photondb_datum::{Datum, Object, Text};
 
+use crate::declarations::Column;
 use crate::error::RowError;
 
 /// Maximum number of rules of a table.
@@ -94,13 +96,21 @@ impl MergeRules {
         self.0.keys().filter_map(|path| path.first())
     }
 
-    /// The row to store. The error describes a conflict, and quotes no values.
-    pub fn merge(&self, row: Versions<'_>) -> Result<Option<Datum>, RowError> {
+    /// The same rules, except that the last change wins in `strict` fields.
+    #[must_use]
+    pub fn without_strict(mut self) -> Self {
+        self.0.retain(|_, kind| *kind != Kind::Strict);
+        self
+    }
+
+    /// The row to store, from versions whose `columns` have their stored forms. The error describes a conflict, and quotes
+    /// no values.
+    pub fn merge(&self, row: Versions<'_>, columns: &[Column]) -> Result<Option<Datum>, RowError> {
         match (row.current, row.old, row.new) {
             (Some(_), None, Some(_)) => Err(RowError::new("A row with this key exists already.")),
             (None, Some(_), Some(_)) => Err(RowError::new("The row has been deleted.")),
             (None, _, new) => Ok(new.cloned()),
-            (Some(_), _, new) => self.merge_at(&mut Vec::new(), row, new.map_or(0, Datum::depth)),
+            (Some(_), _, new) => self.merge_at(&mut Vec::new(), row, columns, new.map_or(0, Datum::depth)),
         }
     }
 
@@ -108,6 +118,7 @@ impl MergeRules {
         &self,
         path: &mut Vec<Text>,
         value: Versions<'_>,
+        columns: &[Column],
         depth: usize,
     ) -> Result<Option<Datum>, RowError> {
         let rule = self.0.get(path);
@@ -117,7 +128,8 @@ impl MergeRules {
             return Ok(value.current.cloned());
         }
         if let Some(kind) = rule {
-            return kind.merge(value).ok_or_else(|| changed_meanwhile(path));
+            let column = columns.iter().find(|column| std::slice::from_ref(&column.name) == path.as_slice());
+            return kind.merge(value, column).ok_or_else(|| changed_meanwhile(path));
         }
         let Some(new) = plain(value.new) else {
             self.check_strict_within(path, value)?;
@@ -130,7 +142,8 @@ impl MergeRules {
             let versions = [merged.remove(&name), old.get(&name), new.get(&name)];
             let [current, old, new] = versions.each_ref().map(Option::as_ref);
             path.push(name);
-            let field = descend(depth, || self.merge_at(path, Versions { current, old, new }, depth))?;
+            let field =
+                descend(depth, || self.merge_at(path, Versions { current, old, new }, columns, depth))?;
             merged.extend(path.pop().zip(field));
         }
         Ok(Some(Datum::object(merged)))
@@ -152,12 +165,15 @@ impl MergeRules {
 
 impl Kind {
     /// The value of a field that the replica has changed. The outer `None` is a conflict.
-    fn merge(self, value: Versions<'_>) -> Option<Option<Datum>> {
+    fn merge(self, value: Versions<'_>, column: Option<&Column>) -> Option<Option<Datum>> {
+        let magnitude = |value: &&Datum| {
+            column.map_or_else(|| Datum::clone(value), |column| column.column_type.magnitude(value))
+        };
         let [current, old, new] =
             [value.current, value.old, value.new].map(|it| it.filter(|it| !it.is_null()));
         let merged = match (self, current, new) {
-            (Self::Max, Some(current), Some(new)) => current.max(new).clone(),
-            (Self::Min, Some(current), Some(new)) => current.min(new).clone(),
+            (Self::Max, Some(current), Some(new)) => max_by_key(current, new, magnitude).clone(),
+            (Self::Min, Some(current), Some(new)) => min_by_key(current, new, magnitude).clone(),
             (Self::Max | Self::Min, ..) => return Some(value.new.cloned()),
             _ if value.current == value.old => return Some(value.new.cloned()),
             (Self::Strict, ..) => return None,

@@ -11,12 +11,15 @@
 //! * A local row is the server's version at the last checkpoint, merged with the mutations in the outbox.
 //! * The digests describe the applied and the staged rows together, so an interrupted load continues.
 //! * A mutation leaves the outbox in the commit that stores its effect or its rejection.
+//! * A mutation is rejected only for a reason that lasts: see [`Verdict`].
 //!
 //! Does not know about: sockets, logins, clocks, clusters, how a shape is evaluated.
 
 #![deny(missing_docs)]
 
+mod columns;
 mod digest;
+mod facts;
 pub mod limits;
 mod local;
 mod message;
@@ -25,12 +28,15 @@ mod receipt;
 mod replica;
 mod sender;
 mod shape;
+mod verdict;
 
 pub use digest::Digests;
+pub use facts::{Audience, IndexFacts, TableFacts};
 pub use local::{CatalogTables, LocalTables, RowId, RowUpdate};
-pub use message::{ClientMessage, FollowedShape, Push, Rows, SentRow, ServerMessage, TableFacts};
+pub use message::{ClientMessage, FollowedShape, Push, Rows, SentRow, ServerMessage};
 pub use mutation::{Answer, Mutation, MutationLimits, Rejection, RejectionKind, RowWrite};
 pub use receipt::{Receipt, erase_receipts, trim_receipts};
 pub use replica::{Replica, SyncError, TreeRecord};
 pub use sender::{Sender, SentShape};
 pub use shape::{Shape, TableName};
+pub use verdict::{AttemptTime, Doubts, Verdict};

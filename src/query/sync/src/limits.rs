@@ -1,5 +1,7 @@
 //! The limits of replicas.
 
+use std::time::Duration;
+
 const DAY_MS: u64 = 24 * 3600 * 1000;
 
 /// Maximum number of shapes of a replica.
@@ -32,3 +34,11 @@ pub const RECEIPT_KEEP_MS: u64 = 31 * DAY_MS;
 pub const REPEAT_AGE_MS_MAX: u64 = 30 * DAY_MS;
 /// Maximum length of the message of a rejection in bytes.
 pub const REJECTION_BYTES_MAX: usize = 1000;
+/// How long a mutation may fail for a reason that an operator could remove, before it is rejected.
+pub const DOUBT_MS: u64 = DAY_MS;
+/// How often it must have failed by then.
+pub const DOUBT_ATTEMPTS_MIN: u64 = 100;
+/// Maximum number of such mutations that a server remembers.
+pub const DOUBTS_MAX: usize = 10_000;
+/// A failed mutation that has waited this long for the processor or the disk gets a second attempt.
+pub const STALL_MIN: Duration = Duration::from_millis(50);

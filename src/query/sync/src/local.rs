@@ -2,24 +2,30 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
-use photondb_base::TableId;
-use photondb_catalog::{Catalog, SyncEdit, TableEdit, TableOptions};
+use photondb_base::{IndexId, Scheduler, TableId};
+use photondb_catalog::{
+    Catalog, Command, Definition, IndexOptions, SyncEdit, Table, TableEdit, TableOptions,
+};
 use photondb_datum::key::encode_long_primary;
 use photondb_datum::{Datum, DatumError, Text};
 use photondb_plan::feed::Wake;
 use photondb_storage::{Batch, Engine};
 use photondb_table::{
-    Change, CloseReason, LocalWrite, Outbox, Overwrite, RemoteError, RemoteErrorKind, Shards, Subscriber,
-    Subscription, TableError,
+    Change, CloseReason, LocalWrite, Outbox, Overwrite, ReadMode, RemoteError, RemoteErrorKind, Shards,
+    Subscriber, Subscription, TableError,
 };
 
-use crate::message::TableFacts;
+use crate::facts::{IndexFacts, TableFacts};
 use crate::mutation::{Mutation, MutationLimits, RowWrite};
 use crate::replica::SyncError;
 use crate::shape::TableName;
+
+/// Interval at which a replica checks the build of a copied index.
+const BUILD_CHECK_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Identifies a row of a replica.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -54,11 +60,11 @@ pub trait LocalTables: Send {
     /// Sets the limits of further commits.
     fn set_limits(&mut self, limits: MutationLimits);
 
+    /// The row that the application sees.
+    fn row(&self, table: &TableName, key: &Datum) -> Result<Option<Datum>, TableError>;
+
     /// Holds back all of the application's writes, and commits the result of `prepare`.
-    fn update(
-        &mut self,
-        prepare: &mut dyn FnMut() -> Result<RowUpdate, TableError>,
-    ) -> Result<(), TableError>;
+    fn update(&self, prepare: &mut dyn FnMut() -> Result<RowUpdate, TableError>) -> Result<(), TableError>;
 }
 
 /// Local tables in a database of this process.
@@ -120,12 +126,62 @@ impl CatalogTables {
         let edit = TableEdit { allows_long_keys: true, sync, ..TableEdit::default() };
         Ok(editor.configure_table(existing.id, edit).map(drop)?)
     }
+
+    /// The rows are not verified: those of another type are replaced at the next checkpoint.
+    fn copy_columns(&self, table: &Table, facts: &TableFacts) -> Result<(), SyncError> {
+        let declarations = facts.declarations();
+        if *table.declarations() == declarations {
+            return Ok(());
+        }
+        let definition = Box::new(Definition { declarations, indexes: Vec::new() });
+        Ok(self.catalog.edit().execute_all(vec![Command::SetDeclarations { table: table.id, definition }])?)
+    }
+
+    /// The application's own indexes stay, also under the name of one of the server.
+    fn copy_indexes(&self, table: &Table, facts: &TableFacts) -> Result<(), SyncError> {
+        let editor = self.catalog.edit();
+        let mut missing: Vec<_> = facts.indexes.iter().filter_map(IndexFacts::options).collect();
+        for index in table.indexes.values() {
+            let is_same =
+                |wanted: &IndexOptions| wanted.name == index.name && wanted.function == index.function;
+            if index.is_copied() && !missing.iter().any(is_same) {
+                drop(editor.drop_index(table.id, &index.name)?);
+            } else {
+                missing.retain(|wanted| wanted.name != index.name);
+            }
+        }
+
+        for options in missing {
+            let index = editor.create_index(table.id, options)?.outcome;
+
+            // It may need a plugin that only the server has. Queries then fail, because there is no such index.
+            if !self.wait_for_build(table.id, index.id)? {
+                drop(editor.drop_index(table.id, &index.name)?);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether the build has succeeded.
+    fn wait_for_build(&self, table: TableId, index: IndexId) -> Result<bool, TableError> {
+        loop {
+            let progress = self.shards.index_progress(table, index)?;
+            if progress.ready || progress.error.is_some() {
+                return Ok(progress.ready);
+            }
+            Scheduler::current().wait(BUILD_CHECK_INTERVAL);
+        }
+    }
 }
 
 impl LocalTables for CatalogTables {
     fn define(&mut self, table: &TableName, facts: &TableFacts) -> Result<(), SyncError> {
         self.create_or_adopt(table, &facts.primary_key)?;
-        let id = self.catalog.state().table(&table.database, &table.name)?.id;
+        let local = Arc::clone(self.catalog.state().table(&table.database, &table.name)?);
+        self.copy_columns(&local, facts)?;
+        self.copy_indexes(&local, facts)?;
+
+        let id = local.id;
         self.tables.insert(
             table.clone(),
             (id, self.shards.subscribe(id, self.outbox.clone()).map(without_snapshot)?),
@@ -138,10 +194,12 @@ impl LocalTables for CatalogTables {
         *self.outbox.limits.lock() = limits;
     }
 
-    fn update(
-        &mut self,
-        prepare: &mut dyn FnMut() -> Result<RowUpdate, TableError>,
-    ) -> Result<(), TableError> {
+    fn row(&self, table: &TableName, key: &Datum) -> Result<Option<Datum>, TableError> {
+        let Some((id, _)) = self.tables.get(table) else { return Ok(None) };
+        self.shards.get(*id, key, ReadMode::Single, None)
+    }
+
+    fn update(&self, prepare: &mut dyn FnMut() -> Result<RowUpdate, TableError>) -> Result<(), TableError> {
         let ids: Vec<_> = self.tables.values().map(|(id, _)| *id).collect();
         self.catalog.tables().overwrite(&ids, &mut || {
             let RowUpdate { rows, batch } = prepare()?;

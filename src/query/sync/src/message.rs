@@ -7,15 +7,16 @@ use photondb_base::limits::QUERY_NESTING_DEPTH_MAX;
 use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::{Datum, DatumError, Text};
 use photondb_reql::ReqlError;
-use photondb_table::MergeRules;
 use serde_json::value::RawValue;
 
 use crate::digest::{Digests, KEY_HASHES};
+use crate::facts::TableFacts;
 use crate::limits::PUSH_MUTATIONS_MAX;
 use crate::mutation::{
     Answer, Mutation, MutationLimits, Rejection, RejectionKind, describe_answer, read_answer,
 };
 use crate::shape::check_sizes;
+use crate::verdict::Verdict;
 
 /// A message of a replica.
 #[derive(Clone, Debug, PartialEq)]
@@ -86,6 +87,8 @@ pub enum ServerMessage {
     Shapes(Vec<Option<TableFacts>>),
     /// The shape at this position has no rows, for this reason.
     Refused(usize, Rejection),
+    /// The shape at this position keeps its rows, but gets no changes until the next `Follow`.
+    Suspended(usize, Rejection),
     /// Rows for the next checkpoint.
     Rows(Rows),
     /// Answers each mutation of a push.
@@ -98,17 +101,6 @@ pub enum ServerMessage {
     Error(String),
     /// A message that needs no action, such as a pong.
     Other,
-}
-
-/// What a replica has to know about a table.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TableFacts {
-    /// The name of its primary key.
-    pub primary_key: Text,
-    /// How writes are merged.
-    pub merge: MergeRules,
-    /// Whether an insert has to bring its key, because the table takes no UUID.
-    pub needs_key: bool,
 }
 
 /// Rows of a shape.
@@ -196,6 +188,17 @@ impl ClientMessage {
 }
 
 impl ServerMessage {
+    /// Reports the lasting error of a shape, which loses its rows only if access is refused. Any other error is returned.
+    pub fn refusal(shape: usize, error: ReqlError) -> Result<Self, ReqlError> {
+        match Verdict::of(&error) {
+            Verdict::Lasting(kind @ RejectionKind::Denied) => {
+                Ok(Self::Refused(shape, kind.with(&error.message)))
+            }
+            Verdict::Lasting(kind) => Ok(Self::Suspended(shape, kind.with(&error.message))),
+            Verdict::Passing | Verdict::Doubtful => Err(error),
+        }
+    }
+
     /// The message as JSON.
     pub fn encode(&self) -> Result<String, DatumError> {
         match self {
@@ -211,6 +214,14 @@ impl ServerMessage {
             Self::Refused(shape, reason) => {
                 encode("refused", [("shape", number(*shape as u64)), ("error", reason.describe())])
             }
+            Self::Suspended(shape, reason) => encode(
+                "refused",
+                [
+                    ("shape", number(*shape as u64)),
+                    ("error", reason.describe()),
+                    ("keeps_rows", Datum::Bool(true)),
+                ],
+            ),
             Self::Rows(rows) => encode("rows", rows.fields()),
             Self::Answers(answers) => {
                 encode("answers", [("answers", Datum::array(answers.iter().map(describe_answer)))])
@@ -235,7 +246,13 @@ impl ServerMessage {
             },
             "shapes" => Self::Shapes(items(message, "tables", table)?),
             "refused" => {
-                Self::Refused(whole(message, "shape")? as usize, Rejection::read(&message.get("error")?)?)
+                let shape = whole(message, "shape")? as usize;
+                let reason = Rejection::read(&message.get("error")?)?;
+                if message.get("keeps_rows") == Some(Datum::Bool(true)) {
+                    Self::Suspended(shape, reason)
+                } else {
+                    Self::Refused(shape, reason)
+                }
             }
             "rows" => Self::Rows(Rows::read(message)?),
             "answers" => Self::Answers(items(message, "answers", read_answer)?),
@@ -275,22 +292,6 @@ impl Rows {
             ranges: items(message, "ranges", |range| Some(bound(range, 0)?..bound(range, 1)?))?,
             rows: items(message, "rows", row)?,
             removed: items(message, "removed", |row| Some((bound(row, 0)? as u32, part(row, 1)?)))?,
-        })
-    }
-}
-
-impl TableFacts {
-    pub(crate) fn describe(&self) -> Datum {
-        let fields =
-            [("primary_key", Datum::String(self.primary_key.clone())), ("merge", self.merge.describe())];
-        Datum::object(fields.into_iter().chain(self.needs_key.then_some(("needs_key", Datum::Bool(true)))))
-    }
-
-    pub(crate) fn read(record: &Datum) -> Option<Self> {
-        Some(Self {
-            primary_key: text(record, "primary_key")?,
-            merge: MergeRules::parse(&record.get("merge")?).ok()?,
-            needs_key: record.get("needs_key") == Some(Datum::Bool(true)),
         })
     }
 }
@@ -348,4 +349,9 @@ pub(crate) fn read_servers(record: &Datum) -> Vec<Text> {
 
 pub(crate) fn items<T>(record: &Datum, name: &str, read: impl Fn(&Datum) -> Option<T>) -> Option<Vec<T>> {
     record.get(name)?.as_array()?.iter().map(|item| read(&item)).collect()
+}
+
+/// The items that can be read, of a list that may be missing. Another version may have written it.
+pub(crate) fn known_items<T>(record: &Datum, name: &str, read: impl Fn(&Datum) -> Option<T>) -> Vec<T> {
+    items(record, name, |item| Some(read(item))).unwrap_or_default().into_iter().flatten().collect()
 }

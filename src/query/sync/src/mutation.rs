@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use photondb_base::TreeId;
 use photondb_datum::{Datum, json};
 use photondb_storage::{Batch, Direction, KeyRange, Snapshot, last_pushed, pushed_number};
-use photondb_table::{MergeRules, RemoteError, RemoteErrorKind, RowError, TableError, Versions};
+use photondb_table::{Column, MergeRules, RemoteError, RemoteErrorKind, RowError, TableError, Versions};
 
 use crate::limits::{OUTBOX_BYTES_MAX, REJECTION_BYTES_MAX};
 use crate::local::RowId;
@@ -133,8 +133,13 @@ pub(crate) fn read_answer(record: &Datum) -> Option<Answer> {
 
 impl RowWrite {
     /// Merges it into the current version of its row. The error is a conflict.
-    pub fn apply(&self, current: Option<&Datum>, rules: &MergeRules) -> Result<Option<Datum>, RowError> {
-        rules.merge(Versions { current, old: self.old.as_ref(), new: self.new.as_ref() })
+    pub fn apply(
+        &self,
+        current: Option<&Datum>,
+        rules: &MergeRules,
+        columns: &[Column],
+    ) -> Result<Option<Datum>, RowError> {
+        rules.merge(Versions { current, old: self.old.as_ref(), new: self.new.as_ref() }, columns)
     }
 
     /// Whether both versions have its key in this field.

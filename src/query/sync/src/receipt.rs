@@ -17,6 +17,7 @@ const BY_TIME: u8 = 1;
 const TRIMMED_MAX: usize = 2048;
 
 /// The place for the answer to one mutation of one user.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub struct Receipt(Vec<u8>);
 
 impl Receipt {

@@ -74,7 +74,7 @@ impl ListedClient {
         let Some(client) = clients.get_mut(&self.id) else { return };
         match message {
             ServerMessage::Checkpoint => client.is_live = true,
-            ServerMessage::Refused(..) => client.refused_shapes += 1,
+            ServerMessage::Refused(..) | ServerMessage::Suspended(..) => client.refused_shapes += 1,
             ServerMessage::Rows(rows) => client.rows_sent += (rows.rows.len() + rows.removed.len()) as u64,
             ServerMessage::Answers(answers) => {
                 client.mutations += answers.len() as u64;

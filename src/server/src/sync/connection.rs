@@ -24,6 +24,8 @@ use crate::routing::until_feed_can_open;
 const CHECK_PERIOD: Duration = Duration::from_secs(3);
 /// The pause after a rate limit or a conflict.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
+/// It doubles up to this while the same mutation fails.
+const RETRY_PAUSE_MAX: Duration = Duration::from_millis(500);
 
 type Result<T> = std::result::Result<T, ReqlError>;
 
@@ -107,7 +109,7 @@ impl Connection {
                 () = self.changed.notified() => self.send_changes(false).await?,
                 _ = checks.tick() => {
                     self.catch_up().await?;
-                    let watched = self.subscription.as_ref().zip(self.session.context().catalog());
+                    let watched = self.subscription.as_mut().zip(self.session.context().catalog());
                     if watched.is_some_and(|(subscription, state)| subscription.is_outdated(&state)) {
                         self.changed.notify_one();
                     }
@@ -143,6 +145,7 @@ impl Connection {
     /// Has the leader run mutations. After an error their outcome is unknown, so the connection must end.
     async fn push(&mut self, mut push: Push) -> Result<Vec<Answer>> {
         let mut answers = Vec::new();
+        let mut pause = RETRY_PAUSE;
         while !push.mutations.is_empty() {
             let rest = ClientMessage::Push(push.clone());
             let request = self.on_worker(move || Ok(rest.encode()?)).await?;
@@ -159,9 +162,11 @@ impl Connection {
                     };
                     push.mutations.drain(..first.len().min(push.mutations.len()));
                     answers.extend(first);
+                    pause = RETRY_PAUSE;
                 }
                 Err(error) if matches!(error.reason, Reason::Conflict | Reason::RateLimited) => {
-                    sleep(RETRY_PAUSE).await
+                    sleep(pause).await;
+                    pause = RETRY_PAUSE_MAX.min(pause * 2);
                 }
                 Err(error) => return Err(error),
             }

@@ -5,12 +5,13 @@ mod connection;
 mod job;
 mod mutations;
 mod subscription;
+mod writes;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use photondb_reql::{ErrorKind, Reason, ReqlError};
-use photondb_sync::{Rejection, RejectionKind, trim_receipts};
+use photondb_sync::trim_receipts;
+use rustix::time::{ClockId, clock_gettime};
 use tokio::time::sleep;
 
 pub(crate) use self::clients::{SyncClient, SyncClients};
@@ -25,7 +26,7 @@ const TRIM_PERIOD: Duration = Duration::from_secs(600);
 
 impl ProcessState {
     pub(crate) fn register_sync(&self) {
-        self.leader_calls.register(mutations::PROCEDURE, Arc::new(mutations::Mutations));
+        self.leader_calls.register(mutations::PROCEDURE, Arc::new(mutations::Mutations::default()));
         self.register_leader_task("receipts", |context, database| {
             Box::pin(trim_regularly(context, database))
         });
@@ -48,16 +49,7 @@ async fn trim_regularly(context: Arc<Context>, database: Arc<OpenDatabase>) {
     }
 }
 
-/// The rejection for an error that a repetition would have again. Any other error only delays the replica.
-fn rejection(error: ReqlError) -> Result<Rejection, ReqlError> {
-    let kind = match (error.kind, error.reason) {
-        (_, Reason::RateLimited | Reason::Expired | Reason::Conflict | Reason::DiskFull) => {
-            return Err(error);
-        }
-        (ErrorKind::Permission, _) => RejectionKind::Denied,
-        (_, Reason::Missing(_) | Reason::ReadOnly | Reason::TransactionTooLarge) => RejectionKind::Invalid,
-        (ErrorKind::OpFailed | ErrorKind::OpIndeterminate | ErrorKind::Internal, _) => return Err(error),
-        _ => RejectionKind::Invalid,
-    };
-    Ok(kind.with(&error.message))
+/// How long this thread has computed.
+fn processor_time() -> Duration {
+    Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap_or_default()
 }

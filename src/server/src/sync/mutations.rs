@@ -1,24 +1,23 @@
 //! Runs the mutations of a replica at the leader: each as one transaction with its receipt, under the rules of its user.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use photondb_base::Cancel;
-use photondb_catalog::Principal;
-use photondb_datum::{Datum, Text};
-use photondb_exec::{AccessError, RestrictedLimits, StatementTable, StatementTables, StatementTransaction};
-use photondb_reql::{Constraint, Reason, ReqlError};
+use photondb_catalog::{Principal, State};
+use photondb_exec::{RestrictedLimits, StatementTransaction, limit_error};
+use photondb_reql::{Reason, ReqlError};
 use photondb_sync::limits::MUTATION_ROWS_MAX;
 use photondb_sync::{
-    Answer, ClientMessage, Mutation, MutationLimits, Receipt, Rejection, RejectionKind, RowWrite,
-    ServerMessage,
+    Answer, AttemptTime, ClientMessage, Doubts, Mutation, MutationLimits, Receipt, Rejection, RejectionKind,
+    RowWrite, ServerMessage,
 };
-use photondb_table::{
-    Acknowledgement, Conflict, MergeRules, ReturnChanges, RowError, Verb, WriteFunction, WriteKind,
-};
+use photondb_table::Acknowledgement;
 
-use super::rejection;
+use super::processor_time;
+use super::writes::{Stop, write_all};
 use crate::auth::now_ms;
 use crate::box_future::BoxFuture;
 use crate::context::Context;
@@ -29,9 +28,14 @@ use crate::procedures::LeaderCall;
 pub(super) const PROCEDURE: &str = "mutations";
 /// Time after which a call begins no further mutation.
 const CALL_DURATION: Duration = Duration::from_millis(250);
+/// Maximum number of attempts of a mutation in one call, while the server is too slow to finish it.
+const ATTEMPTS_MAX: u32 = 4;
 
 /// Answers at least the first mutation of a push.
-pub(super) struct Mutations;
+#[derive(Default)]
+pub(super) struct Mutations {
+    doubts: Arc<Mutex<Doubts>>,
+}
 
 /// The maximum number of rows in a mutation.
 pub(super) fn rows_max(limits: Option<RestrictedLimits>) -> usize {
@@ -55,6 +59,8 @@ impl LeaderCall for Mutations {
                 database: Arc::clone(&database),
                 principal: principal.clone(),
                 rows_max: rows_max(limits),
+                time_limit: limits.map_or(Duration::MAX, |limits| limits.duration_max),
+                doubts: Arc::clone(&self.doubts),
             };
             let (answers, acknowledgement) =
                 context.on_worker(principal, limits, move || runner.run_first(&request)).await??;
@@ -68,30 +74,9 @@ struct Runner {
     database: Arc<OpenDatabase>,
     principal: Principal,
     rows_max: usize,
-}
-
-/// Why the writes of a mutation have stopped.
-enum Stop {
-    Rejected(Rejection),
-    Failed(ReqlError),
-}
-
-impl From<AccessError> for Stop {
-    fn from(error: AccessError) -> Self {
-        let row = match error {
-            AccessError::Query(error) => return Self::Failed(error),
-            AccessError::Refused(row) => row,
-        };
-        Self::Rejected(match row.reason() {
-            Reason::Violation(Constraint::Rule) => RejectionKind::Denied.with(&row.message),
-            // The original quotes both rows, which a receipt should not keep.
-            Reason::Violation(Constraint::PrimaryKey) => {
-                RejectionKind::Conflict.with("A row with this key exists already.")
-            }
-            Reason::Violation(Constraint::Unique) => RejectionKind::Conflict.with(&row.message),
-            _ => RejectionKind::Invalid.with(&row.message),
-        })
-    }
+    /// The processor time of a mutation.
+    time_limit: Duration,
+    doubts: Arc<Mutex<Doubts>>,
 }
 
 impl Runner {
@@ -156,92 +141,84 @@ impl Runner {
                 return Ok(Err(RejectionKind::Conflict.with("It changes a row whose insert was rejected.")));
             }
         }
+
+        let before = self.database.catalog.state();
+        let Err(stop) = self.write_in_time(transaction, &mutation.writes) else { return Ok(Ok(())) };
+        self.judge(mutation, stop, &before).map(Err)
+    }
+
+    /// Only processor time counts towards the limit, so a server that stands still rejects nothing.
+    fn write_in_time(&self, transaction: &StatementTransaction, writes: &[RowWrite]) -> Result<(), Stop> {
+        // With the margin, one attempt usually proves that a mutation is too costly.
+        let mut deadline = self.time_limit.saturating_add(self.time_limit / 4);
+        for attempt in 1..=ATTEMPTS_MAX {
+            let began = Instant::now();
+            let computed_before = processor_time();
+            let Err(stop) = self.write_within(deadline, transaction, writes) else { return Ok(()) };
+            let time = AttemptTime {
+                elapsed: began.elapsed(),
+                computed: processor_time().saturating_sub(computed_before),
+            };
+
+            if time.is_cut_short(deadline, self.time_limit) {
+                deadline = deadline.saturating_mul(2);
+            } else if time.elapsed >= deadline {
+                let limit = format!("a write may compute for {} s", self.time_limit.as_secs_f64());
+                return Err(Stop::Failed(limit_error(&limit, false)));
+            } else if attempt > 1 || !time.has_stalled() {
+                return Err(stop);
+            }
+        }
+        Err(Stop::Failed(ReqlError::op_failed("The server is too busy to finish a write in time.")))
+    }
+
+    fn write_within(
+        &self,
+        deadline: Duration,
+        transaction: &StatementTransaction,
+        writes: &[RowWrite],
+    ) -> Result<(), Stop> {
         // A limit cancels this caller. The receipt is committed nevertheless.
-        let caller = self.database.executor.statement_caller(self.principal.clone(), Cancel::default(), None);
+        let caller = self
+            .database
+            .executor
+            .statement_caller(self.principal.clone(), Cancel::default(), None)
+            .with_time_limit(deadline);
         let start = transaction.fork().savepoint();
-        let write = || transaction.run(&caller, None, |tables| write_all(&tables, &mutation.writes));
-        let rejected = match caller.allowance().spend(write).flatten() {
-            Ok(Ok(())) => return Ok(Ok(())),
-            Ok(Err(Stop::Rejected(rejected))) => rejected,
-            Ok(Err(Stop::Failed(error))) | Err(error) => rejection(error)?,
-        };
-        transaction.fork().roll_back_to(start);
-        Ok(Err(rejected))
-    }
-}
-
-fn write_all(tables: &StatementTables, writes: &[RowWrite]) -> Result<(), Stop> {
-    let open = |write: &RowWrite| tables.open_named(&write.table.database, &write.table.name);
-    let Some(first) = writes.first() else { return Ok(()) };
-    open(first)?.with_deferred_keys(|| {
-        let are_inserts = |left: &RowWrite, right: &RowWrite| {
-            left.table == right.table && left.old.is_none() && right.old.is_none()
-        };
-        writes.chunk_by(are_inserts).try_for_each(|writes| write(&open(&writes[0])?, writes))
-    })
-}
-
-/// Runs some inserts, or one other write.
-fn write(table: &StatementTable, writes: &[RowWrite]) -> Result<(), Stop> {
-    let first = &writes[0];
-    let verb = if first.new.is_some() { Verb::Update } else { Verb::Delete };
-    table.check_write(verb)?;
-    let primary_key = &table.config().primary_key;
-    if !writes.iter().all(|write| write.has_primary_key(primary_key)) {
-        let message = format!("The primary key of table `{}` is `{primary_key}`.", first.table);
-        return Err(Stop::Rejected(RejectionKind::Invalid.with(&message)));
-    }
-    if first.old.is_none() {
-        let mut documents: Vec<_> = writes.iter().filter_map(|write| write.new.clone()).collect();
-        table.complete(&mut documents)?;
-        table.write(WriteKind::Insert { documents, conflict: Conflict::Error }, ReturnChanges::No)?;
-        return Ok(());
-    }
-    let merge = Arc::new(Merge {
-        write: first.clone(),
-        rules: table.config().sync.merge.clone(),
-        undeclared: undeclared_changes(table, first),
-        conflict: OnceLock::new(),
-    });
-    let kind = WriteKind::Replace { keys: vec![first.key.clone()], function: merge.clone(), verb };
-    let summary = table.write(kind, ReturnChanges::No);
-    let conflict = match merge.conflict.get() {
-        Some(conflict) => &conflict.message,
-        None if summary?.skipped > 0 && verb == Verb::Update => {
-            "The row has been deleted, or is no longer visible."
+        let write = || transaction.run(&caller, None, |tables| write_all(&tables, writes));
+        let written = caller.allowance().spend(write).flatten().map_err(Stop::Failed).flatten();
+        if written.is_err() {
+            transaction.fork().roll_back_to(start);
         }
-        None => return Ok(()),
-    };
-    Err(Stop::Rejected(RejectionKind::Conflict.with(conflict)))
-}
+        written
+    }
 
-/// The fields of the old row that an update changes, and that are not among the columns of a table that has some.
-fn undeclared_changes(table: &StatementTable, write: &RowWrite) -> Vec<Text> {
-    let declarations = table.config().declarations();
-    let old = write.old.as_ref().and_then(Datum::as_object).filter(|_| !declarations.columns.is_empty());
-    let Some((old, new)) = old.zip(write.new.as_ref()) else { return Vec::new() };
-    let changed = old.iter().filter(|(name, value)| new.get(name).is_some_and(|new| new != *value));
-    changed.map(|(name, _)| name).filter(|name| declarations.column(name).is_none()).collect()
-}
-
-/// Merges a write into the stored row.
-struct Merge {
-    write: RowWrite,
-    rules: MergeRules,
-    /// If the stored row lacks one of these fields, it may be a column that was renamed or dropped.
-    undeclared: Vec<Text>,
-    conflict: OnceLock<RowError>,
-}
-
-impl WriteFunction for Merge {
-    fn new_row(&self, old: &Datum) -> Result<Datum, RowError> {
-        let merged = match self.undeclared.iter().find(|name| old.get(name).is_none()) {
-            Some(name) => Err(RowError::new(format!("The field `{name}` has been renamed or removed."))),
-            None => self.write.apply(Some(old), &self.rules),
+    /// The rejection of a failed mutation, or the error that delays it. It has begun with the metadata `before`.
+    fn judge(&self, mutation: &Mutation, stop: Stop, before: &State) -> Result<Rejection, ReqlError> {
+        let error = match stop {
+            Stop::Rejected(rejection) => return Ok(rejection),
+            Stop::Failed(error) => error,
         };
-        match merged {
-            Ok(row) => Ok(row.unwrap_or(Datum::Null)),
-            Err(conflict) => Err(self.conflict.get_or_init(|| conflict).clone()),
+
+        let after = self.database.catalog.state();
+        let names = || mutation.writes.iter().map(|write| &write.table);
+        if matches!(error.reason, Reason::Missing(_))
+            && names().any(|table| after.table(&table.database, &table.name).is_err())
+        {
+            return Ok(RejectionKind::Invalid.with(&error.message));
         }
+
+        // While declarations change, rows must meet the old and the new ones, though only one of them will stay.
+        let is_changing = |state: &State| {
+            let mut tables = names().filter_map(|table| state.table(&table.database, &table.name).ok());
+            tables.any(|table| table.proposal.is_some() || !table.leftovers().is_empty())
+        };
+        let mut doubts = self.doubts.lock();
+        if (is_changing(before) || is_changing(&after))
+            && !doubts.gives_up(self.receipt(mutation.id), now_ms())
+        {
+            return Err(ReqlError::op_failed("The table is being altered.").because(Reason::Conflict));
+        }
+        doubts.judge(self.receipt(mutation.id), error, now_ms())
     }
 }

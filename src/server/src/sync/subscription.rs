@@ -4,15 +4,16 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use photondb_base::TableId;
-use photondb_catalog::{State, Table};
+use photondb_catalog::State;
 use photondb_exec::{HeldMemory, PlannedShape, ShapeAllowance, StatementCaller};
 use photondb_plan::feed::Wake;
-use photondb_reql::{Reason, ReqlError};
+use photondb_reql::{Ast, Entity, Reason, ReqlError, TermType};
 use photondb_sync::limits::SCAN_BYTES_MAX;
-use photondb_sync::{FollowedShape, Sender, SentShape, ServerMessage, Shape, TableFacts, TableName};
-use rustix::time::{ClockId, clock_gettime};
+use photondb_sync::{
+    Audience, FollowedShape, RejectionKind, Sender, SentShape, ServerMessage, Shape, TableFacts, TableName,
+};
 
-use super::rejection;
+use super::processor_time;
 use crate::database::OpenDatabase;
 
 /// Time after which a refused shape is tried again, although the catalog is the same. It may be within its limits by then.
@@ -22,6 +23,7 @@ pub(super) struct Subscription {
     pub(super) sender: Sender,
     /// The tables as the replica knows them.
     pub(super) tables: BTreeMap<TableName, (TableId, TableFacts)>,
+    audience: Audience,
     has_refusal: bool,
     catalog_version: u64,
     opened: Instant,
@@ -40,6 +42,8 @@ impl Subscription {
     ) -> Result<(Self, Vec<ServerMessage>), ReqlError> {
         let allowance = database.executor.shape_allowance(caller.clone(), processor_time);
         let state = database.catalog.state();
+        let audience =
+            if caller.restricted_limits().is_some() { Audience::Restricted } else { Audience::Privileged };
         let mut tables = BTreeMap::new();
         let mut described = vec![None; followed.len()];
         let mut messages = Vec::new();
@@ -47,12 +51,13 @@ impl Subscription {
         let mut shapes = Vec::new();
         for (position, FollowedShape { query, digests }) in followed.into_iter().enumerate() {
             match plan(database, &allowance, &query) {
-                Err(error) => messages.push(ServerMessage::Refused(position, rejection(error)?)),
+                Err(error) => messages.push(refusal(&state, position, &query, error)?),
                 Ok((name, plan)) => {
                     let changed = || ReqlError::op_failed("The tables have changed during the load.");
                     let table = state.table_by_id(plan.table()).ok_or_else(changed)?;
-                    described[position] = Some(facts(table));
-                    tables.insert(name, (table.id, facts(table)));
+                    let (_, facts) =
+                        tables.entry(name).or_insert_with(|| (table.id, TableFacts::of(table, audience)));
+                    described[position] = Some(facts.clone());
                     shapes.push((SentShape { position, primary_key: table.primary_key.clone() }, digests));
                     plans.push(plan);
                 }
@@ -84,6 +89,7 @@ impl Subscription {
             Self {
                 sender,
                 tables,
+                audience,
                 has_refusal,
                 catalog_version: state.version(),
                 opened: Instant::now(),
@@ -98,7 +104,7 @@ impl Subscription {
     pub(super) fn load(&mut self) -> Result<Option<ServerMessage>, ReqlError> {
         let message = self.sender.load()?;
         match message {
-            Some(ServerMessage::Refused(..)) => self.has_refusal = true,
+            Some(ServerMessage::Refused(..) | ServerMessage::Suspended(..)) => self.has_refusal = true,
             Some(ServerMessage::Checkpoint) => self.key_memory = None,
             _ => {}
         }
@@ -112,14 +118,22 @@ impl Subscription {
     }
 
     /// Whether opening it again might have another result.
-    pub(super) fn is_outdated(&self, state: &State) -> bool {
+    pub(super) fn is_outdated(&mut self, state: &State) -> bool {
         if state.version() == self.catalog_version {
             return self.has_refusal && self.opened.elapsed() > REFUSAL_PERIOD;
         }
         let is_current = |(name, known): (&TableName, &(TableId, TableFacts))| {
-            state.table(&name.database, &name.name).is_ok_and(|table| (table.id, facts(table)) == *known)
+            state
+                .table(&name.database, &name.name)
+                .is_ok_and(|table| (table.id, TableFacts::of(table, self.audience)) == *known)
         };
-        self.has_refusal || !self.tables.iter().all(is_current)
+        if self.has_refusal || !self.tables.iter().all(is_current) {
+            return true;
+        }
+
+        // Otherwise every later checkpoint would describe the tables again.
+        self.catalog_version = state.version();
+        false
     }
 }
 
@@ -137,15 +151,39 @@ fn plan(
     Ok((table, planned))
 }
 
-/// How long this thread has computed.
-fn processor_time() -> Duration {
-    Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap_or_default()
+/// The message for a shape that cannot be planned, unless the trouble may pass.
+fn refusal(
+    state: &State,
+    position: usize,
+    query: &str,
+    error: ReqlError,
+) -> Result<ServerMessage, ReqlError> {
+    let reason = RejectionKind::Invalid.with(&error.message);
+    let Ok((Shape { table, .. }, ast)) = Shape::parse(query) else {
+        return Ok(ServerMessage::Refused(position, reason));
+    };
+
+    // A wrong name in one shape must not hold up the others.
+    match error.reason {
+        Reason::Missing(_) if state.table(&table.database, &table.name).is_err() => {
+            Ok(ServerMessage::Refused(position, reason))
+        }
+        Reason::Missing(Entity::Database | Entity::Table | Entity::Index)
+            if has_unknown_name(state, &ast) =>
+        {
+            Ok(ServerMessage::Suspended(position, reason))
+        }
+        _ => ServerMessage::refusal(position, error),
+    }
 }
 
-fn facts(table: &Table) -> TableFacts {
-    TableFacts {
-        primary_key: table.primary_key.clone(),
-        merge: table.sync.merge.clone(),
-        needs_key: !table.declarations().key_holds_uuids(&table.primary_key),
-    }
+/// Whether the query itself names a table or an index that does not exist. Otherwise a rule does.
+fn has_unknown_name(state: &State, ast: &Ast) -> bool {
+    ast.terms().filter(|(_, term)| *term == TermType::Table).any(|(id, _)| {
+        let Ok(Shape { table, .. }) = Shape::of(&ast.extract(id)) else { return false };
+        let Ok(table) = state.table(&table.database, &table.name) else { return true };
+        let Some(index) = ast.parent(id).and_then(|reader| ast.optarg(reader, "index")) else { return false };
+        let name = ast.constant(index).and_then(|name| name.as_text());
+        name.is_none_or(|name| *name != table.primary_key && !table.indexes.contains_key(name))
+    })
 }

@@ -27,10 +27,12 @@ impl LocalTables for Tables {
 
     fn set_limits(&mut self, _limits: MutationLimits) {}
 
-    fn update(
-        &mut self,
-        prepare: &mut dyn FnMut() -> Result<RowUpdate, TableError>,
-    ) -> Result<(), TableError> {
+    fn row(&self, table: &TableName, key: &Datum) -> Result<Option<Datum>, TableError> {
+        let stored = self.0.snapshot().get(ROWS, &RowId::new(table, key)?.key)?;
+        Ok(stored.map(packed::decode).transpose()?)
+    }
+
+    fn update(&self, prepare: &mut dyn FnMut() -> Result<RowUpdate, TableError>) -> Result<(), TableError> {
         let RowUpdate { rows, mut batch } = prepare()?;
         for (row, document) in rows {
             store(&row, document.as_ref(), &mut batch);
@@ -59,6 +61,8 @@ pub(super) struct Client {
     pub(super) written: Vec<Mutation>,
     /// Whether another directory has some of them, so that a checkpoint may contain one before its answer.
     pub(super) has_twin: bool,
+    /// Whether the server has suspended a shape of the last `follow` that it has answered.
+    pub(super) is_suspended: bool,
     /// Its inputs and outputs as JSON, if they are recorded.
     pub(super) events: Option<Vec<String>>,
 }
@@ -73,6 +77,7 @@ impl Client {
             shapes: BTreeSet::new(),
             written: Vec::new(),
             has_twin: false,
+            is_suspended: false,
             events: None,
         }
     }
@@ -134,6 +139,11 @@ impl Client {
             self.record("receive", &text);
             self.replica
                 .receive(ServerMessage::parse(text.as_bytes()).ok_or(SyncError::Protocol)?, NOW_MS)?;
+            match message {
+                ServerMessage::Shapes(_) => self.is_suspended = false,
+                ServerMessage::Suspended(..) => self.is_suspended = true,
+                _ => {}
+            }
         }
         while let Some(message) = self.replica.next_message(NOW_MS)? {
             let text = message.encode().expect("JSON");

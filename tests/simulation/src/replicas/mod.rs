@@ -1,9 +1,11 @@
-//! Simulates five replicas that write, crash, are copied and lose messages, while leaders and rules change.
+//! Simulates five replicas that write, crash, are copied and lose messages, while leaders and rules change. The server
+//! stalls, reaches limits, rebuilds indexes, renames a column and is restored from backups.
 //!
 //! Each like adds 1 to the counter of a row, and its own id to a set. So the two differ if a like is applied twice.
 
 mod client;
 mod server;
+mod trouble;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::error::Error;
@@ -11,12 +13,13 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use photondb_base::{Random, SeededRandom};
-use photondb_datum::Datum;
+use photondb_datum::{Datum, Text};
 use photondb_storage::MemoryEngine;
 use photondb_sync::{Mutation, Replica, RowWrite, Shape};
 
 use self::client::Client;
 use self::server::{Connection, Database};
+use self::trouble::Trouble;
 
 const CLIENTS: usize = 5;
 const STEPS: usize = 500;
@@ -47,17 +50,26 @@ pub enum SyncMistake {
     IgnoredOverflow,
     /// A connection keeps its former rules.
     IgnoredRuleChange,
+    /// An error is judged without its reason.
+    LostReason,
+    /// Decimals are merged as strings.
+    IgnoredTypes,
+    /// A write to a renamed column is accepted.
+    IgnoredRenaming,
 }
 
 impl SyncMistake {
     /// All of them.
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 9] = [
         Self::NoReceipt,
         Self::NoReceiptOfRejection,
         Self::CheckpointBeforeAnswers,
         Self::StaleCheckpoint,
         Self::IgnoredOverflow,
         Self::IgnoredRuleChange,
+        Self::LostReason,
+        Self::IgnoredTypes,
+        Self::IgnoredRenaming,
     ];
 }
 
@@ -70,6 +82,8 @@ pub struct ReplicaSummary {
     pub rejected: usize,
     /// Number of answers from receipts.
     pub repeated: usize,
+    /// Number of attempts that a passing trouble has failed.
+    pub delayed: usize,
     /// The inputs and outputs of the first replica as JSON, for other implementations.
     pub replay: String,
 }
@@ -99,6 +113,7 @@ pub fn run_replicas(seed: u64, mistake: Option<SyncMistake>) -> Result<ReplicaSu
         accepted,
         rejected: database.answers.len() - accepted,
         repeated: database.repeated,
+        delayed: database.delayed,
         replay,
     })
 }
@@ -123,12 +138,14 @@ impl World {
             self.step()?;
         }
         self.late.clear();
+        self.end_trouble();
         for number in (0..CLIENTS).cycle().take(CLIENTS * HEALING_ROUNDS) {
             self.serve(number, true);
             self.deliver(number)?;
         }
         (0..CLIENTS).try_for_each(|number| self.check_end(number))?;
         let database = self.database.lock();
+        database.broken.map_or(Ok(()), Err)?;
         for (key, row) in database.rows.range(..LIKED_KEYS) {
             let is_counted =
                 |(id, liked): &&(u128, u64)| liked == key && database.answers.get(id) == Some(&Ok(()));
@@ -146,7 +163,7 @@ impl World {
 
     fn step(&mut self) -> Checked {
         let number = self.below(CLIENTS as u64) as usize;
-        match self.below(400) {
+        match self.below(424) {
             0..150 => (0..=self.below(3)).try_for_each(|_| self.deliver(number))?,
             150..290 => (0..=self.below(3)).for_each(|_| self.serve(number, self.below(4) > 0)),
             290..360 => self.write(number)?,
@@ -171,6 +188,19 @@ impl World {
             }
             // An election.
             387 => (0..CLIENTS).for_each(|number| self.disconnect(number)),
+            388..392 => {
+                self.end_trouble();
+                self.database.lock().trouble =
+                    Some(Trouble::ALL[self.below(Trouble::ALL.len() as u64) as usize]);
+            }
+            392..408 => self.end_trouble(),
+            408 => self.database.lock().rename_notes(),
+            409..411 => self.database.lock().back_up(),
+            411 => {
+                (0..CLIENTS).for_each(|number| self.disconnect(number));
+                self.late.clear();
+                self.database.lock().restore();
+            }
             _ => {
                 for mutation in self.late.iter_mut().filter_map(VecDeque::pop_front) {
                     drop(self.database.lock().run(&mutation));
@@ -178,6 +208,14 @@ impl World {
             }
         }
         Ok(())
+    }
+
+    fn end_trouble(&mut self) {
+        let mut database = self.database.lock();
+        if database.trouble.take() == Some(Trouble::LargeShapes) {
+            // A server tries suspended shapes again by itself.
+            database.rules_version += 1;
+        }
     }
 
     fn disconnect(&mut self, number: usize) {
@@ -202,6 +240,11 @@ impl World {
         }
         let rows = client.rows();
         client.record_value("rows", &Datum::array(rows.values().cloned()));
+        if client.is_suspended {
+            // A suspended shape has the rows of an earlier checkpoint.
+            return Ok(());
+        }
+
         let database = self.database.lock();
         for (key, row) in rows.range(..LIKED_KEYS) {
             let tags = tags_of(row);
@@ -211,7 +254,9 @@ impl World {
             {
                 let is_own = client.written.iter().any(|mutation| mutation.id == *id);
                 check(
-                    !is_own || database.answers.get(id).is_some_and(Result::is_err),
+                    !is_own
+                        || database.undone.contains(id)
+                        || database.answers.get(id).is_some_and(Result::is_err),
                     "a like has disappeared",
                 )?;
             }
@@ -223,15 +268,19 @@ impl World {
         self.last_id += 1;
         let id = self.last_id;
         let rows = self.clients[number].rows();
+
+        // The application may not have heard of the last renaming.
+        let note = note_column(self.database.lock().renamings.saturating_sub(self.below(4) / 3));
         let mut writes = Vec::new();
         for key in [self.below(LIKED_KEYS), LIKED_KEYS + self.below(KEYS)] {
             let old = rows.get(&key).cloned();
             let new = match (&old, key < LIKED_KEYS, self.below(6)) {
                 (_, _, 0) | (None, true, _) | (_, false, 1 | 2) => continue,
-                (None, ..) => Some(new_row(key)),
+                (None, ..) => Some(with(&new_row(key), &note, whole(key))),
                 (Some(row), true, 2..) => {
                     self.likes.push((id, key));
                     let tags = Datum::array(tags_of(row).into_iter().chain([whole(id as u64)]));
+                    let row = &with(row, "bid", (bid_of(row) + self.below(15)).to_string().into());
                     Some(with(&with(row, "tags", tags), "likes", whole(field(row, "likes") + 1)))
                 }
                 (Some(row), _, 1 | 3) => Some(with(row, "group", whole(self.below(GROUPS)))),
@@ -259,9 +308,12 @@ impl World {
         let rejected = client.replica.rejected()?;
         let refused =
             client.written.iter().filter(|mutation| database.answers.get(&mutation.id) != Some(&Ok(())));
+        let undone: Vec<_> = database.undone.iter().map(|id| Datum::from(format!("{id:032x}"))).collect();
+        let is_known = |id: &Datum| !undone.contains(id);
         let is_complete = refused
-            .map(|mutation| mutation.describe().get("id"))
-            .eq(rejected.iter().map(|record| record.get("id")));
+            .filter_map(|mutation| mutation.describe().get("id"))
+            .filter(is_known)
+            .eq(rejected.iter().filter_map(|record| record.get("id")).filter(is_known));
         client.record_value("rejected", &Datum::array(rejected));
         check(is_complete, "a write is neither accepted nor kept as rejected")
     }
@@ -294,10 +346,18 @@ fn field(row: &Datum, name: &str) -> u64 {
     row.get(name).and_then(|value| value.as_number()).unwrap_or_default() as u64
 }
 
+fn bid_of(row: &Datum) -> u64 {
+    row.get("bid").and_then(|bid| bid.as_str()?.parse().ok()).unwrap_or_default()
+}
+
+fn note_column(renamings: u64) -> Text {
+    format!("note{renamings}").into()
+}
+
 fn tags_of(row: &Datum) -> Vec<Datum> {
     row.get("tags").and_then(|tags| Some(tags.as_array()?.to_vec())).unwrap_or_default()
 }
 
-fn with(row: &Datum, name: &'static str, value: Datum) -> Datum {
+fn with(row: &Datum, name: &str, value: Datum) -> Datum {
     Datum::Object(row.as_object().cloned().expect("an object").with(name.into(), value))
 }

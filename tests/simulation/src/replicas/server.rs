@@ -1,22 +1,23 @@
-//! A model of a cluster with one table. Its receipts, merges and senders are the real ones.
+//! A model of a cluster with one table. Its receipts, merges, verdicts and senders are the real ones.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use photondb_datum::Datum;
+use photondb_datum::{Datum, Text};
 use photondb_plan::feed::Wake;
 use photondb_plan::live::{Difference, LiveRows};
 use photondb_plan::shapes::Shapes;
-use photondb_reql::ReqlError;
+use photondb_reql::{Reason, ReqlError};
 use photondb_storage::{Engine, MemoryEngine};
 use photondb_sync::{
-    Answer, ClientMessage, FollowedShape, Mutation, MutationLimits, Receipt, RejectionKind, Sender,
+    Answer, ClientMessage, Doubts, FollowedShape, Mutation, MutationLimits, Receipt, RejectionKind, Sender,
     SentShape, ServerMessage, TableFacts,
 };
-use photondb_table::{Budget, MergeRules};
+use photondb_table::{Budget, Column, ColumnType, MergeRules};
 
-use super::{Rows, SHAPES, SyncMistake, field, is_in_shape, shape};
+use super::trouble::Trouble;
+use super::{Rows, SHAPES, SyncMistake, bid_of, field, is_in_shape, note_column, shape};
 
 /// Small enough for loads with several scans.
 const SCAN_BYTES_MAX: usize = 1000;
@@ -33,39 +34,147 @@ pub(super) struct Database {
     pub(super) answers: BTreeMap<u128, Answer>,
     pub(super) repeated: usize,
     pub(super) mistake: Option<SyncMistake>,
+    pub(super) trouble: Option<Trouble>,
+    /// How often a trouble has delayed a mutation.
+    pub(super) delayed: usize,
+    /// How often the column of notes has been renamed.
+    pub(super) renamings: u64,
+    /// The mutations whose answers a restore has taken back.
+    pub(super) undone: BTreeSet<u128>,
+    /// The first promise that it has broken.
+    pub(super) broken: Option<&'static str>,
     receipts: MemoryEngine,
+    doubts: Doubts,
+    backup: Option<Backup>,
+}
+
+struct Backup {
+    rows: Rows,
+    receipts: MemoryEngine,
+    answers: BTreeMap<u128, Answer>,
 }
 
 fn merge_rules() -> MergeRules {
-    let setting = [("likes", "counter"), ("tags", "set"), ("state", "strict")];
+    let setting = [("likes", "counter"), ("tags", "set"), ("state", "strict"), ("bid", "max")];
     MergeRules::parse(&Datum::object(setting.map(|(name, kind)| (name, Datum::from(kind)))))
         .expect("valid rules")
 }
 
 impl Database {
-    pub(super) fn run(&mut self, mutation: &Mutation) -> Answer {
+    pub(super) fn back_up(&mut self) {
+        self.backup = Some(Backup {
+            rows: self.rows.clone(),
+            receipts: self.receipts.duplicate(),
+            answers: self.answers.clone(),
+        });
+    }
+
+    /// Returns to the last backup, and repeats the changes of the schema since then.
+    pub(super) fn restore(&mut self) {
+        let Some(Backup { rows, receipts, answers }) = self.backup.take() else { return };
+        self.undone.extend(self.answers.keys().filter(|id| !answers.contains_key(id)));
+        self.rows = rows;
+        self.receipts = receipts;
+        self.answers = answers;
+        self.move_notes();
+    }
+
+    pub(super) fn rename_notes(&mut self) {
+        self.renamings += 1;
+        self.rules_version += 1;
+        self.move_notes();
+    }
+
+    fn move_notes(&mut self) {
+        let former = self.former_columns();
+        let current = note_column(self.renamings);
+        let renamed = |(name, value): (Text, Datum)| {
+            (if former.contains(&name) { current.clone() } else { name }, value)
+        };
+        for row in self.rows.values_mut() {
+            *row = Datum::object(row.as_object().expect("an object").iter().map(renamed));
+        }
+    }
+
+    fn former_columns(&self) -> Vec<Text> {
+        (0..self.renamings).map(note_column).collect()
+    }
+
+    fn facts(&self) -> TableFacts {
+        let column = |name, type_name| Column {
+            name,
+            column_type: ColumnType::parse(type_name).expect("a type"),
+            is_nullable: true,
+            default: None,
+        };
+        let columns =
+            vec![column("bid".into(), "numeric(20, 0)"), column(note_column(self.renamings), "integer")];
+        TableFacts { merge: merge_rules(), columns, ..TableFacts::plain("id") }
+    }
+
+    /// An error only delays the mutation.
+    pub(super) fn run(&mut self, mutation: &Mutation) -> Result<Answer, ReqlError> {
         let receipt = Receipt::of("user", mutation.id);
         if let Some(answer) = receipt.find(self.receipts.snapshot().as_ref(), 0).expect("readable") {
             self.repeated += 1;
-            return answer;
+            return Ok(answer);
         }
-        let answer = self.with_writes(mutation).map(|rows| self.rows = rows);
+
+        let untroubled = self.with_writes(mutation);
+        let is_valid = untroubled.is_ok();
+        let answer = match self.trouble {
+            None | Some(Trouble::LargeShapes) => untroubled.map(|rows| self.store(rows)),
+            Some(trouble) => {
+                let mut error = trouble.error();
+                if self.mistake == Some(SyncMistake::LostReason) {
+                    error.reason = Reason::Other;
+                }
+                self.delayed += 1;
+                Err(self.doubts.judge(Receipt::of("user", mutation.id), error, 0)?)
+            }
+        };
+        if is_valid && answer.is_err() {
+            self.broken.get_or_insert("a write is rejected that is valid after the trouble");
+        }
+
         let is_forgotten = self.mistake
             == Some(if answer.is_ok() { SyncMistake::NoReceipt } else { SyncMistake::NoReceiptOfRejection });
         if !is_forgotten {
             self.receipts.commit(receipt.store(&answer, 0)).expect("stored");
         }
         self.answers.entry(mutation.id).or_insert(answer.clone());
-        answer
+        Ok(answer)
+    }
+
+    fn store(&mut self, rows: Rows) {
+        let former = self.former_columns();
+        for (id, row) in &rows {
+            if former.iter().any(|name| row.get(name).is_some()) {
+                self.broken.get_or_insert("a value is stored under a former name");
+            }
+            if self.rows.get(id).is_some_and(|before| bid_of(before) > bid_of(row)) {
+                self.broken.get_or_insert("a bid is lowered");
+            }
+        }
+        self.rows = rows;
     }
 
     fn with_writes(&self, mutation: &Mutation) -> Result<Rows, photondb_sync::Rejection> {
+        let TableFacts { merge, mut columns, .. } = self.facts();
+        let mut former = self.former_columns();
+        match self.mistake {
+            Some(SyncMistake::IgnoredTypes) => columns.clear(),
+            Some(SyncMistake::IgnoredRenaming) => former.clear(),
+            _ => {}
+        }
+
         let mut rows = self.rows.clone();
         for write in &mutation.writes {
             let id = write.key.as_number().expect("a number") as u64;
             let current = rows.remove(&id);
             let new = write
-                .apply(current.as_ref(), &merge_rules())
+                .check_former_columns(current.as_ref(), &former)
+                .and_then(|()| write.apply(current.as_ref(), &merge, &columns))
                 .map_err(|error| RejectionKind::Conflict.with(&error.message))?;
             if current.iter().chain(&new).any(|row| field(row, "group") == self.hidden_group) {
                 return Err(RejectionKind::Denied.with("Hidden."));
@@ -107,6 +216,9 @@ impl Connection {
     pub(super) fn step(&mut self, database: &Arc<Mutex<Database>>, reads: bool) -> Result<(), ReqlError> {
         if let Some(sender) = self.sender.as_mut().filter(|_| self.is_loading) {
             let message = sender.load()?;
+            if matches!(message, Some(ServerMessage::Refused(..))) {
+                database.lock().broken.get_or_insert("a shape is emptied although access is not refused");
+            }
             self.is_loading = message != Some(ServerMessage::Checkpoint);
             self.replies.extend(message);
             return Ok(());
@@ -120,7 +232,11 @@ impl Connection {
             None => self.send_changes(false),
             Some(ClientMessage::Follow(shapes)) => self.follow(database, shapes)?,
             Some(ClientMessage::Push(push)) => {
-                let answers = push.mutations.iter().map(|mutation| database.lock().run(mutation)).collect();
+                let answers = push
+                    .mutations
+                    .iter()
+                    .map(|mutation| database.lock().run(mutation))
+                    .collect::<Result<_, _>>()?;
                 if mistake == Some(SyncMistake::CheckpointBeforeAnswers) {
                     self.send_changes(false);
                 }
@@ -150,7 +266,7 @@ impl Connection {
         database: &Arc<Mutex<Database>>,
         followed: Vec<FollowedShape>,
     ) -> Result<(), ReqlError> {
-        let facts = TableFacts { primary_key: "id".into(), merge: merge_rules(), needs_key: false };
+        let facts = database.lock().facts();
         self.replies.push_back(ServerMessage::Shapes(vec![Some(facts); followed.len()]));
         let shapes = followed
             .iter()
@@ -220,6 +336,10 @@ impl Shapes for Source {
     }
 
     fn scan(&self, shape: usize) -> Result<Box<dyn LiveRows>, ReqlError> {
+        if let Some(trouble) = self.database.lock().trouble {
+            return Err(trouble.error());
+        }
+
         // As in a multi index, some rows occur twice.
         let rows = self.snapshot.values().chain(self.snapshot.values().take(3));
         Ok(Box::new(Scan(rows.filter_map(|row| self.select(self.shapes[shape], Some(row))).collect())))

@@ -24,6 +24,8 @@ use crate::tables;
 
 /// Interval at which a waiting change checks the table and its own cancellation.
 const WAIT_INTERVAL: Duration = Duration::from_millis(2);
+/// Maximum number of former names of columns that a table remembers.
+const FORMER_COLUMNS_MAX: usize = 256;
 
 /// What changes together with the declarations of a reshaped table.
 #[derive(Clone, Debug)]
@@ -55,6 +57,35 @@ impl Table {
     /// See [`DeclarationLayout::leftovers`](photondb_table::DeclarationLayout::leftovers).
     pub fn leftovers(&self) -> &[Text] {
         self.declared.as_ref().map_or(&[], |declared| &declared.leftovers)
+    }
+
+    /// The names that its columns have lost, and that no column has got since.
+    pub fn former_columns(&self) -> impl Iterator<Item = &Text> {
+        let names = self.declared.iter().flat_map(|declared| &declared.former_columns);
+        names.filter(|name| self.declarations().column(name).is_none())
+    }
+
+    /// Remembers the columns of a table that this one replaces, and lacks.
+    pub(crate) fn inherit_former_columns(&mut self, state: &State, replaced: &Self) {
+        let columns = replaced.declarations().columns.iter().map(|column| &column.name);
+        let lost = replaced
+            .former_columns()
+            .chain(columns)
+            .filter(|name| self.declarations().column(name).is_none());
+        let lost: Vec<_> = lost.cloned().collect();
+        self.add_former_columns(state, &lost);
+    }
+
+    fn add_former_columns(&mut self, state: &State, names: &[Text]) {
+        if !state.allows_former_columns() {
+            return;
+        }
+        self.change_declared(|layout| {
+            let former = &mut layout.former_columns;
+            former.retain(|name| !names.contains(name));
+            former.extend_from_slice(names);
+            former.drain(..former.len().saturating_sub(FORMER_COLUMNS_MAX));
+        });
     }
 }
 
@@ -149,6 +180,7 @@ pub(crate) fn revise(edit: &mut Edit, id: TableId, revision: Revision) -> Result
         *index = Arc::new(Index { function, query, ..Index::clone(index) });
     }
     table.primary_key = revision.primary_key;
+    table.add_former_columns(&edit.state, &revision.leftovers);
     table.change_declared(|layout| {
         layout.revision += 1;
         layout.leftovers = revision.leftovers;

@@ -26,6 +26,18 @@ pub(super) fn time_of_day(text: &str) -> Option<String> {
 /// Converts a duration in ISO 8601 to the form that PostgreSQL writes. Months, days and the time are kept apart, and
 /// each number may be negative.
 pub(super) fn interval(text: &str) -> Option<String> {
+    let [months, days, time_us] = interval_parts(text)?;
+    write_interval(months, days, time_us).ok()
+}
+
+/// The length by which SQL compares intervals, with months of 30 days.
+pub(super) fn interval_length_us(text: &str) -> Option<f64> {
+    let [months, days, time_us] = interval_parts(text)?;
+    Some((months * 30 + days) as f64 * (24 * HOUR_US) as f64 + time_us as f64)
+}
+
+/// The months, days and microseconds of a duration.
+fn interval_parts(text: &str) -> Option<[i64; 3]> {
     let rest = text.strip_prefix('P').filter(|rest| !rest.is_empty() && !rest.ends_with('T'))?;
     let (date, time) = rest.split_once('T').unwrap_or((rest, ""));
     let [years, months, weeks, days] = fields(date, ['Y', 'M', 'W', 'D'])?;
@@ -35,7 +47,7 @@ pub(super) fn interval(text: &str) -> Option<String> {
     let days = i32::try_from(whole(weeks, 7)?.checked_add(whole(days, 1)?)?).ok()?;
     let time_us = whole(hours, HOUR_US)?.checked_add(whole(minutes, MINUTE_US)?)?;
     let time_us = time_us.checked_add(signed(seconds, microseconds)?)?;
-    write_interval(months.into(), days.into(), time_us).ok()
+    Some([months.into(), days.into(), time_us])
 }
 
 fn write_interval(months: i64, days: i64, time_us: i64) -> Result<String, std::fmt::Error> {

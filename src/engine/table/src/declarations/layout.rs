@@ -19,6 +19,8 @@ pub struct DeclarationLayout {
     pub revision: u64,
     /// Fields that belong to an unfinished change of columns. They will be removed, unless that change declares them.
     pub leftovers: Vec<Text>,
+    /// The last names that columns have lost by a renaming or a removal. Replicas that were offline still write to them.
+    pub former_columns: Vec<Text>,
 }
 
 /// A foreign key, as the table that it refers to knows it.
@@ -70,6 +72,12 @@ impl DeclarationLayout {
             fields.push(("revision", Datum::Number(self.revision as f64)));
             fields.push(("leftovers", Datum::array(self.leftovers.iter().cloned().map(Datum::String))));
         }
+        if !self.former_columns.is_empty() {
+            fields.push((
+                "former_columns",
+                Datum::array(self.former_columns.iter().cloned().map(Datum::String)),
+            ));
+        }
         Datum::object(fields)
     }
 
@@ -85,6 +93,10 @@ impl DeclarationLayout {
                 key: parse::foreign_key(String::new(), &record.get("key")?, &table, &[]).ok()?,
             })
         };
+        let names = |field| match record.get(field) {
+            Some(names) => names.as_array()?.iter().map(|name| name.as_text().cloned()).collect(),
+            None => Some(Vec::new()),
+        };
         Some(Self {
             current: declarations(record.get("current")?)?,
             proposed: match record.get("proposed")? {
@@ -93,12 +105,8 @@ impl DeclarationLayout {
             },
             referrers: record.get("referrers")?.as_array()?.iter().map(referrer).collect::<Option<_>>()?,
             revision: record.get("revision").map_or(Some(0.0), |revision| revision.as_number())? as u64,
-            leftovers: match record.get("leftovers") {
-                Some(names) => {
-                    names.as_array()?.iter().map(|name| name.as_text().cloned()).collect::<Option<_>>()?
-                }
-                None => Vec::new(),
-            },
+            leftovers: names("leftovers")?,
+            former_columns: names("former_columns")?,
         })
     }
 }

@@ -24,6 +24,24 @@ impl ColumnType {
         }
     }
 
+    /// A value that sorts as the meaning of a stored one does. Long numbers and intervals are strings, which do not.
+    pub(crate) fn magnitude(self, stored: &Datum) -> Datum {
+        let magnitude = match stored {
+            Datum::Array(elements) if self.is_array => {
+                let element_type = Self { is_array: false, ..self };
+                Some(Datum::array(elements.iter().map(|element| element_type.magnitude(&element))))
+            }
+            Datum::String(text) if self.scalar == ScalarType::Interval => {
+                duration::interval_length_us(text).map(Datum::Number)
+            }
+            _ if self.stores_numbers_as_strings() => {
+                Decimal::from_value(stored.view()).map(|decimal| Datum::Binary(decimal.order_key().into()))
+            }
+            _ => None,
+        };
+        magnitude.unwrap_or_else(|| stored.clone())
+    }
+
     /// A quick test that most values pass if they have their stored form, and no others. Null does not.
     #[inline]
     pub(crate) fn is_plainly_stored(self, value: DatumRef<'_>) -> bool {

@@ -1,7 +1,7 @@
 //! The time that the shapes of a replica have for one load.
 //!
 //! They share the time of one query. Each shape and each row earns some of it back, so that any number of cheap shapes fits.
-//! A refusal empties a shape at the client, so only processor time counts: a server that stands still refuses nothing.
+//! A refusal stops the updates of a shape, so only processor time counts: a server that stands still refuses nothing.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -8,7 +8,11 @@ use photondb_catalog::{FieldKind, RuleField};
 use photondb_datum::{Datum, ObjectBuilder, Text};
 use photondb_table::{DatumRange, Quota, RowError, Source, WriteRules};
 
+use crate::restricted::LIMIT_REACHED;
 use crate::rules::{Denial, RowView, ViewClause, WriteKind};
+
+/// Maximum nesting of a row that is written under rules. Other users read it, with clients that convert values recursively.
+const ROW_DEPTH_MAX: usize = 500;
 
 /// The rules for one write of a principal.
 pub(super) struct PrincipalRules {
@@ -74,6 +78,12 @@ impl WriteRules for PrincipalRules {
             return Err(refusal.clone());
         }
         let Some(view) = &self.view else { return Ok(()) };
+        if new.depth() > ROW_DEPTH_MAX && new.depth() > old.depth() {
+            return Err(RowError::new(format!(
+                "{LIMIT_REACHED}a row may be nested {ROW_DEPTH_MAX} levels deep."
+            )));
+        }
+
         let kind = match (old, new) {
             (Datum::Null, _) => WriteKind::Insert,
             (_, Datum::Null) => WriteKind::Delete,

@@ -125,8 +125,13 @@ impl StatementCaller {
 
     /// A copy for work whose time is limited by the owner of `cancel`.
     pub(crate) fn timed_by(&self, cancel: &Cancel) -> Self {
-        let limits = self.limits.map(|limits| RestrictedLimits { duration_max: Duration::MAX, ..limits });
-        Self { limits, cancel: cancel.clone(), ..self.clone() }
+        Self { cancel: cancel.clone(), ..self.clone() }.with_time_limit(Duration::MAX)
+    }
+
+    /// Replaces the time limit of a restricted principal.
+    #[must_use]
+    pub fn with_time_limit(self, duration_max: Duration) -> Self {
+        Self { limits: self.limits.map(|limits| RestrictedLimits { duration_max, ..limits }), ..self }
     }
 
     fn into_part_of(self, other: &Self) -> Self {

@@ -5,8 +5,9 @@ use photondb_storage::{Batch, Durability};
 
 use super::records::{OwnShape, Progress};
 use super::{Replica, Result, SyncError};
+use crate::facts::TableFacts;
 use crate::limits::{PUSH_BYTES, PUSH_MUTATIONS_MAX};
-use crate::message::{ClientMessage, Push, ServerMessage, TableFacts};
+use crate::message::{ClientMessage, Push, ServerMessage};
 use crate::mutation::{Answer, ENVELOPE_BYTES, MutationLimits, Rejection, RejectionKind};
 use crate::shape::TableName;
 
@@ -38,6 +39,13 @@ struct SentPush {
     answers: Vec<Answer>,
     /// The last barrier that was requested before it.
     barrier: u64,
+}
+
+impl Exchange {
+    fn note_refusal(&mut self, own: &OwnShape, reason: Rejection) {
+        let message = format!("A shape of `{}` is refused: {}", own.shape.table, reason.message);
+        self.refusal.get_or_insert(Rejection { message, ..reason });
+    }
 }
 
 impl Replica {
@@ -135,8 +143,12 @@ impl Replica {
             ServerMessage::Refused(position, reason) => {
                 if let Some(own) = self.shape_at(exchange, position) {
                     self.empty(&own)?;
-                    let message = format!("A shape of `{}` is refused: {}", own.shape.table, reason.message);
-                    exchange.refusal.get_or_insert(Rejection { message, ..reason });
+                    exchange.note_refusal(&own, reason);
+                }
+            }
+            ServerMessage::Suspended(position, reason) => {
+                if let Some(own) = self.shape_at(exchange, position) {
+                    exchange.note_refusal(&own, reason);
                 }
             }
             ServerMessage::Rows(rows) => {

@@ -4,6 +4,7 @@ mod exchange;
 pub(crate) mod inserts;
 mod pending;
 mod records;
+mod resend;
 mod rows;
 mod tree_record;
 
@@ -12,7 +13,7 @@ use std::sync::Arc;
 use photondb_catalog::CatalogError;
 use photondb_datum::{Datum, Object, Text, packed};
 use photondb_storage::{Batch, Durability, Engine, KeyRange, StorageError};
-use photondb_table::{MergeRules, TableError};
+use photondb_table::TableError;
 use thiserror::Error;
 
 use self::exchange::Exchange;
@@ -20,8 +21,8 @@ use self::pending::Pending;
 use self::records::{OwnShape, Progress, REJECTED, STATE, Settings, damaged, scan};
 use self::rows::rejected_key;
 pub use self::tree_record::TreeRecord;
+use crate::facts::TableFacts;
 use crate::local::LocalTables;
-use crate::message::TableFacts;
 use crate::mutation::OUTBOX;
 use crate::shape::{Shape, check_sizes};
 
@@ -178,7 +179,7 @@ impl Replica {
 
     fn add(&mut self, shape: &Shape, is_pinned: bool) -> Result<()> {
         // The table is usable at once. If the server has another key, it changes at the first connection.
-        let assumed = TableFacts { primary_key: "id".into(), merge: MergeRules::default(), needs_key: false };
+        let assumed = TableFacts::plain("id");
         if !self.settings.tables.contains_key(&shape.table) {
             self.tables.define(&shape.table, &assumed)?;
         }

@@ -8,8 +8,9 @@ use photondb_base::TreeId;
 use photondb_datum::{Datum, Text, packed};
 use photondb_storage::{Batch, Direction, KeyRange, Snapshot, StorageError};
 
+use crate::facts::TableFacts;
 use crate::local::RowId;
-use crate::message::{TableFacts, describe_servers, items, number, read_servers, text, whole};
+use crate::message::{describe_servers, items, known_items, number, read_servers, text, whole};
 use crate::mutation::MutationLimits;
 use crate::shape::{Shape, TableName};
 
@@ -207,7 +208,8 @@ impl Settings {
             uid: text(record, "uid"),
             limits: MutationLimits::read(&record.get("limits")?)?,
             servers: read_servers(record),
-            shapes: items(record, "shapes", shape)?,
+            // Earlier versions stored functions in a form that no server could read, so such shapes have no rows.
+            shapes: known_items(record, "shapes", shape),
             last_shape_id: whole(record, "last_shape_id")? as u32,
             tables: items(record, "tables", table)?.into_iter().collect(),
         })

@@ -12,10 +12,12 @@ use super::records::{
     row_of_key, scan,
 };
 use super::{Replica, Result, SyncError, inserts};
+use crate::columns::stored_row;
 use crate::digest::{Digests, HASH_DIGITS, KEY_HASHES};
+use crate::facts::TableFacts;
 use crate::limits::{BUCKET_ROWS, CHECKPOINT_BYTES_MAX};
 use crate::local::{RowId, RowUpdate};
-use crate::message::{FollowedShape, Rows, SentRow, TableFacts, number};
+use crate::message::{FollowedShape, Rows, SentRow, number};
 use crate::mutation::{Answer, ENVELOPE_BYTES, OUTBOX, RowWrite};
 
 /// Maximum number of operations in a batch that takes rows out of a shape.
@@ -218,8 +220,14 @@ impl Rebase<'_> {
         let base = received.unwrap_or(&former).clone();
         // A write that the server will reject has no effect.
         let merge = |current: Option<Datum>, (_, write): (usize, &RowWrite)| {
-            let merged = write.apply(current.as_ref(), &facts.merge).ok();
-            merged.filter(|_| write.has_primary_key(&facts.primary_key)).unwrap_or(current)
+            // A sum may need rounding. The key stays as it is, because the row is stored under it.
+            let columns = facts.columns.iter().filter(|column| column.name != facts.primary_key);
+            match write.apply(current.as_ref(), &facts.merge, &facts.columns) {
+                Ok(merged) if write.has_primary_key(&facts.primary_key) => {
+                    merged.map(|row| stored_row(&row, columns))
+                }
+                _ => current,
+            }
         };
         let answered = std::iter::from_fn(|| writes.next_if(|(position, _)| *position < self.answered));
         let expected = answered.fold(former, merge);

@@ -7,13 +7,12 @@ use std::collections::VecDeque;
 use photondb_datum::{Datum, Text};
 use photondb_plan::live::Difference;
 use photondb_plan::shapes::Shapes;
-use photondb_reql::{ErrorKind, ReqlError};
+use photondb_reql::ReqlError;
 
 use self::load::Load;
 use crate::digest::{Digests, key_hash, row_hash};
 use crate::limits::ROWS_MESSAGE_BYTES;
 use crate::message::{Rows, SentRow, ServerMessage};
-use crate::mutation::RejectionKind;
 
 /// A shape that a server has accepted.
 #[derive(Clone, Debug)]
@@ -63,16 +62,11 @@ impl Sender {
                 }
                 rows.map(ServerMessage::Rows)
             }
-            Some((Err(error), load))
-                if matches!(error.kind, ErrorKind::ResourceLimit | ErrorKind::QueryLogic) =>
-            {
+            Some((Err(error), load)) => {
                 let shape = self.shapes[load.index].take();
                 self.loads.pop_front();
-                shape.map(|shape| {
-                    ServerMessage::Refused(shape.position, RejectionKind::Invalid.with(&error.message))
-                })
+                shape.map(|shape| ServerMessage::refusal(shape.position, error)).transpose()?
             }
-            Some((Err(error), _)) => return Err(error),
         };
         source.check_rights()?;
         Ok(message)

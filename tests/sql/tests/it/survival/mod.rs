@@ -94,6 +94,10 @@ fn ask(server: &Server, who: &str, text: &str) -> String {
         "reql" => reql(server, text),
         "http" => http(server.http_port().expect("a port"), text),
         "replica" => push(server.http_port().expect("a port"), text),
+        "outdated" => {
+            let id = std::time::UNIX_EPOCH.elapsed().expect("a later time").as_nanos();
+            push(server.http_port().expect("a port"), &text.replace("NEW_ID", &id.to_string()))
+        }
         "tree" => http(server.tree_port().expect("a port"), text),
         "redis" => RespClient::connect(server.resp_port().expect("a port")).expect("it connects").ask(text),
         user => answer(&mut connect(server, user, "test"), text),
@@ -127,7 +131,9 @@ fn run_lines(server: &Server, checks: bool, moment: &str) {
             .strip_suffix(" =>")
             .map(|text| (text, ""))
             .or_else(|| rest.rsplit_once(" => ").filter(is_result));
-        if check.is_some() != checks {
+        // A dump has only today's columns.
+        let is_forgotten = who == "outdated" && matches!(moment, "from a dump" | "after --force");
+        if check.is_some() != checks || is_forgotten {
             continue;
         }
         let is_accepted = |found: &str| match check {

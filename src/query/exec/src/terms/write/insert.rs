@@ -225,9 +225,20 @@ impl Inserter<'_> {
         let query = self.env.query()?;
         if self.generated_count == 0 {
             let state = query.catalog();
-            let declarations = state.table_by_id(self.table.id).map(|table| table.declarations());
+            let name = &self.table.primary_key;
             // Then the table provides the key, or refuses the document.
-            if declarations.is_some_and(|declared| !declared.allows_generated_uuid(&self.table.primary_key)) {
+            if let Some(table) = state.table_by_id(self.table.id)
+                && !table.declarations().allows_generated_uuid(name)
+            {
+                // A replica lacks the identity that the server may have, which deserves an explanation.
+                if table.sync.is_replica
+                    && table.declarations().column(name).is_some_and(|key| key.default.is_none())
+                {
+                    return Err(EvalError::logic(format!(
+                        "An insert into `{}` needs the primary key `{name}`: a replica generates only UUIDs, which this key cannot hold.",
+                        self.table.full_name()
+                    )));
+                }
                 return Ok(false);
             }
             if state.is_spread(self.table.id) {

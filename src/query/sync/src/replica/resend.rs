@@ -1,0 +1,129 @@
+//! Sends a rejected mutation again, perhaps with rows that the application has mended.
+
+use std::collections::BTreeMap;
+
+use photondb_datum::{Datum, Object, packed, pseudo};
+use photondb_storage::{Batch, Durability};
+use photondb_table::{RemoteError, RemoteErrorKind, TableError};
+
+use super::records::{STATE, damaged};
+use super::rows::rejected_key;
+use super::{Replica, Result, SyncError};
+use crate::columns::{stored_row, with_field};
+use crate::facts::TableFacts;
+use crate::local::{RowId, RowUpdate};
+use crate::mutation::{Mutation, RowWrite};
+
+/// The precision of times in JavaScript.
+const MILLISECOND: f64 = 0.001;
+
+impl Replica {
+    /// Makes the changes of a rejected mutation again on today's rows, as the mutation `new_id`, and dismisses it in the
+    /// same commit. Unless `rows` is null, it has a new row for each write, or null for a deletion.
+    pub fn resend(&self, id: &str, rows: &Datum, new_id: u128) -> Result<()> {
+        let Mutation { id, mut writes, .. } = self.find_rejected(id)?;
+        if !rows.is_null() {
+            let rows = rows.as_array().filter(|rows| rows.len() == writes.len()).ok_or_else(|| {
+                SyncError::Invalid(format!(
+                    "Expected a list with a row or null for each of the {} writes.",
+                    writes.len()
+                ))
+            })?;
+            for (write, row) in writes.iter_mut().zip(rows.iter()) {
+                *write = mended(write, row, self.settings.tables.get(&write.table).ok_or_else(damaged)?)?;
+            }
+        }
+
+        let updated = self.tables.update(&mut || {
+            let mut update = self.repeat(&writes, new_id)?;
+            update.batch.delete(STATE, rejected_key(id));
+            Ok(update)
+        });
+        updated.map_err(|error| match error {
+            TableError::Remote(refusal) => SyncError::Invalid(refusal.message),
+            other => other.into(),
+        })?;
+
+        // Updates are soft, but this one must be as durable as any write of the application.
+        let mut batch = Batch::new();
+        self.progress.store(&mut batch);
+        Ok(self.engine.commit_with(batch, Durability::Hard).map(drop)?)
+    }
+
+    fn find_rejected(&self, id: &str) -> Result<Mutation> {
+        let unknown = || SyncError::Invalid("No rejected write has this id.".to_owned());
+        let key = rejected_key(u128::from_str_radix(id, 16).map_err(|_| unknown())?);
+        let stored = self.engine.snapshot().get(STATE, &key)?.ok_or_else(unknown)?;
+        let mutation =
+            packed::decode(stored).ok().and_then(|parts| Mutation::read(&parts.as_array()?.get(1)?));
+        Ok(mutation.ok_or_else(damaged)?)
+    }
+
+    /// Merges writes into the local rows, and enqueues what that changes.
+    fn repeat(&self, writes: &[RowWrite], id: u128) -> std::result::Result<RowUpdate, TableError> {
+        let mut rows = BTreeMap::new();
+        let mut repeated = Vec::new();
+        for write in writes.iter().filter(|write| write.old.is_some() || write.new.is_some()) {
+            let facts = self.settings.tables.get(&write.table).ok_or_else(damaged)?;
+            let row = RowId::new(&write.table, &write.key)?;
+            let old = match rows.remove(&row) {
+                Some(written) => written,
+                None => self.tables.row(&write.table, &write.key)?,
+            };
+
+            // The application has seen the conflict, so its value wins, and a deleted row comes back.
+            let merged = match &old {
+                Some(current) => {
+                    write.apply(Some(current), &facts.merge.clone().without_strict(), &facts.columns)
+                }
+                None => Ok(write.new.clone()),
+            };
+            let merged = merged
+                .map_err(|error| RemoteError { kind: RemoteErrorKind::Logic, message: error.message })?;
+            let columns = facts.columns.iter().filter(|column| column.name != facts.primary_key);
+            let new = merged.map(|row| stored_row(&row, columns));
+
+            rows.insert(row, new.clone());
+            if old != new {
+                repeated.push(RowWrite { old, new, ..write.clone() });
+            }
+        }
+
+        let mut batch = Batch::new();
+        if !repeated.is_empty() {
+            Mutation::new(id, repeated).enqueue(
+                self.settings.limits,
+                self.engine.snapshot().as_ref(),
+                &mut batch,
+            )?;
+        }
+        Ok(RowUpdate { rows: rows.into_iter().collect(), batch })
+    }
+}
+
+/// A write with another new row.
+fn mended(write: &RowWrite, mut row: Datum, facts: &TableFacts) -> Result<RowWrite> {
+    if row.is_null() {
+        return Ok(RowWrite { new: None, ..write.clone() });
+    }
+
+    // A time that has only passed through the application keeps its microseconds.
+    let seconds =
+        |value: &Datum| if value.is_time() { value.as_object().map(pseudo::epoch_time) } else { None };
+    for (name, exact) in write.new.iter().filter_map(Datum::as_object).flat_map(Object::iter) {
+        if let Some(exact_seconds) = seconds(&exact)
+            && let Some(given_seconds) = row.get(&name).as_ref().and_then(seconds)
+            && (exact_seconds / MILLISECOND).round() == (given_seconds / MILLISECOND).round()
+        {
+            row = with_field(row, &name, exact);
+        }
+    }
+
+    let name = &facts.primary_key;
+    let key = row.get(name).filter(|key| write.old.is_none() || *key == write.key).ok_or_else(|| {
+        SyncError::Invalid(format!(
+            "A mended row needs its primary key `{name}`, which only an insert can change."
+        ))
+    })?;
+    Ok(RowWrite { key, new: Some(row), ..write.clone() }.in_stored_form(name, &facts.declarations()))
+}
