@@ -40,7 +40,7 @@ pub use script::{Script, ScriptOutput};
 pub use server::{Server, ServerOptions};
 pub use sources::copy_sources;
 pub use volumes::Volumes;
-pub use workspace::{installed_program, server_binary, target_root, workspace_root};
+pub use workspace::{artifacts, installed_program, server_binary, target_root, workspace_root};
 
 /// An error while preparing or running a test.
 #[derive(Debug, thiserror::Error)]

@@ -80,3 +80,24 @@ pub fn installed_program(package: &str, name: &str) -> PathBuf {
     let found = folders.map(|folder| folder.join(name)).find(|program| program.is_file());
     found.unwrap_or_else(|| panic!("`{name}` is not installed; `.ci/run` installs it"))
 }
+
+/// The folder with the program and the libraries for Node.js and Python. They are built, unless
+/// `PHOTONDB_ARTIFACTS` names it.
+pub fn artifacts() -> &'static Path {
+    static FOLDER: OnceLock<PathBuf> = OnceLock::new();
+    let build = || {
+        let (profile, folder) =
+            if cfg!(debug_assertions) { ("test", "debug") } else { ("release", "release") };
+        // The last one gives the dependencies the features that they have in `cargo test`.
+        let packages = ["photondb", "photondb-node", "photondb-python", "photondb-full-features"];
+        let status = Command::new(env!("CARGO"))
+            .current_dir(workspace_root())
+            .args(["build", "--features", "photondb/sql", "--profile", profile, "--target-dir"])
+            .arg(target_root())
+            .args(packages.map(|name| format!("--package={name}")))
+            .status();
+        assert!(status.is_ok_and(|status| status.success()), "the libraries cannot be built");
+        target_root().join(folder)
+    };
+    FOLDER.get_or_init(|| std::env::var_os("PHOTONDB_ARTIFACTS").map_or_else(build, PathBuf::from))
+}

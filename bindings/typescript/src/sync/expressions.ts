@@ -117,6 +117,9 @@ function compileTerm(term: Term, scope: Scope): Expression {
     return { of: (row) => readField(term, first.of(row), name), type: isRow(args[0]) ? longTypeOf(facts, name) : undefined };
   }
   if (!second) return unary(term, first);
+
+  // The server traces a long number through `default` only if the other value is a plain scalar.
+  if (id === T.default.id && !now && (second.type || (first.type && typeof args[1] === "object"))) throw unsupported(term);
   if (parts.length > 2 && !isTerm(term, T.and.id, T.or.id, T.add.id, T.sub.id, T.mul.id)) throw unsupported(term);
   return parts.reduce((left, right) => binary(term, left, right));
 }

@@ -8,6 +8,7 @@ import { elementOf, type LongType } from "./columns.js";
 import { ABSENT, bodyOf, compile, fieldNamed, isRow, WRONG_TYPE } from "./expressions.js";
 import { typeOf } from "./json.js";
 import type { Row, TableFacts } from "./records.js";
+import { wireOf } from "./terms.js";
 
 const KEY_TYPES = ["boolean", "number", "string", "ptype TIME", "ptype BINARY"];
 
@@ -30,7 +31,7 @@ export function indexOf(facts: TableFacts, name: string): Index {
   const described = facts.indexes?.find((index) => index.name === name);
   if (!isPlainField && described?.kind !== "ordered") throw misuse(`The replica has no index \`${name}\`. It copies only the ordered indexes of the server.`);
 
-  const body = described ? bodyOf(JSON.parse(described.function) as Wire) : fieldNamed(name);
+  const body = described ? bodyOf(wireOf(JSON.parse(described.function) as Json)) : fieldNamed(name);
   const isMulti = described?.multi ?? false;
   const { type } = compile(body, { facts });
   const isOfFields = isTerm(body, MAKE_ARRAY) ? !isMulti && body[1].length > 1 && body[1].every(isField) : isField(body);

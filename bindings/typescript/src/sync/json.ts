@@ -9,6 +9,8 @@ export type Field = Json | undefined;
 
 export const isPlain = (value: unknown): value is Row => isDocument(value) && !("$reql_type$" in value);
 export const fieldIn = (value: Field, name: string): Field => (isPlain(value) ? (fieldOf(value, name) as Field) : undefined);
+/** Whether the server treats it as an object when it merges or matches. That includes times and geometries. */
+export const hasFields = (value: Field): value is Row => isDocument(value) && typeOf(value) !== "ptype BINARY";
 export const timeOf = (seconds: number): Row => ({ $reql_type$: "TIME", epoch_time: seconds, timezone: "+00:00" });
 export const secondsOf = (value: Field): number | undefined => (typeOf(value) === "ptype TIME" ? ((value as Row)["epoch_time"] as number) : undefined);
 

@@ -1,6 +1,6 @@
 /**
- * Decides which tab holds the connection of a replica: the one with a Web Lock. A frozen or suspended tab keeps its locks,
- * so the others ask it for signs of life, and take the lock away when none comes.
+ * Decides which tab holds the connection of a replica: the one with a Web Lock. A tab gives that up when the browser
+ * freezes it. It can also be suspended without notice, so the others ask it for signs of life, and take the lock away when none comes.
  */
 
 const PING_INTERVAL_MS = 1500;
@@ -18,7 +18,6 @@ export class Leadership {
   /** Whether no other tab had the lock. */
   readonly isFirst: Promise<boolean>;
   readonly #name: string;
-  readonly #closing: AbortSignal;
   readonly #lead: Lead;
   readonly #channel: BroadcastChannel;
   /** Ends the current request for the lock, be it waiting or granted. */
@@ -28,7 +27,6 @@ export class Leadership {
 
   constructor(name: string, closing: AbortSignal, lead: Lead) {
     this.#name = name;
-    this.#closing = closing;
     this.#lead = lead;
 
     this.#channel = new BroadcastChannel(`${name} pings`);
@@ -42,19 +40,26 @@ export class Leadership {
     navigator.locks.request(this.#channel.name, { mode: "shared" }, () => untilAborted(closing)).catch(() => {});
     this.isFirst = new Promise((resolve) => void this.#acquire({ ifAvailable: true }, resolve));
 
+    // A frozen tab may still answer pings, although its socket stands still.
+    globalThis.document?.addEventListener("freeze", () => this.#release(), { signal: closing });
+    globalThis.document?.addEventListener("resume", () => void this.#acquire(), { signal: closing });
     closing.addEventListener("abort", () => {
       clearInterval(timer);
       this.#channel.close();
-      this.#request.abort();
+      this.#release();
     });
+  }
+
+  #release(): void {
+    this.#request.abort();
+    this.#isLeading = false;
+    this.#unanswered = 0;
   }
 
   /** Without options, it waits for its turn. */
   async #acquire(options?: LockOptions, decided?: (isGranted: boolean) => void): Promise<void> {
-    this.#request.abort();
+    this.#release();
     this.#request = new AbortController();
-    this.#isLeading = false;
-    this.#unanswered = 0;
 
     const { signal } = this.#request;
     try {
@@ -73,7 +78,7 @@ export class Leadership {
   }
 
   async #checkLeader(): Promise<void> {
-    if (this.#isLeading) return;
+    if (this.#isLeading || this.#request.signal.aborted) return;
     this.#channel.postMessage("ping");
     if (++this.#unanswered <= UNANSWERED_PINGS_MAX) return;
 
@@ -81,6 +86,6 @@ export class Leadership {
     const { held = [] } = await navigator.locks.query();
     const leader = held.find(({ name }) => name === this.#name);
     const shouldAnswer = held.some(({ name, clientId }) => name === this.#channel.name && clientId === leader?.clientId);
-    if (shouldAnswer && this.#unanswered > UNANSWERED_PINGS_MAX && !this.#isLeading && !this.#closing.aborted) void this.#acquire({ steal: true });
+    if (shouldAnswer && this.#unanswered > UNANSWERED_PINGS_MAX && !this.#isLeading) void this.#acquire({ steal: true });
   }
 }

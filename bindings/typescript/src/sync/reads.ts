@@ -3,12 +3,12 @@
 import type { Json } from "../connection.js";
 import { misuse } from "../error.js";
 import { TERMS as T } from "../terms.js";
-import { mapValues } from "../values.js";
+import { fieldOf, mapValues } from "../values.js";
 import { FUNC, isTerm, MAKE_ARRAY, type Term, type Wire } from "../wire.js";
 import { longTypeOf, ranked, searched } from "./columns.js";
 import { bodyOf, compile, fieldNamed, isTrue, unlessAbsent } from "./expressions.js";
 import { hasDecimals, type Index, indexOf, isKey } from "./indexes.js";
-import { type Field, fieldIn, isPlain, order } from "./json.js";
+import { type Field, hasFields, isPlain, order } from "./json.js";
 import type { Row, TableFacts } from "./records.js";
 import { isTable, nameOf, optionsOf, unsupported, valueOf } from "./terms.js";
 import type { TableView } from "./view.js";
@@ -102,8 +102,8 @@ function predicateOf(wire: Wire | undefined, facts: TableFacts): (row: Row) => b
 }
 
 function matches(value: Field, pattern: Json): boolean {
-  if (!isPlain(pattern)) return order(value, pattern) === 0;
-  return isPlain(value) && Object.entries(pattern).every(([name, part]) => matches(fieldIn(value, name), part));
+  if (!hasFields(pattern)) return order(value, pattern) === 0;
+  return hasFields(value) && Object.entries(pattern).every(([name, part]) => matches(fieldOf(value, name) as Field, part));
 }
 
 function getAll(plan: Plan, term: Term, views: Views): Plan {

@@ -6,6 +6,7 @@ import { TERMS as T } from "../terms.js";
 import { isDocument, mapValues } from "../values.js";
 import { isTerm, MAKE_ARRAY, type Term, type Wire } from "../wire.js";
 
+const DATUM = 1;
 const NAMES = new Map<number, string>(Object.entries(T).map(([name, { id }]) => [id, `\`${name}\``]));
 
 export function unsupported(wire: Wire | undefined): PhotonError {
@@ -27,6 +28,18 @@ export function valueOf(wire: Wire | undefined, compute?: (term: Term) => Json):
   if (wire[0] === MAKE_ARRAY) return wire[1].map((element) => valueOf(element, compute));
   if (!compute) throw unsupported(wire);
   return compute(wire);
+}
+
+/** Converts a term of the server, which leaves out empty arguments, and marks arrays and objects as data. */
+export function wireOf(json: Json): Wire {
+  if (!Array.isArray(json)) return isDocument(json) ? mapValues(json, wireOf) : json;
+  const [id, args = [], options] = json as [number, Json[]?, Record<string, Json>?];
+  return id === DATUM ? literalOf(args) : [id, args.map(wireOf), options && mapValues(options, wireOf)];
+}
+
+function literalOf(value: Json): Wire {
+  if (Array.isArray(value)) return [MAKE_ARRAY, value.map(literalOf)];
+  return isDocument(value) ? mapValues(value, literalOf) : value;
 }
 
 export function nameOf(wire: Wire | undefined): string {

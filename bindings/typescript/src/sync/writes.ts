@@ -8,7 +8,7 @@ import { decode } from "../values.js";
 import { isTerm, type Term, type Wire } from "../wire.js";
 import { storedRow } from "./columns.js";
 import { ABSENT, bodyOf, compile, type Scope, WRONG_TYPE } from "./expressions.js";
-import { type Field, fieldIn, isPlain, order, timeOf } from "./json.js";
+import { type Field, fieldIn, hasFields, isPlain, order, timeOf, typeOf } from "./json.js";
 import { keyOf, planOf, type Views } from "./reads.js";
 import { keyText, type Row, type RowWrite, type TableFacts } from "./records.js";
 import { Selection } from "./results.js";
@@ -25,6 +25,7 @@ export const failed = (message: string): PhotonError => unsent("WriteFailed", me
 function updated(current: Field, change: Wire | undefined, evaluate: (wire: Wire | undefined) => Json): Field {
   if (Array.isArray(change) && change[0] === T.literal.id) return change[1].length === 0 ? undefined : evaluate(change[1][0]);
   if (!isPlain(change)) return merged(current, evaluate(change));
+  checkMergeable(current, change);
   const fields = Object.entries(change as Record<string, Wire>).map(([name, part]) => [name, updated(fieldIn(current, name), part, evaluate)]);
   return Object.fromEntries(Object.entries({ ...(isPlain(current) ? current : {}), ...Object.fromEntries(fields) }).filter(([, value]) => value !== undefined)) as Row;
 }
@@ -48,7 +49,13 @@ function compositeKeyOf(row: Row, { key_columns = [] }: TableFacts): Json | unde
   return parts.length > 0 ? parts : undefined;
 }
 
+/** The server merges the fields of times and geometries like those of any object, which leaves no valid value. */
+function checkMergeable(current: Field, change: Json): void {
+  if (hasFields(current) && hasFields(change) && typeOf(current) !== typeOf(change)) throw misuse("An object cannot be merged with a time or a geometry. Replace it with `r.literal`.");
+}
+
 function merged(current: Field, change: Json): Json {
+  checkMergeable(current, change);
   if (!isPlain(current) || !isPlain(change)) return change;
   return { ...current, ...Object.fromEntries(Object.entries(change).map(([name, part]) => [name, merged(fieldIn(current, name), part)])) };
 }

@@ -210,6 +210,14 @@ test("tabs share the connection of a replica, and take it over", async ({ page, 
   await Promise.all([page.evaluate(count).then(() => page.close()), tab.evaluate(count)]);
   await catchUp(tab);
   expect([sockets, await server.run("r.table('saved')('n')")]).toEqual([1, [120]]);
+
+  await test.step("a frozen tab gives the connection up until it resumes", async () => {
+    await tab.evaluate(() => document.dispatchEvent(new Event("freeze")));
+    await expect.poll(() => server.run("r.db('rethinkdb').table('sync_clients').count()")).toBe(0);
+    await tab.evaluate(() => document.dispatchEvent(new Event("resume")));
+    await catchUp(tab);
+    expect(sockets).toBe(2);
+  });
 });
 
 test("a tab takes the connection from a suspended one, which can get it back", async ({ page, context }) => {

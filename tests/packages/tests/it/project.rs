@@ -5,11 +5,10 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::OnceLock;
 use std::time::Duration;
 
 use photondb_conformance::{ExpectedFailures, VectorFile, run_on};
-use photondb_test_support::{Process, Script, target_root, workspace_root};
+use photondb_test_support::{Process, Script, artifacts, target_root, workspace_root};
 use tempfile::TempDir;
 
 const ARTIFACTS: &str = "PHOTONDB_ARTIFACTS";
@@ -39,24 +38,6 @@ pub fn run(command: &mut Command) -> String {
 pub fn write_script(path: &Path, commands: &str) {
     fs::write(path, format!("#!/bin/sh\n{commands}\n")).expect("written");
     fs::set_permissions(path, fs::Permissions::from_mode(0o755)).expect("changed");
-}
-
-/// The folder with the program and both libraries.
-fn artifacts() -> &'static Path {
-    static FOLDER: OnceLock<PathBuf> = OnceLock::new();
-    let build = || {
-        let (profile, folder) =
-            if cfg!(debug_assertions) { ("test", "debug") } else { ("release", "release") };
-        // The last one gives the dependencies the features that they have in `cargo test`.
-        let packages = ["photondb", "photondb-node", "photondb-python", "photondb-full-features"];
-        run(Command::new(env!("CARGO"))
-            .current_dir(workspace_root())
-            .args(["build", "--features", "photondb/sql", "--profile", profile, "--target-dir"])
-            .arg(target_root())
-            .args(packages.map(|name| format!("--package={name}"))));
-        target_root().join(folder)
-    };
-    FOLDER.get_or_init(|| std::env::var_os(ARTIFACTS).map_or_else(build, PathBuf::from))
 }
 
 impl Project {

@@ -32,7 +32,13 @@ fn replicas() {
     let runs: Vec<_> = (1..=photondb_sample::size(30, 300, "replayed runs")).map(run).collect();
     let package = Package::open();
     package.write("test/replays.json", &format!("[{}]", runs.join(",")));
-    package.run("vitest", &["run", "sync.test", "replay.test"]);
+    package.run("vitest", &["run", "sync.test", "sync-changes", "replay.test"]);
+}
+
+#[test]
+fn replicas_answer_as_the_server_does() {
+    let _is_sample = photondb_sample::omits("more seeds, with other kinds of primary keys");
+    Package::open().run_with_addon("vitest", &["run", "differential"]);
 }
 
 #[test]

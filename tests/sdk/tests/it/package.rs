@@ -1,10 +1,13 @@
 //! A copy of the SDK next to the packages of its lock file, so that nothing is written to the sources.
 
+use std::env::consts::DLL_SUFFIX;
 use std::process::Command;
 use std::time::Duration;
 
 use photondb_admin::Browser;
-use photondb_test_support::{JavascriptClient, Script, copy_sources, server_binary, workspace_root};
+use photondb_test_support::{
+    JavascriptClient, Script, artifacts, copy_sources, server_binary, workspace_root,
+};
 
 const SOURCES: &str = "bindings/typescript";
 /// The pages whose code the tests run.
@@ -39,6 +42,13 @@ impl Package {
     /// Runs a program of the packages, which must succeed.
     pub(crate) fn run(&self, program: &str, arguments: &[&str]) {
         assert_passes(self.command(program, arguments));
+    }
+
+    /// The same for a program that loads the addon of the package for Node.js.
+    pub(crate) fn run_with_addon(&self, program: &str, arguments: &[&str]) {
+        let mut command = self.command(program, arguments);
+        command.env("PHOTONDB_ADDON", artifacts().join(format!("libphotondb_node{DLL_SUFFIX}")));
+        assert_passes(command);
     }
 
     /// Builds the SDK, and runs Playwright.
