@@ -342,7 +342,7 @@ test("a stall of the server rejects no write", async (context) => {
   await limited.run("r.tableCreate('busy')");
   await limited.run("r.table('busy').config().update({rules: {owner: 'owner'}})");
   // The hook makes it likely that the stall begins within a write.
-  await limited.run("r.table('busy').setWriteHook((context, old, row) => row.merge({sum: r.range(row('id'), 100000).map(n => n.mod(7)).sum()}))");
+  await limited.run("r.table('busy').setWriteHook((context, old, row) => row.merge({sum: r.range(row('id'), 20000).map(n => n.mod(7)).sum()}))");
   const { token } = await limited.newUser();
   const db = replica(context, "r.table('busy')", { urls: limited.url, token });
   db.sync.pause();

@@ -61,7 +61,7 @@ pub(super) struct Client {
     pub(super) written: Vec<Mutation>,
     /// Whether another directory has some of them, so that a checkpoint may contain one before its answer.
     pub(super) has_twin: bool,
-    /// Whether the server has suspended a shape of the last `follow` that it has answered.
+    /// Whether a shape was suspended, and no complete load has followed yet.
     pub(super) is_suspended: bool,
     /// Its inputs and outputs as JSON, if they are recorded.
     pub(super) events: Option<Vec<String>>,
@@ -139,10 +139,10 @@ impl Client {
             self.record("receive", &text);
             self.replica
                 .receive(ServerMessage::parse(text.as_bytes()).ok_or(SyncError::Protocol)?, NOW_MS)?;
-            match message {
-                ServerMessage::Shapes(_) => self.is_suspended = false,
-                ServerMessage::Suspended(..) => self.is_suspended = true,
-                _ => {}
+            if self.replica.refusal().is_some() {
+                self.is_suspended = true;
+            } else if self.replica.is_live() {
+                self.is_suspended = false;
             }
         }
         while let Some(message) = self.replica.next_message(NOW_MS)? {
