@@ -23,6 +23,7 @@ use crate::rules::{Reference, readable_rules};
 pub(crate) struct FeedGuards {
     guards: Mutex<Vec<Weak<Guard>>>,
     pub(super) counts: Arc<FeedCounts>,
+    pub(super) shape_counts: Arc<FeedCounts>,
 }
 
 /// The rights with which a changefeed was opened, and the error after they have changed.
