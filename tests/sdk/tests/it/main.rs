@@ -32,7 +32,7 @@ fn replicas() {
     let runs: Vec<_> = (1..=photondb_sample::size(30, 300, "replayed runs")).map(run).collect();
     let package = Package::open();
     package.write("test/replays.json", &format!("[{}]", runs.join(",")));
-    package.run("vitest", &["run", "sync.test", "sync-changes", "replay.test"]);
+    package.run("vitest", &["run", "sync.test", "sync-changes", "replay.test", "related"]);
 }
 
 #[test]
