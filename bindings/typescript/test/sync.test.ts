@@ -323,3 +323,24 @@ test("a query of related rows follows both of its tables", async () => {
   await shown.shows([{ id: "b", parent: 2 }]);
   await parents.shows([{ id: 2, open: true }]);
 });
+
+test("a rejected write waits until the replica has its row again", async () => {
+  await server.run("r.tableCreate('left')", "r.table('left').insert([{id: 1, open: true}, {id: 2, open: true}])");
+  await server.run("r.table('left').setWriteHook((context, old, row) => r.error('not now'))");
+  const r = clientOf(server);
+  const local = await replicaOf(r, "left", { follow: [r.table("left").filter({ open: true })] });
+  await local.table("left").get(1).update({ n: 1 }).run();
+  await local.table("left").get(2).delete().run();
+  await local.sync.wait(PATIENT);
+
+  await server.run("r.table('left').setWriteHook(null)", "r.table('left').update({open: false})");
+  await local.sync.wait(PATIENT);
+  const rejected = await local.sync.rejected();
+  for (const { id } of rejected) expect((await failureOf(local.sync.resend(id))).message).toContain("no longer has a row");
+
+  await local.sync.follow(r.table("left"));
+  await local.sync.wait(PATIENT);
+  for (const { id } of rejected) await local.sync.resend(id);
+  await local.sync.wait(PATIENT);
+  expect([rejected.length, await r.table("left").run()]).toEqual([2, [{ id: 1, open: false, n: 1 }]]);
+});

@@ -336,6 +336,20 @@ test("a rejected commit can be mended and sent again", async (context) => {
   assert.deepEqual([(await synced(db)).sync.rejected(), await server.run(all)], [[], expected]);
 });
 
+test("a rejected deletion waits until the replica has its row again", async (context) => {
+  const t = await createTable([{ id: 1, open: true }], { rules: { owner: "owner", delete: "(auth, old) => old('open').not()" } });
+  const db = await synced(replica(context, `${t}.filter({open: true})`));
+  write(db, `${t}.get(1).delete()`);
+  const [{ id }] = (await synced(db)).sync.rejected();
+  await server.run(`${t}.update({open: false})`);
+  await synced(db);
+  assert.throws(() => db.sync.resend(id), /no longer has a row/);
+
+  db.sync.follow(`${t}.get(1)`);
+  (await synced(db)).sync.resend(id);
+  assert.deepEqual([(await synced(db)).sync.rejected(), await server.run(`${t}.count()`)], [[], 0]);
+});
+
 test("a stall of the server rejects no write", async (context) => {
   const limited = await new Server().start(1000);
   context.after(() => limited.stop());

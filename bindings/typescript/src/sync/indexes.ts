@@ -29,7 +29,7 @@ export function indexOf(facts: TableFacts, name: string): Index {
   // Until a server has listed the indexes, each is assumed to contain the field of its name.
   const isPlainField = name === facts.primary_key || !facts.indexes;
   const described = facts.indexes?.find((index) => index.name === name);
-  if (!isPlainField && described?.kind !== "ordered") throw misuse(`The replica has no index \`${name}\`. It copies only the ordered indexes of the server.`);
+  if (!isPlainField && described?.kind !== "ordered") throw misuse(`The replica has no index \`${name}\`. It copies only the ordered indexes of the server whose functions this user may know.`);
 
   const body = described ? bodyOf(wireOf(JSON.parse(described.function) as Json)) : fieldNamed(name);
   const isMulti = described?.multi ?? false;

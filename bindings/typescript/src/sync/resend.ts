@@ -15,7 +15,7 @@ import { failed, validated } from "./writes.js";
 export function resend(draft: Draft, id: string, rows: Json, viewOf: (table: string) => TableView): void {
   const found = [...draft.all(REJECTED)].find(([, rejected]) => rejected.id === id);
   if (!found) throw misuse("No rejected write has this id.");
-  const [number, { writes }] = found;
+  const [number, { kind, writes }] = found;
   if (rows !== null && (!Array.isArray(rows) || rows.length !== writes.length)) throw misuse(`Expected a list with a row or null for each of the ${writes.length} writes.`);
 
   const written = new Map<string, Row | undefined>();
@@ -25,8 +25,12 @@ export function resend(draft: Draft, id: string, rows: Json, viewOf: (table: str
     const write = rows ? mended(original, rows[at]!, view.facts) : original;
     if (!write.old && !write.new) continue;
 
-    // The application has seen the conflict, so its value wins, and a deleted row comes back.
+    // A missing row may only have left the shapes. Its deletion would then be dropped, and its update become an insert.
     const old = written.has(rowOf(write)) ? written.get(rowOf(write)) : view.get(keyText(write.key));
+    const restoresRow = kind === "Conflict" && write.new;
+    if (!old && write.old && !restoresRow) throw failed("The replica no longer has a row that this write changes. Follow it first, or dismiss the write if the row was deleted.");
+
+    // The application has seen the conflict, so its value wins, and a deleted row comes back.
     const merge = Object.fromEntries(Object.entries(view.facts.merge).filter(([, kind]) => kind !== "strict"));
     const row = old ? tryMerge(old, write, { ...view.facts, merge }) : (write.new ?? undefined);
     if (row === CONFLICT) throw failed(write.old ? "A field cannot be merged with its current value." : "A row with this key exists already.");

@@ -12,16 +12,17 @@ use super::{Replica, Result, SyncError};
 use crate::columns::{stored_row, with_field};
 use crate::facts::TableFacts;
 use crate::local::{RowId, RowUpdate};
-use crate::mutation::{Mutation, RowWrite};
+use crate::mutation::{Mutation, Rejection, RejectionKind, RowWrite};
 
 /// The precision of times in JavaScript.
 const MILLISECOND: f64 = 0.001;
+const ROW_IS_MISSING: &str = "The replica no longer has a row that this write changes. Follow it first, or dismiss the write if the row was deleted.";
 
 impl Replica {
     /// Makes the changes of a rejected mutation again on today's rows, as the mutation `new_id`, and dismisses it in the
     /// same commit. Unless `rows` is null, it has a new row for each write, or null for a deletion.
     pub fn resend(&self, id: &str, rows: &Datum, new_id: u128) -> Result<()> {
-        let Mutation { id, mut writes, .. } = self.find_rejected(id)?;
+        let (Mutation { id, mut writes, .. }, rejection) = self.find_rejected(id)?;
         if !rows.is_null() {
             let rows = rows.as_array().filter(|rows| rows.len() == writes.len()).ok_or_else(|| {
                 SyncError::Invalid(format!(
@@ -35,7 +36,7 @@ impl Replica {
         }
 
         let updated = self.tables.update(&mut || {
-            let mut update = self.repeat(&writes, new_id)?;
+            let mut update = self.repeat(&writes, rejection.kind, new_id)?;
             update.batch.delete(STATE, rejected_key(id));
             Ok(update)
         });
@@ -50,17 +51,24 @@ impl Replica {
         Ok(self.engine.commit_with(batch, Durability::Hard).map(drop)?)
     }
 
-    fn find_rejected(&self, id: &str) -> Result<Mutation> {
+    fn find_rejected(&self, id: &str) -> Result<(Mutation, Rejection)> {
         let unknown = || SyncError::Invalid("No rejected write has this id.".to_owned());
         let key = rejected_key(u128::from_str_radix(id, 16).map_err(|_| unknown())?);
         let stored = self.engine.snapshot().get(STATE, &key)?.ok_or_else(unknown)?;
-        let mutation =
-            packed::decode(stored).ok().and_then(|parts| Mutation::read(&parts.as_array()?.get(1)?));
-        Ok(mutation.ok_or_else(damaged)?)
+        let read = |record: Datum| {
+            let parts = record.as_array()?;
+            Mutation::read(&parts.get(1)?).zip(Rejection::read(&parts.get(2)?))
+        };
+        Ok(packed::decode(stored).ok().and_then(read).ok_or_else(damaged)?)
     }
 
     /// Merges writes into the local rows, and enqueues what that changes.
-    fn repeat(&self, writes: &[RowWrite], id: u128) -> std::result::Result<RowUpdate, TableError> {
+    fn repeat(
+        &self,
+        writes: &[RowWrite],
+        cause: RejectionKind,
+        id: u128,
+    ) -> std::result::Result<RowUpdate, TableError> {
         let mut rows = BTreeMap::new();
         let mut repeated = Vec::new();
         for write in writes.iter().filter(|write| write.old.is_some() || write.new.is_some()) {
@@ -70,6 +78,14 @@ impl Replica {
                 Some(written) => written,
                 None => self.tables.row(&write.table, &write.key)?,
             };
+
+            // A missing row may only have left the shapes. Its deletion would then be dropped, and its update become an insert.
+            let restores_row = cause == RejectionKind::Conflict && write.new.is_some();
+            if old.is_none() && write.old.is_some() && !restores_row {
+                return Err(
+                    RemoteError { kind: RemoteErrorKind::Logic, message: ROW_IS_MISSING.to_owned() }.into()
+                );
+            }
 
             // The application has seen the conflict, so its value wins, and a deleted row comes back.
             let merged = match &old {
