@@ -131,8 +131,9 @@ fn run_lines(server: &Server, checks: bool, moment: &str) {
             .strip_suffix(" =>")
             .map(|text| (text, ""))
             .or_else(|| rest.rsplit_once(" => ").filter(is_result));
-        // A dump has only today's columns.
-        let is_forgotten = who == "outdated" && matches!(moment, "from a dump" | "after --force");
+        // These restores create their tables anew, from today's columns.
+        let is_forgotten =
+            who == "outdated" && matches!(moment, "from a dump" | "after --force" | "after RESTORE DATABASE");
         if check.is_some() != checks || is_forgotten {
             continue;
         }
