@@ -18,6 +18,18 @@ interface Peer {
 
   incompleteTables @4 () -> (names :List(Text));
   # The tables with documents that neither this server has, nor one that it reaches.
+
+  health @5 () -> (isDependable :Bool, replicaSets :List(ReplicaSet));
+  # Whether this server serves and is not about to stop. The leader also lists where all data is.
+}
+
+struct ReplicaSet {
+  name @0 :Text;
+  needsMajority @1 :Bool;
+  # Otherwise, one replica is enough.
+  servers @2 :List(Text);
+  current @3 :List(Text);
+  # The servers that have all its data now.
 }
 
 struct Member {

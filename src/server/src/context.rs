@@ -128,7 +128,7 @@ impl Context {
     }
 
     /// The writable database, if this server has it now.
-    pub(crate) fn led_database(&self) -> Option<Arc<OpenDatabase>> {
+    pub fn led_database(&self) -> Option<Arc<OpenDatabase>> {
         self.backend.database().filter(|database| !database.sources.is_read_replica)
     }
 

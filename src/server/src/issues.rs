@@ -53,6 +53,7 @@ pub fn issues(sources: &Sources) -> Vec<Issue> {
     issues.extend(sources.backups.as_ref().and_then(|backups| backups.trial_status()?.issue()));
     issues.extend(mail_issue(&sources.process));
     issues.extend(erasure_issue(&sources.process));
+    issues.extend(sources.process.conditions.issues());
     issues.sort_by_key(|issue| !issue.is_critical);
     issues
 }

@@ -17,6 +17,7 @@ use crate::access::{AccessOptions, Network};
 use crate::audit::AuditLog;
 use crate::auth::{Mailer, Revocations};
 use crate::box_future::BoxFuture;
+use crate::conditions::Conditions;
 use crate::connections::Connections;
 use crate::context::Context;
 use crate::database::{CacheSize, DatabaseOptions, memory_bytes};
@@ -95,6 +96,8 @@ pub struct ProcessState {
     pub leader_calls: Registry<dyn LeaderCall>,
     /// The tasks of servers that are started from now on.
     pub tasks: Registry<ServerTask>,
+    /// What these tasks report.
+    pub conditions: Conditions,
     /// The functions, analyzers and kinds of indexes of the program. Must be set before a database is opened.
     pub extensions: OnceLock<photondb_exec::plugin::Registry>,
     /// Runs SQL for HTTP and the command line, if the build has it.
@@ -205,6 +208,7 @@ impl ProcessState {
             reports: Registry::default(),
             leader_calls: Registry::default(),
             tasks: Registry::default(),
+            conditions: Conditions::default(),
             extensions: OnceLock::new(),
             sql: OnceLock::new(),
             mailer: OnceLock::new(),

@@ -4,15 +4,20 @@
 //! Unlike the names in DNS, endpoint slices also contain pods that are not ready yet, and they are never
 //! cached.
 //!
-//! Invariants: only reads, in the namespace of the pod.
+//! Invariants: stays in the namespace of the pod, and writes nothing but the [`record`] of its cluster.
 //!
 //! Does not know about: certificates, how servers join.
+
+mod observation;
+pub mod record;
 
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::api::ListParams;
 use kube::{Api, Client};
 use thiserror::Error;
+
+pub use observation::{Observation, Observer, observe};
 
 /// The label that names the service of an endpoint slice.
 const SERVICE_LABEL: &str = "kubernetes.io/service-name";
@@ -40,9 +45,34 @@ pub enum DiscoveryError {
         /// The cause.
         source: Box<kube::Error>,
     },
+    /// The Kubernetes API cannot be reached, or refuses the request.
+    #[error(
+        "cannot use the ConfigMap `{name}`: {source}. It must exist, and the service account needs the rights to get and patch it"
+    )]
+    Record {
+        /// Its name.
+        name: String,
+        /// The cause.
+        source: Box<kube::Error>,
+    },
+    /// The Kubernetes API does not answer in time.
+    #[error("the API of Kubernetes does not answer")]
+    Timeout(#[from] tokio::time::error::Elapsed),
     /// The process cannot make network requests.
     #[error("cannot access the network: {0}")]
     Runtime(#[from] std::io::Error),
+}
+
+impl DiscoveryError {
+    /// Whether the service account or its role is missing.
+    pub fn is_denied(&self) -> bool {
+        let (Self::Api { source, .. } | Self::StatefulSet { source, .. } | Self::Record { source, .. }) =
+            self
+        else {
+            return false;
+        };
+        matches!(source.as_ref(), kube::Error::Api(status) if [401, 403].contains(&status.code))
+    }
 }
 
 /// The addresses of all pods of a service with a port, as `host:port`. `service` can contain another
@@ -107,13 +137,8 @@ pub async fn pods_in(client: Client, service: &str, port: u16) -> Result<Vec<Str
 
 /// [`keeps`] for a client of the Kubernetes API, in its default namespace.
 pub async fn keeps_in(client: Client, stateful_set: &str, pod: &str) -> Result<bool, DiscoveryError> {
-    // The volumes outlast a StatefulSet that is deleted, and one without pods was only stopped.
-    let found = find(client, stateful_set).await?;
-    let Some(set) = found.filter(|set| set.metadata.deletion_timestamp.is_none()) else { return Ok(true) };
-    let spec = set.spec.unwrap_or_default();
-    let (count, start) = (spec.replicas.unwrap_or(1), spec.ordinals.and_then(|ordinals| ordinals.start));
-    let number = pod.rsplit('-').next().and_then(|number| number.parse::<i32>().ok());
-    Ok(count == 0 || number.is_none_or(|number| number < start.unwrap_or(0) + count))
+    let set = find(client, stateful_set).await?;
+    Ok(!Observation::new(stateful_set, set, Default::default()).is_surplus(pod))
 }
 
 /// [`wanted`] for a client of the Kubernetes API, in its default namespace.

@@ -35,7 +35,7 @@ pub use director::Departure;
 pub use environment::{Environment, Lane, RootLeader};
 pub use groups::Groups;
 pub use message::is_well_formed;
-pub use readiness::GroupReadiness;
+pub use readiness::{GroupHealth, GroupReadiness};
 pub use router::Router;
 pub use status::{GroupStatus, MoveStatus};
 

@@ -27,6 +27,22 @@ pub struct GroupReadiness {
     progress: Mutex<Progress>,
 }
 
+/// A group as this server sees it.
+pub struct GroupHealth {
+    /// Its id.
+    pub id: u64,
+    /// The database and the name of one of its tables.
+    pub table: String,
+    /// The servers that vote.
+    pub voters: Vec<ServerId>,
+    /// Those that follow the leader closely.
+    pub current: Vec<ServerId>,
+    /// The end of the leader's log. `None` if this server hears of no leader.
+    pub last_index: Option<u64>,
+    /// The last entry that this server has applied. `None` if it runs no replica.
+    pub applied: Option<u64>,
+}
+
 #[derive(Default)]
 struct Progress {
     /// For each group, the end of its leader's log after this server had joined. It stays, because writes may never pause.
@@ -74,6 +90,39 @@ impl GroupReadiness {
             progress.reached_at.get_or_insert(now);
         }
         is_ready
+    }
+
+    /// All groups of the cluster. May load the catalog.
+    pub fn survey(&self) -> Vec<GroupHealth> {
+        if !self.groups.may_exist() {
+            return Vec::new();
+        }
+        let directory = self.groups.load_directory();
+        let Some(state) = &directory.state else { return Vec::new() };
+
+        let mut survey = Vec::new();
+        for (id, config) in &directory.groups {
+            let Some((table, _)) = config.tables.first() else { continue };
+            let mut health = GroupHealth {
+                id: *id,
+                table: format!("{}.{}", state.database_name(table), table.name),
+                voters: config.shard.voting().collect(),
+                current: Vec::new(),
+                last_index: None,
+                applied: self.groups.hosted(*id).map(|hosted| hosted.replica.status().applied),
+            };
+
+            // While replicas move, the voters differ from those in the settings.
+            if let Some((_, leader)) = self.groups.leader(*id) {
+                let voters = leader.members.iter().filter(|member| member.votes);
+                health.voters = voters.map(|member| ServerId(member.server)).collect();
+                health.current =
+                    health.voters.iter().copied().filter(|server| leader.is_ready(*server)).collect();
+                health.last_index = Some(leader.last.1);
+            }
+            survey.push(health);
+        }
+        survey
     }
 
     fn check_group(&self, group: u64, shard: &ShardConfig, goals: &mut BTreeMap<u64, u64>) -> bool {

@@ -132,6 +132,17 @@ impl MemberBackend {
         }
     }
 
+    /// Why this server must get no clients, although it could answer them.
+    pub(crate) fn outside_obstacle(&self) -> Option<&'static str> {
+        // A stranger without a certificate must not be able to take a whole cluster out of service.
+        if let Some(peer) = self.mesh.foreign_member()
+            && (peer.has_certificate || (peer.is_credible && self.mesh.is_alone()))
+        {
+            return Some("another cluster takes this server for its member");
+        }
+        self.read_replica.get()?.database.sources.process.conditions.obstacle()
+    }
+
     /// Keeps a catalog lease while that pays. Never returns.
     pub(crate) async fn hold_lease(self: Arc<Self>, own: u64, replica: Arc<ReadReplica>) {
         self.peers.lease.run(own, &self.mesh, &replica, &self.standing, &self.peers.partitions.groups).await;
@@ -265,8 +276,8 @@ impl Backend for MemberBackend {
                     "no quorum"
                 });
             }
-            if self.mesh.foreign_member().is_some_and(|peer| peer.is_credible) && self.mesh.is_alone() {
-                return Err("another cluster takes this server for its member");
+            if let Some(obstacle) = self.outside_obstacle() {
+                return Err(obstacle);
             }
             let confirmed = async {
                 match self.leading() {
@@ -284,7 +295,7 @@ impl Backend for MemberBackend {
             if !self.standing.has_been_ready() && self.peers.partitions.groups.may_exist() {
                 return Err("not caught up with its partitions");
             }
-            Ok(())
+            self.standing.obstacle().map_or(Ok(()), Err)
         })
     }
 

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use photondb_catalog::Server as ServerSettings;
 use photondb_driver::DriverHost;
-use photondb_mesh::{Leader, Mesh, MeshOptions};
+use photondb_mesh::{Leader, Mesh, MeshOptions, StopNotice};
 use photondb_replica::FollowedEngine;
 use photondb_replica::{Priority, Replica, ReplicaError, ReplicaOptions, ReplicatedEngine, Role};
 use photondb_server::database::{DatabaseOptions, DatabaseOwner, OpenError};
@@ -36,9 +36,10 @@ use crate::peer_host::PeerHost;
 use crate::peer_monitor::PeerMonitor;
 use crate::placement::Placement;
 use crate::read_replica::ReadReplica;
+use crate::readiness::ReadinessMonitor;
 use crate::registration::{reachable_at, settings};
+use crate::secret_rotation::{SecretRotation, SecretSource};
 use crate::shard_network::open_sharding;
-use crate::standing::StandingMonitor;
 use crate::stored_facts::StoredFacts;
 use crate::upgrade::check_level;
 
@@ -92,6 +93,7 @@ pub(crate) struct RunningMember<'a> {
     stored_facts: StoredFacts,
     /// Where to look for peers, besides their known addresses.
     join: Vec<String>,
+    secret: Option<SecretSource>,
     elections: ElectionOptions,
     /// When the preferred leader has last failed to take over.
     failed_handover: Option<Instant>,
@@ -107,7 +109,18 @@ impl<'a> RunningMember<'a> {
         serving: Serving<'a>,
     ) -> Result<Self, MemberError> {
         let Member {
-            files, directory, port, join, engine, log, options, shards, elections, started_ms, ..
+            files,
+            directory,
+            port,
+            join,
+            secret,
+            engine,
+            log,
+            options,
+            shards,
+            elections,
+            started_ms,
+            ..
         } = member;
         let addresses = serving.addresses.to_vec();
         let stored_facts = StoredFacts::new(&directory, &files);
@@ -147,7 +160,10 @@ impl<'a> RunningMember<'a> {
         process.set_peers(Some(Arc::clone(&peers) as _));
         let backend = MemberBackend::new(Arc::clone(&mesh), peers);
         backend.peers.partitions.backend.get_or_init(|| Arc::downgrade(&backend));
-        let host = Arc::new(PeerHost { backend: Arc::clone(&backend), context: OnceLock::new() });
+        let stop_notice = StopNotice::of(&directory);
+        stop_notice.withdraw()?;
+        let host =
+            Arc::new(PeerHost { backend: Arc::clone(&backend), context: OnceLock::new(), stop_notice });
         mesh.set_host(Some(Arc::clone(&host) as _));
         (serving.ready)();
         Ok(Self {
@@ -167,6 +183,7 @@ impl<'a> RunningMember<'a> {
             server: None,
             stored_facts,
             join,
+            secret,
             elections,
             failed_handover: None,
             tasks,
@@ -337,15 +354,23 @@ impl<'a> RunningMember<'a> {
         self.tasks.spawn(read_replica.follow());
         self.server = Some(Server::start(Arc::clone(&context), std::mem::take(&mut self.serving.listeners)));
         self.host.context.get_or_init(|| context);
-        let monitor = StandingMonitor {
-            standing: Arc::clone(&self.backend.standing),
+
+        let monitor = ReadinessMonitor {
             directory: self.directory.clone(),
-            mesh: Arc::clone(&self.mesh),
+            backend: Arc::clone(&self.backend),
             replica: Arc::clone(&self.replica),
-            sharding: Arc::clone(&self.sharding),
-            groups: Arc::clone(&self.backend.peers.partitions.readiness),
+            process: Arc::clone(&self.process),
         };
         self.tasks.spawn(monitor.run());
+
+        let rotation = SecretRotation {
+            directory: self.directory.clone(),
+            source: self.secret.clone(),
+            backend: Arc::clone(&self.backend),
+            replica: Arc::clone(&self.replica),
+            process: Arc::clone(&self.process),
+        };
+        self.tasks.spawn(rotation.run());
         Ok(())
     }
 
@@ -389,6 +414,7 @@ impl<'a> RunningMember<'a> {
     }
 
     async fn shut_down(&mut self) {
+        self.backend.standing.note_obstacle("this server is stopping");
         let groups = Arc::clone(&self.backend.peers.partitions.groups);
         drop(spawn_blocking(move || groups.hand_over()).await);
         let backups = self.backend.leading().and_then(|leading| leading.database.sources.backups.clone());

@@ -21,6 +21,7 @@ use crate::lifecycle::{RunningMember, Serving};
 use crate::minority::given_up_shards;
 use crate::options::{ClusterOptions, ElectionOptions, shared_credentials};
 use crate::partitions::ShardOptions;
+use crate::secret_rotation::SecretSource;
 use crate::upgrade::{check_level, check_nonvoting_level};
 
 /// Memory for the replication log, in addition to the cache of the database.
@@ -37,6 +38,7 @@ pub struct Member {
     pub(crate) port: u16,
     /// Where to look for peers, besides their known addresses.
     pub(crate) join: Vec<String>,
+    pub(crate) secret: Option<SecretSource>,
     pub(crate) engine: Arc<dyn Engine>,
     pub(crate) log: Arc<dyn Engine>,
     pub(crate) options: DatabaseOptions,
@@ -74,6 +76,10 @@ impl Member {
             files.credentials = provided;
             files.write(directory)?;
         }
+        // The peers may know only the new secret. An unusable one becomes an issue when the server runs.
+        if let Some(Ok(adopting)) = options.secret.as_ref().map(|secret| files.credentials.adopting(secret)) {
+            files.credentials = adopting;
+        }
         let retire = || Err(retire(directory, database, &options.join));
         if MemberFiles::is_removed(directory) && MemberFiles::requested_repair(directory)?.is_none() {
             return retire();
@@ -107,6 +113,7 @@ impl Member {
             directory: directory.clone(),
             port,
             join: options.join.clone(),
+            secret: options.secret_source(),
             engine,
             log,
             options: database.clone(),

@@ -1,11 +1,13 @@
 //! How members and proxies find and trust their cluster.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use photondb_mesh::{Authority, ClusterCertificate, Credentials};
 use photondb_replica::Priority;
 
 use crate::error::MemberError;
+use crate::secret_rotation::SecretSource;
 
 /// How long a new server tries to reach others, unless the options determine it.
 pub(crate) const REACH_TIMEOUT: Duration = Duration::from_secs(20);
@@ -23,7 +25,7 @@ pub struct ClusterOptions {
     pub join: Vec<String>,
     /// The token of a member, with which this server may join.
     pub token: Option<String>,
-    /// A text that all servers of the cluster know. It replaces tokens.
+    /// A text that all servers of the cluster know. It replaces tokens. Another one takes effect when all members have it.
     pub secret: Option<String>,
     /// Certificate files, instead of the cluster's own authority. They replace tokens and the secret.
     pub certificate: Option<ClusterCertificate>,
@@ -38,6 +40,8 @@ pub struct ClusterOptions {
     pub(crate) has_newcomer: bool,
     /// See [`ClusterOptions::with_partitioned_shards`].
     pub(crate) partitions_shards: bool,
+    /// See [`ClusterOptions::with_secret_file`].
+    secret_file: Option<PathBuf>,
     pub(crate) elections: ElectionOptions,
 }
 
@@ -80,6 +84,7 @@ impl ClusterOptions {
             address: None,
             has_newcomer: false,
             partitions_shards: false,
+            secret_file: None,
             elections: ElectionOptions { leader_tag: None, priority: Priority::Voter, timeout_factor: 1.0 },
         }
     }
@@ -116,6 +121,20 @@ impl ClusterOptions {
     pub fn with_timeout_factor(mut self, factor: f64) -> Self {
         self.elections.timeout_factor = factor;
         self
+    }
+
+    /// Names the file that `secret` was read from. The server adopts its changes while it runs.
+    #[must_use]
+    pub fn with_secret_file(self, path: impl Into<PathBuf>) -> Self {
+        Self { secret_file: Some(path.into()), ..self }
+    }
+
+    pub(crate) fn secret_source(&self) -> Option<SecretSource> {
+        match &self.secret_file {
+            // A pipe can only be read once.
+            Some(path) if path.is_file() => Some(SecretSource::File(path.clone())),
+            _ => self.secret.clone().map(SecretSource::Text),
+        }
     }
 
     /// Says that the port answers while the server joins, so that the leader can check the address.

@@ -7,7 +7,8 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use photondb_catalog::{LEVEL_ENVELOPES, stored_level};
 use photondb_driver::Origin;
-use photondb_mesh::{Evacuation, Host, IncomingRelay, RelayKind};
+use photondb_mesh::{Evacuation, Host, IncomingRelay, RelayKind, StopNotice};
+use photondb_protocol::maintenance::ReplicaSet;
 use photondb_server::protocol::{Identity, LoginError, Password, RelayedClient, Ticket};
 use photondb_server::{BoxFuture, Context};
 use photondb_wire::gateway::Notice;
@@ -16,6 +17,7 @@ use uuid::Uuid;
 
 use crate::backend::MemberBackend;
 use crate::peer_request::{NOT_STORED, PeerRequest, STORED};
+use crate::replica_sets::replica_sets;
 use crate::upgrade::check_nonvoting_level;
 use crate::{peer_login, peer_scram};
 
@@ -27,6 +29,7 @@ pub(crate) struct PeerHost {
     pub(crate) backend: Arc<MemberBackend>,
     /// Set when the member serves clients.
     pub(crate) context: OnceLock<Arc<Context>>,
+    pub(crate) stop_notice: StopNotice,
 }
 
 impl Host for PeerHost {
@@ -84,6 +87,16 @@ impl Host for PeerHost {
         !self.backend.standing.is_behind()
             && (matches!(peers.placement.sharding.is_complete(), Ok(false))
                 || !peers.partitions.readiness.check())
+    }
+
+    fn is_dependable(&self) -> bool {
+        self.backend.standing.obstacle().is_none() && !self.stop_notice.is_given()
+    }
+
+    fn replica_sets(&self) -> Option<Vec<ReplicaSet>> {
+        let catalog = Arc::clone(&self.backend.leading()?.database.catalog);
+        self.backend.peers.update_members(&catalog);
+        Some(replica_sets(&self.backend.peers, &catalog.state()))
     }
 
     fn allows_nonvoting(&self) -> bool {

@@ -27,7 +27,7 @@ use photondb_server::{
 use photondb_storage::{Engine, encryption_keys};
 use tokio::runtime::Handle;
 use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
-use tokio::time::interval;
+use tokio::time::{interval, timeout};
 use uuid::Uuid;
 
 use crate::lease_grantor::LeaseGrantor;
@@ -256,7 +256,7 @@ impl PeerMonitor {
     }
 
     /// Updates the condition of the servers.
-    fn update_members(&self, catalog: &Catalog) -> Status {
+    pub(crate) fn update_members(&self, catalog: &Catalog) -> Status {
         let status = self.replica.status();
         catalog.set_members(members(&status, &catalog.state(), Some(&self.mesh)));
         status
@@ -281,6 +281,17 @@ impl PeerMonitor {
     pub(crate) fn current(&self) -> Option<Arc<Server>> {
         let servers = stored_servers(self.replica.engine().snapshot().as_ref()).ok()?;
         servers.into_iter().find(|server| server.id == self.own.id)
+    }
+
+    pub(crate) fn own_id(&self) -> ServerId {
+        self.own.id
+    }
+
+    /// The first row of a peer's report. `None` if it does not answer, or runs a version without that report.
+    pub(crate) async fn report_of(&self, number: u64, name: &str, question: Datum) -> Option<Datum> {
+        let request = PeerRequest::Report { name: name.to_owned(), question }.encode();
+        let answer = timeout(ANSWERS_TIMEOUT, self.mesh.request(number, &request)).await.ok()?.ok()?;
+        PeerRequest::decode_rows(answer).into_iter().next()
     }
 
     /// Describes this server to its drivers.

@@ -1,27 +1,22 @@
 //! How a member stands to the leader: whether it has caught up, is behind, or is cut off.
 
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use photondb_groups::GroupReadiness;
-use photondb_mesh::{Leader, Mesh, Readiness};
-use photondb_replica::{Replica, Role};
+use parking_lot::Mutex;
+use photondb_mesh::{Leader, Mesh};
+use photondb_replica::Role;
 use photondb_router::{GroupState, Leadership, ReplicaState};
-use photondb_sharding::Sharding;
 use tokio::sync::watch;
-use tokio::task::spawn_blocking;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 
 /// A server counts as behind if it takes longer to apply the changes that the leader has.
 pub(crate) const LAG_MAX: Duration = Duration::from_secs(1);
 /// Interval at which a server checks its progress while it catches up.
 const POLL: Duration = Duration::from_millis(20);
-/// Interval at which a server without a leader asks its peers for one, or repeats what has failed.
+/// Interval at which a server without a leader asks its peers for one.
 const RETRY_PERIOD: Duration = Duration::from_secs(1);
-/// The peers have reported their shards within this time.
-const REPORT_TIME: Duration = Duration::from_secs(3);
 
 /// How a member stands to the leader.
 #[derive(Default)]
@@ -31,6 +26,8 @@ pub(crate) struct Standing {
     is_cut_off: AtomicBool,
     /// Whether it has caught up since its start.
     is_ready: AtomicBool,
+    /// Why it cannot serve, apart from not having caught up since its start.
+    obstacle: Mutex<Option<&'static str>>,
 }
 
 impl Standing {
@@ -58,6 +55,19 @@ impl Standing {
         self.has_been_ready() && !self.is_behind()
     }
 
+    pub(crate) fn note_ready(&self) {
+        *self.obstacle.lock() = None;
+        self.is_ready.store(true, Ordering::Release);
+    }
+
+    pub(crate) fn note_obstacle(&self, obstacle: &'static str) {
+        *self.obstacle.lock() = Some(obstacle);
+    }
+
+    pub(crate) fn obstacle(&self) -> Option<&'static str> {
+        *self.obstacle.lock()
+    }
+
     /// The group as this server sees it.
     pub(crate) fn group_state(&self, leader: Leader, is_majority_lost: bool) -> GroupState {
         GroupState {
@@ -82,38 +92,23 @@ pub(crate) fn leadership(leader: Leader) -> Leadership {
 /// Keeps the standing of a member that serves clients up to date.
 pub(crate) struct StandingMonitor {
     pub(crate) standing: Arc<Standing>,
-    pub(crate) directory: PathBuf,
     pub(crate) mesh: Arc<Mesh>,
-    pub(crate) replica: Arc<Replica>,
-    pub(crate) sharding: Arc<Sharding>,
-    pub(crate) groups: Arc<GroupReadiness>,
 }
 
 impl StandingMonitor {
-    /// Never returns. The server is no longer ready when this is dropped.
-    pub(crate) async fn run(self) {
+    /// Never returns.
+    pub(crate) async fn run(&self) {
         let following = async {
             loop {
                 self.standing.until_behind().await;
                 self.catch_up().await;
             }
         };
-        tokio::join!(self.become_ready(), following, self.look_for_leader());
-    }
-
-    async fn become_ready(&self) -> Readiness {
-        let started = Instant::now();
-        self.catch_up().await;
-        while !(self.has_joined() && self.has_shards(started) && self.has_groups().await) {
-            sleep(POLL).await;
-        }
-        let readiness = announce(&self.directory).await;
-        self.standing.is_ready.store(true, Ordering::Release);
-        readiness
+        tokio::join!(following, self.look_for_leader());
     }
 
     /// Waits until this server applies the changes of the leader without a long delay.
-    async fn catch_up(&self) {
+    pub(crate) async fn catch_up(&self) {
         loop {
             let index = self.mesh.read_index().await;
             let applied = async {
@@ -127,23 +122,6 @@ impl StandingMonitor {
             }
             self.standing.fall_behind();
         }
-    }
-
-    fn has_joined(&self) -> bool {
-        let status = self.replica.status();
-        !status.has_forgotten && status.members.has_joined(status.own)
-    }
-
-    /// Whether this server has the documents of its shards, as far as running peers have them.
-    fn has_shards(&self, started: Instant) -> bool {
-        let has_no_source = || self.sharding.backfills().is_ok_and(|backfills| backfills.is_empty());
-        self.sharding.is_complete().unwrap_or_default()
-            || (started.elapsed() > REPORT_TIME && has_no_source())
-    }
-
-    async fn has_groups(&self) -> bool {
-        let groups = Arc::clone(&self.groups);
-        spawn_blocking(move || groups.check()).await.unwrap_or_default()
     }
 
     /// While no leader reaches this server, asks the peers whether one of them leads.
@@ -162,19 +140,6 @@ impl StandingMonitor {
             }
             self.standing.is_cut_off.store(false, Ordering::Relaxed);
         }
-    }
-}
-
-/// Reports readiness to probes, as soon as the disk allows that.
-async fn announce(directory: &Path) -> Readiness {
-    let mut has_failed = false;
-    loop {
-        match Readiness::announce(directory) {
-            Ok(readiness) => return readiness,
-            Err(_) if std::mem::replace(&mut has_failed, true) => {}
-            Err(error) => tracing::warn!(%error, "this server cannot report that it is ready; trying again"),
-        }
-        sleep(RETRY_PERIOD).await;
     }
 }
 

@@ -13,6 +13,7 @@ use quinn::{RecvStream, SendStream};
 use tokio::task::LocalSet;
 
 use crate::greeting::optional_id;
+use crate::health::write_replica_set;
 use crate::membership::{Declined, Membership};
 use crate::mesh::Mesh;
 use crate::peer_role::PeerRole;
@@ -122,7 +123,7 @@ impl peer::Server for Calls {
             Err(Declined::Failed(error)) => return Err(error),
         }
         // Without an authority, the new server keeps the certificate that was provided to it.
-        if let Some(authority) = &self.mesh.authority {
+        if let Some(authority) = self.mesh.credentials().authority() {
             let identity = authority.member().map_err(|error| Error::failed(error.to_string()))?;
             answer.set_identity(identity.text());
             answer.set_authority_key(authority.key_text());
@@ -151,6 +152,24 @@ impl peer::Server for Calls {
         let host = self.mesh.host().ok_or_else(|| Error::overloaded("The server is starting.".to_owned()))?;
         let names = host.incomplete_tables().map_err(Error::failed)?;
         results.get().set_names(names.as_slice())
+    }
+
+    async fn health(
+        self: Rc<Self>,
+        _: peer::HealthParams,
+        mut results: peer::HealthResults,
+    ) -> Result<(), Error> {
+        self.require_member()?;
+        let host = self.mesh.host().ok_or_else(|| Error::overloaded("The server is starting.".to_owned()))?;
+        results.get().set_is_dependable(host.is_dependable());
+
+        if let Some(sets) = host.replica_sets() {
+            let mut list = results.get().init_replica_sets(sets.len() as u32);
+            for (position, set) in (0..).zip(&sets) {
+                write_replica_set(set, list.reborrow().get(position))?;
+            }
+        }
+        Ok(())
     }
 
     async fn finish_upgrade(

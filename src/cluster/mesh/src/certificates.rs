@@ -40,6 +40,8 @@ const ED25519_HEADER: &[u8] = &[0x30, 0x2e, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, 
 pub struct Authority {
     key: Arc<KeyPair>,
     certificate: Vec<u8>,
+    /// The authority of a new secret, until all members have that.
+    successor: Option<Arc<Self>>,
 }
 
 impl PartialEq for Authority {
@@ -84,7 +86,7 @@ impl Authority {
 
     fn of_key(key: KeyPair) -> Result<Self, ClusterError> {
         let certificate = authority_parameters().self_signed(&key).map_err(ClusterError::certificate)?;
-        Ok(Self { certificate: certificate.der().to_vec(), key: Arc::new(key) })
+        Ok(Self { certificate: certificate.der().to_vec(), key: Arc::new(key), successor: None })
     }
 
     /// Derives an authority from a secret text. All servers with the same secret have the same authority.
@@ -103,7 +105,44 @@ impl Authority {
     pub fn load(identity: &Identity, key: &str) -> Result<Self, ClusterError> {
         let key = URL_SAFE_NO_PAD.decode(key.trim()).map_err(ClusterError::certificate)?;
         let key = KeyPair::try_from(key).map_err(ClusterError::certificate)?;
-        Ok(Self { key: Arc::new(key), certificate: identity.authority.clone() })
+
+        // A new secret replaces the key first, and a crash can leave the certificate of the old one.
+        let public_key = key.public_key_raw();
+        if !identity.authority.windows(public_key.len()).any(|part| part == public_key) {
+            return Self::of_key(key);
+        }
+        Ok(Self { key: Arc::new(key), certificate: identity.authority.clone(), successor: None })
+    }
+
+    /// The authority that is about to replace this one.
+    pub fn successor(&self) -> Option<&Self> {
+        self.successor.as_deref()
+    }
+
+    pub(crate) fn with_successor(&self, successor: Self) -> Self {
+        let successor = if successor == *self { None } else { Some(Arc::new(successor)) };
+        Self { successor, ..self.clone() }
+    }
+
+    /// The public key as text.
+    pub fn public_key_text(&self) -> String {
+        URL_SAFE_NO_PAD.encode(self.key.public_key_raw())
+    }
+
+    /// A renewed certificate of a member, and the authorities that it trusts.
+    pub(crate) fn keys(&self, member: &Identity, now: SystemTime) -> Result<Keys, ClusterError> {
+        let Some(successor) = self.successor() else { return Ok(self.renew(member, now)?.keys()) };
+
+        // With the successor as an intermediate certificate, peers accept the member if they know either authority.
+        let issuer = Issuer::new(authority_parameters(), self.key.as_ref());
+        let intermediate = authority_parameters()
+            .signed_by(successor.key.as_ref(), &issuer)
+            .map_err(ClusterError::certificate)?;
+
+        let mut keys = successor.renew(member, now)?.keys();
+        keys.chain.push(intermediate.der().clone());
+        keys.authorities.push(self.certificate.clone().into());
+        Ok(keys)
     }
 
     /// The key as text.

@@ -80,11 +80,24 @@ impl Credentials {
         }
     }
 
+    /// The credentials of a member that has got a secret. If it is a new one, they work with both authorities.
+    pub fn adopting(&self, secret: &str) -> Result<Self, ClusterError> {
+        let Self::Member(identity, authority) = self else { return Ok(self.clone()) };
+        Ok(Self::Member(identity.clone(), authority.with_successor(Authority::of_secret(secret)?)))
+    }
+
+    /// The result of [`Credentials::adopting`] without the old authority.
+    pub fn adopted(&self) -> Result<Self, ClusterError> {
+        let Self::Member(identity, authority) = self else { return Ok(self.clone()) };
+        let newest = authority.successor().unwrap_or(authority);
+        Ok(Self::Member(newest.renew(identity, SystemTime::now())?, newest.clone()))
+    }
+
     /// The newest certificate.
     pub(crate) fn keys(&self, now: SystemTime) -> Result<Keys, ClusterError> {
         match self {
             Self::Token(identity) => Ok(identity.keys()),
-            Self::Member(identity, authority) => Ok(authority.renew(identity, now)?.keys()),
+            Self::Member(identity, authority) => authority.keys(identity, now),
             Self::Provided(files) => files.read(),
         }
     }
@@ -154,7 +167,7 @@ impl Keys {
 
 /// A TLS configuration that follows the renewals of a certificate. Open connections do not need them.
 pub(crate) struct Renewed<T> {
-    credentials: Credentials,
+    credentials: Mutex<Credentials>,
     build: fn(&Keys) -> Result<T, ClusterError>,
     /// The last usable configuration, and the time of the last attempt to renew it. Certificates expire by the system's
     /// clock, which can be set.
@@ -168,7 +181,22 @@ impl<T: Clone> Renewed<T> {
     ) -> Result<Arc<Self>, ClusterError> {
         let now = SystemTime::now();
         let last = Mutex::new((build(&credentials.keys(now)?)?, now));
-        Ok(Arc::new(Self { credentials: credentials.clone(), build, last }))
+        Ok(Arc::new(Self { credentials: Mutex::new(credentials.clone()), build, last }))
+    }
+
+    pub(crate) fn credentials(&self) -> Credentials {
+        self.credentials.lock().clone()
+    }
+
+    /// Uses other credentials for new connections.
+    pub(crate) fn replace(&self, credentials: &Credentials) -> Result<(), ClusterError> {
+        let now = SystemTime::now();
+        let config = (self.build)(&credentials.keys(now)?)?;
+
+        let mut current = self.credentials.lock();
+        current.clone_from(credentials);
+        *self.last.lock() = (config, now);
+        Ok(())
     }
 
     /// The configuration for a new connection.
@@ -177,10 +205,11 @@ impl<T: Clone> Renewed<T> {
     }
 
     fn at(&self, now: SystemTime) -> T {
+        let credentials = self.credentials.lock();
         let (config, renewed_at) = &mut *self.last.lock();
-        if !now.duration_since(*renewed_at).is_ok_and(|age| age < self.credentials.period()) {
+        if !now.duration_since(*renewed_at).is_ok_and(|age| age < credentials.period()) {
             *renewed_at = now;
-            match self.credentials.keys(now).and_then(|keys| (self.build)(&keys)) {
+            match credentials.keys(now).and_then(|keys| (self.build)(&keys)) {
                 Ok(renewed) => *config = renewed,
                 // The certificate and its key may be replaced one after the other.
                 Err(error) => tracing::warn!(%error, "the previous certificate of the cluster stays in use"),
@@ -234,6 +263,31 @@ mod tests {
         assert_eq!(renewals, [45, 90, 135, 180]);
         assert_eq!(last.reset_key(), first.reset_key());
         assert!(is_accepted(&member.at(start), start), "the clock was set back");
+    }
+
+    #[test]
+    fn a_member_that_adopts_a_secret_works_with_both_authorities() {
+        let secret = "a new secret that is long enough for this";
+        let old = Authority::create().and_then(Authority::into_credentials).expect("a member");
+        let new = Authority::of_secret(secret).and_then(Authority::into_credentials).expect("a member");
+        let adopting = old.adopting(secret).expect("usable");
+        let adopted = adopting.adopted().expect("usable");
+
+        let now = SystemTime::now();
+        let trusts = |verifier: &Credentials, peer: &Credentials| {
+            let authorities = verifier.keys(now).expect("keys").authorities;
+            is_accepted(&Keys { authorities, ..peer.keys(now).expect("keys") }, now)
+        };
+        for other in [&old, &new, &adopting, &adopted] {
+            assert!(trusts(&adopting, other) && trusts(other, &adopting));
+        }
+        assert!(trusts(&adopted, &new) && !trusts(&adopted, &old));
+
+        // A crash has left the new key beside the old certificate.
+        let Credentials::Member(identity, _) = &old else { panic!("a member") };
+        let key = new.authority().expect("an authority").key_text();
+        let loaded = Credentials::Member(identity.clone(), Authority::load(identity, &key).expect("usable"));
+        assert!(trusts(&loaded, &new) && trusts(&new, &loaded) && !trusts(&loaded, &old));
     }
 
     #[test]

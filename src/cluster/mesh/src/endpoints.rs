@@ -209,7 +209,7 @@ fn transport(keep_alive: Option<Duration>) -> Result<Arc<TransportConfig>, Clust
 /// Opens connections to other servers.
 #[derive(Clone)]
 pub(crate) struct Dialer {
-    config: Arc<Renewed<ClientConfig>>,
+    pub(crate) config: Arc<Renewed<ClientConfig>>,
     pub(crate) roles: Arc<RoleReader>,
     ipv4: Endpoint,
     /// Missing on machines without IPv6.

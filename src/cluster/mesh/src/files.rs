@@ -334,6 +334,14 @@ impl MemberFiles {
         remove().map_err(|source| ClusterError::File { path: folder.clone(), source })
     }
 
+    /// Stores the certificate and the authority of a member that has adopted a new secret.
+    pub fn note_credentials(directory: &Path, credentials: &Credentials) -> Result<(), ClusterError> {
+        let Credentials::Member(identity, authority) = credentials else { return Ok(()) };
+        let folder = Self::folder(directory);
+        write_secret(&folder.join(AUTHORITY), &authority.key_text(), KeyRing::of_process())?;
+        write_secret(&folder.join(IDENTITY), &identity.text(), KeyRing::of_process())
+    }
+
     /// Stores the id of the cluster.
     pub fn note_cluster(directory: &Path, id: Uuid) -> Result<(), ClusterError> {
         write(&Self::folder(directory).join(CLUSTER_ID), &id.to_string())
@@ -346,7 +354,7 @@ impl MemberFiles {
 }
 
 /// Deletes a file if it exists.
-fn delete(path: PathBuf) -> Result<(), ClusterError> {
+pub(crate) fn delete(path: PathBuf) -> Result<(), ClusterError> {
     match fs::remove_file(&path) {
         Err(source) if source.kind() != io::ErrorKind::NotFound => Err(ClusterError::File { path, source }),
         _ => Ok(()),

@@ -4,6 +4,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use photondb_protocol::maintenance::ReplicaSet;
 use uuid::Uuid;
 
 use crate::mesh::Mesh;
@@ -29,6 +30,16 @@ pub trait Host: Send + Sync {
     /// Whether this server has applied the changes of the leader, but lacks documents of its shards.
     fn lacks_shards(&self) -> bool {
         false
+    }
+
+    /// Whether this server serves, and is not about to stop.
+    fn is_dependable(&self) -> bool {
+        false
+    }
+
+    /// Where all data is, if this server leads.
+    fn replica_sets(&self) -> Option<Vec<ReplicaSet>> {
+        None
     }
 
     /// Whether all members know non-voting servers.

@@ -15,7 +15,6 @@ use tokio::runtime::Handle;
 use tokio::sync::{Notify, mpsc, watch};
 
 use crate::addresses::AddressBook;
-use crate::certificates::Authority;
 use crate::copy_activity::CopyActivity;
 use crate::credentials::{Credentials, Renewed};
 use crate::endpoints::{Dialer, PEER_NAME, close, listen, server_config};
@@ -98,8 +97,8 @@ pub struct Mesh {
     replica: RwLock<Weak<Replica>>,
     /// What a proxy knows of the cluster.
     pub(crate) proxy_view: RwLock<ProxyView>,
-    /// Missing in proxies, and if certificates are provided.
-    pub(crate) authority: Option<Authority>,
+    /// Missing in proxies.
+    server_config: Option<Arc<Renewed<ServerConfig>>>,
     roles: watch::Sender<Role>,
     pub(crate) leader: watch::Sender<Leader>,
     /// The stream on which the last read index has arrived.
@@ -117,15 +116,15 @@ impl Mesh {
     pub fn open(options: MeshOptions) -> Result<Arc<Self>, ClusterError> {
         let (sockets, port) = listen(&options.credentials, &options.addresses, options.port)?;
         let dialer = Dialer::new(&options.credentials)?.for_member();
+        let config = Renewed::new(&options.credentials, server_config)?;
         let mesh = Arc::new_cyclic(|this| Self {
             sockets,
             port,
             address: options.address,
             this: Weak::clone(this),
-            authority: options.credentials.authority().cloned(),
+            server_config: Some(Arc::clone(&config)),
             ..Self::new(dialer.introducing(Weak::clone(this)))
         });
-        let config = Renewed::new(&options.credentials, server_config)?;
         for socket in &mesh.sockets {
             tokio::spawn(accept(Arc::clone(&mesh), socket.clone(), Arc::clone(&config)));
         }
@@ -148,7 +147,7 @@ impl Mesh {
             queues: Mutex::default(),
             replica: RwLock::new(Weak::new()),
             proxy_view: RwLock::default(),
-            authority: None,
+            server_config: None,
             roles: watch::Sender::new(Role::Unknown),
             leader: watch::Sender::default(),
             read_index_stream: Mutex::default(),
@@ -159,6 +158,19 @@ impl Mesh {
             failed: Notify::new(),
             exclusion: watch::Sender::default(),
         }
+    }
+
+    /// The credentials of new connections.
+    pub fn credentials(&self) -> Credentials {
+        self.dialer.config.credentials()
+    }
+
+    /// Changes them. Open connections stay.
+    pub fn set_credentials(&self, credentials: &Credentials) -> Result<(), ClusterError> {
+        if let Some(config) = &self.server_config {
+            config.replace(credentials)?;
+        }
+        self.dialer.config.replace(credentials)
     }
 
     /// The port.

@@ -22,6 +22,8 @@ pub struct ForeignMember {
     pub ip: IpAddr,
     /// Whether it has a valid certificate, or has appeared with the start of this server. Anyone can pretend the rest.
     pub is_credible: bool,
+    /// Whether it has a valid certificate.
+    pub has_certificate: bool,
 }
 
 pub(crate) struct Strangers {
@@ -59,7 +61,7 @@ impl Strangers {
     pub(crate) fn note_member(&self, ip: IpAddr, has_certificate: bool) {
         let was_credible = self.member().is_some_and(|member| member.is_credible);
         let is_credible = has_certificate || was_credible || self.started.elapsed() < START_TIME;
-        *self.member.lock() = Some((ForeignMember { ip, is_credible }, Instant::now()));
+        *self.member.lock() = Some((ForeignMember { ip, is_credible, has_certificate }, Instant::now()));
         if self.member_logged.is_due() {
             tracing::error!(
                 %ip,

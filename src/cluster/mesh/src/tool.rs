@@ -177,7 +177,7 @@ pub fn add(
     })
 }
 
-fn text(text: capnp::text::Reader<'_>) -> Result<String, ClusterError> {
+pub(crate) fn text(text: capnp::text::Reader<'_>) -> Result<String, ClusterError> {
     Ok(text.to_string().map_err(capnp::Error::from)?)
 }
 

@@ -26,6 +26,7 @@ mod decisions;
 mod footprint;
 pub mod leader;
 mod locks;
+pub mod maintenance;
 mod message;
 pub mod moment;
 mod participant;

@@ -301,7 +301,7 @@ pub struct ServeArguments {
     #[arg(long, value_name = "SECRET", env = "PHOTONDB_CLUSTER_SECRET", hide_env_values = true)]
     pub cluster_secret: Option<String>,
 
-    /// File with that secret
+    /// File with that secret. A new one takes effect when the files of all servers have it
     #[arg(long, value_name = "FILE", env = "PHOTONDB_CLUSTER_SECRET_FILE")]
     pub cluster_secret_file: Option<PathBuf>,
 
@@ -309,6 +309,11 @@ pub struct ServeArguments {
     /// one server only
     #[arg(long, env = "PHOTONDB_FOUND_IF_ALONE", value_parser = FalseyValueParser::new())]
     pub found_if_alone: bool,
+
+    /// The StatefulSet of this pod in Kubernetes. The leader retires the members beyond its replicas, and records the
+    /// cluster in the ConfigMap NAME-cluster, so that no second one is founded
+    #[arg(long, value_name = "NAME", env = "PHOTONDB_STATEFUL_SET")]
+    pub stateful_set: Option<String>,
 
     /// Keep the shards of each table at similar sizes, and their replicas evenly on all servers with the same tags. Set
     /// this for all servers of a cluster
@@ -399,6 +404,10 @@ pub struct ServeArguments {
         conflicts_with = "initial_password"
     )]
     pub initial_password_file: Option<PathBuf>,
+
+    /// The same, but the password also follows later changes of the file, and is set after a restore
+    #[arg(long, value_name = "FILE", env = "PHOTONDB_ADMIN_PASSWORD_FILE")]
+    pub admin_password_file: Option<PathBuf>,
 
     /// Do not serve HTTP
     #[arg(long, env = "PHOTONDB_NO_HTTP_ADMIN", value_parser = FalseyValueParser::new())]

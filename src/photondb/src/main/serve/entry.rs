@@ -7,8 +7,8 @@ use photondb::{ClusterMember, ClusterOptions, DatabaseOptions, MemberError, Serv
 use photondb_mesh::{Census, Credentials, Identity, MemberFiles, Newcomer};
 
 use crate::command_line::ServeArguments;
-use crate::serve::ServeError;
 use crate::serve::join_addresses::{KUBERNETES, servers};
+use crate::serve::{ServeError, stateful_set};
 
 /// The file with the host name.
 const HOST_NAME: &str = "/proc/sys/kernel/hostname";
@@ -47,6 +47,7 @@ pub fn open(
     cluster.join_timeout = ATTEMPT_TIMEOUT;
     let (end, mut reported) = (Instant::now() + ENTRY_TIMEOUT, String::new());
     loop {
+        stateful_set::wait_until_wanted(arguments)?;
         cluster.join = servers(&arguments.join)?;
         let reason = match may_found(arguments, &newcomer, &cluster.join)? {
             Ok(()) => {
@@ -93,6 +94,9 @@ fn may_found(
     let Census { new, mut all, has_cluster } = newcomer.count(others);
     if has_cluster {
         return Ok(Err("another server belongs to a cluster".to_owned()));
+    }
+    if let Some(reason) = stateful_set::founding_obstacle(arguments)? {
+        return Ok(Err(reason));
     }
     if arguments.join.iter().any(|address| address.starts_with(KUBERNETES)) {
         // Pods that do not run may have no address.

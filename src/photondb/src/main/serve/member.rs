@@ -23,8 +23,8 @@ use crate::serve::certificate_files::CertificateFiles;
 use crate::serve::entry;
 use crate::serve::join_addresses::KUBERNETES;
 use crate::serve::service_manager::{self, READY};
-use crate::serve::stop_signal::StopSignal;
-use crate::serve::{Notices, ServeError, daemon, moved, print_password, protocol_arguments};
+use crate::serve::stop_signal::{EarlyStop, StopSignal};
+use crate::serve::{Notices, ServeError, daemon, moved, print_password, protocol_arguments, stateful_set};
 
 /// The port for other servers, as in RethinkDB.
 pub const CLUSTER_PORT: u16 = 29015;
@@ -65,6 +65,9 @@ pub fn options(
         token => token?,
     };
     options.secret = cluster_secret(arguments, is_member)?;
+    if let Some(path) = &arguments.cluster_secret_file {
+        options = options.with_secret_file(path);
+    }
     options.certificate = arguments.tls.cluster_files(options.token.is_some() || options.secret.is_some())?;
     Ok(Some(options))
 }
@@ -106,7 +109,7 @@ fn cluster_secret(arguments: &ServeArguments, is_member: bool) -> Result<Option<
     let text = arguments.cluster_secret.as_deref();
     if is_member && text.is_some_and(|text| is_founded_with_path(&arguments.directory, text)) {
         tracing::warn!(
-            "the secret of this cluster is the path in --cluster-secret, not the content of a file. Anyone who guesses it can read all data: switch to --cluster-tls-cert, or restore a backup into a new cluster"
+            "the secret of this cluster is the path in --cluster-secret, not the content of a file. Anyone who guesses it can read all data: give all servers a new secret with --cluster-secret-file"
         );
     }
     match secret::read(CLUSTER_SECRET, text, arguments.cluster_secret_file.as_deref()) {
@@ -146,17 +149,23 @@ pub fn serve(
         runtime.block_on(ClusterMember::check_ports(server, rpc.as_ref()))?;
         runtime.block_on(ClusterMember::check_protocol_ports(server, &ports))?;
     }
+    let early_stop = EarlyStop::listen(&runtime)?;
     let member = entry::open(arguments, database, server, cluster)?.with_rpc(rpc).with_ports(ports.clone());
     print_password(arguments, database.initial_password.as_deref(), member.is_new());
     let ready = |open: OpenPorts| announce(notices, open, &ports, "Server ready, as a member of a cluster");
     daemon::detach_eventually()?;
     let stop = StopSignal::listen()?;
+    drop(early_stop);
     let ended = runtime.block_on(async {
         let reload = reload_after_signals(server)?;
         member.serve(server, configure, ready, &reload, stop.received()).await.map_err(ServeError::from)
     });
     // Also after an error: long work, such as a copy of the data, must not keep the process alive.
     runtime.shutdown_background();
+    if ended.is_err() && stateful_set::accept_retirement(arguments)? {
+        // The pod waits until it is deleted or wanted again, which is no failure.
+        return if stop.has_arrived() { Ok(()) } else { Err(restart().into()) };
+    }
     match ended? {
         Ended::Stopped => Ok(()),
         _ if stop.has_arrived() => Ok(()),

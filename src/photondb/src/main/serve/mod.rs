@@ -2,6 +2,7 @@
 
 pub mod access_arguments;
 pub mod address;
+pub mod admin_password;
 pub mod alert_arguments;
 pub mod certificate_files;
 pub mod continuous_backup;
@@ -24,6 +25,7 @@ pub mod rethinkdb_arguments;
 pub mod rethinkdb_data;
 pub mod service_manager;
 pub mod sql;
+pub mod stateful_set;
 pub mod stop_signal;
 pub mod tls_arguments;
 
@@ -204,6 +206,8 @@ fn configure(
         let expiry = Box::new(move || photondb_tls::expiry_seconds(&path));
         database.process().certificates.write().insert("cluster", expiry);
     }
+    admin_password::follow(database.process(), arguments);
+    stateful_set::follow(database.process(), arguments);
     if let Some(backup) = backup {
         backup.start(database);
     }
@@ -250,6 +254,7 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
     }
     arguments.continuous_backup.warn_if_unsafe(&arguments.directory);
     let password = initial_password(arguments)?;
+    admin_password::prepare(arguments)?;
     let options = DatabaseOptions {
         cache_size: arguments.cache_size,
         query_memory: QueryMemory {
@@ -268,6 +273,7 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
             DatabaseOptions::directory(&arguments.directory)
         }
     };
+    stateful_set::accept_retirement(arguments)?;
     let cluster = if arguments.in_memory { None } else { member::options(arguments, &server_options)? };
     freed_memory::watch(arguments.cache_size.bytes(), cluster.is_some())?;
     let configure = &|database: &Database| {
@@ -445,7 +451,10 @@ fn check_before_the_disk_is_touched(
 }
 
 fn initial_password(arguments: &ServeArguments) -> Result<Option<String>, ServeError> {
-    if let Some(file) = &arguments.initial_password_file {
+    if arguments.initial_password.is_none()
+        && let Some(file) =
+            arguments.initial_password_file.as_ref().or(arguments.admin_password_file.as_ref())
+    {
         // Later starts need no password, so the file may no longer exist.
         let is_new = arguments.in_memory || !arguments.directory.join("data").exists();
         return is_new

@@ -6,8 +6,9 @@ use std::thread;
 use std::time::Duration;
 
 use rustix::process::{Signal, getpid, kill_process};
-use tokio::runtime::Builder;
+use tokio::runtime::{Builder, Runtime};
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use crate::serve::Signals;
@@ -42,6 +43,8 @@ impl StopSignal {
             if let Err(error) = kill_process(getpid(), Signal::KILL) {
                 tracing::error!(%error, "the server cannot be ended");
             }
+            // The first process of a container cannot kill itself.
+            std::process::exit(1);
         })?;
         Ok(Self(receiver))
     }
@@ -55,5 +58,26 @@ impl StopSignal {
     /// Whether a signal has arrived.
     pub fn has_arrived(&self) -> bool {
         *self.0.borrow()
+    }
+}
+
+/// Until this is dropped, a signal ends the first process of a container, as it ends any other one. The kernel would ignore it,
+/// and a server that waits for its cluster would use up its whole grace period.
+pub struct EarlyStop {
+    _task: JoinSet<()>,
+}
+
+impl EarlyStop {
+    pub fn listen(runtime: &Runtime) -> io::Result<Self> {
+        let mut task = JoinSet::new();
+        if getpid().is_init() {
+            let _entered = runtime.enter();
+            let mut signals = Signals::listen()?;
+            task.spawn(async move {
+                signals.next().await;
+                std::process::exit(0)
+            });
+        }
+        Ok(Self { _task: task })
     }
 }

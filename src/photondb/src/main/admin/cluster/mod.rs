@@ -1,6 +1,7 @@
 //! `photondb cluster`: the servers of a cluster.
 
 mod leave;
+mod may_stop;
 mod repair;
 mod wait;
 
@@ -73,8 +74,21 @@ enum ClusterVerb {
     },
     /// List the servers and their state
     Status,
-    /// Fail unless the server of the data directory runs, and has caught up with a leader since its start. Asks no server
+    /// Fail unless the server of the data directory has caught up, and can serve now. Asks no server
     Ready,
+    /// Fail if the server of the data directory hangs, so that it should be restarted. Asks no server
+    Alive,
+    /// Wait until the cluster, its partitions and its shards can do without the server of the data directory
+    ///
+    /// For the next 90 seconds, this command treats the server as stopped when it is run for others.
+    MayStop {
+        /// Do not wait unless an update of this StatefulSet of Kubernetes replaces the pod, whose revision is in POD_REVISION
+        #[arg(long, value_name = "NAME")]
+        if_replaced: Option<String>,
+        /// Fail after this time
+        #[arg(long, value_name = "SECONDS", default_value_t = 600)]
+        timeout: u64,
+    },
     /// Wait until the server of the data directory runs and has caught up, so that another one can be stopped
     Wait {
         /// Fail after this time
@@ -128,6 +142,10 @@ pub fn run(arguments: &ClusterArguments) -> ExitCode {
             ClusterVerb::Token { proxy } => print_token(&files()?, *proxy),
             ClusterVerb::Status => print_status(&files()?, arguments.output),
             ClusterVerb::Ready => wait::ready(arguments),
+            ClusterVerb::Alive => wait::alive(arguments),
+            ClusterVerb::MayStop { if_replaced, timeout } => {
+                may_stop::run(arguments, if_replaced.as_deref(), Duration::from_secs(*timeout))
+            }
             ClusterVerb::Wait { timeout } => wait::wait(arguments, Duration::from_secs(*timeout)),
             ClusterVerb::FinishUpgrade => {
                 let has_changed = finish_upgrade(&files()?).map_err(refused)?;

@@ -1,10 +1,10 @@
-//! `photondb cluster ready` and `photondb cluster wait`: whether a server has caught up with its cluster.
+//! `photondb cluster alive`, `ready` and `wait`: whether a server works, and has caught up with its cluster.
 
 use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use photondb_mesh::{MemberFiles, Readiness, is_copying, wait_until_caught_up};
+use photondb_mesh::{Heartbeat, LastHeartbeat, MemberFiles, Readiness, is_copying, wait_until_caught_up};
 
 use super::{ClusterArguments, member, refused};
 use crate::command_error::CommandError;
@@ -13,21 +13,49 @@ use crate::command_error::CommandError;
 const FOUNDING_TIMEOUT: Duration = Duration::from_secs(10);
 /// Interval at which a directory is checked until its server has joined.
 const POLL: Duration = Duration::from_millis(100);
+/// A server without a heartbeat for so long is not ready.
+const READY_SILENCE_MAX: Duration = Duration::from_secs(12);
+/// After this time, it should be restarted.
+const ALIVE_SILENCE_MAX: Duration = Duration::from_secs(30);
+
+/// Fails if the server of the data directory hangs. One that is starting may take any time.
+pub(super) fn alive(arguments: &ClusterArguments) -> Result<(), CommandError> {
+    recent_heartbeat(&arguments.directory, ALIVE_SILENCE_MAX)?;
+    arguments.output.report("No server hangs in this directory", &[("hangs", false.into())])
+}
+
+fn recent_heartbeat(directory: &Path, silence_max: Duration) -> Result<Option<LastHeartbeat>, CommandError> {
+    match Heartbeat::last(directory).map_err(refused)? {
+        Some(last) if last.age > silence_max => Err(CommandError::Refused(format!(
+            "this server hangs: its last heartbeat was {} seconds ago",
+            last.age.as_secs()
+        ))),
+        last => Ok(last),
+    }
+}
 
 /// Fails unless the server of the data directory is ready.
 pub(super) fn ready(arguments: &ClusterArguments) -> Result<(), CommandError> {
-    let directory = &arguments.directory;
+    check_ready(&arguments.directory)?;
+    arguments.output.report("ready", &[("ready", true.into())])
+}
+
+pub(super) fn check_ready(directory: &Path) -> Result<(), CommandError> {
     member(directory)?;
     if is_copying(directory) || MemberFiles::needs_copy(directory) {
         return Err(CommandError::Refused(
             "this server has not finished copying the data of the leader".to_owned(),
         ));
     }
-    if !Readiness::is_announced(directory).map_err(refused)? {
-        let reason = "this server does not run, or has not caught up with a leader since its start";
-        return Err(CommandError::Refused(reason.to_owned()));
+
+    let heartbeat = recent_heartbeat(directory, READY_SILENCE_MAX)?;
+    if Readiness::is_announced(directory).map_err(refused)? {
+        return Ok(());
     }
-    arguments.output.report("ready", &[("ready", true.into())])
+    Err(CommandError::Refused(match heartbeat {
+        Some(last) if !last.obstacle.is_empty() => last.obstacle,
+        _ => "this server does not run, or has not caught up with a leader".to_owned(),
+    }))
 }
 
 /// Waits until the server of the data directory has caught up.
