@@ -7,6 +7,7 @@ use photondb_protocol::{CommitId, Cut, Preparation, TableVersion, Vote, coordina
 use photondb_table::{Commit, JointCommit, StoredRow, TableError, ViewKind};
 
 use super::decisions::{Joint, RootCoordinator, Running};
+use super::moment::wait_for_root;
 use super::plan::by_group;
 use super::view::{View, check_home};
 use crate::Result;
@@ -26,6 +27,11 @@ pub(super) fn validate(view: &View, only_new: bool) -> Result<bool> {
             Ok((_, false)) | Err(TableError::Conflict | TableError::Moved) => return Ok(false),
             Err(error) => return Err(error),
         }
+    }
+
+    // The caller validates its reads of the root next. A follower may lack the other half of a commit that the groups have shown.
+    if !only_new {
+        wait_for_root(&view.groups)?;
     }
 
     // A former home never shows a change.

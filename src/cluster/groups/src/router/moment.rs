@@ -159,6 +159,12 @@ fn hold<T: ByteForm>(view: &View, groups: &BTreeSet<u64>, request: &Request) -> 
 }
 
 fn current_root(groups: &Groups, snapshots: RootSnapshots<'_>) -> Result<Arc<dyn Snapshot>> {
+    wait_for_root(groups)?;
+    snapshots()
+}
+
+/// Waits until this server has all changes that the root has now, also through an election.
+pub(super) fn wait_for_root(groups: &Groups) -> Result<()> {
     let begun = crate::blocking::now();
     while !groups.catch_up_with_root() {
         TableError::check_cancelled()?;
@@ -168,5 +174,5 @@ fn current_root(groups: &Groups, snapshots: RootSnapshots<'_>) -> Result<Arc<dyn
             ));
         }
     }
-    snapshots()
+    Ok(())
 }

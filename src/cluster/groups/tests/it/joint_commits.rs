@@ -1,6 +1,6 @@
-//! Commits that are prepared in several groups when all leaders change.
+//! Commits in several groups, when all leaders change or a reader lags behind.
 
-use photondb_storage::{Batch, Engine};
+use photondb_storage::{Batch, Engine, TreeId};
 use photondb_table::{Commit, Partitions, ViewKind};
 
 use crate::server::{Mistake, Server, insert, row};
@@ -38,4 +38,20 @@ fn the_next_leaders_apply_a_decided_commit() {
 #[test]
 fn the_next_leaders_discard_an_undecided_commit() {
     assert_eq!(rows_after_a_restart(false, None), 0);
+}
+
+#[test]
+fn a_follower_catches_up_before_it_validates_the_root() {
+    const ROOT_TABLE: TreeId = TreeId(1_000_000);
+    let server = Server::start(None);
+    let table = server.create_table("test", "rows", 2);
+    let view = server.router().view(server.root.engine.snapshot(), ViewKind::Write);
+    view.get(&table, &[row(1).0]).expect("a read");
+
+    let mut other_half = Batch::new();
+    other_half.put(ROOT_TABLE, b"key", b"value");
+    *server.root.undelivered.lock() = Some(other_half);
+
+    assert!(view.validate(false).expect("the group answers"));
+    assert!(server.root.engine.snapshot().get(ROOT_TABLE, b"key").expect("a read").is_some());
 }

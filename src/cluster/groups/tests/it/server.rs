@@ -58,6 +58,8 @@ pub struct Root {
     pub term: AtomicU64,
     /// While it is set, the groups see this state instead of the newest one.
     pub lagging: Mutex<Option<Arc<State>>>,
+    /// A batch that the root has committed, and that this server only gets when it catches up.
+    pub undelivered: Mutex<Option<Batch>>,
     /// The background work that this thread starts is lost.
     pub loses_work_of: Mutex<Option<ThreadId>>,
     running_work: AtomicUsize,
@@ -158,6 +160,9 @@ impl Environment for TestEnvironment {
     }
 
     fn catch_up(&self) -> bool {
+        if let Some(batch) = self.root.undelivered.lock().take() {
+            self.root.engine.commit(batch).expect("it is applied");
+        }
         if self.root.mistake != Some(Mistake::StaleSource) {
             *self.root.lagging.lock() = None;
         }
@@ -269,6 +274,7 @@ impl Server {
             engine,
             term: AtomicU64::new(0),
             lagging: Mutex::default(),
+            undelivered: Mutex::default(),
             loses_work_of: Mutex::default(),
             running_work: AtomicUsize::new(0),
             switch,

@@ -158,6 +158,14 @@ impl Transaction {
     /// Runs the next attempt while other writers wait at all tables that the earlier ones have used. So it can only
     /// have a conflict if it uses further tables. `attempt` must commit it, or never use it again.
     pub fn restart_alone<T>(&self, attempt: impl FnOnce(Self) -> T) -> T {
+        // A read replica cannot hold back the writers of the root, but a reader of one moment need not.
+        if self.shards.following.is_some() && self.partitions.has_torn_reads() {
+            let next = self.next_attempt();
+            // After an error, its reads are validated again.
+            drop(next.pin_partitions());
+            return attempt(next);
+        }
+
         let run = |closed| {
             *self.progress.lock() = Progress::default();
             let holding = self.partitions.holding();

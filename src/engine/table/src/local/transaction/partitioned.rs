@@ -48,6 +48,8 @@ pub(super) struct Reach {
     is_snapshot: OnceLock<()>,
     /// Set if each attempt begins by pinning one moment.
     needs_moment: OnceLock<()>,
+    /// Set if this attempt has written nothing, and its reads were not of one moment.
+    has_torn_reads: OnceLock<()>,
 }
 
 impl Reach {
@@ -57,8 +59,13 @@ impl Reach {
             view: OnceLock::new(),
             is_snapshot: self.is_snapshot.clone(),
             needs_moment: self.needs_moment.clone(),
+            has_torn_reads: OnceLock::new(),
             ..*self
         }
+    }
+
+    pub(super) fn has_torn_reads(&self) -> bool {
+        self.has_torn_reads.get().is_some() && !self.is_one_write
     }
 
     pub(super) fn end_holds(&self) {
@@ -366,7 +373,12 @@ impl Transaction {
             || view.groups_read() == 1 && !view.is_in_doubt() && !self.uses_root(&fork.read_set())
             || view.validate(false)? && fork.read_set().validate(self.shards.context.snapshot().as_ref())?;
         view.end_holds();
-        if is_valid { Ok(()) } else { Err(self.conflict()) }
+        if is_valid {
+            return Ok(());
+        }
+
+        self.partitions.has_torn_reads.get_or_init(|| ());
+        Err(self.conflict())
     }
 
     /// Like [`store`], for a transaction that has read partitions.
