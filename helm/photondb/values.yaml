@@ -9,7 +9,12 @@ leaderTag: ""
 # Servers wait this many times as long before they elect another leader, from 1 to 10.
 clusterTimeoutFactor: 1
 # How long a server may take to stop. After scaling down, that includes moving its replicas to the others.
+# In an upgrade, it includes waiting until the others can do without it.
 terminationGracePeriodSeconds: 600
+# With OnDelete, only the pods that you delete get new settings. That lets you mend a broken server before others stop.
+updateStrategy: RollingUpdate
+# The chart refuses changes that endanger a running cluster, except in this revision of the release. Its refusal names the number.
+skipChecksInRevision: 0
 
 image:
   # Where you have pushed the image, such as registry.example/photondb. No image is published, so an installation needs this.
@@ -25,11 +30,21 @@ imagePullSecrets: []
 auth:
   # A secret with the password of the user `admin` in the key `password`. `serviceMonitor` also needs the
   # name `admin` in the key `username`. By default, the chart creates a secret with a random password.
+  # The servers follow changes of the secret.
+  existingSecret: ""
+
+# A database, and a user who may read, write and configure only its tables.
+application:
+  enabled: false
+  database: app
+  user: app
+  # A secret with the user's password in the key `password`. By default, the chart creates one that also has the keys
+  # `host`, `port`, `database` and `username`.
   existingSecret: ""
 
 cluster:
   # A secret with a text of at least 32 characters in the key `secret`, with which the servers recognise
-  # each other. By default, the chart creates one.
+  # each other. By default, the chart creates one. The servers follow changes of the secret.
   existingSecret: ""
 
 # The port for SQL and the clients of PostgreSQL. They log in as `admin`, as another user, or with an API key.
@@ -61,9 +76,11 @@ tree:
   sticky: true
 
 encryption:
-  # A secret whose key `keys` is a file from `photondb encryption new-key`. It encrypts new volumes and all backups, and
-  # opens those that are restored. A server refuses a volume with plain data until that is converted.
+  # A secret whose key `keys` is a file from `photondb encryption new-key`. It encrypts the volumes and all backups, and
+  # opens those that are restored. A volume with plain data is converted, which needs room for a second copy.
   existingSecret: ""
+  # Converts the volumes back to plain data. Afterwards, `existingSecret` can be removed.
+  decrypt: false
 
 # The certificate for the connections of clients. Without one, they are not encrypted. Choose one of the three.
 tls:
@@ -135,30 +152,49 @@ restore:
   to: ""
   # The timeline of a continuous backup, if several clusters have written to it at the same time.
   timeline: ""
+  # Reads the backups with `s3.image`. Images of PhotonDB before 0.1.5 need that, and get it if their tag is their version.
+  useRclone: false
 
 # Storage for copies of backups: that of AWS, or another one with the same interface.
 s3:
   # Such as https://minio.example:9000. Empty for AWS.
   endpoint: ""
+  # The region of the bucket; us-east-1 by default.
   region: ""
-  # A secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Without it, the rights of the node apply.
+  # A secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Without it, the rights of `serviceAccount` or of the node apply.
   existingSecret: ""
-  # Uploads backups, and serves them for a restore, also from a volume claim. It needs rclone and sh.
+  # Copies backups to `backup.bucket`, and serves them with `restore.useRclone`. It needs rclone and sh.
   image: docker.io/rclone/rclone:1.73
 
 service:
   type: ClusterIP
   annotations: {}
 
+serviceAccount:
+  # Such as those for a cloud identity. With annotations, the jobs that reach a bucket use the servers' account, too.
+  annotations: {}
+
+# For each server and its init containers.
 resources:
   requests:
     cpu: 250m
     memory: 1Gi
   limits:
     memory: 2Gi
+# For the containers of jobs and of `helm test`. By default, they request 50m and 128Mi, and have the limits of a server.
+jobResources: {}
 
-# Further environment variables of the server: `photondb serve --help` lists them.
+# Further environment variables of the server: `photondb serve --help` lists them. They replace those of the chart.
 env: []
+# Further volumes of the servers' pods, and where the servers mount them.
+extraVolumes: []
+extraVolumeMounts: []
+
+# Leaves out the user and group 10001, for platforms that assign their own, such as OpenShift.
+platformAssignsUser: false
+# Fields that replace those of the chart in all pods, and in all containers. The defaults meet the level `restricted`.
+podSecurityContext: {}
+securityContext: {}
 
 networkPolicy:
   # Allows connections between the servers, and of clients to the ports for drivers, HTTP, SQL, Redis, FluxionDB and trees.
@@ -170,6 +206,9 @@ networkPolicy:
 
 podDisruptionBudget:
   enabled: true
+  # By default, a server that is not ready can be evicted only while all others are ready. AlwaysAllow never blocks a drain
+  # for it, but no server is ready without a leader, so all could then be evicted together.
+  unhealthyPodEvictionPolicy: ""
 
 serviceMonitor:
   # Needs the Prometheus operator.
@@ -207,7 +246,13 @@ mail:
   from: ""
 
 podAnnotations: {}
+# For all pods, including those of jobs.
+podLabels: {}
 priorityClassName: ""
 nodeSelector: {}
 tolerations: []
 affinity: {}
+# Whether a server stays pending rather than share a node with another one.
+oneServerPerNode: false
+# They replace the preference for different zones and nodes. One without a `labelSelector` counts the servers of this release.
+topologySpreadConstraints: []

@@ -113,11 +113,14 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- /* The host names and the IP addresses of the certificate. */}}
 {{- define "photondb.hosts" -}}
 {{- $name := include "photondb.name" . }}
-{{- $service := printf "%s.%s" $name .Release.Namespace }}
 {{- $names := list }}
 {{- $addresses := list }}
 {{- if dig "internalHosts" true .Values.tls }}
-{{- $names = list $name $service (printf "%s.svc" $service) (printf "%s.svc.cluster.local" $service) "localhost" }}
+{{- range list $name (printf "%s-all" $name) }}
+{{- $service := printf "%s.%s" . $.Release.Namespace }}
+{{- $names = concat $names (list . $service (printf "%s.svc" $service) (printf "%s.svc.cluster.local" $service)) }}
+{{- end }}
+{{- $names = append $names "localhost" }}
 {{- else if not .Values.tls.hosts }}
 {{- fail "Without tls.internalHosts, the certificate needs tls.hosts." }}
 {{- end }}
@@ -143,61 +146,19 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{ .Values.backup.existingClaim | default (printf "%s-backups" (include "photondb.name" .)) }}
 {{- end }}
 
-{{- define "photondb.podSecurity" -}}
-runAsNonRoot: true
-runAsUser: 10001
-runAsGroup: 10001
-fsGroup: 10001
-fsGroupChangePolicy: OnRootMismatch
-seccompProfile: {type: RuntimeDefault}
+{{- /* Not empty if the servers and the backups get the encryption keys. */}}
+{{- define "photondb.encrypts" -}}
+{{- $encryption := .Values.encryption | default dict }}
+{{- if and $encryption.existingSecret (not $encryption.decrypt) }}true{{ end }}
 {{- end }}
 
-{{- define "photondb.containerSecurity" -}}
-allowPrivilegeEscalation: false
-readOnlyRootFilesystem: true
-capabilities: {drop: [ALL]}
-{{- end }}
-
-{{- /* Where pods may run. */}}
-{{- define "photondb.placement" -}}
-{{- with .Values.imagePullSecrets }}
-imagePullSecrets: {{- toYaml . | nindent 2 }}
-{{- end }}
-{{- with .Values.priorityClassName }}
-priorityClassName: {{ . }}
-{{- end }}
-{{- with .Values.nodeSelector }}
-nodeSelector: {{- toYaml . | nindent 2 }}
-{{- end }}
-{{- with .Values.tolerations }}
-tolerations: {{- toYaml . | nindent 2 }}
-{{- end }}
-{{- end }}
-
-{{- /* The image and the settings of a container that runs rclone. */}}
-{{- define "photondb.rclone" -}}
-{{- $s3 := .Values.s3 -}}
-image: {{ $s3.image }}
-imagePullPolicy: {{ .Values.image.pullPolicy }}
-env:
-  # There is no configuration file.
-  - {name: RCLONE_CONFIG, value: /notfound}
-  - {name: RCLONE_S3_PROVIDER, value: {{ ternary "Other" "AWS" (ne $s3.endpoint "") }}}
-  - {name: RCLONE_S3_ENV_AUTH, value: "true"}
-  # So no right to create buckets is needed.
-  - {name: RCLONE_S3_NO_CHECK_BUCKET, value: "true"}
-  {{- with $s3.endpoint }}
-  - {name: RCLONE_S3_ENDPOINT, value: {{ . | quote }}}
-  {{- end }}
-  {{- with $s3.region }}
-  - {name: RCLONE_S3_REGION, value: {{ . | quote }}}
-  {{- end }}
-  {{- with $s3.existingSecret }}
-  {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
-  - {name: {{ . }}, valueFrom: {secretKeyRef: {name: {{ $s3.existingSecret }}, key: {{ . }}}}}
-  {{- end }}
-  {{- end }}
-securityContext: {{- include "photondb.containerSecurity" . | nindent 2 }}
+{{- /* The database, the user and the secret of the application, as JSON. Empty unless it is enabled. */}}
+{{- define "photondb.application" -}}
+{{- $values := .Values.application | default dict }}
+{{- if $values.enabled }}
+{{- $secret := $values.existingSecret | default (printf "%s-app" (include "photondb.name" .)) }}
+{{- dict "database" ($values.database | default "app") "user" ($values.user | default "app") "secret" $secret | toJson }}
+{{- else }}{}{{ end }}
 {{- end }}
 
 {{- /* Not empty if the release begins with backups. */}}
@@ -209,42 +170,4 @@ securityContext: {{- include "photondb.containerSecurity" . | nindent 2 }}
 {{- define "photondb.restoreSelector" -}}
 {{ include "photondb.clientSelector" . }}
 app.kubernetes.io/component: restore
-{{- end }}
-
-{{/* The variables of a server for its continuous backup. */}}
-{{- define "photondb.continuousBackup" -}}
-{{- $backup := .Values.backup.continuous }}
-{{- $s3 := .Values.s3 -}}
-- {name: PHOTONDB_BACKUP_FULL_AFTER, value: "{{ $backup.fullAfterDays | default 1 }}"}
-- {name: PHOTONDB_BACKUP_RETENTION, value: "{{ $backup.retentionDays | default 7 }}"}
-{{- with $backup.endedRetentionDays }}
-- {name: PHOTONDB_BACKUP_ENDED_RETENTION, value: {{ quote . }}}
-{{- end }}
-{{- with $backup.intervalSeconds }}
-- {name: PHOTONDB_BACKUP_INTERVAL, value: {{ quote . }}}
-{{- end }}
-{{- with $backup.verifyAfterDays }}
-- {name: PHOTONDB_BACKUP_VERIFY_AFTER, value: {{ quote . }}}
-{{- end }}
-{{- with $backup.verifyDirectory }}
-- {name: PHOTONDB_BACKUP_VERIFY_DIR, value: {{ quote . }}}
-{{- end }}
-{{- if $backup.existingClaim }}
-- {name: PHOTONDB_BACKUP_TO, value: /backups}
-{{- else }}
-- {name: PHOTONDB_BACKUP_TO, value: {{ printf "s3://%s" $backup.bucket | quote }}}
-{{- $credentials := dict "instance" true }}
-{{- with $s3.existingSecret }}
-# Under the usual names, storages of the cold tier could use these keys, too.
-- {name: BACKUP_KEY_ID, valueFrom: {secretKeyRef: {name: {{ . }}, key: AWS_ACCESS_KEY_ID}}}
-- {name: BACKUP_KEY, valueFrom: {secretKeyRef: {name: {{ . }}, key: AWS_SECRET_ACCESS_KEY}}}
-{{- $credentials = dict "access_key_id" "$(BACKUP_KEY_ID)" "secret_access_key" "$(BACKUP_KEY)" }}
-{{- end }}
-{{- range $key := list "endpoint" "region" }}
-{{- with get $s3 $key }}
-{{- $credentials = set $credentials $key . }}
-{{- end }}
-{{- end }}
-- {name: PHOTONDB_BACKUP_CREDENTIALS, value: {{ toJson $credentials | squote }}}
-{{- end }}
 {{- end }}

@@ -30,14 +30,18 @@ spec:
   failedJobsHistoryLimit: 3
   jobTemplate:
     spec:
-      backoffLimit: 2
+      # The attempts outlast the time that a changed password takes to reach the servers.
+      backoffLimit: 4
       # A pod that cannot start never fails, and no further job begins while it exists.
       activeDeadlineSeconds: {{ .Values.backup.timeoutSeconds | default 21600 | int }}
       template:
         metadata:
-          labels: {{- include "photondb.clientLabels" . | nindent 12 }}
+          labels: {{- include "photondb.jobLabels" . | nindent 12 }}
         spec:
           restartPolicy: Never
+          {{- if and .Values.backup.bucket (.Values.serviceAccount).annotations }}
+          serviceAccountName: {{ $name }}
+          {{- end }}
           automountServiceAccountToken: false
           enableServiceLinks: false
           {{- with include "photondb.placement" . }}
@@ -55,12 +59,13 @@ spec:
                 - --keep={{ .Values.backup.keep }}
                 - --connect={{ $name }}:28015
                 - --password-file=/secrets/admin/password
-                {{- with (.Values.encryption).existingSecret }}
+                {{- if include "photondb.encrypts" . }}
                 - --encryption-key-file=/secrets/encryption/keys
                 {{- end }}
                 {{- if $tlsSecret }}
                 - --tls-cert=/secrets/tls/tls.crt
                 {{- end }}
+              resources: {{- include "photondb.jobResources" . | nindent 16 }}
               securityContext: {{- include "photondb.containerSecurity" . | nindent 16 }}
               volumeMounts:
                 - {name: backups, mountPath: /backups}

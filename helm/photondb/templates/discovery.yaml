@@ -6,6 +6,18 @@ kind: ServiceAccount
 metadata:
   name: {{ $name }}
   labels: {{- include "photondb.labels" . | nindent 4 }}
+  {{- with (.Values.serviceAccount).annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+---
+# The servers record their cluster and its members here, so that pods with new volumes do not found a second one.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}-cluster
+  labels: {{- include "photondb.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/resource-policy: keep
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -20,6 +32,10 @@ rules:
     resources: [statefulsets]
     resourceNames: [{{ $name }}]
     verbs: [get]
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [{{ $name }}-cluster]
+    verbs: [get, patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

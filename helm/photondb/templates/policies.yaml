@@ -8,6 +8,9 @@ metadata:
 spec:
   # More than half of the servers must stay.
   maxUnavailable: 1
+  {{- with .Values.podDisruptionBudget.unhealthyPodEvictionPolicy }}
+  unhealthyPodEvictionPolicy: {{ . }}
+  {{- end }}
   selector:
     matchLabels: {{- include "photondb.selector" . | nindent 6 }}
 ---
@@ -31,7 +34,7 @@ spec:
         {{- end }}
       {{- if or .Values.networkPolicy.clientLabels .Values.networkPolicy.from }}
       from:
-        # Tests and backups.
+        # The chart's jobs and its test.
         - podSelector:
             matchLabels: {{- include "photondb.clientSelector" . | nindent 14 }}
         {{- if include "photondb.restores" . }}

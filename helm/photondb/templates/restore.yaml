@@ -5,11 +5,15 @@ volume of backups, which only one node can use, and old backups are never offere
 {{- define "photondb.restorePod" -}}
 {{- $name := include "photondb.name" . }}
 {{- $tlsSecret := include "photondb.tlsSecret" . }}
-{{- $restore := .Values.restore -}}
+{{- $restore := .Values.restore }}
+{{- $lacksBackupServe := regexMatch `:v?0\.1\.[0-4]($|[-_@])` (include "photondb.image" .) -}}
 metadata:
-  labels: {{- include "photondb.restoreSelector" . | nindent 4 }}
+  labels: {{- merge (include "photondb.restoreSelector" . | fromYaml) (include "photondb.podLabels" . | fromYaml) | toYaml | nindent 4 }}
 spec:
   restartPolicy: OnFailure
+  {{- if and $restore.bucket (.Values.serviceAccount).annotations }}
+  serviceAccountName: {{ $name }}
+  {{- end }}
   automountServiceAccountToken: false
   enableServiceLinks: false
   {{- with include "photondb.placement" . }}
@@ -18,12 +22,13 @@ spec:
   securityContext: {{- include "photondb.podSecurity" . | nindent 4 }}
   containers:
     - name: backups
+      {{- if or $restore.useRclone $lacksBackupServe }}
       command: ["sh", "-c"]
       args:
         - |
           trap 'exit 1' TERM
           cluster_answers() {
-            rclone copyurl --stdout --no-check-certificate --retries=1 --low-level-retries=1 --contimeout=5s \
+            rclone copyurl --stdout --no-check-certificate --retries=1 --low-level-retries=1 --contimeout=5s --timeout=5s \
               http{{ if $tlsSecret }}s{{ end }}://{{ $name }}:8080/health/ready >/dev/null 2>&1
           }
           if cluster_answers; then exit 0; fi
@@ -37,9 +42,41 @@ spec:
           kill $!
         - sh
         - {{ ternary (printf ":s3:%s" $restore.bucket) "/backups" (not (empty $restore.bucket)) | quote }}
+      {{- include "photondb.rclone" . | nindent 6 }}
+      {{- else }}
+      image: {{ include "photondb.image" . }}
+      imagePullPolicy: {{ .Values.image.pullPolicy }}
+      command: ["bash", "-c"]
+      args:
+        - |
+          trap 'exit 1' TERM
+          {{- include "photondb.shellFunctions" . | nindent 10 }}
+          if accepts {{ $name }} 28015; then exit 0; fi
+          if ! photondb backup help serve &>/dev/null; then
+            echo "This image is too old to serve backups. Upgrade the release with --set restore.useRclone=true."; exit 1
+          fi
+          address=$POD_IP
+          if [[ $address == *:* ]]; then address="[$address]"; fi
+          photondb backup serve "$1" --listen="$address:8080" --password-file=/secrets/admin/password
+          {{- if $tlsSecret }} --http-tls-cert=/secrets/tls/tls.crt --http-tls-key=/secrets/tls/tls.key{{ end }} &
+          server=$!
+          until accepts {{ $name }} 28015; do
+            kill -0 $server 2>/dev/null || exit 1
+            pause
+          done
+          kill $server
+        - bash
+        - {{ ternary (printf "s3://%s" $restore.bucket) "/backups" (not (empty $restore.bucket)) | quote }}
+      env:
+        - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+        {{- if $restore.bucket }}
+        {{- include "photondb.bucketCredentials" . | trim | nindent 8 }}
+        {{- end }}
+      resources: {{- include "photondb.jobResources" . | nindent 8 }}
+      securityContext: {{- include "photondb.containerSecurity" . | nindent 8 }}
+      {{- end }}
       ports:
         - {name: http, containerPort: 8080}
-      {{- include "photondb.rclone" . | nindent 6 }}
       volumeMounts:
         - {name: admin, mountPath: /secrets/admin, readOnly: true}
         {{- if $restore.existingClaim }}
@@ -77,8 +114,8 @@ metadata:
   labels: {{- include "photondb.labels" . | nindent 4 }}
 data:
   to: {{ .Values.restore.to | quote }}
-{{- /* The backups of a cluster that runs may have been deleted. */}}
-{{- if not (dig "status" "readyReplicas" 0 (lookup "apps/v1" "StatefulSet" .Release.Namespace $name)) }}
+{{- /* The backups of a cluster that exists may have been deleted. */}}
+{{- if not (include "photondb.hasCluster" .) }}
 {{- $pod := include "photondb.restorePod" . }}
 ---
 apiVersion: batch/v1

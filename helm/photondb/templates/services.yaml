@@ -19,6 +19,20 @@ spec:
     - {name: {{ $name }}, port: {{ $port }}, targetPort: {{ $name }}}
     {{- end }}
 ---
+# Also reaches servers that are not ready: for outdated reads and the admin interface while there is no leader.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "photondb.name" . }}-all
+  labels: {{- include "photondb.labels" . | nindent 4 }}
+spec:
+  publishNotReadyAddresses: true
+  selector: {{- include "photondb.selector" . | nindent 4 }}
+  ports:
+    - {name: driver, port: 28015, targetPort: driver}
+    # Monitors select the port `http`, and would scrape each pod twice.
+    - {name: http-all, port: 8080, targetPort: http}
+---
 # The names by which the servers reach each other, also before they are ready.
 apiVersion: v1
 kind: Service

@@ -3,7 +3,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: {{ include "photondb.name" . }}-test
-  labels: {{- include "photondb.clientLabels" . | nindent 4 }}
+  labels: {{- include "photondb.jobLabels" . | nindent 4 }}
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -29,6 +29,7 @@ spec:
           $q "r.table('helm_test').insert({id: 1}, {conflict: 'replace'})" > /dev/null;
           test "$($q "r.table('helm_test').get(1)('id')")" = 1;
           $q "r.tableDrop('helm_test')" > /dev/null
+      resources: {{- include "photondb.jobResources" . | nindent 8 }}
       securityContext: {{- include "photondb.containerSecurity" . | nindent 8 }}
       volumeMounts:
         - {name: admin, mountPath: /secrets/admin, readOnly: true}
