@@ -76,6 +76,27 @@ unpack_postfix() (
   LD_LIBRARY_PATH=$folder/usr/lib/postfix "$folder/bin/postconf" -d mail_version
 )
 
+# The packages are only unpacked: one would start containerd as a service, and the other replace the machine's BusyBox.
+unpack_containerd() (
+  local folder=$tools/containerd package
+  if [ -e "$folder/complete" ]; then return; fi
+  rm -rf "$folder" && mkdir -p "$folder/bin" && cd "$folder" && apt-get update -qq &&
+    apt-get download -qq -o APT::Sandbox::User=root containerd busybox-static || return
+  for package in ./*.deb; do dpkg -x "$package" . && rm "$package" || return; done
+  mv usr/bin/* bin && touch complete
+)
+
+# What `tests/kubernetes/cluster` needs to run a node of Kubernetes, and the tests on it.
+install_kubernetes_node() {
+  local python=$tools/pods-python package
+  for package in conntrack containernetworking-plugins iproute2 nftables procps runc; do
+    from_debian "/usr/share/doc/$package" "$package" || return
+  done
+  unpack_containerd &&
+    from_conda pods kubelet kubernetes-{server,node,client}=1.34 kubernetes-helm=4.2 etcd coredns &&
+    python3 -m venv "$python" && "$python/bin/pip" install --quiet --requirement tests/kubernetes/requirements.txt
+}
+
 # provide NAME COMMAND...: if the command fails, the tests that are ignored because they need NAME stay skipped.
 provide() {
   local name=$1
@@ -114,17 +135,17 @@ install_programs() {
 # Lints and builds the module of `@photondb/wasm`. It has its own build folder, because its compiler may be another one.
 build_wasm() {
   local triple=wasm32-unknown-unknown path=$PATH
-  if [ ! -d "$(rustc --print target-libdir --target $triple)" ]; then
+  if [ ! -d "$(rustc --print target-libdir --target "$triple")" ]; then
     if command -v micromamba >/dev/null; then
       from_conda rust-wasm "$tools/rust-wasm/bin/cargo" rust=1.96.0 "rust-std-$triple=1.96.0" || return "$NOT_RUN"
       path=$tools/rust-wasm/bin:$PATH
     else
-      rustup target add $triple || return "$NOT_RUN"
+      rustup target add "$triple" || return "$NOT_RUN"
     fi
   fi
   local cargo=(env "PATH=$path" "CARGO_TARGET_DIR=$target/webassembly" cargo)
   export PHOTONDB_WASM=$target/webassembly/$triple/wasm/photondb_wasm.wasm
-  (cd bindings/wasm && "${cargo[@]}" clippy --profile wasm --target $triple --no-deps -- -D warnings && "${cargo[@]}" wasm)
+  (cd bindings/wasm && "${cargo[@]}" clippy --profile wasm --target "$triple" --no-deps -- -D warnings && "${cargo[@]}" wasm)
 }
 
 # Builds the program of the last release from its commit, and keeps it for later runs.

@@ -10,8 +10,15 @@ use photondb_test_support::{JavascriptClient, PythonClient, Script, target_root,
 
 const RUFF: &str = "ruff==0.17.8";
 /// The type checker, and the typed packages that the sources import.
-const MYPY: [&str; 6] =
-    ["mypy==2.5.0", "duckdb==2.0.1", "numpy==2.2.6", "psycopg==3.3.10", "pymongo==4.20.3", "pytest==9.2.0"];
+const MYPY: [&str; 7] = [
+    "mypy==2.5.0",
+    "duckdb==2.0.1",
+    "numpy==2.2.6",
+    "psycopg==3.3.10",
+    "pymongo==4.20.3",
+    "pytest==9.2.0",
+    "requests==2.34.2",
+];
 const OXLINT: &str = "oxlint@1.99.0";
 /// Long enough for a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(600);

@@ -1,0 +1,1 @@
+"""What the steps use to install, observe and disturb releases."""
