@@ -36,7 +36,7 @@ use crate::{proxy, router};
 pub const HTTP: &str = "http";
 
 /// HTTP over TLS. HTTP/2 is preferred.
-const HTTPS: TlsProtocol = TlsProtocol {
+pub(crate) const HTTPS: TlsProtocol = TlsProtocol {
     name: "HTTP",
     choices: &[b"h2", b"http/1.1"],
     refusal: "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n\

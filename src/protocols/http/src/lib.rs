@@ -4,6 +4,8 @@
 //! A request is converted to a query of [`photondb_server::protocol`], and the query's result to JSON.
 //! That module checks permissions and limits in the same way for all protocols.
 //!
+//! [`BackupFileServer`] is a server of its own, without a database. The invariants concern the endpoint.
+//!
 //! Invariants:
 //!
 //! * While `admin` has no password, requests are only accepted under a host name that no other site
@@ -19,6 +21,7 @@
 mod access_log;
 mod accounts;
 mod answer;
+mod backup_files;
 mod backups;
 mod body;
 mod bundle;
@@ -58,6 +61,7 @@ mod sync;
 mod terms;
 mod transaction_header;
 
+pub use backup_files::BackupFileServer;
 pub use connection::{HTTP, listener, listener_with};
 pub use mount::Mount;
 pub use options::HttpOptions;

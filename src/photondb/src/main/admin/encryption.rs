@@ -9,9 +9,11 @@ use std::sync::Arc;
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Subcommand};
-use photondb_mesh::{MemberFiles, is_copying, reseal_secrets};
+use photondb_mesh::{ClusterError, MemberFiles, is_copying, reseal_secrets, use_copy};
 use photondb_seal::{KeyRing, SealedReader, is_sealed};
-use photondb_storage::{Disk, RealDisk, StorageError};
+use photondb_storage::{
+    Disk, DiskEngine, OpenOptions, RealDisk, StorageError, check_encryption_keys, with_keys,
+};
 
 use crate::command_error::{self, CommandError};
 use crate::output::{counted, write_all};
@@ -54,6 +56,10 @@ enum EncryptionVerb {
         /// Remove the encryption instead
         #[arg(long)]
         decrypt: bool,
+        /// Rewrite only what is still plain, or with --decrypt still encrypted, and accept a directory without data;
+        /// for scripts that run before every start
+        #[arg(long)]
+        if_needed: bool,
     },
     /// Print an encrypted file of `BACKUP DATABASE` or `other-versions`, or the certificate of a member
     Decrypt {
@@ -94,8 +100,10 @@ pub fn run(arguments: &EncryptionArguments) -> ExitCode {
                 file.display()
             ))
         }
-        EncryptionVerb::Convert { directory, decrypt } => {
-            convert(directory, Some(keys()?).filter(|_| !decrypt))
+        EncryptionVerb::Convert { directory, decrypt, if_needed } => {
+            let keys = keys()?;
+            let target = if *decrypt { None } else { Some(keys) };
+            if *if_needed { convert_if_needed(directory, target) } else { convert_all(directory, target) }
         }
         EncryptionVerb::Decrypt { file } => decrypt(file, keys()?),
     })
@@ -124,8 +132,7 @@ fn decrypt(path: &Path, keys: &KeyRing) -> Result<(), CommandError> {
     output.flush().map_err(CommandError::Output)
 }
 
-/// Each engine and each secret is replaced atomically. A server refuses a mixture, and the next conversion accepts it.
-fn convert(directory: &Path, target: Option<&KeyRing>) -> Result<(), CommandError> {
+fn convert_all(directory: &Path, target: Option<&KeyRing>) -> Result<(), CommandError> {
     let name = directory.display();
     if is_copying(directory) || MemberFiles::needs_copy(directory) {
         return Err(refused(format!(
@@ -135,14 +142,71 @@ fn convert(directory: &Path, target: Option<&KeyRing>) -> Result<(), CommandErro
     if !directory.join("data").is_file() {
         return Err(refused(format!("{name} is not a data directory")));
     }
+    convert(directory, target, |_| Ok(true))
+}
+
+fn convert_if_needed(directory: &Path, target: Option<&KeyRing>) -> Result<(), CommandError> {
+    for engine in engines(directory)? {
+        if needs_conversion(&engine, target)? {
+            return convert(directory, target, |engine| needs_conversion(engine, target));
+        }
+    }
+
+    // A conversion may have been interrupted after its last engine, and a joining member has secrets before it has data.
+    if MemberFiles::folder(directory).is_dir() {
+        let _lock = open_disk(directory)?;
+        reseal_secrets(directory, target).map_err(refused)?;
+    }
+    write_all(&format!("{} has no data to convert\n", directory.display()))
+}
+
+fn needs_conversion(engine: &Path, target: Option<&KeyRing>) -> Result<bool, CommandError> {
+    let Err(refusal) = check_encryption_keys(engine) else { return Ok(target.is_none()) };
+
+    // The data is plain, or belongs to other keys. Only plain data opens without any.
+    let disk = with_keys(open_disk(engine)?, None);
+    let options = OpenOptions { background: false, log_keep_bytes: u64::MAX, ..OpenOptions::new(disk) };
+    match DiskEngine::open(options) {
+        Ok(plain) => {
+            plain.close().map_err(conversion_failed(engine))?;
+            Ok(target.is_some())
+        }
+        Err(StorageError::Io { source, .. }) if source.raw_os_error().is_none() => {
+            Err(conversion_failed(engine)(refusal))
+        }
+        Err(error) => Err(conversion_failed(engine)(error)),
+    }
+}
+
+/// Each engine and each secret is replaced atomically. A server refuses a mixture, and the next conversion accepts it.
+fn convert(
+    directory: &Path,
+    target: Option<&KeyRing>,
+    is_selected: impl Fn(&Path) -> Result<bool, CommandError>,
+) -> Result<(), CommandError> {
+    let name = directory.display();
+    if is_copying(directory) {
+        // A copy that has begun to replace the data is completed. Another one is dropped, and the server repeats it.
+        drop(open_disk(directory)?);
+        use_copy::<ClusterError>(directory, |_| Ok(false)).map_err(refused)?;
+    }
+    let converts_root = directory.join("data").is_file() && is_selected(directory)?;
+
     // Its lock keeps servers out until the end.
-    let _disk = convert_engine(directory, target)?;
+    let root = open_disk(directory)?;
+    if converts_root {
+        convert_engine(directory, &root, target)?;
+    }
     for path in LEFTOVERS.map(|name| directory.join(name)).iter().filter(|path| path.exists()) {
         fs::remove_dir_all(path).map_err(CommandError::file("remove", path))?;
     }
-    convert_engines_below(&MemberFiles::folder(directory), target)?;
-    convert_engines_below(&directory.join(photondb_member::GROUPS_FOLDER), target)?;
+    for engine in engines(directory)? {
+        if engine != directory && is_selected(&engine)? {
+            convert_engine(&engine, &open_disk(&engine)?, target)?;
+        }
+    }
     reseal_secrets(directory, target).map_err(refused)?;
+
     if target.is_none() {
         eprintln!("warning: earlier backups still need the key file");
         return write_all(&format!("Decrypted {name}\n"));
@@ -158,27 +222,43 @@ fn convert(directory: &Path, target: Option<&KeyRing>) -> Result<(), CommandErro
     write_all(&format!("Encrypted {name}\n"))
 }
 
-fn convert_engines_below(folder: &Path, target: Option<&KeyRing>) -> Result<(), CommandError> {
-    if !folder.is_dir() {
-        return Ok(());
+/// The folders with a storage engine: the directory itself, and those of its cluster and its groups.
+fn engines(directory: &Path) -> Result<Vec<PathBuf>, CommandError> {
+    let mut folders = vec![directory.to_owned()];
+    let mut unvisited = vec![directory.join(photondb_member::GROUPS_FOLDER), MemberFiles::folder(directory)];
+    while let Some(folder) = unvisited.pop() {
+        if !folder.is_dir() {
+            continue;
+        }
+        for entry in fs::read_dir(&folder).map_err(CommandError::file("list", &folder))? {
+            unvisited.push(entry.map_err(CommandError::file("list", &folder))?.path());
+        }
+        folders.push(folder);
     }
-    if folder.join("data").is_file() {
-        convert_engine(folder, target)?;
-    }
-    for entry in fs::read_dir(folder).map_err(CommandError::file("list", folder))? {
-        convert_engines_below(&entry.map_err(CommandError::file("list", folder))?.path(), target)?;
-    }
-    Ok(())
+
+    folders.retain(|folder| folder.join("data").is_file());
+    Ok(folders)
 }
 
-fn convert_engine(directory: &Path, target: Option<&KeyRing>) -> Result<Arc<dyn Disk>, CommandError> {
-    let failed = |error: StorageError| refused(format!("cannot convert {}: {error}", directory.display()));
+fn conversion_failed(directory: &Path) -> impl Fn(StorageError) -> CommandError {
+    move |error| refused(format!("cannot convert {}: {error}", directory.display()))
+}
+
+/// Fails if a server has the directory open.
+fn open_disk(directory: &Path) -> Result<Arc<dyn Disk>, CommandError> {
+    Ok(Arc::new(RealDisk::open_existing(directory).map_err(conversion_failed(directory))?))
+}
+
+fn convert_engine(
+    directory: &Path,
+    disk: &Arc<dyn Disk>,
+    target: Option<&KeyRing>,
+) -> Result<(), CommandError> {
     let data = directory.join("data");
     let old = fs::metadata(&data).map_err(CommandError::file("open", &data))?;
-    let disk: Arc<dyn Disk> = Arc::new(RealDisk::open_existing(directory).map_err(failed)?);
-    photondb_storage::convert(&disk, target).map_err(failed)?;
+    photondb_storage::convert(disk, target).map_err(conversion_failed(directory))?;
     // The server's user must be able to use what an administrator has converted. Not all file systems have owners.
     drop(chown(&data, Some(old.uid()), Some(old.gid())));
     drop(fs::set_permissions(&data, old.permissions()));
-    Ok(disk)
+    Ok(())
 }

@@ -4,6 +4,7 @@ mod commits;
 pub mod points;
 mod remote;
 mod report;
+mod serve;
 mod trial;
 pub mod trial_process;
 
@@ -24,6 +25,7 @@ use photondb_storage::{DiskEngine, OpenOptions, RealDisk, StorageError};
 use self::commits::LogArguments;
 use self::remote::RemoteSource;
 pub use self::report::described_stretches;
+use self::serve::ServeBackupsArguments;
 use self::trial::TrialArguments;
 use crate::admin::backup_store::StoreArguments;
 use crate::command_error::{self, CommandError};
@@ -113,6 +115,8 @@ enum BackupVerb {
         /// The name of the restore point
         name: String,
     },
+    /// Offer backups over HTTP to `photondb restore URL`, which needs the same --user and --password-file
+    Serve(ServeBackupsArguments),
     /// Read every byte of the backups of a directory, and check the documents and indexes in them
     Verify {
         /// The directory, tar file or object store with the backups
@@ -137,6 +141,7 @@ pub fn run(arguments: &BackupArguments) -> ExitCode {
         }
         Some(BackupVerb::Log(log)) => commits::print(log, arguments.tool.output),
         Some(BackupVerb::Mark { name }) => points::mark(name, &arguments.tool),
+        Some(BackupVerb::Serve(backups)) => serve::run(backups, &arguments.tool.session),
         None => back_up(arguments),
     })
 }
