@@ -34,6 +34,7 @@ spec:
             matchLabels:
               app.kubernetes.io/name: photondb
               app.kubernetes.io/instance: photondb
+
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -62,6 +63,18 @@ metadata:
     app.kubernetes.io/instance: photondb
     app.kubernetes.io/version: "0.1.5"
 ---
+# The servers record their cluster and its members here, so that pods with new volumes do not found a second one.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: photondb-cluster
+  labels:
+    app.kubernetes.io/name: photondb
+    app.kubernetes.io/instance: photondb
+    app.kubernetes.io/version: "0.1.5"
+  annotations:
+    helm.sh/resource-policy: keep
+---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -78,6 +91,10 @@ rules:
     resources: [statefulsets]
     resourceNames: [photondb]
     verbs: [get]
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [photondb-cluster]
+    verbs: [get, patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -95,6 +112,7 @@ subjects:
   - kind: ServiceAccount
     name: photondb
     namespace: default
+
 ---
 apiVersion: v1
 kind: Service
@@ -113,6 +131,25 @@ spec:
     - {name: driver, port: 28015, targetPort: driver}
     - {name: http, port: 8080, targetPort: http}
 ---
+# Also reaches servers that are not ready: for outdated reads and the admin interface while there is no leader.
+apiVersion: v1
+kind: Service
+metadata:
+  name: photondb-all
+  labels:
+    app.kubernetes.io/name: photondb
+    app.kubernetes.io/instance: photondb
+    app.kubernetes.io/version: "0.1.5"
+spec:
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: photondb
+    app.kubernetes.io/instance: photondb
+  ports:
+    - {name: driver, port: 28015, targetPort: driver}
+    # Monitors select the port `http`, and would scrape each pod twice.
+    - {name: http-all, port: 8080, targetPort: http}
+---
 # The names by which the servers reach each other, also before they are ready.
 apiVersion: v1
 kind: Service
@@ -130,6 +167,7 @@ spec:
     app.kubernetes.io/instance: photondb
   ports:
     - {name: cluster, port: 29015, protocol: UDP, targetPort: cluster}
+
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -139,11 +177,15 @@ metadata:
     app.kubernetes.io/name: photondb
     app.kubernetes.io/instance: photondb
     app.kubernetes.io/version: "0.1.5"
+  annotations:
+    photondb/replicas-value: "3"
 spec:
   serviceName: photondb-servers
   replicas: 3
-  # A server only becomes ready when a majority runs, so all must start together. Updates still replace one at a time.
+  # A server only becomes ready when a majority runs, so all must start together. An update then ignores the state of
+  # pods with lower numbers, so the hook `preStop` waits for them.
   podManagementPolicy: Parallel
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
   # Clients can reconnect to a replaced server before the next one stops.
   minReadySeconds: 10
   selector:
@@ -153,6 +195,7 @@ spec:
   template:
     metadata:
       labels:
+        photondb/checksum: "74c71200329e13348c3f3cd972cec4b2"
         app.kubernetes.io/name: photondb
         app.kubernetes.io/instance: photondb
         app.kubernetes.io/version: "0.1.5"
@@ -162,12 +205,13 @@ spec:
       enableServiceLinks: false
       terminationGracePeriodSeconds: 600
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
@@ -195,8 +239,10 @@ spec:
             - {name: PHOTONDB_DIRECTORY, value: /data/photondb}
             - {name: PHOTONDB_BIND, value: all}
             - {name: PHOTONDB_INITIAL_PASSWORD_FILE, value: /secrets/admin/password}
-            - name: POD_NAME
-              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - {name: PHOTONDB_ADMIN_PASSWORD_FILE, value: /secrets/admin/password}
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: POD_REVISION, valueFrom: {fieldRef: {fieldPath: "metadata.labels['controller-revision-hash']"}}}
+            - {name: PHOTONDB_STATEFUL_SET, value: photondb}
             - {name: PHOTONDB_SERVER_NAME, value: $(POD_NAME)}
             - {name: PHOTONDB_CLUSTER_PORT, value: "29015"}
             - {name: PHOTONDB_CANONICAL_ADDRESS, value: $(POD_NAME).photondb-servers.default.svc}
@@ -213,20 +259,33 @@ spec:
             tcpSocket: {port: driver}
             periodSeconds: 5
             failureThreshold: 17280
-          # No other server is replaced until a leader has reached this one, and it has caught up.
+          # A server that cannot serve leaves the service, and counts against the disruption budget.
           readinessProbe:
             exec:
               command: [photondb, cluster, ready]
-            periodSeconds: 10
+            periodSeconds: 5
             timeoutSeconds: 5
+            failureThreshold: 2
+          # Only a server that hangs is restarted. The exit code 2 comes from an older image that lacks the command.
           livenessProbe:
-            tcpSocket: {port: driver}
-            periodSeconds: 20
-            failureThreshold: 6
+            exec:
+              command: [bash, -c, "photondb cluster alive || { (($? == 2)) && : <>/dev/tcp/127.0.0.1/28015; }"]
+            periodSeconds: 15
+            timeoutSeconds: 10
+            failureThreshold: 4
+            # Such a server does not react to SIGTERM either.
+            terminationGracePeriodSeconds: 15
           lifecycle:
             preStop:
               exec:
-                command: [photondb, cluster, leave, --if-scaled-down, photondb, --yes]
+                command:
+                  - bash
+                  - -c
+                  # The wait leaves the server 30 seconds of the grace period for its shutdown.
+                  - |
+                    photondb cluster leave --if-scaled-down photondb --yes; status=$?
+                    photondb cluster may-stop --if-replaced photondb --timeout 570 || (($? == 2)) || status=1
+                    exit $status
           resources:
             limits:
               memory: 2Gi
@@ -235,8 +294,10 @@ spec:
               memory: 1Gi
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
             # Large files that are imported over HTTP.

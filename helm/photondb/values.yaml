@@ -16,6 +16,14 @@ updateStrategy: RollingUpdate
 # The chart refuses changes that endanger a running cluster, except in this revision of the release. Its refusal names the number.
 skipChecksInRevision: 0
 
+# Lets the operator of this namespace replace, scale and enlarge the servers: see docs/guide/operator.md.
+operator:
+  enabled: false
+  # It changes nothing, and only reports.
+  paused: false
+  # It deletes a volume claim that no node can mount any more, if the other servers have all data.
+  replaceLostClaims: false
+
 image:
   # Where you have pushed the image, such as registry.example/photondb. No image is published, so an installation needs this.
   # It may end with a tag or a digest.
@@ -99,7 +107,7 @@ tls:
   internalHosts: true
 
 persistence:
-  # Changing it later takes several steps: see "Enlarging the disks" in docs/guide/kubernetes.md.
+  # Without the operator, changing it later takes several steps: see "Enlarging the disks" in docs/guide/kubernetes.md.
   size: 10Gi
   # If empty, the default storage class of Kubernetes.
   storageClass: ""

@@ -3,10 +3,19 @@
 {{- $root := .root }}
 {{- $name := include "photondb.name" $root }}
 {{- $set := lookup "apps/v1" "StatefulSet" $root.Release.Namespace $name }}
+{{- $checks := list "photondb.encryptionObstacle" }}
+
+{{- /* The operator enlarges, shrinks and replaces when that is safe. */}}
+{{- if not ($root.Values.operator).enabled }}
+{{- $checks = concat $checks (list "photondb.countObstacle" "photondb.rolloutObstacle") }}
 {{- with $set }}
+{{- if dig "metadata" "annotations" "photondb.io/template" "" . }}
+{{- fail (printf "The operator runs this release, and its servers would stop with its resource. Keep operator.enabled, or first run `kubectl delete -n %s --cascade=orphan photondbcluster/%s`, and then the same for statefulset/%s, which keeps the pods." $root.Release.Namespace $name $name) }}
+{{- end }}
 {{- $size := (first .spec.volumeClaimTemplates).spec.resources.requests.storage }}
 {{- if ne (include "photondb.bytes" $size) (include "photondb.bytes" $root.Values.persistence.size) }}
 {{- fail (printf "Kubernetes cannot change persistence.size of a StatefulSet, which is %s. Enlarge each claim data-%s-N, run `kubectl delete statefulset -n %s %s --cascade=orphan`, which keeps the pods, and upgrade again. See \"Enlarging the disks\" in docs/guide/kubernetes.md." $size $name $root.Release.Namespace $name) }}
+{{- end }}
 {{- end }}
 {{- end }}
 
@@ -14,10 +23,38 @@
 {{- $state := dict "root" $root "name" $name "set" $set "checksum" .checksum }}
 {{- $_ := set $state "replicas" (include "photondb.replicas" $root | int) }}
 {{- $_ := set $state "servers" (include "photondb.servers" $root | fromJsonArray) }}
-{{- range list "photondb.encryptionObstacle" "photondb.countObstacle" "photondb.rolloutObstacle" }}
+{{- range $checks }}
 {{- with include . $state | trim | replace "\n" " " }}
 {{- fail (printf "%s To go on regardless, add `--set skipChecksInRevision=%d`." . $root.Release.Revision) }}
 {{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* Refuses to give a release to an operator that is missing, or that could not run it. */}}
+{{- define "photondb.checkHandover" -}}
+{{- $name := include "photondb.name" . }}
+{{- if regexMatch "PHOTONDB_CLUSTER_(SECRET|TLS|PORT)" (toJson .Values.env) }}
+{{- fail "The operator reaches the servers at port 29015 with the secret of cluster.existingSecret, so env cannot replace these." }}
+{{- end }}
+{{- if eq (.Values.updateStrategy | default "") "OnDelete" }}
+{{- fail "The operator replaces pods regardless of updateStrategy. Set that to RollingUpdate; operator.paused holds changes back." }}
+{{- end }}
+
+{{- if include "photondb.seesCluster" . }}
+{{- $hasOperator := false }}
+{{- range (lookup "apps/v1" "Deployment" .Release.Namespace "").items }}
+{{- if eq (dig "metadata" "labels" "app.kubernetes.io/name" "" .) "photondb-operator" }}{{ $hasOperator = true }}{{ end }}
+{{- end }}
+{{- if not $hasOperator }}
+{{- fail (printf "No operator runs in this namespace. Put your image into k8s/operator.yaml, and run `kubectl apply -n %s -f k8s/operator.yaml`." .Release.Namespace) }}
+{{- end }}
+{{- end }}
+
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $annotations := .metadata.annotations | default dict }}
+{{- if and (hasKey $annotations "meta.helm.sh/release-name") (ne (get $annotations "helm.sh/resource-policy") "keep") }}
+{{- fail (printf "Helm would delete the StatefulSet before the operator adopts it. First run `kubectl annotate -n %s statefulset/%s helm.sh/resource-policy=keep`." $.Release.Namespace $name) }}
 {{- end }}
 {{- end }}
 {{- end }}

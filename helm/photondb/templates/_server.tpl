@@ -94,6 +94,7 @@ spec:
         failureThreshold: 4
         # Such a server does not react to SIGTERM either.
         terminationGracePeriodSeconds: 15
+      {{- if not (.Values.operator).enabled }}
       lifecycle:
         preStop:
           exec:
@@ -105,6 +106,7 @@ spec:
                 photondb cluster leave --if-scaled-down {{ $name }} --yes; status=$?
                 photondb cluster may-stop --if-replaced {{ $name }} --timeout {{ sub (int .Values.terminationGracePeriodSeconds) 30 }} || (($? == 2)) || status=1
                 exit $status
+      {{- end }}
       resources: {{- toYaml .Values.resources | nindent 8 }}
       securityContext: {{- include "photondb.containerSecurity" . | nindent 8 }}
       volumeMounts:

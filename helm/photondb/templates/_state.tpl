@@ -13,6 +13,9 @@ That number therefore stays until the value `replicas` changes.
 {{- define "photondb.replicas" -}}
 {{- $replicas := .Values.replicas }}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "photondb.name" .) }}
+{{- if and (.Values.operator).enabled (.Capabilities.APIVersions.Has "photondb.io/v1alpha1") }}
+{{- $set = lookup "photondb.io/v1alpha1" "PhotonDBCluster" .Release.Namespace (include "photondb.name" .) | default $set }}
+{{- end }}
 {{- if eq (dig "metadata" "annotations" "photondb/replicas-value" "" $set) (toString $replicas) }}
 {{- range $set.metadata.managedFields }}
 {{- if and (eq .manager "helm") (eq .operation "Apply") }}{{ $replicas = $set.spec.replicas }}{{ end }}
@@ -25,7 +28,7 @@ That number therefore stays until the value `replicas` changes.
 {{- define "photondb.servers" -}}
 {{- $name := include "photondb.name" . }}
 {{- $members := get (include "photondb.record" . | fromJson) "members" | splitList " " }}
-{{- $count := max .Values.replicas (dig "spec" "replicas" 0 (lookup "apps/v1" "StatefulSet" .Release.Namespace $name)) }}
+{{- $count := max (include "photondb.replicas" . | int) (dig "spec" "replicas" 0 (lookup "apps/v1" "StatefulSet" .Release.Namespace $name)) }}
 {{- range $members }}
 {{- if regexMatch (printf "^%s-[0-9]{1,2}$" $name) . }}{{ $count = max $count (splitList "-" . | last | atoi | add1) }}{{ end }}
 {{- end }}

@@ -70,7 +70,7 @@ spec:
               volumeMounts:
                 - {name: backups, mountPath: /backups}
                 - {name: admin, mountPath: /secrets/admin, readOnly: true}
-                {{- with (.Values.encryption).existingSecret }}
+                {{- if include "photondb.encrypts" . }}
                 - {name: encryption, mountPath: /secrets/encryption, readOnly: true}
                 {{- end }}
                 {{- if $tlsSecret }}

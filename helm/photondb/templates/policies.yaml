@@ -56,4 +56,8 @@ spec:
       from:
         - podSelector:
             matchLabels: {{- include "photondb.selector" . | nindent 14 }}
+        {{- if (.Values.operator).enabled }}
+        - podSelector:
+            matchLabels: {app.kubernetes.io/name: photondb-operator}
+        {{- end }}
 {{- end }}

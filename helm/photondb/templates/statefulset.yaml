@@ -1,3 +1,4 @@
+{{- if not (.Values.operator).enabled }}
 {{- $name := include "photondb.name" . }}
 {{- $pod := include "photondb.serverPod" . }}
 {{- $checksum := sha256sum $pod | trunc 32 }}
@@ -37,3 +38,4 @@ spec:
         {{- end }}
         resources:
           requests: {storage: {{ .Values.persistence.size }}}
+{{- end }}

@@ -30,6 +30,13 @@ def lose_volumes(servers: Servers, *ordinals: int) -> None:
     delete_pods(servers, *ordinals, grace_seconds=1)
 
 
+def lose_node(servers: Servers, ordinal: int) -> None:
+    """No node can mount the volume of this server any more. See `node/volumes.py`."""
+    volume = servers.namespace.volumes()[f"data-{servers.pod_name(ordinal)}"].name
+    run("kubectl", "label", "node", "node", f"lacks-{volume}=true")
+    delete_pods(servers, ordinal, grace_seconds=1)
+
+
 def evict(servers: Servers, ordinal: int) -> bool:
     """Asks what `kubectl drain` asks, and returns whether the disruption budget grants it."""
     name = servers.pod_name(ordinal)

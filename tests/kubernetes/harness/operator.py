@@ -1,5 +1,6 @@
 """The operator of one namespace."""
 
+import json
 from http import HTTPStatus
 
 from harness import api
@@ -51,6 +52,25 @@ class Operator:
     def assert_finished(self, name: str) -> None:
         conditions = self.conditions(name)
         assert (conditions["Available"], conditions["Progressing"]) == ("True", "False")
+
+    def allow_reading_volumes(self) -> None:
+        binding = ["clusterrolebinding", self.namespace.name, f"--clusterrole={NAME}-volumes"]
+        self.namespace.kubectl("create", *binding, f"--serviceaccount={self.namespace.name}:{NAME}")
+
+    def unused_rights(self) -> set[tuple[str, str]]:
+        """The resources and verbs of its roles that none of its calls has needed."""
+        roles = self.namespace.kubectl("get", f"role/{NAME}", f"clusterrole/{NAME}-volumes", "--output=json")
+        rules = [rule for role in json.loads(roles)["items"] for rule in role["rules"]]
+        rights = {(resource, verb) for rule in rules for resource in rule["resources"] for verb in rule["verbs"]}
+
+        for call in self.namespace.calls_of(NAME):
+            target = call["objectRef"]
+            resource = "/".join(target[key] for key in ("resource", "subresource") if key in target)
+            rights.discard((resource, call["verb"]))
+            # A patch that creates its object needs both rights.
+            if call["responseStatus"]["code"] == HTTPStatus.CREATED:
+                rights.discard((resource, "create"))
+        return rights
 
     def assert_never_forbidden(self) -> None:
         statuses = [call["responseStatus"] for call in self.namespace.calls_of(NAME)]

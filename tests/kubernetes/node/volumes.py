@@ -10,7 +10,6 @@ from harness.settings import STATE
 
 VOLUMES = "/api/v1/persistentvolumes"
 FOLDERS = STATE / "volumes"
-ANY_NODE = {"matchExpressions": [{"key": "kubernetes.io/os", "operator": "Exists"}]}
 INTERVAL_SECONDS = 2
 
 
@@ -18,6 +17,7 @@ def provision(name: str, claim: Object) -> None:
     # A new file system is not empty either.
     (FOLDERS / name / "lost+found").mkdir(parents=True, exist_ok=True)
 
+    nodes = {"matchExpressions": [{"key": f"lacks-{name}", "operator": "DoesNotExist"}]}
     spec = {
         "storageClassName": "folders",
         "claimRef": {key: claim["metadata"][key] for key in ("namespace", "name", "uid")},
@@ -25,7 +25,7 @@ def provision(name: str, claim: Object) -> None:
         "accessModes": claim["spec"]["accessModes"],
         # Unlike a `hostPath`, a local volume is given to the pod's `fsGroup`.
         "local": {"path": str(FOLDERS / name)},
-        "nodeAffinity": {"required": {"nodeSelectorTerms": [ANY_NODE]}},
+        "nodeAffinity": {"required": {"nodeSelectorTerms": [nodes]}},
     }
     api.call("POST", VOLUMES, {"metadata": {"name": name}, "spec": spec})
 

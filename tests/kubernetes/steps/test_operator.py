@@ -1,14 +1,18 @@
 """What only the operator does. After every step with it, `conftest.py` checks that none of its calls was forbidden."""
 
+import secrets
+
 import pytest
+from harness.client import PLAIN
 from harness.commands import CommandError
+from harness.faults import lose_node
 from harness.invariants import no_write_lost, replaced_one_at_a_time
 from harness.namespace import Namespace
 from harness.operator import Operator
-from harness.release import Release
+from harness.release import BACKUPS, CHANGED_PODS, Release
 from harness.servers import is_ready
 from harness.settings import IMAGE
-from harness.waiting import await_value
+from harness.waiting import assert_stays, await_value, eventually
 
 pytestmark = pytest.mark.operator
 
@@ -65,10 +69,75 @@ def test_killed_during_a_shrink(release: Release, operator: Operator) -> None:
     with no_write_lost(release.client()):
         release.start_upgrade({"replicas": 3})
         # It has asked for a retirement.
-        await_value(lambda: int(servers.record()["replicas"]) < 5, True)
+        await_value(lambda: servers.stateful_set()["metadata"]["annotations"]["photondb.io/members"], "3")
         operator.kill()
 
         # It has removed the first pod.
         await_value(lambda: servers.stateful_set()["spec"]["replicas"] < 5, True)
         operator.kill()
         release.await_settled()
+
+
+def test_paused_and_given_back_to_helm(namespace: Namespace, release: Release, operator: Operator) -> None:
+    servers = release.servers
+    release.install({"replicas": 1})
+    release.client().fill(PLAIN)
+    containers = servers.containers()
+
+    release.start_upgrade({**CHANGED_PODS, "operator.paused": True})
+    await_value(lambda: "spec.paused" in operator.explanation(servers.name), True)
+    assert_stays(servers.containers, containers)
+
+    release.operator = None
+    with pytest.raises(CommandError, match="--cascade=orphan"):
+        release.start_upgrade({"operator.enabled": False})
+    for kind in ("photondbcluster", "statefulset"):
+        namespace.kubectl("delete", kind, servers.name, "--cascade=orphan")
+    assert servers.containers() == containers
+
+    release.upgrade({"operator.enabled": False, "replicas": 3})
+    release.client().assert_filled(PLAIN)
+
+
+def test_a_life_without_helm_needs_every_right(namespace: Namespace, operator: Operator) -> None:
+    source = Release(namespace, "source", operator=None)
+    source.install({**BACKUPS, "replicas": 1})
+    source.client().fill(PLAIN)
+    source.back_up()
+    source.uninstall()
+
+    cluster = Release(namespace, "photondb", operator)
+    claim = "source-photondb-backups"
+    server = {"name": "photondb", "resources": {"requests": {"cpu": "10m"}}}
+    spec = {
+        "image": IMAGE,
+        "restore": {"claim": claim},
+        "backup": {"claim": claim, "schedule": "* * * * *"},
+        "podTemplate": {"spec": {"containers": [server]}},
+    }
+    kind = {"apiVersion": "photondb.io/v1alpha1", "kind": "PhotonDBCluster"}
+    namespace.create("photondbclusters", {**kind, "metadata": {"name": "photondb"}, "spec": spec})
+    await_value(lambda: "need a Secret" in operator.explanation("photondb"), True)
+    namespace.create_secret("photondb-admin", password=secrets.token_hex(12))
+    namespace.create_secret("photondb-cluster", secret=secrets.token_hex(32))
+    cluster.await_settled()
+    eventually(lambda: operator.resource("photondb")["status"]["lastBackup"], 180)
+
+    def change(fields: dict[str, object]) -> None:
+        namespace.patch("photondbclusters/photondb", {"spec": fields})
+
+    change({"podTemplate": {"spec": {"mistyped": True}}})
+    await_value(lambda: "mistyped" in operator.explanation("photondb"), True)
+
+    with no_write_lost(cluster.client(), PLAIN):
+        change({"podTemplate": {"spec": {"mistyped": None}}, "backup": None, "restore": None})
+        change({"storage": {"size": "11Gi", "replaceLostClaims": True}})
+        cluster.await_settled()
+
+        volume = namespace.volumes()["data-photondb-1"]
+        operator.allow_reading_volumes()
+        lose_node(cluster.servers, 1)
+        await_value(lambda: namespace.volumes()["data-photondb-1"] != volume, True, 180)
+        cluster.await_settled()
+
+    assert operator.unused_rights() == {("endpointslices", "list")}, "it only passes that one on to the servers"

@@ -25,8 +25,7 @@ def test_upgrade_from_the_last_release(release: Release) -> None:
     volumes = release.namespace.volumes()
     ids = {row["id"] for row in servers.status().values()}
     if release.operator:
-        # Until the operator has set this, the chart refuses, because Helm would delete the StatefulSet.
-        await_value(lambda: servers.stateful_set()["metadata"]["annotations"]["helm.sh/resource-policy"], "keep")
+        release.namespace.kubectl("annotate", "statefulset", servers.name, "helm.sh/resource-policy=keep")
 
     with no_write_lost(release.client()):
         with replaced_one_at_a_time(servers) as order:

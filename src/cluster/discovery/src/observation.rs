@@ -34,6 +34,12 @@ impl Observation {
         self.record.get(key).map(|value| value.trim()).filter(|value| !value.is_empty())
     }
 
+    /// An annotation of the StatefulSet, unless it is empty.
+    pub fn annotation(&self, key: &str) -> Option<&str> {
+        let annotations = self.set.as_ref()?.metadata.annotations.as_ref()?;
+        annotations.get(key).map(String::as_str).filter(|value| !value.is_empty())
+    }
+
     /// The uid of the StatefulSet.
     pub fn uid(&self) -> Option<&str> {
         self.set.as_ref()?.metadata.uid.as_deref()
@@ -41,7 +47,7 @@ impl Observation {
 
     /// The id of the only cluster that the pods may serve.
     pub fn cluster(&self) -> Option<&str> {
-        if let Some(required) = self.recorded(record::REQUIRED_ID) {
+        if let Some(required) = self.annotation(record::CLUSTER_ANNOTATION) {
             return Some(required);
         }
         let is_installed_again =
@@ -58,8 +64,8 @@ impl Observation {
     pub fn is_surplus(&self, pod: &str) -> bool {
         let Some(spec) = self.set.as_ref().and_then(|set| set.spec.as_ref()) else { return false };
         let start = spec.ordinals.as_ref().and_then(|ordinals| ordinals.start).unwrap_or(0);
-        let of_operator = self.recorded(record::REPLICAS).and_then(|count| count.parse().ok());
-        let count = spec.replicas.unwrap_or(1).min(of_operator.unwrap_or(i32::MAX));
+        let of_operator = self.annotation(record::MEMBERS_ANNOTATION).and_then(|count| count.parse().ok());
+        let count = of_operator.or(spec.replicas).unwrap_or(1);
 
         // A StatefulSet without pods was only stopped.
         count > 0 && self.ordinal(pod).is_some_and(|ordinal| ordinal >= start + count)

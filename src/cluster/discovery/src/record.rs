@@ -8,10 +8,11 @@ pub const STATEFUL_SET: &str = "statefulSet";
 pub const MEMBERS: &str = "members";
 /// Why the leader cannot retire a member that has no place in the StatefulSet.
 pub const OBSTACLE: &str = "obstacle";
-/// An id that holds for any StatefulSet of this name. The operator writes it.
-pub const REQUIRED_ID: &str = "requiredId";
-/// The number of members that the operator wants. It lowers the StatefulSet when the others have been retired.
-pub const REPLICAS: &str = "replicas";
+
+/// The annotation of the StatefulSet with the id that the operator has recorded. It overrides [`ID`].
+pub const CLUSTER_ANNOTATION: &str = "photondb.io/cluster";
+/// The annotation with the number of members that the operator wants. It removes the other pods when they have been retired.
+pub const MEMBERS_ANNOTATION: &str = "photondb.io/members";
 
 /// The name of the ConfigMap.
 pub fn name(stateful_set: &str) -> String {

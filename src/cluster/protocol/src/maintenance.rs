@@ -28,6 +28,17 @@ pub fn stop_obstacle(sets: &[ReplicaSet], server: &str, is_healthy: impl Fn(&str
 }
 
 impl ReplicaSet {
+    /// Whether enough servers have the data now.
+    pub fn is_available(&self) -> bool {
+        match self.quorum {
+            Quorum::Majority => {
+                self.servers.iter().filter(|name| self.current.contains(name)).count()
+                    > self.servers.len() / 2
+            }
+            Quorum::One => !self.current.is_empty(),
+        }
+    }
+
     fn stop_obstacle(&self, server: &str, is_healthy: &impl Fn(&str) -> bool) -> Option<String> {
         let (contributors, needed) = match self.quorum {
             Quorum::Majority => (&self.servers, self.servers.len() / 2 + 1),

@@ -29,6 +29,7 @@ use crate::admin::{self, AdminArguments};
 use crate::changes::{self, ChangesArguments};
 use crate::command_error::EXIT_CODES;
 use crate::config::{self, ConfigArguments};
+use crate::operator::{self, OperatorArguments};
 use crate::plugin::{self, PluginArguments};
 use crate::serve::access_arguments::AccessArguments;
 use crate::serve::alert_arguments::AlertArguments;
@@ -192,6 +193,9 @@ pub enum Command {
     /// List the servers of a cluster, invite and remove servers
     #[command(after_help = with_exit_codes(cluster::EXAMPLES))]
     Cluster(Box<ClusterArguments>),
+    /// Upgrade, scale and mend clusters in Kubernetes
+    #[command(after_help = with_exit_codes(operator::EXAMPLES))]
+    Operator(OperatorArguments),
     /// Maintain the files of a server, and test its alerts
     #[command(after_help = with_exit_codes(admin::EXAMPLES))]
     Admin(Box<AdminArguments>),

@@ -9,6 +9,7 @@ mod command_line;
 mod config;
 mod confirm;
 mod file_size_limit;
+mod operator;
 mod output;
 mod password;
 mod plugin;
@@ -130,6 +131,7 @@ fn run(command_line: CommandLine, words: &[OsString]) -> ExitCode {
         Some(Command::Groups(arguments)) => admin::groups::run(&arguments),
         Some(Command::Top(arguments)) => top::run(&arguments),
         Some(Command::Cluster(arguments)) => cluster::run(&arguments),
+        Some(Command::Operator(arguments)) => operator::run(&arguments),
         Some(Command::Admin(arguments)) => admin::run(&arguments),
         Some(Command::Backup(arguments)) => backup::run(&arguments),
         Some(Command::Encryption(arguments)) => encryption::run(&arguments),

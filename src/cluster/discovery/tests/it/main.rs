@@ -1,3 +1,4 @@
 //! The integration tests of `photondb-discovery`.
 
+mod observation;
 mod pods;

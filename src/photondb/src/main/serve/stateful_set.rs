@@ -70,14 +70,16 @@ pub fn wait_until_wanted(arguments: &ServeArguments) -> Result<(), ServeError> {
 /// Why the pods must not found a cluster, even if all of them have new volumes.
 pub fn founding_obstacle(arguments: &ServeArguments) -> Result<Option<String>, DiscoveryError> {
     let Some(name) = &arguments.stateful_set else { return Ok(None) };
-    let config_map = record::name(name);
-    Ok(observe(name)?.cluster().map(|id| {
-        format!(
-            "the ConfigMap `{config_map}` records the cluster {id}, so no other one is founded. If all its volumes are lost, remove the keys `{}` and `{}` there",
-            record::ID,
-            record::REQUIRED_ID
-        )
-    }))
+    let seen = observe(name)?;
+    let Some(id) = seen.cluster() else { return Ok(None) };
+
+    let remedy = match seen.annotation(record::CLUSTER_ANNOTATION) {
+        Some(_) => format!("delete the PhotonDBCluster `{name}`, and create it again"),
+        None => format!("remove the key `{}` from the ConfigMap `{}`", record::ID, record::name(name)),
+    };
+    Ok(Some(format!(
+        "the cluster {id} is recorded, so no other one is founded. If all its volumes are lost, {remedy}"
+    )))
 }
 
 /// Makes the server of a process compare itself with its StatefulSet while it runs.

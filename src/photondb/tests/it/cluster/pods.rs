@@ -2,19 +2,18 @@
 //! of its own, and finds the others through a simulated Kubernetes API.
 
 use std::collections::BTreeMap;
+use std::env;
 use std::fs::{self, File};
-use std::io::{BufRead, BufReader, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{self, Child, Command};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
-use std::{env, thread};
+use std::sync::{Arc, Mutex};
 
 use photondb_client::{Connection, Options};
 use tempfile::TempDir;
 
+use super::kubernetes_api::{self, Objects};
 use super::{PROGRAM, ask, wait};
 
 /// What the chart creates by default.
@@ -33,48 +32,19 @@ fn in_manifest(section: &str, text: &str) -> &'static str {
     lines.find_map(|line| Some(line.split_once(text)?.1)).unwrap_or_else(|| panic!("{section} has no {text}"))
 }
 
-/// Answers requests for the StatefulSet and its pods. Returns the address of the API.
-fn serve_api(replicas: Arc<AtomicU32>) -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-    let url = format!("http://{}", listener.local_addr().expect("an address"));
-    thread::spawn(move || {
-        for mut socket in listener.incoming().flatten() {
-            let lines = BufReader::new(&socket).lines().map_while(Result::ok);
-            let request: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
-            let count = replicas.load(Ordering::SeqCst);
-            let body = if request.first().is_some_and(|line| line.contains("/statefulsets/photondb ")) {
-                format!(
-                    r#"{{"metadata": {{}}, "spec": {{"replicas": {count}, "selector": {{}}, "template": {{}}}}}}"#
-                )
-            } else {
-                let pods: Vec<String> =
-                    (0..count).map(|pod| format!(r#"{{"addresses": ["{}"]}}"#, address(pod))).collect();
-                format!(
-                    r#"{{"metadata": {{}}, "items": [{{"addressType": "IPv4", "endpoints": [{}]}}]}}"#,
-                    pods.join(",")
-                )
-            };
-            let head = format!("HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {}", body.len());
-            // A pod may have been stopped meanwhile.
-            drop(write!(socket, "{head}\r\n\r\n{body}"));
-        }
-    });
-    url
-}
-
 struct StatefulSet {
     folder: PathBuf,
-    replicas: Arc<AtomicU32>,
+    objects: Arc<Mutex<Objects>>,
     pods: BTreeMap<u32, Child>,
 }
 
 impl StatefulSet {
     fn new(folder: &Path) -> Self {
-        let replicas = Arc::new(AtomicU32::new(0));
+        let objects = Arc::default();
         let config = format!(
             "{{current-context: c, contexts: [{{name: c, context: {{cluster: c, user: u}}}}], users: [{{name: u}}], \
              clusters: [{{name: c, cluster: {{server: '{}'}}}}]}}",
-            serve_api(Arc::clone(&replicas))
+            kubernetes_api::serve(Arc::clone(&objects))
         );
         let secret = "s".repeat(32);
         for (file, text) in [
@@ -87,7 +57,7 @@ impl StatefulSet {
                 .and_then(|()| fs::write(path, text))
                 .expect("written");
         }
-        Self { folder: folder.to_owned(), replicas, pods: BTreeMap::new() }
+        Self { folder: folder.to_owned(), objects, pods: BTreeMap::new() }
     }
 
     /// A command in the container of a pod.
@@ -116,20 +86,24 @@ impl StatefulSet {
         command
     }
 
-    /// The command of a probe or a hook.
+    /// The command of a probe.
     fn handler(&self, pod: u32, section: &str) -> Command {
         let words: Vec<&str> =
             in_manifest(section, "command: ").trim_matches(['[', ']']).split(", ").collect();
         self.command(pod, &words)
     }
 
-    fn start(&mut self, pods: Range<u32>) {
-        for pod in pods.clone() {
+    fn spawn(&mut self, pods: Range<u32>) {
+        for pod in pods {
             let log = File::create(self.folder.join(format!("{pod}.log"))).expect("a log");
             let mut command = self.command(pod, &["bash", "-c", in_manifest("args:", "- ")]);
             command.stdout(log.try_clone().expect("a log")).stderr(log);
             self.pods.insert(pod, command.spawn().expect("it starts"));
         }
+    }
+
+    fn start(&mut self, pods: Range<u32>) {
+        self.spawn(pods.clone());
         for pod in pods {
             wait("the startup probe", || TcpStream::connect((address(pod), DRIVER_PORT)).ok());
             wait("the readiness probe", || {
@@ -139,7 +113,11 @@ impl StatefulSet {
     }
 
     fn delete(&mut self, pods: Range<u32>) {
-        let hook = |pod| (pod, self.handler(pod, "preStop:").spawn().expect("it starts"));
+        let script = MANIFEST
+            .split_once("preStop:")
+            .and_then(|(_, rest)| rest.split_once("- |")?.1.split_once("resources:"));
+        let (script, _) = script.expect("a hook");
+        let hook = |pod| (pod, self.command(pod, &["bash", "-c", script]).spawn().expect("it starts"));
         for (pod, mut hook) in pods.map(hook).collect::<Vec<_>>() {
             assert!(hook.wait().expect("it ends").success(), "the hook of pod {pod} has failed");
             let mut process = self.pods.remove(&pod).expect("it runs");
@@ -148,15 +126,21 @@ impl StatefulSet {
         }
     }
 
-    /// Kills a pod without its hook, and deletes its volume.
-    fn lose(&mut self, pod: u32) {
+    /// Ends a pod without its hook.
+    fn kill(&mut self, pod: u32) {
         let mut process = self.pods.remove(&pod).expect("it runs");
         process.kill().and_then(|()| process.wait()).expect("killed");
+    }
+
+    /// Kills a pod, and deletes its volume.
+    fn lose(&mut self, pod: u32) {
+        self.kill(pod);
         fs::remove_dir_all(self.folder.join(format!("photondb-{pod}"))).expect("deleted");
     }
 
     fn scale(&mut self, replicas: u32) {
-        let before = self.replicas.swap(replicas, Ordering::SeqCst);
+        let before = self.pods.len() as u32;
+        self.objects.lock().expect("no panic").pods = (0..replicas).map(address).collect();
         self.start(before..replicas);
         self.delete(replicas..before);
     }
@@ -219,4 +203,20 @@ fn pods_are_replaced_and_scaled_without_losing_shards() {
     set.start(0..1);
     expect(0, copies, "[2,2,2]");
     check(0);
+
+    // A pod that does not run has no hook, so the leader retires it.
+    expect(0, "r.table('t').wait()('ready')", "1");
+    set.kill(2);
+    set.scale(2);
+    expect(0, "r.db('rethinkdb').table('server_config').count()", "2");
+    check(1);
+
+    // Only a person can allow another cluster.
+    set.lose(0);
+    set.lose(1);
+    set.spawn(0..2);
+    let log = || fs::read_to_string(folder.path().join("0.log")).expect("a log");
+    wait("a refusal", || log().contains("no other one is founded").then_some(()));
+    set.objects.lock().expect("no panic").record.remove("id");
+    expect(0, "r.tableList()", "[]");
 }

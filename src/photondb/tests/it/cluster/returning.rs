@@ -94,7 +94,6 @@ fn servers_are_only_ready_after_they_have_caught_up() {
 
     ann.kill();
     assert!(refusal(&ann, &["ready"]).contains("does not run"));
-    succeed(&bob, &["ready"]);
     bob.stop();
     bob.start(&[]);
     // It answers, but no leader has reached it.

@@ -1,5 +1,6 @@
 //! Checks the Helm chart and the manifest for Kubernetes with Helm and the schemas of Kubernetes.
 
+mod checks;
 mod control_plane;
 mod releases;
 mod restore;
@@ -17,8 +18,13 @@ const VALIDATOR: &str = "kubernetes-validate==1.37.0";
 const VERSIONS: RangeInclusive<u32> = 28..=37;
 
 /// Settings with which the chart is checked.
-const SETTINGS: [&[&str]; 15] = [
+const SETTINGS: [&[&str]; 18] = [
     &[],
+    &["application.enabled=true,oneServerPerNode=true,podLabels.team=a,serviceAccount.annotations.role=b"],
+    &[
+        "platformAssignsUser=true,securityContext.privileged=false,extraVolumes[0].name=v,jobResources.limits.memory=1Gi",
+    ],
+    &["encryption.existingSecret=keys,encryption.decrypt=true,restore.bucket=backups,restore.useRclone=true"],
     &["backup.continuous.bucket=backups/shop", "s3.existingSecret=keys"],
     &["backup.continuous.existingClaim=shared"],
     &["replicas=1", "storageRoot.existingClaim=cold"],
@@ -125,6 +131,8 @@ fn chart_fits_kubernetes() {
             "serviceMonitor.enabled=true,prometheusRule.enabled=true,prometheusRule.disabled={Typo}",
             "no alert Typo",
         ),
+        ("application.enabled=true,application.user=admin", "cannot be admin"),
+        ("operator.enabled=true,updateStrategy=OnDelete", "operator.paused"),
         ("service.typ=x", "'typ'"),
         ("persistence.size=big", "/persistence/size"),
         ("resp.port=80", "/resp/port"),
@@ -357,7 +365,7 @@ fn manifest_is_what_the_chart_creates() {
     let expected: Vec<&str> = expected.lines().filter(|line| !is_of_helm(line)).collect();
     let manifest = fs::read_to_string(project().join("k8s/photondb.yaml")).expect("the manifest");
     let manifest: Vec<&str> = manifest.lines().skip_while(|line| *line != "---").collect();
-    assert!(manifest == expected, "k8s/photondb.yaml differs from the chart");
+    assert!(manifest == expected, "k8s/photondb.yaml differs from the chart; run k8s/render");
 }
 
 #[test]
@@ -366,9 +374,7 @@ fn chart_uses_existing_variables() {
     let help = Command::new(server_binary()).args(["serve", "--help"]).output().expect("it runs");
     let help = String::from_utf8(help.stdout).expect("text");
     let read = |name| fs::read_to_string(chart().join("templates").join(name)).expect("a template");
-    let backup =
-        read("_helpers.tpl").lines().filter(|line| line.contains("PHOTONDB_BACKUP")).collect::<String>();
-    let chart = read("statefulset.yaml") + &backup;
+    let chart = read("_server.tpl") + &read("_variables.tpl");
     let is_part = |c: char| c.is_ascii_uppercase() || c == '_';
     let variables: BTreeSet<&str> =
         chart.split(|c| !is_part(c)).filter(|word| word.starts_with("PHOTONDB_")).collect();

@@ -6,7 +6,7 @@ use std::thread;
 use serde_json::Value;
 
 use super::control_plane::{ControlPlane, wait};
-use super::{chart, error, project, render, restore, text};
+use super::{chart, checks, error, project, render, restore, text};
 
 pub const IMAGE: &str = "--set image.repository=registry.example/photondb";
 
@@ -14,7 +14,10 @@ pub const IMAGE: &str = "--set image.repository=registry.example/photondb";
 #[ignore = "needs Helm and Kubernetes"]
 fn chart_works_on_an_api_server() {
     let plane = &ControlPlane::start();
-    let parts: [fn(&ControlPlane); 6] = [
+    let parts: [fn(&ControlPlane); 9] = [
+        checks::harmful_changes_are_refused,
+        checks::the_operator_gets_a_release_only_with_its_pods,
+        restore::with_rclone,
         release_is_installed_scaled_and_enlarged,
         secrets_outlive_a_release,
         released_chart_is_upgraded,
@@ -36,7 +39,7 @@ fn ids(plane: &ControlPlane, kind: &str, release: &str) -> Vec<Value> {
     list["items"].as_array().expect("a list").iter().map(|item| item["metadata"]["uid"].clone()).collect()
 }
 
-fn wait_for_pods(plane: &ControlPlane, release: &str, count: usize) -> Vec<Value> {
+pub fn wait_for_pods(plane: &ControlPlane, release: &str, count: usize) -> Vec<Value> {
     wait("the pods", || Some(ids(plane, "pods", release)).filter(|pods| pods.len() == count))
 }
 
@@ -200,5 +203,5 @@ fn servers_backups_and_restores_get_the_encryption_keys() {
         text(render(&["encryption.existingSecret=mine,backup.schedule=@daily,restore.existingClaim=old"]));
     let counts = ["/secrets/encryption/keys", "mountPath: /secrets/encryption", "secretName: \"mine\""]
         .map(|part| manifest.matches(part).count());
-    assert_eq!(counts, [3, 3, 2]);
+    assert_eq!(counts, [4, 4, 2]);
 }

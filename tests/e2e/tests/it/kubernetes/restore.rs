@@ -57,6 +57,7 @@ impl<'a> Pods<'a> {
             ("/data/".to_owned(), format!("{root}/data/")),
             ("/secrets/".to_owned(), format!("{root}/secrets/")),
             ("/backups".to_owned(), format!("{root}/backups")),
+            ("$address:8080".to_owned(), format!("127.0.0.1:{backups}")),
             ("--addr=:8080".to_owned(), format!("--addr=127.0.0.1:{backups}")),
             (format!("{name}-restore 8080"), format!("127.0.0.1 {backups}")),
             (format!("{name}-restore:8080"), format!("127.0.0.1:{backups}")),
@@ -73,7 +74,10 @@ impl<'a> Pods<'a> {
         let words: Vec<String> = words.into_iter().flatten().map(local).collect();
         let mut command = isolated(&words[0], self.folder.path());
         for variable in container["env"].as_array().expect("variables") {
-            command.env(string(&variable["name"]), variable["value"].as_str().unwrap_or_default());
+            let value = variable["value"].as_str().unwrap_or_default();
+            let value =
+                value.replace("$(BACKUP_KEY_ID)", "test-key-id").replace("$(BACKUP_KEY)", "test-secret-key");
+            command.env(string(&variable["name"]), value);
         }
         command.args(&words[1..]).env("POD_NAME", format!("{name}-{pod}")).stdout(Stdio::null());
         command.envs([
@@ -81,6 +85,9 @@ impl<'a> Pods<'a> {
             ("AWS_SECRET_ACCESS_KEY", "test-secret-key"),
             ("AWS_EC2_METADATA_DISABLED", "true"),
         ]);
+        if words[0] == "bash" {
+            command.env("PATH", self.programs());
+        }
         command
     }
 
@@ -97,14 +104,17 @@ impl<'a> Pods<'a> {
     }
 
     fn start_init_container(&self, pod: u32) -> Process {
-        let mut command = self.command(&self.servers()["initContainers"][0], pod);
-        // As in the image, there are no other programs than bash and photondb.
+        Process::spawn(&mut self.command(&self.servers()["initContainers"][0], pod)).expect("it starts")
+    }
+
+    /// As in the image, there are no other programs than bash and photondb.
+    fn programs(&self) -> PathBuf {
         let programs = self.path("bin");
         if fs::create_dir(&programs).is_ok() {
             std::os::unix::fs::symlink(server_binary(), programs.join("photondb")).expect("a link");
             std::os::unix::fs::symlink("/bin/bash", programs.join("bash")).expect("a link");
         }
-        Process::spawn(command.env("PATH", programs)).expect("it starts")
+        programs
     }
 
     /// Whether the first server would be allowed to found a cluster.
@@ -158,9 +168,16 @@ pub fn from_a_claim(plane: &ControlPlane) {
     assert!(!pods.path("data").exists() && !pods.may_found());
 }
 
+pub fn with_rclone(plane: &ControlPlane) {
+    Pods::install(plane, "rclone", "restore.existingClaim=old,restore.useRclone=true", "backups")
+        .restore(&[]);
+}
+
 pub fn from_a_bucket_with_tls(plane: &ControlPlane) {
     let address = format!("127.0.0.1:{}", free_port().expect("a port"));
-    let settings = format!("restore.bucket=bucket/db,s3.endpoint=http://{address},tls.selfSigned=true");
+    let settings = format!(
+        "restore.bucket=bucket/db,s3.endpoint=http://{address},s3.existingSecret=keys,tls.selfSigned=true"
+    );
     let pods = Pods::install(plane, "bucket", &settings, "s3/bucket/db");
     let mut s3 = isolated("rclone", pods.folder.path());
     s3.args(["serve", "s3", "s3", "--auth-key=test-key-id,test-secret-key", "--addr", &address])

@@ -1,0 +1,130 @@
+//! Describes a round in the status of its resource.
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+use k8s_openapi::jiff::Timestamp;
+
+use crate::actions::describe;
+use crate::decision::{Action, Decision};
+use crate::error::OperatorError;
+use crate::observation::{ClaimState, Observation};
+use crate::resource::{Cluster, MemberStatus, Status, selector};
+
+const AVAILABLE: &str = "Available";
+const PROGRESSING: &str = "Progressing";
+const DEGRADED: &str = "Degraded";
+/// Sums up the other three, for `helm --wait` and `kubectl wait`.
+const READY: &str = "Ready";
+
+const NO_LEADER: &str = "The cluster has no leader that is ready. If half of its volumes or more are lost for good, \
+    run `photondb cluster repair` in a surviving pod; that may lose writes.";
+const NO_ANSWER: &str = "Pods are ready, but no leader answers the operator. If that lasts, check that it may reach \
+    UDP port 29015, and that the servers have the present secret of the cluster.";
+
+impl Status {
+    /// The status before anything was observed in this round.
+    pub(crate) fn unknown(cluster: &Cluster) -> Self {
+        let mut status = cluster.status.clone().unwrap_or_default();
+        status.observed_generation = cluster.metadata.generation;
+        status.selector = selector(cluster);
+        for kind in [AVAILABLE, PROGRESSING, DEGRADED, READY] {
+            status.set(kind, "Unknown", "NotObserved", "The operator has not asked the servers.");
+        }
+        status
+    }
+
+    pub(crate) fn note_observation(&mut self, seen: &Observation) {
+        let member =
+            |ordinal| MemberStatus { name: seen.pod_name(ordinal), healthy: seen.fault(ordinal).is_none() };
+        self.members = seen.members().into_iter().map(member).collect();
+        self.leader = seen.leader().map(|(ordinal, _)| seen.pod_name(ordinal));
+        self.replicas = seen.pods.len();
+
+        match seen.leader() {
+            Some((_, leader)) if seen.has_ready_pod() => {
+                match leader.replica_sets.iter().flatten().find(|set| !set.is_available()) {
+                    Some(set) => self.set(
+                        AVAILABLE,
+                        "False",
+                        "DataUnavailable",
+                        &format!("Too few servers run for {}.", set.name),
+                    ),
+                    None => self.set(AVAILABLE, "True", "Serving", "The cluster serves clients."),
+                }
+            }
+            None if seen.has_ready_pod() => self.set(AVAILABLE, "Unknown", "NoAnswer", NO_ANSWER),
+            _ if seen.cluster_id.is_none() => {
+                self.set(AVAILABLE, "False", "Starting", "The cluster has not started yet.")
+            }
+            _ => self.set(AVAILABLE, "False", "NoLeader", NO_LEADER),
+        }
+
+        let deleted_claim = || {
+            let (ordinal, _) = seen
+                .claims
+                .range(..seen.wanted.replicas)
+                .find(|(_, claim)| claim.state == ClaimState::Terminating)?;
+            Some(format!(
+                "`{}` loses its volume when it stops, because its claim was deleted",
+                seen.pod_name(*ordinal)
+            ))
+        };
+        let mut servers = (0..seen.wanted.replicas).chain(seen.members());
+        match servers.find_map(|ordinal| seen.fault(ordinal)).or_else(deleted_claim) {
+            Some(fault) => self.set(DEGRADED, "True", "ServerUnhealthy", &format!("{fault}.")),
+            None => self.set(DEGRADED, "False", "Healthy", "All servers are healthy."),
+        }
+    }
+
+    pub(crate) fn note_decision(&mut self, decision: &Decision, name: &str) {
+        match decision {
+            Decision::Act(action) => self.set(PROGRESSING, "True", "Acting", &describe(action, name)),
+            Decision::Wait(obstacle) => self.set(PROGRESSING, "True", "Waiting", obstacle),
+            Decision::Done => self.set(PROGRESSING, "False", "Done", "The operator has nothing to do."),
+        }
+        if let Decision::Act(Action::RecordCluster(id)) = decision {
+            self.cluster_id = Some(id.clone());
+        }
+    }
+
+    pub(crate) fn note_error(&mut self, error: &OperatorError) {
+        self.set(PROGRESSING, "True", "Failed", &format!("{error}."));
+    }
+
+    /// Sets the condition `Ready`, and returns it.
+    pub(crate) fn conclude(&mut self, earlier: Option<&Self>) -> bool {
+        let unmet = [(PROGRESSING, "False"), (AVAILABLE, "True"), (DEGRADED, "False")].into_iter().find_map(
+            |(kind, good)| self.condition(kind).filter(|condition| condition.status != good).cloned(),
+        );
+        match &unmet {
+            Some(cause) => self.set(READY, "False", &cause.reason, &cause.message),
+            None => self.set(READY, "True", "Ready", "The cluster is as its resource describes it."),
+        }
+
+        for condition in &mut self.conditions {
+            let before = earlier.and_then(|earlier| earlier.condition(&condition.type_));
+            if let Some(same) = before.filter(|before| before.status == condition.status) {
+                condition.last_transition_time = same.last_transition_time.clone();
+            }
+        }
+        unmet.is_none()
+    }
+
+    fn condition(&self, kind: &str) -> Option<&Condition> {
+        self.conditions.iter().find(|condition| condition.type_ == kind)
+    }
+
+    fn set(&mut self, kind: &str, status: &str, reason: &str, message: &str) {
+        let condition = Condition {
+            type_: kind.to_owned(),
+            status: status.to_owned(),
+            reason: reason.to_owned(),
+            message: message.to_owned(),
+            observed_generation: self.observed_generation,
+            last_transition_time: Time(Timestamp::now()),
+        };
+        match self.conditions.iter_mut().find(|present| present.type_ == kind) {
+            Some(present) => *present = condition,
+            None => self.conditions.push(condition),
+        }
+    }
+}

@@ -1,0 +1,5 @@
+//! The integration tests of `photondb-operator`. Those on real pods are in `tests/kubernetes`.
+
+mod manifest;
+mod simulation;
+mod world;
