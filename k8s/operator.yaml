@@ -243,7 +243,7 @@ spec:
           args: [operator]
           terminationMessagePolicy: FallbackToLogsOnError
           resources:
-            requests: {cpu: 10m, memory: 64Mi}
+            requests: {cpu: 50m, memory: 64Mi}
             limits: {cpu: 500m, memory: 256Mi}
           securityContext:
             allowPrivilegeEscalation: false

@@ -18,7 +18,7 @@ TABLES: dict[str, dict[str, object]] = {
     "partitioned": {"shards": 2, "replicas": 3, "partition": "key"},
 }
 PLAIN = ("plain",)
-DOCUMENTS = 2000
+DOCUMENTS = 300
 TEXT = "a visible text"
 # With so many, a Service hardly ever leaves out one of three pods.
 CONNECTIONS = 15

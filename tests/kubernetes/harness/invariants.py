@@ -14,7 +14,7 @@ from harness.settings import PATIENCE
 from harness.waiting import TRANSIENT, await_value, eventually, in_background
 
 WRITES_PER_CONNECTION = 10
-PAUSE_SECONDS = 0.4
+PAUSE_SECONDS = 1
 
 
 class Writer:

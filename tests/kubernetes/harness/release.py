@@ -23,7 +23,7 @@ USUAL: Values = {
     "image.repository": REPOSITORY,
     "image.tag": "test",
     "image.pullPolicy": "Never",
-    "resources.requests.cpu": "10m",
+    "resources.requests.cpu": "50m",
     "resources.requests.memory": "128Mi",
     "clusterTimeoutFactor": PATIENCE,
 }

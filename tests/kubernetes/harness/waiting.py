@@ -13,7 +13,7 @@ from harness.commands import CommandError
 from harness.settings import PATIENCE
 
 T = TypeVar("T")
-INTERVAL_SECONDS = 2
+INTERVAL_SECONDS = 3
 # How an observation fails while objects are missing or servers restart.
 TRANSIENT = (ApiError, AssertionError, CommandError, LookupError, OSError, ReqlError)
 

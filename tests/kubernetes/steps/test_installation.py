@@ -2,6 +2,7 @@
 
 import base64
 import os
+import re
 import secrets
 import subprocess
 from pathlib import Path
@@ -11,19 +12,12 @@ from harness.client import PLAIN, Client
 from harness.namespace import Namespace
 from harness.operator import Operator
 from harness.release import BACKUPS, CHANGED_PODS, Release
-from harness.settings import CHART, IMAGE, PATIENCE, PROGRAM
+from harness.settings import CHART, IMAGE, PATIENCE, PROGRAM, PROJECT
 from harness.waiting import assert_stays, await_value
 from rethinkdb import r
 from rethinkdb.errors import ReqlPermissionError
 
-RESOURCE = f"""
-apiVersion: photondb.io/v1alpha1
-kind: PhotonDBCluster
-metadata: {{name: photondb}}
-spec:
-  replicas: 3
-  image: {IMAGE}
-"""
+GUIDE = PROJECT / "docs/guide/operator.md"
 # They have 600 MB together.
 LARGE_DOCUMENTS = 150_000
 
@@ -42,7 +36,8 @@ def test_manifest_without_helm(namespace: Namespace, operator: Operator | None) 
     namespace.create_secret("photondb-admin", username="admin", password=secrets.token_hex(12))
     namespace.create_secret("photondb-cluster", secret=secrets.token_hex(32))
     if operator:
-        namespace.kubectl("apply", "--filename=-", stdin=RESOURCE)
+        resource = GUIDE.read_text().split("```yaml")[1].split("```")[0]
+        namespace.kubectl("apply", "--filename=-", stdin=re.sub(r"image: \S+", f"image: {IMAGE}", resource))
     else:
         namespace.apply_manifest("photondb.yaml")
 

@@ -108,7 +108,7 @@ def test_a_life_without_helm_needs_every_right(namespace: Namespace, operator: O
 
     cluster = Release(namespace, "photondb", operator)
     claim = "source-photondb-backups"
-    server = {"name": "photondb", "resources": {"requests": {"cpu": "10m"}}}
+    server = {"name": "photondb", "resources": {"requests": {"cpu": "50m"}}}
     spec = {
         "image": IMAGE,
         "restore": {"claim": claim},

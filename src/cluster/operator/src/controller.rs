@@ -28,7 +28,7 @@ const IDLE_PERIOD: Duration = Duration::from_secs(15);
 /// The time between two rounds otherwise. Kubernetes reports no event when a server catches up.
 const BUSY_PERIOD: Duration = Duration::from_secs(4);
 /// Events within this time cause one round.
-const DEBOUNCE_TIME: Duration = Duration::from_millis(500);
+const DEBOUNCE_TIME: Duration = Duration::from_secs(1);
 /// A round ends after this time, so that no action rests on an older observation.
 const ROUND_TIMEOUT: Duration = Duration::from_secs(20);
 /// What is remembered of a resource without a round for so long is dropped.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use photondb_protocol::maintenance::{Quorum, stop_obstacle};
 
-use crate::observation::{ClaimState, Observation, Ordinal, Phase, Pod, Size, StatefulSet};
+use crate::observation::{ClaimState, Observation, Ordinal, Phase, Size, StatefulSet};
 
 /// Within this time, the servers have read a new count of members, and have ended the attempts to join that it forbids.
 const SETTLING_TIME: Duration = Duration::from_secs(15);
@@ -243,11 +243,20 @@ fn absence_obstacle(seen: &Observation, set: &StatefulSet, ordinal: Ordinal) -> 
     }
 }
 
-/// Whether a running server may be restarted although there is no leader, because its old settings may be the cause.
-fn is_stuck_without_leader(seen: &Observation, pod: &Pod) -> bool {
-    // The new settings must not take away the outdated reads of one server after the other.
-    let are_all_running = seen.pods.values().all(|other| other.phase == Phase::NotReady);
-    seen.leader().is_none() && are_all_running && pod.readiness_age >= PATIENCE
+/// Whether a running server has long been of no use to the cluster. Its old settings may be the cause.
+fn is_stuck(seen: &Observation, ordinal: Ordinal) -> bool {
+    if seen.pods[&ordinal].readiness_age < PATIENCE {
+        return false;
+    }
+    let Some((_, leader)) = seen.leader() else {
+        // The new settings must not take away the outdated reads of one server after the other.
+        return seen.pods.values().all(|pod| pod.phase == Phase::NotReady);
+    };
+
+    // The leader of a group may still reach it.
+    let name = seen.pod_name(ordinal);
+    leader.unreachable.contains(&ordinal)
+        && !leader.replica_sets.iter().flatten().any(|set| set.current.contains(&name))
 }
 
 fn replace_broken_pod(seen: &Observation, set: &StatefulSet) -> Decision {
@@ -257,8 +266,7 @@ fn replace_broken_pod(seen: &Observation, set: &StatefulSet) -> Decision {
         let is_replaceable = match pod.phase {
             Phase::Unscheduled | Phase::NotRunning => pod.is_outdated || lacks_claim,
             Phase::NotReady => {
-                pod.is_outdated
-                    && (absence_obstacle(seen, set, ordinal).is_none() || is_stuck_without_leader(seen, pod))
+                pod.is_outdated && (absence_obstacle(seen, set, ordinal).is_none() || is_stuck(seen, ordinal))
             }
             Phase::Ready | Phase::Terminating => false,
         };

@@ -107,6 +107,8 @@ pub struct Report {
     pub retires: bool,
     /// The members that it knows.
     pub members: BTreeSet<Ordinal>,
+    /// Those that it does not reach as a leader.
+    pub unreachable: BTreeSet<Ordinal>,
     /// Where all data is, with the names of pods. Only a leader knows that, from version 0.1.5 on.
     pub replica_sets: Option<Vec<ReplicaSet>>,
 }

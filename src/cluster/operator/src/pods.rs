@@ -6,7 +6,7 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::{self as api, ContainerStatus, PodCondition, PodStatus};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use photondb_mesh::{Credentials, ServerHealth, health};
+use photondb_mesh::{Credentials, MemberStatus, ServerHealth, health};
 use tokio::task::spawn_blocking;
 
 use crate::observation::{Phase, Pod, Report, ordinal};
@@ -93,15 +93,18 @@ fn report(health: ServerHealth, pod: &api::Pod, set: &str) -> Option<Report> {
 
     let mut variables =
         pod.spec.as_ref()?.containers.iter().flat_map(|container| container.env.iter().flatten());
+    let ordinal_of = |other: &MemberStatus| ordinal(set, &pod_of(&other.member.name));
     Some(Report {
         cluster_id: health.cluster?.to_string(),
         is_leader: health.is_leader,
         is_healthy: health.is_healthy,
         retires: replica_sets.is_some() && variables.any(|variable| variable.name == "PHOTONDB_STATEFUL_SET"),
-        members: health
+        members: health.members.iter().filter_map(ordinal_of).collect(),
+        unreachable: health
             .members
             .iter()
-            .filter_map(|other| ordinal(set, &pod_of(&other.member.name)))
+            .filter(|other| !other.is_connected)
+            .filter_map(ordinal_of)
             .collect(),
         replica_sets,
     })

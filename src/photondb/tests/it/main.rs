@@ -3,6 +3,7 @@
 mod access;
 mod access_commands;
 mod administration;
+mod backup_server;
 mod beyond;
 mod cluster;
 mod command;

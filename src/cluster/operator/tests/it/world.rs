@@ -343,6 +343,7 @@ impl World {
             is_healthy: self.serves(server) && !lacks_data,
             retires,
             members: self.members(),
+            unreachable: self.members().into_iter().filter(|member| !self.is_connected(*member)).collect(),
             replica_sets: retires.then(|| self.data.iter().map(describe).collect()),
         })
     }

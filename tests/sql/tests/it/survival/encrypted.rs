@@ -117,7 +117,15 @@ fn members_join_convert_and_rotate() {
     assert!(ask(&server, "http", "GET /_metrics").contains("\nphotondb_encrypted 0"));
     server.kill().unwrap();
     member.arguments.push(site.flag.clone());
-    site.run(&format!("encryption convert -d {name} KEY")).unwrap();
+    for (directory, outcome) in
+        [(name, "Encrypted"), (name, "no data to convert"), ("new", "no data to convert")]
+    {
+        assert!(
+            site.run(&format!("encryption convert -d {directory} --if-needed KEY"))
+                .unwrap()
+                .contains(outcome)
+        );
+    }
     site.assert_sealed(name);
     assert_eq!(secrets.map(|file| site.run(&format!("encryption decrypt {file} KEY")).unwrap()), plain);
     site.run("encryption new-key keys").unwrap();
