@@ -110,7 +110,7 @@ def test_a_life_without_helm_needs_every_right(namespace: Namespace, operator: O
     claim = "source-photondb-backups"
     server = {"name": "photondb", "resources": {"requests": {"cpu": "50m"}}}
     spec = {
-        "image": IMAGE,
+        "image": f"{IMAGE}-mistyped",
         "restore": {"claim": claim},
         "backup": {"claim": claim, "schedule": "* * * * *"},
         "podTemplate": {"spec": {"containers": [server]}},
@@ -120,11 +120,14 @@ def test_a_life_without_helm_needs_every_right(namespace: Namespace, operator: O
     await_value(lambda: "need a Secret" in operator.explanation("photondb"), True)
     namespace.create_secret("photondb-admin", password=secrets.token_hex(12))
     namespace.create_secret("photondb-cluster", secret=secrets.token_hex(32))
-    cluster.await_settled()
-    eventually(lambda: operator.resource("photondb")["status"]["lastBackup"], 180)
 
     def change(fields: dict[str, object]) -> None:
         namespace.patch("photondbclusters/photondb", {"spec": fields})
+
+    await_value(cluster.servers.pending, [0, 1, 2])
+    change({"image": IMAGE})
+    cluster.await_settled()
+    eventually(lambda: operator.resource("photondb")["status"]["lastBackup"], 180)
 
     change({"podTemplate": {"spec": {"mistyped": True}}})
     await_value(lambda: "mistyped" in operator.explanation("photondb"), True)

@@ -249,8 +249,9 @@ fn is_stuck(seen: &Observation, ordinal: Ordinal) -> bool {
         return false;
     }
     let Some((_, leader)) = seen.leader() else {
-        // The new settings must not take away the outdated reads of one server after the other.
-        return seen.pods.values().all(|pod| pod.phase == Phase::NotReady);
+        // The settings of a pod that has served are not the cause, and the election may need it. Nor may the new settings take
+        // away the outdated reads of one server after the other.
+        return !seen.pods[&ordinal].has_served && seen.pods.values().all(|pod| pod.phase == Phase::NotReady);
     };
 
     // The leader of a group may still reach it.

@@ -86,6 +86,8 @@ pub struct Pod {
     pub phase: Phase,
     /// For how long it has been ready, or has not.
     pub readiness_age: Duration,
+    /// Whether it has ever been ready.
+    pub has_served: bool,
     /// Kubernetes' words for why it does not run.
     pub reason: Option<String>,
     /// Whether it was made from an earlier template.

@@ -41,8 +41,14 @@ pub(crate) async fn observe(
     };
 
     let since = readiness.and_then(|ready| ready.last_transition_time.clone()).or(pod.creation_timestamp());
-    let age = since.and_then(|since| Duration::try_from(Timestamp::now().duration_since(since.0)).ok());
+    let age =
+        since.as_ref().and_then(|since| Duration::try_from(Timestamp::now().duration_since(since.0)).ok());
+    // The kubelet first sets the condition together with the start time. Both have whole seconds.
+    let has_changed = since
+        .zip(status.start_time.as_ref())
+        .is_some_and(|(since, start)| since.0.duration_since(start.0).as_secs() > 1);
     Pod {
+        has_served: has_changed || phase == Phase::Ready,
         phase,
         readiness_age: age.unwrap_or_default(),
         reason: reason(&status),

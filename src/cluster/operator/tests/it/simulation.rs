@@ -224,8 +224,12 @@ fn judge_stop(world: &World, server: Ordinal) -> Verdict {
     if world.claims.get(&server).is_some_and(|claim| claim.state == ClaimState::Terminating) {
         judge_loss(world, server)?;
     }
-    // Without a leader, nothing is available.
-    if world.leader.is_none() || !world.is_connected(server) || !world.members().contains(&server) {
+    // Without a leader, nothing is available, but the election may need any server that has proven to work.
+    if world.leader.is_none() {
+        let pod = &world.pods[&server];
+        return require(!(pod.is_running && pod.has_served), QUORUM);
+    }
+    if !world.is_connected(server) || !world.members().contains(&server) {
         return Ok(());
     }
     require(world.retiring.is_none(), OVERLAP)?;

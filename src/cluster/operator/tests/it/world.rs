@@ -30,6 +30,7 @@ pub struct Pod {
     pub phase: Phase,
     /// A terminating server runs on for a while.
     pub is_running: bool,
+    pub has_served: bool,
     since: Duration,
 }
 
@@ -122,6 +123,7 @@ impl World {
         if phase != Phase::Terminating {
             pod.is_running = matches!(phase, Phase::NotReady | Phase::Ready);
         }
+        pod.has_served |= phase == Phase::Ready;
         pod.phase = phase;
     }
 
@@ -169,7 +171,13 @@ impl World {
                     requested_bytes: 1,
                     capacity_bytes: 1,
                 });
-                Pod { revision: set.revision, phase: Phase::Unscheduled, is_running: false, since: self.now }
+                Pod {
+                    revision: set.revision,
+                    phase: Phase::Unscheduled,
+                    is_running: false,
+                    has_served: false,
+                    since: self.now,
+                }
             });
         }
         for (_, pod) in self.pods.range_mut(set.size.pods..) {
@@ -294,6 +302,7 @@ impl World {
             let seen = seen::Pod {
                 phase: pod.phase,
                 readiness_age: self.now - pod.since,
+                has_served: pod.has_served,
                 reason: None,
                 is_outdated: self.set.as_ref().is_none_or(|set| set.observed_revision != pod.revision),
                 report: self.report(server),

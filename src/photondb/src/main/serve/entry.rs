@@ -47,7 +47,7 @@ pub fn open(
     cluster.join_timeout = ATTEMPT_TIMEOUT;
     let (end, mut reported) = (Instant::now() + ENTRY_TIMEOUT, String::new());
     loop {
-        stateful_set::wait_until_wanted(arguments)?;
+        stateful_set::wait_until_wanted(arguments, || false)?;
         cluster.join = servers(&arguments.join)?;
         let reason = match may_found(arguments, &newcomer, &cluster.join)? {
             Ok(()) => {

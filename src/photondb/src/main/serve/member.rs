@@ -144,12 +144,12 @@ pub fn serve(
         .thread_stack_size(THREAD_STACK_BYTES)
         .enable_all()
         .build()?;
+    let early_stop = EarlyStop::listen(&runtime)?;
     if !MemberFiles::is_member(&arguments.directory) && !arguments.join.is_empty() {
         // A server that has joined and cannot start would stay in the cluster.
         runtime.block_on(ClusterMember::check_ports(server, rpc.as_ref()))?;
         runtime.block_on(ClusterMember::check_protocol_ports(server, &ports))?;
     }
-    let early_stop = EarlyStop::listen(&runtime)?;
     let member = entry::open(arguments, database, server, cluster)?.with_rpc(rpc).with_ports(ports.clone());
     print_password(arguments, database.initial_password.as_deref(), member.is_new());
     let ready = |open: OpenPorts| announce(notices, open, &ports, "Server ready, as a member of a cluster");
@@ -163,7 +163,8 @@ pub fn serve(
     // Also after an error: long work, such as a copy of the data, must not keep the process alive.
     runtime.shutdown_background();
     if ended.is_err() && stateful_set::accept_retirement(arguments)? {
-        // The pod waits until it is deleted or wanted again, which is no failure.
+        // The pod is usually deleted next, and its first process would miss a signal that arrives during a restart.
+        stateful_set::wait_until_wanted(arguments, || stop.has_arrived())?;
         return if stop.has_arrived() { Ok(()) } else { Err(restart().into()) };
     }
     match ended? {

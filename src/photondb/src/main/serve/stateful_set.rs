@@ -53,11 +53,14 @@ pub fn accept_retirement(arguments: &ServeArguments) -> Result<bool, ServeError>
 }
 
 /// Keeps a pod from joining while the cluster has no place for it.
-pub fn wait_until_wanted(arguments: &ServeArguments) -> Result<(), ServeError> {
+pub fn wait_until_wanted(
+    arguments: &ServeArguments,
+    is_stopping: impl Fn() -> bool,
+) -> Result<(), ServeError> {
     let Some(name) = &arguments.stateful_set else { return Ok(()) };
     let pod = pod_name()?;
     let mut is_reported = false;
-    while observe(name)?.is_surplus(&pod) {
+    while !is_stopping() && observe(name)?.is_surplus(&pod) {
         if !is_reported {
             tracing::info!("the cluster was scaled down; this server joins when it is scaled up again");
             is_reported = true;
