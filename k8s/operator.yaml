@@ -190,6 +190,7 @@ rules:
   - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [list, patch, delete]}
   - {apiGroups: [""], resources: [secrets, configmaps], verbs: [get]}
   - {apiGroups: [batch], resources: [cronjobs], verbs: [get]}
+  - {apiGroups: [batch], resources: [jobs], verbs: [get, delete]}
   # The rest is only for resources that are written without Helm.
   - {apiGroups: [""], resources: [configmaps, serviceaccounts], verbs: [get, create, patch]}
   - {apiGroups: [""], resources: [services], verbs: [get, list, create, patch, delete]}

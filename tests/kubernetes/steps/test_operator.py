@@ -130,7 +130,8 @@ def test_a_life_without_helm_needs_every_right(namespace: Namespace, operator: O
     eventually(lambda: operator.resource("photondb")["status"]["lastBackup"], 180)
 
     change({"podTemplate": {"spec": {"mistyped": True}}})
-    await_value(lambda: "mistyped" in operator.explanation("photondb"), True)
+    await_value(lambda: "spec.mistyped" in operator.explanation("photondb"), True)
+    assert "PHOTONDB_BIND" not in operator.explanation("photondb"), "the message quotes the whole template"
 
     with no_write_lost(cluster.client(), PLAIN):
         change({"podTemplate": {"spec": {"mistyped": None}}, "backup": None, "restore": None})
@@ -144,3 +145,14 @@ def test_a_life_without_helm_needs_every_right(namespace: Namespace, operator: O
         cluster.await_settled()
 
     assert operator.unused_rights() == {("endpointslices", "list")}, "it only passes that one on to the servers"
+
+
+def test_a_corrected_backup_is_not_held_up(release: Release, operator: Operator) -> None:
+    name = release.servers.name
+    release.install({"replicas": 1, "backup.schedule": "* * * * *", "backup.existingClaim": "mistyped"})
+    await_value(lambda: operator.conditions(name)["BackupFailing"], "True", 180)
+    assert '"mistyped" not found' in operator.explanation(name)
+
+    release.upgrade({"backup.existingClaim": ""})
+    eventually(lambda: operator.resource(name)["status"]["lastBackup"], 180)
+    await_value(lambda: operator.conditions(name)["BackupFailing"], "False")

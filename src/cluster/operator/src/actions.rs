@@ -1,5 +1,6 @@
 //! Carries out an action, provided that its object is still the one that was observed.
 
+use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::api::{DeleteParams, Patch, PatchParams, PostParams, Preconditions};
 use kube::{Api, Resource, ResourceExt};
@@ -11,7 +12,7 @@ use crate::snapshot::Snapshot;
 use crate::stateful_set;
 
 fn if_unchanged(object: &impl Resource) -> DeleteParams {
-    DeleteParams::default()
+    DeleteParams::background()
         .preconditions(Preconditions { uid: object.uid(), resource_version: object.resource_version() })
 }
 
@@ -62,6 +63,13 @@ pub(crate) async fn carry_out(snapshot: &Snapshot<'_>, action: &Action) -> Resul
             });
             claims.patch(&claim.name_any(), &PatchParams::default(), &Patch::Merge(change)).await?;
         }
+        Action::DeleteBackupJob => {
+            if let Some(job) = snapshot.backups.as_ref().and_then(|backups| backups.blocking_job.as_ref()) {
+                Api::<Job>::default_namespaced(client.clone())
+                    .delete_opt(&job.name_any(), &if_unchanged(job))
+                    .await?;
+            }
+        }
         Action::DeleteClaim(ordinal) => {
             let claim = &snapshot.claims[ordinal];
             claims.delete_opt(&claim.name_any(), &if_unchanged(claim)).await?;
@@ -74,10 +82,10 @@ pub(crate) async fn carry_out(snapshot: &Snapshot<'_>, action: &Action) -> Resul
 pub(crate) fn describe(action: &Action, name: &str) -> String {
     match action {
         Action::ApplyStatefulSet(size) => {
-            format!(
-                "Applying the StatefulSet with {} pods, of which {} stay members.",
-                size.pods, size.members
-            )
+            format!("Applying the StatefulSet (pods: {}, members: {}).", size.pods, size.members)
+        }
+        Action::DeleteBackupJob => {
+            "Deleting a backup job that cannot start with its old settings.".to_owned()
         }
         Action::RecordCluster(id) => format!("Recording the cluster {id}."),
         Action::EvictPod(ordinal) => format!("Replacing `{name}-{ordinal}`."),

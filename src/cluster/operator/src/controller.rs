@@ -152,7 +152,7 @@ impl Operator {
             set.members_age = begun.saturating_duration_since(*since);
         }
         status.note_observation(&seen);
-        status.last_backup.clone_from(&snapshot.last_backup);
+        status.note_backups(snapshot.backups.as_ref());
 
         // No server may start without its Services, or stop without its budget.
         applied?;

@@ -12,7 +12,7 @@ const SETTLING_TIME: Duration = Duration::from_secs(15);
 /// Clients can reconnect to a replaced server before the next one stops.
 const READY_TIME_MIN: Duration = Duration::from_secs(10);
 /// A pod that has not been ready for so long does not just wait for an election, or for a node that registers anew.
-const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 
 /// One call of the API of Kubernetes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,6 +29,8 @@ pub enum Action {
     EnlargeClaim(Ordinal),
     /// Gives up a volume.
     DeleteClaim(Ordinal),
+    /// Makes way for a backup with the present settings.
+    DeleteBackupJob,
 }
 
 /// What to do next.
@@ -72,6 +74,7 @@ fn next_step(seen: &Observation) -> Decision {
     // it for ever.
     let decisions = [
         record_cluster(seen),
+        if seen.is_backup_blocked { Act(Action::DeleteBackupJob) } else { Done },
         grow(seen, set),
         replace_lost_claim(seen, set),
         replace_broken_pod(seen, set),
@@ -155,7 +158,7 @@ fn shrink(seen: &Observation, set: &StatefulSet) -> Decision {
         seen.record
             .obstacle
             .clone()
-            .unwrap_or_else(|| format!("`{last}` is handing over its data and its vote.")),
+            .unwrap_or_else(|| format!("The leader is retiring `{last}`, and moves its data to the others.")),
     )
 }
 
@@ -286,6 +289,10 @@ fn replace_healthy_pod(seen: &Observation, set: &StatefulSet) -> Decision {
     let Some(next) = outdated.min_by_key(|ordinal| (Some(*ordinal) == leader, Reverse(*ordinal))) else {
         return Done;
     };
+
+    if seen.pods[&next].phase == Phase::Terminating {
+        return Wait(format!("Replacing `{}`.", seen.pod_name(next)));
+    }
 
     let recent_start = || {
         let (ordinal, _) =

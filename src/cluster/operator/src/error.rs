@@ -34,7 +34,11 @@ impl From<kube::Error> for OperatorError {
     fn from(error: kube::Error) -> Self {
         match error {
             kube::Error::Api(status) if status.code == 409 => Self::Conflict,
-            kube::Error::Api(status) => Self::Api(status.message.trim_end_matches('.').to_owned()),
+            kube::Error::Api(status) => {
+                // If a patched object cannot be decoded, all of it is quoted before the reason.
+                let reason = status.message.rsplit("}\": ").next().unwrap_or_default();
+                Self::Api(reason.trim_end_matches('.').to_owned())
+            }
             other => Self::Api(other.to_string()),
         }
     }

@@ -12,6 +12,7 @@
 //! Does not know about: queries, the password of `admin`, how data moves between servers.
 
 mod actions;
+mod backups;
 mod claims;
 mod controller;
 pub mod decision;

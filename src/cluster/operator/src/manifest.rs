@@ -9,7 +9,7 @@ use std::sync::LazyLock;
 use kube::ResourceExt;
 use serde_json::{Value, json};
 
-use crate::pod_template::{containers_mut, digest, merge, set_image};
+use crate::pod_template::{SERVER_CONTAINER, containers_mut, digest, merge, set_image};
 use crate::resource::{Cluster, KIND, Spec};
 
 static CHART: LazyLock<Vec<Value>> = LazyLock::new(|| {
@@ -50,6 +50,7 @@ impl Manifest {
         let mut pod_template = resource["spec"]["podTemplate"].clone();
         remove_unused_options(&mut pod_template, spec);
         placeholders.fill(&mut pod_template);
+        share_resources(&mut pod_template, &own_template);
         merge(&mut pod_template, &own_template);
 
         let mut objects: Vec<Value> =
@@ -68,6 +69,16 @@ impl Manifest {
             }
         }
         Self { pod_template, objects }
+    }
+}
+
+/// The init containers get the resources that the user gives the server, as in the chart.
+fn share_resources(template: &mut Value, own_template: &Value) {
+    let mut own_containers = own_template["spec"]["containers"].as_array().into_iter().flatten();
+    let server = own_containers.find(|container| container["name"] == SERVER_CONTAINER);
+    let Some(resources) = server.and_then(|server| server.get("resources")) else { return };
+    for container in containers_mut(template) {
+        merge(&mut container["resources"], resources);
     }
 }
 

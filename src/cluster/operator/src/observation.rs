@@ -25,6 +25,8 @@ pub struct Observation {
     pub claims: BTreeMap<Ordinal, Claim>,
     /// What the last leader has recorded.
     pub record: Record,
+    /// Whether a job that cannot start with outdated settings holds up further backups.
+    pub is_backup_blocked: bool,
     /// Why a new pod could not use its Secrets.
     pub secret_problem: Option<String>,
 }

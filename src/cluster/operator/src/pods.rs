@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{self as api, ContainerStatus, PodCondition, PodStatus};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use photondb_mesh::{Credentials, MemberStatus, ServerHealth, health};
@@ -41,8 +42,7 @@ pub(crate) async fn observe(
     };
 
     let since = readiness.and_then(|ready| ready.last_transition_time.clone()).or(pod.creation_timestamp());
-    let age =
-        since.as_ref().and_then(|since| Duration::try_from(Timestamp::now().duration_since(since.0)).ok());
+    let readiness_age = age(since.as_ref());
     // The kubelet first sets the condition together with the start time. Both have whole seconds.
     let has_changed = since
         .zip(status.start_time.as_ref())
@@ -50,22 +50,36 @@ pub(crate) async fn observe(
     Pod {
         has_served: has_changed || phase == Phase::Ready,
         phase,
-        readiness_age: age.unwrap_or_default(),
+        readiness_age,
         reason: reason(&status),
         is_outdated: pod.labels().get("controller-revision-hash") != revision,
         report: health.and_then(|health| report(health, pod, set)),
     }
 }
 
+/// The time since a moment.
+pub(crate) fn age(since: Option<&Time>) -> Duration {
+    since.and_then(|since| Timestamp::now().duration_since(since.0).try_into().ok()).unwrap_or_default()
+}
+
 fn condition<'a>(status: &'a PodStatus, kind: &str) -> Option<&'a PodCondition> {
     status.conditions.iter().flatten().find(|condition| condition.type_ == kind)
 }
 
-/// Why a pod has no node, or why one of its containers waits.
-fn reason(status: &PodStatus) -> Option<String> {
+/// Why a pod has no node, or why one of its containers has failed or waits.
+pub(crate) fn reason(status: &PodStatus) -> Option<String> {
     let of_container = |container: &ContainerStatus| {
-        let reason = container.state.as_ref()?.waiting.as_ref()?.reason.as_ref()?;
-        Some(format!("container `{}`: {reason}", container.name))
+        let name = &container.name;
+        let state = container.state.as_ref().filter(|state| state.running.is_none())?;
+        let last_end =
+            state.terminated.as_ref().or_else(|| container.last_state.as_ref()?.terminated.as_ref());
+        Some(match last_end.filter(|end| end.exit_code != 0) {
+            Some(end) => {
+                let reason = end.reason.as_deref().unwrap_or("Error");
+                format!("container `{name}` has failed: {reason}; see `kubectl logs -c {name}`")
+            }
+            None => format!("container `{name}`: {}", state.waiting.as_ref()?.reason.as_ref()?),
+        })
     };
     let mut containers = status.init_container_statuses.iter().chain(&status.container_statuses).flatten();
     containers.find_map(of_container).or_else(|| condition(status, "PodScheduled")?.message.clone())

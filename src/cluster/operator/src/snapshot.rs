@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::batch::v1::CronJob;
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::api::ListParams;
 use kube::{Api, Client, Resource, ResourceExt};
 use photondb_discovery::record;
 
+use crate::backups::{self, Backups};
 use crate::error::OperatorError;
 use crate::manifest::Manifest;
 use crate::observation::{ClaimState, Observation, Ordinal, Phase, Record, Wanted, ordinal};
@@ -26,7 +25,7 @@ pub(crate) struct Snapshot<'a> {
     pub(crate) set: Option<StatefulSet>,
     pub(crate) pods: BTreeMap<Ordinal, Pod>,
     pub(crate) claims: BTreeMap<Ordinal, PersistentVolumeClaim>,
-    pub(crate) last_backup: Option<Time>,
+    pub(crate) backups: Option<Backups>,
     record: BTreeMap<String, String>,
     secrets: Secrets,
 }
@@ -55,8 +54,7 @@ impl<'a> Snapshot<'a> {
 
         let record =
             Api::<ConfigMap>::default_namespaced(client.clone()).get_opt(&record::name(&name)).await?;
-        let backups =
-            Api::<CronJob>::default_namespaced(client.clone()).get_opt(&format!("{name}-backup")).await?;
+        let backups = backups::observe(client, &name).await?;
         Ok(Self {
             client,
             cluster,
@@ -64,7 +62,7 @@ impl<'a> Snapshot<'a> {
             set,
             pods: by_ordinal(&name, pods.items),
             claims: by_ordinal(&format!("data-{name}"), claims.items),
-            last_backup: backups.and_then(|job| job.status?.last_successful_time),
+            backups,
             record: record.and_then(|map| map.data).unwrap_or_default(),
             secrets,
         })
@@ -96,6 +94,7 @@ impl<'a> Snapshot<'a> {
             pods: self.pods.keys().copied().zip(pods).collect(),
             claims: self.claims.iter().map(|(ordinal, claim)| (*ordinal, claims::observe(claim))).collect(),
             record: self.observe_record(&name),
+            is_backup_blocked: self.backups.as_ref().is_some_and(|backups| backups.blocking_job.is_some()),
             secret_problem: self.secrets.problem.clone(),
             name,
         };

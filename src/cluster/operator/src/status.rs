@@ -4,6 +4,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 
 use crate::actions::describe;
+use crate::backups::Backups;
 use crate::decision::{Action, Decision};
 use crate::error::OperatorError;
 use crate::observation::{ClaimState, Observation};
@@ -14,9 +15,11 @@ const PROGRESSING: &str = "Progressing";
 const DEGRADED: &str = "Degraded";
 /// Sums up the other three, for `helm --wait` and `kubectl wait`.
 const READY: &str = "Ready";
+/// Does not count for [`READY`], or an upgrade that mends the backups would wait for the next one.
+const BACKUP_FAILING: &str = "BackupFailing";
 
-const NO_LEADER: &str = "The cluster has no leader that is ready. If half of its volumes or more are lost for good, \
-    run `photondb cluster repair` in a surviving pod; that may lose writes.";
+const NO_LEADER: &str = "The cluster has no leader that is ready. It elects one by itself when more than half of its servers \
+    run with their volumes, and reach each other.";
 const NO_ANSWER: &str = "Pods are ready, but no leader answers the operator. If that lasts, check that it may reach \
     UDP port 29015, and that the servers have the present secret of the cluster.";
 
@@ -75,6 +78,15 @@ impl Status {
         }
     }
 
+    pub(crate) fn note_backups(&mut self, backups: Option<&Backups>) {
+        self.last_backup = backups.and_then(|backups| backups.last_success.clone());
+        match backups.map(|backups| &backups.problem) {
+            Some(Some(problem)) => self.set(BACKUP_FAILING, "True", "JobFailing", problem),
+            Some(None) => self.set(BACKUP_FAILING, "False", "Scheduled", "The last job has not failed."),
+            None => self.conditions.retain(|condition| condition.type_ != BACKUP_FAILING),
+        }
+    }
+
     pub(crate) fn note_decision(&mut self, decision: &Decision, name: &str) {
         match decision {
             Decision::Act(action) => self.set(PROGRESSING, "True", "Acting", &describe(action, name)),
@@ -95,9 +107,12 @@ impl Status {
         let unmet = [(PROGRESSING, "False"), (AVAILABLE, "True"), (DEGRADED, "False")].into_iter().find_map(
             |(kind, good)| self.condition(kind).filter(|condition| condition.status != good).cloned(),
         );
-        match &unmet {
-            Some(cause) => self.set(READY, "False", &cause.reason, &cause.message),
-            None => self.set(READY, "True", "Ready", "The cluster is as its resource describes it."),
+        let backup_failure =
+            self.condition(BACKUP_FAILING).filter(|condition| condition.status == "True").cloned();
+        match (&unmet, backup_failure) {
+            (Some(cause), _) => self.set(READY, "False", &cause.reason, &cause.message),
+            (None, Some(failure)) => self.set(READY, "True", BACKUP_FAILING, &failure.message),
+            (None, None) => self.set(READY, "True", "Ready", "The cluster is as its resource describes it."),
         }
 
         for condition in &mut self.conditions {

@@ -110,8 +110,7 @@ fn a_pod_template_is_merged_in() {
         "topologySpreadConstraints": [],
         "containers": [{"name": "agent"}, {"name": "photondb", "env": [bind], "resources": {"limits": {"cpu": 2}}}],
     }});
-    let spec =
-        json!({"image": "db", "podTemplate": template, "backup": {"schedule": "@daily", "claim": "new"}});
+    let spec = json!({"image": "db", "podTemplate": template, "restore": {"claim": "old"}, "backup": {"schedule": "@daily", "claim": "new"}});
     let Manifest { pod_template, objects } = manifest(&spec, Value::Null);
 
     let pod = &pod_template["spec"];
@@ -121,6 +120,7 @@ fn a_pod_template_is_merged_in() {
     assert_eq!(pod["topologySpreadConstraints"], json!([]));
     assert_eq!(pod["containers"][0]["env"][1], bind);
     assert_eq!(pod["containers"][0]["resources"]["limits"], json!({"cpu": 2, "memory": "2Gi"}));
+    assert_eq!(pod["initContainers"][0]["resources"], pod["containers"][0]["resources"]);
     assert_eq!(pod["containers"][1], json!({"name": "agent"}));
 
     let backups = objects.iter().find(|object| object["kind"] == "CronJob").expect("a job");

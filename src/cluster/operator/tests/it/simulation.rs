@@ -98,6 +98,7 @@ impl Simulation {
                 let observed_revision = world.set.as_ref().map_or(revision, |set| set.observed_revision);
                 world.set = Some(Set { size, revision, observed_revision });
             }
+            Action::DeleteBackupJob => world.is_backup_blocked = false,
             Action::RecordCluster(id) => world.cluster_id = Some(id),
             Action::EvictPod(server) | Action::DeletePod(server) => {
                 judge_stop(world, server)?;
@@ -151,6 +152,7 @@ impl Simulation {
             }
             28..=29 => self.members_since = world.now,
             30..=38 => self.end_trouble(),
+            39 => world.is_backup_blocked = true,
             _ => {}
         }
     }
@@ -181,6 +183,7 @@ impl Simulation {
         };
         (0..count).all(is_as_wanted)
             && world.set.as_ref().is_some_and(|set| set.size == Size { pods: count, members: count })
+            && !world.is_backup_blocked
             && world.members() == (0..count).collect()
             && world.data.iter().all(|data| data.copies.is_superset(&data.servers))
             && self.decision() == Decision::Done
@@ -260,7 +263,7 @@ fn no_action_harms_a_cluster_and_each_converges() {
         }
         kinds.extend(simulation.actions.iter().map(discriminant));
     }
-    assert_eq!(kinds.len(), 6, "each kind of action occurs");
+    assert_eq!(kinds.len(), 7, "each kind of action occurs");
 }
 
 #[test]

@@ -70,6 +70,7 @@ pub struct World {
     /// By revision. The resource has the last one.
     pub templates: Vec<Template>,
     pub cluster_id: Option<String>,
+    pub is_backup_blocked: bool,
     pub set: Option<Set>,
     pub pods: BTreeMap<Ordinal, Pod>,
     pub claims: BTreeMap<Ordinal, Claim>,
@@ -326,6 +327,7 @@ impl World {
                 retired: self.retiring.into_iter().collect(),
                 obstacle: None,
             },
+            is_backup_blocked: self.is_backup_blocked,
             secret_problem: None,
         }
     }
