@@ -34,7 +34,6 @@ spec:
             matchLabels:
               app.kubernetes.io/name: photondb
               app.kubernetes.io/instance: photondb
-
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -112,7 +111,6 @@ subjects:
   - kind: ServiceAccount
     name: photondb
     namespace: default
-
 ---
 apiVersion: v1
 kind: Service
@@ -167,7 +165,6 @@ spec:
     app.kubernetes.io/instance: photondb
   ports:
     - {name: cluster, port: 29015, protocol: UDP, targetPort: cluster}
-
 ---
 apiVersion: apps/v1
 kind: StatefulSet

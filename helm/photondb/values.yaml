@@ -160,8 +160,9 @@ restore:
   to: ""
   # The timeline of a continuous backup, if several clusters have written to it at the same time.
   timeline: ""
-  # Reads the backups with `s3.image`. Images of PhotonDB before 0.1.5 need that, and get it if their tag is their version.
-  useRclone: false
+  # The program that reads the backups: photondb, or rclone from `s3.image`. By default, rclone only reads buckets.
+  # Images of PhotonDB before 0.1.5 always need it, and get it if their tag is their version.
+  reader: ""
 
 # Storage for copies of backups: that of AWS, or another one with the same interface.
 s3:
@@ -171,7 +172,7 @@ s3:
   region: ""
   # A secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Without it, the rights of `serviceAccount` or of the node apply.
   existingSecret: ""
-  # Copies backups to `backup.bucket`, and serves them with `restore.useRclone`. It needs rclone and sh.
+  # Copies backups to `backup.bucket`, and reads them for `restore.reader`. It needs rclone and sh.
   image: docker.io/rclone/rclone:1.73
 
 service:

@@ -6,6 +6,8 @@ volume of backups, which only one node can use, and old backups are never offere
 {{- $name := include "photondb.name" . }}
 {{- $tlsSecret := include "photondb.tlsSecret" . }}
 {{- $restore := .Values.restore }}
+{{- /* rclone also reads storages that answer a request for a range with the status 200. */}}
+{{- $reader := $restore.reader | default (ternary "photondb" "rclone" (empty $restore.bucket)) }}
 {{- $lacksBackupServe := regexMatch `:v?0\.1\.[0-4]($|[-_@])` (include "photondb.image" .) -}}
 metadata:
   labels: {{- merge (include "photondb.restoreSelector" . | fromYaml) (include "photondb.podLabels" . | fromYaml) | toYaml | nindent 4 }}
@@ -22,7 +24,7 @@ spec:
   securityContext: {{- include "photondb.podSecurity" . | nindent 4 }}
   containers:
     - name: backups
-      {{- if or $restore.useRclone $lacksBackupServe }}
+      {{- if or (eq $reader "rclone") $lacksBackupServe }}
       command: ["sh", "-c"]
       args:
         - |
@@ -53,7 +55,7 @@ spec:
           {{- include "photondb.shellFunctions" . | nindent 10 }}
           if accepts {{ $name }} 28015; then exit 0; fi
           if ! photondb backup help serve &>/dev/null; then
-            echo "This image is too old to serve backups. Upgrade the release with --set restore.useRclone=true."; exit 1
+            echo "This image is too old to serve backups. Upgrade the release with --set restore.reader=rclone."; exit 1
           fi
           address=$POD_IP
           if [[ $address == *:* ]]; then address="[$address]"; fi

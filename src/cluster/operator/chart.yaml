@@ -27,7 +27,6 @@ spec:
               app.kubernetes.io/instance: photondb-placeholder
         - podSelector:
             matchLabels: {app.kubernetes.io/name: photondb-operator}
-
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -49,7 +48,6 @@ spec:
             matchLabels:
               app.kubernetes.io/name: photondb
               app.kubernetes.io/instance: photondb-placeholder
-
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -132,7 +130,6 @@ subjects:
   - kind: ServiceAccount
     name: photondb-placeholder
     namespace: placeholder-namespace
-
 ---
 apiVersion: v1
 kind: Service
@@ -199,13 +196,12 @@ spec:
     app.kubernetes.io/instance: photondb-placeholder
   ports:
     - {name: cluster, port: 29015, protocol: UDP, targetPort: cluster}
-
 ---
 apiVersion: batch/v1
 kind: Job
 metadata:
   # The pod of a job cannot be changed, so other settings make another job.
-  name: photondb-placeholder-restore-15c85929
+  name: photondb-placeholder-restore-f20dedc9
   labels:
     app.kubernetes.io/name: photondb
     app.kubernetes.io/instance: photondb-placeholder
@@ -245,7 +241,7 @@ spec:
               ) 2>/dev/null
               if accepts photondb-placeholder 28015; then exit 0; fi
               if ! photondb backup help serve &>/dev/null; then
-                echo "This image is too old to serve backups. Upgrade the release with --set restore.useRclone=true."; exit 1
+                echo "This image is too old to serve backups. Upgrade the release with --set restore.reader=rclone."; exit 1
               fi
               address=$POD_IP
               if [[ $address == *:* ]]; then address="[$address]"; fi
@@ -360,7 +356,6 @@ spec:
               secret: {secretName: "placeholder-encryption", items: [{key: keys, path: keys}]}
             - name: tls
               secret: {secretName: placeholder-tls, items: [{key: tls.crt, path: tls.crt}]}
-
 ---
 apiVersion: photondb.io/v1alpha1
 kind: PhotonDBCluster

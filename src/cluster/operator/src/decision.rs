@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use photondb_protocol::maintenance::{Quorum, stop_obstacle};
 
-use crate::observation::{ClaimState, Observation, Ordinal, Phase, Size, StatefulSet};
+use crate::observation::{ClaimState, Observation, Ordinal, Phase, Pod, Size, StatefulSet};
 
 /// Within this time, the servers have read a new count of members, and have ended the attempts to join that it forbids.
 const SETTLING_TIME: Duration = Duration::from_secs(15);
@@ -254,7 +254,10 @@ fn is_stuck(seen: &Observation, ordinal: Ordinal) -> bool {
     let Some((_, leader)) = seen.leader() else {
         // The settings of a pod that has served are not the cause, and the election may need it. Nor may the new settings take
         // away the outdated reads of one server after the other.
-        return !seen.pods[&ordinal].has_served && seen.pods.values().all(|pod| pod.phase == Phase::NotReady);
+        let is_waiting = |pod: &Pod| {
+            pod.phase == Phase::NotReady && !pod.report.as_ref().is_some_and(|report| report.is_healthy)
+        };
+        return !seen.pods[&ordinal].has_served && seen.pods.values().all(is_waiting);
     };
 
     // The leader of a group may still reach it.

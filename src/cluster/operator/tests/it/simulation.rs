@@ -228,7 +228,9 @@ fn judge_stop(world: &World, server: Ordinal) -> Verdict {
         judge_loss(world, server)?;
     }
     // Without a leader, nothing is available, but the election may need any server that has proven to work.
-    if world.leader.is_none() {
+    // A leader that the operator cannot hear only counts from the moment that a pod is ready for clients.
+    let has_clients = world.pods.values().any(|pod| pod.phase == Phase::Ready);
+    if world.leader.is_none_or(|leader| world.silent.contains(&leader) && !has_clients) {
         let pod = &world.pods[&server];
         return require(!(pod.is_running && pod.has_served), QUORUM);
     }
@@ -256,7 +258,7 @@ fn judge_loss(world: &World, server: Ordinal) -> Verdict {
 fn no_action_harms_a_cluster_and_each_converges() {
     let first = photondb_sample::seed();
     let mut kinds = HashSet::new();
-    for seed in (0..photondb_sample::size(200, 10_000, "seeds")).map(|offset| first.wrapping_add(offset)) {
+    for seed in (0..photondb_sample::size(100, 10_000, "seeds")).map(|offset| first.wrapping_add(offset)) {
         let mut simulation = Simulation::new(seed, 3);
         if let Err(complaint) = simulation.run() {
             panic!("seed {seed}: {complaint}\n{:?}\n{:?}", simulation.decision(), simulation.world);

@@ -53,6 +53,12 @@ fn a_new_secret_replaces_the_old_one_when_all_servers_have_it() {
     assert!(!old.directory.join("data").exists());
 }
 
+/// Waits for a number of changes. Trying a password again and again would make the server refuse logins for a while.
+fn wait_for_changes(server: &Server, count: usize) {
+    let log = || fs::read_to_string(server.directory.with_extension("log")).expect("a log");
+    wait("a new password", || (log().matches("was set from its file").count() == count).then_some(()));
+}
+
 #[test]
 #[ignore = "needs a cluster"]
 fn of_a_password_and_its_file_the_changed_one_wins() {
@@ -67,12 +73,14 @@ fn of_a_password_and_its_file_the_changed_one_wins() {
     server.stop();
     fs::write(&file, "first\n").expect("written");
     server.start(&[&flag]);
+    wait_for_changes(&server, 1);
     wait("the first password", || log_in(&server, "first"));
     assert!(log_in(&server, "restored").is_none());
 
     server.stop();
     fs::write(&file, "second\r\n").expect("written");
     server.start(&[&flag]);
+    wait_for_changes(&server, 2);
     let mut connection = wait("the second password", || log_in(&server, "second"));
 
     ask(&mut connection, "r.db('rethinkdb').table('users').get('admin').update({password: 'own'})")
@@ -88,6 +96,7 @@ fn of_a_password_and_its_file_the_changed_one_wins() {
     wait_for_issue("own");
 
     fs::write(&file, "\u{feff}third").expect("written");
+    wait_for_changes(&server, 3);
     wait("the third password", || log_in(&server, "third"));
 
     // An empty file must not open the server to everyone.

@@ -24,7 +24,9 @@ const SETTINGS: [&[&str]; 18] = [
     &[
         "platformAssignsUser=true,securityContext.privileged=false,extraVolumes[0].name=v,jobResources.limits.memory=1Gi",
     ],
-    &["encryption.existingSecret=keys,encryption.decrypt=true,restore.bucket=backups,restore.useRclone=true"],
+    &[
+        "encryption.existingSecret=keys,encryption.decrypt=true,restore.bucket=backups,restore.reader=photondb",
+    ],
     &["backup.continuous.bucket=backups/shop", "s3.existingSecret=keys"],
     &["backup.continuous.existingClaim=shared"],
     &["replicas=1", "storageRoot.existingClaim=cold"],
@@ -362,7 +364,7 @@ fn manifest_is_what_the_chart_creates() {
     };
     // The last document is the chart's test.
     let (expected, _) = rendered.rsplit_once("---\n").expect("several documents");
-    let expected: Vec<&str> = expected.lines().filter(|line| !is_of_helm(line)).collect();
+    let expected: Vec<&str> = expected.lines().filter(|line| !line.is_empty() && !is_of_helm(line)).collect();
     let manifest = fs::read_to_string(project().join("k8s/photondb.yaml")).expect("the manifest");
     let manifest: Vec<&str> = manifest.lines().skip_while(|line| *line != "---").collect();
     assert!(manifest == expected, "k8s/photondb.yaml differs from the chart; run k8s/render");

@@ -17,7 +17,7 @@ fn chart_works_on_an_api_server() {
     let parts: [fn(&ControlPlane); 9] = [
         checks::harmful_changes_are_refused,
         checks::the_operator_gets_a_release_only_with_its_pods,
-        restore::with_rclone,
+        restore::from_a_claim_with_tls,
         release_is_installed_scaled_and_enlarged,
         secrets_outlive_a_release,
         released_chart_is_upgraded,

@@ -74,10 +74,7 @@ impl<'a> Pods<'a> {
         let words: Vec<String> = words.into_iter().flatten().map(local).collect();
         let mut command = isolated(&words[0], self.folder.path());
         for variable in container["env"].as_array().expect("variables") {
-            let value = variable["value"].as_str().unwrap_or_default();
-            let value =
-                value.replace("$(BACKUP_KEY_ID)", "test-key-id").replace("$(BACKUP_KEY)", "test-secret-key");
-            command.env(string(&variable["name"]), value);
+            command.env(string(&variable["name"]), variable["value"].as_str().unwrap_or_default());
         }
         command.args(&words[1..]).env("POD_NAME", format!("{name}-{pod}")).stdout(Stdio::null());
         command.envs([
@@ -126,6 +123,11 @@ impl<'a> Pods<'a> {
         self.command(&container, 0).status().expect("it runs").success()
     }
 
+    fn restore_with_tls(&self) {
+        let tls = self.path("secrets/tls").display().to_string();
+        self.restore(&[&format!("--tls-cert={tls}/tls.crt"), &format!("--tls-key={tls}/tls.key")]);
+    }
+
     /// Restores the first volume, and starts a server with it. Returns when the job has ended.
     fn restore(&self, arguments: &[&str]) -> Process {
         let mut first = self.start_init_container(0);
@@ -168,22 +170,19 @@ pub fn from_a_claim(plane: &ControlPlane) {
     assert!(!pods.path("data").exists() && !pods.may_found());
 }
 
-pub fn with_rclone(plane: &ControlPlane) {
-    Pods::install(plane, "rclone", "restore.existingClaim=old,restore.useRclone=true", "backups")
-        .restore(&[]);
+pub fn from_a_claim_with_tls(plane: &ControlPlane) {
+    Pods::install(plane, "secure", "restore.existingClaim=old,tls.selfSigned=true", "backups")
+        .restore_with_tls();
 }
 
 pub fn from_a_bucket_with_tls(plane: &ControlPlane) {
     let address = format!("127.0.0.1:{}", free_port().expect("a port"));
-    let settings = format!(
-        "restore.bucket=bucket/db,s3.endpoint=http://{address},s3.existingSecret=keys,tls.selfSigned=true"
-    );
+    let settings = format!("restore.bucket=bucket/db,s3.endpoint=http://{address},tls.selfSigned=true");
     let pods = Pods::install(plane, "bucket", &settings, "s3/bucket/db");
     let mut s3 = isolated("rclone", pods.folder.path());
     s3.args(["serve", "s3", "s3", "--auth-key=test-key-id,test-secret-key", "--addr", &address])
         .stderr(Stdio::null());
     let _s3 = Process::spawn(&mut s3).expect("it starts");
     wait("the bucket", || std::net::TcpStream::connect(&address).ok());
-    let tls = pods.path("secrets/tls").display().to_string();
-    pods.restore(&[&format!("--tls-cert={tls}/tls.crt"), &format!("--tls-key={tls}/tls.key")]);
+    pods.restore_with_tls();
 }
