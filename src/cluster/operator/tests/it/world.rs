@@ -249,7 +249,8 @@ impl World {
             let target = rng.u32(..7);
             let is_possible =
                 self.serves(target) && self.data[index].is_available(|server| self.is_connected(server));
-            if !is_possible || self.retiring == Some(target) {
+            // A copy takes longer than a server needs to stop.
+            if !is_possible || !self.is_dependable(target) || self.retiring == Some(target) {
                 continue;
             }
 
