@@ -139,9 +139,8 @@ export class Store implements Records {
   async #commit<T>(name: string, draft: Draft, work: (draft: Draft) => T, durability: IDBTransactionDurability): Promise<T> {
     let transaction: IDBTransaction | undefined;
     try {
-      const open = (transaction = (this.#database ??= await this.#open(name)).transaction(STORES, "readwrite", { durability }));
+      const open = (transaction = await this.#begin(name, durability));
       const ended = new Promise<Event>((resolve) => (open.oncomplete = open.onabort = resolve));
-      await this.#catchUp(open);
       const result = work(draft);
       const keys = [...draft.changes].flatMap(([collection, records]) => Array.from(records.keys(), (key): Key => [collection, key]));
       if (keys.length === 0) return result;
@@ -157,14 +156,37 @@ export class Store implements Records {
       return result;
     } catch (error) {
       if (error instanceof PhotonError) throw error;
-      try {
-        transaction?.abort();
-      } catch {
-        // It has ended already.
-      }
-      this.#forgetDatabase();
+      this.#abandon(transaction);
       throw unsent("StorageFailed", `The browser cannot store the replica. ${String(error)}`);
     }
+  }
+
+  /** Begins a transaction, and reads what has changed since the last one. */
+  async #begin(name: string, durability: IDBTransactionDurability): Promise<IDBTransaction> {
+    const wasOpen = this.#database !== undefined;
+    let transaction: IDBTransaction | undefined;
+    try {
+      this.#database ??= await this.#open(name);
+      transaction = this.#database.transaction(STORES, "readwrite", { durability });
+      await this.#catchUp(transaction);
+      return transaction;
+    } catch (error) {
+      this.#abandon(transaction);
+      if (!wasOpen) throw error;
+
+      // A browser that deletes the database ends the connection before the event `close` arrives.
+      return this.#begin(name, durability);
+    }
+  }
+
+  /** Gives up a transaction, and its connection. */
+  #abandon(transaction: IDBTransaction | undefined): void {
+    try {
+      transaction?.abort();
+    } catch {
+      // It has ended already.
+    }
+    this.#forgetDatabase();
   }
 
   async #open(name: string): Promise<IDBDatabase> {

@@ -175,6 +175,21 @@ test("a replica reports a full storage, and recovers", async ({ page, context })
     expect(await page.evaluate(`local.table("saved").count().run()`)).toBe(2);
   });
 
+  await test.step("so does a write whose connection has ended before the page learns of it", async () => {
+    const written = await page.evaluate(`{
+      const { transaction } = IDBDatabase.prototype;
+      IDBDatabase.prototype.transaction = function (...options) {
+        IDBDatabase.prototype.transaction = transaction;
+        const doomed = this.transaction(...options);
+        queueMicrotask(() => doomed.abort());
+        return doomed;
+      };
+      local.table("saved").get("next").update({ n: 1 }).run();
+    }`);
+    expect(written).toMatchObject({ replaced: 1 });
+    await catchUp(page);
+  });
+
   await test.step("rows can be read after a reload, although nothing can be stored", async () => {
     await page.reload();
     await page.evaluate(`void (IDBObjectStore.prototype.put = () => { throw new DOMException("Full", "QuotaExceededError"); })`);
