@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 use tempfile::TempDir;
 
@@ -13,6 +14,8 @@ use super::{PROGRAM, Server, port, refusal, tool, try_request, wait, wait_for_li
 const PAGE: &str = include_str!("../../../../../docs/guide/runbook.md");
 const NAMES: [&str; 3] = ["one", "two", "three"];
 const TABLE: &str = "ticks";
+/// A little longer than a report about the shards of a server counts.
+const REPORT_LIFETIME: Duration = Duration::from_secs(3);
 
 /// The cluster of the guide, on free ports.
 struct Guide {
@@ -327,6 +330,9 @@ fn documents_that_a_stale_survivor_has_missed_are_imported() {
 fn lost_documents_are_erased() {
     let mut guide = Guide::new(1);
     guide.wipe(2);
+    // While the last report of that server counts, its removal would move the replicas. That can rescue the documents
+    // from snapshots which the others have retained since before the eviction.
+    std::thread::sleep(REPORT_LIFETIME);
     let [one, _, three] = &mut guide.servers;
     three.join(one);
     assert!(three.failure().contains("some documents of the table `test.ticks`"));
