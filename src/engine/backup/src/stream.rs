@@ -102,22 +102,13 @@ impl BackupStream {
     /// Begins a base with the current state of all trees, including the values of stubs. Waits until that
     /// state is durable.
     pub fn base(engine: &dyn Engine, clock: &dyn Clock) -> Result<Self, BackupError> {
-        Self::of_trees(engine, clock, Stubs::Fetched)
-    }
-
-    /// The same with stubs instead of such values, for another server of the same cluster.
-    pub fn copy(engine: &dyn Engine, clock: &dyn Clock) -> Result<Self, BackupError> {
-        Self::of_trees(engine, clock, Stubs::Kept)
-    }
-
-    fn of_trees(engine: &dyn Engine, clock: &dyn Clock, stubs: Stubs) -> Result<Self, BackupError> {
         // Keeps the log for later increments.
         engine.keep_history()?;
         let (mut snapshot, mut mark) = durable_snapshot(engine)?;
         engine.poison().enforce(check_durable(engine, mark.position))?;
 
         let mut external = Vec::new();
-        if let Some(others) = engine.external_trees().filter(|_| stubs == Stubs::Fetched)
+        if let Some(others) = engine.external_trees()
             && let Some(Gathered { changes, trees }) = others.gather(snapshot.as_ref())?
         {
             let mut fork = Fork::new(snapshot);
@@ -127,12 +118,23 @@ impl BackupStream {
             // The log does not continue this state, so no increment may follow it.
             mark.chain = !mark.chain;
         }
-        Self::at_mark(snapshot, external, mark, clock, stubs, engine.poison().clone())
+        Self::at_mark(snapshot, external, mark, clock, Stubs::Fetched, engine.poison().clone())
+    }
+
+    /// The same with stubs instead of such values, for another server of the same cluster. That server gets the later
+    /// changes from Raft, so the engine keeps no log for increments.
+    pub fn copy(engine: &dyn Engine, clock: &dyn Clock) -> Result<Self, BackupError> {
+        let snapshot = engine.snapshot();
+        engine.wait_durable(snapshot.position())?;
+        engine.poison().enforce(check_durable(engine, snapshot.position()))?;
+
+        let mark = mark_of_no_log(snapshot.position());
+        Self::at_mark(snapshot, Vec::new(), mark, clock, Stubs::Kept, engine.poison().clone())
     }
 
     /// Begins a base that no increment can follow, for an engine without a log on disk.
     pub fn of_snapshot(snapshot: Arc<dyn Snapshot>, clock: &dyn Clock) -> Result<Self, BackupError> {
-        let mark = LogMark { position: snapshot.position(), chain: SystemRandom::default().next_u64() };
+        let mark = mark_of_no_log(snapshot.position());
         Self::at_mark(snapshot, Vec::new(), mark, clock, Stubs::Fetched, Poison::default())
     }
 
@@ -364,6 +366,11 @@ fn durable_snapshot(engine: &dyn Engine) -> Result<(Arc<dyn Snapshot>, LogMark),
             Err(error) => return Err(error.into()),
         }
     }
+}
+
+/// The mark of a base that no increment can follow.
+fn mark_of_no_log(position: LogPosition) -> LogMark {
+    LogMark { position, chain: SystemRandom::default().next_u64() }
 }
 
 fn discontinued(error: StorageError) -> BackupError {

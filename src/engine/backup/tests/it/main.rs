@@ -1,6 +1,7 @@
 //! The integration tests of `photondb-backup`.
 
 mod continuous;
+mod copies;
 mod encrypted;
 mod fetched;
 mod format;
