@@ -109,6 +109,7 @@ impl Server {
         let log = open(&self.log, clock)?;
         let options = NodeOptions {
             log_bytes_max,
+            spare_log_bytes_max: log_bytes_max / 2,
             log_bytes_during_copy_max: log_bytes_max * 20,
             ..NodeOptions::new(self.number, seed)
         };

@@ -24,6 +24,7 @@ use crate::host::files::GroupFiles;
 use crate::host::hosted::Hosted;
 use crate::host::keeper::Keeper;
 use crate::host::kept::Kept;
+use crate::memory::MemoryShare;
 use crate::message::Frame;
 use crate::router::following::Following;
 
@@ -156,18 +157,17 @@ impl Groups {
             .is_some_and(|all| database.is_none_or(|wanted| all.iter().any(|name| *name == *wanted)))
     }
 
-    /// Gives each replica of this server an equal part of a page cache, and returns the root's part.
-    pub fn share_cache(&self, bytes: u64) -> u64 {
-        let hosted = self.all_hosted();
-        let part = bytes / (hosted.len() as u64 + 1);
-        for disk in hosted
-            .iter()
-            .map(|hosted| &hosted.store.disk)
-            .filter(|disk| disk.statistics().cache_bytes_max != part)
-        {
-            disk.set_cache_bytes_max(part);
+    /// Gives each replica its share of the memory of a server with this cache, and returns the root's share.
+    pub fn share_memory(&self, cache_bytes: u64) -> MemoryShare {
+        let all = self.all_hosted();
+        let share = MemoryShare::of(cache_bytes, all.len());
+        for hosted in all {
+            if hosted.store.disk.statistics().cache_bytes_max != share.cache_bytes {
+                hosted.store.disk.set_cache_bytes_max(share.cache_bytes);
+            }
+            hosted.replica.set_spare_log_bytes_max(share.spare_log_bytes);
         }
-        part
+        share
     }
 
     /// Handles a message of another member. Does not block.

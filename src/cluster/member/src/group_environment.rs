@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use photondb_catalog::{ServerId, State};
-use photondb_groups::{Environment, Lane};
+use photondb_groups::{Environment, LOG_CACHE_BYTES, Lane};
 use photondb_mesh::{Mesh, Subject};
 use photondb_replica::{Replica, ReplicatedEngine, Role, Status};
 use photondb_server::Workers;
@@ -24,8 +24,6 @@ use crate::read_replica::ReadReplica;
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
 /// The numbers of the members are read again after this time.
 const NUMBERS_AGE_MAX: Duration = Duration::from_millis(250);
-/// The page cache of an engine, until that of the server is divided.
-const CACHE_BYTES: u64 = 8 << 20;
 /// A server has many such engines, so their logs are shorter than the root's.
 const CHECKPOINT_LOG_BYTES: u64 = 16 << 20;
 const SEGMENT_BYTES: u64 = 1 << 20;
@@ -127,7 +125,7 @@ impl Environment for GroupEnvironment {
 
     fn open_engine(&self, directory: &Path) -> Result<Arc<dyn Engine>, StorageError> {
         let options = OpenOptions {
-            cache_bytes_max: CACHE_BYTES,
+            cache_bytes_max: LOG_CACHE_BYTES,
             checkpoint_log_bytes: CHECKPOINT_LOG_BYTES,
             wal_segment_bytes: SEGMENT_BYTES,
             reserve: ReservePolicy::Report,

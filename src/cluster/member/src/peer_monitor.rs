@@ -268,13 +268,12 @@ impl PeerMonitor {
         // Before the cluster knows that this server has started, the size from its command line applies.
         let own = self.current().filter(|server| server.started_ms == self.own.started_ms);
         let Some(own) = own else { return };
-        let bytes = self
-            .partitions
-            .groups
-            .share_cache(own.cache.bytes.unwrap_or_else(|| CacheSize::Automatic.bytes()));
-        if engine.statistics().cache_bytes_max != bytes {
-            engine.set_cache_bytes_max(bytes);
+        let cache_bytes = own.cache.bytes.unwrap_or_else(|| CacheSize::Automatic.bytes());
+        let share = self.partitions.groups.share_memory(cache_bytes);
+        if engine.statistics().cache_bytes_max != share.cache_bytes {
+            engine.set_cache_bytes_max(share.cache_bytes);
         }
+        self.replica.set_spare_log_bytes_max(share.spare_log_bytes);
     }
 
     /// The current settings of this server, if the cluster knows them.

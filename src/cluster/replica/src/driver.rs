@@ -154,6 +154,7 @@ impl Driver {
             Input::Resign => self.node.resign(),
             Input::EndTerm(term) => self.node.end_term(term),
             Input::Priority(priority) => self.node.set_priority(priority),
+            Input::SpareLogBytes(bytes) => self.node.options.spare_log_bytes_max = bytes,
             Input::Announce => self.node.announce(),
             Input::Repair(_) | Input::Failed | Input::Stop => {}
         }

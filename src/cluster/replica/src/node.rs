@@ -49,6 +49,8 @@ pub struct NodeOptions {
     pub seed: u64,
     /// The log is shortened above this size in bytes. A server that needs older entries copies the data.
     pub log_bytes_max: usize,
+    /// The same for entries that no server is known to lack. Only a leader knows what the others have.
+    pub spare_log_bytes_max: usize,
     /// The same while a server copies the data, which needs all changes since the copy began.
     pub log_bytes_during_copy_max: usize,
     /// Its priority at the start.
@@ -65,6 +67,7 @@ impl NodeOptions {
             number,
             seed,
             log_bytes_max,
+            spare_log_bytes_max: usize::MAX,
             log_bytes_during_copy_max,
             priority: Priority::Voter,
             timeout_factor: 1.0,

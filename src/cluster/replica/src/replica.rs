@@ -143,6 +143,7 @@ pub(crate) enum Input {
     Resign,
     EndTerm(u64),
     Priority(Priority),
+    SpareLogBytes(usize),
     Announce,
     Repair(RepairRequest),
     /// An engine can no longer be used.
@@ -305,6 +306,11 @@ impl Replica {
     /// Changes the priority of this server.
     pub fn set_priority(&self, priority: Priority) {
         self.send(Input::Priority(priority));
+    }
+
+    /// Changes [`NodeOptions::spare_log_bytes_max`].
+    pub fn set_spare_log_bytes_max(&self, bytes: usize) {
+        self.send(Input::SpareLogBytes(bytes));
     }
 
     /// Ends a term of this server without a successor. An election follows.

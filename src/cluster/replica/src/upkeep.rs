@@ -154,13 +154,25 @@ impl Node {
         let members: Vec<u64> = self.members.by_number.keys().copied().collect();
         let stored = members.into_iter().filter_map(|number| self.stored_after_copy(number));
         let unneeded = stored.min().unwrap_or(u64::MAX).min(self.durable);
-        let limits =
-            [(unneeded, self.options.log_bytes_max), (self.durable, self.options.log_bytes_during_copy_max)];
+        let spare = unneeded.min(self.stored_by_all());
+        let limits = [
+            (spare, self.options.spare_log_bytes_max),
+            (unneeded, self.options.log_bytes_max),
+            (self.durable, self.options.log_bytes_during_copy_max),
+        ];
         for (index, bytes_max) in limits {
             if let Some(batch) = self.raft.mut_store().shorten(index, bytes_max) {
                 self.out.saves.push(Save { number: None, messages: Vec::new(), batches: vec![batch] });
             }
         }
+    }
+
+    /// The last entry that no server is known to lack.
+    fn stored_by_all(&self) -> u64 {
+        if self.elected_term().is_none() {
+            return u64::MAX;
+        }
+        self.raft.raft.prs().iter().map(|(_, progress)| progress.matched).min().unwrap_or(u64::MAX)
     }
 
     /// The last entry that a server is known to have, if it copies the data or has not caught up since.

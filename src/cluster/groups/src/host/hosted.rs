@@ -31,7 +31,7 @@ use crate::host::store::Store;
 use crate::host::term::Term;
 use crate::message::Frame;
 
-/// The Raft log that each replica keeps in memory, usually and while another one copies the data.
+/// The Raft log that a leader keeps in memory for a replica that is away, and for one that copies the data.
 const LOG_BYTES: usize = 16 << 20;
 const LOG_BYTES_DURING_COPY: usize = 256 << 20;
 /// A replica is ready if it lacks at most so many entries.

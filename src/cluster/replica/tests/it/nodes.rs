@@ -38,6 +38,7 @@ pub struct Cluster {
     pub asked_to_copy: Vec<u64>,
     pub failures: Vec<(u64, ReplicaError)>,
     pub timeout_factor: f64,
+    pub spare_log_bytes_max: Option<usize>,
     pub ticks: u32,
     pub written: u64,
 }
@@ -74,6 +75,7 @@ impl Cluster {
         let Disks { data, log } = &self.disks[&number];
         let options = NodeOptions {
             log_bytes_max: LOG_BYTES_MAX,
+            spare_log_bytes_max: self.spare_log_bytes_max.unwrap_or(usize::MAX),
             timeout_factor: self.timeout_factor,
             ..NodeOptions::new(number, number)
         };

@@ -149,3 +149,23 @@ fn one_copy_is_enough_and_the_log_is_only_long_until_then() {
     cluster.run(LONG);
     assert_eq!((cluster.log_length(1), &cluster.asked_to_copy[..]), (short, &[][..]));
 }
+
+#[test]
+fn a_short_log_grows_for_a_server_that_is_away() {
+    let mut cluster = Cluster::founded();
+    cluster.spare_log_bytes_max = Some(0);
+    cluster.start(1);
+    cluster.run(1);
+    cluster.grow();
+    cluster.write(100);
+    let short = [1, 2, 3].map(|number| cluster.log_length(number));
+    assert!(short.iter().all(|length| *length < 5), "all servers have the entries: {short:?}");
+
+    cluster.stop(3);
+    cluster.write(15);
+    assert_eq!([cluster.log_length(1), cluster.log_length(2)], [short[0] + 15, short[1]]);
+
+    cluster.start(3);
+    cluster.assert_complete(3, 116);
+    assert_eq!((cluster.log_length(1), &cluster.asked_to_copy[..]), (short[0], &[][..]));
+}
