@@ -184,3 +184,33 @@ fn the_option_db_names_the_database_of_tables() {
         assert!(ran.code == Some(2) && ran.errors.contains("names two databases"), "{words}: {ran:?}");
     }
 }
+
+#[test]
+fn a_script_stops_at_a_refused_document() {
+    let fixture = Fixture::start();
+    let stored_summary = "{id: 1, inserted: 0, errors: 1, first_error: 'stored'}";
+    query(&fixture, &[&format!("r.tableCreate('t'); r.table('t').insert({stored_summary})")], "");
+
+    for (statement, error) in [
+        ("t.insert({id: 1})", Some("refused a document: Duplicate primary key")),
+        ("t.insert([{id: 1}, {id: 1}])", Some("refused 2 documents")),
+        ("t.update(row => r.error('no'))", Some("refused a document: no")),
+        ("r.expr([1]).forEach(id => t.insert({id: id}))", Some("Duplicate")),
+        ("r.expr({both: [t.get(9).delete(), t.insert({id: 1})]})", Some("Duplicate")),
+        ("t.insert({id: 1})('errors')", None),
+        ("t.get(1)", None),
+        ("t.get(1).update({}, {returnChanges: 'always'})", None),
+    ] {
+        for command in [&["query", "-"][..], &["repl"]] {
+            let script = format!("const t = r.table('t');\n{statement};\nr.expr('went on');\n");
+            let Ran { code, output, errors } = fixture.command_with(Path::new("."), command, &script);
+
+            let context = format!("{command:?} {statement}: {output} {errors}");
+            assert_eq!(code, Some(i32::from(error.is_some())), "{context}");
+            assert_eq!(output.contains("went on"), error.is_none(), "{context}");
+            if let Some(error) = error {
+                assert!(errors.contains(error) && output.contains("first_error"), "{context}");
+            }
+        }
+    }
+}

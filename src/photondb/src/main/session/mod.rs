@@ -240,7 +240,8 @@ impl Rows<'_> {
         }
     }
 
-    fn into_value(mut self) -> Result<Datum, CommandError> {
+    /// Reads to the end. Returns the single value, or the rows as an array.
+    pub fn into_value(mut self) -> Result<Datum, CommandError> {
         let is_sequence = self.is_sequence();
         let mut rows = Vec::new();
         for row in &mut self {

@@ -3,6 +3,7 @@
 pub mod acting;
 pub mod plan;
 pub mod query;
+pub mod refusals;
 pub mod repl;
 pub mod shell_files;
 pub mod sql;

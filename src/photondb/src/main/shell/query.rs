@@ -7,15 +7,16 @@ use std::sync::Arc;
 
 use clap::Args;
 use photondb_client::Term;
-use photondb_datum::Datum;
+use photondb_datum::{Array, Datum};
 use photondb_files::read_text_of;
 use photondb_reql::text::{Definitions, TextQuery};
 
 use crate::command_error::{self, CommandError};
-use crate::output::{OutputArguments, OutputFormat, RowWriter};
+use crate::output::{OutputArguments, OutputFormat, RowWriter, write_pretty};
 use crate::session::{Rows, Session, SessionArguments};
 use crate::shell::acting::Acting;
 use crate::shell::plan::write_plan;
+use crate::shell::refusals::check_writes;
 use crate::shell::sql::syntax::is_sql;
 use crate::shell::sql::{SqlClient, SqlScript};
 use crate::suggestion::suggest;
@@ -42,8 +43,8 @@ Queries are written as in JavaScript, with methods instead of operators. On a te
 are shown as a table, and --all shows all of them. Otherwise, all rows are written. In JSON, times,
 binary data and geometries are objects with a field $reql_type$, as drivers receive them.
 
-Queries that are separated by `;` run one after the other, until one fails. Statements of SQL are one
-transaction, unless they contain BEGIN and COMMIT.";
+Queries that are separated by `;` run one after the other, until one fails or its write refuses a
+document. Statements of SQL are one transaction, unless they contain BEGIN and COMMIT.";
 
 /// Lines of the terminal that are reserved for the borders of the table and the next prompt.
 const PAGE_MARGIN_LINES: usize = 8;
@@ -164,10 +165,19 @@ fn answer(session: &mut Session, query: &TextQuery, arguments: &QueryArguments) 
     if arguments.explain && arguments.output.format() == OutputFormat::Table {
         return write_plan(rows);
     }
-    if write_rows(rows, arguments.output, page, &|| true)? {
+
+    let mut outcome = Ok(());
+    let has_more = if rows.is_sequence() {
+        write_rows(rows, arguments.output, page, &|| true)?
+    } else {
+        let value = rows.into_value()?;
+        outcome = check_writes(&query.ast, &value);
+        write_value(value, arguments.output, page)?
+    };
+    if has_more {
         eprintln!("… more; --all shows all rows");
     }
-    Ok(())
+    outcome
 }
 
 /// Number of rows that are shown at once.
@@ -185,7 +195,7 @@ impl Page {
     }
 }
 
-/// Prints the rows of a result while `should_continue` returns true, and those of a changefeed as they
+/// Prints the rows of a sequence while `should_continue` returns true, and those of a changefeed as they
 /// arrive. A table is limited to one page. Returns whether there are more rows.
 pub fn write_rows(
     mut rows: Rows<'_>,
@@ -195,22 +205,10 @@ pub fn write_rows(
 ) -> Result<bool, CommandError> {
     let out = io::stdout().lock();
     let is_feed = rows.is_feed();
-    let format = match (output.format(), rows.is_sequence()) {
-        // Single values are not in an array, and the columns of changes are unknown.
-        (OutputFormat::Json, false) => OutputFormat::Ndjson,
-        (OutputFormat::Table, _) if is_feed => OutputFormat::Ndjson,
-        (OutputFormat::Table, false) => return write_value(rows, page),
-        (OutputFormat::Ndjson | OutputFormat::Csv, false) => {
-            let mut writer = RowWriter::new(out, output.format());
-            for row in rows {
-                match row? {
-                    Datum::Array(items) => items.iter().try_for_each(|item| writer.push(item))?,
-                    row => writer.push(row)?,
-                }
-            }
-            return writer.finish().map(|()| false);
-        }
-        (format, true) => format,
+    let format = match output.format() {
+        // The columns of changes are unknown.
+        OutputFormat::Table if is_feed => OutputFormat::Ndjson,
+        format => format,
     };
     let page = page.filter(|_| format == OutputFormat::Table);
     let mut room = page.map_or(usize::MAX, |page| page.rows);
@@ -233,23 +231,26 @@ pub fn write_rows(
     }
 }
 
-/// Prints a single value for people: an array of objects as a table, everything else as indented
-/// JSON.
-fn write_value(rows: Rows<'_>, page: Option<Page>) -> Result<bool, CommandError> {
-    let mut has_more = false;
-    for row in rows {
-        match row? {
-            Datum::Array(items) if !items.is_empty() && items.iter().all(|item| item.is_plain_object()) => {
-                let lines_max = page.map(|page| page.rows);
-                let room = lines_max.unwrap_or(usize::MAX);
-                has_more = items.len() > room;
-                let mut writer =
-                    RowWriter::new(io::stdout().lock(), OutputFormat::Table).with_lines_max(lines_max);
-                items.iter().take(room).try_for_each(|item| writer.push(item))?;
-                writer.finish()?;
-            }
-            row => crate::output::write_pretty(&row)?,
+/// Prints a single value. For people, an array of objects is a table of one page, and everything else is indented JSON.
+/// Returns whether there are more rows.
+pub fn write_value(value: Datum, output: OutputArguments, page: Option<Page>) -> Result<bool, CommandError> {
+    let is_table = |items: &Array| !items.is_empty() && items.iter().all(|item| item.is_plain_object());
+    let (format, rows) = match (output.format(), value) {
+        // A single value is not put in an array.
+        (OutputFormat::Json, value) => (OutputFormat::Ndjson, vec![value]),
+        (OutputFormat::Table, Datum::Array(items)) if is_table(&items) => {
+            (OutputFormat::Table, items.into_vec())
         }
-    }
+        (OutputFormat::Table, value) => return write_pretty(&value).map(|()| false),
+        (format, Datum::Array(items)) => (format, items.into_vec()),
+        (format, value) => (format, vec![value]),
+    };
+
+    let lines_max = if format == OutputFormat::Table { page.map(|page| page.rows) } else { None };
+    let room = lines_max.unwrap_or(usize::MAX);
+    let has_more = rows.len() > room;
+    let mut writer = RowWriter::new(io::stdout().lock(), format).with_lines_max(lines_max);
+    rows.into_iter().take(room).try_for_each(|row| writer.push(row))?;
+    writer.finish()?;
     Ok(has_more)
 }

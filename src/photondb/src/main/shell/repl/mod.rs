@@ -31,7 +31,8 @@ use crate::printable::printable;
 use crate::session::{Session, SessionArguments};
 use crate::shell::acting::Acting;
 use crate::shell::plan::write_plan;
-use crate::shell::query::{Page, explained, wire_form, write_rows};
+use crate::shell::query::{Page, explained, wire_form, write_rows, write_value};
+use crate::shell::refusals::check_writes;
 use crate::shell::sql::syntax::is_sql;
 use crate::shell::sql::{SqlClient, SqlScript};
 use crate::suggestion::nearest;
@@ -276,7 +277,7 @@ impl Shell {
         all.extend(option.map(|name| (name, true.into())));
         self.acting.add_options(&mut all);
         let started = Instant::now();
-        let outcome = self.show(&wire_form(query, &all), page, mode);
+        let outcome = self.show(query, &all, page, mode);
         self.session.wait_without_end()?;
         let continues = outcome.map_err(|error| explained(&mut self.session, error, query, text))?;
         if continues {
@@ -288,18 +289,35 @@ impl Shell {
     }
 
     /// Runs a query and prints its result. Returns false if it was interrupted.
-    fn show(&mut self, wire: &[u8], page: Option<Page>, mode: Mode) -> Result<bool, CommandError> {
+    fn show(
+        &mut self,
+        query: &TextQuery,
+        options: &[(&str, Term)],
+        page: Option<Page>,
+        mode: Mode,
+    ) -> Result<bool, CommandError> {
         let interrupt = &self.interrupt;
         let continues = || !interrupt.is_interrupted();
-        let ticket = self.session.send(wire)?;
+        let ticket = self.session.send(&wire_form(query, options))?;
         let Some(rows) = self.session.receive_while(ticket, &continues)? else { return Ok(false) };
         eprint!("{}", self.acting.report(&rows));
         let profile = rows.profile().filter(|_| mode == Mode::Profile).cloned();
         let is_table = self.output.format() == OutputFormat::Table;
+        let is_paged = is_table && page.is_some() && !rows.is_feed();
+
+        let mut outcome = Ok(());
         if is_table && mode == Mode::Explain {
             write_plan(rows)?;
-        } else if is_table && page.is_some() && !rows.is_feed() {
-            self.pages = Pages::open(rows)?;
+        } else if !rows.is_sequence() {
+            let value = rows.into_value()?;
+            outcome = check_writes(&query.ast, &value);
+            if is_paged {
+                self.pages = Pages::of_value(value)?;
+            } else {
+                write_value(value, self.output, None)?;
+            }
+        } else if is_paged {
+            self.pages = Some(Pages::of_rows(rows));
         } else {
             write_rows(rows, self.output, None, &continues)?;
         }
@@ -309,7 +327,7 @@ impl Shell {
         if let Some(profile) = profile {
             write_pretty(&profile)?;
         }
-        Ok(!self.interrupt.is_interrupted())
+        outcome.map(|()| !self.interrupt.is_interrupted())
     }
 }
 

@@ -19,19 +19,18 @@ pub struct Pages {
 }
 
 impl Pages {
-    /// Takes over a sequence or an array of documents. Any other value is printed at once.
-    pub fn open(mut rows: Rows<'_>) -> Result<Option<Self>, CommandError> {
-        if rows.is_sequence() {
-            return Ok(Some(Self { received: rows.buffered().into(), rest: rows.pause() }));
-        }
-        match rows.next().transpose()? {
-            Some(Datum::Array(items))
-                if !items.is_empty() && items.iter().all(|item| item.is_plain_object()) =>
-            {
+    /// Takes over a sequence.
+    pub fn of_rows(mut rows: Rows<'_>) -> Self {
+        Self { received: rows.buffered().into(), rest: rows.pause() }
+    }
+
+    /// Takes over an array of documents. Any other value is printed at once.
+    pub fn of_value(value: Datum) -> Result<Option<Self>, CommandError> {
+        match value {
+            Datum::Array(items) if !items.is_empty() && items.iter().all(|item| item.is_plain_object()) => {
                 Ok(Some(Self { received: items.into_vec().into(), rest: None }))
             }
-            Some(value) => write_pretty(&value).map(|()| None),
-            None => Ok(None),
+            value => write_pretty(&value).map(|()| None),
         }
     }
 
