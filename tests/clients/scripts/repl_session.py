@@ -76,7 +76,10 @@ def blocks(repl):
 
 def secrets(repl):
     enter(repl, "r.db('rethinkdb').table('users').insert({id: 'bob', password: 'hunter2'})")
-    check("the session remembers a secret", "hunter2" in enter(repl, "\x1b[A"), True)
+    # The repeated insert is refused, which does not end a session at a terminal.
+    repl.type("\x1b[A\r")
+    check("the session remembers a secret", "hunter2" in repl.wait_for("has refused a document"), True)
+    repl.wait_for_prompt("test> ")
     for text, error in [("r.table('users').update({p: 'hunter2'} r)", "Expected"), ("hunter2", "is unknown"),
                         (".connect bob hunter2", "no command")]:
         repl.type(text + "\r")

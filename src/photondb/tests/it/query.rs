@@ -192,7 +192,7 @@ fn a_script_stops_at_a_refused_document() {
     query(&fixture, &[&format!("r.tableCreate('t'); r.table('t').insert({stored_summary})")], "");
 
     for (statement, error) in [
-        ("t.insert({id: 1})", Some("refused a document: Duplicate primary key")),
+        ("t.insert({id: 1})", Some("refused a document: Duplicate primary key `id`\n")),
         ("t.insert([{id: 1}, {id: 1}])", Some("refused 2 documents")),
         ("t.update(row => r.error('no'))", Some("refused a document: no")),
         ("r.expr([1]).forEach(id => t.insert({id: id}))", Some("Duplicate")),

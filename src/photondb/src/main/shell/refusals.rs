@@ -5,7 +5,6 @@ use photondb_datum::Datum;
 use photondb_reql::{Ast, TermType};
 
 use crate::command_error::CommandError;
-use crate::output::plain_text;
 
 const WRITES: [TermType; 4] = [TermType::Insert, TermType::Update, TermType::Replace, TermType::Delete];
 
@@ -30,7 +29,9 @@ fn find_refusal(value: &Datum) -> Option<String> {
         return fields.iter().find_map(|(_, field)| find_refusal(&field));
     };
 
-    let reason = plain_text(&fields.get("first_error")?);
+    // Further lines show whole documents, which the printed summary has already.
+    let first_error = fields.get("first_error")?;
+    let reason = first_error.as_str()?.lines().next().unwrap_or_default().trim_end_matches(':');
     if errors > 1.0 {
         Some(format!("the write has refused {errors} documents; the first: {reason}"))
     } else {
