@@ -16,6 +16,8 @@ export const BINARY = process.env["PHOTONDB_BIN"] ?? "photondb";
 export const IS_LONG = process.env["PHOTONDB_LONG"] === "1";
 // The servers inherit this. The default limit is too short for a debug build on a busy machine.
 process.env["PHOTONDB_RESTRICTED_TIME_MS"] = "120000";
+// On an idle machine, the loops of the tests send more queries than the default allows.
+process.env["PHOTONDB_RESTRICTED_RATE"] = "100000";
 export const execute = promisify(execFile);
 
 /** Resolves with the first group of the first line of a program that matches. */
