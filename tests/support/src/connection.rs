@@ -103,9 +103,16 @@ pub struct Connection {
 impl Connection {
     /// Connects with the latest version of the handshake.
     pub fn open(port: u16, user: &str, password: &str, timeout: Duration) -> Result<Self, SupportError> {
-        let mut connection = Self::open_silent(port, timeout)?;
-        handshake::scram(&mut connection, user, password, timeout)?;
-        Ok(connection)
+        let log_in = || -> Result<Self, SupportError> {
+            let mut connection = Self::open_silent(port, timeout)?;
+            handshake::scram(&mut connection, user, password, timeout)?;
+            Ok(connection)
+        };
+        match log_in() {
+            // A gateway asks for this when the leader changes during the handshake.
+            Err(SupportError::Handshake { reason }) if reason.contains("Connect again.") => log_in(),
+            result => result,
+        }
     }
 
     /// Connects with the handshake of old drivers, which has no users.

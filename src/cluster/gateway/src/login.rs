@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
 use photondb_router::LEADER_TIMEOUT;
-use photondb_wire::gateway::{Notice, handshake_length};
+use photondb_wire::gateway::{Notice, handshake_length, is_refusal};
 use photondb_wire::magic;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::time::{sleep, timeout};
@@ -23,6 +23,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(20);
 /// The server refuses a handshake before it reaches this length, in bytes.
 const HANDSHAKE_BYTES_MAX: usize = 32 * 1024;
 const NO_LEADER: &str = "The cluster has no leader that this server can reach. More than half of its servers must be running and reach each other.";
+const INTERRUPTED_LOGIN: &str = "The login was interrupted: the leader of the cluster was lost, or the login took too long. Connect again.";
 /// The code of errors that have no other one.
 const ERROR_CODE: u32 = 1;
 
@@ -72,7 +73,7 @@ pub(crate) async fn log_in(
             }
         };
         let Ok((link, is_leader)) = timeout(LEADER_TIMEOUT, connecting).await else {
-            outgoing.append(|out| out.extend_from_slice(no_leader(received).as_bytes()));
+            outgoing.append(|out| out.extend_from_slice(refusal(received, NO_LEADER).as_bytes()));
             return Err(io::Error::new(io::ErrorKind::NotConnected, "the cluster has no leader"));
         };
         let mut session = Session::from(link);
@@ -81,18 +82,22 @@ pub(crate) async fn log_in(
                 let session = is_leader.then(|| Session { ticket: ticket.clone(), ..session });
                 return Ok(Login { session, ticket, expects_order });
             }
-            // The client has the reason, or cannot begin again with another server.
-            Outcome::Ended { answered: true } => return Err(io::ErrorKind::ConnectionAborted.into()),
+            Outcome::Refused => return Err(io::ErrorKind::ConnectionAborted.into()),
+            // The client's proof only fits the challenge of the lost leader.
+            Outcome::Ended { answered: true } => {
+                outgoing.append(|out| out.extend_from_slice(refusal(received, INTERRUPTED_LOGIN).as_bytes()));
+                return Err(io::ErrorKind::ConnectionAborted.into());
+            }
             Outcome::Ended { answered: false } => sleep(RETRY_PAUSE).await,
         }
     }
 }
 
-/// The error in the form of the protocol version with which the client has begun.
-fn no_leader(received: &[u8]) -> String {
+/// An error in the form of the protocol version with which the client has begun.
+fn refusal(received: &[u8], reason: &str) -> String {
     match received.starts_with(&magic::V1_0.to_le_bytes()) {
-        true => format!(r#"{{"error":"{NO_LEADER}","error_code":{ERROR_CODE},"success":false}}"#) + "\0",
-        false => format!("ERROR: {NO_LEADER}\n\0"),
+        true => format!(r#"{{"error":"{reason}","error_code":{ERROR_CODE},"success":false}}"#) + "\0",
+        false => format!("ERROR: {reason}\n\0"),
     }
 }
 
@@ -101,6 +106,8 @@ enum Outcome {
         ticket: Bytes,
         expects_order: bool,
     },
+    /// The client has received the reason.
+    Refused,
     /// The connection to the leader has ended.
     Ended {
         /// Whether the client has received anything.
@@ -115,6 +122,8 @@ async fn shake_hands(
     outgoing: &Outgoing,
 ) -> io::Result<Outcome> {
     let (mut sent, mut answered) = (0, false);
+    // The answer to the client's last message waits for the ticket, without which its session could not continue.
+    let mut welcome = Vec::new();
     loop {
         let end = handshake_length(received).unwrap_or(received.len());
         if sent < end {
@@ -134,11 +143,20 @@ async fn shake_hands(
                 }
             }
             frame = session.answers.next() => match frame.as_ref().and_then(Notice::of) {
+                Some(Notice::Handshake(bytes)) if is_refusal(&bytes) => {
+                    welcome.extend_from_slice(&bytes);
+                    outgoing.append(|out| out.extend_from_slice(&welcome));
+                    return Ok(Outcome::Refused);
+                }
+                Some(Notice::Handshake(bytes)) if handshake_length(received).is_some() => {
+                    welcome.extend_from_slice(&bytes);
+                }
                 Some(Notice::Handshake(bytes)) => {
                     outgoing.append(|out| out.extend_from_slice(&bytes));
                     answered = true;
                 }
                 Some(Notice::LoggedIn(ticket)) => {
+                    outgoing.append(|out| out.extend_from_slice(&welcome));
                     let expects_order = received.starts_with(&magic::V0_3.to_le_bytes());
                     received.advance(sent);
                     return Ok(Outcome::LoggedIn { ticket, expects_order });

@@ -131,6 +131,16 @@ pub fn handshake_length(input: &[u8]) -> Option<usize> {
     (length <= input.len()).then_some(length)
 }
 
+/// Whether a part of a server's handshake refuses the client.
+pub fn is_refusal(answer: &[u8]) -> bool {
+    answer.split(|byte| *byte == 0).any(|message| {
+        match serde_json::from_slice::<serde_json::Value>(message) {
+            Ok(fields) => fields.get("success") == Some(&false.into()),
+            Err(_) => message.starts_with(b"ERROR"),
+        }
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use bytes::BytesMut;

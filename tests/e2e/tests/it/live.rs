@@ -88,8 +88,8 @@ impl Mirror {
 }
 
 /// Writes to both tables. Writes may fail while there is no leader.
-fn write_at_random(server: &Server, seed: u64) {
-    let (mut connection, random) = (connect(server), SeededRandom::new(seed));
+fn write_at_random(mut connection: Connection, seed: u64) {
+    let random = SeededRandom::new(seed);
     let mut written = 0;
     while written < 60 {
         let (order, customer, number) = (random.below(20), random.below(4), random.below(100));
@@ -133,7 +133,11 @@ fn results_stay_right_when_the_leader_is_killed() {
     for round in 0..3 {
         thread::scope(|scope| {
             for (number, server) in (0..).zip(&followers) {
-                scope.spawn(move || write_at_random(server, photondb_sample::seed() ^ (2 * round + number)));
+                // A connection survives the leader, but half a login does not.
+                let connection = connect(server);
+                scope.spawn(move || {
+                    write_at_random(connection, photondb_sample::seed() ^ (2 * round + number))
+                });
             }
             if round == 1 {
                 mirrors.pop().expect("those of the leader")[0].receive();

@@ -168,8 +168,8 @@ impl Cluster {
     }
 }
 
-/// A driver that has logged in to the first leader.
-async fn logged_in() -> (Cluster, Opened) {
+/// A driver that has received the challenge of the first leader.
+async fn challenged() -> (Cluster, Opened) {
     let (driver, stream) = duplex(10_000);
     let (to_leaders, leaders) = mpsc::unbounded_channel();
     let (to_feeds, feeds) = mpsc::unbounded_channel();
@@ -196,6 +196,12 @@ async fn logged_in() -> (Cluster, Opened) {
     assert_eq!(opened.peer.message(0).await, first);
     opened.peer.notify(Notice::Handshake(Bytes::from_static(b"{challenge}\0"))).await;
     assert_eq!(cluster.driver.message(0).await, b"{challenge}\0"[..]);
+    (cluster, opened)
+}
+
+/// A driver that has logged in to the first leader.
+async fn logged_in() -> (Cluster, Opened) {
+    let (mut cluster, mut opened) = challenged().await;
     // The first query can follow the handshake immediately.
     let mut last = b"{last}\0".to_vec();
     write_frame(Token(1), READ.as_bytes(), &mut last);
@@ -206,6 +212,28 @@ async fn logged_in() -> (Cluster, Opened) {
     assert_eq!(cluster.driver.message(0).await, b"{welcome}\0"[..]);
     assert_eq!(opened.peer.frame().await, (1, READ.to_owned()));
     (cluster, opened)
+}
+
+#[tokio::test]
+async fn a_login_that_fails_ends_with_one_reason() {
+    let wrong_password = "{\"error\":\"Wrong password\",\"success\":false}\0";
+    for (last_answer, reason) in [
+        (None, "Connect again"),
+        (Some("{welcome}\0"), "Connect again"),
+        (Some(wrong_password), "Wrong password"),
+    ] {
+        let (mut cluster, mut leader) = challenged().await;
+        if let Some(answer) = last_answer {
+            cluster.driver.stream.write_all(b"{last}\0").await.expect("sent");
+            leader.peer.message(0).await;
+            leader.peer.notify(Notice::Handshake(answer.into())).await;
+        }
+        drop(leader);
+
+        let mut rest = String::new();
+        cluster.driver.stream.read_to_string(&mut rest).await.expect("the connection ends");
+        assert!(rest.contains(reason) && rest.matches('\0').count() == 1, "{rest}");
+    }
 }
 
 #[tokio::test]
