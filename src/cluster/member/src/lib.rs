@@ -42,6 +42,7 @@ mod proxy;
 mod read_barrier;
 mod read_replica;
 mod readiness;
+mod refill;
 mod registration;
 mod replica_sets;
 mod requests;

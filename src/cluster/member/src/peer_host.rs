@@ -17,6 +17,7 @@ use uuid::Uuid;
 
 use crate::backend::MemberBackend;
 use crate::peer_request::{NOT_STORED, PeerRequest, STORED};
+use crate::refill;
 use crate::replica_sets::replica_sets;
 use crate::upgrade::check_nonvoting_level;
 use crate::{peer_login, peer_scram};
@@ -62,6 +63,7 @@ impl Host for PeerHost {
                 peers.lease.recall();
                 Vec::new()
             }
+            PeerRequest::ResendMemoryTrees => refill::answer(&self.backend, replica).to_vec(),
             PeerRequest::StoreRecords(changes) => match self.backend.leading() {
                 Some(leading) if leading.store_records(&changes) => STORED.to_vec(),
                 Some(_) => NOT_STORED.to_vec(),

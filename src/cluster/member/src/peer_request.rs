@@ -50,6 +50,8 @@ pub(crate) enum PeerRequest {
     },
     /// Asks it to give up its catalog lease.
     RecallLease,
+    /// Asks the leader to replicate the trees that are only in memory. The answer is [`STORED`] or [`NOT_STORED`].
+    ResendMemoryTrees,
 }
 
 pub(crate) const STORED: &[u8] = &[1];
@@ -66,6 +68,7 @@ const FORGET_SLOW_QUERY: &str = "forget_slow_query";
 const STORE_RECORDS: &str = "store_records";
 const LEASE: &str = "lease";
 const RECALL_LEASE: &str = "recall_lease";
+const RESEND_MEMORY_TREES: &str = "resend_memory_trees";
 
 impl PeerRequest {
     pub(crate) fn encode(&self) -> Vec<u8> {
@@ -84,6 +87,7 @@ impl PeerRequest {
                 Datum::object([(KIND, Datum::from(LEASE)), ("member", Datum::string(member.to_string()))])
             }
             Self::RecallLease => Datum::object([(KIND, Datum::from(RECALL_LEASE))]),
+            Self::ResendMemoryTrees => Datum::object([(KIND, Datum::from(RESEND_MEMORY_TREES))]),
             Self::StopQuery(id) => about_query(STOP_QUERY, id),
             Self::ForgetSlowQuery(id) => about_query(FORGET_SLOW_QUERY, id),
             Self::StoreRecords(changes) => Datum::object([
@@ -109,6 +113,7 @@ impl PeerRequest {
             REPORT => Some(Self::Report { name: text("name")?, question: request.get("question")? }),
             LEASE => Some(Self::Lease { member: text("member")?.parse().ok()? }),
             RECALL_LEASE => Some(Self::RecallLease),
+            RESEND_MEMORY_TREES => Some(Self::ResendMemoryTrees),
             STOP_QUERY => Some(Self::StopQuery(text("id")?.parse().ok()?)),
             FORGET_SLOW_QUERY => Some(Self::ForgetSlowQuery(text("id")?.parse().ok()?)),
             STORE_RECORDS => match request.get("changes")? {
@@ -179,6 +184,7 @@ mod tests {
             },
             PeerRequest::Lease { member: u64::MAX },
             PeerRequest::RecallLease,
+            PeerRequest::ResendMemoryTrees,
             PeerRequest::StopQuery(Uuid::from_u128(9)),
             PeerRequest::ForgetSlowQuery(Uuid::from_u128(10)),
             PeerRequest::StoreRecords(vec![RecordChange::Delete("key".into())]),

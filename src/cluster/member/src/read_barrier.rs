@@ -15,6 +15,7 @@ use tokio::task::yield_now;
 use tokio::time::timeout;
 
 use crate::read_replica::ReadReplica;
+use crate::refill::Refill;
 use crate::standing::{LAG_MAX, Standing};
 
 /// Interval at which a server checks whether it has the changes of the leader, if nothing notifies it.
@@ -28,21 +29,23 @@ pub(crate) struct ReadBarrier {
     /// The last one that can begin.
     ready: watch::Sender<u64>,
     /// Held while the server catches up.
-    catching_up: Mutex<()>,
+    catching_up: Mutex<Refill>,
 }
 
 impl ReadBarrier {
     /// Waits until the replica has all changes that the leader has now, and uses its tables and users.
-    pub(crate) async fn wait(&self, mesh: &Mesh, replica: &Arc<ReadReplica>, standing: &Standing) {
+    pub(crate) async fn wait(&self, mesh: &Arc<Mesh>, replica: &Arc<ReadReplica>, standing: &Standing) {
         let own = self.arrived.fetch_add(1, Ordering::SeqCst) + 1;
         let mut begun = self.ready.subscribe();
-        let _alone = tokio::select! {
+        let mut refill = tokio::select! {
             _ = begun.wait_for(|ready| *ready >= own) => return,
             alone = self.catching_up.lock() => alone,
         };
         if *begun.borrow() >= own {
             return;
         }
+        refill.until_committed(mesh).await;
+
         // Queries that have been received and not read yet can share the request, which costs more than a short read.
         yield_now().await;
         // Those that arrive from now on may have to see later changes.

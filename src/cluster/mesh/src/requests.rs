@@ -28,6 +28,11 @@ impl Mesh {
     /// Sends a request to a peer, and waits briefly for the answer. The error has the kind `Unsupported` if the peer
     /// is running but gives none, for example because it is an earlier version.
     pub async fn request(&self, number: u64, request: &[u8]) -> io::Result<Bytes> {
+        self.request_within(ANSWER_TIMEOUT, number, request).await
+    }
+
+    /// The same for a request that may take longer.
+    pub async fn request_within(&self, limit: Duration, number: u64, request: &[u8]) -> io::Result<Bytes> {
         let (mut output, mut input) = self.stream(number, kind::REQUEST).await.map_err(io::Error::other)?;
         let exchange = async {
             frames::write(&mut output, request).await?;
@@ -39,7 +44,7 @@ impl Mesh {
                 _ => io::ErrorKind::NotConnected.into(),
             })
         };
-        timeout(ANSWER_TIMEOUT, exchange).await?
+        timeout(limit, exchange).await?
     }
 }
 

@@ -3,9 +3,11 @@
 //! All of it is kept in memory. Changes take effect there at once, and are returned as batches for the
 //! engine that stores the log.
 
+use std::borrow::Cow;
 use std::collections::VecDeque;
 
 use photondb_base::{BrokenInvariant, invariant};
+use photondb_storage::memory_trees::stored_part;
 use photondb_storage::{Batch, Direction, Engine, KeyRange, TreeId};
 use protobuf::Message as _;
 use raft::eraftpb::{ConfState, Entry, EntryType, HardState, Snapshot};
@@ -50,10 +52,24 @@ impl EntryId {
 /// longest batch.
 const PART_BYTES: usize = 64 * 1024 * 1024;
 
+/// An entry without its changes of trees in memory. A server that reads it again has lost those trees anyway.
+fn stored_form(entry: &Entry) -> Cow<'_, Entry> {
+    if entry.entry_type == EntryType::EntryNormal
+        && let Some(data) = stored_part(&entry.data)
+    {
+        return Cow::Owned(Entry { data, ..entry.clone() });
+    }
+    Cow::Borrowed(entry)
+}
+
 /// The keys of the parts of an entry. The last byte of a key marks the last part, so that an entry that
 /// was written incompletely before a crash is recognised.
 fn part_keys(entry: &Entry) -> impl Iterator<Item = [u8; 13]> {
-    let (index, parts) = (entry.index, (entry.compute_size() as usize).div_ceil(PART_BYTES).max(1) as u32);
+    let index = entry.index;
+    let parts = match entry.compute_size() as usize {
+        ..=PART_BYTES => 1,
+        _ => (stored_form(entry).compute_size() as usize).div_ceil(PART_BYTES) as u32,
+    };
     (0..parts).map(move |part| {
         let mut key = [0; 13];
         key[..8].copy_from_slice(&index.to_be_bytes());
@@ -185,7 +201,7 @@ impl RaftLog {
             }
         }
         for entry in entries {
-            let bytes = encoded(&entry);
+            let bytes = encoded(stored_form(&entry).as_ref());
             for (key, part) in part_keys(&entry).zip(bytes.chunks(PART_BYTES)) {
                 batch.put(ENTRIES, key, part);
                 if batch.bytes() >= PART_BYTES {

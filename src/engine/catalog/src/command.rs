@@ -6,7 +6,7 @@ use bytes::Bytes;
 use photondb_base::{DatabaseId, IndexId, TableId, TreeId};
 use photondb_datum::Text;
 use photondb_scram::ScramCredentials;
-use photondb_storage::{Batch, Engine};
+use photondb_storage::{Batch, Engine, memory_trees};
 use photondb_table::cold::StorageDefinition;
 
 use crate::declarations::{self, Definition, Revision};
@@ -324,6 +324,12 @@ impl Edit {
         let tree = TreeId(self.state.next_tree);
         self.state.next_tree += 1;
         tree
+    }
+
+    /// A new tree for an index. It is in memory if the tree of the documents is.
+    pub(crate) fn new_tree_beside(&mut self, documents: TreeId) -> TreeId {
+        let tree = self.new_tree();
+        if memory_trees::is_in_memory(documents) { memory_trees::in_memory(tree) } else { tree }
     }
 }
 

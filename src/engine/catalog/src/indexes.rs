@@ -103,7 +103,7 @@ pub(crate) fn create(
     if let IndexKind::Named(_) = kind {
         edit.state.require_format(codec::FORMAT_VERSION_NAMED_KINDS);
     }
-    let tree = edit.new_tree();
+    let tree = edit.new_tree_beside(table.tree);
     let index = Index { id, name: name.clone(), tree, kind, function, query, ready: false };
     table.indexes.insert(name, Arc::new(index));
     store(edit, table);

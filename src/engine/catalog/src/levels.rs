@@ -70,6 +70,8 @@ const LEVEL_CATALOG_LEASES: u64 = 3;
 const LEVEL_PARALLEL_COMMITS: u64 = 4;
 /// The level since which servers know templates of mails, invitations, login links and numbered refresh tokens.
 const LEVEL_EXTENDED_ACCOUNTS: u64 = 4;
+/// The level since which servers keep some trees off their disks.
+const LEVEL_MEMORY_STREAMS: u64 = 4;
 /// The level since which servers accept calls in binary envelopes.
 pub const LEVEL_ENVELOPES: u64 = 4;
 /// The level since which servers know writes with conditions, and inserts that ignore conflicts.
@@ -243,6 +245,11 @@ impl State {
     /// Fails while a server of an earlier version might have to read the type of a volatile stream.
     pub(crate) fn check_volatile_streams_level(&self) -> Result<(), CatalogError> {
         self.require_level(LEVEL_VOLATILE_STREAMS, "Volatile streams")
+    }
+
+    /// Fails while a server of an earlier version might store the rows of a stream in memory.
+    pub(crate) fn check_memory_streams_level(&self) -> Result<(), CatalogError> {
+        self.require_level(LEVEL_MEMORY_STREAMS, "Streams in memory")
     }
 
     /// Fails while a server of an earlier version might have to read the setup of a resumed rollup.

@@ -136,10 +136,11 @@ fn read_entry(key: &[u8], record: Bytes) -> Result<TableEntry> {
     let is_ready = is_ready && fields.find("proposal").is_none() && !crate::staging::is_staged(name);
     let has_rollups = fields.find("rollups").is_some_and(|rollups| !rollups.is_null());
     let is_ready = is_ready && !fields.find("rules").is_some_and(rules::has_unfinished_index);
-    let volatile = || fields.find("declared")?.get("current")?.get("table_type")?.get("volatile");
+    let stream_option = |name| fields.find("declared")?.get("current")?.get("table_type")?.get(name);
     let is_settled = is_ready
         && !expires
-        && volatile().is_none()
+        && stream_option("volatile").is_none()
+        && stream_option("memory_mb").is_none()
         && !has_rollups
         && fields.find("partitioning").is_none()
         && fields.find("sync").and_then(|sync| sync.get("change_log")).is_none()

@@ -157,7 +157,8 @@ pub(crate) fn erase(
     let mut renew = |id: &mut IndexId, tree: &mut TreeId, ready: &mut bool| {
         edit.batch.drop_tree(*tree);
         // An index may have been created since the ids were chosen.
-        (*id, *tree, *ready) = (*unused.next().ok_or(CatalogError::TableGone)?, edit.new_tree(), false);
+        (*id, *tree, *ready) =
+            (*unused.next().ok_or(CatalogError::TableGone)?, edit.new_tree_beside(*tree), false);
         Ok::<_, CatalogError>(())
     };
     for index in table.indexes.values_mut().map(Arc::make_mut) {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use photondb_base::{DatabaseId, IndexId, TableId};
 use photondb_datum::{Datum, Text};
+use photondb_storage::memory_trees::in_memory;
 use photondb_table::PartitionBy;
 use photondb_table::cold::FlushPolicy;
 use photondb_table::{Durability, RollupRule};
@@ -276,15 +277,17 @@ pub(crate) fn create(
     if options.long_keys {
         edit.require_long_keys_level()?;
     }
+    let is_in_memory = options.declarations.declarations.is_in_memory();
+    let mut new_tree = || if is_in_memory { in_memory(edit.new_tree()) } else { edit.new_tree() };
     // The index of expiry times is complete, because the table has no documents yet.
-    let expiry = options.ttl.map(|ttl| Expiry { ttl, id: expiry, tree: edit.new_tree(), ready: true });
+    let expiry = options.ttl.map(|ttl| Expiry { ttl, id: expiry, tree: new_tree(), ready: true });
     let mut table = Table {
         id,
         database: parent.id,
         name,
         primary_key: options.primary_key,
         long_keys: options.long_keys,
-        tree: edit.new_tree(),
+        tree: new_tree(),
         durability: options.durability,
         write_acks: options.write_acks,
         shards,
@@ -358,7 +361,8 @@ pub(crate) fn configure(
         if let Some(former) = &old.expiry {
             edit.batch.drop_tree(former.tree);
         }
-        table.expiry = ttl.map(|ttl| Expiry { ttl, id: expiry, tree: edit.new_tree(), ready: false });
+        table.expiry =
+            ttl.map(|ttl| Expiry { ttl, id: expiry, tree: edit.new_tree_beside(old.tree), ready: false });
     }
     changes.cold.map_or(Ok(()), |policy| cold::set_policy(edit, &mut table, policy))?;
     sync::set(edit, &mut table, changes.sync)?;

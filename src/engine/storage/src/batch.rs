@@ -5,6 +5,7 @@ use bytes::Bytes;
 use photondb_base::{TreeId, varint};
 
 use crate::error::StorageError;
+use crate::memory_trees::is_in_memory;
 use crate::pushes::{self, PUSH};
 use crate::reserve::Purpose;
 
@@ -252,6 +253,11 @@ impl Batch {
         Operations::new(Bytes::from(self.encoded))
     }
 
+    /// The encoded form of a batch without pushes, whose limits have been checked.
+    pub(crate) fn into_encoded(self) -> Bytes {
+        self.encoded.into()
+    }
+
     /// Checks the limits and returns the encoded form.
     pub fn seal(mut self) -> Result<Bytes, StorageError> {
         if self.key_bytes_max > KEY_BYTES_MAX {
@@ -377,6 +383,19 @@ pub(crate) enum OperationRef<'a> {
     Malformed,
 }
 
+impl OperationRef<'_> {
+    #[inline]
+    pub(crate) fn is_in_memory(&self) -> bool {
+        match *self {
+            Self::Put { tree, .. }
+            | Self::Delete { tree, .. }
+            | Self::DropTree { tree }
+            | Self::Push { tree, .. } => is_in_memory(tree),
+            Self::Malformed => false,
+        }
+    }
+}
+
 /// Iterates over the operations of an encoded batch without touching its reference count.
 #[derive(Clone, Debug)]
 pub(crate) struct OperationRefs<'a> {
@@ -387,6 +406,11 @@ pub(crate) struct OperationRefs<'a> {
 impl<'a> OperationRefs<'a> {
     pub(crate) fn new(encoded: &'a [u8]) -> Self {
         Self { encoded, at: 0 }
+    }
+
+    /// Where the next operation begins.
+    pub(crate) fn offset(&self) -> usize {
+        self.at
     }
 
     #[inline(always)]

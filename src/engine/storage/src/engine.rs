@@ -254,7 +254,7 @@ pub trait Snapshot: Send + Sync {
     /// Each is the first key of the part after it.
     fn split(&self, tree: TreeId, range: &KeyRange, parts: usize) -> Result<Vec<Bytes>, StorageError>;
 
-    /// The trees that are not empty, in ascending order, with their number of keys.
+    /// The stored trees that are not empty, in ascending order, with their number of keys.
     fn trees(&self) -> Result<Vec<(TreeId, u64)>, StorageError>;
 
     /// Fetches the values of [stubs](crate::stub) from other servers. Those that cannot be reached are `None`. Only the

@@ -65,6 +65,7 @@ mod log_writer;
 mod lookup;
 mod memory_engine;
 mod memory_loan;
+pub mod memory_trees;
 mod node;
 mod open;
 mod open_options;

@@ -54,6 +54,7 @@ impl MemoryEngine {
     pub fn duplicate(&self) -> Self {
         let inner = self.inner.lock();
         let mut state = State::new(inner.state.catalog.clone(), inner.state.position, None);
+        state.memory_trees = inner.state.memory_trees.clone();
         state.broken.clone_from(&inner.state.broken);
         Self::with_state(state)
     }

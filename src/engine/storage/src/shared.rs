@@ -20,6 +20,7 @@ use crate::health::{Failures, Health};
 use crate::held::HeldNodes;
 use crate::log::{Log, TimePrecision};
 use crate::memory_loan::MemoryLoan;
+use crate::memory_trees::stored_part;
 use crate::open_options::OpenOptions;
 use crate::poison::Poison;
 use crate::pushes;
@@ -255,7 +256,9 @@ impl Shared {
 
         inline_budget::before_change()?;
         let precision = if self.keeps_history() { TimePrecision::Exact } else { TimePrecision::Coarse };
-        let appended = self.log.append(record, precision);
+        let stored = stored_part(record);
+        let stored = stored.as_ref().unwrap_or(record);
+        let appended = self.log.append(stored, precision);
         self.failures.append.note(&appended);
         let position = LogPosition(appended?);
         if is_synced_early {
@@ -270,8 +273,8 @@ impl Shared {
         let dirty_before = state.dirty_bytes;
         // The record is logged but could not be applied. Only a restart can resolve this.
         state.apply(position, record).map_err(|error| self.poison.set(error))?;
-        self.note_applied(&state, record.len() as u64, 1);
-        self.reserve.spend(record.len() as u64 + state.dirty_bytes.saturating_sub(dirty_before));
+        self.note_applied(&state, stored.len() as u64, 1);
+        self.reserve.spend(stored.len() as u64 + state.dirty_bytes.saturating_sub(dirty_before));
         if is_long {
             *self.before_apply.lock() = None;
         }

@@ -9,6 +9,7 @@ use crate::batch::{OperationRef, OperationRefs, malformed_record};
 use crate::cold::{COLD_GENERATION, Generation};
 use crate::error::StorageError;
 use crate::held::{self, SweepGuard};
+use crate::memory_trees::MemoryTrees;
 use crate::node::{Freed, Root, Value};
 use crate::pointer::Pointer;
 use crate::run::Run;
@@ -23,6 +24,7 @@ const DROPPED: u8 = 1;
 /// The newest version of all trees.
 pub(crate) struct State {
     pub catalog: Root,
+    pub memory_trees: MemoryTrees,
     pub position: LogPosition,
     pub store: Option<Arc<Store>>,
     /// Incremented by every checkpoint. Nodes of older epochs belong to a checkpoint.
@@ -52,6 +54,7 @@ impl State {
     pub(crate) fn new(catalog: Root, position: LogPosition, store: Option<Arc<Store>>) -> Self {
         Self {
             catalog,
+            memory_trees: MemoryTrees::default(),
             position,
             store,
             epoch: 1,
@@ -71,6 +74,7 @@ impl State {
     pub(crate) fn fork(view: &View) -> Self {
         Self {
             catalog: view.catalog.clone(),
+            memory_trees: view.memory_trees.clone(),
             position: view.position,
             store: view.store.clone(),
             epoch: u64::MAX,
@@ -88,6 +92,7 @@ impl State {
     pub(crate) fn view(&self) -> View {
         View {
             catalog: self.catalog.clone(),
+            memory_trees: self.memory_trees.clone(),
             position: self.position,
             store: self.store.clone(),
             broken: self.broken.clone(),
@@ -117,6 +122,11 @@ impl State {
     fn apply_operations(&mut self, record: &Bytes) -> Result<(), StorageError> {
         let mut operations = OperationRefs::new(record).peekable();
         while let Some(operation) = operations.next() {
+            if operation.is_in_memory() {
+                self.memory_trees.apply(operation)?;
+                continue;
+            }
+
             let tree = match operation {
                 OperationRef::DropTree { tree } => {
                     self.drop_tree(tree)?;

@@ -14,6 +14,7 @@ use crate::error::StorageError;
 use crate::handle::Handle;
 use crate::held::SweepGuard;
 use crate::lookup::Lookup;
+use crate::memory_trees::{MemoryTrees, is_in_memory};
 use crate::node::{Body, NodeRef, Root, Value, child_index};
 use crate::page::Page;
 use crate::pointer::Pointer;
@@ -30,6 +31,7 @@ pub(crate) struct EpochGuard;
 #[derive(Clone)]
 pub(crate) struct View {
     pub catalog: Root,
+    pub memory_trees: MemoryTrees,
     pub position: LogPosition,
     pub store: Option<Arc<Store>>,
     /// Set if applying a record failed halfway. The trees cannot be trusted then.
@@ -159,7 +161,11 @@ impl View {
             Some((known, root)) if *known == tree => return Ok(read(root)),
             _ => {}
         }
-        let root = self.catalog_root(&tree_key(tree))?;
+        let root = if is_in_memory(tree) {
+            self.memory_trees.root(tree)
+        } else {
+            self.catalog_root(&tree_key(tree))?
+        };
         let answer = read(&root);
         if let Some(place) = place {
             // If another thread was faster, its root is the same.

@@ -116,7 +116,8 @@ pub use columns::{ColumnBatch, ColumnOptions, ColumnStatistics, FieldPath};
 pub use declarations::{
     AccessLevel, Check, Column, ColumnDefault, ColumnType, Decimal, DeclarationError, DeclarationLayout,
     Declarations, DeclaringTable, Deferral, ForeignKey, KeyIndex, ReferencedTable, ReferentialAction,
-    Referrer, ScalarType, TableName, TableType, UPDATED_COLUMN, USER_COLUMN, UniqueKey, updated_seconds,
+    Referrer, STREAM_MEMORY_MB_MAX, ScalarType, TableName, TableType, UPDATED_COLUMN, USER_COLUMN, UniqueKey,
+    updated_seconds,
 };
 pub use error::{ProgramError, RemoteError, RemoteErrorKind, RowError, TableError, storage_reason};
 pub use exact_sum::ExactSum;

@@ -241,6 +241,9 @@ pub trait Tables: Send + Sync {
     /// Deletes all documents of a table as if they had expired.
     fn expire_all(&self, table: TableId) -> Result<(), TableError>;
 
+    /// Sends the trees that are only in memory to all servers again, because one of them has started without them.
+    fn resend_memory_trees(&self) -> Result<(), TableError>;
+
     /// Opens a table in order to move its documents to or from cold files.
     fn movable(&self, table: TableId) -> Result<MovableTable, TableError>;
 

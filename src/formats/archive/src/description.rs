@@ -111,6 +111,11 @@ impl TableDescription {
         self.info.get(name).filter(|value| !value.is_null())
     }
 
+    /// Whether it describes a stream in memory, whose rows no dump contains.
+    pub fn is_in_memory(&self) -> bool {
+        self.field("table_type").is_some_and(|table_type| table_type.get("memory_mb").is_some())
+    }
+
     /// The same with another value in a field that has no member in this struct.
     #[must_use]
     pub fn with(self, name: &str, value: Datum) -> Self {

@@ -113,6 +113,11 @@ impl<D: Destination> Restorer<'_, D> {
         };
         options.push(("primary_key", target.primary_key.as_str().into()));
 
+        // The other declarations follow later, but this one decides where the table is.
+        if target.description.as_ref().is_some_and(|saved| saved.is_in_memory()) {
+            options.extend(target.saved("table_type").map(|table_type| ("table_type", table_type)));
+        }
+
         let partition = target.saved_config("partition");
         let saved_shards =
             partition.as_ref().and_then(|_| items(target.saved_config("shards")).len().try_into().ok());

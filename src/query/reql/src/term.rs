@@ -470,6 +470,7 @@ pub static GLOBAL_OPTARGS: &[&str] = &[
     "right_bound",
     "shards",
     "squash",
+    "table_type",
     "time_format",
     "timeout",
     "timezone",

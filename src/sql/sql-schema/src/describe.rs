@@ -37,7 +37,7 @@ pub fn table_oid(table: &catalog::Table) -> u32 {
         Some(parts.next()?.as_number()? as u32)
     });
     // The numbers of trees are never used again.
-    let own = FIRST_OID + (table.tree.0 % u64::from(OID_END - FIRST_OID)) as u32;
+    let own = FIRST_OID + (table.number() % u64::from(OID_END - FIRST_OID)) as u32;
     inherited.filter(|oid| (FIRST_OID..own).contains(oid)).unwrap_or(own)
 }
 

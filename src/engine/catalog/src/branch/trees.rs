@@ -7,6 +7,7 @@ use std::collections::HashSet;
 use std::ops::Range;
 
 use photondb_base::TreeId;
+use photondb_storage::memory_trees::in_memory;
 use photondb_storage::{Batch, Direction, KeyRange, Purpose, Snapshot};
 use photondb_table::delete_sequences;
 
@@ -40,7 +41,12 @@ pub(crate) fn reserved(snapshot: &dyn Snapshot) -> Result<Vec<Range<u64>>> {
 pub(super) fn end_reservations(batch: &mut Batch, ranges: &[Range<u64>], kept: &HashSet<TreeId>) {
     for range in ranges {
         batch.delete(RESERVATIONS, range.start.to_be_bytes());
-        for tree in range.clone().map(TreeId).filter(|tree| !kept.contains(tree)) {
+        for tree in range
+            .clone()
+            .map(TreeId)
+            .flat_map(|tree| [tree, in_memory(tree)])
+            .filter(|tree| !kept.contains(tree))
+        {
             batch.drop_tree(tree);
             delete_sequences(batch, tree);
         }

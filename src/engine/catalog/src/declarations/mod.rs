@@ -299,7 +299,7 @@ fn add_indexes(
             return Err(CatalogError::IndexOfKey(name.to_string()));
         }
         // Numbers of trees are never used again, and are no random ids.
-        let tree = edit.new_tree();
+        let tree = edit.new_tree_beside(table.tree);
         let index =
             Index { id: IndexId(tree.0.into()), name: name.clone(), tree, kind, function, query, ready };
         table.indexes.insert(name.clone(), Arc::new(index));

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use photondb_base::IndexId;
 use photondb_datum::{Datum, Text};
+use photondb_storage::memory_trees;
 use photondb_table::{AccessLevel, Declarations, TableType};
 
 use super::{Result, invalid};
@@ -30,6 +31,11 @@ fn notes_describe_plain_view(notes: &Datum) -> bool {
 }
 
 impl Table {
+    /// A small number that no other table has ever had.
+    pub fn number(&self) -> u64 {
+        memory_trees::number(self.tree)
+    }
+
     /// Whether it has the rows that SQL has deleted from another table.
     pub fn holds_deleted_rows(&self) -> bool {
         self.declarations().table_type == Some(TableType::DeletedRows)
@@ -130,6 +136,7 @@ pub(crate) fn follow_types(old: &State, edit: &mut Edit) -> Result<()> {
     let mut orphans = Vec::new();
     for (before, after) in old.changed_tables(&edit.state) {
         after.map_or(Ok(()), |table| check_rules(table))?;
+        after.map_or(Ok(()), |table| check_memory(&edit.state, table))?;
         let declared = after.and_then(|table| table.declared.as_ref());
         if declared.is_some_and(|declared| declared.in_force().any(Declarations::is_volatile)) {
             edit.state.check_volatile_streams_level()?;
@@ -171,6 +178,40 @@ fn follow_partitions(old: &State, edit: &mut Edit) -> Result<()> {
     followers
         .into_iter()
         .try_for_each(|(id, changes)| tables::configure(edit, id, changes, IndexId(0), &[], 0))
+}
+
+/// Refuses what would bring the rows of a stream in memory to a disk, or could not cope with their loss.
+fn check_memory(state: &State, table: &Table) -> Result<()> {
+    let name = &table.name;
+    let is_in_memory = memory_trees::is_in_memory(table.tree);
+    if table.declarations().is_in_memory() != is_in_memory {
+        return Err(invalid(format!(
+            "Table `{name}` cannot move between memory and the disk. Create another table."
+        )));
+    }
+    if !is_in_memory {
+        return Ok(());
+    }
+    state.check_memory_streams_level()?;
+
+    let features = [
+        (table.shards.len() > 1, "several shards"),
+        (table.view.is_some() || !table.dependents.is_empty(), "live views"),
+        (!table.rollups.is_empty() || state.source_rollup(table).is_some(), "rollups"),
+        (table.sync.change_log.is_some() || table.sync.is_replica, "a change log"),
+        (table.is_tiered || table.cold.is_some(), "cold storage"),
+        (
+            table.indexes.values().any(|index| !index.kind.is_ordered()),
+            "an index for texts, vectors or geometry",
+        ),
+        (!table.trees().all(memory_trees::is_in_memory), "anything that is stored"),
+    ];
+    match features.into_iter().find(|(is_used, _)| *is_used) {
+        Some((_, feature)) => {
+            Err(invalid(format!("Stream `{name}` is in memory, so it cannot have {feature}.")))
+        }
+        None => Ok(()),
+    }
 }
 
 /// A table without rules is closed, which is its state during a restore.

@@ -157,7 +157,7 @@ pub(crate) fn set(
                 indexes.push(former.remove(position));
             } else if !indexes.iter().any(is_on_field) {
                 // Numbers of trees are never used again, and are no random ids.
-                let tree = edit.new_tree();
+                let tree = edit.new_tree_beside(table.tree);
                 let id = IndexId(u128::from(tree.0));
                 indexes.push(RuleIndex { field: field.text().clone(), id, tree, ready: is_new });
             }

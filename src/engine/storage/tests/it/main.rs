@@ -8,5 +8,6 @@ mod history;
 mod load;
 mod log;
 mod long_batches;
+mod memory_trees;
 mod missing_log;
 mod model;

@@ -17,7 +17,9 @@ pub use self::decimal::Decimal;
 pub use self::describe::TableName;
 pub use self::layout::{DeclarationLayout, Referrer};
 pub use self::parse::{DeclarationError, DeclaringTable, ReferencedTable};
-pub use self::table_type::{AccessLevel, TableType, UPDATED_COLUMN, USER_COLUMN, updated_seconds};
+pub use self::table_type::{
+    AccessLevel, STREAM_MEMORY_MB_MAX, TableType, UPDATED_COLUMN, USER_COLUMN, updated_seconds,
+};
 use crate::ids::IdKind;
 
 const CALLER_GENERATOR: &str = "current_user";
@@ -193,7 +195,7 @@ impl ReferentialAction {
 }
 
 impl Declarations {
-    /// The fields of `table_config` that contain declarations. All but the last two are also options of `tableCreate`.
+    /// The fields of `table_config` that contain declarations. All but `sql` are also options of `tableCreate`.
     pub const SETTINGS: [&'static str; 7] =
         ["columns", "key_columns", "checks", "unique_keys", "foreign_keys", "sql", "table_type"];
 

@@ -9,6 +9,8 @@ use super::{DeclarationError, Declarations};
 pub const USER_COLUMN: &str = "_user";
 /// The column with the time of a row's last change, and the name of its index.
 pub const UPDATED_COLUMN: &str = "_updated";
+/// Maximum `memory_mb` of a stream. A leader sends each of its trees to a restarted server in one batch.
+pub const STREAM_MEMORY_MB_MAX: u32 = 256;
 const SETTING: &str = "table_type";
 
 /// The value of `table_type`. Tables of all types have [`UPDATED_COLUMN`].
@@ -26,6 +28,8 @@ pub enum TableType {
         is_volatile: bool,
         /// The number of rows above which the oldest ones expire early.
         rows_max: Option<u64>,
+        /// If set, the rows are only in memory, and may take this many MiB with their index entries.
+        memory_mb: Option<u32>,
     },
     /// The rows that SQL has deleted from another table.
     DeletedRows,
@@ -81,11 +85,12 @@ impl TableType {
         match self {
             Self::User | Self::DeletedRows => {}
             Self::Shared(level) => fields.push(("access", level.name().into())),
-            Self::Stream { is_ephemeral, is_volatile, rows_max } => {
+            Self::Stream { is_ephemeral, is_volatile, rows_max, memory_mb } => {
                 fields.push(("ephemeral", Datum::Bool(is_ephemeral)));
                 // Earlier versions cannot read this field.
                 fields.extend(is_volatile.then_some(("volatile", Datum::Bool(true))));
                 fields.extend(rows_max.map(|rows| ("rows_max", Datum::Number(rows as f64))));
+                fields.extend(memory_mb.map(|size| ("memory_mb", Datum::Number(size.into()))));
             }
         }
         Datum::object(fields)
@@ -106,16 +111,24 @@ impl TableType {
                 )
             }
             Some("stream") => {
-                let entry = entry(&["kind", "ephemeral", "volatile", "rows_max"])?;
+                let entry = entry(&["kind", "ephemeral", "volatile", "rows_max", "memory_mb"])?;
                 let count = |rows: Datum| {
                     let rows = rows.as_number().filter(|rows| *rows >= 1.0 && rows.fract() == 0.0);
                     rows.map(|rows| rows as u64)
                         .ok_or_else(|| entry.invalid("rows_max", "Expected a positive whole number."))
                 };
+                let size = |size: Datum| match count(size).map(u32::try_from) {
+                    Ok(Ok(size @ ..=STREAM_MEMORY_MB_MAX)) => Ok(size),
+                    _ => Err(entry.invalid(
+                        "memory_mb",
+                        format!("Expected a whole number from 1 to {STREAM_MEMORY_MB_MAX}."),
+                    )),
+                };
                 Self::Stream {
                     is_ephemeral: entry.flag("ephemeral")?.unwrap_or_default(),
                     is_volatile: entry.flag("volatile")?.unwrap_or_default(),
                     rows_max: entry.get("rows_max").map(count).transpose()?,
+                    memory_mb: entry.get("memory_mb").map(size).transpose()?,
                 }
             }
             _ => {
@@ -137,7 +150,12 @@ impl Declarations {
 
     /// Whether the rows are deleted when a server starts, or begins to lead its cluster.
     pub fn is_volatile(&self) -> bool {
-        matches!(self.table_type, Some(TableType::Stream { is_volatile: true, .. }))
+        matches!(self.table_type, Some(TableType::Stream { is_volatile: true, .. })) || self.is_in_memory()
+    }
+
+    /// Whether the rows reach no log, data file or backup.
+    pub fn is_in_memory(&self) -> bool {
+        matches!(self.table_type, Some(TableType::Stream { memory_mb: Some(_), .. }))
     }
 
     pub(super) fn check_type(&self) -> Result<(), DeclarationError> {

@@ -93,6 +93,10 @@ impl Tables for LocalShards {
         self.expire_documents(table)
     }
 
+    fn resend_memory_trees(&self) -> Result<(), TableError> {
+        self.resend_trees()
+    }
+
     fn has_any_field(&self, table: TableId, names: &[Text]) -> Result<bool, TableError> {
         if self.table(table)?.is_partitioned() {
             return self.has_field_in_partitions(table, names);

@@ -26,6 +26,7 @@ mod latch;
 mod listeners;
 mod matches;
 mod materializer;
+mod memory_streams;
 mod narrow;
 mod nearest;
 mod ordered;

@@ -10,11 +10,13 @@ use parking_lot::Mutex;
 use photondb_base::{LogPosition, TableId, TreeId};
 use photondb_datum::{Datum, packed};
 use photondb_storage::cold::{COLD_FILES, is_cold, reshapings};
+use photondb_storage::memory_trees::is_in_memory;
 use photondb_storage::stub::Fetcher;
-use photondb_storage::{Batch, Engine, Operation, Operations, StorageError};
+use photondb_storage::{Batch, Engine, Operation, Operations, Snapshot, StorageError};
 
 use super::LocalShards;
 use super::effect::Effect;
+use super::memory_streams::differences;
 use super::stream::MetadataCheck;
 use super::table::{OpenTable, TableState};
 use super::watch::Watcher;
@@ -35,6 +37,8 @@ struct Affected {
     fetcher: Fetcher,
     /// Whether an old document could not be fetched from other servers or a file.
     is_incomplete: bool,
+    /// The trees before the batch, if that replaces the documents of a stream in memory.
+    replaced: Option<Arc<dyn Snapshot>>,
 }
 
 impl LocalShards {
@@ -73,13 +77,20 @@ impl LocalShards {
                 latest: HashMap::new(),
                 fetcher: Fetcher::default(),
                 is_incomplete: false,
+                replaced: None,
             })
             .collect();
         if !affected.is_empty() {
             collect(engine, &batch, &mut affected)?;
         }
         let position = engine.append(batch)?;
-        for Affected { table, state, effects, flushed, is_incomplete, .. } in affected {
+        for Affected { table, state, mut effects, flushed, mut is_incomplete, replaced, .. } in affected {
+            if let Some(before) = replaced {
+                match differences(state.layout.tree, before.as_ref(), engine.snapshot().as_ref()) {
+                    Ok(found) => effects = found,
+                    Err(_) => is_incomplete = true,
+                }
+            }
             if let Some(file) = flushed {
                 table.listeners.announce(&file);
             }
@@ -160,9 +171,18 @@ fn collect(engine: &dyn Engine, batch: &Batch, affected: &mut [Affected]) -> Res
             }
             Operation::Put { tree, key, value } => (tree, key, document(value)),
             Operation::Delete { tree, key } => (tree, key, None),
-            Operation::DropTree { .. } => continue,
+            Operation::DropTree { tree } => {
+                if is_in_memory(tree)
+                    && let Some(table) = affected.iter_mut().find(|table| table.state.layout.tree == tree)
+                {
+                    table.replaced = Some(Arc::clone(&snapshot));
+                }
+                continue;
+            }
         };
-        let is_wanted = |table: &&mut Affected| table.state.layout.tree == tree && !table.is_incomplete;
+        let is_wanted = |table: &&mut Affected| {
+            table.state.layout.tree == tree && !table.is_incomplete && table.replaced.is_none()
+        };
         let Some(table) = affected.iter_mut().find(is_wanted) else { continue };
         let mut was_cold = false;
         let old = match table.latest.insert(key.clone(), new.clone()) {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use photondb_base::TableId;
 use photondb_datum::Datum;
+use photondb_storage::memory_trees::is_in_memory;
 use photondb_storage::stub::first_keys;
 use photondb_storage::{Direction, Durability, KeyRange};
 
@@ -35,6 +36,10 @@ impl LocalShards {
         let table = self.table(id)?;
         self.builder.record_stale(&table)?;
         let tree = table.state().layout.tree;
+        if is_in_memory(tree) {
+            return self.drop_memory_trees(&table.state());
+        }
+
         let mut start = Bound::Unbounded;
         loop {
             let rest = KeyRange::new(start, Bound::Unbounded);

@@ -470,6 +470,7 @@ impl<'a> Writer<'a> {
                 effects,
             );
         }
+        pending.state.check_room(self.engine, &effects)?;
         let changes_windows = !pending.touched.is_empty();
         if changes_windows {
             let number = self.table.window_changes.fetch_add(1, Ordering::Relaxed);

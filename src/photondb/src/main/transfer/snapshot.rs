@@ -159,7 +159,7 @@ impl Reading<'_> {
     }
 
     fn documents(&self, table: &TableDescription) -> Term {
-        match table.settings(&["sql"]).as_ref().is_some_and(describes_plain_view) {
+        match table.is_in_memory() || table.settings(&["sql"]).as_ref().is_some_and(describes_plain_view) {
             true => Term::call(TermType::Range, &[0.into()], &[]),
             false => in_order(table, self.read_outdated),
         }

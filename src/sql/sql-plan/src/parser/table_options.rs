@@ -18,10 +18,11 @@ const LIFETIMES: [&str; 3] = ["ttl", "ttl_seconds", "retention"];
 const UNITS: [&str; 12] =
     ["s", "second", "seconds", "m", "minute", "minutes", "h", "hour", "hours", "d", "day", "days"];
 /// The other clauses that have a value, with their parameters.
-const CLAUSES: [(&str, &str); 8] = [
+const CLAUSES: [(&str, &str); 9] = [
     ("storage", "storage_id"),
     ("storage_id", "storage_id"),
     ("max_buffer", "max_buffer"),
+    ("memory_mb", "memory_mb"),
     ("buffer_size", "max_buffer"),
     ("access level", "access_level"),
     ("access_level", "access_level"),

@@ -6,7 +6,7 @@ use photondb_catalog::{Permission, State, Table, is_temporary_database};
 use photondb_sql_plan::{ast, expected_table_type, identifier, table_name};
 use photondb_sql_value::{Error, Result, SqlState, parse_bool};
 use photondb_table::cold::{FlushPolicy, LOCAL_STORAGE};
-use photondb_table::{AccessLevel, PartitionBy, TableType};
+use photondb_table::{AccessLevel, PartitionBy, STREAM_MEMORY_MB_MAX, TableType};
 
 use super::check_storage_parameter;
 use crate::draft::Draft;
@@ -16,7 +16,7 @@ const HOUR_SECONDS: u64 = 3600;
 /// Maximum number of rows or seconds in a parameter.
 const NUMBER_MAX: u64 = 1_000_000_000_000;
 /// The parameters, with the values that `RESET` gives them.
-const PARAMETERS: [(&str, Option<&str>); 13] = [
+const PARAMETERS: [(&str, Option<&str>); 14] = [
     ("partition", Some(NONE)),
     ("shards", None),
     ("replicas", None),
@@ -28,6 +28,7 @@ const PARAMETERS: [(&str, Option<&str>); 13] = [
     ("ephemeral", Some("false")),
     ("volatile", Some("false")),
     ("max_buffer", Some(NONE)),
+    ("memory_mb", None),
     ("access_level", Some("public")),
     ("deleted_retention_hours", Some(DEFAULT_RETENTION_HOURS)),
 ];
@@ -56,11 +57,12 @@ pub fn table_options(state: &State, table: &Table) -> Vec<(&'static str, String)
     if let Some(TableType::Shared(level)) = table_type {
         options.push(("access_level", level.name().to_ascii_uppercase()));
     }
-    if let Some(TableType::Stream { is_ephemeral, is_volatile, rows_max }) = table_type {
+    if let Some(TableType::Stream { is_ephemeral, is_volatile, rows_max, memory_mb }) = table_type {
         options.extend(lifetime_seconds(table).map(|seconds| ("ttl_seconds", seconds.to_string())));
         options.push(("ephemeral", is_ephemeral.to_string()));
         options.extend(is_volatile.then(|| ("volatile", true.to_string())));
         options.extend(rows_max.map(|rows| ("max_buffer", rows.to_string())));
+        options.extend(memory_mb.map(|size| ("memory_mb", size.to_string())));
     }
     if table_type.is_some_and(TableType::keeps_deleted_rows) {
         let seconds =
@@ -100,9 +102,12 @@ pub(super) fn create(draft: &mut Draft<'_>, options: &ast::CreateTableOptions) -
         None => None,
         Some("user") => Some(TableType::User),
         Some("shared") => Some(TableType::Shared(AccessLevel::Public)),
-        Some("stream") if parameters.contains_key("ttl_seconds") => {
-            Some(TableType::Stream { is_ephemeral: false, is_volatile: false, rows_max: None })
-        }
+        Some("stream") if parameters.contains_key("ttl_seconds") => Some(TableType::Stream {
+            is_ephemeral: false,
+            is_volatile: false,
+            rows_max: None,
+            memory_mb: None,
+        }),
         Some("stream") => {
             return Err(Error::new(SqlState::INVALID_TABLE_DEFINITION, "a stream table needs a TTL"));
         }
@@ -248,6 +253,16 @@ fn apply(draft: &mut Draft<'_>, name: &str, value: &str) -> Result<()> {
             *rows_max = (value != NONE)
                 .then(|| count(value).ok_or_else(|| expected("a positive number of rows")))
                 .transpose()?;
+        }
+        ("memory_mb", Some(TableType::Stream { memory_mb: None, .. })) if draft.old.is_some() => {
+            return Err(
+                Error::unsupported("moving a stored stream into memory").with_hint("Create another table.")
+            );
+        }
+        ("memory_mb", Some(TableType::Stream { memory_mb, .. })) => {
+            let size = value.parse().ok().filter(|size| (1..=STREAM_MEMORY_MB_MAX).contains(size));
+            *memory_mb =
+                Some(size.ok_or_else(|| invalid(name, value, &format!("1 to {STREAM_MEMORY_MB_MAX}")))?);
         }
         ("deleted_retention_hours", Some(TableType::User | TableType::Shared(_))) => {
             let seconds = value.parse::<f64>().ok().map(|hours| hours * HOUR_SECONDS as f64);

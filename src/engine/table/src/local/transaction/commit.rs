@@ -267,6 +267,7 @@ impl TableChanges {
         claims: &mut Vec<ValueHash>,
         engine: &dyn Engine,
     ) -> Result<Committed, TableError> {
+        self.state.check_room(engine, &self.effects)?;
         let (mut scratch, mut touched) = (Scratch::default(), Touched::default());
         let mut due = NEVER_DUE;
         for effect in &self.effects {

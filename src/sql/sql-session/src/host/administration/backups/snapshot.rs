@@ -98,6 +98,10 @@ fn describe(host: &dyn Host, database: &str, tables: &[&Arc<Table>]) -> Result<V
 
 fn read(host: &dyn Host, table: &Table, snapshot: Option<ReadSnapshot>, folder: &Path) -> Result<TableSpool> {
     let mut spool = TableSpool::new(folder).map_err(archive_error)?;
+    if table.declarations().is_in_memory() {
+        return Ok(spool);
+    }
+
     let mut stream = host.shards().read(ReadOp { snapshot, ..ReadOp::all(table.id) }).map_err(table_error)?;
     let mut documents = Vec::new();
     let mut has_more = true;
