@@ -82,11 +82,10 @@ fn measure(plan: &Plan, count: usize) -> Result<[f64; 4], LoadError> {
     let times = || -> Vec<Duration> {
         servers.iter().filter_map(|server| Processes::new(vec![server.process_id()])?.cpu_time()).collect()
     };
-    // Each leader has the same number of clients. Those of a plain cluster use its leader, which is cheapest.
-    let entries = if count == REPLICAS { &servers[..1] } else { &servers };
-    let mut connections = entries
-        .iter()
-        .flat_map(|server| (0..plan.connections).map(|_| connect(server)))
+    // Every cluster has the same number of clients, which are spread over its servers.
+    let mut connections = (0..plan.connections)
+        .zip(servers.iter().cycle())
+        .map(|(_, server)| connect(server))
         .collect::<Result<Vec<_>, _>>()?;
     let mut figures = [0.0; 4];
     for (figure, batch) in figures.iter_mut().zip([1, 100]) {
