@@ -1,6 +1,7 @@
 //! A private copy of all trees, for a transaction. It shares every node that it has not changed with its snapshot, has
 //! no log, and records what is read from it.
 
+use std::ops::Bound::{Included, Unbounded};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, LazyLock, OnceLock};
 
@@ -20,7 +21,8 @@ use crate::state::State;
 use crate::stub::Stubbed;
 use crate::view::{TreeSnapshot, View};
 
-/// So many operations are kept beside the trees. A transaction that only uses a few keys thus copies no nodes.
+/// Batches wait beside the trees until a read needs them there, and a read of one key searches so many of their operations
+/// instead. So neither a short transaction nor the last write of a long one copies any nodes.
 const RECENT_OPERATIONS_MAX: usize = 32;
 /// The memory that a changed key is assumed to need in the trees, apart from its bytes.
 const OPERATION_BYTES: usize = 32;
@@ -97,7 +99,38 @@ impl Fork {
         self.0.clone()
     }
 
-    /// Applies a batch. After an error, only earlier clones can be used.
+    /// The same for a caller that will certainly read. Nodes that no clone and no snapshot has are changed in place now,
+    /// instead of being copied by that read.
+    pub fn snapshot_to_read(&mut self) -> Arc<dyn Snapshot> {
+        if self.0.recent_operations > RECENT_OPERATIONS_MAX
+            && self.0.complete.get().is_none()
+            && let Some(version) = Arc::get_mut(&mut self.0)
+        {
+            let trees = std::mem::replace(&mut version.trees, View::behind(version.base.as_ref()));
+            version.trees = with_records(trees, &std::mem::take(&mut version.recent), &version.reads);
+            version.recent_operations = 0;
+        }
+        self.snapshot()
+    }
+
+    /// Whether some ascending keys follow all that a tree has in the base. If so, they count as read.
+    pub fn follow_base(&self, tree: TreeId, keys: &[&Bytes]) -> Result<bool, StorageError> {
+        let Version { base, reads, .. } = &*self.0;
+        let (Some(&first), Some(&last)) = (keys.first(), keys.last()) else { return Ok(true) };
+        if base.count(tree, &KeyRange::new(Included(first.clone()), Unbounded))? > 0 {
+            return Ok(false);
+        }
+
+        if base.count(tree, &KeyRange::all())? == 0 {
+            reads.add_range(tree, &KeyRange::new(Included(first.clone()), Included(last.clone())));
+        } else {
+            // Concurrent writers may draw the keys in between, which is no conflict.
+            keys.iter().for_each(|key| reads.add_key(tree, key));
+        }
+        Ok(true)
+    }
+
+    /// Adds a batch. If it meets a damaged page, later reads fail.
     pub fn apply(&mut self, batch: Batch) -> Result<(), StorageError> {
         let (operations, old) = (batch.len(), &*self.0);
         let bytes = old.bytes + batch.bytes() + operations * OPERATION_BYTES;
@@ -114,15 +147,8 @@ impl Fork {
 
         let (base, reads, position) = (old.base.clone(), old.reads.clone(), next_position());
         let (recent_operations, complete) = (before + operations, OnceLock::new());
-        // Releases the old version, so that nodes which only it has used are changed in place.
         self.0 =
             Arc::new(Version { base, reads, position, trees, recent, recent_operations, complete, bytes });
-        if let Some(new) = Arc::get_mut(&mut self.0).filter(|_| recent_operations > RECENT_OPERATIONS_MAX) {
-            let trees = std::mem::replace(&mut new.trees, View::behind(new.base.as_ref()));
-            new.trees = with_records(trees, &std::mem::take(&mut new.recent), &new.reads);
-            new.recent_operations = 0;
-            new.trees.check()?;
-        }
         Ok(())
     }
 
@@ -192,6 +218,9 @@ impl Snapshot for Version {
 
     fn get(&self, tree: TreeId, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
         self.reads.add_key(tree, key);
+        if self.recent_operations > RECENT_OPERATIONS_MAX {
+            return self.complete().get(tree, key);
+        }
         match self.recent_value(tree, key) {
             Some(value) => Ok(value),
             None => TreeSnapshot(self.trees.clone()).get(tree, key),

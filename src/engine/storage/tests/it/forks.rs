@@ -94,6 +94,9 @@ fn conflicts_are_exactly_the_changes_of_what_was_read() {
         for _ in 0..1 + random.below(4) {
             let savepoint = (fork.clone(), private.clone());
             fork.apply(random_batch(&random, &mut private, random.below(40))).unwrap();
+            if random.below(3) == 0 {
+                drop(fork.snapshot_to_read());
+            }
             ranges.push(read(&random, fork.snapshot().as_ref(), &private));
             if random.below(4) == 0 {
                 (fork, private) = savepoint;

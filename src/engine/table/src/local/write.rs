@@ -33,7 +33,7 @@ use super::in_flight::StageLocks;
 use super::invariants::check_write;
 use super::row;
 use super::table::{OpenTable, TableState};
-use super::transaction::{RowLock, RowModes, Transaction};
+use super::transaction::{LOAD_ROWS_MIN, RowLock, RowModes, Transaction};
 use super::unique::{Latched, ValueLatches};
 use crate::error::TableError;
 use crate::function::WriteFunction;
@@ -297,8 +297,12 @@ impl<'a> Writer<'a> {
                 return Ok(Outcome::NeedTransaction);
             }
         }
+        let mut is_load = false;
         if let Some(transaction) = self.transaction {
-            transaction.fetch(self.table, &state, tasks.iter().filter_map(|task| task.key.as_ref().ok()))?;
+            let keys = || tasks.iter().filter_map(|task| task.key.as_ref().ok());
+            transaction.fetch(self.table, &state, keys())?;
+            is_load =
+                tasks.len() >= LOAD_ROWS_MIN && transaction.is_load(&state, &keys().collect::<Vec<_>>())?;
         }
         let mut pending = Pending::new(self, &state, tasks);
         let operations_max = if tasks.len() > 1 { self.engine.headroom().operations_max } else { usize::MAX };
@@ -310,7 +314,7 @@ impl<'a> Writer<'a> {
                     continue;
                 }
             };
-            let old = pending.current(key, &tasks[position..])?;
+            let old = if is_load { Datum::Null } else { pending.current(key, &tasks[position..])? };
             if let Some(transaction) = self.locking_transaction().filter(|_| !old.is_null()) {
                 let is_insert = matches!(task.kind, TaskKind::Insert(_, Conflict::Error));
                 let modes = if is_insert { RowModes::CLAIM } else { RowModes::NO_KEY_UPDATE };

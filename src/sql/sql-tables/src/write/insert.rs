@@ -159,9 +159,7 @@ fn documents(destination: &Destination<'_>, slots: &[Slot], rows: &[Row]) -> Res
     if rows.len() >= PACKED_ROWS_MIN
         && let Some(packer) = RowPacker::new(&destination.stored, slots)
     {
-        let mut documents = packer.pack(rows)?;
-        destination.checked(destination.stored.complete(&mut documents))?;
-        return Ok(documents);
+        return packer.pack(rows, destination.checked(destination.stored.key_generator())?);
     }
     destination.new_documents(rows.iter().map(|row| {
         let mut patch = Patch::default();

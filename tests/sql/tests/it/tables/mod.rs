@@ -4,6 +4,7 @@ mod documents;
 mod index_choice;
 mod indexes;
 mod inference;
+mod loads;
 mod memory_streams;
 mod permissions;
 mod random_writes;

@@ -53,6 +53,10 @@ pub(crate) fn enforce_foreign_keys(
     first: usize,
     cause: &Cause,
 ) -> Result<(), Refusal> {
+    if !transaction.concerns_foreign_keys(first) {
+        return Ok(());
+    }
+
     let enforcer = Enforcer { transaction, cause, memory_bytes_before: transaction.memory_bytes() };
     let first_action = transaction.write_count();
     let may_quote = |number| cause.reads_all || number < first_action;

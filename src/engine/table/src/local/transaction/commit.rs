@@ -10,6 +10,7 @@ use std::sync::atomic::Ordering;
 
 use parking_lot::RwLockReadGuard;
 use photondb_base::{TableId, inline_budget};
+use photondb_datum::Datum;
 use photondb_storage::{Acknowledgement, Batch, Durability, Engine, Purpose, ReadSet, StorageError};
 use rustc_hash::FxHashMap;
 
@@ -24,6 +25,9 @@ use crate::local::rollup::Touched;
 use crate::local::table::{OpenTable, TableState};
 use crate::local::unique::{ValueHash, ValueLatches};
 use crate::local::write::{Committed, SORTED_ROWS_MIN};
+
+/// The most that an operation adds to its key and its value in a batch.
+const OPERATION_BYTES: usize = 16;
 
 /// The net changes of one table.
 pub(super) struct TableChanges {
@@ -203,7 +207,12 @@ pub(super) fn store(
     durability: Durability,
     metadata: Option<Batch>,
 ) -> Result<Option<Acknowledgement>, TableError> {
-    let mut batch = Batch::new();
+    // A batch that grows is copied each time that it doubles.
+    let row_bytes = |effect: &Effect| {
+        effect.key.len() + effect.new.as_ref().map_or(0, Datum::packed_bytes) + OPERATION_BYTES
+    };
+    let mut batch =
+        Batch::with_capacity(changes.iter().flat_map(|changes| &changes.effects).map(row_bytes).sum());
     let mut held = Vec::with_capacity(tables.len());
     let mut notes = Vec::with_capacity(tables.len());
     for (table, changes) in tables.iter().zip(&*changes) {
@@ -226,7 +235,7 @@ pub(super) fn store(
     } else if only_moves_to_deleted_rows(changes) {
         batch.set_purpose(Purpose::Maintaining);
     }
-    if effects().count() >= SORTED_ROWS_MIN {
+    if effects().count() >= SORTED_ROWS_MIN && !changes.iter().all(TableChanges::are_in_order) {
         batch.sort();
     }
     if let Some(mut metadata) = metadata {
@@ -260,6 +269,10 @@ fn only_moves_to_deleted_rows(changes: &[TableChanges]) -> bool {
 }
 
 impl TableChanges {
+    fn are_in_order(&self) -> bool {
+        self.state.indexes.is_empty() && self.effects.is_sorted_by(|left, right| left.key < right.key)
+    }
+
     /// Adds documents, index entries and the notes for views and rollups to a batch, and the new unique values to `claims`.
     fn add_to(
         &self,

@@ -9,6 +9,7 @@ mod deferrals;
 mod definitions;
 mod group_rows;
 mod identities;
+mod load;
 mod locks;
 mod overwrite;
 mod partitioned;
@@ -20,6 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_base::{LogPosition, TableId, inline_budget};
 use photondb_datum::Datum;
@@ -28,6 +30,7 @@ use photondb_storage::{Batch, Durability, Engine, Fork, Snapshot, StorageError};
 use self::defaults::ComputedDefaults;
 pub use self::deferrals::Deferrals;
 use self::identities::RestartedIdentity;
+pub(super) use self::load::LOAD_ROWS_MIN;
 pub use self::locks::{RowLock, RowModes};
 pub use self::rebase::RebaseError;
 pub use self::statement::StatementWrites;
@@ -71,6 +74,8 @@ struct Progress {
     totals: Totals,
     /// The tables of the writes, also of those that were undone.
     written: BTreeSet<TableId>,
+    /// The highest written key of each table whose first write was a load, also if that was undone.
+    highest_keys: BTreeMap<TableId, Bytes>,
     /// The owners whose rows were counted for a quota.
     quotas: Quotas,
     /// Whether a check of a foreign key was skipped.
@@ -279,6 +284,13 @@ impl Transaction {
         self.progress.lock().writes.get(number).map(|write| (Arc::clone(&write.state), write.effects.clone()))
     }
 
+    /// Whether the batches from number `first` on have changed a table with foreign keys, or one to which they refer.
+    pub(super) fn concerns_foreign_keys(&self, first: usize) -> bool {
+        let progress = self.progress.lock();
+        let mut declared = progress.writes.iter().skip(first).flat_map(|write| &write.state.declarations);
+        declared.any(|it| !it.layout.referrers.is_empty() || it.layout.foreign_keys().next().is_some())
+    }
+
     pub(super) fn conflict(&self) -> TableError {
         self.has_conflict.store(true, Ordering::Release);
         TableError::Conflict
@@ -295,7 +307,7 @@ impl Transaction {
 
     /// The trees with the writes so far. What is read from them must be unchanged at the commit.
     pub fn trees(&self) -> Arc<dyn Snapshot> {
-        self.progress.lock().fork.snapshot()
+        self.progress.lock().fork.snapshot_to_read()
     }
 
     pub(super) fn value_latches(&self) -> &Latches {
@@ -342,6 +354,7 @@ impl Transaction {
         }
         progress.fork_for(state).apply(batch)?;
         progress.written.insert(table.id);
+        progress.note_keys(state, &effects);
         let totals = &mut progress.totals;
         totals.batch_bytes = batch_bytes;
         totals.changes += effects.len();

@@ -238,7 +238,7 @@ impl Transaction {
 
     /// Like [`Transaction::trees`]. Of a partitioned table, they only have the fetched rows.
     pub(crate) fn trees_for(&self, state: &TableState) -> Arc<dyn Snapshot> {
-        self.progress.lock().fork_for(state).snapshot()
+        self.progress.lock().fork_for(state).snapshot_to_read()
     }
 
     pub(super) fn read_snapshot(&self) -> ReadSnapshot {

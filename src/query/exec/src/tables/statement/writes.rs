@@ -145,22 +145,27 @@ impl StatementTable {
         Ok(summary)
     }
 
+    /// Generates the primary keys of new documents that have no owner. The generator must be dropped before another one begins.
+    pub fn key_generator(&self) -> Result<impl FnMut() -> Datum> {
+        let query = self.statement.env.query()?;
+        let random = query.services.random.as_ref();
+        let mut keys = self.statement.keys.lock();
+        Ok(move || {
+            let keys = keys.get_or_insert_with(|| match query.catalog().is_spread(self.config.id) {
+                true => KeyGenerator::scattered(),
+                false => KeyGenerator::starting_at(query.services.clock.now_seconds(), random),
+            });
+            Datum::from(keys.next(self.statement.env.now_seconds(), random).to_string())
+        })
+    }
+
     /// Gives new documents the owner that row rules imply, and a primary key unless the declarations provide it.
     pub fn complete(&self, documents: &mut [Datum]) -> Result<()> {
         let view = self.reference.view.as_ref();
         let owner = view.and_then(|view| view.owner()).map(|(field, uid)| (field.kind(), uid));
         let name = &self.config.primary_key;
         let generates_keys = self.config.declarations().allows_generated_uuid(name);
-        let query = self.statement.env.query()?;
-        let random = query.services.random.as_ref();
-        let mut keys = self.statement.keys.lock();
-        let mut generate = || {
-            let keys = keys.get_or_insert_with(|| match query.catalog().is_spread(self.config.id) {
-                true => KeyGenerator::scattered(),
-                false => KeyGenerator::starting_at(query.services.clock.now_seconds(), random),
-            });
-            Datum::from(keys.next(self.statement.env.now_seconds(), random).to_string())
-        };
+        let mut generate = self.key_generator()?;
         for document in documents {
             if owner.is_some() {
                 *document = PrincipalRules::new(view, None).complete(document.clone());
