@@ -95,8 +95,8 @@ pub trait Host {
     /// Waits in the same way for the open transactions that have written a table, but keeps no lock.
     fn wait_for_writers(&self, table: TableId) -> Result<()>;
 
-    /// Changes a setting of the session.
-    fn set(&self, name: &str, value: &str) -> Result<()>;
+    /// Enables or disables all triggers of the table with an OID, for the session.
+    fn switch_triggers(&self, oid: u32, are_enabled: bool) -> Result<()>;
 
     /// Prepares an expression without parameters and subqueries, for rows with these columns.
     fn row_function(&self, expression: &Expr, columns: &[Column]) -> Result<RowFunction<'_>>;

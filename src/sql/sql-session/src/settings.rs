@@ -6,7 +6,7 @@
 mod definitions;
 mod values;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -45,7 +45,8 @@ struct ParsedSettings {
     search_path: Vec<String>,
     statement_timeout: Option<Duration>,
     lock_timeout: Option<Duration>,
-    defers_foreign_keys: bool,
+    is_replica_role: bool,
+    disabled_triggers: BTreeSet<u32>,
     idle_in_transaction_timeout: Option<Duration>,
     memory_limit: Option<usize>,
     is_atomic: bool,
@@ -66,7 +67,8 @@ impl ParsedSettings {
             search_path: parse_names(text("search_path")).unwrap_or_default(),
             statement_timeout: duration("statement_timeout"),
             lock_timeout: duration("lock_timeout"),
-            defers_foreign_keys: text("session_replication_role") == "replica",
+            is_replica_role: text("session_replication_role") == "replica",
+            disabled_triggers: parse_oids(text(DISABLED_TRIGGERS)),
             idle_in_transaction_timeout: duration("idle_in_transaction_session_timeout"),
             memory_limit: positive("photondb.memory_limit", MEMORY_UNITS)
                 .map(|kilobytes| (kilobytes as usize).saturating_mul(1024)),
@@ -78,6 +80,13 @@ impl ParsedSettings {
             is_serializable: text("transaction_isolation") == "serializable",
         }
     }
+}
+
+/// Lists the OIDs of tables. It is named like an application's own setting, so that servers of earlier versions pass it on.
+pub(crate) const DISABLED_TRIGGERS: &str = "photondb_triggers.disabled";
+
+pub(crate) fn parse_oids(list: &str) -> BTreeSet<u32> {
+    list.split(',').filter_map(|oid| oid.parse().ok()).collect()
 }
 
 fn look_up<'a>(values: &'a Values, name: &str) -> Option<&'a str> {
@@ -282,7 +291,17 @@ impl Settings {
 
     /// Whether all foreign keys are checked at the commit.
     pub(crate) fn defers_foreign_keys(&self) -> bool {
-        self.parsed.defers_foreign_keys
+        self.is_replica_role() || !self.disabled_triggers().is_empty()
+    }
+
+    /// Whether the triggers of all tables are disabled.
+    pub(crate) fn is_replica_role(&self) -> bool {
+        self.parsed.is_replica_role
+    }
+
+    /// The OIDs of the tables with `DISABLE TRIGGER ALL`.
+    pub(crate) fn disabled_triggers(&self) -> &BTreeSet<u32> {
+        &self.parsed.disabled_triggers
     }
 
     /// The time after which a session is closed that is idle in a transaction.

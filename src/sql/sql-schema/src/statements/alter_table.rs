@@ -12,6 +12,7 @@ use photondb_sql_value::{Error, Result, SqlState};
 
 use super::{indexes, options, plain_name};
 use crate::change::Change;
+use crate::describe::table_oid;
 use crate::draft::Draft;
 use crate::errors::catalog_error;
 use crate::lookup::{RelationKind, skippable};
@@ -93,12 +94,12 @@ fn switch_foreign_keys(
     change.lookup().require(table, &[Permission::Config])?;
     match identifier(trigger).as_str() {
         "user" => Ok(()),
-        "all" if is_enabled => change.host.set("session_replication_role", "origin"),
+        "all" if is_enabled => change.host.switch_triggers(table_oid(table), true),
         "all" => {
             change.host.notice(
                 "the foreign keys of all tables are now checked when this session commits".to_owned(),
             );
-            change.host.set("session_replication_role", "replica")
+            change.host.switch_triggers(table_oid(table), false)
         }
         name => Err(Error::new(
             SqlState::UNDEFINED_OBJECT,

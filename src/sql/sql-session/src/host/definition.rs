@@ -30,6 +30,7 @@ use super::truncation::Truncation;
 use crate::errors::{conflict, is_too_large, require_worker};
 use crate::reply::Notice;
 use crate::request::Response;
+use crate::settings::{DISABLED_TRIGGERS, parse_oids};
 use crate::statement::Statement;
 
 pub(super) struct Definer<'a> {
@@ -213,9 +214,17 @@ impl Host for Definer<'_> {
         self.runner.locks.map_or(Ok(()), |locks| locks.take_name(database, name))
     }
 
-    fn set(&self, name: &str, value: &str) -> Result<()> {
-        photondb_sql_catalog::Source::set(self.resources.environment.as_ref(), name, Some(value), false)
-            .map(drop)
+    fn switch_triggers(&self, oid: u32, are_enabled: bool) -> Result<()> {
+        let source: &dyn photondb_sql_catalog::Source = self.resources.environment.as_ref();
+        let mut disabled = parse_oids(&source.setting(DISABLED_TRIGGERS).unwrap_or_default());
+        if are_enabled {
+            disabled.remove(&oid);
+        } else {
+            disabled.insert(oid);
+        }
+
+        let list: Vec<_> = disabled.iter().map(u32::to_string).collect();
+        source.set(DISABLED_TRIGGERS, Some(&list.join(",")), false).map(drop)
     }
 
     fn delete_rows(&self, tables: &[Arc<StoredTable>]) -> Result<bool> {

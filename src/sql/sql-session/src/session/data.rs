@@ -81,9 +81,14 @@ impl SqlSession {
         let may_split = writes
             && (!self.settings().is_atomic()
                 || self.block().has_defined && is_frozen_copy(&execution.statement));
+        // Only a transaction knows which actions of foreign keys are off. An insert may still commit in parts.
+        let may_cascade = writes
+            && self.settings().defers_foreign_keys()
+            && (self.settings().is_atomic() || matches!(effects.write, Some("UPDATE" | "DELETE")));
         let block = self.block();
         block.has_run = true;
-        let is_alone = !block.is_explicit && (is_last || writes && !self.settings().is_atomic());
+        let is_alone =
+            !block.is_explicit && !may_cascade && (is_last || writes && !self.settings().is_atomic());
         if !is_alone && (needs_fork || effects.calls_leader || !self.settings().is_read_committed()) {
             self.host_block();
         }

@@ -154,7 +154,7 @@ pub(super) static DEFINITIONS: &[Definition] = &[
         "session_replication_role",
         "origin",
         Choice(&["origin", "local", "replica"]),
-        "With replica, foreign keys are checked at the commit.",
+        "With replica, foreign keys have no actions, and are checked at the commit.",
     ),
     reported("standard_conforming_strings", "on", Only(&["on"]), "A backslash in a string is no escape."),
     plain("statement_timeout", "0", Time, "How long a statement may run."),

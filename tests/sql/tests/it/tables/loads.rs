@@ -1,4 +1,4 @@
-//! Many rows with ascending keys, which a transaction inserts without looking them up.
+//! Loading tables: with ascending keys, which a transaction does not look up, and with disabled triggers.
 
 use super::{check, reql, start_with};
 
@@ -49,4 +49,43 @@ fn a_load_conflicts_only_with_a_writer_of_its_own_keys() {
         let count = earlier_rows + if outcome == "error" { 1 } else { 201 };
         check(client, &format!("SELECT count(*) FROM t => {count}"));
     }
+}
+
+#[test]
+fn disabled_triggers_leave_children_alone() {
+    let database = start_with(&[]);
+    let client = &mut database.connect();
+    check(
+        client,
+        "CREATE TABLE parent (id int PRIMARY KEY); INSERT INTO parent VALUES (1), (2)
+        CREATE TABLE child (a int REFERENCES parent ON DELETE CASCADE ON UPDATE CASCADE, b int REFERENCES parent ON DELETE SET NULL)
+        CREATE TABLE strict (id int REFERENCES parent ON DELETE RESTRICT DEFERRABLE)
+        INSERT INTO child VALUES (1, 2); INSERT INTO strict VALUES (2)",
+    );
+    for (off, on) in [
+        ("SET session_replication_role = replica", "RESET session_replication_role"),
+        ("SET session_replication_role = replica; SET photondb.atomic = off", "RESET ALL"),
+        (
+            "ALTER TABLE parent DISABLE TRIGGER ALL; ALTER TABLE child ENABLE TRIGGER ALL",
+            "ALTER TABLE parent ENABLE TRIGGER ALL",
+        ),
+    ] {
+        check(client, off);
+        check(
+            client,
+            "BEGIN; DELETE FROM parent; INSERT INTO parent VALUES (1), (2); COMMIT
+            BEGIN; UPDATE parent SET id = 3 WHERE id = 1; INSERT INTO parent VALUES (1); DELETE FROM parent WHERE id = 3; COMMIT
+            DELETE FROM parent WHERE id = 1 => error 23503
+            SELECT * FROM child => 1,2",
+        );
+        check(client, on);
+    }
+
+    // The trigger that cascades is one of the parent.
+    check(
+        client,
+        "ALTER TABLE child DISABLE TRIGGER ALL
+        DELETE FROM parent WHERE id = 1 => count 1
+        SELECT count(*) FROM child => 0",
+    );
 }

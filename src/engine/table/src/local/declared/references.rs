@@ -71,7 +71,8 @@ pub(crate) fn enforce_foreign_keys(
         for effect in &effects {
             for referrer in &declared.layout.referrers {
                 let Some(value) = removed_value(effect, &referrer.key.references) else { continue };
-                if !enforcer.act(referrer, &value, effect.new.as_ref())?
+                if !transaction.skips_action(&referrer.key)
+                    && !enforcer.act(referrer, &value, effect.new.as_ref())?
                     && !transaction.defers_removal(&referrer.key, effect)
                 {
                     restricted.push((referrer.clone(), value, may_quote(number)));

@@ -1,6 +1,6 @@
-//! Foreign keys whose checks wait until the commit. Their actions never wait.
+//! Foreign keys whose checks wait until the commit. Their actions never wait, but can be switched off.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use photondb_base::TableId;
@@ -23,6 +23,10 @@ pub struct Deferrals {
     pub named: BTreeMap<Text, bool>,
     /// Whether all keys wait, also those that are not deferrable.
     pub is_forced: bool,
+    /// Whether the keys that wait have no actions. The commit still refuses rows without their parent.
+    pub skips_all_actions: bool,
+    /// The same for the keys that refer to these tables.
+    pub skips_actions_of: BTreeSet<TableId>,
 }
 
 impl Deferrals {
@@ -77,7 +81,14 @@ impl Transaction {
         defers
     }
 
-    /// The same for a change that removes a referenced value.
+    /// Whether the action of a key is switched off. If so, its check waits.
+    pub(crate) fn skips_action(&self, key: &ForeignKey) -> bool {
+        let skips = |it: &Arc<Deferrals>| it.skips_all_actions || it.skips_actions_of.contains(&key.table);
+        let is_skipped = self.deferrals.lock().as_ref().is_some_and(skips);
+        is_skipped && self.defers(key)
+    }
+
+    /// Like [`Transaction::defers`], for a change that removes a referenced value.
     pub(crate) fn defers_removal(&self, key: &ForeignKey, effect: &Effect) -> bool {
         let deferral = key.deferral.unwrap_or_default();
         let restricts =

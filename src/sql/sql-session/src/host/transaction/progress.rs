@@ -6,7 +6,7 @@ use std::sync::Arc;
 use photondb_base::TableId;
 use photondb_catalog::{BranchSavepoint, CatalogBranch, CatalogError, State, Table};
 use photondb_exec::{History, Marker, StatementCaller, StatementTransaction};
-use photondb_sql_schema::{catalog_error, refused_row, table_error};
+use photondb_sql_schema::{catalog_error, refused_row, table_error, table_oid};
 use photondb_sql_value::{Error, Result};
 use photondb_table::{Deferrals, RebaseError, RefusedRow};
 use tokio::runtime::Handle as Runtime;
@@ -76,8 +76,17 @@ impl Runner<'_> {
     /// Lets an attempt defer the foreign keys that the current statement defers.
     pub(in crate::host) fn set_deferrals(self, attempt: &StatementTransaction) {
         let mut deferrals = self.overlay.map(|overlay| Arc::clone(&overlay.deferrals)).unwrap_or_default();
-        if self.facts.settings.defers_foreign_keys() {
-            Arc::make_mut(&mut deferrals).is_forced = true;
+        let settings = &self.facts.settings;
+        if settings.defers_foreign_keys() {
+            let deferrals = Arc::make_mut(&mut deferrals);
+            deferrals.is_forced = true;
+            deferrals.skips_all_actions = settings.is_replica_role();
+            if !deferrals.skips_all_actions {
+                let state = self.state();
+                let disabled =
+                    state.tables().filter(|table| settings.disabled_triggers().contains(&table_oid(table)));
+                deferrals.skips_actions_of = disabled.map(|table| table.id).collect();
+            }
         }
         attempt.fork().set_deferrals(deferrals);
     }
