@@ -138,6 +138,12 @@ class Session(unittest.TestCase):
             copy.set_types(["int4", "text"])
             self.assertEqual(list(copy.rows()), rows)
 
+    def test_binary_copy_begins_in_one_message(self) -> None:
+        for count, sizes in [(0, [21]), (2, [29, 10, 2])]:
+            statement = f"copy (select generate_series(1, {count})) to stdout (format binary)"
+            with self.connection.cursor().copy(statement) as copy:
+                self.assertEqual([len(message) for message in copy], sizes)
+
     def test_cursor_on_the_server(self) -> None:
         with self.connection.transaction(), self.connection.cursor("numbers") as cursor:
             cursor.execute("select n from generate_series(1, %s) n", [250])

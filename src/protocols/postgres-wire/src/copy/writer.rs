@@ -13,20 +13,20 @@ pub struct CopyWriter {
     format: CopyFormat,
     line: Vec<u8>,
     text: Vec<u8>,
+    /// The header of the binary format, until it is written. Clients expect it in one message with what follows.
+    signature: &'static [u8],
 }
 
 impl CopyWriter {
     /// A writer for a format.
     pub fn new(format: CopyFormat) -> Self {
-        Self { format, line: Vec::new(), text: Vec::new() }
+        let signature = if format.is_binary { super::binary::HEADER } else { &[] };
+        Self { format, line: Vec::new(), text: Vec::new(), signature }
     }
 
-    /// What precedes the rows, if anything does.
+    /// The line with the names of the columns, if there is one.
     pub fn header(&mut self) -> Result<Option<Cow<'_, [u8]>>> {
-        if self.format.is_binary {
-            return Ok(Some(super::binary::HEADER.into()));
-        }
-        if self.format.header == Header::Absent {
+        if self.format.is_binary || self.format.header == Header::Absent {
             return Ok(None);
         }
         self.line.clear();
@@ -41,6 +41,7 @@ impl CopyWriter {
     pub fn row(&mut self, row: &[Value], environment: &dyn Environment) -> Result<Cow<'_, [u8]>> {
         self.line.clear();
         if self.format.is_binary {
+            self.line.extend(std::mem::take(&mut self.signature));
             super::binary::write_row(row, &self.format.columns, &mut self.line)?;
             return Ok(Cow::Borrowed(&self.line));
         }
@@ -59,8 +60,8 @@ impl CopyWriter {
     }
 
     /// What follows the rows, if anything does.
-    pub fn trailer(&self) -> Option<&'static [u8]> {
-        self.format.is_binary.then_some(super::binary::TRAILER)
+    pub fn trailer(&self) -> Option<Vec<u8>> {
+        self.format.is_binary.then(|| [self.signature, super::binary::TRAILER].concat())
     }
 
     /// Replaces the last delimiter by a newline.

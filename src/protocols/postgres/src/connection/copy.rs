@@ -127,7 +127,7 @@ impl Connection<'_> {
             }
         }
         if let Some(trailer) = writer.trailer() {
-            self.transport.output.copy_line(trailer)?;
+            self.transport.output.copy_line(&trailer)?;
         }
         self.transport.output.send(&CopyDone::new())?;
         Ok(rows.tag())
