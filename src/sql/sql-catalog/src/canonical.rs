@@ -59,9 +59,27 @@ impl Canonical<'_> {
 
     /// The default of a column with a type. Its last conversion is not shown.
     pub(crate) fn default(self, text: &str, ty: Type) -> String {
-        let expr = parse_expression(text).ok().filter(|_| text.len() <= TEXT_BYTES_MAX);
-        let shown = expr.and_then(|expr| self.show(&expr, string(&expr).map(|_| ty.without_modifier())));
-        shown.unwrap_or_else(|| text.to_owned())
+        use ast::Expr::{Array, Case, Cast, Function, Identifier, Interval, Nested, TypedString, Value};
+        let Ok(expr) = parse_expression(text) else { return text.to_owned() };
+        if text.len() <= TEXT_BYTES_MAX
+            && let Some(shown) = self.show(&expr, string(&expr).map(|_| ty.without_modifier()))
+        {
+            return shown;
+        }
+
+        // After `DEFAULT`, PostgreSQL's grammar lacks operators such as `AT TIME ZONE`, `AND` and `LIKE`.
+        match expr {
+            Array(_)
+            | Case { .. }
+            | Cast { .. }
+            | Function(_)
+            | Identifier(_)
+            | Interval(_)
+            | Nested(_)
+            | TypedString(_)
+            | Value(_) => text.to_owned(),
+            _ => self.enclosed(text),
+        }
     }
 
     fn enclosed(self, text: &str) -> String {

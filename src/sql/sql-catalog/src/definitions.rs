@@ -5,29 +5,14 @@ use std::ops::ControlFlow;
 
 use photondb_sql_plan::{
     Identity, Index, IndexKind, ReferentialAction, Syntax, Table, TableKind, TableName, ast,
-    custom_type_name, identifier, parse, parse_expression, table_name,
+    custom_type_name, identifier, parse, parse_expression, table_name, with_column_names,
 };
 
 use crate::canonical::Canonical;
 use crate::catalog::Context;
+use crate::index_methods::{class_oid, index_method};
 use crate::names::{qualified_name, quoted};
 use crate::objects::{Constraint, Part, Relation, Rule, column_position};
-
-/// The OIDs and names of the methods of ordered, text and vector indexes.
-pub(crate) const INDEX_METHODS: [(u32, &str); 3] = [(403, "btree"), (2742, "gin"), (16_002, "hnsw")];
-
-/// The OIDs and names of the operator classes of ordered indexes that are not the default.
-pub(crate) const PATTERN_CLASSES: [(u32, &str); 3] =
-    [(4217, "text_pattern_ops"), (4218, "varchar_pattern_ops"), (4219, "bpchar_pattern_ops")];
-
-pub(crate) fn index_method(index: &Index) -> (u32, &'static str) {
-    let [ordered, text, vector] = INDEX_METHODS;
-    match index.kind {
-        IndexKind::Ordered | IndexKind::Opaque => ordered,
-        IndexKind::Text => text,
-        IndexKind::Vector(_) => vector,
-    }
-}
 
 /// A column or an expression of an index.
 pub(crate) struct IndexPart {
@@ -65,8 +50,7 @@ impl IndexPart {
 
     pub(crate) fn class_oid(&self, index: &Index) -> u32 {
         let name = self.class.rsplit([' ', '.']).next().unwrap_or_default().trim_matches('"');
-        let class = PATTERN_CLASSES.into_iter().find(|(_, known)| known.eq_ignore_ascii_case(name));
-        class.unwrap_or(index_method(index)).0
+        class_oid(index, name)
     }
 
     fn text_with_order(&self) -> String {
@@ -82,9 +66,15 @@ impl IndexPart {
 }
 
 pub(crate) fn index_parts(table: &Table, index: &Index) -> Vec<IndexPart> {
+    let class = match index.kind {
+        IndexKind::Vector("<=>") => " vector_cosine_ops",
+        IndexKind::Vector("<->") => " vector_l2_ops",
+        IndexKind::Vector(_) => " vector_ip_ops",
+        _ => "",
+    };
     let part = |text, column| IndexPart {
         text,
-        class: String::new(),
+        class: class.to_owned(),
         column,
         is_descending: false,
         has_nulls_first: false,
@@ -105,25 +95,23 @@ pub(crate) fn index_definition(context: Context<'_>, relation: &Relation, is_pre
     let table_name = if is_pretty { context.shortest_name(table) } else { qualified_name(table) };
     let parts: Vec<String> =
         index_parts(&relation.table, index).iter().map(IndexPart::text_with_order).collect();
-    let class = match index.kind {
-        _ if !index.expressions.is_empty() => "",
-        IndexKind::Vector("<=>") => " vector_cosine_ops",
-        IndexKind::Vector("<->") => " vector_l2_ops",
-        IndexKind::Vector(_) => " vector_ip_ops",
-        _ => "",
-    };
     let unique = if index.is_unique { "UNIQUE " } else { "" };
     let filter = index
         .predicate
         .as_ref()
         .map(|text| format!(" WHERE {}", condition(context, &relation.table, text, is_pretty)));
     Some(format!(
-        "CREATE {unique}INDEX {} ON {table_name} USING {} ({}{class}){}",
+        "CREATE {unique}INDEX {} ON {table_name} USING {} ({}){}{}",
         quoted(&index.name),
         index_method(index).1,
         parts.join(", "),
+        null_clause(index),
         filter.unwrap_or_default()
     ))
+}
+
+fn null_clause(index: &Index) -> &'static str {
+    if index.are_nulls_equal { " NULLS NOT DISTINCT" } else { "" }
 }
 
 /// A condition of a table. Unless it is for people, PostgreSQL puts operators in parentheses.
@@ -139,7 +127,12 @@ pub(crate) fn constraint_definition(
     let table = &constraint.relation.table;
     Some(match &constraint.rule {
         Rule::Key(index, _) => {
-            format!("{} ({})", constraint_type(constraint).1, column_list(table, &index.columns))
+            format!(
+                "{}{} ({})",
+                constraint_type(constraint).1,
+                null_clause(index),
+                column_list(table, &index.columns)
+            )
         }
         Rule::Check(check) => format!("CHECK ({})", condition(context, table, &check.condition, is_pretty)),
         Rule::Reference(_) => {
@@ -267,5 +260,6 @@ pub(crate) fn view_definition(context: Context<'_>, relation: &Relation) -> Opti
         custom_type_name(expr).into_iter().for_each(|name| respell(name, false));
         ControlFlow::Continue(())
     });
-    Some(format!(" {query};"))
+    let names: Vec<_> = relation.table.columns.iter().map(|column| column.name.as_str()).collect();
+    Some(format!(" {};", with_column_names(query, &names)))
 }

@@ -16,6 +16,7 @@ mod catalog;
 mod cell;
 mod definitions;
 mod functions;
+mod index_methods;
 mod names;
 mod objects;
 mod oids;

@@ -32,7 +32,8 @@ pub use administration::{
     TableSelection, UserOptions, UserStatement,
 };
 pub use binder::{
-    bind, bind_copy, bind_query, bind_row_expression, bind_with_enums, qualified_text, with_absolute_times,
+    bind, bind_copy, bind_query, bind_row_expression, bind_with_enums, qualified_text, renaming_subquery,
+    with_absolute_times, with_column_names,
 };
 pub use command::{Command, CopyOption, TableLockMode, TransactionModes};
 pub use expr::{Column, ColumnId, Comparison, Expr, ExprKind, SubqueryKind};

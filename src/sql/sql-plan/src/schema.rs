@@ -240,6 +240,10 @@ pub struct Index {
     pub is_primary: bool,
     /// Whether it refuses equal values.
     pub is_unique: bool,
+    /// Whether it has `NULLS NOT DISTINCT`.
+    pub are_nulls_equal: bool,
+    /// The access method that `CREATE INDEX` has named, such as `gin`.
+    pub access_method: Option<String>,
     /// Whether it belongs to a `PRIMARY KEY` or `UNIQUE` constraint.
     pub is_constraint: bool,
     /// Whether it only exists for a foreign key. Queries use it, but the catalog does not list it.

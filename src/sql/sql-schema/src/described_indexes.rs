@@ -11,7 +11,7 @@ use photondb_table::USER_COLUMN;
 
 use crate::describe::{key_columns, positions};
 use crate::hidden_columns::{is_hidden_index, visible_declarations};
-use crate::notes::{IndexNote, Notes};
+use crate::notes::{IndexMethod, IndexNote, Notes};
 
 /// The metrics of vector indexes, with their operators and operator classes.
 pub(crate) const METRICS: [(&str, &str, &str); 3] =
@@ -93,6 +93,10 @@ fn secondary(
     }
     let Some(note) = note else { return index };
     index.is_constraint = note.is_constraint;
+    index.are_nulls_equal = note.are_nulls_equal;
+    // Earlier versions have not noted which of the missing methods it was.
+    index.access_method =
+        note.access_method.clone().or_else(|| (note.method == IndexMethod::Empty).then(|| "gin".to_owned()));
     index.predicate.clone_from(&note.predicate);
     if note.predicate.is_some() {
         index.kind = IndexKind::Opaque;

@@ -130,6 +130,9 @@ pub(crate) struct IndexNote {
     pub parts: Vec<(String, String)>,
     pub predicate: Option<String>,
     pub method: IndexMethod,
+    /// The word after `USING`, in lower case.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub access_method: Option<String>,
     pub is_unique: bool,
     pub is_constraint: bool,
     pub are_nulls_equal: bool,

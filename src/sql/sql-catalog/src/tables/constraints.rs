@@ -106,12 +106,14 @@ fn table_constraints(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
         .map(|each| (&each.relation, each.name.clone(), constraint_type(each).1, each.is_deferred()));
     let implied = null_checks(objects).map(|(relation, name, _)| (relation, name, "CHECK", None));
     for (relation, name, kind, is_deferred) in declared.chain(implied) {
+        let are_nulls_equal =
+            relation.table.indexes.iter().any(|index| index.name == name && index.are_nulls_equal);
         add_row! { rows,
             constraint_catalog: &database, constraint_schema: &relation.schema, constraint_name: name,
             table_catalog: &database, table_schema: &relation.schema, table_name: &relation.name,
             constraint_type: kind,
             is_deferrable: yes_or_no(is_deferred.is_some()),
-            initially_deferred: yes_or_no(is_deferred == Some(true)), nulls_distinct: (kind == "UNIQUE").then_some("YES"),
+            initially_deferred: yes_or_no(is_deferred == Some(true)), nulls_distinct: (kind == "UNIQUE").then(|| yes_or_no(!are_nulls_equal)),
         }
     }
     Ok(())

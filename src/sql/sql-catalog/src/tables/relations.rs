@@ -9,8 +9,9 @@ use super::types::{alignment, collation, is_by_value, storage};
 use super::{Definition, Rows};
 use crate::catalog::Context;
 use crate::definitions::{
-    IndexPart, column_default, condition, index_definition, index_method, index_parts, view_definition,
+    IndexPart, column_default, condition, index_definition, index_parts, view_definition,
 };
+use crate::index_methods::index_method;
 use crate::objects::{Part, Relation};
 use crate::oids;
 
@@ -48,7 +49,7 @@ pub(super) static TABLES: &[Definition] = &[
         oid: 2610,
         name: "pg_index",
         columns: "indexrelid:oid indrelid:oid indnatts:int2 indnkeyatts:int2 indisunique:bool \
-            indnullsnotdistinct:bool=f indisprimary:bool indisexclusion:bool=f indimmediate:bool=t \
+            indnullsnotdistinct:bool indisprimary:bool indisexclusion:bool=f indimmediate:bool=t \
             indisclustered:bool=f indisvalid:bool=t indcheckxmin:bool=f indisready:bool=t \
             indislive:bool=t indisreplident:bool=f indkey:int2vector indcollation:oidvector \
             indclass:oidvector indoption:int2vector indexprs:text indpred:text",
@@ -242,6 +243,7 @@ fn indexes(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
         add_row! { rows,
             indexrelid: relation.oid, indrelid: relation.table.oid, indnatts: parts.len(),
             indnkeyatts: parts.len(), indisunique: index.is_unique, indisprimary: index.is_primary,
+            indnullsnotdistinct: index.are_nulls_equal,
             indkey: each(&|part| part.column.map_or(0, |position| position as u32 + 1)),
             indcollation: each(&|part| collation(index_column(&relation.table, part).ty)),
             indclass: each(&|part| part.class_oid(index)),

@@ -4,7 +4,7 @@ use photondb_sql_value::Result;
 
 use super::{Definition, Rows};
 use crate::catalog::{Context, OWNER};
-use crate::definitions::{INDEX_METHODS, PATTERN_CLASSES};
+use crate::index_methods::{INDEX_METHODS, OPERATOR_CLASSES};
 use crate::oids;
 use crate::source::{Permission, Role, Scope};
 
@@ -209,9 +209,8 @@ fn operator_classes(_: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
     for (oid, _) in INDEX_METHODS {
         add_row! { rows, oid: oid, opcmethod: oid }
     }
-    let [(ordered, _), ..] = INDEX_METHODS;
-    for (oid, name) in PATTERN_CLASSES {
-        add_row! { rows, oid: oid, opcmethod: ordered, opcname: name, opcdefault: false }
+    for (oid, (method, _), name) in OPERATOR_CLASSES {
+        add_row! { rows, oid: oid, opcmethod: method, opcname: name, opcdefault: false }
     }
     Ok(())
 }

@@ -83,7 +83,7 @@ impl Binder<'_> {
 }
 
 /// The name that PostgreSQL gives a column without an alias.
-fn column_name(expr: &ast::Expr) -> String {
+pub(super) fn column_name(expr: &ast::Expr) -> String {
     own_name(expr).unwrap_or_else(|| {
         let name = match without_parentheses(expr) {
             ast::Expr::Cast { data_type, .. }

@@ -39,6 +39,10 @@ pub(super) fn create(change: &mut Change<'_>, create: &ast::CreateIndex) -> Resu
         parts: create.columns.iter().map(part).collect(),
         predicate: create.predicate.as_ref().map(|predicate| normalized(predicate).0),
         method: method(create)?,
+        access_method: create
+            .using
+            .as_ref()
+            .map(|name| name.to_string().trim_matches('"').to_ascii_lowercase()),
         is_unique: create.unique,
         are_nulls_equal: create.unique && create.nulls_distinct == Some(false),
         ..IndexNote::default()

@@ -12,7 +12,7 @@ use photondb_catalog::{
 use photondb_exec::ViewQuery;
 use photondb_sql_plan::{
     Action, BoundStatement, DELETED_COLUMN, ExprKind, Field, Plan, Scan, TableLockMode, TableName, ast,
-    bind_query, qualified_text, table_name,
+    bind_query, identifier, qualified_text, renaming_subquery, table_name,
 };
 use photondb_sql_value::{Error, Result, SqlState};
 use photondb_table::{AccessLevel, Shards, TableType, ViewLayout};
@@ -45,6 +45,12 @@ fn bind(change: &mut Change<'_>, create: &ast::CreateView) -> Result<(String, Bo
     let text = qualified_text(&create.query, host.schema(), host.environment())?;
     let bound = bind_query(&parse_query(&text)?, host.schema())?;
     change.read_tables.extend(bound.tables.iter().map(|table| TableId(table.id)));
+
+    // The catalog cannot see from such a text that the columns have other names.
+    if bound.has_wildcard && !create.columns.is_empty() {
+        let names: Vec<_> = create.columns.iter().map(|column| identifier(&column.name)).collect();
+        return Ok((renaming_subquery(&text, &names), bound));
+    }
     Ok((text, bound))
 }
 

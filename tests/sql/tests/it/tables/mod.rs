@@ -1,5 +1,6 @@
 //! Reading and writing the documents of tables.
 
+mod descriptions;
 mod documents;
 mod index_choice;
 mod indexes;

@@ -1,0 +1,42 @@
+//! The catalog says what was defined, because dumps and applications act on it.
+
+use super::{check, columns, outcome, start_with};
+
+#[test]
+fn indexes_constraints_and_defaults() {
+    let database = start_with(&[]);
+    check(
+        &mut database.connect(),
+        "CREATE TABLE t (a int, j jsonb, v vector(2), at timestamp DEFAULT (now() AT TIME ZONE 'utc'), CONSTRAINT u UNIQUE NULLS NOT DISTINCT (a))
+        CREATE INDEX g ON t USING gin (j jsonb_path_ops); CREATE INDEX h ON t USING hash (a)
+        CREATE INDEX l ON t USING hnsw (v vector_l2_ops); CREATE INDEX p ON t USING ivfflat (v vector_ip_ops)
+        SELECT amname, opcname FROM pg_index JOIN pg_class c ON c.oid = indexrelid JOIN pg_am a ON a.oid = relam JOIN pg_opclass o ON o.oid = indclass[0] WHERE NOT opcdefault ORDER BY 1 => gin,jsonb_path_ops; hnsw,vector_l2_ops; ivfflat,vector_ip_ops
+        SELECT pg_get_indexdef('g'::regclass) => CREATE INDEX g ON public.t USING gin (j jsonb_path_ops)
+        SELECT pg_get_indexdef('h'::regclass) => CREATE INDEX h ON public.t USING hash (a)
+        SELECT pg_get_indexdef('u'::regclass) => CREATE UNIQUE INDEX u ON public.t USING btree (a) NULLS NOT DISTINCT
+        SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conname = 'u' => UNIQUE NULLS NOT DISTINCT (a)
+        SELECT count(*) FROM pg_index WHERE indnullsnotdistinct => 1
+        SELECT nulls_distinct FROM information_schema.table_constraints WHERE constraint_name = 'u' => NO
+        SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef => (now() AT TIME ZONE 'utc')",
+    );
+}
+
+#[test]
+fn the_query_of_a_view_has_the_names_of_its_columns() {
+    let database = start_with(&[]);
+    let client = &mut database.connect();
+    check(client, "CREATE TABLE t (a int, b int); INSERT INTO t VALUES (1, 4), (2, 3)");
+    for query in [
+        "SELECT a, b FROM t",
+        "SELECT a, b FROM t ORDER BY b LIMIT 1",
+        "SELECT a % 1 AS z, count(*) FROM t GROUP BY z",
+        "SELECT * FROM t",
+        "SELECT a, b FROM t UNION SELECT 0, 0 ORDER BY a",
+        "VALUES (1, 2)",
+    ] {
+        check(client, &format!("DROP VIEW IF EXISTS v; CREATE VIEW v (b, \"A b\") AS {query}"));
+        let described = outcome(client, "SELECT pg_get_viewdef('v'::regclass)");
+        assert_eq!(columns(client, &described), columns(client, "TABLE v"), "{described}");
+        assert_eq!(outcome(client, &described), outcome(client, query), "{described}");
+    }
+}
