@@ -14,11 +14,11 @@ use photondb_sql_plan::{
     Action, BoundStatement, DELETED_COLUMN, ExprKind, Field, Plan, Scan, TableLockMode, TableName, ast,
     bind_query, identifier, qualified_text, renaming_subquery, table_name,
 };
-use photondb_sql_value::{Error, Result, SqlState};
+use photondb_sql_value::{Error, Result, SqlState, parse_bool};
 use photondb_table::{AccessLevel, Shards, TableType, ViewLayout};
 
-use super::check_storage_parameters;
 use super::tables::{add_result_columns, fill_new_table};
+use super::{check_storage_parameter, check_storage_parameters};
 use crate::change::Change;
 use crate::compile::LiveView;
 use crate::dependents::{parse_query, view_note};
@@ -41,7 +41,7 @@ fn bind(change: &mut Change<'_>, create: &ast::CreateView) -> Result<(String, Bo
     {
         return Err(Error::unsupported("this form of CREATE VIEW"));
     }
-    check_storage_parameters(&create.options)?;
+    may_be_live(create)?;
     let text = qualified_text(&create.query, host.schema(), host.environment())?;
     let bound = bind_query(&parse_query(&text)?, host.schema())?;
     change.read_tables.extend(bound.tables.iter().map(|table| TableId(table.id)));
@@ -52,6 +52,26 @@ fn bind(change: &mut Change<'_>, create: &ast::CreateView) -> Result<(String, Bo
         return Ok((renaming_subquery(&text, &names), bound));
     }
     Ok((text, bound))
+}
+
+/// Checks the parameters of a view, and returns the value of `live`.
+fn may_be_live(create: &ast::CreateView) -> Result<bool> {
+    let ast::CreateTableOptions::With(options) = &create.options else {
+        return check_storage_parameters(&create.options).map(|()| true);
+    };
+    let mut is_live = true;
+    for option in options {
+        match option {
+            ast::SqlOption::KeyValue { key, value }
+                if create.materialized && table_name(key)?.name == "live" =>
+            {
+                is_live = parse_bool(value.to_string().trim_matches('\''))
+                    .ok_or_else(|| Error::invalid_parameter("parameter \"live\" must be true or false"))?;
+            }
+            other => check_storage_parameter(other)?,
+        }
+    }
+    Ok(is_live)
 }
 
 /// The name of a new view. One that reads a temporary table is temporary, too.
@@ -144,17 +164,22 @@ pub(super) fn create_materialized(mut change: Change<'_>, create: &ast::CreateVi
     let Action::Query(plan) = &query.action else {
         return Err(Error::internal("a query was bound as a write"));
     };
-    let live = match check_stored_columns(plan)
-        .and_then(|()| LiveView::compile(host, &draft.table.schema, plan, &names))
-    {
-        Err(reason) if reason.state() == SqlState::FEATURE_NOT_SUPPORTED => {
-            host.notice(format!("only REFRESH updates materialized view \"{name}\": {}", reason.message()));
-            set_note(draft, text, true);
-            fill_new_table(draft, query)?;
-            return Ok(format!("SELECT {}", change.commit()?));
-        }
-        compiled => compiled?,
+    let compile = || {
+        check_stored_columns(plan).and_then(|()| LiveView::compile(host, &draft.table.schema, plan, &names))
     };
+    let live = match may_be_live(create)?.then(compile) {
+        Some(Err(reason)) if reason.state() == SqlState::FEATURE_NOT_SUPPORTED => {
+            host.notice(format!("only REFRESH updates materialized view \"{name}\": {}", reason.message()));
+            None
+        }
+        compiled => compiled.transpose()?,
+    };
+    let Some(live) = live else {
+        set_note(draft, text, true);
+        fill_new_table(draft, query)?;
+        return Ok(format!("SELECT {}", change.commit()?));
+    };
+
     draft.table.columns.iter_mut().zip(&live.types).for_each(|(column, ty)| column.ty = *ty);
     draft.primary_key = live.primary_key.into();
     set_note(draft, text, true);
@@ -162,6 +187,7 @@ pub(super) fn create_materialized(mut change: Change<'_>, create: &ast::CreateVi
     let view = start(draft, &live)?;
     change.commands.push(view);
     change.commit()?;
+    host.notice(format!("materialized view \"{name}\" is live, and changes without REFRESH; for a snapshot, create it WITH (live = false)"));
     if let Some(work) = host.open_work() {
         work.refresh_live_view(id);
         let mut count = 0;

@@ -40,3 +40,20 @@ fn the_query_of_a_view_has_the_names_of_its_columns() {
         assert_eq!(outcome(client, &described), outcome(client, query), "{described}");
     }
 }
+
+#[test]
+fn a_materialized_view_can_be_a_snapshot() {
+    let database = start_with(&[]);
+    check(
+        &mut database.connect(),
+        "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 100)
+        CREATE MATERIALIZED VIEW kept WITH (live = false) AS SELECT * FROM t
+        CREATE MATERIALIZED VIEW following WITH (live = 'on') AS SELECT * FROM t
+        UPDATE t SET n = 0
+        REFRESH MATERIALIZED VIEW following
+        SELECT kept.n, following.n FROM kept, following => 100,0
+        REFRESH MATERIALIZED VIEW kept
+        SELECT n FROM kept => 0
+        CREATE MATERIALIZED VIEW other WITH (live = 7) AS SELECT * FROM t => error 22023",
+    );
+}
