@@ -16,17 +16,8 @@ const SYNONYMS: [(&str, &str); 5] = [
     ("create unlogged table", "CREATE TABLE"),
 ];
 const MISSING_STATEMENTS: [&str; 2] = ["alter default privileges", "alter extension"];
-const MISSING_CLAUSES: [&str; 9] = [
-    "alter constraint",
-    "cluster on",
-    "drop expression",
-    "set compression",
-    "set generated",
-    "set increment",
-    "set statistics",
-    "set storage",
-    "check option",
-];
+const MISSING_CLAUSES: [&str; 5] =
+    ["alter constraint", "drop expression", "set generated", "set increment", "check option"];
 
 pub(super) fn token(token: Token) -> TokenWithSpan {
     TokenWithSpan::new(token, Span::empty())
@@ -176,7 +167,8 @@ fn query_start(mut cursor: Cursor<'_>) -> Option<usize> {
     cursor.is_at_data_statement().then_some(length - cursor.rest.len())
 }
 
-/// `SET SCHEMA` becomes a rename to a qualified name, and changes of identities become options of their column.
+/// `SET SCHEMA` becomes a rename to a qualified name, and changes of identities become options of their column. What only
+/// tunes PostgreSQL becomes `SET UNLOGGED`, or the option `tuning` of a column.
 fn alter_table(mut cursor: Cursor<'_>, result: &mut Vec<TokenWithSpan>) -> Result<()> {
     if cursor.words("set schema") {
         let name = result.last().cloned();
@@ -190,6 +182,10 @@ fn alter_table(mut cursor: Cursor<'_>, result: &mut Vec<TokenWithSpan>) -> Resul
     }
     while !cursor.rest.is_empty() {
         let before = cursor.rest;
+        if table_tuning(&mut cursor) {
+            result.extend(keywords("SET UNLOGGED"));
+            continue;
+        }
         // Other dialects have clauses that begin like these.
         if cursor.one_of(&["add", "drop"]).is_some() {
             result.push(before[0].clone());
@@ -213,7 +209,53 @@ fn alter_table(mut cursor: Cursor<'_>, result: &mut Vec<TokenWithSpan>) -> Resul
             ));
         } else if let Some(number) = restart(&mut cursor)? {
             result.extend(option("OPTIONS", "restart", None, &number));
+        } else if column_tuning(&mut cursor) {
+            result.extend(option("OPTIONS", "tuning", None, ""));
+        } else if { cursor }.one_of(&["type", "set data type"]).is_some() {
+            type_without_collation(&mut cursor, result)?;
         }
+    }
+    Ok(())
+}
+
+/// Advances if `read` accepts a whole clause of `ALTER TABLE`.
+fn whole_clause<'a>(cursor: &mut Cursor<'a>, read: impl FnOnce(&mut Cursor<'a>) -> bool) -> bool {
+    let mut after = *cursor;
+    let is_whole = read(&mut after) && matches!(after.peek(), Token::Comma | Token::EOF);
+    if is_whole {
+        *cursor = after;
+    }
+    is_whole
+}
+
+fn table_tuning(cursor: &mut Cursor<'_>) -> bool {
+    const CLAUSES: [&str; 4] =
+        ["set without cluster", "set without oids", "set tablespace pg_default", "set access method heap"];
+    whole_clause(cursor, |rest| {
+        rest.one_of(&CLAUSES).is_some() || rest.words("cluster on") && rest.name().is_ok()
+    })
+}
+
+fn column_tuning(cursor: &mut Cursor<'_>) -> bool {
+    whole_clause(cursor, |rest| match rest.one_of(&["set statistics", "set storage", "set compression"]) {
+        Some(_) => rest.value().is_ok(),
+        None => rest.one_of(&["set", "reset"]).is_some() && rest.parenthesized().is_some(),
+    })
+}
+
+/// Copies a new type, and leaves out a collation that is the order of bytes anyway.
+fn type_without_collation(cursor: &mut Cursor<'_>, result: &mut Vec<TokenWithSpan>) -> Result<()> {
+    let start = *cursor;
+    while !matches!(cursor.peek(), Token::Comma | Token::EOF) && { *cursor }
+        .one_of(&["collate", "using"])
+        .is_none()
+    {
+        cursor.rest.split_off_first();
+    }
+    result.extend_from_slice(passed(start, *cursor));
+
+    if cursor.words("collate") && !matches!(cursor.table_name()?.name.as_str(), "C" | "POSIX" | "default") {
+        return Err(Error::unsupported("a collation other than \"C\""));
     }
     Ok(())
 }

@@ -65,11 +65,6 @@ const DEFINITIONS: &[(&[&str], &[&str])] = &[
             "OF",
             "SET ACCESS METHOD",
             "SET TABLESPACE",
-            "SET WITHOUT CLUSTER",
-            "SET WITHOUT OIDS",
-            "ALTER … SET (",
-            "ALTER … RESET (",
-            "TYPE … COLLATE",
             "USING INDEX TABLESPACE",
             "SET CACHE",
             "SET CYCLE",
@@ -80,7 +75,7 @@ const DEFINITIONS: &[(&[&str], &[&str])] = &[
             "SET NULL (",
         ],
     ),
-    (&["ALTER INDEX"], &["SET (", "RESET ("]),
+    (&["ALTER INDEX"], &["SET (", "RESET (", "SET STATISTICS"]),
     (
         &["CREATE"],
         &[

@@ -139,6 +139,7 @@ fn syntax(source: Source<'_>, tokens: Vec<TokenWithSpan>) -> Result<Syntax> {
     cursor.words("or replace");
     if let Some(object) =
         cursor.one_of(MISSING_OBJECTS).filter(|_| matches!(verb, "create" | "alter" | "drop"))
+        && (verb, object) != ("drop", "trigger")
     {
         let error = Error::unsupported(format!("{verb} {object}").to_ascii_uppercase());
         return Err(match object {

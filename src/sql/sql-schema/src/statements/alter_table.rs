@@ -17,6 +17,8 @@ use crate::draft::Draft;
 use crate::errors::catalog_error;
 use crate::lookup::{RelationKind, skippable};
 
+const ONLY_TUNING: &str = "options for PostgreSQL's storage, statistics and replication have no effect";
+
 pub(super) fn alter(change: &mut Change<'_>, alter: &ast::AlterTable) -> Result<()> {
     if alter.location.is_some() || alter.table_type.is_some() {
         return Err(Error::unsupported("this form of ALTER TABLE"));
@@ -101,11 +103,28 @@ fn switch_foreign_keys(
             );
             change.host.switch_triggers(table_oid(table), false)
         }
-        name => Err(Error::new(
-            SqlState::UNDEFINED_OBJECT,
-            format!("trigger \"{name}\" for table \"{}\" does not exist", table.name),
-        )),
+        name => Err(no_trigger(table, name)),
     }
+}
+
+/// No table has triggers, so this only succeeds with `IF EXISTS`.
+pub(super) fn drop_trigger(change: &Change<'_>, statement: &ast::DropTrigger) -> Result<()> {
+    let table = statement
+        .table_name
+        .as_ref()
+        .ok_or_else(|| Error::new(SqlState::SYNTAX_ERROR, "DROP TRIGGER needs ON and a table"))?;
+    let error = match change.lookup().any_relation(&table_name(table)?) {
+        Ok(table) => no_trigger(&table, &plain_name(&statement.trigger_name)?),
+        Err(error) => error,
+    };
+    skippable(change.host, statement.if_exists, Err::<(), _>(error)).map(drop)
+}
+
+fn no_trigger(table: &Table, name: &str) -> Error {
+    Error::new(
+        SqlState::UNDEFINED_OBJECT,
+        format!("trigger \"{name}\" for table \"{}\" does not exist", table.name),
+    )
 }
 
 /// Whether PostgreSQL allows a change of a view.
@@ -234,6 +253,7 @@ fn apply(draft: &mut Draft<'_>, operation: &Operation) -> Result<Vec<TableConstr
             modify_column(draft, &identifier(col_name), data_type, options)?;
         }
         Operation::SetLogged => {}
+        Operation::SetUnlogged | Operation::ReplicaIdentity { .. } => host.notice(ONLY_TUNING.to_owned()),
         Operation::RenameColumn { .. } | Operation::RenameTable { .. } => {
             return Err(Error::new(SqlState::SYNTAX_ERROR, "RENAME cannot be combined with other changes"));
         }
@@ -275,6 +295,9 @@ fn alter_column(draft: &mut Draft<'_>, name: &str, operation: &AlterColumnOperat
             draft.add_identity(name, *kind, sequence_options.as_deref().unwrap_or_default())
         }
         AlterColumnOperation::GenericOptions { options } => match &options[..] {
+            [ast::AlterGenericOption::Add { option, .. }] if option.key.value == "tuning" => {
+                draft.position(name).map(|_| draft.host.notice(ONLY_TUNING.to_owned()))
+            }
             [ast::AlterGenericOption::Add { option, .. }] => {
                 alter_identity(draft, name, &option.key.value, &option.value.value)
             }

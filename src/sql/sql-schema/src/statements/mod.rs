@@ -29,12 +29,21 @@ use crate::notes::Notes;
 /// How often a statement is tried while others change the same tables.
 const ATTEMPTS_MAX: u32 = 10;
 
-/// The extensions that can be named, with the only function of those that are not built in completely.
-const EXTENSIONS: [(&str, Option<&str>); 4] = [
+/// The extensions that can be named, with a notice for those that are not built in completely.
+const EXTENSIONS: [(&str, Option<&str>); 7] = [
     ("plpgsql", None),
     ("vector", None),
-    ("uuid-ossp", Some("uuid_generate_v4")),
-    ("pgcrypto", Some("gen_random_uuid")),
+    (
+        "uuid-ossp",
+        Some("uuid_generate_v4() is built in; the other functions of \"uuid-ossp\" are not supported"),
+    ),
+    (
+        "pgcrypto",
+        Some("gen_random_uuid() is built in; the other functions of \"pgcrypto\" are not supported"),
+    ),
+    ("pg_trgm", Some("the indexes of \"pg_trgm\" stay empty, and its functions are not supported")),
+    ("btree_gin", Some("the indexes of \"btree_gin\" stay empty")),
+    ("btree_gist", Some("the indexes of \"btree_gist\" stay empty")),
 ];
 
 /// Runs `CREATE`, `ALTER`, `DROP`, `TRUNCATE`, `COMMENT`, `GRANT` or `REVOKE`, and returns its command tag. The caller
@@ -131,6 +140,7 @@ fn plan(change: &mut Change<'_>, statement: &Statement) -> Result<String> {
         Statement::Comment { object_type, object_name, comment, if_exists: false } => {
             (tables::comment(change, *object_type, object_name, comment.clone()), "COMMENT")
         }
+        Statement::DropTrigger(statement) => (alter_table::drop_trigger(change, statement), "DROP TRIGGER"),
         Statement::Grant(grant) => (grants::grant(change, grant), "GRANT"),
         Statement::Revoke(revoke) => (grants::revoke(change, revoke), "REVOKE"),
         Statement::CreateExtension(create) => {
@@ -148,11 +158,11 @@ fn plan(change: &mut Change<'_>, statement: &Statement) -> Result<String> {
 
 /// Accepts the extensions whose most used parts are built in.
 fn create_extension(host: &dyn Host, name: &str) -> Result<()> {
-    let Some((_, function)) = EXTENSIONS.iter().find(|(known, _)| *known == name) else {
+    let Some((_, notice)) = EXTENSIONS.iter().find(|(known, _)| *known == name) else {
         return Err(Error::unsupported(format!("the extension \"{name}\"")));
     };
-    if let Some(function) = function {
-        host.notice(format!("{function}() is built in; the other functions of \"{name}\" are not supported"));
+    if let Some(notice) = notice {
+        host.notice((*notice).to_owned());
     }
     Ok(())
 }
