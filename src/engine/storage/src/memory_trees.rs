@@ -4,12 +4,13 @@
 //! catalog, so no checkpoint finds them, and [`Snapshot::trees`] leaves them out. They are empty when an engine opens.
 
 use std::collections::BTreeMap;
+use std::ops::Bound::{Included, Unbounded};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_base::TreeId;
 
-use crate::batch::{Batch, OperationRef, OperationRefs, malformed_record};
+use crate::batch::{Batch, Operation, OperationRef, OperationRefs, malformed_record};
 use crate::descent::{FoundLeaf, leaf_of};
 use crate::engine::{Engine, Snapshot};
 use crate::error::StorageError;
@@ -24,6 +25,8 @@ use crate::view::View;
 const FIRST_ID: u64 = 1 << 40;
 /// The memory that an entry is assumed to need, apart from its key and its value.
 const ENTRY_BYTES: usize = 32;
+/// The size of a batch of entries that are written again. The writes of all tables wait while one is replicated.
+const RESENT_BYTES: usize = 1 << 20;
 
 /// The id of the tree in memory that has the number of another one.
 pub fn in_memory(tree: TreeId) -> TreeId {
@@ -71,24 +74,46 @@ pub fn stored_part(record: &[u8]) -> Option<Bytes> {
     Some(batch.into_encoded())
 }
 
-/// Replaces a tree by its own entries. In a cluster, this completes it on the servers that have lost it.
-pub fn resend(engine: &dyn Engine, tree: TreeId) -> Result<(), StorageError> {
-    loop {
-        let mut batch = Batch::new();
-        batch.set_purpose(Purpose::Maintaining);
-        batch.drop_tree(tree);
-
-        let fork = Fork::new(engine.snapshot());
-        let mut cursor = fork.snapshot().range(tree, KeyRange::all(), Direction::Forward);
-        while let Some((key, value)) = cursor.next()? {
-            batch.put(tree, key, value);
-        }
-        drop(cursor);
-
-        if engine.append_if(batch, fork.read_set())?.is_some() {
-            return Ok(());
-        }
+/// By how many bytes a batch would change the size of some trees in memory.
+pub fn growth(snapshot: &dyn Snapshot, batch: &Batch, trees: &[TreeId]) -> Result<isize, StorageError> {
+    let mut growth = 0;
+    for operation in batch.operations() {
+        let (tree, key, new) = match operation {
+            Operation::Put { tree, key, value } if trees.contains(&tree) => (tree, key, Some(value)),
+            Operation::Delete { tree, key } if trees.contains(&tree) => (tree, key, None),
+            _ => continue,
+        };
+        let size =
+            |value: Option<Bytes>| value.map_or(0, |value| entry_bytes(&key, value.len())).cast_signed();
+        growth += size(new) - size(snapshot.get(tree, &key)?);
     }
+    Ok(growth)
+}
+
+fn entry_bytes(key: &[u8], value_bytes: usize) -> usize {
+    key.len() + value_bytes + ENTRY_BYTES
+}
+
+/// Writes some entries of a tree again, from a key on. In a cluster, this gives them to the servers that have lost them.
+/// Returns the key at which to continue.
+pub fn resend(engine: &dyn Engine, tree: TreeId, start: Bytes) -> Result<Option<Bytes>, StorageError> {
+    let mut batch = Batch::new();
+    batch.set_purpose(Purpose::Maintaining);
+
+    let fork = Fork::new(engine.snapshot());
+    let mut cursor =
+        fork.snapshot().range(tree, KeyRange::new(Included(start.clone()), Unbounded), Direction::Forward);
+    let next = loop {
+        match cursor.next()? {
+            Some((key, value)) if batch.bytes() < RESENT_BYTES => batch.put(tree, key, value),
+            rest => break rest.map(|(key, _)| key),
+        }
+    };
+    drop(cursor);
+
+    // A newer value must not be overwritten.
+    let is_sent = batch.is_empty() || engine.append_if(batch, fork.read_set())?.is_some();
+    Ok(if is_sent { next } else { Some(start) })
 }
 
 /// The trees in memory of one state or view. Most engines have none.
@@ -128,9 +153,8 @@ impl MemoryTrees {
 
 impl MemoryTree {
     fn set(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<(), StorageError> {
-        let entry_bytes = |value_bytes: usize| key.len() + value_bytes + ENTRY_BYTES;
-        self.bytes -= self.value_bytes(key).map_or(0, entry_bytes);
-        self.bytes += value.map(<[u8]>::len).map_or(0, entry_bytes);
+        self.bytes -= self.value_bytes(key).map_or(0, |old| entry_bytes(key, old));
+        self.bytes += value.map_or(0, |new| entry_bytes(key, new.len()));
 
         // Without checkpoints there is one epoch, and nothing to free or to write.
         let mut writer =

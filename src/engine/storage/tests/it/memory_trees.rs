@@ -55,7 +55,7 @@ proptest! {
             assert!(!logged.changes(trees[1]));
             if round % 8 == 7 {
                 engine.checkpoint().unwrap();
-                resend(&engine, trees[1]).unwrap();
+                assert_eq!(resend(&engine, trees[1], Default::default()).unwrap(), None);
             }
 
             let after = engine.snapshot();

@@ -9,7 +9,7 @@ use super::{DeclarationError, Declarations};
 pub const USER_COLUMN: &str = "_user";
 /// The column with the time of a row's last change, and the name of its index.
 pub const UPDATED_COLUMN: &str = "_updated";
-/// Maximum `memory_mb` of a stream. A leader sends each of its trees to a restarted server in one batch.
+/// Maximum `memory_mb` of a stream. A server that starts reads nothing until it has received all rows.
 pub const STREAM_MEMORY_MB_MAX: u32 = 256;
 const SETTING: &str = "table_type";
 

@@ -5,8 +5,9 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use photondb_base::TreeId;
-use photondb_datum::{Datum, packed};
+use photondb_datum::packed;
 use photondb_storage::{Batch, Direction, Engine, KeyRange, Purpose, Snapshot, StorageError, memory_trees};
 
 use super::LocalShards;
@@ -20,20 +21,17 @@ impl TableState {
         self.indexes.iter().map(|index| index.tree).chain([self.layout.tree])
     }
 
-    /// Fails if some changes would make a stream in memory grow beyond its limit.
-    pub(super) fn check_room(&self, engine: &dyn Engine, effects: &[Effect]) -> Result<(), TableError> {
+    /// Fails if a batch would make a stream in memory grow beyond its limit.
+    pub(super) fn check_room(&self, engine: &dyn Engine, batch: &Batch) -> Result<(), TableError> {
         let Some(TableType::Stream { memory_mb: Some(limit), .. }) = self.table_type() else { return Ok(()) };
-        let added: usize = effects.iter().flat_map(|effect| &effect.new).map(Datum::packed_bytes).sum();
-        let removed: usize = effects.iter().flat_map(|effect| &effect.old).map(Datum::packed_bytes).sum();
-        if added <= removed {
-            return Ok(());
-        }
+        let trees: Vec<_> = self.trees().collect();
+        let snapshot = engine.snapshot();
+        let growth = memory_trees::growth(snapshot.as_ref(), batch, &trees)?;
+        let sizes = memory_trees::sizes(snapshot.as_ref());
+        let used: usize = sizes.iter().filter(|(tree, _)| trees.contains(tree)).map(|(_, bytes)| bytes).sum();
 
-        let mut sizes = memory_trees::sizes(engine.snapshot().as_ref());
-        sizes.retain(|(tree, _)| self.trees().any(|own| own == *tree));
-        let used: usize = sizes.iter().map(|(_, bytes)| bytes).sum();
         let max = limit as usize;
-        if used + added - removed > max << 20 {
+        if growth > 0 && used.saturating_add_signed(growth) > max << 20 {
             return Err(TableError::Limit { what: "MiB for the rows of this stream (its memory_mb)", max });
         }
         Ok(())
@@ -56,14 +54,17 @@ impl LocalShards {
         for (tree, _) in trees {
             // Writers would make every attempt conflict. A tree without a table belongs to an open transaction.
             let table = tables.iter().find(|table| table.state().trees().any(|own| own == tree));
-            let _alone = table.map(|table| table.gate.enter_alone());
-            memory_trees::resend(self.engine(), tree)?;
+            let mut next = Some(Bytes::new());
+            while let Some(start) = next {
+                let _alone = table.map(|table| table.gate.enter_alone());
+                next = memory_trees::resend(self.engine(), tree, start)?;
+            }
         }
         Ok(())
     }
 }
 
-/// The changes of the documents in a tree that was replaced as a whole.
+/// The changes of the documents in a tree that a batch has dropped.
 pub(super) fn differences(
     tree: TreeId,
     before: &dyn Snapshot,

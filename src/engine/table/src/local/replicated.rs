@@ -37,7 +37,7 @@ struct Affected {
     fetcher: Fetcher,
     /// Whether an old document could not be fetched from other servers or a file.
     is_incomplete: bool,
-    /// The trees before the batch, if that replaces the documents of a stream in memory.
+    /// The trees before the batch, if that drops the documents of a stream in memory.
     replaced: Option<Arc<dyn Snapshot>>,
 }
 
@@ -206,8 +206,8 @@ fn collect(engine: &dyn Engine, batch: &Batch, affected: &mut [Affected]) -> Res
             let reshaping = Ledger(tree).reshaping(snapshot.as_ref(), number..=number)?;
             new = old.as_ref().and_then(|old| document(reshaping.apply_packed(packed::encode(old))?));
         }
-        let is_brought_back =
-            was_cold && old.as_ref().map(packed::encode) == new.as_ref().map(packed::encode);
+        let is_brought_back = (was_cold || is_in_memory(tree))
+            && old.as_ref().map(packed::encode) == new.as_ref().map(packed::encode);
         if (old.is_some() || new.is_some()) && !is_brought_back {
             table.effects.push(Effect { key, old, new });
         }

@@ -224,10 +224,16 @@ impl OpenTable {
         Arc::ptr_eq(&self.state.read(), state)
     }
 
-    /// Whether log messages may quote its documents. Those of a user table would remain after their user is erased.
+    /// Whether log messages may quote its documents. Those of a user table would remain after their user is erased,
+    /// and those of a stream in memory would reach the disk.
     pub(crate) fn may_be_quoted(&self) -> bool {
         let state = self.state();
-        !state.layout.declarations.iter().flat_map(|layout| layout.in_force()).any(|it| it.is_per_user())
+        !state
+            .layout
+            .declarations
+            .iter()
+            .flat_map(|layout| layout.in_force())
+            .any(|it| it.is_per_user() || it.is_in_memory())
     }
 
     pub(crate) fn value_latches(&self) -> &Latches {

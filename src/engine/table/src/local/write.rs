@@ -474,7 +474,7 @@ impl<'a> Writer<'a> {
                 effects,
             );
         }
-        pending.state.check_room(self.engine, &effects)?;
+        pending.state.check_room(self.engine, &pending.batch)?;
         let changes_windows = !pending.touched.is_empty();
         if changes_windows {
             let number = self.table.window_changes.fetch_add(1, Ordering::Relaxed);

@@ -56,6 +56,9 @@ fn no_file_and_no_backup_has_their_rows() {
         "BEGIN; CREATE INDEX ON s (body, id); COMMIT
         ALTER TABLE s ALTER id TYPE bigint USING id + 1
         ALTER TABLE s SET TTL 2h
+        INSERT INTO s VALUES (9, lower(reverse('MWBVKJXZQ')))
+        CREATE UNIQUE INDEX ON s (upper(body)) => error 23505
+        DELETE FROM s WHERE id = 9
         SELECT id FROM s WHERE body = upper('qzxjkvbwm') => 2
         BACKUP DATABASE test TO 'b'
         RESTORE DATABASE copy FROM 'b'
@@ -71,6 +74,9 @@ fn no_file_and_no_backup_has_their_rows() {
     let unpacked = Command::new("gzip").arg("-d").arg(path("dump.tar.gz")).status();
     assert!(unpacked.expect("gzip runs").success());
     assert_only_the_stored_row_is_in(&path("dump.tar"));
+
+    let messages = reql(&server, "r.db('rethinkdb').table('logs').coerceTo('array')").to_string();
+    assert!(messages.contains("cannot be unique") && !messages.contains("QZXJKVBWM"), "{messages}");
 
     server.stop("TERM").expect("it ends");
     assert_only_the_stored_row_is_in(folder.path());
@@ -105,7 +111,9 @@ fn their_size_is_limited() {
         ALTER TABLE s SET MEMORY_MB 1
         DELETE FROM s WHERE id = 2 => count 1
         ALTER TABLE s SET MEMORY_MB 257 => error 22023
-        ALTER TABLE s SET MEMORY_MB 0 => error 22023",
+        ALTER TABLE s SET MEMORY_MB 0 => error 22023
+        CREATE STREAM TABLE indexed (a text UNIQUE, b int, UNIQUE (a, b), UNIQUE (b, a)) TTL 1h MEMORY_MB 1
+        INSERT INTO indexed SELECT n || repeat('x', 100), n FROM generate_series(1, 2000) n => error 54000",
     );
 }
 
@@ -179,6 +187,11 @@ fn their_rows_outlive_followers_and_end_with_the_leader() {
     let mut early = Feed::open(server(&cluster, steady));
     early.expect(&[[0, 1]]);
 
+    check(
+        &mut client,
+        "CREATE STREAM TABLE large (id int PRIMARY KEY, body text) TTL 1h MEMORY_MB 8
+        INSERT INTO large SELECT n, repeat('x', 30000) FROM generate_series(1, 100) n",
+    );
     cluster.members[restarted].server.take().expect("it runs").kill().expect("it ends");
     check(&mut client, "INSERT INTO s VALUES (2, 'missed')");
     cluster.members[restarted].start().expect("it starts");
@@ -186,6 +199,7 @@ fn their_rows_outlive_followers_and_end_with_the_leader() {
     let mut late = Feed::open(server(&cluster, restarted));
     late.expect(&[[0, 1], [0, 2]]);
     check(&mut connect(server(&cluster, restarted)), "SELECT id FROM s WHERE body = upper('qzxjkvbwm') => 1");
+    check(&mut connect(server(&cluster, restarted)), "SELECT count(body) FROM large => 100");
 
     // The rows that were sent again are no changes.
     check(&mut client, "UPDATE s SET body = 'seen' WHERE id = 2");

@@ -280,7 +280,6 @@ impl TableChanges {
         claims: &mut Vec<ValueHash>,
         engine: &dyn Engine,
     ) -> Result<Committed, TableError> {
-        self.state.check_room(engine, &self.effects)?;
         let (mut scratch, mut touched) = (Scratch::default(), Touched::default());
         let mut due = NEVER_DUE;
         for effect in &self.effects {
@@ -288,6 +287,7 @@ impl TableChanges {
             claims.extend_from_slice(&scratch.claims);
             due = due.min(effect.apply(&self.state, batch, &scratch, &mut touched, false));
         }
+        self.state.check_room(engine, batch)?;
         if self.table.is_tiered.load(Ordering::Relaxed) {
             note_writes(engine, &self.state, &self.effects, batch)?;
         }
