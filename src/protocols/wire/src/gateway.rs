@@ -133,11 +133,12 @@ pub fn handshake_length(input: &[u8]) -> Option<usize> {
 
 /// Whether a part of a server's handshake refuses the client.
 pub fn is_refusal(answer: &[u8]) -> bool {
-    answer.split(|byte| *byte == 0).any(|message| {
-        match serde_json::from_slice::<serde_json::Value>(message) {
-            Ok(fields) => fields.get("success") == Some(&false.into()),
-            Err(_) => message.starts_with(b"ERROR"),
-        }
+    answer.split(|byte| *byte == 0).any(|part| match part {
+        [b'{', ..] => serde_json::from_slice::<serde_json::Value>(part)
+            .is_ok_and(|fields| fields.get("success") == Some(&false.into())),
+        // The older versions of the protocol have one word for success.
+        b"" | b"SUCCESS" => false,
+        _ => true,
     })
 }
 

@@ -242,8 +242,8 @@ fn indexes(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
             parts.iter().filter(|part| part.column.is_none()).map(|part| part.text.as_str()).collect();
         add_row! { rows,
             indexrelid: relation.oid, indrelid: relation.table.oid, indnatts: parts.len(),
-            indnkeyatts: parts.len(), indisunique: index.is_unique, indisprimary: index.is_primary,
-            indnullsnotdistinct: index.are_nulls_equal,
+            indnkeyatts: parts.len(), indisunique: index.is_unique,
+            indnullsnotdistinct: index.are_nulls_equal, indisprimary: index.is_primary,
             indkey: each(&|part| part.column.map_or(0, |position| position as u32 + 1)),
             indcollation: each(&|part| collation(index_column(&relation.table, part).ty)),
             indclass: each(&|part| part.class_oid(index)),
