@@ -50,5 +50,6 @@ fn write(format: &CopyFormat, rows: &[Vec<Value>]) -> Result<Vec<u8>> {
     for row in rows {
         file.extend(&*writer.row(row, &FixedEnvironment::default())?);
     }
+    file.extend(writer.trailer().unwrap_or_default());
     Ok(file)
 }
