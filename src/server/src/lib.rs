@@ -32,6 +32,7 @@ pub mod database;
 mod disclosure;
 pub mod durability;
 mod error;
+mod forwarded_query;
 pub mod handles;
 mod history;
 pub mod issues;

@@ -3,26 +3,29 @@
 //! Queries that are probably short run on the thread of their connection, and their plans are
 //! cached. A query that takes longer than expected is stopped there before it has changed anything,
 //! and runs again on a worker like all other queries. In a cluster, short writes are staged, because
-//! they wait for other servers.
+//! they wait for other servers, and those for partitions are forwarded.
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use photondb_base::Cancel;
-use photondb_base::inline_budget::run_inline;
+use photondb_base::inline_budget::{OverBudget, run_inline};
 use photondb_catalog::Principal;
 use photondb_exec::{
     Answer, BatchLimits, Executor, Failure, MemoryUse, Priority, Request, RestrictedLimits, ResultStream,
 };
 use photondb_reql::{Bindings, Query, ReqlError, StartQuery, decode_query};
 use photondb_storage::{Acknowledgement, StagedWrite};
+use photondb_table::collect_forwarded;
 
 use crate::access::request_too_large;
 use crate::admission::Admitted;
 use crate::auth::SessionLease;
 use crate::context::Context;
 use crate::database::OpenDatabase;
+pub use crate::forwarded_query::ForwardedQuery;
 use crate::job_control::{is_job_control, with_priority};
 use crate::known_queries::{self, KnownQuery};
 use crate::limits::{INLINE_BUDGET, INLINE_QUERY_BYTES_MAX};
@@ -63,6 +66,32 @@ pub enum Start {
     Staged,
     /// On a worker, because it may take long.
     OnWorker,
+}
+
+/// How far a query has got on the thread of its connection.
+pub enum Staging<T> {
+    /// To its end. The caller must append the write, and hold back the response until it is applied.
+    Ended(Result<T, Failure>, Option<StagedWrite>),
+    /// It has changed nothing, and continues in [`QueryRunner::run_long`].
+    Unfinished(Option<ForwardedQuery>),
+}
+
+/// A query that does not end on the thread of its connection.
+pub enum LongQuery {
+    /// It runs from its beginning.
+    OnWorker(ReadyQuery),
+    /// Only its write is left, for which it needs no thread.
+    Forwarded(ForwardedQuery),
+}
+
+impl LongQuery {
+    /// The rest of a short query.
+    pub fn unfinished(forwarded: Option<ForwardedQuery>, wire: &[u8]) -> Result<Self, ReqlError> {
+        match forwarded {
+            Some(forwarded) => Ok(Self::Forwarded(forwarded)),
+            None => decode_again(wire).map(Self::OnWorker),
+        }
+    }
 }
 
 impl ReadyQuery {
@@ -202,40 +231,70 @@ impl QueryRunner {
         Some(result)
     }
 
-    /// [`QueryRunner::run_short`] for a query that may stage a write. The caller must append that write, and hold back
-    /// the response until it is applied.
+    /// [`QueryRunner::run_short`] for a query that may stage or forward a write.
     pub fn run_staged<T>(
         &self,
         query: ReadyQuery,
         wire: &[u8],
         cancel: &Cancel,
         respond: impl FnOnce(Answer) -> Result<T, Failure>,
-    ) -> Option<(Result<T, Failure>, Option<StagedWrite>)> {
-        let (started, write) = StagedWrite::collect(|| self.run_short(query, wire, cancel, respond));
-        Some((started?, write))
+    ) -> Staging<T> {
+        let executor = &self.database.executor;
+        let may_forward = matches!(&query, ReadyQuery::Known(known, _) if executor.may_forward(&known.plan, &self.principal));
+        let run = || query.run(executor, self.principal.clone(), cancel.clone(), Arc::default());
+        let work = || match if may_forward { collect_forwarded(run) } else { (run(), None) } {
+            (Ok(answer), Some(write)) => ControlFlow::Continue(ForwardedQuery::new(&answer, write)),
+            (answer, _) => ControlFlow::Break(answer.and_then(respond)),
+        };
+
+        let logged = LoggedQuery::begin(wire);
+        let (ran, write) = StagedWrite::collect(|| run_inline(INLINE_BUDGET, || guarded(work)));
+        let result = match ran {
+            Ok(Ok(ControlFlow::Break(result))) => result,
+            Ok(Err(crash)) => failure(crash),
+            Ok(Ok(ControlFlow::Continue(forwarded))) => return Staging::Unfinished(forwarded),
+            Err(OverBudget) => return Staging::Unfinished(None),
+        };
+        if let Some(logged) = logged {
+            logged.end(self.principal.user(), result.as_ref().err());
+        }
+        Staging::Ended(result, write)
     }
 
-    /// Runs a query on a worker, where it is listed as a job. `respond` reads the first rows and
-    /// creates the response.
+    /// Runs a query that is listed as a job. `respond` reads the first rows and creates the response.
     pub async fn run_long<T: Send + 'static>(
         &self,
-        query: ReadyQuery,
+        query: LongQuery,
         wire: Bytes,
         cancel: &Cancel,
         admitted: Admitted,
         respond: impl FnOnce(Answer) -> Result<T, Failure> + Send + 'static,
     ) -> Result<T, Failure> {
-        let priority = match &query {
-            ReadyQuery::Long(query) if is_job_control(&query.ast) => Priority::Urgent,
-            _ => Priority::Normal,
-        };
-        let respond = move |answer| respond(with_priority(answer, priority));
-
         let memory = Arc::<MemoryUse>::default();
         let principal = self.principal.clone();
         let cancel = cancel.clone();
         let jobs = &self.context.process.jobs;
         let job = jobs.begin(principal.clone(), wire.clone(), cancel.clone(), Arc::clone(&memory));
+
+        let query = match query {
+            LongQuery::OnWorker(query) => query,
+            LongQuery::Forwarded(forwarded) => {
+                let logged = LoggedQuery::begin(&wire);
+                if let Some(answer) = forwarded.finish(&cancel).await {
+                    if let Some(logged) = logged {
+                        logged.end(principal.user(), answer.as_ref().err());
+                    }
+                    return answer.and_then(respond);
+                }
+                decode_again(&wire).or_else(failure)?
+            }
+        };
+
+        let priority = match &query {
+            ReadyQuery::Long(query) if is_job_control(&query.ast) => Priority::Urgent,
+            _ => Priority::Normal,
+        };
+        let respond = move |answer| respond(with_priority(answer, priority));
         let database = Arc::clone(&self.database);
         let work = move || {
             let (_job, _admitted) = (job, admitted);
@@ -257,7 +316,7 @@ impl QueryRunner {
 }
 
 /// Decodes a short query again, because it has to run on a worker.
-pub fn decode_again(wire: &[u8]) -> Result<ReadyQuery, ReqlError> {
+fn decode_again(wire: &[u8]) -> Result<ReadyQuery, ReqlError> {
     match decode_query(wire)? {
         Query::Start(query) => Ok(ReadyQuery::Long(query)),
         _ => Err(ReqlError::internal("A short query is not a query of the type START.")),

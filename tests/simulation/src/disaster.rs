@@ -1,7 +1,7 @@
 //! Losing all servers but one, which the operator then repairs.
 
 use photondb_base::Random;
-use photondb_replica::{Repair, ReplicaError};
+use photondb_replica::{LogTrees, Repair, ReplicaError};
 use photondb_storage::Cut;
 
 use crate::server::{Server, open};
@@ -47,7 +47,7 @@ impl World {
 
     fn repair(&self, server: &mut Server, repair: &Repair) -> Result<(), ReplicaError> {
         let (engine, log) = (open(&server.data, &self.clock)?, open(&server.log, &self.clock)?);
-        repair.run(&engine, log.as_ref())?;
+        repair.run(&engine, log.as_ref(), LogTrees::ALONE)?;
         drop((engine, log));
         server.crash(self.any_cut(), &self.random);
         Ok(())

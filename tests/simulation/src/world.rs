@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_base::{ManualClock, Random, SeededRandom};
-use photondb_replica::{Member, Replica, ReplicaError, Role, TICK};
+use photondb_replica::{LogTrees, Member, Replica, ReplicaError, Role, TICK};
 use photondb_storage::Cut;
 use uuid::Uuid;
 
@@ -187,7 +187,7 @@ impl World {
     fn found(&mut self) -> Result<(), ReplicaError> {
         let mut server = Server::new(1, &self.random, self.run.mistake);
         let (engine, log) = (open(&server.data, &self.clock)?, open(&server.log, &self.clock)?);
-        Replica::found(engine.as_ref(), log.as_ref(), member(Uuid::from_u128(1)))?;
+        Replica::found(engine.as_ref(), log.as_ref(), LogTrees::ALONE, member(Uuid::from_u128(1)))?;
         drop((engine, log));
         server.crash(Cut::KeepAll, &self.random);
         server.has_data = true;

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
-/// Runs some steps to their end. This crate implements their traits by calls that block, so they are never suspended.
+/// Runs some steps to their end. Their traits must be implemented by calls that block, so that they are never suspended.
 pub(crate) fn run<T>(steps: impl Future<Output = T>) -> T {
     match pin!(steps).poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(result) => result,

@@ -1,8 +1,7 @@
-//! Sends requests to groups, and runs those of other servers. `photondb_protocol::call` decides what is repeated.
+//! Sends requests to groups. `photondb_protocol::call` decides what is repeated.
 
 use std::collections::HashMap;
 use std::ops::ControlFlow;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::mpsc::RecvTimeoutError;
 use std::sync::{Arc, mpsc};
 use std::thread::sleep;
@@ -13,21 +12,18 @@ use parking_lot::Mutex;
 use photondb_base::{Cancel, inline_budget};
 use photondb_catalog::ServerId;
 use photondb_protocol::call::{self, Action, Event, Route};
-use photondb_protocol::{Answer, Declined, ROOT_GROUP, decoded, encoded};
+use photondb_protocol::{Declined, ROOT_GROUP, encoded};
 use photondb_router::{Access, Refusal};
 use photondb_storage::StorageError;
-use photondb_table::{ByteForm, ByteReader, ByteWriter, PartitionLayout, TableError};
+use photondb_table::{ByteForm, PartitionLayout, TableError};
+use tokio::sync::oneshot;
+use tokio::time::timeout;
 
 use crate::Result;
-use crate::blocking::now;
+use crate::blocking::{now, run};
 use crate::environment::Lane;
 use crate::groups::Groups;
 use crate::message::{CommitRequest, Frame, Recipient, Request};
-
-/// The first byte of a reply.
-const DONE: u8 = 0;
-const RETRY: u8 = 1;
-const FAILED: u8 = 2;
 
 /// Where a request goes.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -60,31 +56,82 @@ impl Call {
     }
 }
 
-/// The calls that this server waits for, and those that it runs.
+/// The calls that this server waits for.
 #[derive(Default)]
 pub(crate) struct Calls {
-    waiting: Mutex<HashMap<u64, mpsc::SyncSender<Bytes>>>,
-    running: Mutex<HashMap<(ServerId, u64), Cancel>>,
+    waiting: Mutex<HashMap<u64, Waiter>>,
 }
 
 impl Calls {
     /// Ends the wait for a call. Without a reply, it is lost.
     pub(crate) fn finish(&self, id: u64, reply: Option<Bytes>) {
         let waiter = self.waiting.lock().remove(&id);
-        if let Some((waiter, reply)) = waiter.zip(reply) {
-            drop(waiter.send(reply));
+        // The caller may have stopped waiting.
+        match waiter.zip(reply) {
+            Some((Waiter::Thread(waiter), reply)) => drop(waiter.send(reply)),
+            Some((Waiter::Task(waiter), reply)) => drop(waiter.send(reply)),
+            None => {}
         }
-    }
-
-    pub(crate) fn running(&self, from: ServerId, id: u64) -> Option<Cancel> {
-        self.running.lock().get(&(from, id)).cloned()
     }
 }
 
-struct Sent {
+enum Waiter {
+    Thread(mpsc::SyncSender<Bytes>),
+    Task(oneshot::Sender<Bytes>),
+}
+
+/// Where the caller of a request waits for its reply.
+trait Inbox: Sized {
+    fn open() -> (Waiter, Self);
+
+    async fn receive(&mut self, time: Duration) -> Result<Bytes, RecvTimeoutError>;
+
+    /// Waits before a request is sent again. Returns false if the caller gives up instead.
+    fn pause(time: Duration) -> bool;
+}
+
+/// That of a thread.
+impl Inbox for mpsc::Receiver<Bytes> {
+    fn open() -> (Waiter, Self) {
+        let (waiter, inbox) = mpsc::sync_channel(1);
+        (Waiter::Thread(waiter), inbox)
+    }
+
+    async fn receive(&mut self, time: Duration) -> Result<Bytes, RecvTimeoutError> {
+        self.recv_timeout(time)
+    }
+
+    fn pause(time: Duration) -> bool {
+        sleep(time);
+        true
+    }
+}
+
+/// That of a task, which leaves repetitions to a thread.
+impl Inbox for oneshot::Receiver<Bytes> {
+    fn open() -> (Waiter, Self) {
+        let (waiter, inbox) = oneshot::channel();
+        (Waiter::Task(waiter), inbox)
+    }
+
+    async fn receive(&mut self, time: Duration) -> Result<Bytes, RecvTimeoutError> {
+        // Even a timer of no length would wake a thread.
+        if time.is_zero() {
+            return Err(RecvTimeoutError::Timeout);
+        }
+        let received = timeout(time, self).await.map_err(|_| RecvTimeoutError::Timeout)?;
+        received.map_err(|_| RecvTimeoutError::Disconnected)
+    }
+
+    fn pause(_: Duration) -> bool {
+        false
+    }
+}
+
+struct Sent<I> {
     server: ServerId,
     id: u64,
-    reply: mpsc::Receiver<Bytes>,
+    inbox: I,
 }
 
 /// The way to the group of a call, according to the latest reports.
@@ -118,15 +165,15 @@ impl Route for ReportedRoute<'_> {
 }
 
 /// Carries out the actions of one call.
-struct Exchange<'a> {
+struct Exchange<'a, I: Inbox> {
     groups: &'a Arc<Groups>,
     call: &'a Call,
     route: ReportedRoute<'a>,
     machine: call::Call,
-    sent: Option<Sent>,
+    sent: Option<Sent<I>>,
 }
 
-impl<'a> Exchange<'a> {
+impl<'a, I: Inbox> Exchange<'a, I> {
     /// Sends the request if its server is known. Does not wait.
     fn begin(groups: &'a Arc<Groups>, call: &'a Call) -> Self {
         let access = if call.writes { Access::Write } else { Access::AtLeader };
@@ -144,9 +191,9 @@ impl<'a> Exchange<'a> {
     fn send(&mut self, server: ServerId) {
         let Self { groups, call, .. } = *self;
         let id = groups.new_id();
-        let (waiter, reply) = mpsc::sync_channel(1);
+        let (waiter, inbox) = I::open();
         groups.calls.waiting.lock().insert(id, waiter);
-        self.sent = Some(Sent { server, id, reply });
+        self.sent = Some(Sent { server, id, inbox });
 
         // Without a known leader, a write for any leader names a term that none has.
         let term = match (call.writes, call.target, groups.leader(call.group)) {
@@ -158,17 +205,21 @@ impl<'a> Exchange<'a> {
         groups.send(server, Lane::Calls, Frame::Call((id, recipient, call.request.clone())));
     }
 
-    fn complete<T: ByteForm>(mut self) -> Result<(ServerId, T)> {
+    async fn complete<T: ByteForm>(mut self) -> Result<(ServerId, T)> {
         // The answer may have arrived while other calls were completed.
         let mut action = Action::Listen(Duration::ZERO);
         loop {
             let mut event = Event::Ready;
-            match (action, &self.sent) {
+            match (action, &mut self.sent) {
                 (Action::Send(server), _) => self.send(server),
-                (Action::Listen(time), Some(sent)) => match self.listen(sent, time) {
-                    ControlFlow::Break(result) => return Ok((sent.server, result?)),
-                    ControlFlow::Continue(heard) => event = heard,
-                },
+                (Action::Listen(time), Some(sent)) => {
+                    let (server, id) = (sent.server, sent.id);
+                    let received = sent.inbox.receive(time).await;
+                    match self.interpret(received, time, server, id) {
+                        ControlFlow::Break(result) => return Ok((server, result?)),
+                        ControlFlow::Continue(heard) => event = heard,
+                    }
+                }
                 (Action::Probe(server), Some(sent)) => {
                     self.groups.send(server, Lane::Calls, Frame::Probe(sent.id))
                 }
@@ -177,7 +228,9 @@ impl<'a> Exchange<'a> {
                     self.stop_listening();
                     self.check_still_wanted()?;
                     self.route.is_repeated = true;
-                    sleep(time);
+                    if !I::pause(time) {
+                        return Err(self.groups.unavailable(self.call));
+                    }
                 }
                 (Action::Fail(Refusal::OutcomeUnknown), _) => return Err(StorageError::LeadershipLost.into()),
                 (Action::Fail(refusal), _) => {
@@ -192,25 +245,30 @@ impl<'a> Exchange<'a> {
         }
     }
 
-    fn listen<T: ByteForm>(&self, sent: &Sent, time: Duration) -> ControlFlow<Result<T>, Event> {
-        ControlFlow::Continue(
-            match sent.reply.recv_timeout(time).map(|reply| self.groups.read_reply(&reply)) {
-                Ok(Ok(value)) => return ControlFlow::Break(Ok(value)),
-                Ok(Err(Declined::Failed(error))) if !error.is_outcome_unknown() => {
-                    return ControlFlow::Break(Err(error));
-                }
-                Ok(Err(Declined::Retry)) => Event::Declined,
-                Ok(Err(Declined::Failed(_))) | Err(RecvTimeoutError::Disconnected) => Event::Lost,
-                Err(RecvTimeoutError::Timeout) if time.is_zero() => Event::Ready,
-                Err(RecvTimeoutError::Timeout) if self.groups.is_stopped() => Event::Lost,
-                Err(RecvTimeoutError::Timeout) if Cancel::is_current_cancelled() => {
-                    self.groups.send(sent.server, Lane::Calls, Frame::Abandon(sent.id));
-                    // A write waits for its outcome nevertheless.
-                    if self.call.writes { Event::Ready } else { Event::Lost }
-                }
-                Err(RecvTimeoutError::Timeout) => Event::Ready,
-            },
-        )
+    /// What follows from listening for some time to the call with an id.
+    fn interpret<T: ByteForm>(
+        &self,
+        received: Result<Bytes, RecvTimeoutError>,
+        time: Duration,
+        server: ServerId,
+        id: u64,
+    ) -> ControlFlow<Result<T>, Event> {
+        ControlFlow::Continue(match received.map(|reply| self.groups.read_reply(&reply)) {
+            Ok(Ok(value)) => return ControlFlow::Break(Ok(value)),
+            Ok(Err(Declined::Failed(error))) if !error.is_outcome_unknown() => {
+                return ControlFlow::Break(Err(error));
+            }
+            Ok(Err(Declined::Retry)) => Event::Declined,
+            Ok(Err(Declined::Failed(_))) | Err(RecvTimeoutError::Disconnected) => Event::Lost,
+            Err(RecvTimeoutError::Timeout) if time.is_zero() => Event::Ready,
+            Err(RecvTimeoutError::Timeout) if self.groups.is_stopped() => Event::Lost,
+            Err(RecvTimeoutError::Timeout) if Cancel::is_current_cancelled() => {
+                self.groups.send(server, Lane::Calls, Frame::Abandon(id));
+                // A write waits for its outcome nevertheless.
+                if self.call.writes { Event::Ready } else { Event::Lost }
+            }
+            Err(RecvTimeoutError::Timeout) => Event::Ready,
+        })
     }
 
     fn check_still_wanted(&self) -> Result<()> {
@@ -228,7 +286,7 @@ impl<'a> Exchange<'a> {
     }
 }
 
-impl Drop for Exchange<'_> {
+impl<I: Inbox> Drop for Exchange<'_, I> {
     fn drop(&mut self) {
         self.stop_listening();
     }
@@ -259,31 +317,17 @@ impl Groups {
         if let Err(error) = inline_budget::before_waiting() {
             return calls.iter().map(|_| Err(StorageError::from(error).into())).collect();
         }
-        let mut results = Vec::with_capacity(calls.len());
-        self.env.block(&mut || {
-            let exchanges: Vec<_> = calls.iter().map(|call| Exchange::begin(self, call)).collect();
-            results.extend(exchanges.into_iter().map(Exchange::complete));
-        });
-        results
+        self.blocking(|| {
+            let begin = |call| Exchange::<mpsc::Receiver<Bytes>>::begin(self, call);
+            let exchanges: Vec<_> = calls.iter().map(begin).collect();
+            exchanges.into_iter().map(|exchange| run(exchange.complete())).collect()
+        })
     }
 
-    fn read_reply<T: ByteForm>(&self, reply: &Bytes) -> Answer<T> {
-        // The request may have had its effect.
-        let unreadable = || TableError::from(StorageError::LeadershipLost);
-        match reply.first() {
-            Some(&DONE) => Ok(decoded(reply.slice(1..)).map_err(|_| unreadable())?),
-            Some(&RETRY) => Err(Declined::Retry),
-            Some(&FAILED) => {
-                let tables = self.root_tables().map_err(|_| unreadable())?;
-                Err(TableError::read_bytes(&mut ByteReader::new(
-                    reply.slice(1..),
-                    tables.evaluator().as_ref(),
-                ))
-                .unwrap_or_else(|_| unreadable())
-                .into())
-            }
-            _ => Err(unreadable().into()),
-        }
+    /// Sends a request once, and suspends the caller until its result is known.
+    pub(crate) async fn call_once<T: ByteForm>(self: &Arc<Self>, call: &Call) -> Result<T> {
+        let (_, result) = Exchange::<oneshot::Receiver<Bytes>>::begin(self, call).complete().await?;
+        Ok(result)
     }
 
     fn unavailable(&self, call: &Call) -> TableError {
@@ -292,32 +336,5 @@ impl Groups {
             "Cannot perform {operation}: primary replica for the partition in group {} not available. The table `rethinkdb.groups` shows its servers; more than half of them must be running.",
             call.group
         ))
-    }
-
-    /// Runs the request of a server on another thread, and replies to it.
-    pub(crate) fn accept(self: &Arc<Self>, from: ServerId, id: u64, to: Recipient, request: Bytes) {
-        let cancel = Cancel::default();
-        self.calls.running.lock().insert((from, id), cancel.clone());
-        self.in_background(move |groups| {
-            let answer = catch_unwind(AssertUnwindSafe(|| {
-                cancel.scope(|| crate::host::answer(groups, from, to, decoded(request)?))
-            }));
-            let mut reply = ByteWriter::default();
-            match (answer, groups.root_tables()) {
-                (Ok(Ok(value)), _) => {
-                    reply.byte(DONE);
-                    reply.raw(&value);
-                }
-                (Ok(Err(Declined::Retry)), _) => reply.byte(RETRY),
-                (Ok(Err(Declined::Failed(error))), Ok(tables)) => {
-                    reply.byte(FAILED);
-                    error.write_bytes(tables.evaluator().as_ref(), &mut reply);
-                }
-                // The outcome is unknown. A panic has been logged.
-                _ => {}
-            }
-            groups.send(from, Lane::Calls, Frame::Reply((id, reply.into_bytes().into())));
-            groups.calls.running.lock().remove(&(from, id));
-        });
     }
 }

@@ -7,6 +7,7 @@ use photondb_catalog::{Catalog, ServerId, State};
 use photondb_replica::Status;
 use photondb_storage::{Engine, Snapshot, StorageError};
 use photondb_table::LocalShards;
+use tokio::runtime::Handle;
 
 use crate::Result;
 
@@ -41,6 +42,9 @@ pub trait Environment: Send + Sync {
 
     /// Runs work that may block on another thread.
     fn spawn(&self, work: Box<dyn FnOnce() + Send>);
+
+    /// Runs the writes that need no thread.
+    fn runtime(&self) -> &Handle;
 
     /// Runs work that waits for messages, so that it does not hold up their delivery.
     fn block(&self, work: &mut dyn FnMut());

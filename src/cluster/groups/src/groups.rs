@@ -16,6 +16,7 @@ use photondb_protocol::{Ledger, ViewId, decoded, encoded, leader};
 use photondb_table::{LocalShards, TableError};
 
 use crate::Result;
+use crate::answers::Running;
 use crate::calls::Calls;
 use crate::directory::Directory;
 use crate::environment::{Environment, Lane};
@@ -24,6 +25,7 @@ use crate::host::files::GroupFiles;
 use crate::host::hosted::Hosted;
 use crate::host::keeper::Keeper;
 use crate::host::kept::Kept;
+use crate::host::logs::SharedLogs;
 use crate::memory::MemoryShare;
 use crate::message::Frame;
 use crate::router::following::Following;
@@ -42,6 +44,8 @@ pub struct Groups {
     directory: RwLock<Arc<Directory>>,
     pub(crate) gossip: RwLock<Gossip>,
     pub(crate) calls: Calls,
+    pub(crate) running: Running,
+    pub(crate) logs: Arc<SharedLogs>,
     pub(crate) keepers: RwLock<BTreeMap<u64, Arc<Keeper>>>,
     pub(crate) kept: Kept,
     pub(crate) followings: Mutex<BTreeMap<u64, (TableId, Weak<Following>)>>,
@@ -86,6 +90,8 @@ impl Groups {
             directory: RwLock::default(),
             gossip: RwLock::default(),
             calls: Calls::default(),
+            running: Running::default(),
+            logs: Arc::default(),
             keepers: RwLock::default(),
             kept: Kept::default(),
             followings: Mutex::default(),
@@ -160,7 +166,9 @@ impl Groups {
     /// Gives each replica its share of the memory of a server with this cache, and returns the root's share.
     pub fn share_memory(&self, cache_bytes: u64) -> MemoryShare {
         let all = self.all_hosted();
-        let share = MemoryShare::of(cache_bytes, all.len());
+        let own_logs = all.iter().filter(|hosted| !hosted.log.is_shared()).count();
+        let log_engines = own_logs + usize::from(own_logs < all.len());
+        let share = MemoryShare::of(cache_bytes, all.len(), log_engines);
         for hosted in all {
             if hosted.store.disk.statistics().cache_bytes_max != share.cache_bytes {
                 hosted.store.disk.set_cache_bytes_max(share.cache_bytes);
@@ -196,11 +204,11 @@ impl Groups {
             Frame::Call((id, to, request)) => self.accept(from, id, to, request),
             Frame::Reply((id, reply)) => self.calls.finish(id, Some(reply)),
             Frame::Lost(id) => self.calls.finish(id, None),
-            Frame::Probe(id) if self.calls.running(from, id).is_none() => {
+            Frame::Probe(id) if self.running.get(from, id).is_none() => {
                 self.send(from, Lane::Calls, Frame::Lost(id))
             }
             Frame::Probe(_) => {}
-            Frame::Abandon(id) => self.calls.running(from, id).iter().for_each(Cancel::cancel),
+            Frame::Abandon(id) => self.running.get(from, id).iter().for_each(Cancel::cancel),
             Frame::Release(id) => self.kept.release(from, id),
             Frame::EndHolds(number) => self.in_background(move |groups| {
                 for term in groups.all_hosted().iter().filter_map(|hosted| hosted.term()) {
@@ -239,6 +247,14 @@ impl Groups {
     pub(crate) fn in_background(self: &Arc<Self>, work: impl FnOnce(&Arc<Self>) + Send + 'static) {
         let groups = Arc::clone(self);
         self.env.spawn(Box::new(move || work(&groups)));
+    }
+
+    /// Runs work that waits, without holding up the delivery of messages.
+    pub(crate) fn blocking<T>(&self, work: impl FnOnce() -> T) -> T {
+        let mut work = Some(work);
+        let mut result = None;
+        self.env.block(&mut || result = work.take().map(|work| work()));
+        result.expect("the environment runs the work once")
     }
 
     /// Starts a thread, for which [`Groups::shut_down`] waits.

@@ -17,6 +17,7 @@
 
 #![deny(missing_docs)]
 
+mod answers;
 mod blocking;
 mod calls;
 mod director;

@@ -84,6 +84,13 @@ pub(crate) enum Request {
     Pause(u64),
 }
 
+impl Request {
+    /// Whether an encoded request is a [`Request::Write`].
+    pub(crate) fn is_write(encoded: &[u8]) -> bool {
+        encoded.first() == Some(&0)
+    }
+}
+
 pub(crate) struct ReadRequest {
     /// The id of the view, if the state is kept for it.
     pub(crate) view: Option<u64>,

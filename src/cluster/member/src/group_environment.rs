@@ -119,6 +119,10 @@ impl Environment for GroupEnvironment {
         self.workers.spawn(work);
     }
 
+    fn runtime(&self) -> &Handle {
+        &self.runtime
+    }
+
     fn block(&self, work: &mut dyn FnMut()) {
         blocking(work);
     }

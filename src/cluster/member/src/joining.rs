@@ -8,7 +8,7 @@ use photondb_mesh::{
     Authority, ClusterError, Credentials, Identity, MemberFiles, add, allows_nonvoting, forget,
     generated_name,
 };
-use photondb_replica::{Member, Replica, assign_cluster_id};
+use photondb_replica::{LogTrees, Member, Replica, assign_cluster_id};
 use photondb_server::database::{DatabaseOptions, OpenError, open_engine};
 use photondb_server::records::RECORDS;
 use photondb_storage::{Batch, ReservePolicy};
@@ -54,7 +54,7 @@ pub(crate) fn found_cluster(
     forget.drop_tree(RECORDS);
     engine.wait_durable(engine.append(forget)?)?;
     store_first_level(engine.as_ref()).map_err(OpenError::from)?;
-    Replica::found(engine.as_ref(), open_log(directory)?.as_ref(), member)?;
+    Replica::found(engine.as_ref(), open_log(directory)?.as_ref(), LogTrees::ALONE, member)?;
     let cluster = Some(assign_cluster_id(engine.as_ref())?);
     let files = MemberFiles { number: 1, credentials, address, others: Vec::new(), cluster };
     files.write(directory)?;

@@ -10,7 +10,7 @@ use photondb_catalog::Server as ServerSettings;
 use photondb_driver::DriverHost;
 use photondb_mesh::{Leader, Mesh, MeshOptions, StopNotice};
 use photondb_replica::FollowedEngine;
-use photondb_replica::{Priority, Replica, ReplicaError, ReplicaOptions, ReplicatedEngine, Role};
+use photondb_replica::{LogStore, Priority, Replica, ReplicaError, ReplicaOptions, ReplicatedEngine, Role};
 use photondb_server::database::{DatabaseOptions, DatabaseOwner, OpenError};
 use photondb_server::{
     BoundListener, ClusterAccess, Context, ListenerFacts, ProcessState, Server, audit_records,
@@ -131,7 +131,7 @@ impl<'a> RunningMember<'a> {
         let replica = Arc::new(Replica::start(ReplicaOptions {
             number: files.number,
             engine: Arc::clone(&engine) as _,
-            log,
+            log: LogStore::new(log),
             links: Arc::clone(&mesh) as _,
             log_bytes_max: log_bytes_max(),
             priority: elections.priority,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use photondb_base::{Clock, SystemClock};
 
 use photondb_mesh::{MemberFiles, begin_repair, copy_data, use_copy};
-use photondb_replica::{is_removed, upgrade_log};
+use photondb_replica::{LogTrees, is_removed, upgrade_log};
 use photondb_seal::KeyRing;
 use photondb_server::BoxFuture;
 use photondb_server::database::{DatabaseOptions, Place, memory_bytes, open_engine};
@@ -176,7 +176,7 @@ fn repair_if_requested(
         );
         MemberFiles::forget_repair(directory)?;
     } else if let Some(repair) = begin_repair(directory, files)? {
-        repair.run(engine, log)?;
+        repair.run(engine, log, LogTrees::ALONE)?;
         files.finish_repair(directory, repair)?;
         tracing::warn!("the cluster was repaired: this server is its only member");
     }

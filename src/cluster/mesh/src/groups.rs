@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 
-use crate::mesh::{Mesh, Subject};
+use crate::delivery::Subject;
+use crate::mesh::Mesh;
 
 /// No message of the root begins with this byte, because Protocol Buffers have no field 0.
 const MARK: u8 = 0;

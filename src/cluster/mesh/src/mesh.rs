@@ -12,11 +12,12 @@ use photondb_replica::{Links, Replica, Role, is_about_leadership};
 use quinn::crypto::rustls::HandshakeData;
 use quinn::{Connection, Endpoint, RecvStream, SendStream, ServerConfig, VarInt};
 use tokio::runtime::Handle;
-use tokio::sync::{Notify, mpsc, watch};
+use tokio::sync::{Notify, watch};
 
 use crate::addresses::AddressBook;
 use crate::copy_activity::CopyActivity;
 use crate::credentials::{Credentials, Renewed};
+use crate::delivery::{Channel, Outbox, Subject};
 use crate::endpoints::{Dialer, PEER_NAME, close, listen, server_config};
 use crate::error::ClusterError;
 use crate::exclusion::Exclusion;
@@ -30,12 +31,6 @@ use crate::roll_call::RelayingPeers;
 use crate::strangers::{ForeignMember, Strangers};
 use crate::stream_limit::serve_streams;
 use crate::{calls, copy, frames, introduction, requests, shards};
-
-/// Maximum number of queued message batches for a server. Further ones are dropped, and Raft repeats
-/// them.
-const QUEUE_MAX: usize = 1024;
-/// The same for the calls to partitions. Each query can send one to every group of a server.
-const CALLS_QUEUE_MAX: usize = 32 * 1024;
 
 /// The first byte of a bidirectional stream, which determines its purpose and format. A format that changes
 /// gets another byte, because servers of different versions work together during an upgrade. Streams with an
@@ -63,21 +58,6 @@ pub struct MeshOptions {
     pub credentials: Credentials,
 }
 
-/// What messages are about. Those about leadership have a connection of their own, so that large changes neither
-/// delay them nor cause an election.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Subject {
-    /// Votes and heartbeats.
-    Leadership,
-    /// Entries of logs.
-    Changes,
-    /// Requests to partitions, and their answers.
-    Partitions,
-}
-
-/// The messages for each server.
-type Queues = HashMap<(u64, Subject), mpsc::Sender<Vec<Bytes>>>;
-
 /// The connections of a server to all others.
 pub struct Mesh {
     pub(crate) dialer: Dialer,
@@ -93,7 +73,7 @@ pub struct Mesh {
     pub(crate) removing: tokio::sync::Mutex<()>,
     pub(crate) runtime: Handle,
     this: Weak<Self>,
-    queues: Mutex<Queues>,
+    outboxes: Mutex<HashMap<(u64, Channel), Outbox>>,
     replica: RwLock<Weak<Replica>>,
     /// What a proxy knows of the cluster.
     pub(crate) proxy_view: RwLock<ProxyView>,
@@ -144,7 +124,7 @@ impl Mesh {
             removing: tokio::sync::Mutex::default(),
             runtime: Handle::current(),
             this: Weak::new(),
-            queues: Mutex::default(),
+            outboxes: Mutex::default(),
             replica: RwLock::new(Weak::new()),
             proxy_view: RwLock::default(),
             server_config: None,
@@ -237,24 +217,22 @@ impl Mesh {
 
     /// Sends further messages for a member on new connections.
     pub(crate) fn reconnect(&self, number: u64) {
-        self.queues.lock().retain(|(to, _), _| *to != number);
+        self.outboxes.lock().retain(|(to, _), _| *to != number);
     }
 
     pub(crate) fn enqueue(&self, to: u64, subject: Subject, messages: Vec<Bytes>) {
         if messages.is_empty() {
             return;
         }
-        let mut queues = self.queues.lock();
-        let is_open = queues.get(&(to, subject)).is_some_and(|queue| !queue.is_closed());
-        if !is_open {
-            let (queue, waiting) =
-                mpsc::channel(if subject == Subject::Partitions { CALLS_QUEUE_MAX } else { QUEUE_MAX });
-            self.runtime.spawn(deliver(self.dialer.clone(), Weak::clone(&self.this), to, waiting));
-            queues.insert((to, subject), queue);
+        let mut outboxes = self.outboxes.lock();
+        let key = (to, subject.channel());
+        if outboxes.get(&key).is_none_or(Outbox::is_closed) {
+            let (outbox, delivery) = Outbox::open(self.dialer.clone(), Weak::clone(&self.this), to);
+            self.runtime.spawn(delivery);
+            outboxes.insert(key, outbox);
         }
-        if let Some(queue) = queues.get(&(to, subject)) {
-            // Raft repeats messages that do not arrive.
-            drop(queue.try_send(messages));
+        if let Some(outbox) = outboxes.get(&key) {
+            outbox.push(subject, messages);
         }
     }
 
@@ -297,49 +275,6 @@ impl Links for Mesh {
 
     fn has_failed(&self) {
         self.failed.notify_one();
-    }
-}
-
-/// Sends the messages for another server until the queue is dropped.
-async fn deliver(dialer: Dialer, mesh: Weak<Mesh>, to: u64, mut waiting: mpsc::Receiver<Vec<Bytes>>) {
-    while let Some(mut first) = waiting.recv().await {
-        let Some(address) = mesh.upgrade().and_then(|mesh| mesh.address_of(to)) else { return };
-        let Some(mut connection) = dialer.connect_soon(&address).await else {
-            // The messages that were queued meanwhile are out of date.
-            while waiting.try_recv().is_ok() {}
-            continue;
-        };
-        // Raft repeats what is lost with a replaced connection.
-        loop {
-            connection = tokio::select! {
-                () = send_queued(&connection, std::mem::take(&mut first), &mut waiting) => break,
-                replacement = dialer.replacement(&address, &connection) => replacement,
-            };
-        }
-    }
-}
-
-/// Sends some messages and then the queued ones, until the connection is lost or the queue is dropped.
-async fn send_queued(
-    connection: &Connection,
-    mut messages: Vec<Bytes>,
-    waiting: &mut mpsc::Receiver<Vec<Bytes>>,
-) {
-    let Ok(mut stream) = connection.open_uni().await else { return };
-    loop {
-        while let Ok(mut more) = waiting.try_recv() {
-            messages.append(&mut more);
-        }
-        if frames::write_all(&mut stream, std::mem::take(&mut messages)).await.is_err() {
-            return;
-        }
-        tokio::select! {
-            more = waiting.recv() => match more {
-                Some(more) => messages = more,
-                None => return,
-            },
-            _ = connection.closed() => return,
-        }
     }
 }
 

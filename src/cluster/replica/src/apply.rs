@@ -75,6 +75,13 @@ pub struct Committed {
     proposal: Option<[u8; 16]>,
 }
 
+impl Committed {
+    /// The size of its batch.
+    pub(crate) fn bytes(&self) -> usize {
+        self.data.len()
+    }
+}
+
 impl From<Entry> for Committed {
     fn from(entry: Entry) -> Self {
         Self {

@@ -3,12 +3,15 @@
 //! Servers of neighbouring versions work together while a cluster is upgraded. So the format may only change
 //! if the version before it can already read the new one, or converts it here.
 
-use photondb_storage::{Batch, Direction, Engine, KeyRange};
+use photondb_storage::{Batch, Direction, Engine, KeyRange, TreeId};
 use protobuf::Message;
 
 use crate::error::ReplicaError;
-use crate::log::{ENTRIES, STATE};
+use crate::log_store::LogTrees;
 
+/// An engine with several logs has no entries in these trees, but its format is there, too.
+const ENTRIES: TreeId = LogTrees::ALONE.entries;
+const STATE: TreeId = LogTrees::ALONE.state;
 const FORMAT: &[u8] = b"format";
 /// Entries consist of parts, whose keys begin with the index. In format 1, the index is the whole key.
 const CURRENT: u8 = 2;

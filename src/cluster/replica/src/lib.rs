@@ -4,7 +4,7 @@
 //! and each server applies them to its own engine once a majority has stored them. The library `raft`
 //! decides which server leads and which entries are committed. [`Node`] adds everything else that has to be
 //! decided, and is a state machine: it has no threads, clock, disk or connections, so a simulation can
-//! run many of them. [`Replica`] is a node with threads.
+//! run many of them. [`Replica`] runs a node on a server.
 //!
 //! Invariants:
 //!
@@ -28,11 +28,14 @@
 //!
 //! # Threads and batches
 //!
-//! The node says what to store, send and apply. Four threads carry this out: one calls the node, one stores the log,
-//! one applies changes, and one syncs them. The first never waits for a disk, so a slow or full disk does not cause an
-//! election. Changes that arrive while others are being replicated become one entry of the log, because entries,
-//! messages and syncs cost more than the changes themselves. For the same reason, the next entry waits for the writers
-//! whose changes were just committed: at most as long as that commit took, within 0.8 to 4 ms.
+//! The node says what to store, send and apply. It has no thread: whichever thread brings a message, a proposal or a result
+//! calls it (`runner`). Storing the log, applying changes and syncing them are jobs for a pool that all replicas of the process
+//! share (`pool`). So the node never waits for a disk, and a slow or full disk does not cause an election. Logs in the same
+//! engine ([`LogStore`]) share one job, and its syncs.
+//!
+//! Changes that arrive while others are being replicated become one entry of the log, because entries, messages and syncs
+//! cost more than the changes themselves. For the same reason, the next entry waits for the writers whose changes were just
+//! committed: at most as long as that commit took, within 0.8 to 4 ms.
 //!
 //! A short write of one document needs no thread while it is replicated. It runs on the task of its connection and only
 //! stages its batch (`storage::StagedWrite`), which is proposed when the query is complete. The row counts as in flight
@@ -50,8 +53,10 @@ mod followed_engine;
 mod format;
 mod liveness;
 mod log;
+mod log_store;
 mod member;
 mod node;
+mod pool;
 mod priority;
 mod progress;
 mod proposals;
@@ -59,8 +64,8 @@ mod reads;
 mod recovery;
 mod repair;
 mod replica;
+mod runner;
 mod save;
-mod threads;
 mod upkeep;
 mod workers;
 
@@ -72,11 +77,12 @@ pub use followed_engine::{BatchFollower, FollowedEngine};
 pub use format::upgrade_log;
 pub use liveness::is_about_leadership;
 pub use log::EntryId;
+pub use log_store::{LogStore, LogTrees};
 pub use member::{Member, Members};
 pub use node::{Node, NodeOptions, Ready, Refusal, TICK};
 pub use priority::Priority;
 pub use progress::{Follower, Role, Status};
 pub use reads::Lease;
 pub use repair::Repair;
-pub use replica::{Links, Replica, ReplicaOptions};
+pub use replica::{Links, Replica, ReplicaOptions, Upkeep};
 pub use save::Save;

@@ -8,18 +8,15 @@ use std::collections::VecDeque;
 
 use photondb_base::{BrokenInvariant, invariant};
 use photondb_storage::memory_trees::stored_part;
-use photondb_storage::{Batch, Direction, Engine, KeyRange, TreeId};
+use photondb_storage::{Batch, Direction, Engine, KeyRange};
 use protobuf::Message as _;
 use raft::eraftpb::{ConfState, Entry, EntryType, HardState, Snapshot};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
 
 use crate::error::ReplicaError;
 use crate::format::encoded;
+use crate::log_store::LogTrees;
 
-/// The tree with the entries, by their index.
-pub(crate) const ENTRIES: TreeId = TreeId(16);
-/// The tree with the other state.
-pub(crate) const STATE: TreeId = TreeId(17);
 const VOTE: &[u8] = b"vote";
 const START: &[u8] = b"start";
 /// Exists after a leader has asked this server to copy its data, which is then newer than the log.
@@ -81,6 +78,7 @@ fn part_keys(entry: &Entry) -> impl Iterator<Item = [u8; 13]> {
 
 /// The Raft log.
 pub(crate) struct RaftLog {
+    trees: LogTrees,
     /// The last entry that was removed. A server that still needs it has to copy all data.
     start: EntryId,
     entries: VecDeque<Entry>,
@@ -93,19 +91,19 @@ pub(crate) struct RaftLog {
 impl RaftLog {
     /// Stores an empty log that continues after an applied entry. Keeps the vote of an earlier log, so
     /// that the server does not vote twice in a term.
-    pub(crate) fn create(engine: &dyn Engine, start: EntryId) -> Result<(), ReplicaError> {
+    pub(crate) fn create(engine: &dyn Engine, trees: LogTrees, start: EntryId) -> Result<(), ReplicaError> {
         let earlier = engine
             .snapshot()
-            .get(STATE, VOTE)?
+            .get(trees.state, VOTE)?
             .and_then(|vote| HardState::parse_from_carllerche_bytes(&vote).ok());
         let earlier = earlier.filter(|earlier| earlier.term >= start.term);
         let (term, vote) = earlier.map_or((start.term, 0), |earlier| (earlier.term, earlier.vote));
         let mut batch = Batch::new();
-        batch.drop_tree(ENTRIES);
-        batch.delete(STATE, COPY_REQUESTED);
-        batch.put(STATE, START, start.encode());
+        batch.drop_tree(trees.entries);
+        batch.delete(trees.state, COPY_REQUESTED);
+        batch.put(trees.state, START, start.encode());
         let vote = HardState { term, vote, commit: start.index, ..HardState::default() };
-        batch.put(STATE, VOTE, encoded(&vote));
+        batch.put(trees.state, VOTE, encoded(&vote));
         let position = engine.append(batch)?;
         Ok(engine.wait_durable(position)?)
     }
@@ -114,26 +112,31 @@ impl RaftLog {
     /// the data was copied from another server.
     pub(crate) fn load(
         engine: &dyn Engine,
+        trees: LogTrees,
         applied: EntryId,
         members: ConfState,
     ) -> Result<Option<Self>, ReplicaError> {
-        match Self::read(engine, members)? {
+        match Self::read(engine, trees, members)? {
             Some(log) if applied.index < log.start.index => Err(ReplicaError::DataOlderThanLog),
             log => Ok(log.and_then(|log| log.continuing(applied))),
         }
     }
 
     /// Reads the log without comparing it with the data. `None` if there is none.
-    pub(crate) fn read(engine: &dyn Engine, members: ConfState) -> Result<Option<Self>, ReplicaError> {
+    pub(crate) fn read(
+        engine: &dyn Engine,
+        trees: LogTrees,
+        members: ConfState,
+    ) -> Result<Option<Self>, ReplicaError> {
         let snapshot = engine.snapshot();
-        let Some(start) = snapshot.get(STATE, START)? else { return Ok(None) };
+        let Some(start) = snapshot.get(trees.state, START)? else { return Ok(None) };
         let start =
             EntryId::decode(&start).ok_or(ReplicaError::Damaged("its first position is unreadable"))?;
-        let vote = snapshot.get(STATE, VOTE)?.ok_or(ReplicaError::Damaged("the vote is missing"))?;
+        let vote = snapshot.get(trees.state, VOTE)?.ok_or(ReplicaError::Damaged("the vote is missing"))?;
         let vote = HardState::parse_from_carllerche_bytes(&vote);
         let vote = vote.map_err(|_| ReplicaError::Damaged("the vote is unreadable"))?;
-        let mut log = Self { start, entries: VecDeque::new(), entry_bytes: 0, vote, members };
-        let mut cursor = snapshot.range(ENTRIES, KeyRange::all(), Direction::Forward);
+        let mut log = Self { trees, start, entries: VecDeque::new(), entry_bytes: 0, vote, members };
+        let mut cursor = snapshot.range(trees.entries, KeyRange::all(), Direction::Forward);
         let mut parts = Vec::new();
         while let Some((key, part)) = cursor.next()? {
             // A crash can leave the first parts of an entry that was never completed.
@@ -197,13 +200,13 @@ impl RaftLog {
             while self.end() >= first.index {
                 let Some(replaced) = self.entries.pop_back() else { break };
                 self.entry_bytes -= entry_bytes(&replaced);
-                part_keys(&replaced).for_each(|key| batch.delete(ENTRIES, key));
+                part_keys(&replaced).for_each(|key| batch.delete(self.trees.entries, key));
             }
         }
         for entry in entries {
             let bytes = encoded(stored_form(&entry).as_ref());
             for (key, part) in part_keys(&entry).zip(bytes.chunks(PART_BYTES)) {
-                batch.put(ENTRIES, key, part);
+                batch.put(self.trees.entries, key, part);
                 if batch.bytes() >= PART_BYTES {
                     batches.push(std::mem::take(&mut batch));
                 }
@@ -215,7 +218,7 @@ impl RaftLog {
             self.vote = vote.clone();
         }
         if has_changed {
-            batch.put(STATE, VOTE, encoded(&self.vote));
+            batch.put(self.trees.state, VOTE, encoded(&self.vote));
         }
         batches.extend(Some(batch).filter(|batch| !batch.is_empty()));
         batches
@@ -237,12 +240,12 @@ impl RaftLog {
             let Some(removed) = self.entries.pop_front() else { break };
             self.entry_bytes -= entry_bytes(&removed);
             self.start = EntryId { index: removed.index, term: removed.term };
-            part_keys(&removed).for_each(|key| batch.delete(ENTRIES, key));
+            part_keys(&removed).for_each(|key| batch.delete(self.trees.entries, key));
         }
         if batch.is_empty() {
             return None;
         }
-        batch.put(STATE, START, self.start.encode());
+        batch.put(self.trees.state, START, self.start.encode());
         Some(batch)
     }
 
@@ -343,7 +346,7 @@ mod tests {
     /// Reads a log whose entries from 7 on are of term 3, and all others of term 2.
     fn load(engine: &dyn Engine, applied: u64) -> Result<Option<RaftLog>, ReplicaError> {
         let applied = EntryId { index: applied, term: if applied < 7 { 2 } else { 3 } };
-        RaftLog::load(engine, applied, ConfState::from((vec![1], vec![])))
+        RaftLog::load(engine, LogTrees::ALONE, applied, ConfState::from((vec![1], vec![])))
     }
 
     fn log(engine: &dyn Engine, applied: u64) -> RaftLog {
@@ -360,7 +363,7 @@ mod tests {
     fn log_is_read_as_written() {
         let engine = MemoryEngine::new();
         assert!(load(&engine, 4).expect("readable").is_none(), "there is no log yet");
-        RaftLog::create(&engine, EntryId { index: 4, term: 2 }).expect("created");
+        RaftLog::create(&engine, LogTrees::ALONE, EntryId { index: 4, term: 2 }).expect("created");
         let mut first = log(&engine, 4);
         store(&engine, first.append((5..9).map(|index| entry(index, 2)).collect(), None));
         // A new leader replaces the entries from 7 on.
@@ -385,14 +388,15 @@ mod tests {
         assert!(load(&engine, 5).is_err(), "the entry 6 is neither applied nor stored");
         assert!(load(&engine, 9).expect("readable").is_none(), "the data is newer than the log");
         let other_term = EntryId { index: 7, term: 4 };
-        let loaded = RaftLog::load(&engine, other_term, ConfState::default()).expect("readable");
+        let loaded =
+            RaftLog::load(&engine, LogTrees::ALONE, other_term, ConfState::default()).expect("readable");
         assert!(loaded.is_none(), "the log belongs to a leader whose entries were replaced");
     }
 
     #[test]
     fn entries_end_at_the_size_of_a_message() {
         let engine = MemoryEngine::new();
-        RaftLog::create(&engine, EntryId { index: 7, term: 3 }).expect("created");
+        RaftLog::create(&engine, LogTrees::ALONE, EntryId { index: 7, term: 3 }).expect("created");
         let mut log = log(&engine, 7);
         log.append((8..100).map(|index| entry(index, 3)).collect(), None);
         let size = u64::from(entry(8, 3).compute_size());
@@ -404,7 +408,7 @@ mod tests {
     #[test]
     fn long_entries_are_stored_in_parts() {
         let engine = MemoryEngine::new();
-        RaftLog::create(&engine, EntryId { index: 7, term: 3 }).expect("created");
+        RaftLog::create(&engine, LogTrees::ALONE, EntryId { index: 7, term: 3 }).expect("created");
         let long = Entry { data: vec![1; 2 * PART_BYTES + 5].into(), ..entry(8, 3) };
         let batches = log(&engine, 7).append(vec![long.clone()], None);
         assert_eq!(batches.len(), 3);

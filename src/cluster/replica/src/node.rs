@@ -16,6 +16,7 @@ use crate::elections::{ELECTION_TICKS, Elections, TIMEOUT_TICKS_MAX};
 use crate::error::ReplicaError;
 use crate::format::encoded;
 use crate::log::{EntryId, RaftLog};
+use crate::log_store::LogTrees;
 use crate::member::{Member, Members};
 use crate::priority::Priority;
 use crate::progress::Role;
@@ -57,6 +58,8 @@ pub struct NodeOptions {
     pub priority: Priority,
     /// Multiplies the election timeouts. Heartbeats and leases stay the same, so servers may have different factors.
     pub timeout_factor: f64,
+    /// Where the log is in its engine.
+    pub log_trees: LogTrees,
 }
 
 impl NodeOptions {
@@ -71,6 +74,7 @@ impl NodeOptions {
             log_bytes_during_copy_max,
             priority: Priority::Voter,
             timeout_factor: 1.0,
+            log_trees: LogTrees::ALONE,
         }
     }
 
@@ -163,7 +167,7 @@ impl Node {
     pub fn open(options: NodeOptions, engine: &dyn Engine, log: &dyn Engine) -> Result<Self, ReplicaError> {
         let (applied, members) =
             apply::read(engine)?.ok_or(ReplicaError::Damaged("the list of members is missing"))?;
-        let (stored, recovery) = open_log(log, options.number, applied, &members)?;
+        let (stored, recovery) = open_log(log, options.log_trees, options.number, applied, &members)?;
         let config = Config {
             id: options.number,
             election_tick: options.scaled(ELECTION_TICKS),

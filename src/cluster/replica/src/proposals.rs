@@ -30,8 +30,8 @@ pub(crate) struct Proposal<B = Vec<u8>> {
 #[derive(Default)]
 pub(crate) struct Proposals {
     state: Mutex<State>,
-    /// Held exclusively from the validation of a transaction until its proposal is added. Unlike the state, the thread of
-    /// the node never needs it, so a validation may read the disk.
+    /// Held exclusively from the validation of a transaction until its proposal is added. Unlike the state, the
+    /// driver never needs it, so a validation may read the disk.
     order: RwLock<()>,
     /// Set once backups need the times of commits.
     clock: OnceLock<SystemClock>,
@@ -41,17 +41,17 @@ pub(crate) struct Proposals {
 #[derive(Default)]
 struct Waiting {
     writers: Vec<Done>,
-    /// Its batch, after the thread of the node has taken it.
+    /// Its batch, after the driver has taken it.
     batch: Bytes,
 }
 
 #[derive(Default)]
 struct State {
-    /// The proposals that the thread of the node has not taken yet.
+    /// The proposals that the driver has not taken yet.
     new: Vec<Proposal>,
     /// Number of their writers.
     new_writers: usize,
-    /// How many writers arrive together, as far as known. The thread of the node is woken when all have arrived.
+    /// How many writers arrive together, as far as known. The driver is called when all have arrived.
     expected: usize,
     waiting: HashMap<[u8; 16], Waiting>,
     /// Whether the replica has stopped, so that nothing is applied any more.
@@ -59,7 +59,7 @@ struct State {
 }
 
 impl Proposals {
-    /// Adds a proposal. Returns whether to wake the thread of the node: this is the first one since they were last taken,
+    /// Adds a proposal. Returns whether to call the driver: this is the first one since they were last taken,
     /// or the last one that is expected. `done` receives the result, or an error if the replica has stopped.
     pub(crate) fn add(&self, proposal: Proposal, done: Done) -> bool {
         let _shared = self.order.read();
@@ -172,24 +172,27 @@ impl Proposals {
 
     /// Sends the result of a proposal to its writers.
     pub(crate) fn finish(&self, number: [u8; 16], result: Result<LogPosition, StorageError>) {
-        let waiting = self.state.lock().waiting.remove(&number);
-        for done in waiting.into_iter().flat_map(|waiting| waiting.writers) {
+        for done in self.take_writers(number) {
             done(result.clone());
         }
     }
 
-    /// Sends an error to all writers, whose changes may or may not be committed later.
-    pub(crate) fn abandon(&self) {
-        let waiting = std::mem::take(&mut self.state.lock().waiting);
-        for done in waiting.into_values().flat_map(|waiting| waiting.writers) {
-            done(Err(StorageError::LeadershipLost));
-        }
+    /// Removes a proposal. The caller sends the result to its writers.
+    #[must_use]
+    pub(crate) fn take_writers(&self, number: [u8; 16]) -> Vec<Done> {
+        self.state.lock().waiting.remove(&number).unwrap_or_default().writers
     }
 
-    /// The same for all future writers, because the replica has stopped.
-    pub(crate) fn end(&self) {
+    /// The same for all proposals, whose changes may or may not be committed later.
+    #[must_use]
+    pub(crate) fn abandon(&self) -> Vec<Done> {
+        let waiting = std::mem::take(&mut self.state.lock().waiting);
+        waiting.into_values().flat_map(|waiting| waiting.writers).collect()
+    }
+
+    /// Sends an error to all future writers, because the replica has stopped.
+    pub(crate) fn refuse_further(&self) {
         self.state.lock().have_ended = true;
-        self.abandon();
     }
 }
 
@@ -218,7 +221,7 @@ mod tests {
         assert_eq!(proposals.take().1, 5);
         proposals.expect(2);
         assert_eq!([add(), add()], [(true, false), (true, true)]);
-        proposals.end();
+        proposals.refuse_further();
         assert_eq!(add(), (false, true), "the replica has stopped");
     }
 
@@ -277,7 +280,7 @@ mod tests {
         proposals.finish([1; 16], Ok(LogPosition(7)));
         let received = || results.each_ref().map(|result| result.try_recv().ok().map(Result::ok));
         assert_eq!(received(), [Some(Some(LogPosition(7))), Some(Some(LogPosition(7))), None, None]);
-        proposals.abandon();
+        proposals.abandon().into_iter().for_each(|done| done(Err(StorageError::LeadershipLost)));
         assert_eq!(received(), [None, None, Some(None), Some(None)]);
     }
 }

@@ -11,7 +11,8 @@ use raft::{ProgressState, StateRole};
 
 use crate::error::ReplicaError;
 use crate::format::encoded;
-use crate::log::{COPY_REQUESTED, EntryId, RaftLog, STATE};
+use crate::log::{COPY_REQUESTED, EntryId, RaftLog};
+use crate::log_store::LogTrees;
 use crate::member::Members;
 use crate::node::Node;
 use crate::save::Save;
@@ -38,11 +39,11 @@ fn voters(members: &Members) -> Vec<u64> {
     members.conf_state().voters
 }
 
-fn floor_batch(floor: Option<EntryId>) -> Batch {
+fn floor_batch(trees: LogTrees, floor: Option<EntryId>) -> Batch {
     let mut batch = Batch::new();
     match floor {
-        Some(floor) => batch.put(STATE, FLOOR, floor.encode()),
-        None => batch.delete(STATE, FLOOR),
+        Some(floor) => batch.put(trees.state, FLOOR, floor.encode()),
+        None => batch.delete(trees.state, FLOOR),
     }
     batch
 }
@@ -50,15 +51,17 @@ fn floor_batch(floor: Option<EntryId>) -> Batch {
 /// Reads the log of a server. Begins a new one if it does not continue the data.
 pub(crate) fn open_log(
     engine: &dyn Engine,
+    trees: LogTrees,
     own: u64,
     applied: EntryId,
     members: &Members,
 ) -> Result<(RaftLog, Recovery), ReplicaError> {
     let snapshot = engine.snapshot();
-    let stored_floor = snapshot.get(STATE, FLOOR)?.map(|floor| EntryId::decode(&floor).unwrap_or(UNKNOWN));
-    let is_copy = snapshot.get(STATE, COPY_REQUESTED)?.is_some();
+    let stored_floor =
+        snapshot.get(trees.state, FLOOR)?.map(|floor| EntryId::decode(&floor).unwrap_or(UNKNOWN));
+    let is_copy = snapshot.get(trees.state, COPY_REQUESTED)?.is_some();
     let voters = voters(members);
-    let (log, lost) = match RaftLog::read(engine, members.conf_state())? {
+    let (log, lost) = match RaftLog::read(engine, trees, members.conf_state())? {
         Some(log) if applied.index < log.start().index => match voters == [own] {
             true => return Err(ReplicaError::DataOlderThanLog),
             false => (None, Some(log.last())),
@@ -72,7 +75,7 @@ pub(crate) fn open_log(
     // No other server has what the only voter has lost. This is also the case after a repair.
     let floor = stored_floor.max(lost).filter(|_| voters != [own]);
     if floor != stored_floor {
-        engine.wait_durable(engine.append(floor_batch(floor))?)?;
+        engine.wait_durable(engine.append(floor_batch(trees, floor))?)?;
     }
     if lost.is_some() && floor.is_some() {
         tracing::warn!(
@@ -83,8 +86,8 @@ pub(crate) fn open_log(
     if let Some(log) = log {
         return Ok((log, recovery));
     }
-    RaftLog::create(engine, applied)?;
-    let log = RaftLog::load(engine, applied, members.conf_state())?;
+    RaftLog::create(engine, trees, applied)?;
+    let log = RaftLog::load(engine, trees, applied, members.conf_state())?;
     Ok((log.ok_or(ReplicaError::Damaged("the new log is missing"))?, recovery))
 }
 
@@ -177,7 +180,10 @@ impl Node {
         let floor = Some(EntryId { index: acknowledged, term: heartbeat.term });
         self.recovery.floor = self.recovery.floor.filter(|known| *known != UNKNOWN).max(floor);
         let notice = is_lost.then(|| (heartbeat.from, encoded(&self.notice_of_loss(heartbeat)).into()));
-        self.save_durably(floor_batch(self.recovery.floor), notice.into_iter().collect());
+        self.save_durably(
+            floor_batch(self.options.log_trees, self.recovery.floor),
+            notice.into_iter().collect(),
+        );
     }
 
     /// The answer to a heartbeat that makes the leader send the lost entries again.
@@ -231,7 +237,7 @@ impl Node {
         }
         if !std::mem::replace(&mut self.recovery.has_requested_copy, true) {
             let mut batch = Batch::new();
-            batch.put(STATE, COPY_REQUESTED, []);
+            batch.put(self.options.log_trees.state, COPY_REQUESTED, []);
             self.save_durably(batch, Vec::new());
         }
         self.out.is_behind = true;
@@ -253,7 +259,7 @@ impl Node {
     pub(crate) fn check_floor(&mut self) {
         if self.recovery.floor.take_if(|floor| self.raft.store().last() >= *floor).is_some() {
             tracing::info!("this server has all changes again that it had acknowledged");
-            self.save_durably(floor_batch(None), Vec::new());
+            self.save_durably(floor_batch(self.options.log_trees, None), Vec::new());
         }
     }
 

@@ -8,6 +8,7 @@ use uuid::Uuid;
 use crate::apply::{self, Applier};
 use crate::error::ReplicaError;
 use crate::log::{EntryId, RaftLog};
+use crate::log_store::LogTrees;
 use crate::member::{Member, Members};
 
 /// The name of a repaired server that had been removed from its cluster.
@@ -28,7 +29,12 @@ pub struct Repair {
 impl Repair {
     /// Applies the whole log, and removes all other members. No replica may use the engines meanwhile. It can be
     /// interrupted and repeated.
-    pub fn run(&self, engine: &Arc<dyn Engine>, log: &dyn Engine) -> Result<(), ReplicaError> {
+    pub fn run(
+        &self,
+        engine: &Arc<dyn Engine>,
+        log: &dyn Engine,
+        trees: LogTrees,
+    ) -> Result<(), ReplicaError> {
         let (applied, members) =
             apply::read(engine.as_ref())?.ok_or(ReplicaError::Damaged("the list of members is missing"))?;
         if members.by_number.contains_key(&self.new_number) {
@@ -39,7 +45,7 @@ impl Repair {
         let new = || Member { id: Uuid::new_v4(), name: NAME.to_owned(), address: String::new() };
         let own = own.unwrap_or_else(new);
         let mut last = applied;
-        if let Some(stored) = RaftLog::load(log, applied, members.conf_state())? {
+        if let Some(stored) = RaftLog::load(log, trees, applied, members.conf_state())? {
             let mut applier = Applier::open(Arc::clone(engine))?;
             // The leader may have acknowledged entries that this server does not know to be committed.
             for entry in stored.batches_after(applied.index) {
@@ -80,14 +86,15 @@ mod tests {
             Members { by_number: (1..=3).map(member).collect(), last_number: 3, ..Members::default() };
         let applied = EntryId { index: 4, term: 2 };
         apply::begin(engine.as_ref(), applied, &members).expect("written");
-        RaftLog::create(&log, applied).expect("written");
+        RaftLog::create(&log, LogTrees::ALONE, applied).expect("written");
         let write = |(index, key): (u64, &str)| {
             let mut batch = Batch::new();
             batch.put(TREE, key, "value");
             Entry { index, term: 2, data: batch.seal().expect("sealed"), ..Entry::default() }
         };
-        let mut stored =
-            RaftLog::load(&log, applied, members.conf_state()).expect("readable").expect("a log");
+        let mut stored = RaftLog::load(&log, LogTrees::ALONE, applied, members.conf_state())
+            .expect("readable")
+            .expect("a log");
         for batch in stored.append([(5, "a"), (6, "b")].map(write).into(), None) {
             log.append(batch).expect("written");
         }
@@ -102,7 +109,7 @@ mod tests {
     fn all_stored_writes_are_kept() {
         let (engine, log) = survivor();
         for _ in 0..2 {
-            repair().run(&engine, &log).expect("repaired");
+            repair().run(&engine, &log, LogTrees::ALONE).expect("repaired");
             assert!(
                 [b"a", b"b"].iter().all(|key| engine.snapshot().get(TREE, *key).expect("readable").is_some())
             );
@@ -116,7 +123,7 @@ mod tests {
     #[test]
     fn a_removed_server_gets_a_new_name() {
         let (engine, log) = survivor();
-        Repair { old_number: 4, ..repair() }.run(&engine, &log).expect("repaired");
+        Repair { old_number: 4, ..repair() }.run(&engine, &log, LogTrees::ALONE).expect("repaired");
         let (_, members) = apply::read(engine.as_ref()).expect("readable").expect("a member");
         assert_eq!((members.by_number.len(), members.named(NAME)), (1, Some(1000)));
     }
@@ -124,7 +131,7 @@ mod tests {
     #[test]
     fn a_leader_of_the_lost_servers_is_ignored() {
         let (engine, log) = survivor();
-        repair().run(&engine, &log).expect("repaired");
+        repair().run(&engine, &log, LogTrees::ALONE).expect("repaired");
         let mut node = Node::open(NodeOptions::new(1000, 7), engine.as_ref(), &log).expect("a node");
         let term = node.elected_term().expect("a single server elects itself");
         let message = Message {

@@ -1,19 +1,19 @@
-//! The replica of a server: a [`Node`] with its threads.
+//! The replica of a server: a [`Node`](crate::Node) that runs.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::mpsc::{self, Sender};
-use std::thread::JoinHandle;
+use std::time::Duration;
 
 use bytes::Bytes;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use photondb_base::{Clock, Random, SystemClock, SystemRandom};
 use photondb_storage::{Engine, ReadSet, Snapshot, StorageError, WhenReached};
 
 use crate::apply::{self, Applied};
-use crate::driver::RepairRequest;
+use crate::driver::{Driver, Setup, report_failure};
 use crate::error::ReplicaError;
 use crate::log::{EntryId, RaftLog};
+use crate::log_store::{LogStore, LogTrees};
 use crate::member::{Member, Members};
 use crate::node::NodeOptions;
 use crate::priority::Priority;
@@ -21,9 +21,10 @@ use crate::progress::{Role, Status};
 use crate::proposals::{Done, Proposal, Proposals};
 use crate::reads::Lease;
 use crate::repair::Repair;
-use crate::threads::Threads;
+use crate::runner::{Caller, Runner};
 
-/// Sends the messages of a replica, and is notified of changes. The calls must not block.
+/// Sends the messages of a replica, and is notified of changes. The calls must not block. They come from any thread that
+/// uses the replica.
 pub trait Links: Send + Sync {
     /// Sends messages to another server. They may be lost.
     fn send(&self, to: u64, messages: Vec<Bytes>);
@@ -45,8 +46,8 @@ pub struct ReplicaOptions {
     pub number: u64,
     /// The engine with the replicated trees.
     pub engine: Arc<dyn Engine>,
-    /// Another engine, for the log.
-    pub log: Arc<dyn Engine>,
+    /// The place of the log, in another engine.
+    pub log: LogStore,
     /// The connections to other servers.
     pub links: Arc<dyn Links>,
     /// Maximum size of the log in bytes while another server copies the data. If there are more changes meanwhile,
@@ -58,20 +59,37 @@ pub struct ReplicaOptions {
     pub timeout_factor: f64,
 }
 
+/// What a leader spends on the other servers.
+#[derive(Clone, Copy, Debug)]
+pub struct Upkeep {
+    /// Maximum size of the log in bytes while no server copies the data.
+    pub kept_bytes_max: usize,
+    /// The other servers learn from the next change that earlier ones are committed. If none follows within this time, they
+    /// receive a message about that. With `None`, that waits for the next tick.
+    pub announcement_delay: Option<Duration>,
+}
+
+impl Default for Upkeep {
+    /// For followers that deliver changefeeds.
+    fn default() -> Self {
+        Self { kept_bytes_max: usize::MAX, announcement_delay: Some(Duration::from_millis(2)) }
+    }
+}
+
 /// The part of a server that has found the disk full.
 #[derive(Clone, Copy)]
 pub(crate) enum Finder {
-    /// The thread that stores the Raft log.
+    /// The job that stores the Raft log.
     Log,
-    /// The thread that applies changes.
+    /// The job that applies changes.
     Data,
-    /// The thread that syncs them.
+    /// The job that syncs them.
     Sync,
     /// The caller of [`Replica::set_full`].
     Server,
 }
 
-/// What the threads and the users of a replica share.
+/// What the jobs and the users of a replica share.
 #[derive(Default)]
 pub(crate) struct Shared {
     clock: SystemClock,
@@ -111,6 +129,10 @@ impl Shared {
         full.iter().any(Option::is_some)
     }
 
+    pub(crate) fn has_found_full(&self, finder: Finder) -> bool {
+        self.full.lock()[finder as usize].is_some()
+    }
+
     /// Why writes are refused, if the disk is full.
     pub(crate) fn full(&self) -> Option<StorageError> {
         self.full.lock().iter().flatten().next().cloned()
@@ -119,7 +141,7 @@ impl Shared {
 
 pub(crate) enum Input {
     Message(Bytes),
-    /// There are new proposals. Most are not announced, because each input wakes the thread.
+    /// There are new proposals. Only the first and the last expected one are announced.
     Proposed,
     /// Calls back when a majority has confirmed that this server leads in a term.
     Confirm {
@@ -145,51 +167,83 @@ pub(crate) enum Input {
     Priority(Priority),
     SpareLogBytes(usize),
     Announce,
-    Repair(RepairRequest),
+    Tick,
+    Alarm,
+    /// Ends the node, so that another one can continue.
+    Repair,
     /// An engine can no longer be used.
     Failed,
     Stop,
 }
 
+impl Input {
+    /// Discards an input for a node that has ended.
+    pub(crate) fn refuse(self) {
+        if let Self::Confirm { done, .. } = self {
+            done(Err(StorageError::LeadershipLost));
+        }
+    }
+}
+
 /// The replica of a server. Dropping it stops it.
 pub struct Replica {
-    inputs: Sender<Input>,
+    /// A repair replaces it.
+    runner: RwLock<Arc<Runner>>,
     shared: Arc<Shared>,
     engine: Arc<dyn Engine>,
-    thread: Mutex<Option<JoinHandle<()>>>,
+    /// What a repair needs, until the replica is stopped. It keeps the engine of the log open.
+    for_repair: Mutex<Option<(NodeOptions, Setup)>>,
+    /// Held during a repair.
+    repairing: Mutex<()>,
 }
 
 impl Replica {
     /// Makes an engine the first server of a new cluster.
-    pub fn found(engine: &dyn Engine, log: &dyn Engine, member: Member) -> Result<(), ReplicaError> {
+    pub fn found(
+        engine: &dyn Engine,
+        log: &dyn Engine,
+        trees: LogTrees,
+        member: Member,
+    ) -> Result<(), ReplicaError> {
         let first = EntryId { index: 1, term: 1 };
         apply::begin(engine, first, &Members::single(member))?;
-        RaftLog::create(log, first)
+        RaftLog::create(log, trees, first)
     }
 
     /// Starts the replica of a member.
     pub fn start(options: ReplicaOptions) -> Result<Self, ReplicaError> {
-        Self::start_keeping(options, usize::MAX)
+        Self::start_with(options, Upkeep::default())
     }
 
-    /// The same with a lower limit for the log while no server copies the data.
-    pub fn start_keeping(options: ReplicaOptions, kept_bytes_max: usize) -> Result<Self, ReplicaError> {
+    /// The same with another upkeep.
+    pub fn start_with(options: ReplicaOptions, upkeep: Upkeep) -> Result<Self, ReplicaError> {
         let ReplicaOptions { number, engine, log, links, log_bytes_max, priority, timeout_factor } = options;
         let seed = SystemRandom::default().next_u64();
-        let mut node = NodeOptions { priority, timeout_factor, ..NodeOptions::new(number, seed) };
-        node.log_bytes_max = node.log_bytes_max.min(kept_bytes_max);
+        let mut node = NodeOptions {
+            priority,
+            timeout_factor,
+            log_trees: log.trees(),
+            ..NodeOptions::new(number, seed)
+        };
+        node.log_bytes_max = node.log_bytes_max.min(upkeep.kept_bytes_max);
         node.log_bytes_during_copy_max = node.log_bytes_during_copy_max.min(log_bytes_max);
-        let (shared, (inputs, received)) = (Arc::<Shared>::default(), mpsc::channel());
-        let threads = Threads {
-            options: node,
+
+        let shared = Arc::<Shared>::default();
+        let setup = Setup {
             engine: Arc::clone(&engine),
             log,
             links,
-            inputs: inputs.clone(),
             shared: Arc::clone(&shared),
+            announcement_delay: upkeep.announcement_delay,
         };
-        let thread = Mutex::new(Some(threads.start(received)?));
-        Ok(Self { inputs, shared, engine, thread })
+        let runner = Runner::start(Driver::open(node, setup.clone())?, Arc::clone(&shared))?;
+        Ok(Self {
+            runner: RwLock::new(runner),
+            shared,
+            engine,
+            for_repair: Mutex::new(Some((node, setup))),
+            repairing: Mutex::default(),
+        })
     }
 
     /// The index of the last entry that an engine contains, or 0 if it belongs to no cluster. A copy of another
@@ -253,11 +307,7 @@ impl Replica {
     /// Calls `done` when the other servers have confirmed that this one leads in a term, or when it no longer
     /// does.
     pub fn when_confirmed(&self, term: u64, done: WhenReached) {
-        if let Err(mpsc::SendError(Input::Confirm { done, .. })) =
-            self.inputs.send(Input::Confirm { term, done })
-        {
-            done(Err(StorageError::LeadershipLost));
-        }
+        self.send(Input::Confirm { term, done });
     }
 
     /// Why writes are refused, if the disk is full.
@@ -326,23 +376,54 @@ impl Replica {
     /// Makes this server the only member, and waits for that. It continues with its new number. After an error, the
     /// replica has stopped.
     pub fn repair(&self, repair: Repair) -> Result<(), ReplicaError> {
-        let (done, repaired) = mpsc::channel();
-        self.send(Input::Repair((repair, done)));
-        repaired.recv().map_err(|_| ReplicaError::Stopped)
+        let _alone = self.repairing.lock();
+        let (options, setup) = self.for_repair.lock().clone().ok_or(ReplicaError::Stopped)?;
+        let runner = self.runner();
+        if runner.send(Input::Repair, Caller::Other).is_some() {
+            return Err(ReplicaError::Stopped);
+        }
+        runner.wait_for_end();
+
+        let options = NodeOptions { number: repair.new_number, ..options };
+        let repaired = repair
+            .run(&setup.engine, setup.log.engine().as_ref(), setup.log.trees())
+            .and_then(|()| Runner::start(Driver::open(options, setup.clone())?, Arc::clone(&self.shared)));
+        match repaired {
+            Ok(runner) => *self.runner.write() = runner,
+            Err(error) => {
+                self.shared.proposals.refuse_further();
+                report_failure(&self.shared, setup.links.as_ref(), &error);
+                self.shared
+                    .proposals
+                    .abandon()
+                    .into_iter()
+                    .for_each(|done| done(Err(StorageError::LeadershipLost)));
+                return Err(error);
+            }
+        }
+
+        // A stop during the repair has only reached the earlier node.
+        if self.for_repair.lock().is_none() {
+            self.stop();
+            return Err(ReplicaError::Stopped);
+        }
+        // The new node refuses those of earlier terms.
+        self.send(Input::Proposed);
+        Ok(())
     }
 
     /// Stops replication: proposals that still wait end with an error, and their outcome is unknown.
     pub fn stop(&self) {
+        let setup = self.for_repair.lock().take();
         self.send(Input::Stop);
+        drop(setup);
     }
 
-    /// Stops the replica, and waits until its threads have ended.
+    /// Stops the replica, and waits until nothing uses its engines for it.
     pub fn shut_down(&self) {
         self.stop();
-        let thread = self.thread.lock().take();
-        if thread.is_some_and(|thread| thread.join().is_err()) {
-            tracing::error!("the thread of the replica panicked");
-        }
+        let _after_repair = self.repairing.lock();
+        self.runner().wait_for_end();
     }
 
     /// The state of the cluster.
@@ -355,9 +436,14 @@ impl Replica {
         &self.engine
     }
 
-    /// Returns false if the thread has ended, which only happens after a failure.
-    fn send(&self, input: Input) -> bool {
-        self.inputs.send(input).is_ok()
+    fn runner(&self) -> Arc<Runner> {
+        Arc::clone(&self.runner.read())
+    }
+
+    fn send(&self, input: Input) {
+        if let Some(refused) = self.runner().send(input, Caller::Other) {
+            refused.refuse();
+        }
     }
 }
 

@@ -1,163 +1,153 @@
-//! The threads of a replica that wait for its disk.
+//! The jobs that wait for the disk of a replica's data: applying committed entries, and syncing them.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use parking_lot::Mutex;
 use photondb_storage::{Engine, LogPosition, StorageError};
 
 use crate::apply::{Applied, Applier, Committed};
-use crate::driver::send;
 use crate::error::ReplicaError;
-use crate::replica::{Finder, Input, Links, Shared};
-use crate::save::Save;
+use crate::pool::{Job, Pool};
+use crate::replica::{Finder, Input};
+use crate::runner::{Runner, Work};
 
 /// Pause before writing is tried again while the disk is full.
-const RETRY_PAUSE: Duration = Duration::from_millis(500);
-/// Interval at which applied entries are synced to disk. The Raft log keeps them until then. Longer intervals make
-/// longer syncs, which delay those of the Raft log on the same disk.
-const SYNC_PERIOD: Duration = Duration::from_millis(250);
+pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
-/// The position of an applied entry in the engine's log, and its index.
-pub(crate) type Unsynced = (LogPosition, u64);
-
-/// Stores the Raft log.
-pub(crate) struct SaveWorker {
-    pub(crate) log: Arc<dyn Engine>,
-    pub(crate) links: Arc<dyn Links>,
-    pub(crate) inputs: Sender<Input>,
-    pub(crate) shared: Arc<Shared>,
+/// An applied entry that may not be durable yet.
+#[derive(Clone, Copy)]
+pub(crate) struct Unsynced {
+    /// Its position in the engine's log.
+    pub(crate) position: LogPosition,
+    pub(crate) index: u64,
 }
 
-impl SaveWorker {
-    /// Works until the sender is dropped, or an engine fails.
-    pub(crate) fn run(self, saves: &Receiver<Save>) {
-        while let Ok(first) = saves.recv() {
-            // All that has arrived meanwhile shares a sync.
-            let saves: Vec<Save> = std::iter::once(first).chain(saves.try_iter()).collect();
-            let write = || {
-                let positions = saves.iter().map(|save| save.write(self.log.as_ref()));
-                let written: Vec<LogPosition> = positions.collect::<Result<_, _>>()?;
-                let promised = saves.iter().rposition(|save| save.number.is_some());
-                promised.map_or(Ok(()), |last| self.log.wait_durable(written[last]))
-            };
-            if until_space(&self.shared, Finder::Log, &self.inputs, || Ok(write()?)).is_none() {
-                return;
+/// The committed entries that a replica has yet to apply.
+pub(crate) struct ApplyQueue {
+    state: Mutex<ApplyState>,
+}
+
+struct ApplyState {
+    entries: Vec<Committed>,
+    /// `None` while a job has it, and after a failure.
+    applier: Option<Applier>,
+}
+
+impl ApplyQueue {
+    pub(crate) fn new(applier: Applier) -> Arc<Self> {
+        Arc::new(Self { state: Mutex::new(ApplyState { entries: Vec::new(), applier: Some(applier) }) })
+    }
+
+    /// Adds entries. Returns a job for them, unless one is under way.
+    pub(crate) fn push(self: &Arc<Self>, entries: Vec<Committed>, runner: &Arc<Runner>) -> Option<Job> {
+        let mut state = self.state.lock();
+        state.entries.extend(entries);
+        let applier = state.applier.take()?;
+        drop(state);
+        Some(Arc::clone(self).job(applier, runner.begin_work()))
+    }
+
+    fn job(self: Arc<Self>, mut applier: Applier, work: Work) -> Job {
+        Box::new(move || {
+            let entries = std::mem::take(&mut self.state.lock().entries);
+            let is_applied = apply_all(&mut applier, entries, &work.0).is_some();
+
+            let mut state = self.state.lock();
+            if !is_applied {
+                drop(applier);
+            } else if state.entries.is_empty() {
+                state.applier = Some(applier);
+            } else {
+                drop(state);
+                return Pool::shared().continue_with(self.job(applier, work));
             }
-            for save in saves {
-                if let Some(number) = save.number {
-                    // First, because an answer to the messages must not arrive before this.
-                    drop(self.inputs.send(Input::Saved(number)));
-                }
-                send(self.links.as_ref(), save.messages);
-            }
-        }
+
+            // The end of the work allows others to open the engine again, so that comes last.
+            drop(state);
+            drop(self);
+            drop(work);
+        })
     }
 }
 
-/// Applies committed entries.
-pub(crate) struct ApplyWorker {
-    pub(crate) applier: Applier,
-    pub(crate) syncs: Sender<Unsynced>,
-    pub(crate) inputs: Sender<Input>,
-    pub(crate) shared: Arc<Shared>,
-}
-
-impl ApplyWorker {
-    /// Works until the sender is dropped, or an engine fails.
-    pub(crate) fn run(mut self, committed: &Receiver<Vec<Committed>>) {
-        // The last applied entry, if it may not be durable yet.
-        let mut unsynced: Option<Unsynced> = None;
-        let mut synced_at = Instant::now();
-        loop {
-            match committed.recv_timeout(if unsynced.is_some() { SYNC_PERIOD } else { Duration::MAX }) {
-                Ok(entries) => {
-                    let mut last: Option<Applied> = None;
-                    for entry in entries {
-                        let apply = || self.applier.apply(&entry);
-                        let Some(applied) = until_space(&self.shared, Finder::Data, &self.inputs, apply)
-                        else {
-                            return;
-                        };
-                        unsynced = Some((applied.position, applied.id.index));
-                        if let Some(number) = applied.proposal {
-                            self.shared.proposals.finish(number, Ok(applied.position));
-                        }
-                        // One message for all of them, because each would wake the other thread.
-                        last = Some(match last.take() {
-                            Some(earlier) => applied.after(earlier),
-                            None => applied,
-                        });
-                    }
-                    last.into_iter().for_each(|last| drop(self.inputs.send(Input::Applied(last))));
-                }
-                Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => return,
-            }
-            if synced_at.elapsed() >= SYNC_PERIOD
-                && let Some(last) = unsynced.take()
-            {
-                // The other thread has reported its failure.
-                let Ok(()) = self.syncs.send(last) else { return };
-                synced_at = Instant::now();
-            }
+/// Returns `None` if the replica cannot go on.
+fn apply_all(applier: &mut Applier, entries: Vec<Committed>, runner: &Arc<Runner>) -> Option<()> {
+    let mut all: Option<Applied> = None;
+    for entry in entries {
+        let applied = until_space(runner, Finder::Data, || applier.apply(&entry))?;
+        if let Some(number) = applied.proposal {
+            runner.shared.proposals.finish(number, Ok(applied.position));
         }
+        all = Some(match all.take() {
+            Some(earlier) => applied.after(earlier),
+            None => applied,
+        });
     }
+    if let Some(all) = all {
+        runner.report(Input::Applied(all));
+    }
+    Some(())
 }
 
-/// Syncs applied entries. Runs separately, so that writers do not wait for these syncs.
-pub(crate) struct SyncWorker {
-    pub(crate) engine: Arc<dyn Engine>,
-    pub(crate) inputs: Sender<Input>,
-    pub(crate) shared: Arc<Shared>,
-}
-
-impl SyncWorker {
-    /// Works until the sender is dropped, or the engine fails.
-    pub(crate) fn run(self, syncs: &Receiver<Unsynced>) {
-        while let Ok(first) = syncs.recv() {
-            let (position, index) = syncs.try_iter().last().unwrap_or(first);
-            let sync = || Ok(self.engine.wait_durable(position)?);
-            if until_space(&self.shared, Finder::Sync, &self.inputs, sync).is_none() {
-                return;
-            }
-            drop(self.inputs.send(Input::AppliedDurably(index)));
+/// The job that makes applied entries durable. It runs beside the others, so that writers do not wait for it.
+pub(crate) fn sync_job(engine: Arc<dyn Engine>, last: Unsynced, work: Work) -> Job {
+    Box::new(move || {
+        if until_space(&work.0, Finder::Sync, || Ok(engine.wait_durable(last.position)?)).is_some() {
+            work.0.report(Input::AppliedDurably(last.index));
         }
-    }
+        drop(engine);
+        drop(work);
+    })
 }
 
-/// Repeats work while the disk is full. Returns `None` if it fails for another reason, which ends the
-/// replica.
+/// Repeats work while the disk is full. Returns `None` if the replica has stopped meanwhile, or if the work fails for
+/// another reason, which ends the replica.
 fn until_space<T>(
-    shared: &Shared,
+    runner: &Arc<Runner>,
     finder: Finder,
-    inputs: &Sender<Input>,
     mut work: impl FnMut() -> Result<T, ReplicaError>,
 ) -> Option<T> {
-    let mut is_full = false;
     loop {
-        match work() {
+        match attempt(&mut work) {
             Ok(done) => {
-                if is_full {
-                    tracing::info!("there is space on the disk again");
-                    drop(inputs.send(Input::Full(shared.note_full(finder, None))));
-                }
+                note_space(runner, finder, None);
                 return Some(done);
             }
             Err(ReplicaError::Storage(error @ StorageError::Full { .. })) => {
-                if !std::mem::replace(&mut is_full, true) {
-                    tracing::error!(%error, "this server stores no changes until there is space");
+                note_space(runner, finder, Some(error));
+                if runner.has_ended() {
+                    return None;
                 }
-                // The receiver has ended if the replica was stopped.
-                inputs.send(Input::Full(shared.note_full(finder, Some(error)))).ok()?;
                 thread::sleep(RETRY_PAUSE);
             }
             Err(error) => {
-                tracing::error!(%error, "a replicated change cannot be stored");
-                drop(inputs.send(Input::Failed));
+                fail(runner, &error);
                 return None;
             }
         }
     }
+}
+
+/// Runs work for an engine. After a panic, the engine counts as unusable.
+pub(crate) fn attempt<T>(work: impl FnOnce() -> Result<T, ReplicaError>) -> Result<T, ReplicaError> {
+    catch_unwind(AssertUnwindSafe(work)).unwrap_or(Err(ReplicaError::Stopped))
+}
+
+/// Reports whether a job has found the disk full, if that has changed.
+pub(crate) fn note_space(runner: &Arc<Runner>, finder: Finder, full: Option<StorageError>) {
+    match (runner.shared.has_found_full(finder), &full) {
+        (false, Some(error)) => tracing::error!(%error, "this server stores no changes until there is space"),
+        (true, None) => tracing::info!("there is space on the disk again"),
+        (false, None) | (true, Some(_)) => return,
+    }
+    runner.report(Input::Full(runner.shared.note_full(finder, full)));
+}
+
+/// Ends a replica whose engine has failed.
+pub(crate) fn fail(runner: &Arc<Runner>, error: &ReplicaError) {
+    tracing::error!(%error, "a replicated change cannot be stored");
+    runner.report(Input::Failed);
 }

@@ -14,8 +14,8 @@ use photondb_storage::{Batch, Snapshot};
 use twox_hash::XxHash3_128;
 
 use crate::{
-    IndexProgress, NarrowOp, Narrowed, ReadMode, ReadOp, ReturnChanges, RowError, ShardStream, Subscriber,
-    SurveyOp, TableError, TableSizes, Types, WritePause, WriteSummary,
+    ForwardedWrite, IndexProgress, NarrowOp, Narrowed, ReadMode, ReadOp, ReturnChanges, RowError,
+    ShardStream, Subscriber, SurveyOp, TableError, TableSizes, Types, WritePause, WriteSummary,
 };
 
 type Result<T> = std::result::Result<T, TableError>;
@@ -183,6 +183,9 @@ pub trait Partitions: Send + Sync {
 
     /// Executes an encoded [`WriteOp`](crate::WriteOp) in each of some groups.
     fn write(&self, table: &PartitionedTable, parts: Vec<(u64, Bytes)>) -> Vec<Result<PartSummary>>;
+
+    /// The same for one group, without blocking. It is tried once.
+    fn forward(&self, table: &PartitionedTable, group: u64, op: Bytes) -> ForwardedWrite;
 
     /// Sends the changes after the returned view to a subscriber, until the other result is dropped.
     fn subscribe(

@@ -109,6 +109,7 @@ pub use tables::{
     AccessError, DocumentTable, Documents, GroupCall, GroupOutcome, JournalState, PlannedShape, RowMemory,
     StatementTable, StatementTables, StatementWriter, TableSetup, WriteMark,
 };
+pub use terms::write::PendingResult;
 pub use time_limit::{INTERNAL_CLIENT, QUERY_TIMEOUT, ServerTimeout};
 pub use transaction::{
     Digest, HeldMemory, History, Marker, ReplayError, SharedDigest, StatementAllowance, StatementCaller,

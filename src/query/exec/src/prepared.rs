@@ -17,6 +17,7 @@ use crate::executor::{self, Executor};
 use crate::memory::MemoryUse;
 use crate::request::{Answer, Failure, Request};
 use crate::restricted::acting;
+use crate::restricted::allowance::Limits;
 use crate::time_limit::{QueryFacts, requested_timeout};
 use crate::transaction::{self, Caller};
 use crate::typed::{Adapted, Probe, Tables, decode_with_microseconds};
@@ -28,6 +29,8 @@ pub struct PreparedQuery {
     options: Vec<(Text, TermId)>,
     placeholders: Box<[TermId]>,
     is_transaction: bool,
+    /// Whether the outermost term writes rows, and no other one changes anything.
+    is_one_write: bool,
     timeout: Option<Duration>,
     /// The [stamp](photondb_catalog::Catalog::declarations_stamp) of a catalog whose declarations need no other plan.
     plain_stamp: AtomicU64,
@@ -103,6 +106,7 @@ impl PreparedQuery {
             options: optargs.to_vec(),
             placeholders: placeholders.into(),
             is_transaction,
+            is_one_write: !is_transaction && is_one_write(&query.ast),
             timeout: requested_timeout(query).ok()?,
             plain_stamp: AtomicU64::new(0),
             adapted: Mutex::default(),
@@ -142,7 +146,28 @@ impl PreparedQuery {
     }
 }
 
+fn is_one_write(ast: &Ast) -> bool {
+    let root = ast.root();
+    matches!(ast.term_type(root), TermType::Insert | TermType::Update | TermType::Replace | TermType::Delete)
+        && ast.terms().all(|(node, term)| node == root || !term.info().effect.may_change_something())
+}
+
 impl Executor {
+    /// Whether the write of a query may be [forwarded](photondb_table::collect_forwarded). Nothing else of the query depends on it
+    /// then, and no limit needs a thread that watches it.
+    pub fn may_forward(&self, query: &PreparedQuery, principal: &Principal) -> bool {
+        query.is_one_write && self.limits_of(query, principal).is_none()
+    }
+
+    #[inline]
+    fn limits_of(&self, query: &PreparedQuery, principal: &Principal) -> Option<Limits> {
+        if query.timeout.is_none() && !self.may_limit(principal) {
+            return None;
+        }
+        let ast = &query.plain.plan.ast;
+        self.limits(QueryFacts { ast, principal, timeout: query.timeout, is_snapshot: false })
+    }
+
     /// Starts a planned query.
     pub fn run_prepared(
         &self,
@@ -152,13 +177,7 @@ impl Executor {
         cancel: Cancel,
         memory: Arc<MemoryUse>,
     ) -> Result<Answer, Failure> {
-        let limits = if query.timeout.is_some() || self.may_limit(&principal) {
-            let ast = &query.plain.plan.ast;
-            self.limits(QueryFacts { ast, principal: &principal, timeout: query.timeout, is_snapshot: false })
-        } else {
-            None
-        };
-        match limits {
+        match self.limits_of(query, &principal) {
             None => self.start_prepared(query, bindings, principal, cancel, memory),
             Some(limits) => self.within(limits, cancel.clone(), |executor| {
                 executor.start_prepared(query, bindings, principal, cancel, memory)

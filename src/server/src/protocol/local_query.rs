@@ -14,7 +14,7 @@ use super::local_feed::LocalFeed;
 use super::query::ClientQuery;
 use super::session::{QueryAnswer, QueryReply};
 use crate::durability::{apply, wait_for_log};
-use crate::query_runner::{QueryRunner, ReadyQuery, Start, decode_again, failure};
+use crate::query_runner::{LongQuery, QueryRunner, ReadyQuery, Staging, Start, failure};
 
 /// Cancels a query when its client disconnects.
 pub(super) struct CancelOnDrop(pub(super) Cancel);
@@ -105,18 +105,18 @@ async fn start(
     let query = match ready.start(database) {
         Start::Inline => match runner.run_short(ready, &wire, cancel, respond) {
             Some(started) => return started,
-            None => decode_again(&wire).or_else(failure)?,
+            None => LongQuery::unfinished(None, &wire).or_else(failure)?,
         },
         Start::Staged => match runner.run_staged(ready, &wire, cancel, respond) {
-            Some((started, write)) => {
+            Staging::Ended(started, write) => {
                 if let Some(write) = write {
                     apply(database.engine.as_ref(), write).await.or_else(failure)?;
                 }
                 return started;
             }
-            None => decode_again(&wire).or_else(failure)?,
+            Staging::Unfinished(forwarded) => LongQuery::unfinished(forwarded, &wire).or_else(failure)?,
         },
-        Start::OnWorker => ready,
+        Start::OnWorker => LongQuery::OnWorker(ready),
     };
     let admitted = runner.context.admission.admit(wire.len(), async || ()).await;
     let token = cancel.clone();

@@ -2,6 +2,7 @@
 
 mod claims;
 mod isolation;
+mod single_writes;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;

@@ -185,7 +185,7 @@ async fn write(host: &Host, key: u64) -> Result<()> {
         }
         term.catch_up(catalog.version).await?;
         let keys = is_key_known.then(|| [stored_key(key)].into());
-        leader::write(&*term, table, keys, async || append(&term, key, number).await).await
+        leader::write(&*term, table, keys, append(&term, key, number)).await
     });
     let result = written.await;
 

@@ -56,7 +56,12 @@ pub(super) fn found(
 ) -> Result<(), Box<dyn Error>> {
     let engine = open(&disks.data, clock)?;
     let log = open(&disks.log, clock)?;
-    photondb_replica::Replica::found(engine.as_ref(), log.as_ref(), member(Uuid::from_u128(1)))?;
+    photondb_replica::Replica::found(
+        engine.as_ref(),
+        log.as_ref(),
+        photondb_replica::LogTrees::ALONE,
+        member(Uuid::from_u128(1)),
+    )?;
 
     let mut changes = vec![(ConfChangeType::RemoveNode, 1)];
     for &server in members {

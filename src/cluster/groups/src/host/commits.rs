@@ -27,20 +27,17 @@ impl Term {
         self.catch_up(groups, Some(table), 0)?;
         let op: WriteOp = decoded_with(op, self.writer.evaluator().as_ref())?;
         let keys = keys_of(&op, &self.store.records().served(table.id)?.layout);
-        run(leader::write(self, table, keys, async || self.evaluate(op)))
+        run(leader::write(self, table, keys, async { self.evaluate(op) }))
     }
 
-    fn evaluate(&self, mut op: WriteOp) -> Answer<PartSummary> {
+    pub(super) fn evaluate(&self, mut op: WriteOp) -> Answer<PartSummary> {
         let wanted = std::mem::replace(&mut op.return_changes, ReturnChanges::Always);
         let (error, acknowledgement) = match self.writer.write_in_parts(op) {
             Ok(summary) => return Ok(PartSummary::new(summary, wanted)),
             Err(failure) => failure,
         };
 
-        if error.is_outcome_unknown() {
-            // Its lock ends, although its entry may yet be applied.
-            self.update(Participant::end);
-        }
+        let error = self.note_failure(error);
         if acknowledgement == Acknowledgement::default() {
             return Err(error.into());
         }
@@ -49,6 +46,15 @@ impl Term {
             interruption: Some(error.to_string()),
             ..PartSummary::default()
         })
+    }
+
+    /// Must be called when a write has failed. Returns its error.
+    pub(super) fn note_failure(&self, error: TableError) -> TableError {
+        if error.is_outcome_unknown() {
+            // Its lock ends, although its entry may yet be applied.
+            self.update(Participant::end);
+        }
+        error
     }
 
     /// Stores the rows of a transaction, or prepares them if the request names a joint commit.
@@ -102,7 +108,7 @@ impl Term {
 }
 
 /// The encoded keys of the rows of a write, unless one is missing or invalid.
-fn keys_of(op: &WriteOp, layout: &TableLayout) -> Option<BTreeSet<Bytes>> {
+pub(super) fn keys_of(op: &WriteOp, layout: &TableLayout) -> Option<BTreeSet<Bytes>> {
     let encode = |key: &Datum| encode_long_primary(key).ok();
     match &op.kind {
         WriteKind::Insert { documents, .. } => {

@@ -1,4 +1,4 @@
-//! The folder of one replica: `data`, its Raft log, and `copy` while that is being filled.
+//! The folder of one replica: `data`, `copy` while that is being filled, and its Raft log unless that is in the folder `shared`.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,12 +10,26 @@ use crate::Result;
 const DATA: &str = "data";
 const COPY: &str = "copy";
 const REMOVED: &str = "removed";
+const SHARED: &str = "shared";
+/// The name of each log begins with this.
+const LOG_PREFIX: &str = "log";
+/// An empty folder in the place of a log, whose entries are lost.
+const LOST_LOG: &str = "log-lost";
 
 pub(crate) struct GroupFiles(PathBuf);
 
 impl GroupFiles {
     pub(crate) fn new(folder: &Path, group: u64) -> Self {
         Self(folder.join(group.to_string()))
+    }
+
+    /// The folder of the log that all groups share.
+    pub(super) fn shared(folder: &Path) -> Self {
+        Self(folder.join(SHARED))
+    }
+
+    pub(super) fn exists(&self) -> bool {
+        self.0.exists()
     }
 
     /// The groups that have a folder.
@@ -34,9 +48,33 @@ impl GroupFiles {
 
     /// The log of a member. Those that this server has had under other numbers are removed.
     pub(super) fn log(&self, epoch: u64, number: u64) -> Result<PathBuf> {
-        let path = self.0.join(format!("log-{epoch}-{number}"));
+        let path = self.log_path(epoch, number);
         self.remove_logs(Some(&path))?;
         self.create(path)
+    }
+
+    pub(super) fn has_log(&self, epoch: u64, number: u64) -> bool {
+        self.log_path(epoch, number).exists()
+    }
+
+    fn log_path(&self, epoch: u64, number: u64) -> PathBuf {
+        self.0.join(format!("{LOG_PREFIX}-{epoch}-{number}"))
+    }
+
+    pub(super) fn shared_log(&self) -> Result<PathBuf> {
+        self.create(self.0.join(LOG_PREFIX))
+    }
+
+    /// Records that the shared log was given up, until [`GroupFiles::remove_logs`].
+    pub(super) fn note_lost_log(&self) -> Result<()> {
+        if self.data().is_some() {
+            self.create(self.0.join(LOST_LOG))?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn has_lost_log(&self) -> bool {
+        self.0.join(LOST_LOG).exists()
     }
 
     pub(super) fn remove_logs(&self, kept: Option<&Path>) -> Result<()> {
@@ -44,7 +82,7 @@ impl GroupFiles {
             .into_iter()
             .flatten()
             .flatten()
-            .filter(|entry| entry.file_name().to_string_lossy().starts_with("log-"));
+            .filter(|entry| entry.file_name().to_string_lossy().starts_with(LOG_PREFIX));
         logs.map(|entry| entry.path())
             .filter(|path| Some(path.as_path()) != kept)
             .try_for_each(|path| self.remove(&path))
@@ -65,6 +103,7 @@ impl GroupFiles {
 
     pub(super) fn remove_all(&self) -> Result<()> {
         self.remove(&self.0.join(DATA))?;
+        self.remove_logs(None)?;
         if self.0.exists() { self.checked(std::fs::remove_dir_all(&self.0)) } else { Ok(()) }
     }
 

@@ -15,7 +15,7 @@ use photondb_protocol::records::{EPOCH, progress};
 use photondb_protocol::{Answer, Declined, Participant, ViewId};
 use photondb_replica::{
     FollowedEngine, Links, Member, Members, Priority, Replica, ReplicaError, ReplicaOptions, Role, Status,
-    is_about_leadership, upgrade_log,
+    Upkeep, is_about_leadership,
 };
 use photondb_storage::Engine;
 use photondb_table::{Shards, TableError};
@@ -27,6 +27,7 @@ use crate::environment::Lane;
 use crate::gossip::{Figures, GroupReport, MemberReport};
 use crate::groups::Groups;
 use crate::host::files::GroupFiles;
+use crate::host::logs::{Membership, OpenLog};
 use crate::host::store::Store;
 use crate::host::term::Term;
 use crate::message::Frame;
@@ -49,7 +50,7 @@ pub(crate) struct Hosted {
     /// The number of this server among the members.
     pub(super) number: u64,
     pub(crate) store: Arc<Store>,
-    pub(super) log: Arc<dyn Engine>,
+    pub(crate) log: OpenLog,
     pub(crate) replica: Arc<Replica>,
     pub(super) links: Arc<GroupLinks>,
     term: RwLock<Option<Arc<Term>>>,
@@ -126,8 +127,7 @@ impl Hosted {
         let Some((epoch, number)) = identity(disk.as_ref(), groups.own)? else {
             return Ok(disk.shut_down().map(|()| None)?);
         };
-        let log = groups.env.open_engine(&files.log(epoch, number)?)?;
-        upgrade_log(log.as_ref()).map_err(failure)?;
+        let log = OpenLog::open(groups, files, Membership { group: id, epoch, number })?;
         let store = Store::open(groups, id, Arc::clone(&disk))?;
         let servers = RwLock::new(servers(&Replica::members_in(disk.as_ref()).map_err(failure)?));
         let engine = Arc::new(FollowedEngine::new(disk));
@@ -144,13 +144,15 @@ impl Hosted {
         let options = ReplicaOptions {
             number,
             engine,
-            log: Arc::clone(&log),
+            log: log.store.clone(),
             links: Arc::clone(&links) as _,
             log_bytes_max: LOG_BYTES_DURING_COPY,
             priority: Priority::Voter,
             timeout_factor: groups.env.timeout_factor(),
         };
-        let replica = Arc::new(Replica::start_keeping(options, LOG_BYTES).map_err(failure)?);
+        // Feeds and current reads use the leader, so no client waits until a follower applies an entry.
+        let upkeep = Upkeep { kept_bytes_max: LOG_BYTES, announcement_delay: None };
+        let replica = Arc::new(Replica::start_with(options, upkeep).map_err(failure)?);
         Ok(Some(Self {
             epoch,
             number,
@@ -164,7 +166,7 @@ impl Hosted {
         }))
     }
 
-    /// Ends the replica's threads. The engines stay open.
+    /// Stops the replica. The engines stay open.
     pub(super) fn stop(&self) {
         self.replica.stop();
         self.end_term();

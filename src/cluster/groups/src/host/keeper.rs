@@ -8,8 +8,8 @@ use parking_lot::{Mutex, RwLock};
 use photondb_catalog::ServerId;
 use photondb_protocol::records::{EPOCH, PROGRESS};
 use photondb_protocol::{Answer, Declined, encoded};
-use photondb_replica::{Repair, Replica, upgrade_log};
-use photondb_storage::{Batch, Engine, KeyRange, StorageError};
+use photondb_replica::{Repair, Replica};
+use photondb_storage::{Batch, Engine, KeyRange};
 use photondb_table::TableError;
 
 use crate::Result;
@@ -18,6 +18,7 @@ use crate::gossip::GroupReport;
 use crate::groups::Groups;
 use crate::host::files::GroupFiles;
 use crate::host::hosted::Hosted;
+use crate::host::logs::{Membership, OpenLog, close_engine, is_damage};
 use crate::message::Request;
 use crate::router::view::View;
 
@@ -117,7 +118,9 @@ impl Keeper {
                 && hosted.number <= report.last_number
                 && report.members.iter().all(|member| member.number != hosted.number)
         };
-        let has_failed = hosted.links.has_failed.load(Ordering::Acquire);
+        // A shared log can only be opened again when all its replicas have closed it, also the idle ones.
+        let has_failed =
+            hosted.links.has_failed.load(Ordering::Acquire) || hosted.log.engine().poison().check().is_err();
         progress.is_damaged = has_failed && hosted.replica.status().has_diverged;
         progress.is_void = progress.is_damaged
             || hosted.epoch < config.epoch
@@ -149,10 +152,7 @@ impl Keeper {
 
     fn open(&self, groups: &Arc<Groups>, progress: &mut Progress) -> Result<()> {
         let opened = Hosted::open(groups, self.id, &self.files);
-        let is_damaged = matches!(
-            opened,
-            Err(TableError::Storage(StorageError::Corrupt { .. } | StorageError::LogMissing { .. }))
-        );
+        let is_damaged = opened.as_ref().is_err_and(is_damage);
         *progress =
             Progress { is_void: is_damaged || matches!(opened, Ok(None)), is_damaged, ..Progress::default() };
         *self.hosted.write() = opened?.map(Arc::new);
@@ -163,20 +163,22 @@ impl Keeper {
         let Some(hosted) = self.hosted.write().take() else { return };
         hosted.stop();
         groups.kept.retain(|_, _, group| group != self.id);
-        // On a full disk, its threads only end when the engines are closed.
+
+        // On a full disk, applying an entry may only end when its engine is closed.
         if groups.env.disk_full().is_none() {
             hosted.replica.shut_down();
         }
-        for engine in [&hosted.store.disk, &hosted.log] {
-            if let Err(error) = engine.checkpoint().and(engine.shut_down()) {
-                tracing::warn!(group = self.id, %error, "the files of a partition were not closed cleanly");
-            }
+        let data_closed = close_engine(hosted.store.disk.as_ref());
+        hosted.replica.shut_down();
+        if let Err(error) = data_closed.and(hosted.log.close()) {
+            tracing::warn!(group = self.id, %error, "the files of a partition were not closed cleanly");
         }
     }
 
     fn remove(&self, groups: &Groups, progress: &mut Progress) -> Result<()> {
         self.close(groups);
         self.files.remove_all()?;
+        OpenLog::remove(groups, &self.files, self.id)?;
         progress.has_ended = true;
         Ok(())
     }
@@ -195,7 +197,7 @@ impl Keeper {
         }
         self.close(groups);
         if progress.is_damaged {
-            self.files.remove_logs(None)?;
+            OpenLog::remove(groups, &self.files, self.id)?;
         }
         self.files.use_copy()?;
         self.open(groups, progress)
@@ -226,16 +228,18 @@ impl Keeper {
                 return Err(TableError::unavailable("The last replica of the partition is damaged.").into());
             }
             None => {
-                self.files.remove_logs(None)?;
+                OpenLog::remove(groups, &self.files, self.id)?;
                 // The trees of another member, which were gathered before a repair of the root.
                 let gathered = self.files.data().filter(|_| epoch > 0 && !progress.is_damaged);
                 let disk =
                     groups.env.open_engine(&gathered.clone().map_or_else(|| self.files.new_copy(), Ok)?)?;
-                let log = groups.env.open_engine(&self.files.log(epoch, 1)?)?;
-                upgrade_log(log.as_ref()).map_err(failure)?;
+                let log =
+                    OpenLog::open(groups, &self.files, Membership { group: self.id, epoch, number: 1 })?;
                 disk.append(batch)?;
-                Replica::found(disk.as_ref(), log.as_ref(), member(groups.own)).map_err(failure)?;
-                disk.shut_down().and(log.shut_down())?;
+                Replica::found(disk.as_ref(), log.engine(), log.store.trees(), member(groups.own))
+                    .map_err(failure)?;
+                disk.shut_down()?;
+                log.close()?;
                 if gathered.is_none() {
                     self.files.use_copy()?;
                 }
@@ -275,7 +279,7 @@ fn repair(hosted: &Hosted, epoch: Batch) -> Result<()> {
     disk.append(epoch)?;
     let new_number = Replica::members_in(disk.as_ref()).map_err(failure)?.last_number + 1;
     Repair { old_number: hosted.number, new_number, address: String::new() }
-        .run(disk, hosted.log.as_ref())
+        .run(disk, hosted.log.engine(), hosted.log.store.trees())
         .map_err(failure)
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use photondb_base::{BrokenInvariant, Cancel};
 use photondb_protocol::leader::{Leader, Root};
+use photondb_protocol::records::Records;
 use photondb_protocol::{
     Answer, CommitId, DecisionLog, Decisions, Declined, GroupState, Participant, TableRows,
 };
@@ -16,17 +17,26 @@ use crate::host::term::Term;
 use crate::{Result, blocking};
 
 /// Interval at which a waiting request tests its condition again.
-const CHECK_PERIOD: Duration = Duration::from_millis(50);
+pub(super) const CHECK_PERIOD: Duration = Duration::from_millis(50);
 
 impl Term {
     /// Runs a change of the participant. If that opens the barrier, feeds go on.
-    fn change<T>(&self, participant: &mut Participant, change: impl FnOnce(&mut Participant) -> T) -> T {
+    pub(super) fn change<T>(
+        &self,
+        participant: &mut Participant,
+        change: impl FnOnce(&mut Participant) -> T,
+    ) -> T {
         let was_frozen = participant.is_frozen();
         let result = change(participant);
         if was_frozen && !participant.is_frozen() {
             self.store.thaw();
         }
         result
+    }
+
+    pub(super) fn wake_waiters(&self) {
+        self.waiting_threads.notify_all();
+        self.waiting_tasks.notify_waiters();
     }
 }
 
@@ -37,7 +47,7 @@ impl Leader for Term {
 
     fn update<T>(&self, change: impl FnOnce(&mut Participant) -> T) -> T {
         let result = self.change(&mut self.participant.lock(), change);
-        self.updated.notify_all();
+        self.wake_waiters();
         result
     }
 
@@ -52,13 +62,17 @@ impl Leader for Term {
             if self.now() > deadline {
                 return false;
             }
-            self.updated.wait_for(&mut participant, CHECK_PERIOD);
+            self.waiting_threads.wait_for(&mut participant, CHECK_PERIOD);
         }
         true
     }
 
     fn newest(&self) -> GroupState {
         self.store.newest()
+    }
+
+    fn records(&self) -> Arc<Records> {
+        self.store.records()
     }
 
     fn freeze(&self) -> GroupState {

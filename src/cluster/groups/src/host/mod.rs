@@ -6,34 +6,36 @@ pub(crate) mod hosted;
 pub(crate) mod keeper;
 pub(crate) mod kept;
 mod leader;
+pub(crate) mod logs;
 mod reads;
 mod recent;
+pub(crate) mod short_write;
 mod store;
 mod term;
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use photondb_catalog::ServerId;
 use photondb_protocol::leader::{Reads, abort, apply, pause, set_barrier, validate};
-use photondb_protocol::{Answer, Decision, Declined, Preparation, ViewId, coordinator, encoded};
+use photondb_protocol::{
+    Answer, Decision, Declined, Preparation, TableVersion, ViewId, coordinator, encoded,
+};
 use photondb_storage::StorageError;
-use photondb_table::{ByteForm, TableError};
+use photondb_table::{ByteForm, PartSummary, TableError};
 
 use crate::blocking::run;
 use crate::groups::Groups;
 use crate::host::keeper::Keeper;
+use crate::host::term::Term;
 use crate::message::{Recipient, Request};
 use crate::router::decisions::RootCoordinator;
 
 pub(crate) fn answer(groups: &Arc<Groups>, from: ServerId, to: Recipient, request: Request) -> Answer {
-    if to.root_term.is_some_and(|sent| sent < groups.env.root_status().last.term) {
-        return Err(StorageError::LeadershipLost.into());
-    }
+    check_root_term(groups, to)?;
     let group = to.group;
     let hosted = || groups.hosted(group).ok_or(Declined::Retry);
-    let term = || {
-        hosted()?.term().filter(|term| to.term.is_none_or(|sent| sent == term.number)).ok_or(Declined::Retry)
-    };
+    let term = || term_of(groups, to);
     let view = |number| ViewId { server: from, number };
 
     let answer = match request {
@@ -80,11 +82,38 @@ pub(crate) fn answer(groups: &Arc<Groups>, from: ServerId, to: Recipient, reques
         }
         Request::Outcome(id) => reply(run(coordinator::outcome(&RootCoordinator(groups), id))),
     };
-    answer.map_err(|declined| match declined {
+    answer.map_err(as_seen_by_sender)
+}
+
+/// [`answer`] for a [`Request::Write`], without blocking. `None` if it needs a thread; then it has changed nothing.
+pub(crate) async fn answer_short_write(
+    groups: &Groups,
+    to: Recipient,
+    table: TableVersion,
+    op: Bytes,
+) -> Answer<Option<PartSummary>> {
+    check_root_term(groups, to)?;
+    term_of(groups, to)?.write_as_task(groups, table, op).await.map_err(as_seen_by_sender)
+}
+
+fn check_root_term(groups: &Groups, to: Recipient) -> Answer<()> {
+    if to.root_term.is_some_and(|sent| sent < groups.env.root_status().last.term) {
+        return Err(StorageError::LeadershipLost.into());
+    }
+    Ok(())
+}
+
+fn term_of(groups: &Groups, to: Recipient) -> Answer<Arc<Term>> {
+    let term = groups.hosted(to.group).and_then(|hosted| hosted.term());
+    term.filter(|term| to.term.is_none_or(|sent| sent == term.number)).ok_or(Declined::Retry)
+}
+
+fn as_seen_by_sender(declined: Declined) -> Declined {
+    match declined {
         // The sender finds out whether it was dropped.
         Declined::Failed(TableError::NoTable(_)) => TableError::Moved.into(),
         other => other,
-    })
+    }
 }
 
 fn reply(answer: Answer<impl ByteForm>) -> Answer {

@@ -17,6 +17,7 @@ use photondb_storage::{Batch, Engine, Purpose};
 use photondb_table::{
     IndexObserver, IndexProgress, LocalShards, LocalShardsOptions, Shards, TableLayout, Tables, WritePause,
 };
+use tokio::sync::Notify;
 
 use crate::Result;
 use crate::blocking::{now, run};
@@ -34,7 +35,9 @@ pub(crate) struct Term {
     pub(super) store: Arc<Store>,
     /// Locked before the store, if both are needed.
     pub(super) participant: Mutex<Participant>,
-    pub(super) updated: Condvar,
+    /// Both are notified when the participant has changed.
+    pub(super) waiting_threads: Condvar,
+    pub(super) waiting_tasks: Notify,
     /// Held while records are changed.
     editing: Mutex<()>,
     /// The version of the catalog that the tables follow.
@@ -80,7 +83,8 @@ impl Term {
             writer,
             store: Arc::clone(store),
             participant: Mutex::new(participant),
-            updated: Condvar::new(),
+            waiting_threads: Condvar::new(),
+            waiting_tasks: Notify::new(),
             editing: Mutex::default(),
             followed: AtomicU64::new(0),
             begun: Instant::now(),
@@ -92,12 +96,15 @@ impl Term {
         Ok(term)
     }
 
+    /// Whether the group knows a table as the sender of a request does, and has followed its version of the catalog.
+    pub(super) fn has_caught_up(&self, table: Option<TableVersion>, catalog: u64) -> bool {
+        self.followed.load(Ordering::Acquire) >= catalog
+            && table.is_none_or(|table| self.store.records().knows(table))
+    }
+
     /// Follows the catalog until the group is not behind the sender of a request. The caller holds no lock.
     pub(super) fn catch_up(&self, groups: &Groups, table: Option<TableVersion>, catalog: u64) -> Answer<()> {
-        let is_current = || {
-            self.followed.load(Ordering::Acquire) >= catalog
-                && table.is_none_or(|table| self.store.records().knows(table))
-        };
+        let is_current = || self.has_caught_up(table, catalog);
         if is_current() {
             return Ok(());
         }

@@ -17,8 +17,8 @@ use photondb_base::{IndexId, LogPositions, TableId};
 use photondb_catalog::stored_partitions;
 use photondb_storage::Snapshot;
 use photondb_table::{
-    IndexProgress, PartSummary, PartitionView, PartitionedTable, Partitions, RootSnapshots, Subscriber,
-    TableError, TableSizes, ViewKind, WritePause,
+    Forwarded, ForwardedWrite, IndexProgress, PartSummary, PartitionView, PartitionedTable, Partitions,
+    RootSnapshots, Subscriber, TableError, TableSizes, ViewKind, WritePause,
 };
 
 use crate::Result;
@@ -41,6 +41,10 @@ impl Router {
     /// `root_term` is the term of the root in which its tables are the leader's. Its writes are refused after that.
     pub fn new(groups: &Arc<Groups>, root_term: Option<u64>) -> Self {
         Self { groups: Arc::clone(groups), root_term }
+    }
+
+    fn write_call(&self, table: &PartitionedTable, group: u64, op: Bytes) -> Call {
+        Call::new(group, Target::Leader, &Request::Write((table.into(), op))).in_root_term(self.root_term)
     }
 }
 
@@ -93,14 +97,20 @@ impl Partitions for Router {
     }
 
     fn write(&self, table: &PartitionedTable, parts: Vec<(u64, Bytes)>) -> Vec<Result<PartSummary>> {
-        let calls: Vec<_> = parts
-            .into_iter()
-            .map(|(group, op)| {
-                Call::new(group, Target::Leader, &Request::Write((table.into(), op)))
-                    .in_root_term(self.root_term)
-            })
-            .collect();
+        let calls: Vec<_> = parts.into_iter().map(|(group, op)| self.write_call(table, group, op)).collect();
         self.groups.call_all(&calls).into_iter().map(|result| Ok(result?.1)).collect()
+    }
+
+    fn forward(&self, table: &PartitionedTable, group: u64, op: Bytes) -> ForwardedWrite {
+        let groups = Arc::clone(&self.groups);
+        let call = self.write_call(table, group, op);
+        Box::pin(async move {
+            match groups.call_once(&call).await {
+                Ok(PartSummary { summary, interruption: None, .. }) => Forwarded::Answered(Box::new(summary)),
+                Err(error) if !error.is_outcome_unknown() => Forwarded::NotWritten,
+                Ok(_) | Err(_) => Forwarded::OutcomeUnknown,
+            }
+        })
     }
 
     fn subscribe(

@@ -4,7 +4,7 @@
 use std::any::Any;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 use std::thread::{self, ThreadId};
 use std::time::{Duration, Instant};
 
@@ -22,12 +22,13 @@ use photondb_storage::{
     Batch, DiskEngine, Engine, MemoryEngine, OpenOptions, RealDisk, Snapshot, StorageError, TreeId,
 };
 use photondb_table::{
-    Conflict, Evaluator, IndexFunction, IndexProgress, LocalShards, LocalShardsOptions, PartSummary,
-    PartitionBy, PartitionView, PartitionedTable, Partitions, ReadOp, ReturnChanges, RootSnapshots, RowError,
-    Shards, StoredRow, Subscriber, TableError, TableSizes, ViewKind, WriteHook, WriteKind, WriteOp,
-    WritePause, byte_form,
+    Conflict, Evaluator, ForwardedWrite, IndexFunction, IndexProgress, LocalShards, LocalShardsOptions,
+    PartSummary, PartitionBy, PartitionView, PartitionedTable, Partitions, ReadOp, ReturnChanges,
+    RootSnapshots, RowError, Shards, StoredRow, Subscriber, TableError, TableSizes, ViewKind, WriteHook,
+    WriteKind, WriteOp, WritePause, byte_form,
 };
 use tempfile::TempDir;
+use tokio::runtime::{Builder, Handle, Runtime};
 use uuid::Uuid;
 
 const OWN: ServerId = ServerId(1);
@@ -37,6 +38,10 @@ const METADATA: TreeId = TreeId(0);
 const PREPARED: TreeId = TreeId(14);
 /// Far longer than any step takes.
 const PATIENCE: Duration = Duration::from_secs(120);
+
+/// It has one thread, so a task that blocked would hold up all others.
+pub static RUNTIME: LazyLock<Runtime> =
+    LazyLock::new(|| Builder::new_multi_thread().worker_threads(1).enable_time().build().expect("a runtime"));
 
 /// A broken rule, which a test must notice.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -62,6 +67,8 @@ pub struct Root {
     pub undelivered: Mutex<Option<Batch>>,
     /// The background work that this thread starts is lost.
     pub loses_work_of: Mutex<Option<ThreadId>>,
+    /// How often work has got a thread.
+    pub started_work: AtomicUsize,
     running_work: AtomicUsize,
     switch: Arc<SwitchHook>,
 }
@@ -100,6 +107,7 @@ impl Environment for TestEnvironment {
             return;
         }
         let root = Arc::clone(&self.root);
+        root.started_work.fetch_add(1, Ordering::SeqCst);
         root.running_work.fetch_add(1, Ordering::SeqCst);
         thread::spawn(move || {
             work();
@@ -107,8 +115,12 @@ impl Environment for TestEnvironment {
         });
     }
 
+    fn runtime(&self) -> &Handle {
+        RUNTIME.handle()
+    }
+
     fn block(&self, work: &mut dyn FnMut()) {
-        work();
+        tokio::task::block_in_place(work);
     }
 
     fn open_engine(&self, directory: &Path) -> Result<Arc<dyn Engine>, StorageError> {
@@ -223,6 +235,10 @@ impl Partitions for LeaderRouter {
         self.inner.write(table, parts)
     }
 
+    fn forward(&self, table: &PartitionedTable, group: u64, op: Bytes) -> ForwardedWrite {
+        self.inner.forward(table, group, op)
+    }
+
     fn subscribe(
         &self,
         table: &PartitionedTable,
@@ -276,6 +292,7 @@ impl Server {
             lagging: Mutex::default(),
             undelivered: Mutex::default(),
             loses_work_of: Mutex::default(),
+            started_work: AtomicUsize::new(0),
             running_work: AtomicUsize::new(0),
             switch,
         };
@@ -284,9 +301,16 @@ impl Server {
 
     /// Begins new terms of the root and of all groups, which only know what is stored.
     pub fn restart(self) -> Self {
+        self.restart_after(|_| ())
+    }
+
+    /// The same after a change of the folder of the groups.
+    pub fn restart_after(self, change: impl FnOnce(&Path)) -> Self {
         let root = Arc::clone(&self.root);
         let folder = Arc::clone(&self.folder);
+        let groups_folder = self.groups_folder();
         drop(self);
+        change(&groups_folder);
         Self::open(root, folder)
     }
 
@@ -360,7 +384,11 @@ impl Server {
     }
 
     pub fn count(&self, table: TableId) -> u64 {
-        self.tables.count(&ReadOp::all(table)).expect("the groups answer")
+        self.try_count(table).expect("the groups answer")
+    }
+
+    pub fn try_count(&self, table: TableId) -> Result<u64, TableError> {
+        self.tables.count(&ReadOp::all(table))
     }
 }
 

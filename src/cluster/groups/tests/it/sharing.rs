@@ -33,7 +33,8 @@ fn databases_share_groups_once_a_server_has_many() {
         "{refusal}"
     );
 
-    let folders = || server.groups_folder().read_dir().expect("a folder").count();
+    // One is that of their logs.
+    let folders = || server.groups_folder().read_dir().expect("a folder").count() - 1;
     assert_eq!(folders(), 2 * SHARDS);
     for name in &names[1..] {
         drop(server.catalog.edit().drop_database(name).expect("it is dropped"));

@@ -2,7 +2,7 @@
 
 use bytes::{Bytes, BytesMut};
 use photondb_driver::{Origin, Pipe};
-use photondb_replica::{Links, Member, ReplicaOptions};
+use photondb_replica::{Links, LogStore, LogTrees, Member, ReplicaOptions};
 use photondb_server::protocol::{Identity, Ticket};
 use photondb_server::{Context, LocalBackend};
 use photondb_storage::{Engine, MemoryEngine};
@@ -32,11 +32,11 @@ impl Links for NoPeers {
 async fn lead() -> (Arc<Replica>, Leading) {
     let [engine, log] = [(); 2].map(|()| Arc::new(MemoryEngine::new()) as Arc<dyn Engine>);
     let member = Member { id: Uuid::new_v4(), name: "one".to_owned(), address: "none:1".to_owned() };
-    Replica::found(engine.as_ref(), log.as_ref(), member).expect("founded");
+    Replica::found(engine.as_ref(), log.as_ref(), LogTrees::ALONE, member).expect("founded");
     let options = ReplicaOptions {
         number: 1,
         engine,
-        log,
+        log: LogStore::new(log),
         links: Arc::new(NoPeers),
         log_bytes_max: usize::MAX,
         priority: Default::default(),

@@ -83,9 +83,9 @@ pub async fn write<T>(
     leader: &impl Leader,
     table: TableVersion,
     keys: Option<BTreeSet<Bytes>>,
-    evaluate_and_log: impl AsyncFnOnce() -> Answer<T>,
+    evaluate_and_log: impl Future<Output = Answer<T>>,
 ) -> Answer<T> {
-    let records = leader.newest().records;
+    let records = leader.records();
     // The footprint is only right for the indexes of this version.
     records.check_writable(table, false)?;
     let footprint = Footprint::of_write(records.served(table.id)?, keys);
@@ -98,11 +98,11 @@ pub async fn write<T>(
             return Err(declined);
         }
     }
-    leader.newest().records.check_writable(table, false)?;
+    leader.records().check_writable(table, false)?;
 
     // A leader that is cut off would leave the outcome unknown.
     leader.confirm().await?;
-    let answer = evaluate_and_log().await;
+    let answer = evaluate_and_log.await;
     drop(lock);
 
     wait_until_visible(leader).await;

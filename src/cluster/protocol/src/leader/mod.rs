@@ -6,6 +6,7 @@ mod moves;
 mod reads;
 mod settlement;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use photondb_base::BrokenInvariant;
@@ -17,6 +18,7 @@ pub use self::lock::{Lock, lock_group};
 pub use self::moves::{Load, fence, lift_fences, load};
 pub use self::reads::{abandon, pause, pin, pin_settled, set_barrier};
 pub use self::settlement::{abort, apply, resolve};
+use crate::records::Records;
 use crate::{Answer, CommitId, Decisions, Declined, GroupState, Participant, Result, TableRows};
 
 /// A server that leads a group, for one term.
@@ -34,7 +36,12 @@ pub trait Leader {
     /// The state after the last applied entry.
     fn newest(&self) -> GroupState;
 
-    /// The same for a barrier: feeds get no later change while [`Participant::is_frozen`], until the next call.
+    /// The records of that state.
+    fn records(&self) -> Arc<Records> {
+        self.newest().records
+    }
+
+    /// [`Leader::newest`] for a barrier: feeds get no later change while [`Participant::is_frozen`], until the next call.
     fn freeze(&self) -> GroupState;
 
     /// See [`History::through`](crate::History::through).

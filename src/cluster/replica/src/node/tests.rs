@@ -20,7 +20,7 @@ impl Server {
     fn new() -> Self {
         let (engine, log) = (Arc::new(MemoryEngine::new()), MemoryEngine::new());
         let member = Member { id: Uuid::nil(), name: "a".to_owned(), address: "none:1".to_owned() };
-        Replica::found(engine.as_ref(), &log, member).expect("founded");
+        Replica::found(engine.as_ref(), &log, crate::LogTrees::ALONE, member).expect("founded");
         let node = Node::open(NodeOptions::new(1, 7), engine.as_ref(), &log).expect("a node");
         Self { node, applier: Applier::open(engine).expect("an applier"), log, ticks: 0 }
     }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use photondb_replica::{Links, Member, Replica, ReplicaOptions, ReplicatedEngine, Role};
+use photondb_replica::{Links, LogStore, LogTrees, Member, Replica, ReplicaOptions, ReplicatedEngine, Role};
 use photondb_storage::{Batch, Engine, KeyRange, MemoryEngine, StorageError, TreeId};
 use uuid::Uuid;
 
@@ -30,14 +30,14 @@ struct Ports {
 
 impl Links for Ports {
     fn send(&self, to: u64, messages: Vec<Bytes>) {
-        let cut_off = self.network.cut_off.lock();
-        if cut_off.contains(&self.own) || cut_off.contains(&to) {
+        let is_cut_off = |number| self.network.cut_off.lock().contains(&number);
+        if is_cut_off(self.own) || is_cut_off(to) {
             return;
         }
-        let replicas = self.network.replicas.lock();
-        let receiver = replicas.iter().find(|(number, _)| *number == to).and_then(|(_, r)| r.upgrade());
-        for message in receiver.iter().flat_map(|receiver| messages.iter().map(move |m| (receiver, m))) {
-            message.0.receive(message.1.clone());
+        // No lock is held during the delivery, because the receiver answers on this thread.
+        let known = self.network.replicas.lock().iter().find(|(number, _)| *number == to).cloned();
+        if let Some(receiver) = known.and_then(|(_, replica)| replica.upgrade()) {
+            messages.into_iter().for_each(|message| receiver.receive(message));
         }
     }
 
@@ -62,7 +62,7 @@ fn start(network: &Arc<Network>, number: u64, engine: Arc<dyn Engine>, log: Arc<
     let options = ReplicaOptions {
         number,
         engine: Arc::clone(&engine),
-        log,
+        log: LogStore::new(log),
         links,
         log_bytes_max: usize::MAX,
         priority: Default::default(),
@@ -126,7 +126,7 @@ fn cluster() -> (Arc<Network>, [TestServer; 3]) {
     let memory = || Arc::new(MemoryEngine::new()) as Arc<dyn Engine>;
     let (engine, log) = (memory(), memory());
     put(engine.as_ref(), 0).expect("a write before the cluster exists");
-    Replica::found(engine.as_ref(), log.as_ref(), member(1)).expect("founded");
+    Replica::found(engine.as_ref(), log.as_ref(), LogTrees::ALONE, member(1)).expect("founded");
     let first = start(&network, 1, engine, log);
     let (_, writer) = leader(&[&first]);
     put(&writer, 1).expect("a write of a single server");

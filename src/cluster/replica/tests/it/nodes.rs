@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use photondb_replica::{Applier, Node, NodeOptions, Replica, ReplicaError, Role, Status, TICK};
+use photondb_replica::{Applier, LogTrees, Node, NodeOptions, Replica, ReplicaError, Role, Status, TICK};
 use photondb_storage::{Batch, Engine, KeyRange, MemoryEngine};
 use protobuf::Message as _;
 use raft::eraftpb::{Message, MessageType};
@@ -46,7 +46,7 @@ pub struct Cluster {
 impl Cluster {
     pub fn founded() -> Self {
         let (data, log) = (empty(), empty());
-        Replica::found(data.as_ref(), log.as_ref(), member(1)).expect("founded");
+        Replica::found(data.as_ref(), log.as_ref(), LogTrees::ALONE, member(1)).expect("founded");
         let mut cluster = Self { disks: [(1, Disks { data, log })].into(), ..Self::default() };
         cluster.start(1);
         cluster.run(1);

@@ -12,6 +12,7 @@ mod staged;
 mod start;
 
 use std::collections::HashMap;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -35,8 +36,9 @@ use photondb_server::admission::Admitted;
 use photondb_server::limits::{
     CONTINUES_PER_CURSOR_MAX, CURSORS_PER_CONNECTION_MAX, INLINE_QUERY_BYTES_MAX, QUERIES_PER_CONNECTION_MAX,
 };
-use photondb_server::query_runner::{QueryRunner, ReadyQuery, Start, decode_again};
+use photondb_server::query_runner::{LongQuery, QueryRunner, ReadyQuery, Start};
 pub(crate) use sql::SqlClient;
+use start::Reply;
 
 /// An authenticated client of the driver protocol.
 pub(crate) struct Session {
@@ -142,19 +144,25 @@ impl Session {
         if let Err(error) = self.check_start(token) {
             return self.send_error(token, &error);
         }
-        let answered = match query.start(&self.runner.database) {
-            Start::Inline => self.start_inline(token, query, &body),
+        let reply = Reply { noreply: query.noreply(), limits: query.limits() };
+        let progress = match query.start(&self.runner.database) {
+            Start::Inline => {
+                self.start_inline(token, query, &body).map_or(ControlFlow::Continue(None), ControlFlow::Break)
+            }
             Start::Staged => self.start_staged(token, query, &body),
-            Start::OnWorker => return self.start_on_worker(token, query, body, admitted).await,
+            Start::OnWorker => {
+                return self.start_long(token, LongQuery::OnWorker(query), reply, body, admitted).await;
+            }
         };
-        if answered.is_some() {
+
+        let ControlFlow::Continue(forwarded) = progress else {
             if self.held.is_full() {
                 self.release_answers().await;
             }
             return;
-        }
-        match decode_again(&body) {
-            Ok(query) => self.start_on_worker(token, query, body, None).await,
+        };
+        match LongQuery::unfinished(forwarded, &body) {
+            Ok(query) => self.start_long(token, query, reply, body, None).await,
             Err(error) => self.send_error(token, &error),
         }
     }

@@ -20,12 +20,19 @@ use crate::outbox::Outbox;
 use photondb_server::admission::Admitted;
 use photondb_server::durability::wait_for_log;
 use photondb_server::metrics::QueryKind;
-use photondb_server::query_runner::ReadyQuery;
+use photondb_server::query_runner::{LongQuery, ReadyQuery};
 
 /// Estimated number of bytes that a row needs in a response in addition to its packed size.
 const ROW_BYTES: usize = 16;
 /// Estimated size of a response without rows, in bytes.
 const ENVELOPE_BYTES: usize = 64;
+
+/// How a client wants to be answered.
+#[derive(Clone, Copy)]
+pub(super) struct Reply {
+    pub(super) noreply: bool,
+    pub(super) limits: BatchLimits,
+}
 
 /// A query that has run, with its first response.
 pub(super) struct Started {
@@ -124,15 +131,15 @@ impl Session {
         });
     }
 
-    /// Runs a query on a worker.
-    pub(super) async fn start_on_worker(
+    /// Runs a query beside the further ones of the connection.
+    pub(super) async fn start_long(
         self: &Arc<Self>,
         token: Token,
-        query: ReadyQuery,
+        query: LongQuery,
+        Reply { noreply, limits }: Reply,
         body: Bytes,
         admitted: Admitted,
     ) {
-        let (noreply, limits) = (query.noreply(), query.limits());
         let counted = self.runner.metrics.queries.enter();
         let (open, rows) = OpenQuery::new(token, limits, Instant::now(), counted);
         if let Err(error) = self.keep(&open) {

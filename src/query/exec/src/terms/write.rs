@@ -25,6 +25,7 @@ use crate::terms::document::check_mergeable;
 use crate::terms::table;
 use crate::value::{TableRef, Value};
 
+pub use answer::PendingResult;
 pub(crate) use conditional::decode_write_function;
 pub(crate) use insert::{decode_conflict_function, insert};
 pub(crate) use modify::{delete, replace, update};

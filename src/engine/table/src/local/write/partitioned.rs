@@ -11,10 +11,11 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use photondb_base::inline_budget;
 use photondb_datum::Datum;
-use photondb_storage::{Acknowledgement, Durability, KeyRange, StorageError};
+use photondb_storage::{Acknowledgement, Durability, KeyRange, LogPosition, StorageError};
 
 use super::foreign_keys::halves;
 use super::{Task, TaskKind, Writer, insert_key};
+use crate::forwarded::try_forward;
 use crate::limits::{
     TRANSACTION_ATTEMPTS_MAX, TRANSACTION_FIRST_ATTEMPT_ALONE, WRITE_CHUNK_BYTES_MAX, WRITE_CHUNK_ROWS_MAX,
 };
@@ -23,8 +24,9 @@ use crate::local::partitioned::{REROUTE_PAUSE, not_leading};
 use crate::local::table::{OpenTable, TableState};
 use crate::local::{LocalShards, Transaction, keys};
 use crate::{
-    Budget, ChangePair, Column, Conflict, DatumRange, Flow, PartSummary, PartitionedTable, Quota, ReadOp,
-    RefusedRow, ReturnChanges, Shards, Source, TableError, Verb, WriteKind, WriteOp, WriteSummary, byte_form,
+    Budget, ChangePair, Column, Conflict, DatumRange, Flow, Forwarded, ForwardedWrite, PartSummary,
+    PartitionedTable, Quota, ReadOp, RefusedRow, ReturnChanges, Shards, Source, TableError, Verb, WriteKind,
+    WriteOp, WriteSummary, byte_form,
 };
 
 type Result<T> = std::result::Result<T, TableError>;
@@ -52,6 +54,12 @@ impl TableState {
 impl Writer<'_> {
     #[cold]
     pub(super) fn chunk_in_partitions(&mut self, tasks: &[Task<'_>]) -> Result<()> {
+        if let [task] = tasks
+            && try_forward(|| self.forwarded(task))
+        {
+            return Ok(());
+        }
+
         inline_budget::before_waiting().map_err(StorageError::from)?;
         let shards = self.shards.ok_or(TableError::ReadOnly)?;
         let mut changes = BTreeMap::new();
@@ -104,11 +112,37 @@ impl Writer<'_> {
         changes.into_values().try_for_each(|pair| self.report_change(pair))
     }
 
-    fn add_part(&mut self, mut summary: WriteSummary) {
-        if summary.acknowledgement != Acknowledgement::default() {
-            // The rows are durable. A position of the local log shows that the query has written.
-            summary.acknowledgement = Acknowledgement::of(self.engine.applied(), Durability::Soft);
+    /// The write of one row, if its group can evaluate it and only the counts of its result are needed.
+    fn forwarded(&self, task: &Task<'_>) -> Option<ForwardedWrite> {
+        let shards = self.shards?;
+        let state = self.table.state();
+        if self.op.return_changes != ReturnChanges::No
+            || self.table.is_frozen()
+            || self.table.check_open().is_err()
+            || state.needs_root_leader(self.op)
+        {
+            return None;
         }
+
+        let partitioned = state.partitioned()?;
+        let group = partitioned.layout.group_of(task.key.as_ref().ok()?);
+        let op = self.encode_part(&state, std::slice::from_ref(task))?;
+        let write = shards.partitions().ok()?.forward(&partitioned, group, op);
+
+        let table = Arc::clone(self.table);
+        let applied = self.engine.applied();
+        Some(Box::pin(async move {
+            let mut outcome = write.await;
+            if let Forwarded::Answered(summary) = &mut outcome {
+                count_rows(&table, summary);
+                acknowledge_at(applied, summary);
+            }
+            outcome
+        }))
+    }
+
+    fn add_part(&mut self, mut summary: WriteSummary) {
+        acknowledge_at(self.engine.applied(), &mut summary);
         self.summary.absorb(WriteSummary { first_error: None, first_violation: None, ..summary });
     }
 
@@ -177,9 +211,7 @@ impl Writer<'_> {
     ) -> Result<Vec<Result<PartSummary>>> {
         let results = shards.partitions()?.write(table, encoded);
         for PartSummary { summary, .. } in results.iter().flatten() {
-            self.table
-                .rows_written
-                .fetch_add(summary.inserted + summary.replaced + summary.deleted, Ordering::Relaxed);
+            count_rows(self.table, summary);
         }
         Ok(results)
     }
@@ -269,6 +301,17 @@ impl Writer<'_> {
             };
         }
         result
+    }
+}
+
+fn count_rows(table: &OpenTable, summary: &WriteSummary) {
+    table.rows_written.fetch_add(summary.inserted + summary.replaced + summary.deleted, Ordering::Relaxed);
+}
+
+/// The rows of a group's summary are durable. Instead of its position, one of the local log shows that the query has written.
+fn acknowledge_at(local: LogPosition, summary: &mut WriteSummary) {
+    if summary.acknowledgement != Acknowledgement::default() {
+        summary.acknowledgement = Acknowledgement::of(local, Durability::Soft);
     }
 }
 

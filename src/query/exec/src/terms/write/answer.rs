@@ -4,6 +4,7 @@ use std::cell::Cell;
 
 use photondb_datum::packed::Writer;
 use photondb_datum::{Array, Datum, ObjectBuilder, Text};
+use photondb_reql::ReqlError;
 use photondb_table::{ChangePair, ReturnChanges, WriteSummary};
 
 use crate::environment::Environment;
@@ -21,6 +22,33 @@ pub(super) fn describe(
         summary.changes.truncate(changes_max);
         summary.warnings.push(format!("Too many changes, array truncated to {changes_max}."));
     }
+    describe_all(summary, return_changes, generated_keys)
+}
+
+/// The result of a query whose write was [forwarded](photondb_table::collect_forwarded), until its summary is known.
+pub struct PendingResult {
+    generated_keys: Option<Datum>,
+}
+
+impl PendingResult {
+    /// Takes what the query has returned. `None` if it has refused other rows before.
+    pub fn of(without_row: &Datum) -> Option<Self> {
+        let is_plain = without_row.get("first_error").is_none() && without_row.get("warnings").is_none();
+        is_plain.then(|| Self { generated_keys: without_row.get("generated_keys") })
+    }
+
+    /// What the client receives.
+    pub fn complete(self, summary: WriteSummary) -> std::result::Result<Datum, ReqlError> {
+        describe_all(summary, ReturnChanges::No, self.generated_keys)
+            .map_err(|error| ReqlError::internal(error.message()))
+    }
+}
+
+fn describe_all(
+    summary: WriteSummary,
+    return_changes: ReturnChanges,
+    generated_keys: Option<Datum>,
+) -> Result<Datum> {
     let counts = describe_counts(&summary)?;
     let mut more = Vec::new();
     if let Some(error) = summary.first_error {

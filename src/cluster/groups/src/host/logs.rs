@@ -1,0 +1,223 @@
+//! The Raft logs of this server's groups. They share one engine, so that one sync serves all of them.
+//!
+//! Until a cluster has level 4, its servers may return to a version that expects each log in the folder of its group. Such a log
+//! moves into the shared engine when its replica is next opened.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use parking_lot::Mutex;
+use photondb_protocol::encoded;
+use photondb_replica::{LogStore, LogTrees, upgrade_log};
+use photondb_storage::{Batch, Direction, Engine, KeyRange, StorageError};
+use photondb_table::TableError;
+
+use crate::Result;
+use crate::groups::Groups;
+use crate::host::files::GroupFiles;
+use crate::host::hosted::failure;
+
+/// The key with the epoch and the number of the member to which a shared log belongs.
+const MEMBER: &[u8] = b"member";
+/// Approximate size of the batches in which a log is moved.
+const MOVED_BYTES: usize = 1 << 20;
+
+/// A member of a group. A server that is removed and added again is another one, and so is one after a repair.
+#[derive(Clone, Copy)]
+pub(super) struct Membership {
+    pub(super) group: u64,
+    pub(super) epoch: u64,
+    pub(super) number: u64,
+}
+
+/// The shared engine. It is open while a log in it is.
+#[derive(Default)]
+pub(crate) struct SharedLogs {
+    open: Mutex<Option<SharedEngine>>,
+}
+
+struct SharedEngine {
+    store: LogStore,
+    users: usize,
+}
+
+/// A log in use.
+pub(crate) struct OpenLog {
+    pub(super) store: LogStore,
+    /// `None` if the log has an engine of its own.
+    shared: Option<(Arc<SharedLogs>, GroupFiles)>,
+    is_closed: AtomicBool,
+}
+
+/// Whether an engine cannot be opened because of what its files contain.
+pub(super) fn is_damage(error: &TableError) -> bool {
+    matches!(error, TableError::Storage(StorageError::Corrupt { .. } | StorageError::LogMissing { .. }))
+}
+
+impl OpenLog {
+    /// Opens or creates the log of a member. Those that this server has had as other members of the group are removed.
+    pub(super) fn open(groups: &Groups, files: &GroupFiles, member: Membership) -> Result<Self> {
+        // The shared engine proves the level, even if a crash has set this server's copy of the root back.
+        if !groups.has_parallel_commits() && !GroupFiles::shared(&groups.folder).exists() {
+            return Self::open_alone(groups, files, member);
+        }
+
+        let log = Self::open_shared(groups, member.group)?;
+        let identity = encoded(&(member.epoch, member.number));
+        let state = log.store.trees().state;
+        if files.has_log(member.epoch, member.number) {
+            log.clear()?;
+            log.copy_from(&Self::open_alone(groups, files, member)?)?;
+        } else if files.has_lost_log() {
+            let detail = "the shared Raft log of the partitions was damaged";
+            return Err(StorageError::Corrupt { file: "groups/shared".to_owned(), offset: 0, detail }.into());
+        } else if log.engine().snapshot().get(state, MEMBER)?.as_ref() != Some(&identity) {
+            log.clear()?;
+        }
+
+        let mut batch = Batch::new();
+        batch.put(state, MEMBER, identity);
+        log.engine().wait_durable(log.engine().append(batch)?)?;
+        files.remove_logs(None)?;
+        Ok(log)
+    }
+
+    /// Removes the log of a group, which must be closed.
+    pub(super) fn remove(groups: &Groups, files: &GroupFiles, group: u64) -> Result<()> {
+        if GroupFiles::shared(&groups.folder).exists() {
+            Self::open_shared(groups, group)?.clear()?;
+        }
+        files.remove_logs(None)
+    }
+
+    fn open_alone(groups: &Groups, files: &GroupFiles, member: Membership) -> Result<Self> {
+        let engine = groups.env.open_engine(&files.log(member.epoch, member.number)?)?;
+        upgrade_log(engine.as_ref()).map_err(failure)?;
+        Ok(Self { store: LogStore::new(engine), shared: None, is_closed: AtomicBool::new(false) })
+    }
+
+    fn open_shared(groups: &Groups, group: u64) -> Result<Self> {
+        let mut open = groups.logs.open.lock();
+        let engine = match &mut *open {
+            Some(engine) => engine,
+            closed => {
+                closed.insert(SharedEngine { store: LogStore::new(open_or_replace(groups)?), users: 0 })
+            }
+        };
+        engine.users += 1;
+
+        Ok(Self {
+            store: engine.store.beside(LogTrees::numbered(group)),
+            shared: Some((Arc::clone(&groups.logs), GroupFiles::shared(&groups.folder))),
+            is_closed: AtomicBool::new(false),
+        })
+    }
+
+    pub(crate) fn is_shared(&self) -> bool {
+        self.shared.is_some()
+    }
+
+    pub(super) fn engine(&self) -> &dyn Engine {
+        self.store.engine().as_ref()
+    }
+
+    fn clear(&self) -> Result<()> {
+        let mut batch = Batch::new();
+        batch.drop_tree(self.store.trees().entries);
+        batch.drop_tree(self.store.trees().state);
+        Ok(self.engine().wait_durable(self.engine().append(batch)?)?)
+    }
+
+    /// Copies another log into this empty one. After a crash, the other one still counts.
+    fn copy_from(&self, other: &Self) -> Result<()> {
+        let (from, to) = (other.store.trees(), self.store.trees());
+        let snapshot = other.engine().snapshot();
+        let mut batch = Batch::new();
+        for (source, target) in [(from.entries, to.entries), (from.state, to.state)] {
+            let mut cursor = snapshot.range(source, KeyRange::all(), Direction::Forward);
+            while let Some((key, value)) = cursor.next()? {
+                batch.put(target, key, value);
+                if batch.bytes() >= MOVED_BYTES {
+                    self.engine().append(std::mem::take(&mut batch))?;
+                }
+            }
+        }
+        Ok(self.engine().append(batch).map(drop)?)
+    }
+
+    /// Closes the engine, unless other logs use it. No replica may use this one any more.
+    pub(super) fn close(&self) -> Result<()> {
+        if self.is_closed.swap(true, Ordering::AcqRel) {
+            return Ok(());
+        }
+        let Some((logs, files)) = &self.shared else { return close_engine(self.engine()) };
+
+        // The lock keeps others from opening the files before they are closed.
+        let mut open = logs.open.lock();
+        if let Some(engine) = open.as_mut().filter(|engine| engine.users > 1) {
+            engine.users -= 1;
+            return Ok(());
+        }
+        *open = None;
+
+        let is_unused = groups_in(self.engine()).is_ok_and(|groups| groups.is_empty());
+        close_engine(self.engine())?;
+        if is_unused { files.remove_all() } else { Ok(()) }
+    }
+}
+
+impl Drop for OpenLog {
+    fn drop(&mut self) {
+        if let Err(error) = self.close() {
+            tracing::warn!(%error, "the Raft log of a partition was not closed cleanly");
+        }
+    }
+}
+
+pub(super) fn close_engine(engine: &dyn Engine) -> Result<()> {
+    Ok(engine.checkpoint().and(engine.shut_down())?)
+}
+
+/// The groups that have a log in the shared engine.
+fn groups_in(engine: &dyn Engine) -> Result<Vec<u64>> {
+    let trees = engine.snapshot().trees()?;
+    // The first trees only have the format.
+    let mut groups: Vec<u64> = trees
+        .into_iter()
+        .filter_map(|(tree, _)| LogTrees::number_of(tree))
+        .filter(|group| *group > 0)
+        .collect();
+    groups.dedup();
+    Ok(groups)
+}
+
+/// Opens the shared engine. A damaged one is replaced, and then each replica is treated as if its own log were damaged.
+fn open_or_replace(groups: &Groups) -> Result<Arc<dyn Engine>> {
+    match open_engine(groups) {
+        Err(error) if is_damage(&error) => {
+            tracing::error!(%error, "the Raft log of the partitions is damaged, so this server copies them again");
+            // First, because a replica must never take a new log for the one that it has written.
+            for group in GroupFiles::list(&groups.folder) {
+                GroupFiles::new(&groups.folder, group).note_lost_log()?;
+            }
+            GroupFiles::shared(&groups.folder).remove_logs(None)?;
+            open_engine(groups)
+        }
+        opened => opened,
+    }
+}
+
+fn open_engine(groups: &Groups) -> Result<Arc<dyn Engine>> {
+    let engine = groups.env.open_engine(&GroupFiles::shared(&groups.folder).shared_log()?)?;
+    upgrade_log(engine.as_ref()).map_err(failure)?;
+
+    // A crash can leave the log of a group that was removed.
+    let stored = GroupFiles::list(&groups.folder);
+    let mut batch = Batch::new();
+    for group in groups_in(engine.as_ref())?.into_iter().filter(|group| !stored.contains(group)) {
+        batch.drop_tree(LogTrees::numbered(group).entries);
+        batch.drop_tree(LogTrees::numbered(group).state);
+    }
+    engine.append(batch)?;
+    Ok(engine)
+}
