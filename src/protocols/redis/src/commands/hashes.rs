@@ -49,14 +49,8 @@ pub(super) const COMMANDS: &[Command] = &[
 /// Returns the number of new fields.
 fn write_fields(keyspace: &mut Keyspace<'_>, key: &Bytes, pairs: &[[Bytes; 2]]) -> Result<usize, Reply> {
     spend(2 * pairs.len())?;
-    let mut fields = keyspace.collection(key)?;
-    let old_count = fields.len();
-    for [name, value] in pairs {
-        let old = fields.get(keyspace, name)?;
-        fields.put(keyspace, name, old, value.clone())?;
-    }
-    let added = fields.len() - old_count;
-    fields.save(keyspace).map(|()| added)
+    let fields = pairs.iter().map(|[name, value]| (name, value));
+    keyspace.update_members(key, fields, |_, value: &Bytes| Ok(Some(value.clone())))
 }
 
 fn set(keyspace: &mut Keyspace<'_>, arguments: &[Bytes], command: &str) -> Result<usize, Reply> {

@@ -54,12 +54,11 @@ fn position(index: &[u8], length: usize) -> Result<Option<usize>, Reply> {
 
 fn push(keyspace: &mut Keyspace<'_>, arguments: &[Bytes], end: End, creates: bool) -> Outcome {
     spend(arguments.len())?;
-    let mut list = keyspace.list(&arguments[1])?;
-    if !creates && list.len() == 0 {
+    let slot = keyspace.slot(&arguments[1])?;
+    if !creates && slot.list_length()? == 0 {
         return Ok(Reply::Integer(0));
     }
-    list.push(keyspace, end, &arguments[2..])?;
-    list.save(keyspace).map(Reply::count)
+    keyspace.push(slot, end, &arguments[2..]).map(Reply::count)
 }
 
 /// Removes up to `count` elements. `None` if the key does not exist.
@@ -69,15 +68,12 @@ pub(super) fn take(
     end: End,
     count: usize,
 ) -> Result<Option<Vec<Bytes>>, Reply> {
-    let mut list = keyspace.list(key)?;
-    if list.len() == 0 {
-        return Ok(None);
+    let slot = keyspace.slot(key)?;
+    match slot.list_length()? {
+        0 => Ok(None),
+        _ if count == 0 => Ok(Some(Vec::new())),
+        _ => keyspace.pop(slot, end, count).map(Some),
     }
-    let removed = list.pop(keyspace, end, count)?;
-    if count > 0 {
-        list.save(keyspace)?;
-    }
-    Ok(Some(removed))
 }
 
 fn pop(keyspace: &mut Keyspace<'_>, arguments: &[Bytes], end: End) -> Outcome {

@@ -48,7 +48,7 @@ pub(super) fn get_each<P: Payload>(
 /// `SREM`, `HDEL` and `ZREM`.
 pub(super) fn remove<P: Payload>(keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Outcome {
     spend(arguments.len())?;
-    keyspace.collection::<P>(&arguments[1])?.remove(keyspace, &arguments[2..]).map(Reply::count)
+    keyspace.remove_members::<P>(&arguments[1], &arguments[2..]).map(Reply::count)
 }
 
 /// Up to `count` different random elements, in their order.

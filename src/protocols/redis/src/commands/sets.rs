@@ -63,15 +63,8 @@ fn set_reply(elements: Elements) -> Reply {
 
 fn add(keyspace: &mut Keyspace<'_>, key: &Bytes, members: &[Bytes]) -> Outcome {
     spend(2 * members.len())?;
-    let mut set = keyspace.collection(key)?;
-    let old_count = set.len();
-    for member in members {
-        if set.get(keyspace, member)?.is_none() {
-            set.put(keyspace, member, None, ())?;
-        }
-    }
-    let added = set.len() - old_count;
-    set.save(keyspace).map(|()| Reply::count(added))
+    let members = members.iter().map(|member| (member, ()));
+    keyspace.update_members(key, members, |old, ()| Ok(old.is_none().then_some(()))).map(Reply::count)
 }
 
 fn pop(keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Outcome {

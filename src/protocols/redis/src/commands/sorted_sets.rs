@@ -107,17 +107,14 @@ fn add(keyspace: &mut Keyspace<'_>, arguments: &[Bytes], increments: bool) -> Ou
     spend(4 * arguments.len())?;
     let (options, pairs) = Options::read(&arguments[2..], increments)?;
     let scores = pairs.iter().map(|[score, _]| double(score)).collect::<Result<Vec<_>, _>>()?;
-    let mut set = keyspace.collection::<f64>(&arguments[1])?;
-    let (mut added, mut updated, mut last_score) = (0, 0, None);
-    for ([_, member], given) in pairs.iter().zip(scores) {
-        let old = set.get(keyspace, member)?;
-        last_score = options.new_score(old, given)?;
-        let Some(score) = last_score.filter(|score| old != Some(*score)) else { continue };
-        set.put(keyspace, member, old, score)?;
-        added += usize::from(old.is_none());
-        updated += usize::from(old.is_some());
-    }
-    set.save(keyspace)?;
+    let members = pairs.iter().map(|[_, member]| member).zip(scores);
+    let (mut updated, mut last_score) = (0, None);
+    let added = keyspace.update_members(&arguments[1], members, |old: Option<&f64>, given| {
+        last_score = options.new_score(old.copied(), given)?;
+        let changed = last_score.filter(|score| old != Some(score));
+        updated += usize::from(old.is_some() && changed.is_some());
+        Ok(changed)
+    })?;
     let count = if options.counts_updates { added + updated } else { added };
     Ok(if options.increments { score_reply(last_score) } else { Reply::count(count) })
 }

@@ -30,7 +30,7 @@ const PAGE_BYTES_MAX: usize = 8 << 20;
 /// Members with their payloads.
 pub(crate) type Elements<P> = Vec<(Bytes, P)>;
 
-/// A collection during one command. An absent one is empty. After a change it must be saved, and ranks are invalid.
+/// A collection during one command. An absent one is empty.
 pub(crate) struct Collection<P> {
     slot: Slot,
     form: Form<P>,
@@ -126,6 +126,73 @@ impl Keyspace<'_> {
         }
     }
 
+    /// Gives each member the payload that `decide` makes of its old one and of what comes with the member. `None` leaves
+    /// it as it is. Returns the number of new members.
+    pub(crate) fn update_members<'m, P: Payload, T>(
+        &mut self,
+        key: &Bytes,
+        mut members: impl ExactSizeIterator<Item = (&'m Bytes, T)>,
+        mut decide: impl FnMut(Option<&P>, T) -> Result<Option<P>, Reply>,
+    ) -> Result<usize, Reply> {
+        let slot = self.slot(key)?;
+        if members.len() == 1
+            && let Some((member, given)) = members.next()
+        {
+            return self.update_member(slot, member, |old| decide(old, given));
+        }
+
+        let mut collection = Collection::of(slot)?;
+        let mut added = 0;
+        for (member, given) in members {
+            added += collection.update(self, member, |old| decide(old, given))?;
+        }
+        collection.save(self).map(|()| added)
+    }
+
+    fn update_member<P: Payload>(
+        &mut self,
+        slot: Slot,
+        member: &Bytes,
+        decide: impl FnOnce(Option<&P>) -> Result<Option<P>, Reply>,
+    ) -> Result<usize, Reply> {
+        if let Some(stored) = slot.stored(P::KIND)?
+            && let Some(found) = stored.find::<P>(member)?
+        {
+            let (old_at, old) = found.unzip();
+            let Some(new) = decide(old.as_ref())? else { return Ok(0) };
+            let added = usize::from(old.is_none());
+            if let Some(value) = stored.with_member(self, old_at, member, &new)? {
+                return self.write(slot.with_value(P::KIND, value)).map(|()| added);
+            }
+            let mut collection = Collection::of(slot)?;
+            collection.put(self, member, old, new)?;
+            return collection.save(self).map(|()| added);
+        }
+
+        let mut collection = Collection::of(slot)?;
+        let added = collection.update(self, member, decide)?;
+        collection.save(self).map(|()| added)
+    }
+
+    /// Removes members. Returns how many of them were there.
+    pub(crate) fn remove_members<P: Payload>(
+        &mut self,
+        key: &Bytes,
+        members: &[Bytes],
+    ) -> Result<usize, Reply> {
+        let slot = self.slot(key)?;
+        if let [member] = members
+            && let Some(stored) = slot.stored(P::KIND)?
+            && let Some(found) = stored.find::<P>(member)?
+        {
+            let Some((at, _)) = found else { return Ok(0) };
+            if let Some(value) = stored.without(self, at..at + 1)? {
+                return self.write(slot.with_value(P::KIND, value)).map(|()| 1);
+            }
+        }
+        Collection::<P>::of(slot)?.remove(self, members)
+    }
+
     /// Writes a collection of distinct members, in the form that suits its size.
     pub(crate) fn store<P: Payload>(&mut self, slot: Slot, mut elements: Elements<P>) -> Result<(), Reply> {
         if elements.is_empty() {
@@ -163,8 +230,21 @@ impl<P: Payload> Collection<P> {
         }
     }
 
+    /// Returns 1 if the member is new, and 0 otherwise.
+    fn update(
+        &mut self,
+        keyspace: &mut Keyspace<'_>,
+        member: &Bytes,
+        decide: impl FnOnce(Option<&P>) -> Result<Option<P>, Reply>,
+    ) -> Result<usize, Reply> {
+        let old = self.get(keyspace, member)?;
+        let Some(new) = decide(old.as_ref())? else { return Ok(0) };
+        let added = usize::from(old.is_none());
+        self.put(keyspace, member, old, new).map(|()| added)
+    }
+
     /// Sets the payload of a member. `old` is what [`Collection::get`] has returned for it.
-    pub(crate) fn put(
+    fn put(
         &mut self,
         keyspace: &mut Keyspace<'_>,
         member: &Bytes,
@@ -287,8 +367,8 @@ impl<P: Payload> Collection<P> {
         Ok((elements, next.map_or(0, |next| cursors.remember(&scope, &next, keyspace.documents.random()))))
     }
 
-    /// Completes the changes, if there are any.
-    pub(crate) fn save(self, keyspace: &mut Keyspace<'_>) -> Result<(), Reply> {
+    /// Completes the changes of [`Collection::put`], if there are any. Ranks are invalid until then.
+    fn save(self, keyspace: &mut Keyspace<'_>) -> Result<(), Reply> {
         match self.form {
             _ if !self.is_changed => Ok(()),
             Form::Packed(members) => keyspace.store(self.slot, members.into_elements()),

@@ -144,7 +144,49 @@ impl Slot {
 
 impl Keyspace<'_> {
     pub(crate) fn list(&mut self, key: &Bytes) -> Result<List, Reply> {
-        let slot = self.slot(key)?;
+        List::of(self.slot(key)?)
+    }
+
+    /// Adds elements one after the other, and returns the length.
+    pub(crate) fn push(&mut self, slot: Slot, end: End, elements: &[Bytes]) -> Result<usize, Reply> {
+        if let Some(stored) = slot.stored(Kind::List)? {
+            let length = stored.len() + elements.len();
+            let spliced = match end {
+                End::Left => stored.with_elements(self, 0, elements.iter().rev())?,
+                End::Right => stored.with_elements(self, stored.len(), elements.iter())?,
+            };
+            if let Some(value) = spliced {
+                return self.write(slot.with_value(Kind::List, value)).map(|()| length);
+            }
+        }
+
+        let mut list = List::of(slot)?;
+        list.push(self, end, elements)?;
+        list.save(self)
+    }
+
+    /// Removes up to `count` elements one after the other.
+    pub(crate) fn pop(&mut self, slot: Slot, end: End, count: usize) -> Result<Vec<Bytes>, Reply> {
+        if let Some(stored) = slot.stored(Kind::List)? {
+            let count = count.min(stored.len());
+            let indexes = if end == End::Left { 0..count } else { stored.len() - count..stored.len() };
+            if let Some(value) = stored.without(self, indexes.clone())? {
+                let mut removed = slot.packed_part(indexes)?;
+                if end == End::Right {
+                    removed.reverse();
+                }
+                return self.write(slot.with_value(Kind::List, value)).map(|()| removed);
+            }
+        }
+
+        let mut list = List::of(slot)?;
+        let removed = list.pop(self, end, count)?;
+        list.save(self).map(|_| removed)
+    }
+}
+
+impl List {
+    fn of(slot: Slot) -> Result<Self, Reply> {
         let form = match slot.head(Kind::List)? {
             Some(head) => Form::Spread(SpreadList {
                 head,
@@ -153,11 +195,9 @@ impl Keyspace<'_> {
             }),
             None => Form::Packed(slot.packed_part(0..slot.packed_length()?)?),
         };
-        Ok(List { slot, form })
+        Ok(Self { slot, form })
     }
-}
 
-impl List {
     pub(crate) fn len(&self) -> usize {
         match &self.form {
             Form::Packed(list) => list.len(),

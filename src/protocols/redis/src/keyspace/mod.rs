@@ -15,6 +15,7 @@ mod list;
 mod owners;
 mod packed;
 mod rows;
+mod splice;
 mod spread;
 mod stream;
 mod walk;

@@ -17,7 +17,7 @@ use crate::numbers::{parse_double, parse_integer};
 use crate::reply::Reply;
 
 /// Up to this size, Redis returns a set of integers in ascending order. Programs come to rely on that.
-const SORTED_INTEGERS_MAX: usize = 512;
+pub(super) const SORTED_INTEGERS_MAX: usize = 512;
 
 /// What a collection has with each member: nothing in a set, a value in a hash, and a score in a sorted set.
 pub(crate) trait Payload: Clone {
@@ -143,7 +143,7 @@ fn score_of(stored: DatumRef<'_>) -> Option<f64> {
     score.map(|score| score + 0.0)
 }
 
-fn write_bytes(bytes: &[u8], writer: &mut Writer) {
+pub(super) fn write_bytes(bytes: &[u8], writer: &mut Writer) {
     match str::from_utf8(bytes) {
         Ok(text) => writer.string(text),
         Err(_) => writer.binary(bytes),

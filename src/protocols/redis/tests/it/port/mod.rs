@@ -11,6 +11,7 @@ mod logins;
 mod pubsub;
 mod scripts;
 mod sizes;
+mod splices;
 mod spread;
 mod transactions;
 
