@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 use std::thread;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use photondb_storage::{Engine, StorageError, TreeId};
@@ -15,6 +16,9 @@ use crate::replica::{Finder, Input, Links};
 use crate::runner::{Runner, Work};
 use crate::save::Save;
 use crate::workers::{RETRY_PAUSE, attempt, fail, note_space};
+
+/// Applying a few entries takes far less, unless it waits for a disk.
+const TURN_WAIT_MAX: Duration = Duration::from_millis(2);
 
 /// The trees of one Raft log in its engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,10 +78,19 @@ impl LogStore {
         let waiting = WaitingSaves { saves, links: Arc::clone(links), work: runner.begin_work() };
         let mut queue = self.writer.queue.lock();
         queue.waiting.push(waiting);
-        if std::mem::replace(&mut queue.is_writing, true) {
-            return None;
+        if !queue.is_writing {
+            queue.is_writing = true;
+            queue.job_waits_since = Some(Instant::now());
+            return Some(Arc::clone(&self.writer).job());
         }
-        Some(Arc::clone(&self.writer).job())
+
+        // The job may be waiting for its turn after one that applies the entries of another log, and waits for a disk.
+        let is_overdue = queue.job_waits_since.take_if(|since| since.elapsed() > TURN_WAIT_MAX).is_some();
+        drop(queue);
+        if is_overdue {
+            Pool::shared().hurry();
+        }
+        None
     }
 }
 
@@ -90,6 +103,8 @@ struct LogWriter {
 struct Queue {
     waiting: Vec<WaitingSaves>,
     is_writing: bool,
+    /// `None` once the job has begun, or has been hurried.
+    job_waits_since: Option<Instant>,
 }
 
 /// Changes of one log.
@@ -121,10 +136,12 @@ impl LogWriter {
 
     /// Stores all changes that have arrived with one sync, and returns them. Waits while the disk is full.
     fn write_waiting(&self) -> Vec<WaitingSaves> {
-        let mut taken = Vec::new();
+        let mut taken: Vec<WaitingSaves> = Vec::new();
         loop {
-            let arrived = std::mem::take(&mut self.queue.lock().waiting);
-            taken.extend(arrived);
+            let mut queue = self.queue.lock();
+            queue.job_waits_since = None;
+            taken.append(&mut queue.waiting);
+            drop(queue);
             taken.retain(|waiting| !waiting.work.0.has_lost_save());
 
             match attempt(|| Ok(self.write(&taken)?)) {
@@ -143,10 +160,7 @@ impl LogWriter {
                     thread::sleep(RETRY_PAUSE);
                 }
                 Err(error) => {
-                    for WaitingSaves { work: Work(runner), .. } in &taken {
-                        runner.note_lost_save();
-                        fail(runner, &error);
-                    }
+                    taken.iter().for_each(|waiting| waiting.give_up(&error));
                     return taken;
                 }
             }
@@ -155,10 +169,18 @@ impl LogWriter {
 
     fn write(&self, taken: &[WaitingSaves]) -> Result<(), StorageError> {
         let mut promised = None;
-        for save in taken.iter().flat_map(|waiting| &waiting.saves) {
-            let position = save.write(self.engine.as_ref())?;
-            if save.number.is_some() {
-                promised = Some(position);
+        for waiting in taken.iter().filter(|waiting| !waiting.work.0.has_lost_save()) {
+            for save in &waiting.saves {
+                match save.write(self.engine.as_ref()) {
+                    Ok(position) if save.number.is_some() => promised = Some(position),
+                    Ok(_) => {}
+                    // An unreadable page of one log does not concern the others.
+                    Err(error @ StorageError::Corrupt { .. }) => {
+                        waiting.give_up(&error.into());
+                        break;
+                    }
+                    Err(error) => return Err(error),
+                }
             }
         }
         promised.map_or(Ok(()), |position| self.engine.wait_durable(position))
@@ -166,9 +188,18 @@ impl LogWriter {
 }
 
 impl WaitingSaves {
+    /// Ends the replica, whose node counts on changes that its log does not have.
+    fn give_up(&self, error: &ReplicaError) {
+        self.work.0.note_lost_save();
+        fail(&self.work.0, error);
+    }
+
     /// Reports that the changes are durable, to their node and to other servers.
     fn acknowledge(&mut self) {
         let runner = &self.work.0;
+        if runner.has_lost_save() {
+            return;
+        }
         note_space(runner, Finder::Log, None);
 
         let saves = std::mem::take(&mut self.saves);

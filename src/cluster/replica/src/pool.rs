@@ -96,6 +96,14 @@ impl Pool {
         self.wake_one(state);
     }
 
+    /// Gives a job that waits for its turn a worker now.
+    pub(crate) fn hurry(&'static self) {
+        let state = self.state.lock();
+        if !state.jobs.is_empty() {
+            self.wake_one(state);
+        }
+    }
+
     /// Gives the calling worker another job, at the end of its current one.
     pub(crate) fn continue_with(&self, job: Job) {
         self.state.lock().jobs.push_back(job);
@@ -165,7 +173,7 @@ impl Pool {
                 drop(state);
                 alarm.owner.upgrade().into_iter().for_each(Timed::ring);
             } else {
-                let unwatched = state.next_alarm().filter(|_| state.watcher().is_none());
+                let unwatched = if state.watcher().is_none() { state.next_alarm() } else { None };
                 let until = unwatched.unwrap_or(worked_at + IDLE_MAX);
                 if unwatched.is_none() && until <= Instant::now() {
                     return;
@@ -268,6 +276,16 @@ mod tests {
 
         let listener: Arc<dyn Timed> = Arc::new(Listener(events));
         pool.keep_ticking(Arc::downgrade(&listener)).expect("a thread");
+        assert_eq!(received.recv_timeout(PATIENCE), Ok("second"));
+    }
+
+    #[test]
+    fn a_job_behind_a_stalled_one_can_be_hurried() {
+        let (pool, (events, received)) = (pool(), mpsc::channel());
+        let (first, _release) = stalled();
+        pool.run_in_turn(first, report(&events, "second"));
+
+        pool.hurry();
         assert_eq!(received.recv_timeout(PATIENCE), Ok("second"));
     }
 

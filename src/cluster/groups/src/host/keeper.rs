@@ -18,7 +18,7 @@ use crate::gossip::GroupReport;
 use crate::groups::Groups;
 use crate::host::files::GroupFiles;
 use crate::host::hosted::Hosted;
-use crate::host::logs::{Membership, OpenLog, close_engine, is_damage};
+use crate::host::logs::{Membership, OpenLog, close_engine, is_damage, is_lost_log};
 use crate::message::Request;
 use crate::router::view::View;
 
@@ -47,6 +47,8 @@ struct Progress {
     is_void: bool,
     /// Whether the log is void, too.
     is_damaged: bool,
+    /// Whether only the shared log was damaged. A repair then continues with the data.
+    is_data_intact: bool,
     has_ended: bool,
 }
 
@@ -153,8 +155,12 @@ impl Keeper {
     fn open(&self, groups: &Arc<Groups>, progress: &mut Progress) -> Result<()> {
         let opened = Hosted::open(groups, self.id, &self.files);
         let is_damaged = opened.as_ref().is_err_and(is_damage);
-        *progress =
-            Progress { is_void: is_damaged || matches!(opened, Ok(None)), is_damaged, ..Progress::default() };
+        *progress = Progress {
+            is_void: is_damaged || matches!(opened, Ok(None)),
+            is_damaged,
+            is_data_intact: opened.as_ref().is_err_and(is_lost_log),
+            ..Progress::default()
+        };
         *self.hosted.write() = opened?.map(Arc::new);
         Ok(())
     }
@@ -229,8 +235,9 @@ impl Keeper {
             }
             None => {
                 OpenLog::remove(groups, &self.files, self.id)?;
-                // The trees of another member, which were gathered before a repair of the root.
-                let gathered = self.files.data().filter(|_| epoch > 0 && !progress.is_damaged);
+                // The trees of another member, which were gathered before a repair of the root, or own ones without a log.
+                let is_usable = !progress.is_damaged || progress.is_data_intact;
+                let gathered = self.files.data().filter(|_| epoch > 0 && is_usable);
                 let disk =
                     groups.env.open_engine(&gathered.clone().map_or_else(|| self.files.new_copy(), Ok)?)?;
                 let log =

@@ -19,6 +19,8 @@ use crate::host::hosted::failure;
 
 /// The key with the epoch and the number of the member to which a shared log belongs.
 const MEMBER: &[u8] = b"member";
+/// What the error names for a replica whose own files are intact.
+const LOST_FILE: &str = "groups/shared";
 /// Approximate size of the batches in which a log is moved.
 const MOVED_BYTES: usize = 1 << 20;
 
@@ -54,30 +56,42 @@ pub(super) fn is_damage(error: &TableError) -> bool {
     matches!(error, TableError::Storage(StorageError::Corrupt { .. } | StorageError::LogMissing { .. }))
 }
 
+/// Whether a replica with intact data cannot be opened, because the shared log was damaged.
+pub(super) fn is_lost_log(error: &TableError) -> bool {
+    matches!(error, TableError::Storage(StorageError::Corrupt { file, .. }) if file == LOST_FILE)
+}
+
 impl OpenLog {
     /// Opens or creates the log of a member. Those that this server has had as other members of the group are removed.
     pub(super) fn open(groups: &Groups, files: &GroupFiles, member: Membership) -> Result<Self> {
-        // The shared engine proves the level, even if a crash has set this server's copy of the root back.
-        if !groups.has_parallel_commits() && !GroupFiles::shared(&groups.folder).exists() {
+        // These files prove the level, even if a crash has set this server's copy of the root back.
+        let has_shared = GroupFiles::shared(&groups.folder).exists() || files.has_lost_log();
+        if !has_shared && !groups.has_parallel_commits() {
             return Self::open_alone(groups, files, member);
         }
 
         let log = Self::open_shared(groups, member.group)?;
         let identity = encoded(&(member.epoch, member.number));
         let state = log.store.trees().state;
-        if files.has_log(member.epoch, member.number) {
-            log.clear()?;
-            log.copy_from(&Self::open_alone(groups, files, member)?)?;
-        } else if files.has_lost_log() {
+        let is_moving_in = files.has_log(member.epoch, member.number);
+        if files.has_lost_log() && !is_moving_in {
             let detail = "the shared Raft log of the partitions was damaged";
-            return Err(StorageError::Corrupt { file: "groups/shared".to_owned(), offset: 0, detail }.into());
-        } else if log.engine().snapshot().get(state, MEMBER)?.as_ref() != Some(&identity) {
-            log.clear()?;
+            return Err(StorageError::Corrupt { file: LOST_FILE.to_owned(), offset: 0, detail }.into());
         }
 
-        let mut batch = Batch::new();
-        batch.put(state, MEMBER, identity);
-        log.engine().wait_durable(log.engine().append(batch)?)?;
+        // A log that is in place is not written to, so that its replica also starts on a full disk.
+        if is_moving_in || log.engine().snapshot().get(state, MEMBER)?.as_ref() != Some(&identity) {
+            log.clear()?;
+            if is_moving_in {
+                log.copy_from(&Self::open_alone(groups, files, member)?)?;
+            }
+            let mut batch = Batch::new();
+            batch.put(state, MEMBER, identity);
+            log.engine().append(batch)?;
+        }
+
+        // A node takes what it finds for durable, also if an earlier one has left it in the open engine.
+        log.engine().wait_durable(log.engine().applied())?;
         files.remove_logs(None)?;
         Ok(log)
     }
@@ -130,7 +144,8 @@ impl OpenLog {
 
     /// Copies another log into this empty one. After a crash, the other one still counts.
     fn copy_from(&self, other: &Self) -> Result<()> {
-        let (from, to) = (other.store.trees(), self.store.trees());
+        let from = other.store.trees();
+        let to = self.store.trees();
         let snapshot = other.engine().snapshot();
         let mut batch = Batch::new();
         for (source, target) in [(from.entries, to.entries), (from.state, to.state)] {
@@ -218,6 +233,8 @@ fn open_engine(groups: &Groups) -> Result<Arc<dyn Engine>> {
         batch.drop_tree(LogTrees::numbered(group).entries);
         batch.drop_tree(LogTrees::numbered(group).state);
     }
-    engine.append(batch)?;
+    if !batch.is_empty() {
+        engine.append(batch)?;
+    }
     Ok(engine)
 }

@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::Duration;
 
+use photondb_storage::Engine;
 use photondb_table::{Commit, Forwarded, ForwardedWrite, PartitionedTable, Partitions, ViewKind, byte_form};
 
 use crate::server::{RUNTIME, Server, insertion, row};

@@ -91,8 +91,11 @@ fn the_logs_of_an_earlier_version_move_into_the_shared_one() {
 }
 
 #[test]
-fn a_damaged_log_is_not_taken_for_an_empty_one() {
-    let (server, table) = with_rows_only_in_logs(|folder, _| {
+fn a_damaged_log_is_not_taken_for_an_empty_one_and_a_repair_keeps_the_data() {
+    let server = Server::start(None);
+    let table = server.create_table("test", "rows", 3);
+    assert!((0..ROWS).all(|id| insert(&server.router(), &table, id)));
+    let server = server.restart_after(|folder| {
         let file = folder.join("shared/log/data");
         let length = fs::metadata(&file).expect("a file").len();
         fs::write(file, vec![0x55; length as usize]).expect("overwritten");
@@ -104,4 +107,7 @@ fn a_damaged_log_is_not_taken_for_an_empty_one() {
     let server = server.restart();
     let error = server.try_count(table.id).expect_err("rows are missing");
     assert!(error.to_string().contains("not available"), "{error}");
+
+    wait("the groups are repaired", || server.repair(table.id));
+    wait("their rows are back", || server.try_count(table.id).is_ok_and(|count| count == ROWS as u64));
 }

@@ -383,6 +383,12 @@ impl Server {
         wait("the background work ends", || self.root.running_work.load(Ordering::SeqCst) == 0);
     }
 
+    /// As `unsafe_rollback_or_erase` does. Returns whether a group has needed it.
+    pub fn repair(&self, table: TableId) -> bool {
+        let state = self.catalog.state();
+        self.groups.repair(state.table_by_id(table).expect("it exists"), true, false).expect("it is repaired")
+    }
+
     pub fn count(&self, table: TableId) -> u64 {
         self.try_count(table).expect("the groups answer")
     }

@@ -45,7 +45,8 @@ fn order_of(kind: Kind, element: DatumRef<'_>) -> Option<(f64, &[u8])> {
         return Some((0.0, bytes_of(element)?));
     }
     let pair = element.as_array().filter(|pair| pair.len() == 2)?;
-    let (member, payload) = (bytes_of(pair.get(0)?)?, pair.get(1)?);
+    let member = bytes_of(pair.get(0)?)?;
+    let payload = pair.get(1)?;
     let score = match payload {
         _ if kind == Kind::Hash => bytes_of(payload).map(|_| 0.0)?,
         DatumRef::String(b"inf") => f64::INFINITY,
@@ -140,7 +141,8 @@ impl Stored<'_> {
         added: usize,
         write_added: impl FnOnce(&mut Writer),
     ) -> Result<Option<Datum>, Reply> {
-        let (count, old_bytes) = (self.len() - removed.len() + added, self.entry.value().packed_bytes());
+        let count = self.len() - removed.len() + added;
+        let old_bytes = self.entry.value().packed_bytes();
         if count == 0 {
             return Ok(None);
         }
@@ -163,7 +165,7 @@ impl Stored<'_> {
             writer.end_array();
             writer.take_datum()
         });
-        let Some(value) = packed.ok().filter(|_| is_usual) else { return Ok(None) };
+        let (Ok(value), true) = (packed, is_usual) else { return Ok(None) };
 
         let bytes = value.packed_bytes();
         Ok((bytes <= old_bytes.max(PACKED_BYTES_MAX) && keyspace.may_pack(count, bytes)?).then_some(value))
