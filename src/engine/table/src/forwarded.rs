@@ -23,10 +23,18 @@ pub enum Forwarded {
 /// A write that is sent when it is first polled, within a Tokio runtime. Dropping it before discards it.
 pub type ForwardedWrite = Pin<Box<dyn Future<Output = Forwarded> + Send>>;
 
+/// A write that is left to the caller.
+pub struct PendingWrite {
+    /// Yields what has become of it.
+    pub write: ForwardedWrite,
+    /// Must get the summary of an answered write before the query does. Counts the row, and notes that the query has written.
+    pub record: Box<dyn FnOnce(&mut WriteSummary) + Send>,
+}
+
 enum Stage {
     Closed,
     Empty,
-    Filled(ForwardedWrite),
+    Filled(PendingWrite),
 }
 
 thread_local! {
@@ -34,7 +42,7 @@ thread_local! {
 }
 
 /// Runs inline work that does not look at the result of its only write. Also returns that write, if it is for a partition.
-pub fn collect_forwarded<T>(work: impl FnOnce() -> T) -> (T, Option<ForwardedWrite>) {
+pub fn collect_forwarded<T>(work: impl FnOnce() -> T) -> (T, Option<PendingWrite>) {
     /// Closes the stage, also after a panic.
     struct Close;
     impl Drop for Close {
@@ -54,7 +62,7 @@ pub fn collect_forwarded<T>(work: impl FnOnce() -> T) -> (T, Option<ForwardedWri
 
 /// Leaves a write to the caller of [`collect_forwarded`]. Returns false if there is none, if it has a write already, or if `write`
 /// returns none.
-pub(crate) fn try_forward(write: impl FnOnce() -> Option<ForwardedWrite>) -> bool {
+pub(crate) fn try_forward(write: impl FnOnce() -> Option<PendingWrite>) -> bool {
     if !STAGE.with_borrow(|stage| matches!(stage, Stage::Empty)) {
         return false;
     }

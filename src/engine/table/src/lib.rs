@@ -122,7 +122,7 @@ pub use declarations::{
 };
 pub use error::{ProgramError, RemoteError, RemoteErrorKind, RowError, TableError, storage_reason};
 pub use exact_sum::ExactSum;
-pub use forwarded::{Forwarded, ForwardedWrite, collect_forwarded};
+pub use forwarded::{Forwarded, ForwardedWrite, PendingWrite, collect_forwarded};
 pub use function::{
     CheckFunction, ConflictFunction, DefaultFunction, Evaluator, Flow, IndexFunction, Program, Row,
     RowMachine, RowOrder, WriteCondition, WriteFunction, WriteHook, WriteHookContext, no_index_kind,

@@ -7,7 +7,7 @@ use std::time::Duration;
 use photondb_storage::Engine;
 use photondb_table::{Commit, Forwarded, ForwardedWrite, PartitionedTable, Partitions, ViewKind, byte_form};
 
-use crate::server::{RUNTIME, Server, insertion, row};
+use crate::server::{RUNTIME, Server, insert, insertion, row};
 
 fn forward(server: &Server, table: &PartitionedTable, id: i32) -> ForwardedWrite {
     let op = byte_form::encode(&insertion(table.id, id)).expect("it has a byte form");
@@ -27,7 +27,8 @@ fn concurrent_writes_need_no_threads() {
     const WRITES: usize = 200;
     let server = Server::start(None);
     let table = server.create_table("test", "rows", 3);
-    assert_eq!(server.count(table.id), 0);
+    // The first write of a group has to wait until that has opened the table.
+    assert!((-20..0).all(|id| insert(&server.router(), &table, id)));
 
     let started_before = server.root.started_work.load(Ordering::SeqCst);
     let writes: Vec<_> = (0..WRITES).map(|id| RUNTIME.spawn(forward(&server, &table, id as i32))).collect();
@@ -37,7 +38,7 @@ fn concurrent_writes_need_no_threads() {
     // A write that meets the lock of a background thread gets a thread, too.
     let started = server.root.started_work.load(Ordering::SeqCst) - started_before;
     assert!(started < WRITES / 4, "{started} writes have needed a thread");
-    assert_eq!(server.count(table.id), WRITES as u64);
+    assert_eq!(server.count(table.id), WRITES as u64 + 20);
 }
 
 #[test]

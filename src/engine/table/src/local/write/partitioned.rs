@@ -24,9 +24,9 @@ use crate::local::partitioned::{REROUTE_PAUSE, not_leading};
 use crate::local::table::{OpenTable, TableState};
 use crate::local::{LocalShards, Transaction, keys};
 use crate::{
-    Budget, ChangePair, Column, Conflict, DatumRange, Flow, Forwarded, ForwardedWrite, PartSummary,
-    PartitionedTable, Quota, ReadOp, RefusedRow, ReturnChanges, Shards, Source, TableError, Verb, WriteKind,
-    WriteOp, WriteSummary, byte_form,
+    Budget, ChangePair, Column, Conflict, DatumRange, Flow, PartSummary, PartitionedTable, PendingWrite,
+    Quota, ReadOp, RefusedRow, ReturnChanges, Shards, Source, TableError, Verb, WriteKind, WriteOp,
+    WriteSummary, byte_form,
 };
 
 type Result<T> = std::result::Result<T, TableError>;
@@ -113,7 +113,7 @@ impl Writer<'_> {
     }
 
     /// The write of one row, if its group can evaluate it and only the counts of its result are needed.
-    fn forwarded(&self, task: &Task<'_>) -> Option<ForwardedWrite> {
+    fn forwarded(&self, task: &Task<'_>) -> Option<PendingWrite> {
         let shards = self.shards?;
         let state = self.table.state();
         if self.op.return_changes != ReturnChanges::No
@@ -131,14 +131,11 @@ impl Writer<'_> {
 
         let table = Arc::clone(self.table);
         let applied = self.engine.applied();
-        Some(Box::pin(async move {
-            let mut outcome = write.await;
-            if let Forwarded::Answered(summary) = &mut outcome {
-                count_rows(&table, summary);
-                acknowledge_at(applied, summary);
-            }
-            outcome
-        }))
+        let record = Box::new(move |summary: &mut WriteSummary| {
+            count_rows(&table, summary);
+            acknowledge_at(applied, summary);
+        });
+        Some(PendingWrite { write, record })
     }
 
     fn add_part(&mut self, mut summary: WriteSummary) {
