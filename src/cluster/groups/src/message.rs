@@ -87,7 +87,8 @@ pub(crate) enum Request {
 impl Request {
     /// Whether an encoded request is a [`Request::Write`].
     pub(crate) fn is_write(encoded: &[u8]) -> bool {
-        encoded.first() == Some(&0)
+        // The variant follows the version of the byte form.
+        encoded.get(1) == Some(&0)
     }
 }
 
