@@ -47,7 +47,7 @@ pub use namespaces::{schema_database, schemas_of};
 pub use sequence::Sequence;
 pub use statements::{
     check_complete, define, define_object, discard_temporary_tables, drop_committed_tables, refresh,
-    table_options,
+    replace_for_load, table_options,
 };
 pub use versions::{SchemaVersion, VersionColumn, schema_versions};
 pub use violations::{refused_row, refused_write};

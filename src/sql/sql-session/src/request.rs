@@ -227,6 +227,14 @@ impl Request {
 }
 
 impl Work {
+    /// Its execution, if that is a part of `COPY FROM`.
+    pub(crate) fn copied_rows(&self) -> Option<&Execution> {
+        match self {
+            Self::Execute(execution) if !execution.inputs.rows.is_empty() => Some(execution),
+            _ => None,
+        }
+    }
+
     pub(crate) fn changes_sequences(&self) -> bool {
         matches!(self, Self::Execute(execution) if execution.statement.effects().changes_sequences)
     }

@@ -7,9 +7,9 @@ use bytes::Bytes;
 use photondb_server::RecordedQuery;
 use photondb_sql_plan::ast::{self, Visit, Visitor};
 use photondb_sql_plan::template::{self, TemplateText};
-use photondb_sql_plan::{Administration, Command, Syntax, table_name, with_double_quotes};
+use photondb_sql_plan::{Administration, Command, CopyOption, Syntax, table_name, with_double_quotes};
 use photondb_sql_value::budget::{Reservation, hold, measure};
-use photondb_sql_value::{Result, Type, Value};
+use photondb_sql_value::{Result, Type, Value, parse_bool};
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
 use sqlparser::dialect::PostgreSqlDialect;
@@ -280,6 +280,14 @@ impl Statement {
             Form::Tree(syntax) => syntax,
             Form::Template(template) => template.statement.syntax(),
         }
+    }
+
+    /// Whether it is `COPY FROM` with `FREEZE`, which is for a table that the same transaction has created or truncated.
+    pub(crate) fn is_frozen_copy(&self) -> bool {
+        let freezes = |option: &CopyOption| {
+            option.name == "freeze" && option.values.iter().all(|value| parse_bool(value) == Some(true))
+        };
+        matches!(self.syntax(), Syntax::Command(Command::CopyFrom(_, _, options)) if options.iter().any(freezes))
     }
 
     pub(crate) fn administration(&self) -> Option<&Administration> {

@@ -26,4 +26,4 @@ pub use changes::{ColumnBound, RowDecoder, TableChanges};
 pub use error::access_error;
 pub use sample::{Coverage, sample, update_census};
 pub use tables::{SystemRows, Tables};
-pub use write::{PreparedWrite, Written, insert_rows};
+pub use write::{PreparedWrite, Visibility, Written, insert_rows};

@@ -85,6 +85,9 @@ pub(super) fn fill_with(
         })?,
         _ => {}
     }
+    for document in draft.loaded.iter().filter_map(Datum::as_object) {
+        writer.push_object(document.clone())?;
+    }
     let count = writer.flush().map(|()| writer.count)?;
     if writer.misfits > 0 {
         draft.host.notice(format!(

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use photondb_base::{DatabaseId, TableId};
 use photondb_catalog::{self as catalog, IndexOptions, State};
-use photondb_datum::Text;
+use photondb_datum::{Datum, Text};
 use photondb_sql_functions::quote_identifier;
 use photondb_sql_plan::{BoundStatement, Expr, Table, TableColumn, ast, identifier, parse_expression};
 use photondb_sql_value::{Error, Result, SqlState, Type};
@@ -49,6 +49,8 @@ pub(crate) struct Draft<'a> {
     /// The indexes that belong to no key.
     pub indexes: BTreeMap<String, IndexOptions>,
     pub content: Content,
+    /// Complete documents that a copy gets in addition to those of the old table.
+    pub loaded: Arc<[Datum]>,
     /// Whether its keys or identities change in a way that only a copy can do.
     pub needs_copy: bool,
     /// Whether the principal has asked for this change, which then needs permissions. Otherwise, it follows from another one.
@@ -105,6 +107,7 @@ impl<'a> Draft<'a> {
             notes: Notes { infers_columns: Some(false), ..Notes::default() },
             indexes: BTreeMap::new(),
             content: Content::Unchanged,
+            loaded: Arc::default(),
             needs_copy: false,
             is_requested: true,
             is_per_user: false,
@@ -138,6 +141,7 @@ impl<'a> Draft<'a> {
             notes,
             indexes: own.map(|index| (index.name.to_string(), indexes::options(index))).collect(),
             content: Content::Unchanged,
+            loaded: Arc::default(),
             needs_copy: false,
             is_requested: false,
             is_per_user: old.declarations().is_per_user(),

@@ -11,9 +11,12 @@ mod sequences;
 mod tables;
 mod views;
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use photondb_base::TableId;
 use photondb_catalog::Table;
+use photondb_datum::Datum;
 use photondb_sql_plan::ast::{self, ObjectType, Statement};
 use photondb_sql_plan::{ObjectStatement, TableName, identifier, table_name};
 use photondb_sql_value::{Error, Reason, Result, SqlState};
@@ -22,6 +25,7 @@ pub use self::options::table_options;
 use self::schemas::Container;
 pub use self::views::check_complete;
 use crate::change::Change;
+use crate::errors::conflict;
 use crate::host::Host;
 use crate::lookup::{RelationKind, TEMPORARY_SCHEMA, skippable};
 use crate::notes::Notes;
@@ -70,6 +74,18 @@ pub fn define_object(host: &dyn Host, statement: &ObjectStatement) -> Result<Str
 /// Runs `REFRESH MATERIALIZED VIEW`.
 pub fn refresh(host: &dyn Host, name: &TableName) -> Result<()> {
     with_retries(host, |change| views::refresh(change, name))
+}
+
+/// Replaces a table by a copy that also has some `loaded` documents. Until the open transaction commits, no other session
+/// sees that copy, so further rows need no fork. The caller checks the permissions.
+pub fn replace_for_load(host: &dyn Host, table: TableId, loaded: &Arc<[Datum]>) -> Result<()> {
+    with_retries(host, |mut change| {
+        let table = change.state.table_by_id(table).ok_or_else(conflict)?;
+        let draft = change.adapt(table);
+        draft.rewrite(None);
+        draft.loaded = Arc::clone(loaded);
+        change.commit().map(drop)
+    })
 }
 
 /// Drops the temporary tables of the session that have `ON COMMIT DROP`.

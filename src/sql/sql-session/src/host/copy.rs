@@ -2,7 +2,7 @@
 
 use photondb_sql_exec::{Context, PreparedExpressions, Row};
 use photondb_sql_plan::{Field, Table, bind_row_expression, parse_expression};
-use photondb_sql_tables::{Tables, insert_rows};
+use photondb_sql_tables::{Tables, Visibility, insert_rows};
 use photondb_sql_value::Result;
 
 /// Inserts rows, and returns their number. The session computes the defaults that read the clock or a sequence.
@@ -12,6 +12,7 @@ pub(super) fn copy_rows(
     table: &Table,
     fields: &[Field],
     rows: &[Row],
+    visibility: Visibility,
 ) -> Result<u64> {
     let mut fields = fields.to_vec();
     let mut defaults = Vec::new();
@@ -27,10 +28,10 @@ pub(super) fn copy_rows(
         }
     }
     if defaults.is_empty() {
-        return insert_rows(tables, table, &fields, rows, context.environment.as_ref());
+        return insert_rows(tables, table, &fields, rows, visibility, context.environment.as_ref());
     }
     let evaluator = PreparedExpressions::new(defaults, &[], tables)?.start(context);
     let complete = |row: &Row| Ok(row.iter().cloned().chain(evaluator.evaluate_all(&[])?).collect());
     let rows = rows.iter().map(complete).collect::<Result<Vec<Row>>>()?;
-    insert_rows(tables, table, &fields, &rows, context.environment.as_ref())
+    insert_rows(tables, table, &fields, &rows, visibility, context.environment.as_ref())
 }

@@ -77,6 +77,18 @@ pub(super) fn run(
     Ok((response, None))
 }
 
+/// Gives a transaction its own copy of a table, with the documents that it has `loaded` so far.
+pub(super) fn replace_for_load(
+    runner: Runner<'_>,
+    enclosing: &Enclosing<'_>,
+    table: TableId,
+    loaded: &Arc<[Datum]>,
+) -> Result<Served> {
+    let definer = Definer::new(runner, Some(enclosing));
+    runner.caller.cancel().scope(|| photondb_sql_schema::replace_for_load(&definer, table, loaded))?;
+    Ok((Response::default(), None))
+}
+
 /// Drops the tables that have `ON COMMIT DROP`.
 pub(super) fn drop_committed(runner: Runner<'_>) -> Result<Served> {
     require_worker()?;

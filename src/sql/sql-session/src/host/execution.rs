@@ -8,7 +8,7 @@ use photondb_catalog::{State, Table};
 use photondb_exec::{StatementCaller, StatementTables, StatementTransaction, has_written};
 use photondb_sql_exec::{Context, Row};
 use photondb_sql_schema::check_complete;
-use photondb_sql_tables::Tables;
+use photondb_sql_tables::{Tables, Visibility};
 use photondb_sql_value::{
     Environment, Error, Kind, Reason, Result, SqlState, Type, Value, budget, parse_text,
 };
@@ -54,6 +54,8 @@ pub(super) struct Resources {
     pub(super) handle: StatementTables,
     pub(super) tables: Arc<Tables>,
     pub(super) allowance: Allowance,
+    /// Who can see the table of a `COPY`.
+    pub(super) visibility: Visibility,
 }
 
 impl Drop for Resources {
@@ -96,7 +98,8 @@ impl Runner<'_> {
         let catalogs = Arc::clone(&environment);
         let tables =
             Arc::new(Tables::new(handle.clone(), Box::new(move |table| catalogs.system_rows(table))));
-        Resources { environment, handle, tables, allowance: Allowance::new(self.caller) }
+        let allowance = Allowance::new(self.caller);
+        Resources { environment, handle, tables, allowance, visibility: Visibility::Shared }
     }
 
     /// The resources for a run within a transaction.
@@ -281,7 +284,7 @@ impl Runner<'_> {
         }
         let began = (inputs.output == Output::TimedPlan).then(Instant::now);
         let context = self.context(&resources, Arc::clone(parameters));
-        let Resources { allowance, tables, environment, handle } = &mut resources;
+        let Resources { allowance, tables, environment, handle, visibility } = &mut resources;
         let write = statement.effects().write.or((!inputs.rows.is_empty()).then_some("COPY"));
         environment.sequences.lock().effects = crate::statement::Effects { write, ..statement.effects() };
         plan.take_moment(handle)?;
@@ -292,8 +295,10 @@ impl Runner<'_> {
             }
             Operation::Steps(steps) => super::steps::run(plan, steps, handle, tables, context.clone())
                 .map(|written| (written.count, written.rows, None)),
-            Operation::Copy(table, fields) => copy_rows(tables, &context, table, fields, &inputs.rows)
-                .map(|count| (count, Vec::new(), None)),
+            Operation::Copy(table, fields) => {
+                copy_rows(tables, &context, table, fields, &inputs.rows, *visibility)
+                    .map(|count| (count, Vec::new(), None))
+            }
         };
         let (result, drawn) = observe_identities(|| allowance.spend(operation));
         let (count, rows, query) = result.map_err(from_reql)??;

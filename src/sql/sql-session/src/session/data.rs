@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use photondb_sql_plan::{Command, CopyOption, Syntax};
-use photondb_sql_value::{Result, Type, Value, parse_bool};
+use photondb_sql_plan::CopyOption;
+use photondb_sql_value::{Result, Type, Value};
 
 use super::SqlSession;
 use super::requests::Rest;
@@ -78,9 +78,10 @@ impl SqlSession {
             Box::pin(self.prepare_registration(effects.locks_for_session, effects.may_leave_no_locks))
                 .await?;
         }
+        // After the creation of tables, or the truncation of empty ones, parts lose nothing.
         let may_split = writes
             && (!self.settings().is_atomic()
-                || self.block().has_defined && is_frozen_copy(&execution.statement));
+                || self.block().has_defined && execution.statement.is_frozen_copy());
         // Only a transaction knows which actions of foreign keys are off. An insert may still commit in parts.
         let may_cascade = writes
             && self.settings().defers_foreign_keys()
@@ -141,12 +142,4 @@ impl SqlSession {
     pub fn finish_copy(&mut self, copy: CopyIn) -> Tag {
         Tag::counted("COPY", copy.count)
     }
-}
-
-/// `FREEZE` loads a table that the same transaction has created or truncated. If no rows were deleted, parts lose nothing.
-fn is_frozen_copy(statement: &Statement) -> bool {
-    let freezes = |option: &CopyOption| {
-        option.name == "freeze" && option.values.iter().all(|value| parse_bool(value) == Some(true))
-    };
-    matches!(statement.syntax(), Syntax::Command(Command::CopyFrom(_, _, options)) if options.iter().any(freezes))
 }

@@ -31,18 +31,34 @@ enum Source {
     Query(Box<PreparedQuery>),
 }
 
-/// Inserts rows whose values have the types of `fields`, and returns their number. Without a transaction, they are committed
-/// in parts.
+/// Who can see the table that gets the rows of `COPY`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Visibility {
+    /// Other sessions can. The rows go to the transaction, or are committed in parts without one.
+    Shared,
+    /// Only the caller, who drops the table after an error. The rows are stored without any transaction.
+    Private,
+}
+
+/// Inserts rows whose values have the types of `fields`, and returns their number.
 pub fn insert_rows(
     tables: &Tables,
     table: &Table,
     fields: &[Field],
     rows: &[Row],
+    visibility: Visibility,
     environment: &dyn Environment,
 ) -> Result<u64> {
     let destination = Destination::open(tables, table, Verb::Insert, environment)?;
     let slots = slots(table, fields)?;
     let batches = rows.chunks(PART_ROWS_MAX).map(|rows| documents(&destination, &slots, rows));
+    if visibility == Visibility::Private {
+        let store = |documents| {
+            destination.checked(destination.stored.write(insertion(documents), ReturnChanges::No))
+        };
+        return batches.map(|documents| Ok(inserted(&store(documents?)?))).sum();
+    }
+
     let written = destination.write_parts(batches, |writer, documents, part| {
         part.written.count =
             inserted(&destination.checked(writer.write(insertion(documents.to_vec()), ReturnChanges::No))?);

@@ -20,7 +20,7 @@ use photondb_table::Verb;
 
 use self::destination::Destination;
 use self::insert::PreparedInsert;
-pub use self::insert::insert_rows;
+pub use self::insert::{Visibility, insert_rows};
 use self::modify::Modification;
 use self::single_row::SingleRowWrite;
 use crate::Tables;

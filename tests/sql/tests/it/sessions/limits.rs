@@ -15,7 +15,15 @@ const OPEN_TRANSACTIONS: &str = "r.db('rethinkdb').table('transactions').count()
 fn large_results_stream_and_large_writes_fail_or_commit_in_parts() {
     let server = PhotonDb::start();
     let mut client = server.connect();
-    run(&mut client, "CREATE TABLE pages (id int, body text); SET photondb.memory_limit = '4MB'");
+    // Its foreign key keeps each `COPY` within the transaction.
+    run(
+        &mut client,
+        "CREATE TABLE books (id int PRIMARY KEY); INSERT INTO books SELECT generate_series(0, 1000)",
+    );
+    run(
+        &mut client,
+        "CREATE TABLE pages (id int REFERENCES books, body text); SET photondb.memory_limit = '4MB'",
+    );
     let pages = "SELECT n, repeat('x', 5000) || n FROM generate_series(1, 1000) n";
     let count = "SELECT count(*) FROM pages";
     assert_fails(&mut client, &format!("INSERT INTO pages {pages}"), "53200");

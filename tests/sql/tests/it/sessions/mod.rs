@@ -10,6 +10,7 @@ mod forwarding;
 mod freshness;
 mod full_disk;
 mod interleavings;
+mod large_loads;
 mod limits;
 mod locks;
 mod migrations;

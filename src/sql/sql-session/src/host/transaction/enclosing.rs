@@ -31,6 +31,28 @@ pub(in crate::host) struct Enclosing<'a> {
 impl<'a> Enclosing<'a> {
     /// Runs a definition, or a statement that manages users. If it fails, it has changed nothing.
     pub(super) fn serve(transaction: &OpenTransaction, runner: Runner<'_>, work: &Work) -> Result<Served> {
+        Enclosing::run(transaction, runner, |runner, enclosing| {
+            // Nothing is stored before the commit.
+            let unused = &mut Acknowledgement::default();
+            match work {
+                Work::Define(statement) => definition::run(runner, Some(enclosing), statement, unused),
+                Work::Administer(statement) => {
+                    administration::run(runner, Some(enclosing), statement, unused)
+                }
+                Work::UpdateUsers(columns, rows) => {
+                    administration::update_users(runner, Some(enclosing), columns, rows, unused)
+                }
+                _ => Err(outside_transactions()),
+            }
+        })
+    }
+
+    /// Runs `define` on the branch of a transaction, and undoes it after an error.
+    pub(super) fn run(
+        transaction: &OpenTransaction,
+        runner: Runner<'_>,
+        define: impl FnOnce(Runner<'_>, &Enclosing<'_>) -> Result<Served>,
+    ) -> Result<Served> {
         let mut progress = transaction.progress.lock();
         let branch = progress.begin_definitions(runner)?;
         let view = progress.view(runner);
@@ -40,16 +62,8 @@ impl<'a> Enclosing<'a> {
         let enclosing =
             Enclosing { transaction, runner, branch, definitions, rows, overlay: progress.overlay.clone() };
         drop(progress);
-        // Nothing is stored before the commit.
-        let unused = &mut Acknowledgement::default();
-        let result = match work {
-            Work::Define(statement) => definition::run(runner, Some(&enclosing), statement, unused),
-            Work::Administer(statement) => administration::run(runner, Some(&enclosing), statement, unused),
-            Work::UpdateUsers(columns, rows) => {
-                administration::update_users(runner, Some(&enclosing), columns, rows, unused)
-            }
-            _ => Err(outside_transactions()),
-        };
+
+        let result = define(runner, &enclosing);
         match result.and_then(|served| enclosing.current().map(|progress| (served, progress))) {
             Ok(((response, rest), mut progress)) => {
                 progress.statements += 1;

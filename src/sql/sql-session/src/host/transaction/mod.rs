@@ -7,6 +7,7 @@
 mod commands;
 mod commit;
 mod enclosing;
+mod load;
 mod progress;
 mod statement;
 
@@ -161,6 +162,12 @@ impl OpenTransaction {
         let work = || {
             let busy = || Error::new(SqlState::OBJECT_IN_USE, "the transaction is running another statement");
             let mut progress = self.progress.try_lock().ok_or_else(busy)?;
+            if let Some(execution) = request.work.copied_rows()
+                && !progress.replays
+            {
+                return self.serve_copy(progress, runner, request, execution);
+            }
+
             let is_command = matches!(request.work, Work::Define(_)) && request.work.needs_transaction();
             if !is_command
                 && matches!(request.work, Work::Define(_) | Work::Administer(_) | Work::UpdateUsers(..))

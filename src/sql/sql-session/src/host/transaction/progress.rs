@@ -11,6 +11,7 @@ use photondb_sql_value::{Error, Result};
 use photondb_table::{Deferrals, RebaseError, RefusedRow};
 use tokio::runtime::Handle as Runtime;
 
+use super::load::Load;
 use crate::errors::{conflict, from_reql, require_worker};
 use crate::host::execution::Runner;
 use crate::host::locks::LockSet;
@@ -36,6 +37,7 @@ pub(super) struct Progress {
     pub(super) writers: Vec<(Arc<Table>, StatementCaller)>,
     /// What it does to channels, each with the size of all so far.
     pub(super) actions: Vec<(ChannelAction, usize)>,
+    pub(super) load: Load,
     locks: Arc<LockSet>,
     savepoints: Vec<Savepoint>,
 }
@@ -112,6 +114,7 @@ impl Progress {
             statements: 0,
             writers: Vec::new(),
             actions: Vec::new(),
+            load: Load::Idle,
             locks,
             savepoints: Vec::new(),
         }
@@ -130,6 +133,9 @@ impl Progress {
 
     /// Applies the markers of a request, and repairs the attempt.
     pub(super) fn prepare(&mut self, runner: Runner<'_>, request: &Request) -> Result<()> {
+        if request.work.copied_rows().is_none() {
+            self.end_load();
+        }
         if self.replays && !self.is_intact {
             self.advance(runner)?;
         }
@@ -137,6 +143,7 @@ impl Progress {
             let known = self.recorder.history.marker_count().saturating_sub(part.markers_before);
             part.markers.iter().skip(known).try_for_each(|marker| self.mark(*marker))?;
         }
+        self.load.check_not_failed()?;
         Runner { overlay: self.overlay.as_ref(), ..runner }.set_deferrals(&self.attempt);
         if !self.replays && (!self.is_intact || self.has_old_definitions(runner)) {
             self.advance(runner)?;
@@ -161,6 +168,8 @@ impl Progress {
             }),
             Marker::Release(number) => self.savepoints.truncate(number),
             Marker::RollBackTo(number) => {
+                // No savepoint is set during a `COPY`, so this undoes all of it.
+                self.load = Load::Idle;
                 self.savepoints.truncate(number + 1);
                 let savepoint = &self.savepoints[number];
                 self.overlay.clone_from(&savepoint.overlay);

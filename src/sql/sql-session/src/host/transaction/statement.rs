@@ -45,13 +45,7 @@ impl Progress {
         if self.replays {
             self.recorder.reserve(&runner.facts.settings, execution)?;
         }
-        let new_log = || SequenceLog::new(runner.caller, execution.statement.effects());
-        let conditions = Conditions {
-            chance: runner.caller.chance(),
-            seed: RandomState::new(),
-            sequences: runner.locks.map_or_else(new_log, |locks| locks.log.get_or_init(new_log).clone()),
-            samples_own: self.samples_own,
-        };
+        let conditions = self.conditions(runner, execution);
         let mut is_behind = self.is_behind(runner);
         for _ in 0..if self.replays { REPLANS_MAX } else { REBASED_RUNS_MAX } {
             let mut findings = Findings::default();
@@ -77,6 +71,17 @@ impl Progress {
             is_behind = false;
         }
         Err(conflict())
+    }
+
+    /// What all runs of a statement share.
+    pub(super) fn conditions(&self, runner: Runner<'_>, execution: &Execution) -> Conditions {
+        let new_log = || SequenceLog::new(runner.caller, execution.statement.effects());
+        Conditions {
+            chance: runner.caller.chance(),
+            seed: RandomState::new(),
+            sequences: runner.locks.map_or_else(new_log, |locks| locks.log.get_or_init(new_log).clone()),
+            samples_own: self.samples_own,
+        }
     }
 
     /// Runs a statement on the fork. The outer error is that of a replay.
@@ -158,18 +163,25 @@ impl Progress {
             self.recorder.add_statement(runner, execution, conditions, findings.digest);
             self.recorder.lacks_reads |= findings.is_beside_fork;
         }
-        for table in plan.targets().filter(|_| result.is_ok()) {
-            runner.acting(|runner| {
-                let principal = runner.caller.principal();
-                if !self.writers.iter().any(|(known, caller)| {
-                    known.id == table.id && caller.principal().is_same_party(principal)
-                }) {
-                    self.writers.push((Arc::clone(table), runner.caller.clone()));
-                }
-                Ok(())
-            })?;
+        if result.is_ok() {
+            plan.targets().try_for_each(|table| self.note_writer(runner, table))?;
         }
         Ok(())
+    }
+
+    /// Lets the commit check that the caller may still write to a table.
+    pub(super) fn note_writer(&mut self, runner: Runner<'_>, table: &Arc<Table>) -> Result<()> {
+        runner.acting(|runner| {
+            let principal = runner.caller.principal();
+            if !self
+                .writers
+                .iter()
+                .any(|(known, caller)| known.id == table.id && caller.principal().is_same_party(principal))
+            {
+                self.writers.push((Arc::clone(table), runner.caller.clone()));
+            }
+            Ok(())
+        })
     }
 }
 
