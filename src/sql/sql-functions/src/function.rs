@@ -204,6 +204,7 @@ impl Function {
     /// Runs a scalar function. Arguments may be null even if it is strict.
     #[inline]
     pub fn call(&self, call: &Call<'_>) -> Result<Value> {
+        self.check_dimensions(call)?;
         match self.body {
             _ if self.is_strict && call.has_null() => Ok(Value::Null),
             Body::Scalar(body) => body(call),
@@ -212,8 +213,24 @@ impl Function {
         }
     }
 
+    /// Functions that take arrays apart only know one dimension. Those for any type treat a value as a whole.
+    #[inline]
+    fn check_dimensions(&self, call: &Call<'_>) -> Result<()> {
+        for (position, (value, ty)) in call.arguments.iter().zip(call.types).enumerate() {
+            if !value.is_nested_array(*ty) {
+                continue;
+            }
+            let parameter = self.parameters.get(position).or(self.parameters.last());
+            if !matches!(parameter, Some(TypePattern::Any | TypePattern::Element)) || self.name == "unnest" {
+                return Err(Error::unsupported(format!("{} of an array of several dimensions", self.name)));
+            }
+        }
+        Ok(())
+    }
+
     /// Starts a set function. A row has a value for each of [`Function::columns`], or else one value.
     pub fn rows(&self, call: &Call<'_>) -> Result<Rows> {
+        self.check_dimensions(call)?;
         match self.body {
             _ if self.is_strict && call.has_null() => Ok(Box::new(std::iter::empty())),
             Body::Set(body) => body(call),

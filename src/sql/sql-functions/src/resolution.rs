@@ -1,6 +1,8 @@
 //! Chooses among overloads by PostgreSQL's rules for type conversion.
 
-use photondb_sql_value::{CastContext, Error, Kind, Result, SqlState, Type, cast_context, common_type};
+use photondb_sql_value::{
+    CastContext, Error, Kind, Result, SqlState, Type, Value, cast_context, common_type,
+};
 
 use crate::function::Function;
 use crate::registry::overloads;
@@ -233,6 +235,9 @@ fn instantiate(function: &'static Function, types: &[Type]) -> Result<Resolution
             "could not determine polymorphic type because input has type unknown",
         )),
         (TypePattern::Element | TypePattern::Compatible, Some(element)) => Ok(element),
+        (_, Some(array)) if array.is_array && function.name == "array_agg" && Value::can_nest(array.kind) => {
+            Ok(array)
+        }
         (_, Some(element)) if element.is_array => Err(Error::unsupported("an array of several dimensions")),
         (_, Some(element)) => Ok(element.array()),
     };

@@ -55,18 +55,17 @@ pub fn write_binary(value: &Value, value_type: Type, out: &mut Vec<u8>) -> Resul
             out.extend([numbers.len() as u16, 0].map(u16::to_be_bytes).as_flattened());
             out.extend(numbers.iter().flat_map(|number| number.to_be_bytes()));
         }
-        Value::Array(elements) => {
-            let dimensions = u32::from(!elements.is_empty());
-            let has_null = elements.iter().any(Value::is_null);
+        Value::Array(_) => {
+            let lengths = value.dimensions(value_type);
+            let elements = value.flat_elements(lengths.len());
+            let has_null = elements.iter().any(|element| element.is_null());
             out.extend(
-                [dimensions, has_null.into(), value_type.element().oid()]
+                [lengths.len() as u32, has_null.into(), value_type.element().oid()]
                     .map(u32::to_be_bytes)
                     .as_flattened(),
             );
-            if dimensions > 0 {
-                out.extend(
-                    [elements.len() as u32, lower_bound(value_type)].map(u32::to_be_bytes).as_flattened(),
-                );
+            for length in lengths {
+                out.extend([length as u32, lower_bound(value_type)].map(u32::to_be_bytes).as_flattened());
             }
             elements.iter().try_for_each(|element| write_with_length(element, value_type.element(), out))?;
         }

@@ -43,6 +43,13 @@ fn convert(value: Value, from: Type, to: Type, environment: &dyn Environment) ->
             Value::Int(text.bytes().next().map_or(0, |byte| (byte as i8).into()))
         }
         Value::Text(text) => parse_unmodified(text, to, environment)?,
+        Value::Array(rows) if to.is_array && value.is_nested_array(from) => Value::Array(collect(
+            rows.iter().map(|row| convert(row.clone(), from, to, environment)),
+            Value::size_bytes,
+        )?),
+        Value::Array(_) if !kind.is_string() && value.is_nested_array(from) => {
+            return Err(Error::unsupported(format!("a cast of an array of several dimensions to {to}")));
+        }
         Value::Array(elements) if to.is_array => Value::Array(collect(
             elements.iter().map(|value| element(value, to.element())),
             Value::size_bytes,

@@ -4,7 +4,7 @@
 //!
 //! Invariants:
 //!
-//! * Values are in the range of their type, decimals are finite, and arrays have one dimension.
+//! * Values are in the range of their type, and decimals are finite. Stored arrays have one dimension.
 //! * Strings are ordered by their bytes.
 //! * Bad input gives an [`Error`] with PostgreSQL's SQLSTATE.
 //!

@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use crate::{Interval, Json, Numeric, Type};
+use crate::{Interval, Json, Kind, Numeric, Type};
 
 /// A value of any type. `==` means identical, so that `1.0` differs from `1.00`; SQL uses [`Value::compare`].
 #[derive(Clone, Debug, Default)]
@@ -37,7 +37,7 @@ pub enum Value {
     Jsonb(Json),
     /// A vector of finite numbers.
     Vector(Arc<[f32]>),
-    /// An array of one dimension.
+    /// An array. If it has several dimensions, its elements are arrays of one shape; see [`Value::is_nested_array`].
     Array(Arc<[Value]>),
     /// A row as a value.
     Record(Arc<Record>),
@@ -82,6 +82,36 @@ impl Value {
         as_float: Float(number) -> f64 = *number;
         as_text: Text(text) -> &str = text;
         as_array: Array(elements) -> &[Value] = elements;
+    }
+
+    /// Whether it is an array of several dimensions. These are only results: they cannot be stored or read from text.
+    #[inline]
+    pub fn is_nested_array(&self, ty: Type) -> bool {
+        matches!(self.as_array(), Some([Self::Array(_), ..])) && ty.is_array && Self::can_nest(ty.kind)
+    }
+
+    /// Whether arrays of this kind can have several dimensions. The elements of the others may look like arrays themselves.
+    pub fn can_nest(kind: Kind) -> bool {
+        !matches!(kind, Kind::Int2Vector | Kind::OidVector | Kind::Record)
+    }
+
+    /// The length of each dimension of an array. An empty one has no dimension.
+    pub fn dimensions(&self, ty: Type) -> Vec<usize> {
+        let Some(elements @ [first, ..]) = self.as_array() else { return Vec::new() };
+        let mut lengths = vec![elements.len()];
+        if self.is_nested_array(ty) {
+            lengths.extend(first.dimensions(ty));
+        }
+        lengths
+    }
+
+    /// The elements of an array that has a number of dimensions, row by row.
+    pub fn flat_elements(&self, dimensions: usize) -> Vec<&Self> {
+        let mut elements = vec![self];
+        for _ in 0..dimensions.max(1) {
+            elements = elements.into_iter().flat_map(|array| array.as_array().unwrap_or_default()).collect();
+        }
+        elements
     }
 
     /// SQL's ascending order of two values of one type. NULL equals NULL and comes last.

@@ -246,7 +246,11 @@ fn any<'v>(
 ) -> Option<bool> {
     let mut result = Some(false);
     for element in elements {
-        match compare(comparison, value, element) {
+        let outcome = match element {
+            Value::Array(row) if is_row_for(value, element) => any(comparison, value, &row[..]),
+            _ => compare(comparison, value, element),
+        };
+        match outcome {
             Some(true) => return Some(true),
             Some(false) => {}
             None => result = None,
@@ -255,9 +259,17 @@ fn any<'v>(
     result
 }
 
+/// Whether a value is compared with an array of several dimensions, of which this element is a row.
+fn is_row_for(value: &Value, element: &Value) -> bool {
+    matches!(element, Value::Array(_)) && !matches!(value, Value::Array(_))
+}
+
 /// Only an equal element, the smallest, the largest and a null after that can decide the result.
 fn any_sorted(comparison: Comparison, value: &Value, array: &Value) -> Option<bool> {
     let elements = array.as_array()?;
+    if elements.first().is_some_and(|first| is_row_for(value, first)) {
+        return any(comparison, value, elements);
+    }
     let equal =
         elements.binary_search_by(|element| element.compare(value)).ok().map(|position| &elements[position]);
     any(comparison, value, equal.into_iter().chain(elements.first()).chain(elements.iter().rev().take(2)))

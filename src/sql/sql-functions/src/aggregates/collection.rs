@@ -1,6 +1,6 @@
 //! Aggregates whose result contains all their values.
 
-use photondb_sql_value::{Kind, Result, Value};
+use photondb_sql_value::{Error, Kind, Result, SqlState, Value};
 
 use super::start;
 use crate::call::{Call, count_value, to_count, wrong_type};
@@ -12,7 +12,7 @@ use crate::types::{ANY, ARRAY, BYTEA, ELEMENT, JSON, JSONB, TEXT};
 pub(crate) static FUNCTIONS: &[Function] = &[
     aggregate("string_agg", &[TEXT, TEXT], TEXT, start::<Concatenation>),
     aggregate("string_agg", &[BYTEA, BYTEA], BYTEA, start::<Concatenation>),
-    aggregate("array_agg", &[ELEMENT], ARRAY, || collect(|values, _| Ok(Value::Array(values.into())))),
+    aggregate("array_agg", &[ELEMENT], ARRAY, || collect(array_of_values)),
     aggregate("json_agg", &[ELEMENT], JSON, || collect(|values, call| array(values, call, "\n "))).stable(),
     aggregate("jsonb_agg", &[ELEMENT], JSONB, || collect(|values, call| array(values, call, ""))).stable(),
     aggregate("json_object_agg", &[ANY, ANY], JSON, || collect(|values, call| object(values, call, " ")))
@@ -20,6 +20,34 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     aggregate("jsonb_object_agg", &[ANY, ANY], JSONB, || collect(|values, call| object(values, call, "")))
         .stable(),
 ];
+
+/// Maximum number of dimensions of an array, as in PostgreSQL.
+const DIMENSIONS_MAX: usize = 6;
+
+/// The result of `array_agg`. Arrays of one shape become the rows of an array with a further dimension.
+fn array_of_values(values: &[Value], call: &Call<'_>) -> Result<Value> {
+    let ty = call.type_at(0)?;
+    if !ty.is_array {
+        return Ok(Value::Array(values.into()));
+    }
+
+    let shape = values.first().map(|first| first.dimensions(ty)).unwrap_or_default();
+    for value in values {
+        let (state, problem) = if value.is_null() {
+            (SqlState::NULL_VALUE_NOT_ALLOWED, "null arrays")
+        } else if shape.is_empty() {
+            (SqlState::ARRAY_SUBSCRIPT_ERROR, "empty arrays")
+        } else if shape.len() >= DIMENSIONS_MAX {
+            (SqlState::PROGRAM_LIMIT_EXCEEDED, "arrays of so many dimensions")
+        } else if value.dimensions(ty) != shape {
+            (SqlState::ARRAY_SUBSCRIPT_ERROR, "arrays of different dimensionality")
+        } else {
+            continue;
+        };
+        return Err(Error::new(state, format!("cannot accumulate {problem}")));
+    }
+    Ok(Value::Array(values.into()))
+}
 
 /// Values with a running total of their size.
 #[derive(Debug, Default)]

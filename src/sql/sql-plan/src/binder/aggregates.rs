@@ -141,6 +141,13 @@ impl Binder<'_> {
             let message = "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list";
             return fail(SqlState::INVALID_COLUMN_REFERENCE, message);
         }
+        // `DISTINCT` also sorts, but the executor would sort an enum by its letters.
+        let has_enum = arguments.iter().any(|argument| argument.ty.is(Kind::Enum));
+        if is_distinct && order.is_empty() && has_enum && name.ends_with("_agg") {
+            let ascending =
+                |expr: &Expr| SortKey { expr: expr.clone(), is_descending: false, nulls_first: false };
+            order = arguments.iter().map(ascending).collect();
+        }
         let order = self.rank_keys(order)?;
         if let ("min" | "max", [value]) = (name, &arguments[..]) {
             *ranked = value.ty;

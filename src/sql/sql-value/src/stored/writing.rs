@@ -51,6 +51,9 @@ pub fn to_datum(value: &Value, column_type: Type) -> Result<Datum> {
         Value::Uuid(bytes) => uuid::Uuid::from_bytes(*bytes).to_string().into(),
         Value::Jsonb(json) => json_column(json)?,
         Value::Vector(numbers) => Datum::array(numbers.iter().copied().map(single)),
+        Value::Array(_) if value.is_nested_array(column_type) => {
+            return Err(Error::unsupported("storing an array of several dimensions"));
+        }
         Value::Array(elements) => Datum::Array(
             elements.iter().map(|element| to_datum(element, column_type.element())).collect::<Result<_>>()?,
         ),

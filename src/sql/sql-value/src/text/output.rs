@@ -72,6 +72,13 @@ pub fn write_text(
                 elements.iter().filter_map(Value::as_int).map(|number| number.to_string()).collect();
             display(numbers.join(" "), out)?;
         }
+        Value::Array(rows) if value.is_nested_array(value_type) => {
+            for (index, row) in rows.iter().enumerate() {
+                out.push(if index == 0 { b'{' } else { b',' });
+                write_text(row, value_type, environment, out)?;
+            }
+            out.push(b'}');
+        }
         Value::Array(elements) => write_array(elements, value_type.element(), environment, out)?,
         Value::Record(record) => write_record(record, environment, out)?,
     }

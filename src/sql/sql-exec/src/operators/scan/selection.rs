@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 use std::ops::Bound;
 
 use photondb_sql_plan::{Index, Table};
-use photondb_sql_value::{Result, Value};
+use photondb_sql_value::{Result, Type, Value};
 use smallvec::SmallVec;
 
 use super::{ColumnKeys, keys_for};
@@ -127,9 +127,11 @@ impl Selector<'_> {
 
     fn shortest_list(&self, column: usize) -> Result<Vec<Value>> {
         let lists: Vec<Value> = self.operands(column, Test::Member).collect::<Result<_>>()?;
-        let shortest =
-            lists.iter().map(|list| list.as_array().unwrap_or_default()).min_by_key(|list| list.len());
-        Ok(sorted_set(shortest.unwrap_or_default().to_vec()))
+        // No index serves a column of arrays, so nested ones can only be further dimensions of the list.
+        let elements =
+            lists.iter().map(|list| list.flat_elements(list.dimensions(Type::default().array()).len()));
+        let shortest = elements.min_by_key(Vec::len).unwrap_or_default();
+        Ok(sorted_set(shortest.into_iter().cloned().collect()))
     }
 
     /// `None` if one of the bounds is null.
