@@ -143,8 +143,8 @@ pub struct TableColumn {
     pub default: Option<String>,
     /// How it numbers new rows.
     pub identity: Option<Identity>,
-    /// Whether the default reads the clock or a sequence. A statement then evaluates its text, with the time and the zone of its
-    /// session. The table applies all other defaults.
+    /// Whether the default reads the clock or a sequence, or has no form in ReQL. A statement then evaluates its text, with the
+    /// time and the zone of its session. The table applies all other defaults.
     pub has_session_default: bool,
     /// The sequences of its schema that the default draws from.
     pub used_sequences: Vec<String>,

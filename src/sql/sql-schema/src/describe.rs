@@ -16,7 +16,7 @@ use photondb_table::{self as declared, Column, ColumnDefault};
 use crate::described_indexes::describe_indexes;
 use crate::hidden_columns::{self, visible_declarations};
 use crate::index_formulas::add_formulas;
-use crate::notes::{Notes, default_as_reql};
+use crate::notes::{Notes, REFUSING_DEFAULT, default_as_reql};
 use crate::sequence::Sequence;
 use crate::types::column_type;
 
@@ -154,8 +154,10 @@ pub(crate) fn declared_column(column: &Column, notes: &Notes) -> TableColumn {
         Some(_) => Identity::ByDefault,
     };
     let written = notes.default_text(column);
-    let reads_clock =
-        matches!(&column.default, Some(ColumnDefault::Function(text)) if text.contains("r.now()"));
+    let needs_session = matches!(
+        &column.default,
+        Some(ColumnDefault::Function(text)) if text.contains("r.now()") || text.starts_with(REFUSING_DEFAULT)
+    );
     let note = notes.columns.get(column.name.as_str()).filter(|_| written.is_some());
     let used_sequences = note.map(|note| note.used_sequences.clone()).unwrap_or_default();
     TableColumn {
@@ -164,7 +166,7 @@ pub(crate) fn declared_column(column: &Column, notes: &Notes) -> TableColumn {
         is_required: !column.is_nullable,
         default: written.map(str::to_owned).or_else(|| default_text(column.default.as_ref()?, ty)),
         identity: column.is_identity().then_some(identity),
-        has_session_default: reads_clock && written.is_some() || !used_sequences.is_empty(),
+        has_session_default: needs_session && written.is_some() || !used_sequences.is_empty(),
         used_sequences,
         ..TableColumn::default()
     }

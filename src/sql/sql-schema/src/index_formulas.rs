@@ -63,6 +63,11 @@ fn formula(table: &mut Table, note: &IndexNote) -> Option<IndexFormula> {
         condition.visit(&mut |expr| tested_columns.extend(column_position(expr)));
     }
     let parts: Vec<Expr> = note.parts.iter().map(|(text, _)| bind(text, None)).collect::<Option<_>>()?;
+    // A unique index does not have SQL's text of a member that is an object or a fraction.
+    let is_member = |expr: &Expr| matches!(&expr.kind, ExprKind::Call(function, _) if function.name == "->>");
+    if note.is_unique && parts.iter().any(is_member) {
+        return None;
+    }
     Some(IndexFormula {
         parts: parts.into_iter().map(|expr| add_part(table, expr, is_ascii)).collect::<Option<_>>()?,
         condition,

@@ -13,6 +13,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::versions::VersionNote;
 
+/// The beginning of the function that stands for a default which only SQL can compute.
+pub(crate) const REFUSING_DEFAULT: &str = "() => r.error";
+
 /// The notes of a table.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]

@@ -3,8 +3,9 @@
 use photondb_sql_plan::{Expr, LetterCase};
 use photondb_sql_value::{Kind, Result, Type, Value};
 
+use super::members::is_json;
 use super::numbers::Digits;
-use super::{Compiler, Failure, Term};
+use super::{Compiler, Term};
 
 /// The range of the lengths of stored values.
 const LENGTH: Digits = Digits::integer(8);
@@ -13,7 +14,7 @@ const CASE_METHODS: [&str; 2] = [".coerceTo(\"_LOWER_\")", ".coerceTo(\"_UPPER_\
 /// The same in the release `7b9be18f`.
 pub(crate) const ASCII_CASE_METHODS: [&str; 2] = [".downcase()", ".upcase()"];
 
-fn is_text(expr: &Expr) -> bool {
+pub(super) fn is_text(expr: &Expr) -> bool {
     expr.ty.is(Kind::Text) || expr.ty.is(Kind::Varchar)
 }
 
@@ -47,6 +48,8 @@ impl Compiler<'_> {
             ("length" | "char_length" | "character_length" | "cardinality" | "vector_dims", [value]) => {
                 Some(self.unary(value, |value| format!("{value}.count()"))?.with_digits(LENGTH))
             }
+            ("->", [json, key]) if is_json(json) && is_text(key) => Some(self.json_member(json, key)?),
+            ("->>", [json, key]) if is_json(json) && is_text(key) => Some(self.text_member(json, key)?),
             (_, [first, ..]) if first.ty.is_array || first.ty.is(Kind::Jsonb) => {
                 self.container_call(name, arguments)?
             }
@@ -128,16 +131,6 @@ impl Compiler<'_> {
                      .contains({key})"
                 )
             })?,
-            ("->>", [json, key]) if is_text(key) => {
-                let member = self.binary(json, key, |json, key| {
-                    format!("r.branch({json}.typeOf().eq(\"OBJECT\"), {json}({key}).default(null), null)")
-                })?;
-                let failure = self.raise(Failure::Inexact);
-                self.strict([Term { is_nullable: true, ..member }], |[value]| {
-                    let is_plain = format!("{value}.toJsonString().match(\"^(true|false|-?[0-9]+)$\")");
-                    format!("r.branch({value}.typeOf().eq(\"STRING\"), {value}, {is_plain}, {value}.toJsonString(), {failure})")
-                })
-            }
             _ => return Ok(None),
         };
         Ok(Some(Term { is_nullable: true, ..term }))

@@ -4,6 +4,7 @@
 //! logic is explicit in it. Text of users only occurs in string literals. What would not be exact is refused.
 
 mod functions;
+mod members;
 mod numbers;
 mod patterns;
 mod times;
@@ -187,7 +188,9 @@ impl<'a> Compiler<'a> {
                 Ok(self.connect(terms, matches!(expr.kind, ExprKind::Or(_))))
             }
             ExprKind::Not(operand) => self.unary(operand, |value| format!("{value}.not()")),
-            ExprKind::IsNull(operand) => Ok(Term::required(format!("{}.eq(null)", self.term(operand)?.text))),
+            ExprKind::IsNull(operand) => {
+                Ok(Term::required(format!("{}.eq(null)", self.unique_term(operand)?.text)))
+            }
             ExprKind::Case(branches, otherwise) => self.case(branches, otherwise),
             // The operand is repeated, so it must be small.
             ExprKind::Switch(operand, branches, otherwise) if is_simple(operand) => {

@@ -169,7 +169,7 @@ impl Draft<'_> {
         let Some(default) = default else { return Ok(None) };
         let (sql, sequences) = self.with_sequences(default)?;
         if !sequences.is_empty() {
-            return self.set_drawn_default(name, sql, sequences).map(Some);
+            return self.set_session_default(name, sql, sequences).map(Some);
         }
         let enumeration = self.table.columns[self.position(name)?].enumeration.clone();
         let ty = self.table.columns[self.position(name)?].ty;
@@ -192,7 +192,18 @@ impl Draft<'_> {
             }
             None => match generator(&bound) {
                 Some(generator) => generator,
-                None => ColumnDefault::Function(format!("() => {}", compiler.term(&bound)?.text).into()),
+                None => match compiler.term(&bound) {
+                    Ok(term) => ColumnDefault::Function(format!("() => {}", term.text).into()),
+                    Err(error)
+                        if error.state() == SqlState::FEATURE_NOT_SUPPORTED && enumeration.is_none() =>
+                    {
+                        self.host.notice(format!(
+                            "only SQL can compute the default of \"{name}\", so other protocols have to give a value"
+                        ));
+                        return self.set_session_default(name, normalized(default).0, Vec::new()).map(Some);
+                    }
+                    Err(error) => return Err(error),
+                },
             },
         };
         let sql = match default {
@@ -293,7 +304,7 @@ impl Draft<'_> {
                 sequences if sequences.is_empty() => {
                     _ = self.set_default(name, Some(&parse_expression(&text)?))?
                 }
-                sequences => _ = self.set_drawn_default(name, text, sequences)?,
+                sequences => _ = self.set_session_default(name, text, sequences)?,
             }
         }
         self.recompile_checks(name, name)?;

@@ -16,6 +16,9 @@ use crate::described_indexes::{index_name, primary_key_name};
 use crate::lookup::{has_index, relation_exists};
 use crate::notes::{IndexMethod, IndexNote};
 
+/// The value of an index that stays empty.
+const NO_ENTRY: &str = "r.expr(null)";
+
 /// The definition of an existing index.
 pub(super) fn options(index: &catalog::Index) -> IndexOptions {
     IndexOptions {
@@ -125,8 +128,18 @@ impl Draft<'_> {
         }
         let ordered = IndexKind::Ordered { multi: false, unique: note.is_unique };
         let (kind, body) = match &note.method {
-            IndexMethod::Ordered => (ordered, self.ordered_value(&note, &parts, predicate.as_ref())?),
-            IndexMethod::Empty => (ordered, "r.expr(null)".to_owned()),
+            IndexMethod::Ordered => match self.ordered_value(&note, &parts, predicate.as_ref()) {
+                // Without its entries, queries are slower, and give the same results.
+                Err(error) if error.state() == SqlState::FEATURE_NOT_SUPPORTED && !note.is_unique => {
+                    self.host.notice(format!("index \"{name}\" stays empty: {}", error.message()));
+                    note.method = IndexMethod::Empty;
+                    note.access_method.get_or_insert_with(|| "btree".to_owned());
+                    note.columns.clear();
+                    (ordered, NO_ENTRY.to_owned())
+                }
+                value => (ordered, value?),
+            },
+            IndexMethod::Empty => (ordered, NO_ENTRY.to_owned()),
             _ if predicate.is_some() => return Err(Error::unsupported("a partial text or vector index")),
             IndexMethod::Text(language) => {
                 (IndexKind::Named("text".into()), self.text_value(&parts, language.as_deref())?)
@@ -162,7 +175,7 @@ impl Draft<'_> {
         let mut compiler = Compiler::new(self.host, "an index", &self.table.columns);
         let mut values = Vec::from_iter(self.is_per_user.then(|| format!("row({})", quoted(USER_COLUMN))));
         for (position, part) in parts.iter().enumerate() {
-            let term = compiler.term(part)?;
+            let term = if note.is_unique { compiler.unique_term(part)? } else { compiler.term(part)? };
             // Objects and arrays with null are no keys, and equal computed decimals may differ in form.
             let is_ambiguous = part.ty.kind == Kind::Numeric && term.is_wide() && self.field(part).is_none();
             if note.is_unique && (is_ambiguous || part.ty.is_array || part.ty.kind == Kind::Jsonb) {

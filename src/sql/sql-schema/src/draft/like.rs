@@ -1,6 +1,7 @@
 //! Copying the definition of a table, for `LIKE`.
 
 use photondb_datum::Text;
+use photondb_sql_plan::sequence_call;
 use photondb_sql_value::{Error, Result};
 use photondb_table::ColumnDefault;
 
@@ -17,6 +18,10 @@ impl Draft<'_> {
             self.set_required(name, column.is_required)?;
             let note = model.notes.column(name).clone();
             self.notes.column(name).comment = note.comment.filter(|_| includes("comments"));
+            let is_serial = column.identity.is_some() && note.identity.is_none();
+            if is_serial && includes("defaults") && self.share_sequence(&model, name)? {
+                continue;
+            }
             if includes(if note.identity.is_some() { "identity" } else { "defaults" }) {
                 self.declare(name)?.default = match column.identity {
                     Some(_) => Some(ColumnDefault::Identity {
@@ -40,6 +45,19 @@ impl Draft<'_> {
             self.notes.checks.clone_from(&model.notes.checks);
         }
         if includes("indexes") { self.imitate_indexes(&model) } else { Ok(()) }
+    }
+
+    /// Lets a column draw from the sequence of the model's `serial` column. Returns whether that is possible.
+    fn share_sequence(&mut self, model: &Draft<'_>, column: &str) -> Result<bool> {
+        let sequence = model.sequence_name(column);
+        if model.database != self.database {
+            self.host.notice(format!(
+                "column \"{column}\" gets a sequence of its own, because \"{sequence}\" is in another schema"
+            ));
+            return Ok(false);
+        }
+        self.set_session_default(column, sequence_call(None, &sequence), vec![sequence])?;
+        Ok(true)
     }
 
     fn imitate_indexes(&mut self, model: &Draft<'_>) -> Result<()> {

@@ -12,7 +12,7 @@ use photondb_table::ColumnDefault;
 use super::{Draft, normalized};
 use crate::compile::quoted;
 use crate::lookup::Lookup;
-use crate::notes::Translation;
+use crate::notes::{REFUSING_DEFAULT, Translation};
 use crate::sequence::Sequence;
 
 /// The name in a call of `nextval`, or an error if that is no constant. `None` for other expressions.
@@ -96,7 +96,7 @@ impl Draft<'_> {
     }
 
     /// Sets a default that only statements of SQL can compute, and returns it.
-    pub fn set_drawn_default(
+    pub fn set_session_default(
         &mut self,
         name: &str,
         sql: String,
@@ -110,8 +110,9 @@ impl Draft<'_> {
         };
         let text = column.default_in(&self.table.schema).unwrap_or_default();
         let bound = bind_row_expression(&parse_expression(&text)?, &Table::default(), Some(column.ty))?;
-        let message = format!("The default of `{name}` is a sequence of SQL. Give the field a value.");
-        let reql = format!("() => r.error({})", quoted(&message));
+        let kind = if column.used_sequences.is_empty() { "an expression" } else { "a sequence" };
+        let message = format!("The default of `{name}` is {kind} of SQL. Give the field a value.");
+        let reql = format!("{REFUSING_DEFAULT}({})", quoted(&message));
         self.declare(name)?.default = Some(ColumnDefault::Function(reql.as_str().into()));
         let note = self.notes.column(name);
         note.default = Some(Translation { sql, reql });
