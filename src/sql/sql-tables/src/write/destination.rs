@@ -134,6 +134,8 @@ impl<'a> Destination<'a> {
         // The insert must not add defaults.
         let new =
             with_nulls(new, self.stored.config().declarations().columns.iter().map(|column| &column.name));
+        // The row may still have the fields of columns that its transaction has dropped or renamed.
+        let new = self.stored.config().leftovers().iter().fold(new, |new, name| new.without(name));
         let new = Datum::Object(new);
         self.checked(self.stored.check_move(old, &new))?;
         self.write_one(writer, deletion(vec![old_key]))?;

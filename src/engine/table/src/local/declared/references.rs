@@ -3,6 +3,7 @@
 //! Everything is read and written on the transaction's fork. Its commit fails if a referenced document has changed meanwhile,
 //! or if another writer has added a referring one.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -11,26 +12,27 @@ use photondb_datum::{Datum, ObjectBuilder, Text};
 use photondb_storage::Durability;
 
 use super::key_search::KeySearch;
-use crate::declarations::{ForeignKey, ReferentialAction, Referrer, key_value, listed};
+use crate::declarations::{ForeignKey, ReferentialAction, Referrer, UPDATED_COLUMN, key_value, listed};
 use crate::error::{RowError, TableError};
 use crate::function::WriteFunction;
 use crate::limits::{CASCADE_BYTES_MAX, WRITE_CHUNK_ROWS_MAX};
 use crate::local::effect::Effect;
-use crate::local::table::TableState;
+use crate::local::table::{OpenTable, TableState};
 use crate::local::transaction::{RowModes, Transaction};
 use crate::local::unique::shown;
 use crate::local::write::{Refusal, write_for_foreign_key};
 use crate::read::ReadMode;
 use crate::shards::Shards;
 use crate::violation::{BrokenReference, RefusedRow, Violation};
-use crate::write::{ReturnChanges, Verb, WriteKind, WriteOp};
+use crate::write::{Conflict, ReturnChanges, Verb, WriteKind, WriteOp, WriteSummary};
 
 /// The write or the statement that sets off actions.
 pub(crate) struct Cause {
     pub(crate) durability: Option<Durability>,
     pub(crate) now_seconds: f64,
-    /// Documents that have got another primary key, by the number of the write that has deleted the old one.
-    pub(crate) moved: BTreeMap<usize, Datum>,
+    /// Documents that have got another primary key, by the number of the write that has deleted the old one. Actions add
+    /// further ones.
+    pub(crate) moved: RefCell<BTreeMap<usize, Datum>>,
     /// Whether errors may quote the documents that actions have reached.
     pub(crate) reads_all: bool,
 }
@@ -40,7 +42,7 @@ impl From<&WriteOp> for Cause {
         Self {
             durability: op.durability,
             now_seconds: op.now_seconds,
-            moved: BTreeMap::new(),
+            moved: RefCell::default(),
             reads_all: op.rules.is_none(),
         }
     }
@@ -65,7 +67,7 @@ pub(crate) fn enforce_foreign_keys(
     for number in first.. {
         let Some((state, mut effects)) = transaction.write_number(number) else { break };
         let Some(declared) = &state.declarations else { continue };
-        if let (Some(moved), [deletion]) = (cause.moved.get(&number), effects.as_mut_slice()) {
+        if let (Some(moved), [deletion]) = (cause.moved.borrow().get(&number), effects.as_mut_slice()) {
             deletion.new = Some(moved.clone());
         }
         for effect in &effects {
@@ -105,7 +107,7 @@ pub(crate) fn check_foreign_keys(
     may_quote: bool,
 ) -> Result<(), Refusal> {
     let Some(declared) = &state.declarations else { return Ok(()) };
-    let cause = Cause { durability: None, now_seconds: 0.0, moved: BTreeMap::new(), reads_all: may_quote };
+    let cause = Cause { durability: None, now_seconds: 0.0, moved: RefCell::default(), reads_all: may_quote };
     let enforcer = Enforcer { transaction, cause: &cause, memory_bytes_before: 0 };
     for effect in effects {
         TableError::check_cancelled()?;
@@ -190,6 +192,11 @@ impl Enforcer<'_> {
                 key.references.iter().map(|column| new.get(column).unwrap_or(Datum::Null)).collect(),
             ),
         };
+        let is_cascade = key.on_update == ReferentialAction::Cascade && new.is_some();
+        if is_cascade && self.changes_primary_key(referrer)? {
+            return self.move_referring(referrer, value, &action).map(|()| true);
+        }
+
         let verb = if matches!(action, Action::Delete) { Verb::Delete } else { Verb::Update };
         let function: Arc<dyn WriteFunction> = Arc::new(action);
         loop {
@@ -198,27 +205,72 @@ impl Enforcer<'_> {
             if count == 0 {
                 return Ok(true);
             }
-            let op = WriteOp {
-                table: referrer.table,
-                kind: WriteKind::Replace { keys, function: Arc::clone(&function), verb },
-                durability: self.cause.durability,
-                return_changes: ReturnChanges::No,
-                ignore_write_hook: false,
-                now_seconds: self.cause.now_seconds,
-                rules: None,
-                revision: None,
-            };
-            let summary = write_for_foreign_key(self.transaction, &op)?;
+            let summary =
+                self.write(referrer, WriteKind::Replace { keys, function: Arc::clone(&function), verb })?;
             if summary.deleted + summary.replaced < count {
-                // The reason could quote a document that the writer may not read.
-                let problem = "has to change a document, which its declarations or its write hook refuse";
-                return Err(still_referenced(referrer, None, problem));
-            }
-            if self.transaction.memory_bytes().saturating_sub(self.memory_bytes_before) > CASCADE_BYTES_MAX {
-                let what = "MiB of documents that foreign keys change for one write";
-                return Err(TableError::Limit { what, max: CASCADE_BYTES_MAX >> 20 }.into());
+                return Err(refused_action(referrer));
             }
         }
+    }
+
+    fn changes_primary_key(&self, referrer: &Referrer) -> Result<bool, TableError> {
+        let state = self.table(referrer.table)?.state();
+        let Some(declared) = &state.declarations else { return Ok(false) };
+        let primary = declared.layout.current.primary_columns(&state.layout.primary_key);
+        Ok(referrer.key.columns.iter().any(|column| primary.contains(column)))
+    }
+
+    /// Assigns to the primary key of the documents that refer to a value. Each is deleted, and inserted under its new key.
+    fn move_referring(&self, referrer: &Referrer, value: &Datum, action: &Action) -> Result<(), Refusal> {
+        let state = self.table(referrer.table)?.state();
+        for key in self.search(referrer.table, &referrer.key.columns, value, usize::MAX)? {
+            TableError::check_cancelled()?;
+            let Some(old) = self.transaction.get(referrer.table, &key, ReadMode::Single, None)? else {
+                continue;
+            };
+            let documents = vec![for_new_key(&state, &action.new_row(&old)?)];
+
+            let deletion = WriteKind::Replace {
+                keys: vec![key],
+                function: Arc::new(Action::Delete),
+                verb: Verb::Delete,
+            };
+            if self.write(referrer, deletion)?.deleted == 0 {
+                return Err(refused_action(referrer));
+            }
+            let deletion_number = self.transaction.write_count() - 1;
+
+            let summary = self.write(referrer, WriteKind::Insert { documents, conflict: Conflict::Error })?;
+            if let Some(refusal) = summary.refusal() {
+                return Err(if self.cause.reads_all { refusal.into() } else { refused_action(referrer) });
+            }
+
+            // The keys that refer to this document follow it, instead of acting on a deletion.
+            let inserted = self.transaction.write_number(deletion_number + 1);
+            let document = inserted.and_then(|(_, mut effects)| effects.pop()?.new);
+            self.cause.moved.borrow_mut().extend(document.map(|document| (deletion_number, document)));
+        }
+        Ok(())
+    }
+
+    /// Makes a write of an action, within the limit for all of them.
+    fn write(&self, referrer: &Referrer, kind: WriteKind) -> Result<WriteSummary, TableError> {
+        let op = WriteOp {
+            table: referrer.table,
+            kind,
+            durability: self.cause.durability,
+            return_changes: ReturnChanges::No,
+            ignore_write_hook: false,
+            now_seconds: self.cause.now_seconds,
+            rules: None,
+            revision: None,
+        };
+        let summary = write_for_foreign_key(self.transaction, &op)?;
+        if self.transaction.memory_bytes().saturating_sub(self.memory_bytes_before) > CASCADE_BYTES_MAX {
+            let what = "MiB of documents that foreign keys change for one write";
+            return Err(TableError::Limit { what, max: CASCADE_BYTES_MAX >> 20 });
+        }
+        Ok(summary)
     }
 
     /// Fails if a document still refers to a value, unless another one has taken it over.
@@ -281,14 +333,55 @@ impl Enforcer<'_> {
         value: &Datum,
         count: usize,
     ) -> Result<Vec<Datum>, TableError> {
-        // The catalog is about to remove the key, or its table.
-        let table = self.transaction.table(table).map_err(|error| match error {
-            TableError::NoTable(_) => self.transaction.conflict(),
-            other => other,
-        })?;
-        let search = KeySearch { shards: self.transaction, snapshot: None, state: &table.state(), columns };
+        let state = self.table(table)?.state();
+        let search = KeySearch { shards: self.transaction, snapshot: None, state: &state, columns };
         search.primary_keys(value, count)
     }
+
+    fn table(&self, id: TableId) -> Result<Arc<OpenTable>, TableError> {
+        // The catalog is about to remove the key, or its table.
+        self.transaction.table(id).map_err(|error| match error {
+            TableError::NoTable(_) => self.transaction.conflict(),
+            other => other,
+        })
+    }
+}
+
+/// The error for an action whose write was refused. The reason could quote a document that the writer may not read.
+fn refused_action(referrer: &Referrer) -> Refusal {
+    still_referenced(
+        referrer,
+        None,
+        "has to change a document, which its declarations or its write hook refuse",
+    )
+}
+
+/// Prepares a stored document, whose key columns have changed, for its insert.
+fn for_new_key(state: &TableState, document: &Datum) -> Datum {
+    let (Some(declared), Some(fields)) = (&state.declarations, document.as_object()) else {
+        return document.clone();
+    };
+    let declarations = &declared.layout.current;
+    let mut row = fields.clone().into_builder();
+
+    // The insert computes these again.
+    if !declarations.key_columns.is_empty() {
+        row.remove(&state.layout.primary_key);
+    }
+    if declarations.table_type.is_some() {
+        row.remove(UPDATED_COLUMN);
+    }
+
+    for name in &declared.layout.leftovers {
+        row.remove(name);
+    }
+    // A missing field is null, and must not get the default now.
+    for column in declarations.columns.iter().filter(|column| column.default.is_some()) {
+        if row.get(&column.name).is_none() {
+            row.insert(column.name.clone(), Datum::Null);
+        }
+    }
+    Datum::Object(row.build())
 }
 
 /// What a foreign key does to a referring document.

@@ -86,7 +86,7 @@ impl StatementWrites<'_> {
     /// Carries out the actions of foreign keys, and checks the references. Returns the documents that the statement and these
     /// actions have deleted from the tables that can keep them. `reads_all` says whether the writer may read every document.
     pub fn finish(mut self, reads_all: bool) -> Checked<Vec<(TableId, Vec<Datum>)>> {
-        let moved = std::mem::take(&mut self.moved);
+        let moved = std::mem::take(&mut self.moved).into();
         let cause = Cause { durability: None, now_seconds: self.now_seconds, moved, reads_all };
         checked(
             enforce_foreign_keys(self.transaction, self.first_write, &cause).map(|()| self.deleted(&cause)),
@@ -98,7 +98,7 @@ impl StatementWrites<'_> {
         let mut deleted = Vec::new();
         for (number, write) in progress.writes.iter().enumerate().skip(self.first_write) {
             if write.state.table_type().is_some_and(TableType::keeps_deleted_rows)
-                && !cause.moved.contains_key(&number)
+                && !cause.moved.borrow().contains_key(&number)
             {
                 let deletions = write.effects.iter().filter(|effect| effect.new.is_none());
                 let rows: Vec<_> = deletions.filter_map(|effect| effect.old.clone()).collect();
