@@ -53,6 +53,12 @@ impl Tables {
         self.locker.get_or_init(|| locker);
     }
 
+    /// Locks a row as an update would, for a write that leaves it as it is. Outside of a transaction, that has no effect.
+    pub(crate) fn lock_unchanged(&self, table: &Table, key: &Datum) -> Result<()> {
+        let Some(locker) = self.locker.get() else { return Ok(()) };
+        locker(TableId(table.id), key, LockStrength::NoKeyUpdate, LockWait::Wait).map(drop)
+    }
+
     /// Makes reads fail on values that do not fit their inferred columns. A write must not take them for null.
     pub fn refuse_misfits(&self) {
         self.refuses_misfits.store(true, Ordering::Relaxed);

@@ -201,6 +201,11 @@ impl Runner<'_> {
                 .iter()
                 .try_for_each(|used| resources.environment.names.check_readable(&used.stored))?;
         }
+        if let Some(locks) = self.locks
+            && self.host.locks.may_be_sealed()
+        {
+            ready.plan.used.iter().try_for_each(|used| locks.pass_seal(used.stored.id))?;
+        }
         ready.plan.used.iter().try_for_each(|used| self.check_complete(&used.stored))?;
         if ready.plan.needs_worker() || !self.facts.settings.uses_fast_path() {
             require_worker()?;

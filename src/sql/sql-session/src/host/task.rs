@@ -46,12 +46,13 @@ impl Task {
 
     fn with_locks(self, session: Option<u64>) -> Result<Self> {
         let Self { host, caller, request, transaction, .. } = &self;
-        // A plain read can run at a follower, which knows no registration.
-        if caller.restricted_limits().is_some() || transaction.is_none() && !request.commits() {
+        let is_plain_read = transaction.is_none() && !request.commits();
+        if caller.restricted_limits().is_some() || is_plain_read && !host.locks.may_be_sealed() {
             return Ok(self);
         }
-        let registered =
-            request.registration.map(|id| host.registered(id, caller.principal())).transpose()?;
+        // A plain read can run at a follower, which knows no registration.
+        let registration = if is_plain_read { None } else { request.registration };
+        let registered = registration.map(|id| host.registered(id, caller.principal())).transpose()?;
         let own =
             host.locks.new_set(session, request.facts.process_id, transaction.as_ref().map(|open| open.id()));
         let held = transaction.as_ref().map(|open| Arc::clone(&open.locks));

@@ -11,7 +11,7 @@ use photondb_sql_value::{Error, Result, SqlState};
 use photondb_table::{DatumRange, Source};
 
 use super::assignments::{Assignments, values};
-use super::destination::{Destination, insertion};
+use super::destination::insertion;
 use super::parts::Part;
 use super::{Execution, UsedColumns};
 use crate::read::{Projection, index_id};
@@ -27,7 +27,7 @@ pub(super) struct ConflictClause {
 /// Writes rows one by one, because each can conflict with an earlier one.
 pub(super) struct Upsert<'a> {
     clause: &'a ConflictClause,
-    destination: &'a Destination<'a>,
+    execution: &'a Execution<'a>,
     /// The unique keys. `None` is the primary one.
     indexes: Vec<Option<IndexId>>,
     existing: Arc<Projection>,
@@ -59,7 +59,7 @@ impl ConflictClause {
         });
         Ok(Upsert {
             clause: self,
-            destination,
+            execution,
             indexes: indexes.collect::<Result<_>>()?,
             existing: tables.projection(table, &self.existing)?,
             excluded: tables.projection(table, &self.excluded)?,
@@ -76,7 +76,8 @@ impl Upsert<'_> {
         document: Object,
         part: &mut Part<'_>,
     ) -> Result<Option<Datum>> {
-        let Self { clause, destination, evaluator, .. } = self;
+        let Self { clause, execution, evaluator, .. } = self;
+        let destination = &execution.destination;
         let key_of = |document: &Datum| document.get(destination.key_field()).unwrap_or(Datum::Null);
         let proposed =
             destination.with_composite_key(destination.checked(writer.with_defaults(document, &|_| true))?);
@@ -99,6 +100,7 @@ impl Upsert<'_> {
         let mut row = self.existing.exact_row(&existing)?;
         row.extend(self.excluded.exact_row(&proposed)?);
         if !clause.assignments.applies(evaluator, &row)? {
+            execution.tables.lock_unchanged(execution.table, &key_of(&existing))?;
             return Ok(None);
         }
         let patch = clause.assignments.evaluate(evaluator, &row)?;
@@ -109,7 +111,7 @@ impl Upsert<'_> {
 
     /// A visible document that has one of the keys. A hidden one makes the insert fail.
     fn find_conflict(&self, writer: &StatementWriter<'_>, proposed: &Datum) -> Result<Option<Datum>> {
-        let destination = self.destination;
+        let destination = &self.execution.destination;
         for index in &self.indexes {
             let found = match *index {
                 None => destination

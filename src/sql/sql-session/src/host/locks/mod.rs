@@ -85,6 +85,12 @@ impl RequestLocks {
         if self.held().try_take(lock) { Ok(()) } else { Err(self.stop(Obstacle::Lock(lock))) }
     }
 
+    /// Waits for a `LOCK TABLE` that keeps queries out. Its lock ends with the request.
+    pub(super) fn pass_seal(&self, table: TableId) -> Result<()> {
+        let lock = Lock::reading(table);
+        if self.own.try_take(lock) { Ok(()) } else { Err(self.stop(Obstacle::Lock(lock))) }
+    }
+
     pub(super) fn take_name(&self, database: Option<DatabaseId>, name: &str) -> Result<()> {
         let mut hasher = DefaultHasher::new();
         name.hash(&mut hasher);

@@ -6,6 +6,10 @@ use photondb_table::{RowLock, RowModes};
 
 /// The mode in which a lone write has its tables. It takes no locks on rows, so it excludes the transactions that do.
 const DIRECT: u16 = 1 << 8;
+/// The mode that `LOCK TABLE` adds to `ACCESS EXCLUSIVE`. Definitions lack it, so queries go on beside them.
+const SEALED: u16 = 1 << 9;
+/// The mode in which a statement waits for [`SEALED`].
+const READING: u16 = 1 << 10;
 const SHARED: u16 = 1;
 const EXCLUSIVE: u16 = 2;
 
@@ -36,14 +40,24 @@ impl Lock {
         Self { target: Target::Table(table), modes: DIRECT }
     }
 
+    /// The lock of `LOCK TABLE`.
+    pub(in crate::host) fn explicit(table: TableId, mode: TableLockMode) -> Self {
+        let sealed = if mode == TableLockMode::AccessExclusive { SEALED } else { 0 };
+        Self { target: Target::Table(table), modes: 1 << mode as u16 | sealed }
+    }
+
+    pub(in crate::host) fn reading(table: TableId) -> Self {
+        Self { target: Target::Table(table), modes: READING }
+    }
+
     pub(in crate::host) fn new(target: Target, is_shared: bool) -> Self {
         Self { target, modes: if is_shared { SHARED } else { EXCLUSIVE } }
     }
 
     /// The modes that no other session can have at the same time.
     pub(super) fn excluded(self) -> u16 {
-        /// PostgreSQL's table of conflicts, and that of [`DIRECT`].
-        const TABLE_CONFLICTS: [u16; 9] = [
+        /// PostgreSQL's table of conflicts, and those of [`DIRECT`], [`SEALED`] and [`READING`].
+        const TABLE_CONFLICTS: [u16; 11] = [
             0b0_1000_0000,
             0b1_1100_0000,
             0b1_1111_0000,
@@ -53,6 +67,8 @@ impl Lock {
             0b1_1111_1110,
             0b1_1111_1111,
             0b0_1111_0110,
+            READING,
+            SEALED,
         ];
         match self.target {
             Target::Table(_) => {
@@ -78,6 +94,8 @@ impl Lock {
                 "ExclusiveLock",
                 "AccessExclusiveLock",
                 "RowExclusiveLock",
+                "AccessExclusiveLock",
+                "AccessShareLock",
             ],
             Target::Row(..) => {
                 return vec![if self.modes <= RowModes::SHARE.0 { "ShareLock" } else { "ExclusiveLock" }];
@@ -87,7 +105,7 @@ impl Lock {
         names
             .iter()
             .enumerate()
-            .filter(|(bit, _)| self.modes >> bit & 1 == 1)
+            .filter(|(bit, _)| (self.modes & !SEALED) >> bit & 1 == 1)
             .map(|(_, name)| *name)
             .collect()
     }
@@ -115,7 +133,7 @@ mod tests {
     #[test]
     fn conflicts_of_tables_are_mutual() {
         let lock = |bit: u16| Lock { target: Target::Table(TableId(1)), modes: 1 << bit };
-        for (left, right) in (0..9).flat_map(|left| (0..9).map(move |right| (lock(left), lock(right)))) {
+        for (left, right) in (0..11).flat_map(|left| (0..11).map(move |right| (lock(left), lock(right)))) {
             assert_eq!(
                 left.excluded() & right.modes != 0,
                 right.excluded() & left.modes != 0,

@@ -4,7 +4,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
 use hashbrown::{HashMap, HashSet};
 use parking_lot::Mutex;
@@ -22,6 +22,8 @@ const RELEASED_AT_ONCE: usize = 4096;
 pub(in crate::host) struct LockTable {
     state: Mutex<State>,
     next_set: AtomicU64,
+    /// Number of sets that may keep queries out of a table. Without any, queries need not look for locks.
+    sealing_sets: AtomicUsize,
 }
 
 #[derive(Default)]
@@ -60,6 +62,8 @@ pub(in crate::host) struct Holder {
 pub(in crate::host) struct LockSet {
     table: Arc<LockTable>,
     holder: Arc<Holder>,
+    /// Whether it counts among the sealing sets.
+    may_seal: AtomicBool,
 }
 
 /// A place in a queue. Dropping it leaves that, and keeps a lock that was granted.
@@ -87,7 +91,12 @@ impl LockTable {
     ) -> LockSet {
         let set = self.next_set.fetch_add(1, Ordering::Relaxed);
         let holder = Holder { set, session: session.unwrap_or(set), process_id, transaction };
-        LockSet { table: Arc::clone(self), holder: Arc::new(holder) }
+        LockSet { table: Arc::clone(self), holder: Arc::new(holder), may_seal: AtomicBool::new(false) }
+    }
+
+    /// Whether a table may be closed to queries.
+    pub(in crate::host) fn may_be_sealed(&self) -> bool {
+        self.sealing_sets.load(Ordering::Acquire) > 0
     }
 
     /// All waits, and all locks but those on rows.
@@ -196,6 +205,13 @@ impl State {
 }
 
 impl LockSet {
+    /// Makes queries look for locks until this set ends.
+    pub(in crate::host) fn announce_seal(&self) {
+        if !self.may_seal.swap(true, Ordering::Relaxed) {
+            self.table.sealing_sets.fetch_add(1, Ordering::AcqRel);
+        }
+    }
+
     /// Takes a lock if that needs no wait.
     pub(in crate::host) fn try_take(&self, lock: Lock) -> bool {
         let State { queues, sets, .. } = &mut *self.table.state.lock();
@@ -293,6 +309,9 @@ impl Drop for LockSet {
     fn drop(&mut self) {
         self.keep_first(0, None);
         self.table.state.lock().sets.remove(&self.holder.set);
+        if *self.may_seal.get_mut() {
+            self.table.sealing_sets.fetch_sub(1, Ordering::AcqRel);
+        }
     }
 }
 

@@ -136,7 +136,10 @@ fn lock_table(
                 format!("permission denied for table {}", table.name),
             ));
         }
-        let lock = Lock::table(table.id, mode);
+        let lock = Lock::explicit(table.id, mode);
+        if mode == TableLockMode::AccessExclusive {
+            locks.held().announce_seal();
+        }
         if !never_waits {
             locks.take(lock)?;
         } else if !locks.held().try_take(lock) {
