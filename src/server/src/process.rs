@@ -97,7 +97,7 @@ pub struct ProcessState {
     /// The tasks of servers that are started from now on.
     pub tasks: Registry<ServerTask>,
     /// What these tasks report.
-    pub conditions: Conditions,
+    pub conditions: Arc<Conditions>,
     /// The functions, analyzers and kinds of indexes of the program. Must be set before a database is opened.
     pub extensions: OnceLock<photondb_exec::plugin::Registry>,
     /// Runs SQL for HTTP and the command line, if the build has it.
@@ -208,7 +208,7 @@ impl ProcessState {
             reports: Registry::default(),
             leader_calls: Registry::default(),
             tasks: Registry::default(),
-            conditions: Conditions::default(),
+            conditions: Arc::default(),
             extensions: OnceLock::new(),
             sql: OnceLock::new(),
             mailer: OnceLock::new(),

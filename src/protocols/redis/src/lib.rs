@@ -55,7 +55,8 @@ pub fn register(process: &ProcessState) {
     let hub = Hub::of(process);
     process.accept_internal_sessions(DATABASE);
     process.leader_calls.register(ANNOUNCEMENTS, Arc::<Hub>::clone(&hub));
-    let shared = Shared { hub, limits: Arc::clone(&process.protocol_limits), ..Shared::default() };
+    let limits = Arc::clone(&process.protocol_limits);
+    let shared = Shared { hub, limits, conditions: Arc::clone(&process.conditions), ..Shared::default() };
     let commands = Arc::new(Commands(shared));
     process.procedures.register(IMPORT, Arc::new(Import(Arc::clone(&commands))));
     process.procedures.register(RESP, commands);

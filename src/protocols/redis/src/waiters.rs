@@ -16,7 +16,7 @@ use photondb_datum::{Datum, Text};
 use photondb_reql::ReqlError;
 use photondb_server::Context;
 use photondb_server::protocol::{ClientSession, QueryAnswer, QueryError};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -29,6 +29,9 @@ const LINGER: Duration = Duration::from_secs(2);
 /// The bounds of the time after which a failed feed is opened again.
 const RETRY_MIN: Duration = Duration::from_millis(50);
 const RETRY_MAX: Duration = Duration::from_secs(1);
+
+/// Stands for all requests, when a client has stopped waiting.
+const LEFT: u64 = u64::MAX;
 
 /// A bucket and a key.
 type Name = (Text, Bytes);
@@ -74,6 +77,20 @@ struct Client {
     woken: Notify,
     group: Option<Bytes>,
     has_found_nothing: AtomicBool,
+    /// How many attempts writers have asked for.
+    requests: AtomicU64,
+    /// How many of them its attempts have answered, or [`LEFT`].
+    answered: watch::Sender<u64>,
+}
+
+impl Client {
+    /// Wakes it. The result completes after an attempt that has begun later, and is whether that has found nothing.
+    fn request_attempt(&self) -> impl Future<Output = bool> + use<> {
+        let request = self.requests.fetch_add(1, Ordering::AcqRel) + 1;
+        self.woken.notify_one();
+        let mut answered = self.answered.subscribe();
+        async move { answered.wait_for(|count| *count >= request).await.is_ok_and(|count| *count != LEFT) }
+    }
 }
 
 impl Queue {
@@ -137,6 +154,50 @@ impl Waiters {
             })
     }
 
+    /// Whether a client waits for a key.
+    pub(crate) fn is_awaited(&self, bucket: &Text, key: &Bytes) -> bool {
+        let all = self.queues.lock();
+        all.get(&(bucket.clone(), key.clone()))
+            .is_some_and(|followed| !followed.queue.lock().waiting.is_empty())
+    }
+
+    /// Completes when the clients that wait for a key have taken what it has for them.
+    pub(crate) async fn serve(&self, bucket: &Text, key: &Bytes) {
+        let queue = self
+            .queues
+            .lock()
+            .get(&(bucket.clone(), key.clone()))
+            .map(|followed| Arc::clone(&followed.queue));
+        let Some(queue) = queue else { return };
+        let wanting = |kind| queue.lock().wanting(kind).cloned().collect::<Vec<_>>();
+
+        for kind in [Kind::List, Kind::SortedSet] {
+            // They pop in the order of their arrival, until one finds nothing.
+            for client in wanting(kind) {
+                if client.request_attempt().await {
+                    break;
+                }
+            }
+        }
+
+        let mut exhausted_groups = HashSet::new();
+        let mut readers = Vec::new();
+        for client in wanting(Kind::Stream) {
+            match &client.group {
+                None => readers.push(client.request_attempt()),
+                Some(group) if exhausted_groups.contains(group) => {}
+                Some(group) => {
+                    if client.request_attempt().await {
+                        exhausted_groups.insert(group.clone());
+                    }
+                }
+            }
+        }
+        for reader in readers {
+            reader.await;
+        }
+    }
+
     /// Adds a client. If a key is ready, it is woken in its turn.
     pub(crate) fn join(self: &Arc<Self>, bucket: &Text, wait: &Wait<'_>) -> Waiter {
         let Wait { keys, kind, group, .. } = *wait;
@@ -191,8 +252,14 @@ impl Waiter {
         self.client.woken.notified().await;
     }
 
-    /// Notes that an attempt has found nothing.
-    pub(crate) fn note_empty(&self) {
+    /// How many attempts writers have asked for. One that begins now answers them.
+    pub(crate) fn requests(&self) -> u64 {
+        self.client.requests.load(Ordering::Acquire)
+    }
+
+    /// Notes that an attempt has found nothing, which began after so many requests.
+    pub(crate) fn note_empty(&self, requests: u64) {
+        self.client.answered.send_replace(requests);
         self.client.has_found_nothing.store(true, Ordering::Relaxed);
     }
 }
@@ -212,6 +279,7 @@ impl Drop for Waiter {
                 queue.wake_first(kind, group);
             }
         }
+        self.client.answered.send_replace(LEFT);
         self.waiters.count.fetch_sub(1, Ordering::Relaxed);
     }
 }

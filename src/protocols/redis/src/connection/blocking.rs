@@ -13,6 +13,7 @@ use crate::RESP;
 use crate::commands::{Access, Command, Wait};
 use crate::procedure::format::{Operation, Reader, write_command};
 use crate::reply::Reply;
+use crate::waiters::Waiter;
 
 /// Maximum number of keys that a command waits for. Each takes a changefeed.
 const KEYS_MAX: usize = 10_000;
@@ -56,6 +57,7 @@ impl Connection {
             }
         }
         loop {
+            let requests = waiter.as_ref().map_or(0, Waiter::requests);
             let has_leader = match self.attempt(command, &mut encoded).await {
                 Ok(Attempt::Answered) => return Ok(()),
                 Ok(Attempt::Empty) => true,
@@ -74,7 +76,7 @@ impl Connection {
                 self.create_bucket().await;
             }
             let waiter = waiter.get_or_insert_with(|| self.port.waiters.join(&self.bucket, &wait));
-            waiter.note_empty();
+            waiter.note_empty(requests);
             // A client that has gone must take nothing, and a running attempt is never abandoned.
             tokio::select! {
                 biased;

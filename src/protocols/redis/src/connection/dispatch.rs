@@ -24,8 +24,12 @@ impl Connection {
             }
             Err(error) => Err(error),
         };
+        if admitted.as_ref().is_ok_and(|target| self.must_serve_waiters(target, &arguments)) {
+            Box::pin(self.serve_waiters()).await?;
+        }
         if let Ok(Target::Procedure(command)) = &admitted {
             self.scripts.note(command, &arguments);
+            self.note_fed_keys(command, &arguments);
         }
         if let (Ok(Target::Procedure(command)), None) = (&admitted, &self.queue)
             && !matches!(command.name, "flushdb" | "flushall")

@@ -6,6 +6,7 @@ mod buckets;
 mod clients;
 mod dispatch;
 mod failure;
+mod handover;
 mod info;
 mod introspection;
 mod login;
@@ -15,6 +16,7 @@ mod table;
 mod transaction;
 mod transport;
 
+use std::collections::HashSet;
 use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
@@ -22,6 +24,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use bytes::Bytes;
 use photondb_datum::Text;
 use photondb_server::limits::{OUTPUT_BYTES_MAX, REFUSAL_TIMEOUT};
 use photondb_server::protocol::{self, ConnectionPermit, ProtocolState};
@@ -71,6 +74,8 @@ pub(crate) struct Connection {
     written_bucket: Option<Text>,
     /// The bucket of the last command that has waited.
     awaited_bucket: Option<Text>,
+    /// The keys that it has written while other clients waited for them, who may not have been served yet.
+    fed_keys: HashSet<Bytes>,
     batch: Batch,
     scripts: SentScripts,
     /// Present between `MULTI` and the end of `EXEC`.
@@ -139,6 +144,7 @@ impl Connection {
             bucket: Text::from_static(DEFAULT_BUCKET),
             written_bucket: None,
             awaited_bucket: None,
+            fed_keys: HashSet::new(),
             batch: Batch::default(),
             scripts: SentScripts::default(),
             queue: None,

@@ -28,8 +28,8 @@ use parking_lot::RwLock;
 use photondb_datum::key::PRIMARY_KEY_BYTES_MAX;
 use photondb_datum::{Datum, ObjectBuilder, Text};
 use photondb_reql::ErrorKind;
-use photondb_server::ProtocolLimits;
 use photondb_server::procedures::{DocumentTable, Documents, Durability, Permission, TableSetup};
+use photondb_server::{Conditions, ProtocolLimits};
 use sha2::{Digest, Sha256};
 
 pub(crate) use collection::{Collection, Elements};
@@ -63,7 +63,8 @@ pub(crate) struct Shared {
     pub(crate) scripts: crate::script::Cache,
     pub(crate) hub: Arc<Hub>,
     pub(crate) limits: Arc<RwLock<ProtocolLimits>>,
-    /// Whether the log has recommended `--resp-spread`.
+    pub(crate) conditions: Arc<Conditions>,
+    /// Whether an issue has recommended `--resp-spread`.
     pub(crate) has_hinted: AtomicBool,
 }
 

@@ -79,10 +79,9 @@ impl Keyspace<'_> {
         let Some(count_max) = threshold else {
             let is_slow = count >= SPREAD_HINT_ELEMENTS_MIN || bytes > PACKED_BYTES_MAX / 4;
             if is_slow && !self.shared.has_hinted.swap(true, Ordering::Relaxed) {
-                tracing::warn!(
-                    "each write to a large collection of Redis rewrites it; start the server with --resp-spread, unless \
-                     ReQL or SQL use the field `value` of such keys"
-                );
+                let description = "A collection of Redis is large, and each write to it stores all of it again. Restart the \
+                    servers with --resp-spread, unless ReQL or SQL use the field `value` of such keys.";
+                self.shared.conditions.set_issue("large_redis_collection", Some(description.to_owned()));
             }
             return Ok(count <= PACKED_ELEMENTS_MAX);
         };

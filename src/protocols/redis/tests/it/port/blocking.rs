@@ -70,6 +70,43 @@ fn a_pipeline_is_answered_up_to_the_wait_and_goes_on_after_it() {
 }
 
 #[test]
+fn waiters_are_served_before_the_writer_can_take_their_elements_back() {
+    const ENTRY: &str = "*1 *2 $1 k *1 *2 $3 1-0 *2 $1 a $1 b";
+    let fixture = Fixture::start();
+    for (wait, pipeline, replies, served) in [
+        ("BLPOP k 0", "RPUSH k a;DEL k", ":1 :0", "*2 $1 k $1 a"),
+        ("BLPOP k 0", "RPUSH k a b;LTRIM k 1 0", ":2 +OK", "*2 $1 k $1 a"),
+        ("BLPOP k 0", "MULTI;RPUSH k a;EXEC;LPOP k", "+OK +QUEUED *1 :1 $-1", "*2 $1 k $1 a"),
+        ("BZPOPMIN k 0", "ZADD k 1 a;FLUSHDB", ":1 +OK", "*3 $1 k $1 a $1 1"),
+        ("XREAD BLOCK 0 STREAMS k $", "XADD k 1 a b;DEL k", "$3 1-0 :1", ENTRY),
+        ("XREAD BLOCK 0 STREAMS k $", "XADD k 1 a b;XADD k MAXLEN 1 2 c d", "$3 1-0 $3 2-0", ENTRY),
+    ] {
+        let [mut waiter] = blocked(&fixture, [wait]);
+        let mut writer = fixture.connect();
+        writer.send(format!("{}\r\n", pipeline.replace(';', "\r\n")).as_bytes()).expect("sent");
+
+        let answers: Vec<_> = pipeline.split(';').map(|_| writer.line()).collect();
+        assert_eq!(answers.join(" "), replies, "{pipeline}");
+        assert_eq!(waiter.line(), served, "{pipeline}");
+    }
+}
+
+#[test]
+fn a_long_queue_in_one_document_raises_an_issue() {
+    const ISSUES: &str =
+        "r.db('rethinkdb').table('current_issues').filter({type: 'large_redis_collection'})('description')";
+    let fixture = Fixture::start();
+    let mut client = fixture.connect();
+    client.check(&[("RPUSH jobs a", ":1")]);
+    assert_eq!(fixture.reql(ISSUES), "[]");
+
+    for _ in 0..20 {
+        client.ask(&format!("RPUSH jobs{}", " job".repeat(1000)));
+    }
+    assert!(fixture.reql(ISSUES).contains("--resp-spread"));
+}
+
+#[test]
 fn a_client_that_has_left_or_lost_its_rights_takes_nothing() {
     let fixture = Fixture::start();
     drop(blocked(&fixture, ["BLPOP l 0"]));
