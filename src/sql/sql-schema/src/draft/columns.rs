@@ -195,7 +195,9 @@ impl Draft<'_> {
                 None => match compiler.term(&bound) {
                     Ok(term) => ColumnDefault::Function(format!("() => {}", term.text).into()),
                     Err(error)
-                        if error.state() == SqlState::FEATURE_NOT_SUPPORTED && enumeration.is_none() =>
+                        if error.state() == SqlState::FEATURE_NOT_SUPPORTED
+                            && enumeration.is_none()
+                            && !has_effects(&bound) =>
                     {
                         self.host.notice(format!(
                             "only SQL can compute the default of \"{name}\", so other protocols have to give a value"
@@ -396,6 +398,15 @@ fn generator(default: &Expr) -> Option<ColumnDefault> {
         ExprKind::Call(function, _) => IdKind::parse(function.name).map(ColumnDefault::Id),
         _ => None,
     }
+}
+
+/// Whether an expression may use or change the state of a session. A default runs with the rights of the inserting user.
+fn has_effects(expr: &Expr) -> bool {
+    let is_stateful = |name: &str| {
+        matches!(name, "setval" | "currval" | "lastval" | "set_config") || name.starts_with("pg_")
+    };
+    matches!(&expr.kind, ExprKind::Call(function, _) if is_stateful(function.name))
+        || expr.operands().into_iter().any(has_effects)
 }
 
 fn serial_type(data_type: &ast::DataType) -> Option<Type> {

@@ -193,20 +193,22 @@ impl Enforcer<'_> {
             ),
         };
         let is_cascade = key.on_update == ReferentialAction::Cascade && new.is_some();
-        if is_cascade && self.changes_primary_key(referrer)? {
-            return self.move_referring(referrer, value, &action).map(|()| true);
-        }
-
+        let moves = is_cascade && self.changes_primary_key(referrer)?;
         let verb = if matches!(action, Action::Delete) { Verb::Delete } else { Verb::Update };
-        let function: Arc<dyn WriteFunction> = Arc::new(action);
+        let action = Arc::new(action);
         loop {
             let keys = self.search(referrer.table, &key.columns, value, WRITE_CHUNK_ROWS_MAX)?;
             let count = keys.len() as u64;
             if count == 0 {
                 return Ok(true);
             }
+            if moves {
+                keys.into_iter().try_for_each(|key| self.move_document(referrer, key, &action))?;
+                continue;
+            }
+
             let summary =
-                self.write(referrer, WriteKind::Replace { keys, function: Arc::clone(&function), verb })?;
+                self.write(referrer, WriteKind::Replace { keys, function: action.clone(), verb })?;
             if summary.deleted + summary.replaced < count {
                 return Err(refused_action(referrer));
             }
@@ -220,36 +222,28 @@ impl Enforcer<'_> {
         Ok(referrer.key.columns.iter().any(|column| primary.contains(column)))
     }
 
-    /// Assigns to the primary key of the documents that refer to a value. Each is deleted, and inserted under its new key.
-    fn move_referring(&self, referrer: &Referrer, value: &Datum, action: &Action) -> Result<(), Refusal> {
+    /// Assigns to the primary key of a referring document, by deleting it and inserting it under its new key.
+    fn move_document(&self, referrer: &Referrer, key: Datum, action: &Action) -> Result<(), Refusal> {
         let state = self.table(referrer.table)?.state();
-        for key in self.search(referrer.table, &referrer.key.columns, value, usize::MAX)? {
-            TableError::check_cancelled()?;
-            let Some(old) = self.transaction.get(referrer.table, &key, ReadMode::Single, None)? else {
-                continue;
-            };
-            let documents = vec![for_new_key(&state, &action.new_row(&old)?)];
+        let old = self.transaction.get(referrer.table, &key, ReadMode::Single, None)?.unwrap_or(Datum::Null);
+        let documents = vec![for_new_key(&state, &action.new_row(&old)?)];
 
-            let deletion = WriteKind::Replace {
-                keys: vec![key],
-                function: Arc::new(Action::Delete),
-                verb: Verb::Delete,
-            };
-            if self.write(referrer, deletion)?.deleted == 0 {
-                return Err(refused_action(referrer));
-            }
-            let deletion_number = self.transaction.write_count() - 1;
-
-            let summary = self.write(referrer, WriteKind::Insert { documents, conflict: Conflict::Error })?;
-            if let Some(refusal) = summary.refusal() {
-                return Err(if self.cause.reads_all { refusal.into() } else { refused_action(referrer) });
-            }
-
-            // The keys that refer to this document follow it, instead of acting on a deletion.
-            let inserted = self.transaction.write_number(deletion_number + 1);
-            let document = inserted.and_then(|(_, mut effects)| effects.pop()?.new);
-            self.cause.moved.borrow_mut().extend(document.map(|document| (deletion_number, document)));
+        let deletion =
+            WriteKind::Replace { keys: vec![key], function: Arc::new(Action::Delete), verb: Verb::Delete };
+        if self.write(referrer, deletion)?.deleted == 0 {
+            return Err(refused_action(referrer));
         }
+        let deletion_number = self.transaction.write_count() - 1;
+
+        let summary = self.write(referrer, WriteKind::Insert { documents, conflict: Conflict::Error })?;
+        if let Some(refusal) = summary.refusal() {
+            return Err(if self.cause.reads_all { refusal.into() } else { refused_action(referrer) });
+        }
+
+        // The keys that refer to this document follow it, instead of acting on a deletion.
+        let inserted = self.transaction.write_number(deletion_number + 1);
+        let document = inserted.and_then(|(_, mut effects)| effects.pop()?.new);
+        self.cause.moved.borrow_mut().extend(document.map(|document| (deletion_number, document)));
         Ok(())
     }
 
