@@ -57,6 +57,11 @@ fn describe(error: &io::Error) -> String {
 }
 
 impl ClientError {
+    /// Whether the server has answered the handshake in another protocol than that of current drivers.
+    pub fn is_other_protocol(&self) -> bool {
+        matches!(self, Self::Handshake(ClientHandshakeError::Refused { code: ..0, .. }))
+    }
+
     /// Whether a response did not arrive in time. It may still arrive later.
     pub fn is_timeout(&self) -> bool {
         matches!(self, Self::Io(error)

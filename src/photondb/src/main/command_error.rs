@@ -134,6 +134,9 @@ impl CommandError {
             Self::Connect { source, .. } if source.is_refused() => Some(
                 "no server is running there: start one with `photondb serve`, or choose another one with --connect HOST:PORT",
             ),
+            Self::Connect { source, .. } if source.is_other_protocol() => Some(
+                "this may be the port of PostgreSQL's or Redis's clients: commands use the driver port, 28015 by default, also for SQL",
+            ),
             Self::Connect { source: ClientError::Closed, .. } => Some(
                 "this may be another port: drivers and tools use port 28015 by default, and browsers 8080; with TLS, set --tls-cert",
             ),

@@ -137,7 +137,7 @@ pub enum Command {
     #[command(after_help = with_exit_codes(query::EXAMPLES))]
     Query(Box<QueryArguments>),
     /// Run queries interactively, with completion and history
-    #[command(after_help = with_exit_codes(repl::EXAMPLES))]
+    #[command(after_help = with_exit_codes(repl::EXAMPLES), aliases = ["shell", "sql"])]
     Repl(Box<ReplArguments>),
     /// List, create, rename and drop databases
     #[command(after_help = with_exit_codes(schema::DATABASE_EXAMPLES))]

@@ -300,3 +300,34 @@ fn databases_tables_and_indexes_are_renamed() {
     fixture.did("index rename c x y --overwrite");
     assert_eq!(fixture.did("index list c -o ndjson"), "\"y\"\n");
 }
+
+#[test]
+fn first_guesses_lead_somewhere() {
+    let fixture = Fixture::start();
+    let columns = "[{name:'year',type:'integer'},{name:'title',type:'text',default:'?'}]";
+    fixture.did(&format!(
+        "query r.tableCreate('movies',{{columns:{columns}}});r.table('movies').insert({{year:1999}})"
+    ));
+
+    let described = fixture.did("table describe movies -o table");
+    let lines: Vec<_> =
+        described.lines().filter(|line| line.contains("integer") || line.contains("text")).collect();
+    assert!(
+        matches!(lines[..], [year, title] if year.contains("year") && title.contains('?')),
+        "{described}"
+    );
+
+    for name in ["shell", "sql"] {
+        let input = "\\l\n\\dt\n\\d movies\n\\q\nr.error('not reached')\n";
+        let Ran { code, output, errors } =
+            fixture.command_with(Path::new("."), &[name, "-o", "ndjson"], input);
+        assert_eq!(code, Some(0), "{errors}");
+        assert!(output.starts_with("\"rethinkdb\"\n\"test\"\n\"movies\"\n{\"columns\""), "{output}");
+    }
+
+    failed(&fixture, "index create movies yaer", 0, "has the field `yaer`; did you mean `year`?");
+    assert_eq!(fixture.command(&["index", "create", "movies", "year"]).errors, "");
+    failed(&fixture, "import people.csv", 2, "photondb import -f people.csv");
+    failed(&fixture, "db list -c http://localhost:8080", 2, "instead of a URL");
+    failed(&fixture, "table create my/table", 2, "names consist of A-Z");
+}

@@ -14,9 +14,11 @@ use super::search_index::SearchIndexArguments;
 use crate::command_error::{self, CommandError};
 use crate::confirm::Confirmation;
 use crate::output::OutputArguments;
+use crate::printable::printable;
 use crate::progress::Progress;
 use crate::session::{Session, SessionArguments};
 use crate::shell::query::at_its_place;
+use crate::suggestion::nearest;
 use crate::transfer::table_choice::{DatabaseOption, TableArgument, TableName};
 
 pub const EXAMPLES: &str = "\
@@ -39,6 +41,8 @@ const POLL_PERIOD: Duration = Duration::from_millis(200);
 const FUNCTION_POSITION: Frame = Frame::Position(2);
 /// Number of steps of the progress bar.
 const PROGRESS_PARTS: u64 = 1_000;
+/// Number of documents in which the field of a new index is looked for.
+const SAMPLED_DOCUMENTS: i32 = 1000;
 const COLUMNS: [&str; 8] = ["index", "ready", "progress", "multi", "geo", "unique", "outdated", "query"];
 /// The column that follows if a table has an index of a named kind, such as `text`.
 const KIND_COLUMN: &str = "kind";
@@ -210,11 +214,30 @@ fn create_index(
         }
         _ => error,
     })?;
+    if create.function.is_none() && create.search.function(name).is_none() {
+        warn_of_unknown_field(session, table_name, name);
+    }
     if !create.no_wait {
         wait(session, table_name, std::slice::from_ref(&create.index))?;
     }
     let fields = [("created", name.into()), ("table", table_name.to_string().into())];
     output.report(&format!("Created index {name} of {table_name}"), &fields)
+}
+
+/// Warns if the name of an index looks like a typing mistake. A user who may not read the table gets no warning.
+fn warn_of_unknown_field(session: &mut Session, table: &TableName, field: &str) {
+    let keys = Term::function(|row| Term::call(TermType::Keys, &[row], &[]));
+    let sample = table.term().limit(SAMPLED_DOCUMENTS).concat_map(keys).distinct();
+    let Ok(fields) = session.names(&sample) else { return };
+    if fields.is_empty() || fields.iter().any(|known| known == field) {
+        return;
+    }
+
+    let near = nearest(field, fields.iter().map(String::as_str));
+    let advice = near.map(|name| format!("; did you mean `{name}`?")).unwrap_or_default();
+    let warning =
+        format!("none of the first {SAMPLED_DOCUMENTS} documents of {table} has the field `{field}`{advice}");
+    eprintln!("warning: {}", printable(&warning));
 }
 
 /// Parses a function in ReQL's text form.

@@ -42,6 +42,10 @@ Examples:
   photondb table drop shop.people
       Drop a table after a confirmation. --yes skips it.";
 
+/// What a declared column can have.
+const COLUMN_PROPERTIES: [&str; 8] =
+    ["name", "type", "nullable", "default", "default_function", "generator", "identity", "start"];
+
 /// The database with the system tables.
 const SYSTEM_DATABASE: &str = "rethinkdb";
 
@@ -127,7 +131,8 @@ enum TableVerb {
         #[command(flatten)]
         confirmation: Confirmation,
     },
-    /// Print the number of documents, the primary key and the indexes of a table
+    /// Print the number of documents, the primary key, the indexes and the columns of a table
+    #[command(visible_alias = "describe")]
     Info {
         /// Its name; its database is that of --db, or else `test`
         #[arg(value_name = "[DB.]TABLE")]
@@ -295,7 +300,12 @@ fn no_tables(session: &mut Session, database: &str) -> Result<String, CommandErr
     Ok(format!("Database {database} has no tables.{hint}\n"))
 }
 
-fn print_info(session: &mut Session, name: &TableName, output: OutputArguments) -> Result<(), CommandError> {
+/// Prints the description of a table.
+pub fn print_info(
+    session: &mut Session,
+    name: &TableName,
+    output: OutputArguments,
+) -> Result<(), CommandError> {
     let table = name.term();
     let info = session.run(&table.info())?;
     let documents = count_documents(session, &table, &info)?;
@@ -316,5 +326,17 @@ fn print_info(session: &mut Session, name: &TableName, output: OutputArguments) 
     fields.extend(info.get("ttl").map(|time_to_live| ("ttl", time_to_live)));
     fields.extend(info.get("long_keys").map(|long_keys| ("long_keys", long_keys)));
     fields.extend(Declarations::SETTINGS.into_iter().filter_map(|name| Some((name, info.get(name)?))));
-    output.record(fields)
+    if output.format() != OutputFormat::Table {
+        return output.record(fields);
+    }
+
+    // For a reader, the columns get a table of their own.
+    let columns = fields.extract_if(.., |(name, _)| *name == "columns").next();
+    output.record(fields)?;
+    let Some((_, columns)) = columns else { return Ok(()) };
+    let columns: Vec<Datum> = columns.as_array().into_iter().flatten().collect();
+    let mut properties = COLUMN_PROPERTIES.to_vec();
+    properties.retain(|property| columns.iter().any(|column| column.get(property).is_some()));
+    write_all("\n")?;
+    output.list(&properties, columns)
 }

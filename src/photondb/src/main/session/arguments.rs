@@ -254,6 +254,11 @@ impl FromStr for Address {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
+        if text.contains("://") {
+            return Err(format!(
+                "this needs the host and the driver port instead of a URL, such as {HOST}:{DRIVER_PORT}"
+            ));
+        }
         let (host, port) = match text.rsplit_once(':') {
             // An IPv6 address contains colons itself, so it needs brackets if a port follows.
             Some((host, _)) if host.contains(':') && !host.ends_with(']') => (text, None),
@@ -296,7 +301,7 @@ mod tests {
             assert_eq!(text.parse(), Ok(address.clone()), "{text}");
             assert_eq!(address.to_string().parse(), Ok(address), "{text}");
         }
-        for text in ["", ":1", "here:", "here:port", "here:70000"] {
+        for text in ["", ":1", "here:", "here:port", "here:70000", "http://here:8080"] {
             assert!(text.parse::<Address>().is_err(), "{text}");
         }
     }

@@ -170,7 +170,9 @@ impl FromStr for TableChoice {
             !name.is_empty() && name.chars().all(|char| char.is_ascii_alphanumeric() || "_-".contains(char))
         };
         if !is_name(database) || !table.is_none_or(is_name) {
-            return Err(format!("`{text}` is neither a DATABASE nor a DATABASE.TABLE"));
+            return Err(format!(
+                "names consist of A-Z, a-z, 0-9, _ and -, so `{text}` is neither a DATABASE nor a DATABASE.TABLE"
+            ));
         }
         Ok(Self::new(database, table))
     }

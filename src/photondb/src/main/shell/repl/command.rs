@@ -5,11 +5,12 @@ use crate::shell::sql::syntax::is_sql;
 /// Commands that can be written without a dot.
 const WORDS: [&str; 4] = ["exit", "quit", "help", "tables"];
 /// All commands with their descriptions.
-pub const COMMANDS: [(&str, &str); 11] = [
+pub const COMMANDS: [(&str, &str); 12] = [
     (".help", "lists these commands"),
     (".use DATABASE", "sets the default database"),
     (".databases", "prints the databases"),
     (".tables", "prints the tables of the database"),
+    (".describe TABLE", "prints the key, the indexes and the columns of a table"),
     (".next", "shows the next page of the last result of ReQL"),
     (".all QUERY", "runs a query and shows all of its rows, not only the first ones"),
     (".explain QUERY", "prints how a query would run, without running it"),
@@ -28,6 +29,7 @@ pub enum Command<'a> {
     Use(&'a str),
     Databases,
     Tables,
+    Describe(&'a str),
     Next,
     Output(&'a str),
     As(&'a str),
@@ -61,6 +63,7 @@ impl<'a> Command<'a> {
             None if word == "show dbs" => "databases",
             None if word == "show collections" => "tables",
             None if let Some(name) = used_database(text) => return Self::Use(name),
+            None if let Some(command) = text.strip_prefix('\\') => return Self::of_psql(command),
             _ => return Self::Run(text, Mode::FirstPage),
         };
         let (verb, rest) = command.split_once(char::is_whitespace).unwrap_or((command, ""));
@@ -71,12 +74,28 @@ impl<'a> Command<'a> {
             "use" => Self::Use(rest),
             "databases" => Self::Databases,
             "tables" => Self::Tables,
+            "describe" => Self::Describe(rest),
             "next" => Self::Next,
             "all" => Self::Run(rest, Mode::All),
             "explain" => Self::Run(rest, Mode::Explain),
             "profile" => Self::Run(rest, Mode::Profile),
             "output" => Self::Output(rest),
             "as" => Self::As(rest),
+            _ => Self::Unknown(verb),
+        }
+    }
+
+    /// The commands that users of `psql` type, without their backslash.
+    fn of_psql(command: &'a str) -> Self {
+        let command = command.trim_end_matches(';');
+        let (verb, rest) = command.split_once(char::is_whitespace).unwrap_or((command, ""));
+        match (verb.trim_end_matches('+'), rest.trim()) {
+            ("q", _) => Self::Quit,
+            ("?" | "h", _) => Self::Help,
+            ("l", _) => Self::Databases,
+            ("c", database) => Self::Use(database),
+            ("d" | "dt", "") => Self::Tables,
+            ("d", table) => Self::Describe(table),
             _ => Self::Unknown(verb),
         }
     }
@@ -94,5 +113,6 @@ fn used_database(text: &str) -> Option<&str> {
 pub fn continues_query(line: &str) -> bool {
     let line = line.trim();
     let Command::Unknown(verb) = Command::parse(line) else { return false };
-    line.contains('(') || photondb_reql::text::methods().any(|term| term.method == verb)
+    line.starts_with('.')
+        && (line.contains('(') || photondb_reql::text::methods().any(|term| term.method == verb))
 }

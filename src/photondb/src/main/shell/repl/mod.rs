@@ -24,6 +24,7 @@ use photondb_client::Term;
 use photondb_reql::text::{Definitions, TextQuery};
 
 use crate::access::auth::parse_auth;
+use crate::admin::schema::print_info;
 use crate::command_error::{self, CommandError};
 use crate::confirm::Confirmation;
 use crate::output::{OutputArguments, OutputFormat, plain_text, write_all, write_pretty};
@@ -36,6 +37,7 @@ use crate::shell::refusals::check_writes;
 use crate::shell::sql::syntax::is_sql;
 use crate::shell::sql::{SqlClient, SqlScript};
 use crate::suggestion::nearest;
+use crate::transfer::table_choice::TableArgument;
 use catalog::SchemaNames;
 use command::{COMMANDS, Command, Mode, continues_query};
 use input::Input;
@@ -163,6 +165,10 @@ impl Shell {
                 Command::Tables => {
                     let tables = self.session.names(&Term::db(&self.database).table_list())?;
                     self.output.names("name", tables)?;
+                }
+                Command::Describe(table) => {
+                    let table: TableArgument = table.parse().map_err(CommandError::Usage)?;
+                    print_info(&mut self.session, &table.or_in(&self.database), self.output)?;
                 }
                 Command::Output(format) => {
                     self.output = self.output.with_format(format).map_err(CommandError::Usage)?;

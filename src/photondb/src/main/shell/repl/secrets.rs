@@ -49,7 +49,7 @@ pub fn are_harmless(statements: &[String], database: &str, definitions: &Definit
                     database = name;
                     words == 2
                 }
-                Command::Output(_) => words == 2,
+                Command::Output(_) | Command::Describe(_) => words == 2,
                 Command::As(_) => words <= 2,
                 Command::Help | Command::Databases | Command::Tables | Command::Next | Command::Quit => {
                     words == 1

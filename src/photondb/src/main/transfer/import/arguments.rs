@@ -76,6 +76,10 @@ pub struct ImportArguments {
     #[arg(short, long, value_name = "FILE", num_args = 1.., conflicts_with = "directory")]
     pub(super) file: Vec<PathBuf>,
 
+    // Only for its error.
+    #[arg(hide = true, value_name = "FILE", value_parser = refuse_bare_file)]
+    _bare_file: Option<String>,
+
     /// The table for the files; its database is that of --db, or else `test`. With --db or several files,
     /// tables are named after the files by default
     #[arg(long, value_name = "[DB.]TABLE", requires = "file")]
@@ -261,4 +265,8 @@ impl ImportArguments {
         }
         Ok(self.read_options(&Origin::Unknown).check(format)?)
     }
+}
+
+fn refuse_bare_file(path: &str) -> Result<String, String> {
+    Err(format!("a file needs -f, as in `photondb import -f {path} --table NAME`, and a folder needs -d"))
 }
