@@ -59,7 +59,7 @@ fn the_table_keeps_its_definition_and_its_identities_have_no_gap() {
     let client = &mut database.connect();
     run(client, &format!("{TABLE}; CREATE INDEX by_kind ON t (kind); COMMENT ON TABLE t IS 'loaded'"));
     run(client, "CREATE VIEW numbers AS SELECT n FROM t; CREATE USER ann WITH PASSWORD 'correct horse'");
-    run(client, "GRANT SELECT, INSERT ON t TO ann");
+    run(client, "GRANT SELECT, INSERT, UPDATE ON t TO ann");
     let definition = "SELECT 't'::regclass::oid, obj_description('t'::regclass);
         SELECT indexdef FROM pg_indexes WHERE tablename = 't' ORDER BY 1";
     let before = run(client, definition);

@@ -1,5 +1,6 @@
 //! Reading and writing the documents of tables.
 
+mod definitions_for_sql;
 mod descriptions;
 mod documents;
 mod index_choice;
