@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 use photondb_datum::{Datum, Text};
 use photondb_reql::ReqlError;
 use photondb_server::Context;
+use photondb_server::procedures::Call;
 use photondb_server::protocol::{ClientSession, QueryAnswer, QueryError};
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
@@ -22,7 +23,9 @@ use tokio::time::sleep;
 
 use crate::commands::Wait;
 use crate::keyspace::{DATABASE, Kind, id_of};
-use crate::queries;
+use crate::procedure::format::{Operation, Reader, write_command};
+use crate::reply::Version;
+use crate::{RESP, queries};
 
 /// Time for which a queue keeps its feed without waiters, because workers soon wait again.
 const LINGER: Duration = Duration::from_secs(2);
@@ -38,7 +41,7 @@ type Name = (Text, Bytes);
 
 /// All queues of a port.
 pub(crate) struct Waiters {
-    /// Only for the feeds. A client's attempts have its own permissions.
+    /// Only for the feeds and the types of keys. A client's attempts have its own permissions.
     session: ClientSession,
     queues: Mutex<HashMap<Name, Followed>>,
     /// Notified when a queue becomes empty.
@@ -169,33 +172,34 @@ impl Waiters {
             .get(&(bucket.clone(), key.clone()))
             .map(|followed| Arc::clone(&followed.queue));
         let Some(queue) = queue else { return };
-        let wanting = |kind| queue.lock().wanting(kind).cloned().collect::<Vec<_>>();
-
-        for kind in [Kind::List, Kind::SortedSet] {
-            // They pop in the order of their arrival, until one finds nothing.
-            for client in wanting(kind) {
-                if client.request_attempt().await {
-                    break;
-                }
-            }
-        }
+        // A client that wants another type would get an error from its attempt, and has to go on waiting.
+        let Some(kind) = self.kind_of(bucket, key).await else { return };
+        let clients: Vec<_> = queue.lock().wanting(kind).cloned().collect();
 
         let mut exhausted_groups = HashSet::new();
         let mut readers = Vec::new();
-        for client in wanting(Kind::Stream) {
-            match &client.group {
-                None => readers.push(client.request_attempt()),
-                Some(group) if exhausted_groups.contains(group) => {}
-                Some(group) => {
-                    if client.request_attempt().await {
-                        exhausted_groups.insert(group.clone());
-                    }
-                }
+        for client in &clients {
+            if kind == Kind::Stream && client.group.is_none() {
+                readers.push(client.request_attempt());
+                continue;
+            }
+            // The others compete, and take their turns until one finds nothing.
+            if !exhausted_groups.contains(&client.group) && client.request_attempt().await {
+                exhausted_groups.insert(&client.group);
             }
         }
         for reader in readers {
             reader.await;
         }
+    }
+
+    /// The type that a key has now. Its feed may not have reported that yet.
+    async fn kind_of(&self, bucket: &Text, key: &Bytes) -> Option<Kind> {
+        let mut request = Operation::Pipeline.begin(bucket, 0);
+        write_command(Version::Resp2, &[Bytes::from_static(b"TYPE"), key.clone()], &mut request);
+        let replies = self.session.call(Call::reading(RESP, request.into())).await.ok()?;
+        let reply = Reader(replies).string().ok()?;
+        Some(Kind::named(str::from_utf8(reply.strip_prefix(b"+")?.trim_ascii_end()).ok()))
     }
 
     /// Adds a client. If a key is ready, it is woken in its turn.
