@@ -45,6 +45,9 @@
 - {name: PHOTONDB_CLUSTER_SECRET_FILE, value: /secrets/cluster/secret}
 {{- end }}
 - {name: PHOTONDB_AUTO_REBALANCE, value: "{{ .Values.autoRebalance }}"}
+{{- if or .Values.automaticSharding (.Values.operator).enabled }}
+- {name: PHOTONDB_AUTOMATIC_SHARDING, value: "true"}
+{{- end }}
 {{- if .Values.partitionShards }}
 - {name: PHOTONDB_PARTITION_SHARDS, value: "true"}
 {{- end }}

@@ -75,7 +75,7 @@ pub use jobs::{Job, JobGuard, Jobs};
 pub use known_queries::{run_known, run_unknown};
 pub use listener::{AllowedNetworks, BoundListener, Listener};
 pub use log_book::{LogBook, LogMessage};
-pub use peers::{BackfillJob, GroupProgress, MoveJob, Peers, ReplicaProgress};
+pub use peers::{BackfillJob, GroupProgress, MoveJob, Peers, ReplicaMoveJob, ReplicaProgress};
 pub use photondb_exec::{RestrictedLimits, client_network};
 pub use photondb_storage::Statistics as EngineStatistics;
 pub use photondb_system::ShardState;

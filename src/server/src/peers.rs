@@ -63,6 +63,18 @@ pub struct MoveJob {
     pub error: Option<String>,
 }
 
+/// A replica of a group that moves to another server.
+pub struct ReplicaMoveJob {
+    /// The group.
+    pub group: u64,
+    /// The server that loses it.
+    pub from: ServerId,
+    /// The server that gets it.
+    pub to: ServerId,
+    /// How long it has been running.
+    pub duration: Duration,
+}
+
 /// Reaches the other servers of a cluster.
 pub trait Peers: Send + Sync {
     /// The rows of a system table in which the connected servers describe themselves. Servers that do not answer
@@ -98,6 +110,11 @@ pub trait Peers: Send + Sync {
 
     /// The moves of this server.
     fn moves(&self) -> Vec<MoveJob> {
+        Vec::new()
+    }
+
+    /// The replicas that move, if this server leads.
+    fn replica_moves(&self) -> Vec<ReplicaMoveJob> {
         Vec::new()
     }
 

@@ -71,7 +71,7 @@ fn read_every_way(bytes: &[u8]) {
         assert_eq!(at_once, read(Cut::new(pieces)), "in pieces");
     }
     for item in &at_once.0 {
-        if let BackupItem::Record { record, .. } = item
+        if let BackupItem::Record { record, .. } | BackupItem::Rows { record, .. } = item
             && let Some(batch) = Batch::unseal(record)
         {
             // Pushes count in the length, but only become operations when an engine appends them.
@@ -96,7 +96,9 @@ fn read(input: impl Read) -> (Vec<BackupItem>, Option<String>) {
             Ok(Some(item)) => items.push(item),
             Ok(None) => {
                 let totals = reader.totals().expect("all was read");
-                assert_eq!((totals.items, reader.header().items), (items.len() as u64, items.len() as u64));
+                let counted =
+                    items.iter().filter(|item| !matches!(item, BackupItem::Rows { .. })).count() as u64;
+                assert_eq!((totals.items, reader.header().items), (counted, counted));
                 return (items, None);
             }
             Err(error) => return (items, Some(message(&error))),

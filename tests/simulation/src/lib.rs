@@ -18,6 +18,7 @@ mod history;
 mod idle;
 mod membership;
 mod network;
+mod placement;
 mod replicas;
 mod restore;
 mod rows;
@@ -34,6 +35,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 pub use groups::{GroupMistake, GroupRun, GroupSummary, run_groups};
 pub use history::{History, Operation, Outcome};
+pub use placement::{PlacementMistake, PlacementSummary, run_placement};
 pub use replicas::{ReplicaSummary, SyncMistake, run_replicas};
 pub use serializability::{Anomaly, AnomalyKind, Dependency, End, Step, Transaction, TransactionHistory};
 pub use shards::{ShardSummary, run_shards};

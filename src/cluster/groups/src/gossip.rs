@@ -88,7 +88,7 @@ impl Gossip {
     }
 
     pub(crate) fn follow(&mut self, directory: &Directory) {
-        self.led_at.retain(|id, _| directory.groups.contains_key(id));
+        self.led_at.retain(|id, _| directory.config(*id).is_some());
         for id in directory.groups.keys() {
             self.led_at.entry(*id).or_insert_with(Instant::now);
         }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
@@ -13,6 +13,7 @@ use photondb_base::limits::THREAD_STACK_BYTES;
 use photondb_base::{Cancel, TableId};
 use photondb_catalog::{ServerId, may_have_partitions};
 use photondb_protocol::{Ledger, ViewId, decoded, encoded, leader};
+use photondb_storage::LogMark;
 use photondb_table::{LocalShards, TableError};
 
 use crate::Result;
@@ -27,7 +28,8 @@ use crate::host::keeper::Keeper;
 use crate::host::kept::Kept;
 use crate::host::logs::SharedLogs;
 use crate::memory::MemoryShare;
-use crate::message::Frame;
+use crate::message::{ChangeBatch, Frame};
+use crate::router::cuts::{LastCut, StoredCut};
 use crate::router::following::Following;
 
 /// Interval at which the catalog is compared with the replicas of this server.
@@ -50,6 +52,11 @@ pub struct Groups {
     pub(crate) kept: Kept,
     pub(crate) followings: Mutex<BTreeMap<u64, (TableId, Weak<Following>)>>,
     pub(crate) ledger: Mutex<Ledger>,
+    /// Locked while a cut is taken.
+    pub(crate) last_cut: Mutex<Option<LastCut>>,
+    /// The start of an increment whose logs do not fit together, and the reason.
+    pub(crate) broken_increment: Mutex<Option<(LogMark, String)>>,
+    pub(crate) started_at: Instant,
     /// See [`Groups::has_parallel_commits`].
     pub(crate) is_upgraded: AtomicBool,
     pub(crate) director: RwLock<Option<Arc<crate::director::Director>>>,
@@ -96,6 +103,9 @@ impl Groups {
             kept: Kept::default(),
             followings: Mutex::default(),
             ledger: Mutex::default(),
+            last_cut: Mutex::default(),
+            broken_increment: Mutex::default(),
+            started_at: Instant::now(),
             is_upgraded: AtomicBool::new(false),
             director: RwLock::default(),
             next_id: AtomicU64::new(first_id),
@@ -231,17 +241,22 @@ impl Groups {
                     hosted.store.follow(from, request);
                 }
             }),
-            Frame::Changes(batch) => self.in_background(move |groups| {
-                let following = groups
-                    .followings
-                    .lock()
-                    .get(&batch.request.id)
-                    .and_then(|(_, following)| following.upgrade());
-                if let Some(following) = following {
-                    following.receive(batch);
-                }
-            }),
+            Frame::Changes(batch) => self.deliver(batch, false),
+            Frame::LastChanges(batch) => self.deliver(batch, true),
         }
+    }
+
+    fn deliver(self: &Arc<Self>, batch: ChangeBatch, is_last: bool) {
+        self.in_background(move |groups| {
+            let following = groups
+                .followings
+                .lock()
+                .get(&batch.request.id)
+                .and_then(|(_, following)| following.upgrade());
+            if let Some(following) = following {
+                following.receive(batch, is_last);
+            }
+        });
     }
 
     pub(crate) fn in_background(self: &Arc<Self>, work: impl FnOnce(&Arc<Self>) + Send + 'static) {
@@ -278,7 +293,7 @@ impl Groups {
 
     /// Waits for the next round of a thread. Returns false if it should end.
     pub(crate) fn next_round(&self) -> bool {
-        std::thread::park_timeout(if self.exist() { CHECK_PERIOD } else { IDLE_PERIOD });
+        std::thread::park_timeout(if self.run_any() { CHECK_PERIOD } else { IDLE_PERIOD });
         !self.is_stopped()
     }
 
@@ -302,16 +317,33 @@ impl Groups {
         if let Some(state) =
             self.env.root_state().filter(|state| state.version() > self.directory().version())
         {
-            let loaded = Arc::new(Directory::of(state));
-            self.gossip.write().follow(&loaded);
+            let mut loaded = Directory::of(state);
+            let retires = self.has_parallel_commits();
             let mut directory = self.directory.write();
             if loaded.version() > directory.version() {
-                *directory = loaded;
+                if retires {
+                    loaded.retire_after(&directory);
+                }
+                *directory = Arc::new(loaded);
             }
             drop(directory);
+            let newest = self.directory();
+            self.gossip.write().follow(&newest);
             self.wake();
         }
         self.directory()
+    }
+
+    fn release_retired(&self) {
+        if !self.directory().retired.is_empty() {
+            let cut = StoredCut::last_in(self.env.root_snapshot().as_ref()).ok().flatten();
+            Arc::make_mut(&mut self.directory.write()).release_retired(cut.map(|cut| cut.catalog));
+        }
+    }
+
+    /// Whether any group runs, even if only a retired one.
+    fn run_any(&self) -> bool {
+        self.exist() || !self.directory.read().retired.is_empty()
     }
 
     pub(crate) fn root_tables(&self) -> Result<Arc<LocalShards>> {
@@ -347,7 +379,7 @@ impl Groups {
         }
         self.spawn("groups-report", |groups| {
             while !groups.is_stopped() {
-                if groups.exist() {
+                if groups.run_any() {
                     groups.report();
                 }
                 std::thread::park_timeout(crate::gossip::REPORT_PERIOD);
@@ -369,6 +401,7 @@ impl Groups {
             {
                 Keeper::of(self, *id);
             }
+            self.release_retired();
             self.kept.expire(self);
             let followings: Vec<_> =
                 self.followings.lock().values().filter_map(|(_, following)| following.upgrade()).collect();

@@ -40,6 +40,6 @@ pub use memory::{LOG_CACHE_BYTES, MemoryShare};
 pub use message::is_well_formed;
 pub use readiness::{GroupHealth, GroupReadiness};
 pub use router::Router;
-pub use status::{GroupStatus, MoveStatus};
+pub use status::{GroupStatus, MoveStatus, ReplicaMoveStatus};
 
 type Result<T, E = photondb_table::TableError> = std::result::Result<T, E>;

@@ -37,6 +37,8 @@ pub(crate) enum Frame {
     Report(Report),
     Follow(FollowRequest),
     Changes(ChangeBatch),
+    /// The same for the last ones before the table has left the group. Only sent from cluster level 4 on.
+    LastChanges(ChangeBatch),
 }
 
 /// The group that a call is for. A write names the terms in which it was sent. After these, its client may have given it up and
@@ -82,6 +84,10 @@ pub(crate) enum Request {
     Barrier((u64, u64, BarrierRequest)),
     /// With the id of a view.
     Pause(u64),
+    /// Makes all replicas keep a row log of this size.
+    KeepRows(u64),
+    /// Asks at which index the move with this attempt has brought a table, if all its changes since are kept.
+    Arrival((TableVersion, u64)),
 }
 
 impl Request {
@@ -207,12 +213,13 @@ byte_form_of_fields! {
 byte_form_of_choice! {
     Frame {
         Raft(it) = 0, Call(it) = 1, Reply(it) = 2, Probe(it) = 3, Lost(it) = 4, Abandon(it) = 5, Release(it) = 6,
-        EndHolds(it) = 7, Thaw(it) = 8, Report(it) = 9, Follow(it) = 10, Changes(it) = 11,
+        EndHolds(it) = 7, Thaw(it) = 8, Report(it) = 9, Follow(it) = 10, Changes(it) = 11, LastChanges(it) = 12,
     }
     Request {
         Write(it) = 0, Read(it) = 1, Next(it) = 2, Validate(it) = 3, Commit(it) = 4, Decide(it) = 5, Fence(it) = 6,
         Watch(it) = 7, Load(it) = 8, Progress(it) = 9, Join = 10, Found(it) = 11, Outcome(it) = 12,
-        Prepare(it) = 13, Apply(it) = 14, ReadAt(it) = 15, Barrier(it) = 16, Pause(it) = 17,
+        Prepare(it) = 13, Apply(it) = 14, ReadAt(it) = 15, Barrier(it) = 16, Pause(it) = 17, KeepRows(it) = 18,
+        Arrival(it) = 19,
     }
     Query {
         Nothing = 0, Get(it) = 1, Open(it) = 2, Count(it) = 3, Estimate(it) = 4, Narrow(it) = 5, Skipped(it) = 6,

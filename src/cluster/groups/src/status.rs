@@ -37,7 +37,26 @@ pub struct MoveStatus {
     pub error: Option<String>,
 }
 
+/// A replica that automatic sharding or a user is moving to another server.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ReplicaMoveStatus {
+    /// Its group.
+    pub group: u64,
+    /// The server that loses it.
+    pub from: ServerId,
+    /// The server that gets it.
+    pub to: ServerId,
+    /// The time since this leader has noticed the move.
+    pub duration: Duration,
+}
+
 impl Groups {
+    /// The moves of replicas, if this server leads a cluster with automatic sharding.
+    pub fn replica_moves(&self) -> Vec<ReplicaMoveStatus> {
+        self.director().map(|director| director.replica_moves(self)).unwrap_or_default()
+    }
+
     /// The state of a group.
     pub fn status(&self, group: u64) -> GroupStatus {
         match self.leader(group) {

@@ -40,6 +40,8 @@ pub struct ClusterOptions {
     pub(crate) has_newcomer: bool,
     /// See [`ClusterOptions::with_partitioned_shards`].
     pub(crate) partitions_shards: bool,
+    /// See [`ClusterOptions::with_automatic_sharding`].
+    pub(crate) shards_automatically: bool,
     /// See [`ClusterOptions::with_secret_file`].
     secret_file: Option<PathBuf>,
     pub(crate) elections: ElectionOptions,
@@ -84,6 +86,7 @@ impl ClusterOptions {
             address: None,
             has_newcomer: false,
             partitions_shards: false,
+            shards_automatically: false,
             secret_file: None,
             elections: ElectionOptions { leader_tag: None, priority: Priority::Voter, timeout_factor: 1.0 },
         }
@@ -114,6 +117,13 @@ impl ClusterOptions {
     #[must_use]
     pub fn with_partitioned_shards(self) -> Self {
         Self { partitions_shards: true, ..self }
+    }
+
+    /// If this server founds a cluster, that has automatic sharding: shards are partitions, and the cluster heals and balances
+    /// their replicas. The setting is stored, and `cluster_config` changes it later.
+    #[must_use]
+    pub fn with_automatic_sharding(self) -> Self {
+        Self { shards_automatically: true, ..self }
     }
 
     /// Multiplies the election timeouts by a number from 1 to 10.

@@ -13,7 +13,7 @@ use photondb_groups::{GroupReadiness, GroupStatus, Groups, MoveStatus, RootLeade
 use photondb_mesh::Mesh;
 use photondb_replica::Replica;
 use photondb_server::database::OpenDatabase;
-use photondb_server::{GroupProgress, MoveJob, ShardState, Workers};
+use photondb_server::{GroupProgress, MoveJob, ReplicaMoveJob, ShardState, Workers};
 use photondb_storage::Snapshot;
 use photondb_table::LocalShards;
 use tokio::runtime::Handle;
@@ -151,6 +151,13 @@ impl Partitions {
             rows: sizes.iter().map(|(_, sizes)| sizes.rows).sum(),
             bytes: sizes.iter().map(|(_, sizes)| sizes.document_bytes).sum(),
         }
+    }
+
+    pub(crate) fn replica_moves(&self) -> Vec<ReplicaMoveJob> {
+        let moves = self.groups.replica_moves().into_iter();
+        moves
+            .map(|it| ReplicaMoveJob { group: it.group, from: it.from, to: it.to, duration: it.duration })
+            .collect()
     }
 
     pub(crate) fn moves(&self) -> Vec<MoveJob> {

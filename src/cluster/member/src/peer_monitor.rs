@@ -22,7 +22,7 @@ use photondb_server::cold::ColdTier;
 use photondb_server::database::{CacheSize, OpenDatabase};
 
 use photondb_server::{
-    BackfillJob, GroupProgress, MoveJob, Peers, ReplicaProgress, ShardState, SystemCatalog,
+    BackfillJob, GroupProgress, MoveJob, Peers, ReplicaMoveJob, ReplicaProgress, ShardState, SystemCatalog,
 };
 use photondb_storage::{Engine, encryption_keys};
 use tokio::runtime::Handle;
@@ -483,6 +483,10 @@ impl Peers for PeerMonitor {
 
     fn moves(&self) -> Vec<MoveJob> {
         self.partitions.moves()
+    }
+
+    fn replica_moves(&self) -> Vec<ReplicaMoveJob> {
+        self.partitions.replica_moves()
     }
 
     fn partitions_shards(&self) -> bool {

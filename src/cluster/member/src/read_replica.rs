@@ -5,13 +5,13 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use photondb_catalog::{Server, changes_users};
+use photondb_catalog::{Server, changes_users, may_have_partitions};
 use photondb_groups::Router;
 use photondb_replica::BatchFollower;
 use photondb_replica::{Replica, ReplicatedEngine};
 use photondb_server::database::{DatabaseOptions, DatabaseOwner, DatabaseRole, OpenError, local_tables};
 use photondb_server::{ClusterSubscribers, ProcessState};
-use photondb_storage::{Batch, Engine, LogPosition, StorageError};
+use photondb_storage::{Batch, Engine, LogPosition, Operation, StorageError};
 use photondb_table::LocalShards;
 use photondb_table::Shards;
 use tokio::sync::Notify;
@@ -126,11 +126,19 @@ impl ReadReplica {
     }
 }
 
+/// Whether a change of the metadata may give a table other groups. That drops its trees in the root.
+fn may_switch_home(engine: &dyn Engine, batch: &Batch) -> bool {
+    batch.operations().any(|operation| matches!(operation, Operation::DropTree { .. }))
+        && may_have_partitions(engine.snapshot().as_ref())
+}
+
 impl BatchFollower for ReadReplica {
     fn apply(&self, engine: &dyn Engine, batch: Batch) -> Result<LogPosition, StorageError> {
         self.begun.fetch_add(1, Ordering::SeqCst);
         let changes_metadata = batch.changes(METADATA);
         let may_revoke = changes_metadata && changes_users(&batch);
+        let may_switch =
+            changes_metadata && self.is_used.load(Ordering::Relaxed) && may_switch_home(engine, &batch);
         let applied = match changes_metadata {
             true => self.metadata.change(|| self.tables.apply(engine, batch)),
             false => self.tables.apply(engine, batch),
@@ -138,6 +146,9 @@ impl BatchFollower for ReadReplica {
         let may_end_feeds = changes_metadata && self.database.executor.has_guarded_feeds();
         if may_end_feeds || (may_revoke && self.is_used.load(Ordering::Relaxed)) {
             // The sessions of a deleted user, and feeds that lose a right, must end before the next change reaches them.
+            self.load_metadata();
+        } else if may_switch {
+            // Feeds can only follow a table if they see each of its moves.
             self.load_metadata();
         }
         self.delivered.fetch_add(1, Ordering::SeqCst);

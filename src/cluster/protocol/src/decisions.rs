@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use photondb_storage::{Batch, Direction, KeyRange, Snapshot, TreeId, last_pushed, pushed_number};
+use photondb_storage::{Batch, Direction, KeyRange, Operation, Snapshot, TreeId, last_pushed, pushed_number};
 
 use crate::records::maintenance;
 use crate::{CommitId, Decision, Decisions, Result, decoded, encoded};
@@ -39,6 +39,13 @@ impl DecisionLog {
     /// Adds the decision about a commit that all its groups have prepared. It takes effect if the root logs the batch.
     pub fn add(batch: &mut Batch, commit: CommitId, groups: &[u64]) {
         batch.push(DECISIONS, &encoded(&(commit, groups.to_vec())));
+    }
+
+    /// The decision that an operation in the log of the root makes, if it does, with its groups.
+    pub fn made_by(operation: &Operation) -> Result<Option<(Decision, Vec<u64>)>> {
+        let Operation::Put { tree: DECISIONS, key, value } = operation else { return Ok(None) };
+        let (commit, groups) = decoded(value.clone())?;
+        Ok(Some((Decision { number: pushed_number(key), commit }, groups)))
     }
 
     /// A batch that changes nothing, but takes a place in the log.

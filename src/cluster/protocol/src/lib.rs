@@ -1,5 +1,5 @@
-//! The protocols between Raft groups: calls, commits, reads of one moment, and moves. `docs/decisions/049-commits-across-groups.md`
-//! describes them, and argues why they are right.
+//! The protocols between Raft groups: calls, commits, reads of one moment, moves, placement, and the log of a backup.
+//! `docs/decisions/049-commits-across-groups.md` describes the first four, and argues why they are right.
 //!
 //! State is kept in plain machines, such as [`Participant`], [`Ledger`] and [`call::Call`]. Sequences of steps are `async` functions
 //! over traits. A server implements those by blocking calls, and the simulator by its events, so both run the same steps.
@@ -26,12 +26,15 @@ mod decisions;
 mod footprint;
 pub mod leader;
 mod locks;
+pub mod log_merge;
 pub mod maintenance;
 mod message;
 pub mod moment;
 mod participant;
+pub mod placement;
 mod prepared;
 pub mod records;
+pub mod row_log;
 mod state;
 pub mod table_move;
 

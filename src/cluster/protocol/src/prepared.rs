@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use photondb_base::TableId;
-use photondb_storage::{Batch, Direction, KeyRange, Purpose, Snapshot, TreeId};
+use photondb_storage::{Batch, Direction, KeyRange, Operation, Purpose, Snapshot, StorageError, TreeId};
 use photondb_table::StoredRow;
 
 use crate::Result;
@@ -35,6 +35,17 @@ pub(crate) fn store(commit: CommitId, tables: Vec<TableRows>, preparation: Prepa
     batch
 }
 
+/// The commit that an operation of such a batch stores, if it does.
+pub(crate) fn stored_by(operation: &Operation) -> Option<CommitId> {
+    match operation {
+        Operation::Put { tree: PREPARED, key, .. } => {
+            key.first_chunk().map(|id| CommitId(u128::from_be_bytes(*id)))
+        }
+        Operation::Put { tree: PROGRESS, key, value } if key == SOLE_COMMIT => stored(value.clone()).ok(),
+        _ => None,
+    }
+}
+
 /// The prepared commits of a state.
 pub(crate) fn list(trees: &dyn Snapshot) -> Result<Vec<CommitId>> {
     if let Some(sole) = progress(trees, SOLE_COMMIT)? {
@@ -50,7 +61,10 @@ pub(crate) fn list(trees: &dyn Snapshot) -> Result<Vec<CommitId>> {
 }
 
 /// The rows of some prepared commits. No two of them have the same row, because each has locked its own.
-pub(crate) fn rows(trees: &dyn Snapshot, commits: impl Iterator<Item = CommitId>) -> Result<Vec<TableRows>> {
+pub(crate) fn rows(
+    trees: &dyn Snapshot,
+    commits: impl Iterator<Item = CommitId>,
+) -> Result<Vec<TableRows>, StorageError> {
     let sole = progress(trees, SOLE_COMMIT)?;
     let mut tables = BTreeMap::<TableId, Vec<StoredRow>>::new();
     for commit in commits {

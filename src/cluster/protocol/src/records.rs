@@ -22,6 +22,8 @@ const FENCE: u8 = b'f';
 pub const WATCH: u8 = b'w';
 /// The version of the catalog from which the tables were last taken.
 pub const CATALOG: u8 = b'v';
+/// The size up to which the [row log](crate::row_log) is kept.
+pub const ROW_LOG_BYTES: u8 = b'r';
 
 /// Single values, some of which change often.
 pub const PROGRESS: TreeId = TreeId(13);
@@ -29,6 +31,8 @@ pub const PROGRESS: TreeId = TreeId(13);
 pub const EPOCH: &[u8] = b"epoch";
 /// The number of the last applied decision.
 pub const DECIDED: &[u8] = b"decided";
+/// The decisions that the last settlement has applied. The row log finds their rows by that.
+pub(crate) const SETTLED: &[u8] = b"settled";
 /// With the id of a table: the number of the last rows that its move has brought.
 pub const LOADED: u8 = b'l';
 
@@ -79,11 +83,15 @@ byte_form_of_fields! {
 impl TableRecord {
     /// The record for a table of the catalog. `known` is the one whose trees it continues.
     pub fn of(table: &Table, attempt: u64, known: Option<&Self>) -> Self {
-        let mut record = Self {
-            layout: TableLayout { partitions: None, ..table.layout() },
-            version: table.partitioning.version,
-            attempt,
-        };
+        // The root has the change log, so that its readers have one position.
+        let mut layout = TableLayout { partitions: None, change_log: None, ..table.layout() };
+        for pending in &table.partitioning.pending {
+            if layout.indexes.iter().all(|index| index.id != pending.id) {
+                layout.indexes.push(pending.layout());
+            }
+        }
+
+        let mut record = Self { layout, version: table.partitioning.version, attempt };
         record.set_ready(|index, _| known.is_some_and(|known| known.is_ready(index)));
         record
     }
@@ -123,6 +131,8 @@ pub struct Records {
     pub watched: BTreeSet<TableId>,
     /// See [`CATALOG`].
     pub catalog: u64,
+    /// See [`ROW_LOG_BYTES`]. 0 if there is no such log.
+    pub row_log_bytes: u64,
 }
 
 impl Records {
@@ -138,6 +148,7 @@ impl Records {
                 }
                 Some(FENCE) => records.fences.push(stored(value)?),
                 Some(WATCH) => records.watched.extend([stored::<TableId>(value)?]),
+                Some(ROW_LOG_BYTES) => records.row_log_bytes = stored(value)?,
                 _ => records.catalog = stored(value)?,
             }
         }

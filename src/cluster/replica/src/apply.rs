@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_base::{BrokenInvariant, invariant};
-use photondb_storage::{Batch, Engine, LogPosition, Snapshot, StorageError, TreeId};
+use photondb_storage::{Batch, Engine, LogPosition, Operation, Snapshot, StorageError, TreeId};
 use protobuf::Message as _;
 use raft::eraftpb::{ConfChange, Entry, EntryType};
 use uuid::Uuid;
@@ -55,6 +55,14 @@ pub(crate) fn read_applied(snapshot: &dyn Snapshot) -> Result<Option<EntryId>, S
     let detail = "the position of the last replicated change is unreadable";
     let damaged = || StorageError::Corrupt { file: "the data".to_owned(), offset: 0, detail };
     EntryId::decode(&applied).map(Some).ok_or_else(damaged)
+}
+
+/// The index of the entry whose application an operation records, if it does.
+pub fn applied_index(operation: &Operation) -> Option<u64> {
+    match operation {
+        Operation::Put { tree: STATE, key, value } if key == APPLIED => Some(EntryId::decode(value)?.index),
+        _ => None,
+    }
 }
 
 /// Writes the state of a new cluster.

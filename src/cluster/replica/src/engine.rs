@@ -256,6 +256,10 @@ impl Engine for ReplicatedEngine {
         self.inner.keep_history()
     }
 
+    fn history_bytes(&self) -> u64 {
+        self.inner.history_bytes()
+    }
+
     fn log_mark(&self, position: LogPosition) -> Result<LogMark, StorageError> {
         // Unlike a change, its record in the log of this server is not durable as soon as it is applied.
         self.inner.wait_durable(position)?;

@@ -121,6 +121,10 @@ impl Engine for FollowedEngine {
         self.inner.keep_history()
     }
 
+    fn history_bytes(&self) -> u64 {
+        self.inner.history_bytes()
+    }
+
     fn log_mark(&self, position: LogPosition) -> Result<LogMark, StorageError> {
         self.inner.log_mark(position)
     }

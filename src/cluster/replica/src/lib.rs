@@ -69,7 +69,7 @@ mod save;
 mod upkeep;
 mod workers;
 
-pub use apply::{Applied, Applier, Committed, assign_cluster_id, cluster_id, is_removed};
+pub use apply::{Applied, Applier, Committed, applied_index, assign_cluster_id, cluster_id, is_removed};
 pub use catalog_lease::{CATALOG_LEASE, CatalogLease, LeaseHolders, LeaseRequest};
 pub use engine::{Admission, Permit, ReplicatedEngine};
 pub use error::ReplicaError;

@@ -295,7 +295,7 @@ impl Replica {
     }
 
     /// Makes the entries that this server proposes from now on carry their times.
-    pub(crate) fn stamp_times(&self) {
+    pub fn stamp_times(&self) {
         self.shared.proposals.stamp_times();
     }
 

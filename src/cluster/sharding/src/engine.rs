@@ -163,6 +163,10 @@ impl Engine for ShardedEngine {
         self.0.engine.keep_history()
     }
 
+    fn history_bytes(&self) -> u64 {
+        self.0.engine.history_bytes()
+    }
+
     fn log_mark(&self, position: LogPosition) -> Result<LogMark, StorageError> {
         self.0.engine.log_mark(position)
     }

@@ -22,6 +22,14 @@ pub(crate) struct Boundary {
     pub time_ms: u64,
 }
 
+impl Boundary {
+    /// For a restore that ends before a commit of a partition. Its time comes from another server's clock, so only records
+    /// that are much earlier than the wanted time show a step.
+    pub(crate) fn of_rows(position: LogPosition, wanted_ms: u64) -> Self {
+        Self { position, time_ms: wanted_ms.saturating_sub(FILE_TIME_TOLERANCE_MS) }
+    }
+}
+
 struct ClockCheck {
     wanted_ms: u64,
     boundary: Boundary,

@@ -10,6 +10,7 @@ const TREE: u8 = 1;
 const ENTRY: u8 = 2;
 const TIME: u8 = 3;
 const RECORD: u8 = 4;
+const ROWS: u8 = 5;
 
 /// An item of the content.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,6 +24,11 @@ pub(crate) enum Item {
     /// The following records were written at this time, in milliseconds since 1970.
     Time(u64),
     Record(Bytes),
+    /// A commit in a partition. It has a time of its own, and no position.
+    Rows {
+        time_ms: u64,
+        record: Bytes,
+    },
 }
 
 pub(crate) fn put_tree(out: &mut BytesMut, tree: TreeId) {
@@ -51,6 +57,14 @@ pub(crate) fn put_record(out: &mut BytesMut, record: &[u8]) {
     out.put_slice(record);
 }
 
+pub(crate) fn put_rows(out: &mut BytesMut, time_ms: u64, record: &[u8]) {
+    out.reserve(24 + record.len());
+    out.put_u8(ROWS);
+    put_varint(out, time_ms);
+    put_varint(out, record.len() as u64);
+    out.put_slice(record);
+}
+
 /// Removes and returns the first item. `None` if it is incomplete.
 pub(crate) fn take_item(content: &mut BytesMut) -> Result<Option<Item>, &'static str> {
     let mut head = Head { bytes: content, at: 1 };
@@ -67,6 +81,10 @@ pub(crate) fn take_item(content: &mut BytesMut) -> Result<Option<Item>, &'static
             Some(record) => Some((0, 0, length(record, BATCH_BYTES_MAX)?)),
             None => None,
         },
+        ROWS => match (head.varint()?, head.varint()?) {
+            (Some(time_ms), Some(record)) => Some((time_ms, 0, length(record, BATCH_BYTES_MAX)?)),
+            _ => None,
+        },
         _ => return Err("the content is invalid"),
     };
     let at = head.at;
@@ -81,6 +99,7 @@ pub(crate) fn take_item(content: &mut BytesMut) -> Result<Option<Item>, &'static
         TREE => Item::Tree(TreeId(number)),
         ENTRY => Item::Entry { key, value },
         TIME => Item::Time(number),
+        ROWS => Item::Rows { time_ms: number, record: value },
         _ => Item::Record(value),
     }))
 }

@@ -34,6 +34,15 @@ pub enum BackupItem {
         /// An encoded batch.
         record: Bytes,
     },
+    /// In an increment of a cluster: a commit in a partition. It does not count among the items of the file.
+    Rows {
+        /// The position of the next record, which may be in the next file. A restore to an earlier one leaves it out.
+        position: LogPosition,
+        /// When it was committed, in milliseconds since 1970.
+        time_ms: u64,
+        /// An encoded batch.
+        record: Bytes,
+    },
 }
 
 /// Reads a backup file item by item.
@@ -103,7 +112,7 @@ impl<R: Read> BackupReader<R> {
             match take_item(&mut self.content).map_err(|detail| self.damaged(detail))? {
                 Some(item) => {
                     if let Some(item) = self.place(item)? {
-                        self.items += 1;
+                        self.items += u64::from(!matches!(item, BackupItem::Rows { .. }));
                         return Ok(Some(item));
                     }
                 }
@@ -146,6 +155,10 @@ impl<R: Read> BackupReader<R> {
                     time_ms: self.time_ms,
                     record,
                 }))
+            }
+            (BackupKind::Increment, Item::Rows { time_ms, record }) => {
+                let position = LogPosition((self.header.start.position.0 + self.items).saturating_add(1));
+                Ok(Some(BackupItem::Rows { position, time_ms, record }))
             }
             _ => Err(self.damaged("the content does not fit the kind of the backup")),
         }

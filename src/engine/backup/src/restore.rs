@@ -55,6 +55,8 @@ struct Restore<'a> {
     bytes_before: u64,
     items_unreported: u64,
     is_base_sealed: bool,
+    /// The commits of partitions so far. They take positions in the new log, but have none in the files.
+    row_commits: u64,
     setback: Setback,
     restored: Restored,
 }
@@ -168,6 +170,7 @@ pub fn restore_with_cache(
         bytes_before: 0,
         items_unreported: 0,
         is_base_sealed: false,
+        row_commits: 0,
         setback: Setback::after(base),
         restored,
     };
@@ -189,7 +192,7 @@ impl Restore<'_> {
             self.report_progress(reader.bytes_read())?;
             match reader.next_item()? {
                 Some(BackupItem::Entry { tree, key, value }) => Ok(Some((tree, key, value))),
-                Some(BackupItem::Record { .. }) => {
+                Some(BackupItem::Record { .. } | BackupItem::Rows { .. }) => {
                     Err(BackupError::damaged(&base.name(), 0, "a base was expected"))
                 }
                 None => Ok(None),
@@ -250,8 +253,10 @@ impl Restore<'_> {
         }
         while let Some(item) = reader.next_item()? {
             self.report_progress(reader.bytes_read())?;
-            let BackupItem::Record { position, time_ms, record } = item else {
-                return Err(damaged(0, "an increment was expected"));
+            let (position, time_ms, record, is_rows) = match item {
+                BackupItem::Record { position, time_ms, record } => (position, time_ms, record, false),
+                BackupItem::Rows { position, time_ms, record } => (position, Some(time_ms), record, true),
+                BackupItem::Entry { .. } => return Err(damaged(0, "an increment was expected")),
             };
             if position <= self.restored.position {
                 continue;
@@ -263,14 +268,28 @@ impl Restore<'_> {
             };
             if is_behind {
                 if let (Moment::Time(wanted_ms), Some(time_ms)) = (self.plan.moment, time_ms) {
-                    check_clock(&self.plan.files, wanted_ms, Boundary { position, time_ms })?;
+                    let boundary = if is_rows {
+                        Boundary::of_rows(position, wanted_ms)
+                    } else {
+                        Boundary { position, time_ms }
+                    };
+                    check_clock(&self.plan.files, wanted_ms, boundary)?;
                 }
                 return Ok(false);
             }
+
             let malformed = || damaged(reader.bytes_read(), "a record is invalid");
             let batch = Batch::unseal(&record).ok_or_else(malformed)?;
             let batch = crate::reshaping::with_documents(batch, engine)?.ok_or_else(malformed)?;
-            if engine.commit(batch)? != position {
+            let committed = engine.commit(batch)?;
+            if is_rows {
+                self.row_commits += 1;
+                self.restored.time_ms = self.restored.time_ms.max(time_ms.unwrap_or(0));
+                self.restored.records += 1;
+                continue;
+            }
+
+            if committed.0 != position.0 + self.row_commits {
                 return Err(damaged(reader.bytes_read(), "a record is out of order"));
             }
             if let Some(time_ms) = time_ms {

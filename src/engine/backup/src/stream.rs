@@ -11,13 +11,11 @@ use photondb_storage::commit_time::replicated_time_ms;
 use photondb_storage::stub::{
     Fetcher, STUB_RANGES, first_keys, has_stubs, is_exchange, is_stub, is_value_of,
 };
-use photondb_storage::{
-    Batch, Cursor, Direction, Engine, KeyRange, LogHistory, LogMark, Poison, Snapshot, StorageError,
-};
-use photondb_storage::{ExternalEntries, Fork, Gathered};
+use photondb_storage::{Batch, Cursor, Direction, Engine, KeyRange, LogMark, Poison, Snapshot, StorageError};
+use photondb_storage::{ExternalEntries, Fork, Gathered, MergedChange, MergedLog};
 
 use crate::block::{BlockWriter, CONTENT_BYTES_MAX};
-use crate::content::{put_entry, put_record, put_time, put_tree};
+use crate::content::{put_entry, put_record, put_rows, put_time, put_tree};
 use crate::error::BackupError;
 use crate::header::{BackupKind, FileHeader, Totals};
 
@@ -36,6 +34,8 @@ pub struct BackupStream {
     blocks: BlockWriter,
     totals: Totals,
     is_over: bool,
+    /// Whether it is a base that no increment can follow.
+    is_final: bool,
     poison: Poison,
 }
 
@@ -47,8 +47,7 @@ enum Source {
         stubs: Stubs,
     },
     Log {
-        history: LogHistory,
-        end: LogPosition,
+        changes: MergedLog,
         is_replicated: bool,
     },
 }
@@ -104,21 +103,31 @@ impl BackupStream {
     pub fn base(engine: &dyn Engine, clock: &dyn Clock) -> Result<Self, BackupError> {
         // Keeps the log for later increments.
         engine.keep_history()?;
-        let (mut snapshot, mut mark) = durable_snapshot(engine)?;
-        engine.poison().enforce(check_durable(engine, mark.position))?;
+        let gathered = engine.external_trees().map(|others| others.gather(engine)).transpose()?.flatten();
+        let Some(Gathered { snapshot, changes, trees, is_cut }) = gathered else {
+            let (snapshot, mark) = durable_snapshot(engine)?;
+            engine.poison().enforce(check_durable(engine, mark.position))?;
 
-        let mut external = Vec::new();
-        if let Some(others) = engine.external_trees()
-            && let Some(Gathered { changes, trees }) = others.gather(snapshot.as_ref())?
-        {
-            let mut fork = Fork::new(snapshot);
-            fork.apply(changes)?;
-            snapshot = fork.snapshot();
-            external = trees;
+            // Its first table may have been partitioned after the question.
+            if engine.external_trees().is_some_and(|others| others.exist()) {
+                return Self::base(engine, clock);
+            }
+            return Self::at_mark(snapshot, Vec::new(), mark, clock, Stubs::Fetched, engine.poison().clone());
+        };
+
+        engine.wait_durable(snapshot.position())?;
+        let mut mark = engine.log_mark(snapshot.position())?;
+        engine.poison().enforce(check_durable(engine, mark.position))?;
+        if !is_cut {
             // The log does not continue this state, so no increment may follow it.
             mark.chain = !mark.chain;
         }
-        Self::at_mark(snapshot, external, mark, clock, Stubs::Fetched, engine.poison().clone())
+
+        let mut fork = Fork::new(snapshot);
+        fork.apply(changes)?;
+        let base =
+            Self::at_mark(fork.snapshot(), trees, mark, clock, Stubs::Fetched, engine.poison().clone())?;
+        Ok(Self { is_final: !is_cut, ..base })
     }
 
     /// The same with stubs instead of such values, for another server of the same cluster. That server gets the later
@@ -170,14 +179,9 @@ impl BackupStream {
         clock: &dyn Clock,
         after: LogMark,
     ) -> Result<Option<Self>, BackupError> {
-        if engine.external_trees().is_some_and(|trees| trees.exist()) {
-            return Err(BackupError::Discontinued {
-                reason: "there are no increments across partitions".to_owned(),
-            });
-        }
         let time_ms = now_ms(clock);
         engine.keep_history()?;
-        let end = engine.applied();
+        let end = newest_end(engine)?;
         if end == after.position {
             engine.wait_durable(end)?;
             return engine.log_after(after).map(|_| None).map_err(discontinued);
@@ -198,10 +202,19 @@ impl BackupStream {
         engine.poison().enforce(check_durable(engine, end.position))?;
 
         let items = end.position.0 - after.position.0;
+        let merged = match engine.external_trees() {
+            None => None,
+            Some(others) => {
+                others.changes(engine, after, end)?.map_err(|reason| BackupError::Discontinued { reason })?
+            }
+        };
+        let own = history.take(items as usize).map(|entry| entry.map(MergedChange::Record));
+        let changes = merged.unwrap_or_else(|| Box::new(own));
+
         let header = FileHeader { kind: BackupKind::Increment, start: after, end, time_ms, items };
         Ok(Self::new(
             header,
-            Source::Log { history, end: end.position, is_replicated: engine.is_replicated() },
+            Source::Log { changes, is_replicated: engine.is_replicated() },
             engine.poison().clone(),
         ))
     }
@@ -222,6 +235,7 @@ impl BackupStream {
             first: Some(Bytes::copy_from_slice(&first)),
             totals: Totals::default(),
             is_over: false,
+            is_final: false,
             poison,
         }
     }
@@ -229,6 +243,11 @@ impl BackupStream {
     /// The header of the file.
     pub fn header(&self) -> &FileHeader {
         &self.header
+    }
+
+    /// Whether it is a base that no increment can follow, because the changes of some partitions are not being logged.
+    pub(crate) fn is_final(&self) -> bool {
+        self.is_final
     }
 
     /// The time of the last record so far that has one.
@@ -314,14 +333,17 @@ impl BackupStream {
                     }
                 }
             }
-            Source::Log { history, end, is_replicated } => {
-                if self.totals.items == self.header.items {
-                    return Ok(false);
-                }
-                let entry = history.next().transpose()?.filter(|entry| entry.mark.position <= *end);
-                // This position is durable, so its record must exist.
-                let missing = || StorageError::OtherLog { position: *end };
-                let entry = entry.ok_or_else(missing)?;
+            Source::Log { changes, is_replicated } => {
+                let entry = match changes.next().transpose()? {
+                    Some(MergedChange::Record(entry)) => entry,
+                    Some(MergedChange::External { time_ms, batch }) => {
+                        put_rows(&mut self.content, time_ms, &batch.seal()?);
+                        return Ok(true);
+                    }
+                    None if self.totals.items == self.header.items => return Ok(false),
+                    // This position is durable, so its record must exist.
+                    None => return Err(StorageError::OtherLog { position: self.header.end.position }.into()),
+                };
                 let time_ms = if *is_replicated { replicated_time_ms(&entry) } else { entry.time_ms };
                 let record = match without_cold_stubs(&entry.record) {
                     Some(rest) if !rest.is_empty() => rest.seal()?,
@@ -351,6 +373,12 @@ pub(crate) fn batch_without_effect() -> Batch {
     let mut batch = Batch::new();
     batch.drop_tree(STUB_RANGES);
     batch
+}
+
+/// The position at which an increment with all writes so far ends.
+pub(crate) fn newest_end(engine: &dyn Engine) -> Result<LogPosition, BackupError> {
+    let Some(others) = engine.external_trees() else { return Ok(engine.applied()) };
+    others.cut(engine)?.map_err(|reason| BackupError::Discontinued { reason })
 }
 
 /// A durable snapshot and its mark.

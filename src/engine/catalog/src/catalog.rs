@@ -237,7 +237,7 @@ impl Catalog {
         CatalogEditor { catalog: self, author: None }
     }
 
-    /// Refuses to partition further tables, because a continuous backup would miss their changes.
+    /// Refuses to partition further tables below cluster level 4, where a continuous backup would miss their changes.
     pub fn require_whole_log(&self) {
         self.needs_whole_log.store(true, Ordering::Relaxed);
     }
@@ -308,7 +308,7 @@ impl Catalog {
         declarations::check(old, &edit.state)?;
         crate::graphql::check(old, &edit.state)?;
         views::check(old, &edit.state)?;
-        partitions::check(old, &edit.state, self.needs_whole_log.load(Ordering::Relaxed))?;
+        partitions::check(old, &mut edit, self.needs_whole_log.load(Ordering::Relaxed))?;
         crate::sync::check(old, &edit.state)?;
         Ok(edit)
     }
@@ -378,8 +378,8 @@ impl Catalog {
 
 /// The states before and after a command.
 pub(crate) struct Done {
-    old: Arc<State>,
-    new: Arc<State>,
+    pub(crate) old: Arc<State>,
+    pub(crate) new: Arc<State>,
 }
 
 impl Done {
@@ -478,6 +478,7 @@ fn create(engine: &dyn Engine, random: &dyn Random, options: &CatalogOptions) ->
         level: options.member.as_ref().map_or(0, |member| member.level),
         work: None,
         cluster: crate::model::ClusterConfig::default(),
+        sharding: None,
         databases: Default::default(),
         databases_by_id: Default::default(),
         tables: Default::default(),

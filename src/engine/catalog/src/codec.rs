@@ -74,6 +74,8 @@ pub(crate) const FORMAT_VERSION_PARTITIONS: u64 = 5;
 pub(crate) const FORMAT_VERSION_SYNC: u64 = 5;
 /// The format since which row rules can follow references.
 pub(crate) const FORMAT_VERSION_RULE_REFERENCES: u64 = 6;
+/// The format since which a cluster can shard automatically, and partitioned tables can have change logs and any unique index.
+pub(crate) const FORMAT_VERSION_ORDINARY_PARTITIONS: u64 = 6;
 pub(crate) const HEADER: u8 = 0;
 pub(crate) const DATABASE: u8 = 1;
 pub(crate) const TABLE: u8 = 2;
@@ -106,7 +108,8 @@ pub(crate) fn put_header(batch: &mut Batch, state: &State) {
     ];
     let cache = cache_bytes.map(|bytes| ("server_cache_bytes", whole(bytes)));
     let level = (state.level > 0).then(|| ("level", whole(state.level)));
-    put(batch, [HEADER], &Datum::object(fields.into_iter().chain(cache).chain(level)));
+    let sharding = state.sharding.map(|sharding| ("sharding", sharding.describe()));
+    put(batch, [HEADER], &Datum::object(fields.into_iter().chain(cache).chain(level).chain(sharding)));
 }
 
 pub(crate) fn put_database(batch: &mut Batch, database: &Database) {
@@ -219,7 +222,7 @@ pub(crate) fn delete_user(batch: &mut Batch, name: &str) {
     batch.delete(METADATA_TREE, user_key(name));
 }
 
-fn index_record(index: &Index) -> Datum {
+pub(crate) fn index_record(index: &Index) -> Datum {
     let flags = index.kind.flags();
     let kind = match &index.kind {
         IndexKind::Named(name) => Some(("kind", Datum::string(name.to_string()))),
@@ -310,6 +313,7 @@ pub(crate) fn read_header(fields: &Fields<'_>) -> Result<State> {
         level: fields.find("level").map_or(Ok(0), |_| fields.whole("level"))?,
         work: None,
         cluster: ClusterConfig { heartbeat_timeout_seconds: fields.number("heartbeat_timeout_seconds")? },
+        sharding: fields.find("sharding").map(crate::AutomaticSharding::read).transpose()?,
         databases: BTreeMap::new(),
         databases_by_id: Default::default(),
         tables: Default::default(),
@@ -413,7 +417,7 @@ fn write_hook_function(stored: Bytes) -> Bytes {
     inner.map_or_else(|| stored.clone(), |inner| [HOOK_PREFIX, inner].concat().into())
 }
 
-fn read_index(fields: &Fields<'_>) -> Result<(Text, Arc<Index>)> {
+pub(crate) fn read_index(fields: &Fields<'_>) -> Result<(Text, Arc<Index>)> {
     let (function, geo, id) = (fields.binary("function")?, fields.bool("geo")?, fields.uuid("id")?);
     // Only present for named kinds.
     let named = fields.find("kind").and_then(|kind| kind.as_str());

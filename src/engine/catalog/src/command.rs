@@ -43,6 +43,8 @@ pub enum Command {
     ForgetServers(Vec<ServerId>),
     /// Changes the settings of the cluster.
     ConfigureCluster(ClusterConfig),
+    /// Turns automatic sharding on or off.
+    SetSharding(Option<crate::AutomaticSharding>),
     /// Ends the connections of a user.
     DisconnectUser {
         /// The user.
@@ -366,6 +368,7 @@ impl Command {
                 edit.state.cluster = cluster;
                 Ok(())
             }
+            Self::SetSharding(sharding) => crate::partitions::set_automatic(edit, sharding),
             Self::RaiseLevel => levels::raise(edit),
             Self::CreateDatabase { id, name } => databases::create(edit, id, name),
             Self::RenameDatabase { id, name } => databases::rename(edit, id, name),

@@ -11,8 +11,8 @@ use photondb_storage::{Batch, Engine, Snapshot};
 use crate::catalog::{Applied, Catalog};
 use crate::codec::{
     FORMAT_VERSION_ACCESS, FORMAT_VERSION_COLD_TIER, FORMAT_VERSION_DECLARATIONS, FORMAT_VERSION_DEFERRALS,
-    FORMAT_VERSION_LONG_KEYS, FORMAT_VERSION_PLUGINS, FORMAT_VERSION_RESHAPINGS, FORMAT_VERSION_SYNC,
-    put_header,
+    FORMAT_VERSION_LONG_KEYS, FORMAT_VERSION_ORDINARY_PARTITIONS, FORMAT_VERSION_PLUGINS,
+    FORMAT_VERSION_RESHAPINGS, FORMAT_VERSION_SYNC, put_header,
 };
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
@@ -82,8 +82,21 @@ const LEVEL_FORMER_COLUMNS: u64 = 4;
 const LEVEL_BUILTINS: u64 = 4;
 /// The level since which row rules can follow references.
 const LEVEL_RULE_REFERENCES: u64 = 4;
+/// The level since which partitioned tables have change logs, any unique index, definitions within transactions, feeds that
+/// follow moves, increments and automatic placement.
+const LEVEL_ORDINARY_PARTITIONS: u64 = 4;
 
 impl Edit {
+    /// Prepares the metadata for a feature of partitions that an earlier version would not enforce.
+    pub(crate) fn require_ordinary_partitions_level(
+        &mut self,
+        feature: &'static str,
+    ) -> Result<(), CatalogError> {
+        self.state.require_level(LEVEL_ORDINARY_PARTITIONS, feature)?;
+        self.state.require_format(FORMAT_VERSION_ORDINARY_PARTITIONS);
+        Ok(())
+    }
+
     /// Prepares the metadata for a change log or merge rules, which an earlier version would ignore.
     pub(crate) fn require_sync_level(&mut self) -> Result<(), CatalogError> {
         self.state.check_sync_level()?;
@@ -232,6 +245,11 @@ impl State {
         !self.is_member || self.level >= LEVEL_FORMER_COLUMNS
     }
 
+    /// Whether all servers know the features of partitions that came with cluster level 4.
+    pub fn allows_ordinary_partitions(&self) -> bool {
+        !self.is_member || self.level >= LEVEL_ORDINARY_PARTITIONS
+    }
+
     /// Whether columns may be changed in place.
     pub fn allows_reshaping(&self) -> bool {
         !self.is_member || self.level >= LEVEL_RESHAPINGS
@@ -300,11 +318,18 @@ pub(crate) fn raise(edit: &mut Edit) -> Result<(), CatalogError> {
     Ok(())
 }
 
-/// Gives the data of a single server the level of this version, before a cluster is founded with it.
-pub fn store_first_level(engine: &dyn Engine) -> Result<(), CatalogError> {
-    let Some(state) = header(engine.snapshot().as_ref())? else { return Ok(()) };
+/// Gives the data of a single server the level of this version, before a cluster is founded with it. With
+/// `shards_automatically`, that is turned on, unless the data has the setting already.
+pub fn store_first_settings(engine: &dyn Engine, shards_automatically: bool) -> Result<(), CatalogError> {
+    let Some(mut state) = header(engine.snapshot().as_ref())? else { return Ok(()) };
+    state.level = LEVEL;
+    if shards_automatically {
+        state.sharding.get_or_insert_default();
+        state.require_format(FORMAT_VERSION_ORDINARY_PARTITIONS);
+    }
+
     let mut batch = Batch::new();
-    put_header(&mut batch, &State { level: LEVEL, ..state });
+    put_header(&mut batch, &state);
     Ok(engine.wait_durable(engine.append(batch)?)?)
 }
 

@@ -86,15 +86,16 @@ pub use declarations::{
 pub use error::{CatalogError, ErrorClass};
 pub use expiry::{Expiry, TimeToLive, TimeToLiveError};
 pub use indexes::{IndexOptions, WriteHookChange};
-pub use levels::{LEVEL, LEVEL_ENVELOPES, has_parallel_commits, store_first_level, stored_level};
+pub use levels::{LEVEL, LEVEL_ENVELOPES, has_parallel_commits, store_first_settings, stored_level};
 pub use model::{
     CacheSetting, ClusterConfig, Database, DatabaseKind, Index, Server, ServerId, ShardConfig, Table, User,
     WriteAcks, WriteHookConfig,
 };
 pub use names::{NameKind, check_name};
 pub use partitions::{
-    GroupSet, Move, PartitionStep, PartitionedTrees, Partitioning, gather_partitions, may_have_partitions,
-    stored_partitions, stored_version,
+    AutomaticSharding, CatalogChange, GroupSet, Move, PartitionStep, PartitionedTrees, Partitioning,
+    gather_partitions, gather_rows, implied_partition, may_have_partitions, stored_partitions, stored_state,
+    stored_version,
 };
 pub use permissions::{Grants, Permission, Permissions, PermissionsEdit, PermissionsError, Scope};
 pub use placement::{DEFAULT_TAG, Replicas};

@@ -148,6 +148,12 @@ impl Table {
             .chain(log)
     }
 
+    /// The trees that are in its groups if it is partitioned. Its change log stays in the root.
+    pub fn row_trees(&self) -> impl Iterator<Item = TreeId> {
+        let log = self.sync.change_log.map(|log| log.tree);
+        self.trees().filter(move |tree| Some(*tree) != log)
+    }
+
     /// The description of the table that is needed to open it.
     pub fn layout(&self) -> TableLayout {
         let indexes = self.indexes.values().map(|index| index.layout());

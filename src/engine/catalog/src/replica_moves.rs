@@ -154,7 +154,7 @@ fn balancing_move(shards: &[ShardConfig], servers: &[&Server]) -> Option<(usize,
 
 impl ShardConfig {
     /// Gives a server the replica of another one, with the same role.
-    fn replace(&mut self, from: ServerId, to: ServerId) {
+    pub fn replace(&mut self, from: ServerId, to: ServerId) {
         let servers = self.replicas.iter_mut().chain(&mut self.nonvoting).chain([&mut self.primary]);
         servers.filter(|server| **server == from).for_each(|server| *server = to);
         self.sort();

@@ -45,6 +45,7 @@ pub struct State {
     /// The work of all servers, once it was needed.
     pub(crate) work: Option<Arc<Work>>,
     pub(crate) cluster: ClusterConfig,
+    pub(crate) sharding: Option<crate::AutomaticSharding>,
     pub(crate) databases: BTreeMap<Text, Arc<Database>>,
     pub(crate) databases_by_id: HashMap<DatabaseId, Arc<Database>>,
     pub(crate) tables: TableSet,

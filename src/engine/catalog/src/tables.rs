@@ -194,6 +194,7 @@ impl CatalogEditor<'_> {
         let expiry = IndexId(new_uuid(self.catalog.random.as_ref()));
         let rollups = self.rollup_ids(edit.rollups.as_deref());
         let definition = edit.declarations.clone();
+        let sets_change_log = matches!(edit.sync.change_log, Some(Some(_)));
         let configure = |proposal| {
             self.execute(Command::ConfigureTable { id, edit: Box::new(edit), expiry, rollups, proposal })
         };
@@ -201,6 +202,11 @@ impl CatalogEditor<'_> {
             Some(definition) => self.with_proposal(id, definition, configure)?,
             None => configure(0)?,
         };
+
+        // Until its groups know the log, they accept writes that pass it by. A fence makes them follow the catalog.
+        if sets_change_log && done.new.is_partitioned(id) {
+            drop(self.catalog.tables.freeze(&[id])?);
+        }
         Ok(done.map(|old, new| TableChange::new(old, new, id)))
     }
 

@@ -26,6 +26,16 @@ pub fn stamp(clock: &dyn Clock) -> Batch {
     batch
 }
 
+/// The time in an operation, if that is a stamp.
+pub fn stamped_time_ms(operation: &Operation) -> Option<u64> {
+    match operation {
+        Operation::Put { tree: STATE, key, value } if key == STAMP_KEY => {
+            value.first_chunk().copied().map(u64::from_be_bytes)
+        }
+        _ => None,
+    }
+}
+
 /// When a record in the log of a cluster's member was committed. `None` for bookkeeping without a stamp, whose local time
 /// would be out of order.
 pub fn replicated_time_ms(entry: &LogEntry) -> Option<u64> {
@@ -35,10 +45,10 @@ pub fn replicated_time_ms(entry: &LogEntry) -> Option<u64> {
 
     let mut time_ms = None;
     for operation in Batch::unseal(&entry.record)?.into_operations() {
+        if let Some(stamp) = stamped_time_ms(&operation) {
+            return Some(stamp);
+        }
         match operation {
-            Operation::Put { tree: STATE, key, value } if key == STAMP_KEY => {
-                return value.first_chunk().copied().map(u64::from_be_bytes);
-            }
             Operation::Put { tree: STATE, .. } => {}
             // The leader may have had an earlier version.
             _ => time_ms = entry.time_ms,

@@ -196,6 +196,10 @@ impl Engine for DiskEngine {
         self.shared.keep_history()
     }
 
+    fn history_bytes(&self) -> u64 {
+        if self.shared.keeps_history() { self.shared.log_keep_bytes() } else { 0 }
+    }
+
     fn log_mark(&self, position: LogPosition) -> Result<LogMark, StorageError> {
         LogHistory::find(self.shared.log.segments(), position)
     }

@@ -209,6 +209,11 @@ pub trait Engine: Send + Sync {
         Ok(())
     }
 
+    /// How much of the log is kept for increments. 0 before [`Engine::keep_history`].
+    fn history_bytes(&self) -> u64 {
+        0
+    }
+
     /// A mark that identifies the record at a position among the records of all logs.
     fn log_mark(&self, position: LogPosition) -> Result<LogMark, StorageError> {
         Err(StorageError::NoHistory { position })

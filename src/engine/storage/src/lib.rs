@@ -112,7 +112,7 @@ pub use engine::{
     Acknowledgement, Durability, Engine, LogRecords, ScrubReport, Snapshot, Statistics, WhenReached,
 };
 pub use error::StorageError;
-pub use external::{ExternalEntries, ExternalTrees, Gathered};
+pub use external::{CutResult, ExternalEntries, ExternalTrees, Gathered, MergedChange, MergedLog};
 pub use fetch_cache::{CachedRun, FetchCache};
 pub use fork::Fork;
 pub use health::Health;

@@ -143,8 +143,8 @@ pub use local::{
 pub use merge::{MergeRules, Versions};
 pub use outbox::{LocalWrite, Outbox, Overwrite, PrepareOverwrite};
 pub use partitions::{
-    Commit, JointCommit, Overlay, PartSummary, PartitionBy, PartitionLayout, PartitionView, PartitionedTable,
-    Partitions, ReadScope, RootSnapshots, StoredRow, ViewKind,
+    Arrival, Commit, GroupSubscription, JointCommit, Overlay, PartSummary, PartitionBy, PartitionLayout,
+    PartitionView, PartitionedTable, Partitions, ReadScope, RivalScope, RootSnapshots, StoredRow, ViewKind,
 };
 pub use photondb_storage::{Acknowledgement, Direction, Durability, KeyRange, MemoryLoan};
 pub use raised_limits::index_limit_factor;

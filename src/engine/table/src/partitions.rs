@@ -3,7 +3,6 @@
 //! Such a table stays open on every server, with empty trees. That provides its keys, index methods, defaults and
 //! identities, and evaluates the writes of transactions.
 
-use std::any::Any;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -14,8 +13,8 @@ use photondb_storage::{Batch, Snapshot};
 use twox_hash::XxHash3_128;
 
 use crate::{
-    ForwardedWrite, IndexProgress, NarrowOp, Narrowed, ReadMode, ReadOp, ReturnChanges, RowError,
-    ShardStream, Subscriber, SurveyOp, TableError, TableSizes, Types, WritePause, WriteSummary,
+    DeclarationLayout, ForwardedWrite, IndexProgress, NarrowOp, Narrowed, ReadMode, ReadOp, ReturnChanges,
+    RowError, ShardStream, Subscriber, SurveyOp, TableError, TableSizes, Types, WritePause, WriteSummary,
 };
 
 type Result<T> = std::result::Result<T, TableError>;
@@ -41,6 +40,16 @@ impl PartitionBy {
         }
     }
 
+    /// Whether rows with the same value of a unique index are in the same group, because that value includes their prefix.
+    pub fn keeps_together(self, declared: Option<&DeclarationLayout>, index: &str) -> bool {
+        let mut declarations = declared.into_iter().flat_map(DeclarationLayout::in_force);
+        self == Self::Prefix
+            && declarations.any(|it| {
+                let mut keys = it.unique_keys.iter().filter(|key| key.name.as_str() == index);
+                keys.any(|key| it.key_columns.first().is_some_and(|prefix| key.columns.contains(prefix)))
+            })
+    }
+
     /// Reads the setting `partition`, which may be null.
     pub fn parse(setting: &Datum) -> std::result::Result<Option<Self>, RowError> {
         match [Self::Key, Self::Prefix].into_iter().find(|by| setting.as_str() == Some(by.name())) {
@@ -64,6 +73,22 @@ pub struct PartitionLayout {
     pub count: u64,
     /// Rises with each change of the table's settings.
     pub version: u64,
+    /// The move that has brought the table here, if its feeds can follow that.
+    pub arrival: Option<Arrival>,
+}
+
+/// A move that has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Arrival {
+    /// Distinguishes it from all other moves.
+    pub attempt: u64,
+    /// The first group of the former home.
+    pub source: u64,
+}
+
+impl Arrival {
+    /// The source of a table that was not partitioned.
+    pub const FROM_ROOT: u64 = 0;
 }
 
 impl PartitionLayout {
@@ -192,7 +217,17 @@ pub trait Partitions: Send + Sync {
         &self,
         table: &PartitionedTable,
         subscriber: Arc<dyn Subscriber>,
-    ) -> Result<(Arc<dyn PartitionView>, Box<dyn Any + Send + Sync>)>;
+    ) -> Result<(Arc<dyn PartitionView>, Arc<dyn GroupSubscription>)>;
+
+    /// The same for all changes since a table has left the root. Does not block.
+    fn subscribe_from_arrival(
+        &self,
+        table: &PartitionedTable,
+        subscriber: Arc<dyn Subscriber>,
+    ) -> Arc<dyn GroupSubscription>;
+
+    /// Waits until this server's subscribers of a table have all changes from its former homes. Returns their last positions.
+    fn wait_for_arrival(&self, table: &PartitionedTable) -> Result<LogPositions>;
 
     /// Waits until this server's subscribers of a table have the changes up to some positions.
     fn wait_for_delivery(&self, table: TableId, positions: &LogPositions) -> Result<()>;
@@ -205,6 +240,21 @@ pub trait Partitions: Send + Sync {
 
     /// The size as the groups have last reported it. Does not block.
     fn sizes(&self, table: &PartitionedTable) -> TableSizes;
+}
+
+/// The changes that a subscriber receives from groups, until this is dropped.
+pub trait GroupSubscription: Send + Sync {
+    /// Continues in the new home of its table, after the last change in the former one. Does not block.
+    fn follow_move(&self, table: &PartitionedTable);
+}
+
+/// Where the rows are that may share a unique value with a row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RivalScope {
+    /// In the group of that row.
+    OwnGroup,
+    /// In any group of the table.
+    AllGroups,
 }
 
 /// A state of the groups. Each one is pinned when it is first read.
@@ -248,7 +298,8 @@ pub trait PartitionView: Send + Sync {
     fn index_skipped(&self, table: &PartitionedTable, index: IndexId) -> Result<Option<u64>>;
 
     /// The keys of the documents that may share a unique value with one of some rows.
-    fn rivals(&self, table: &PartitionedTable, rows: Vec<StoredRow>) -> Result<Vec<Bytes>>;
+    fn rivals(&self, table: &PartitionedTable, rows: Vec<StoredRow>, scope: RivalScope)
+    -> Result<Vec<Bytes>>;
 
     /// The number of groups that have been read.
     fn groups_read(&self) -> usize;

@@ -329,6 +329,11 @@ pub struct ServeArguments {
     #[arg(long, env = "PHOTONDB_PARTITION_SHARDS", value_parser = FalseyValueParser::new())]
     pub partition_shards: bool,
 
+    /// If this server founds a cluster, make the shards of its tables partitions, and let it heal and balance their
+    /// replicas by itself. The cluster stores this in the table `rethinkdb.cluster_config`
+    #[arg(long, env = "PHOTONDB_AUTOMATIC_SHARDING", value_parser = FalseyValueParser::new())]
+    pub automatic_sharding: bool,
+
     #[command(flatten)]
     pub regions: crate::serve::region_arguments::RegionArguments,
 

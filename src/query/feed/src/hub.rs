@@ -263,9 +263,9 @@ impl Reader {
 
     /// Skips the earlier changes that are still on their way from other servers.
     pub(crate) fn skip_earlier(&self) -> Result<(), ReqlError> {
-        let is_remote =
-            self.hub.subscription.positions().iter().any(|(log, _)| log != photondb_base::LogId::default());
-        if is_remote {
+        // The table may have been partitioned since the hub has subscribed.
+        let group = self.expression().context.shards.partition_of(self.hub.table, &[]);
+        if group.map_err(|error| failed(&error))?.is_some() {
             return self.start().map(drop);
         }
         self.start_after(LogPositions::default());

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use photondb_base::{Clock, DatabaseId, IdentifierFormat, SystemClock, TableId};
 use photondb_catalog::{
     Database, Definition, NEXT_IDENTITIES, Permission, Scope, ShardConfig, State, SyncEdit, Table, TableEdit,
-    TableOptions, TimeToLive, ViewRule, WriteAcks,
+    TableOptions, TimeToLive, ViewRule, WriteAcks, implied_partition,
 };
 use photondb_datum::{Datum, Text};
 use photondb_exec::{DeclarationTarget, SystemWrite};
@@ -229,8 +229,12 @@ impl Row {
         let shards = fields.require_unless(is_new, "shards")?;
         let servers = ServerNames::new(state, table, format);
         let shards = shards.map(|datum| servers.shards(&datum)).transpose()?;
-        let partition = PartitionBy::parse(&fields.take("partition").unwrap_or(Datum::Null))
-            .map_err(|error| ReqlError::op_failed(error.message))?;
+        let partition = match fields.take("partition") {
+            Some(setting) => {
+                PartitionBy::parse(&setting).map_err(|error| ReqlError::op_failed(error.message))?
+            }
+            None => implied_by_shards(state, table, shards.as_deref()),
+        };
         let write_acks = fields.require_unless(is_new, "write_acks")?;
         let write_acks = write_acks
             .map(|acks| {
@@ -367,4 +371,16 @@ fn check_flush_interval(specified: Option<Datum>) -> Result<(), ReqlError> {
             other.print()
         ))),
     }
+}
+
+/// With automatic sharding, a table whose row gets several shards is partitioned.
+fn implied_by_shards(
+    state: &State,
+    table: Option<&Table>,
+    shards: Option<&[ShardConfig]>,
+) -> Option<PartitionBy> {
+    let had_one = table.is_none_or(|table| table.shards.len() == 1);
+    let is_implied =
+        state.automatic_sharding().is_some() && had_one && shards.is_some_and(|shards| shards.len() > 1);
+    is_implied.then(|| implied_partition(table.is_some_and(|table| table.declarations().is_per_user())))
 }

@@ -205,8 +205,12 @@ impl ContinuousBackup {
 
     pub(super) fn status(&self, engine: &dyn Engine, now_ms: u64) -> ContinuousStatus {
         let status = self.shared.status.lock().clone();
+        let is_newest = |position| match engine.external_trees() {
+            Some(partitions) => partitions.is_unchanged_since(engine, position),
+            None => position == engine.applied(),
+        };
         let lag_ms = match status.coverage {
-            Some(coverage) if coverage.local_position == engine.applied() => 0,
+            Some(coverage) if is_newest(coverage.local_position) => 0,
             Some(coverage) => now_ms.saturating_sub(coverage.checked_ms),
             None => now_ms.saturating_sub(self.started_ms),
         };

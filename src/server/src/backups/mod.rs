@@ -157,7 +157,12 @@ impl Backups {
     /// Sends all writes so far to the continuous backup, and returns the timeline that has them, if there is such a backup.
     /// The error is the reason why they have not arrived. Blocks.
     pub(crate) fn flush_continuous(&self) -> Result<Option<Timeline>, String> {
-        self.continuous.get().map(|continuous| continuous.flush(self.engine.applied())).transpose()
+        // Also without such a backup: the cut puts the earlier writes to partitions before a restore point.
+        let position = match self.engine.external_trees() {
+            Some(partitions) => partitions.cut(self.engine.as_ref()).map_err(|error| error.to_string())??,
+            None => self.engine.applied(),
+        };
+        self.continuous.get().map(|continuous| continuous.flush(position)).transpose()
     }
 
     /// Asks the running task to stop. Returns false if there is none.

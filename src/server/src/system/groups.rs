@@ -8,10 +8,12 @@ use photondb_datum::Datum;
 use photondb_reql::ReqlError;
 
 use super::{IdentifierFormat, Sources, SystemTable, database_label, number, table_label};
-use crate::peers::{GroupProgress, MoveJob};
+use crate::peers::{GroupProgress, MoveJob, ReplicaMoveJob};
 
 /// The type of the job of a table that moves.
 pub(super) const MOVE: &str = "table_move";
+/// The same for a replica of a group.
+pub(super) const REPLICA_MOVE: &str = "replica_move";
 
 pub(super) struct GroupsTable(pub(super) Arc<Sources>);
 
@@ -133,5 +135,32 @@ pub(super) fn describe_move(sources: &Sources, job: MoveJob, format: IdentifierF
         ("info", info),
         ("servers", Datum::array([sources.server_label(format)])),
         ("type", MOVE.into()),
+    ]))
+}
+
+/// The row of a replica's move in `jobs`. `None` if its group is gone.
+pub(super) fn describe_replica_move(
+    state: &State,
+    job: &ReplicaMoveJob,
+    format: IdentifierFormat,
+) -> Option<Datum> {
+    let has_group =
+        |table: &&Arc<Table>| table.partitioning.sets().any(|set| set.groups().contains(&job.group));
+    let table = state.partitioned_tables().find(has_group)?;
+    let [from, to] = [job.from, job.to].map(|server| state.server_label(server, format));
+    let info = Datum::object([
+        ("db", database_label(state, table, format)),
+        ("destination_server", to.clone()),
+        ("group", number(job.group)),
+        ("reason", if state.is_connected(job.from) { "balancing" } else { "healing" }.into()),
+        ("source_server", from.clone()),
+        ("table", table_label(table, format)),
+    ]);
+    Some(Datum::object([
+        ("duration_sec", Datum::Number(job.duration.as_secs_f64())),
+        ("id", Datum::array([Datum::from(REPLICA_MOVE), number(job.group)])),
+        ("info", info),
+        ("servers", Datum::array([from, to])),
+        ("type", REPLICA_MOVE.into()),
     ]))
 }

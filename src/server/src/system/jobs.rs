@@ -14,7 +14,7 @@ use photondb_system::ViewStatus;
 use photondb_table::IndexLayout;
 use uuid::Uuid;
 
-use super::groups::{MOVE, describe_move};
+use super::groups::{MOVE, REPLICA_MOVE, describe_move, describe_replica_move};
 use super::{Sources, SystemTable, database_label, number, table_label};
 use crate::disclosure::{RecordedQuery, restrict};
 use crate::jobs::Job;
@@ -91,6 +91,8 @@ impl SystemTable for JobsTable {
                 .flat_map(|peers| peers.moves())
                 .filter_map(|job| describe_move(&self.0, job, format)),
         );
+        let replica_moves = peers.as_ref().map(|peers| peers.replica_moves()).unwrap_or_default();
+        rows.extend(replica_moves.iter().filter_map(|job| describe_replica_move(&state, job, format)));
         let backfills = peers.map(|peers| peers.backfills()).unwrap_or_default();
         rows.extend(backfills.iter().filter_map(|job| describe_backfill(job, &state, format)));
         Ok(rows)
@@ -126,7 +128,7 @@ impl SystemTable for JobsTable {
                     .map_err(|error| super::refused(&error))?;
                 self.0.catalog.stay_home(table, write.principal).map_err(|error| super::refused(&error))
             }
-            (Some(kind), Some(_)) => {
+            (Some(kind), Some(_)) | (Some(kind @ REPLICA_MOVE), None) => {
                 Err(ReqlError::op_failed(format!("Jobs of type `{kind}` cannot be interrupted.")))
             }
             _ => Ok(()),

@@ -303,7 +303,8 @@ impl SystemTables for SystemCatalog {
     }
 
     fn partitions_shards(&self) -> bool {
-        self.sources.process.peers().is_some_and(|peers| peers.partitions_shards())
+        self.sources.catalog.state().automatic_sharding().is_some()
+            || self.sources.process.peers().is_some_and(|peers| peers.partitions_shards())
     }
 
     fn repair_partitions(&self, table: &Table, may_erase: bool, is_dry_run: bool) -> Result<bool, ReqlError> {

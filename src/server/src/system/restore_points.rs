@@ -58,11 +58,8 @@ impl RestorePoints {
     }
 
     fn create(&self, name: &str) -> Result<(), ReqlError> {
-        let has_partitions = self.sources.engine.external_trees().is_some_and(|trees| trees.exist());
-        let (Some(backups), false) = (&self.sources.backups, has_partitions) else {
-            return Err(failed(
-                "Restore points need incremental backups, which are not possible in memory or with partitioned tables.",
-            ));
+        let Some(backups) = &self.sources.backups else {
+            return Err(failed("Restore points need incremental backups, which are not possible in memory."));
         };
 
         // A backup that is behind may go on with a full one, which would skip the point.

@@ -12,6 +12,8 @@ use super::world::GROUPS;
 
 const TREE: TreeId = TreeId(20);
 const KEY: &[u8] = b"catalog";
+/// No run fills it.
+const ROW_LOG_BYTES: u64 = 16 << 20;
 
 /// The table that stays in the root.
 pub(super) const ROOT_TABLE: Table = Table(0);
@@ -55,15 +57,20 @@ impl Home {
 }
 
 impl Catalog {
-    /// What a group has when it is founded.
-    pub(super) fn first_batch(group: u64) -> Batch {
+    pub(super) fn first() -> Self {
         let homes = [vec![ROOT_GROUP], GROUPS.to_vec(), vec![1], vec![2, 3]];
         let tables = homes.map(|groups| Placement { home: Home { groups, version: 1 }, target: None });
-        let catalog = Self { version: 1, tables: tables.into() };
+        Self { version: 1, tables: tables.into() }
+    }
 
+    /// What a group has when it is founded.
+    pub(super) fn first_batch(group: u64) -> Batch {
+        let catalog = Self::first();
         let mut batch = catalog.changes_for(group, &Records::default());
         if group == ROOT_GROUP {
             catalog.put(&mut batch);
+        } else {
+            batch.put(RECORDS, [records::ROW_LOG_BYTES], encoded(&ROW_LOG_BYTES));
         }
         batch
     }

@@ -38,7 +38,13 @@ pub(super) async fn check(world: &World) -> Result<(), String> {
 
     wait_until_settled(world).await?;
     let rows = final_rows(world).map_err(|error| error.to_string())?;
-    world.judge.borrow().check(&rows)
+    world.judge.borrow().check(&rows)?;
+    check_backup(world, &rows).map_err(|error| error.to_string())
+}
+
+fn check_backup(world: &World, rows: &Rows) -> Checked {
+    let groups = GROUPS.into_iter().map(|group| agreed_trees(world, group)).collect::<Checked<Vec<_>>>()?;
+    world.backup.borrow().check(world, &groups, rows)
 }
 
 pub(super) async fn wait_until_settled(world: &World) -> Result<(), String> {

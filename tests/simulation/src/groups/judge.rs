@@ -65,6 +65,13 @@ impl Judge {
         Ok(())
     }
 
+    /// Fails if the rows of a restored backup have half a transaction.
+    pub(super) fn check_restored(&self, rows: Rows, last: &Rows) -> Result<(), String> {
+        let snapshot = Snapshot { called: 0, rows };
+        self.check_snapshot(&snapshot, last)
+            .map_err(|fault| format!("a restored backup {fault}\nit has {:?}", snapshot.rows))
+    }
+
     fn check_snapshot(&self, Snapshot { called, rows }: &Snapshot, last: &Rows) -> Result<(), String> {
         if let Some(key) = rows.keys().find(|key| !last[key].list.starts_with(&rows[key].list)) {
             return Err(format!("has a list for key {key} that does not lead to {:?}", last[key]));

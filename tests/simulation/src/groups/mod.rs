@@ -1,6 +1,7 @@
 //! Simulates five servers with the root and three further groups. They run the steps of `photondb-protocol`, on real replicas and
 //! tables. This module takes the place of `photondb-groups`: it implements the traits of that protocol by tasks in virtual time.
 
+mod backup;
 mod calls;
 mod catalog;
 mod clients;
@@ -51,6 +52,10 @@ pub enum GroupMistake {
     ForgetDecisionsEarly,
     /// A write whose answer is lost is sent again.
     RepeatWrites,
+    /// A backup orders the parts of joint commits by their times, like other changes.
+    MergeByTime,
+    /// A backup does not wait for the record of a move before it takes changes from the new home.
+    MergeAcrossMoves,
 }
 
 /// The parameters of a run with groups.
@@ -97,6 +102,10 @@ pub struct GroupSummary {
     pub reads_across_moves: u64,
     /// Moves of tables.
     pub moves: u64,
+    /// Increments of the backup.
+    pub increments: u64,
+    /// States at which its restore could end.
+    pub restored_states: u64,
 }
 
 /// Simulates a cluster with groups. Returns the first error.

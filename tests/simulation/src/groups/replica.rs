@@ -10,7 +10,8 @@ use std::time::Duration;
 use photondb_base::ManualClock;
 use photondb_protocol::leader::Leader;
 use photondb_protocol::{Answer, Declined, Participant, Pin, ViewId};
-use photondb_replica::{Applier, Committed, Node, Refusal, ReplicaError, Role, Save};
+use photondb_replica::{Applier, Committed, FollowedEngine, Node, Refusal, ReplicaError, Role, Save};
+use photondb_storage::commit_time::stamp;
 use photondb_storage::{Batch, Engine, ReadSet, StorageError};
 use photondb_table::TableError;
 use protobuf::Message as _;
@@ -18,6 +19,7 @@ use raft::eraftpb::{ConfChange, ConfChangeType, Entry, EntryType};
 use uuid::Uuid;
 
 use super::Result;
+use super::backup::Follower;
 use super::executor::Signal;
 use super::host::Host;
 use super::proposals::Proposals;
@@ -90,8 +92,13 @@ fn disk_full() -> StorageError {
 }
 
 impl Replica {
-    pub(super) fn start(host: &Rc<Host>, group: u64, process: Process) -> Result<Rc<Self>> {
-        let Process { node, mut applier, engine, log, .. } = process;
+    pub(super) fn start(host: &Rc<Host>, group: u64, process: Process) -> Result<Rc<Self>, Box<dyn Error>> {
+        let Process { node, engine, log, .. } = process;
+        let follower = Follower::new(group);
+        let followed = FollowedEngine::new(Arc::clone(&engine));
+        followed.set_read_replica(Some(Arc::clone(&follower) as _));
+        let mut applier = Applier::open(Arc::new(followed))?;
+
         let replica = Rc::new(Self {
             host: Rc::clone(host),
             group,
@@ -111,7 +118,7 @@ impl Replica {
         replica.repeat(async move |replica| replica.save(log.as_ref()).await);
         replica.repeat(async move |replica| replica.sync(engine.as_ref()).await);
         replica.repeat(async |replica| replica.follow_role().await);
-        replica.repeat(async move |replica| replica.apply(&mut applier).await);
+        replica.repeat(async move |replica| replica.apply(&mut applier, &follower).await);
         Ok(replica)
     }
 
@@ -238,7 +245,10 @@ impl Replica {
 
     fn propose(&self) {
         let new = self.proposals.borrow_mut().take();
-        for proposal in new {
+        let clock = ManualClock::default();
+        clock.advance_us(self.host.world.now_us() + self.host.skew_us.get());
+        for mut proposal in new {
+            proposal.batches.extend_from_slice(&stamp(&clock).seal().unwrap_or_default());
             let error =
                 match self.drive(|node| node.propose(proposal.term, proposal.number, proposal.batches)) {
                     Ok(()) => continue,
@@ -292,14 +302,20 @@ impl Replica {
         Ok(())
     }
 
-    async fn apply(&self, applier: &mut Applier) -> Result<(), Box<dyn Error>> {
+    async fn apply(&self, applier: &mut Applier, follower: &Follower) -> Result<(), Box<dyn Error>> {
         let world = &self.host.world;
         world.executor.wait(&self.has_work, || !self.committed.borrow().is_empty()).await;
         world.sleep_up_to(Duration::from_micros(300)).await;
 
         let entry = self.committed.borrow_mut().pop_front().ok_or("the committed entry is gone")?;
         let applied = self.with_space(|| applier.apply(&entry)).await?;
+        let before = self.store.newest().trees;
         self.store.on_applied(self.host.now())?;
+        follower.report(
+            &mut world.backup.borrow_mut(),
+            before.as_ref(),
+            self.store.newest().trees.as_ref(),
+        )?;
 
         if let Some(number) = applied.proposal {
             self.proposals.borrow_mut().finish(number, &Ok(()));

@@ -53,7 +53,7 @@ impl Table {
         TableId(u128::from(self.0) + 1)
     }
 
-    fn tree(self) -> TreeId {
+    pub(super) fn tree(self) -> TreeId {
         TreeId(30 + self.0)
     }
 
@@ -147,7 +147,7 @@ pub(super) fn stored_key(key: u64) -> Bytes {
     key::encode_primary(&datum(key)).expect("a number is a key")
 }
 
-fn decode_row(stored: Bytes) -> (u64, Row) {
+pub(super) fn decode_row(stored: Bytes) -> (u64, Row) {
     let decode = || {
         let document = packed::decode(stored).ok()?;
         let list = document.get("list")?;

@@ -73,9 +73,9 @@ impl View {
         // Conflicts are too rare to be the only way to a pause.
         if host.world.one_in(2) {
             let mut view = Self::lazy(host, Cut::LoggedAtDecision).await?;
-            match view.pin_groups(&GROUPS, Cut::LoggedAtDecision).await {
+            match view.pin_logged().await {
                 Err(TableError::Conflict) => {}
-                pinned => return pinned.map(|_| view),
+                pinned => return pinned.map(|()| view),
             }
         }
 
@@ -90,8 +90,19 @@ impl View {
         view.note_holders(&GROUPS, join_all(GROUPS.into_iter().map(pause)).await)?;
 
         view.root = Fork::new(host.current_root().await?);
-        view.pin_groups(&GROUPS, Cut::LoggedAtDecision).await?;
+        view.pin_logged().await?;
         Ok(view)
+    }
+
+    /// A backup takes its cuts in the same way, so the increments of the run end at these positions.
+    async fn pin_logged(&mut self) -> Result<()> {
+        let is_cut = self.host.is_upgraded();
+        let indexes = self.pin_groups(&GROUPS, Cut::LoggedAtDecision).await?;
+        if is_cut {
+            let root = photondb_replica::Replica::index_of(self.root.base().as_ref())?;
+            self.host.world.backup.borrow_mut().add_cut(root, indexes);
+        }
+        Ok(())
     }
 
     pub(super) fn address(&self, group: u64) -> Address {

@@ -12,6 +12,7 @@ use photondb_base::{ManualClock, Random, SeededRandom};
 use photondb_protocol::ROOT_GROUP;
 use photondb_storage::Cut;
 
+use super::backup::Backup;
 use super::catalog::Catalog;
 use super::executor::{Executor, OUTSIDE};
 use super::host::Host;
@@ -44,6 +45,7 @@ pub(super) struct World {
     /// What each server adds to the time of the messages that it sends or receives.
     pub(super) latencies: BTreeMap<u64, Duration>,
     pub(super) judge: RefCell<Judge>,
+    pub(super) backup: RefCell<Backup>,
     pub(super) summary: RefCell<GroupSummary>,
     pub(super) trace: RefCell<Trace>,
     /// Each running operation and each failure holds a clone.
@@ -70,6 +72,7 @@ impl World {
             last_arrivals: RefCell::default(),
             latencies: latencies.into(),
             judge: RefCell::default(),
+            backup: RefCell::default(),
             summary: RefCell::default(),
             trace: RefCell::new(Trace::new(run.is_verbose)),
             activity: Rc::default(),

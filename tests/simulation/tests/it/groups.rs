@@ -41,6 +41,8 @@ fn transactions_across_groups_are_strictly_serializable() {
     expect("feeds", 1.0, |run| run.feeds);
     expect("reads across moves", 1.0, |run| run.reads_across_moves);
     expect("moves", 0.5, |run| run.moves);
+    expect("increments", 2.0, |run| run.increments);
+    expect("restored states", 20.0, |run| run.restored_states);
 }
 
 #[test]
@@ -101,4 +103,14 @@ fn a_decision_that_is_forgotten_too_early_is_found() {
 #[test]
 fn a_write_that_is_sent_twice_is_found() {
     assert_found(GroupMistake::RepeatWrites, 8, "Duplicate");
+}
+
+#[test]
+fn a_backup_that_orders_joint_commits_by_time_is_found() {
+    assert_found(GroupMistake::MergeByTime, 1, "a restored backup has half of transaction");
+}
+
+#[test]
+fn a_backup_that_does_not_wait_for_a_move_is_found() {
+    assert_found(GroupMistake::MergeAcrossMoves, 1, "restored backup");
 }

@@ -3,5 +3,6 @@
 mod catalog_leases;
 mod clusters;
 mod groups;
+mod placement;
 mod replicas;
 mod shards;

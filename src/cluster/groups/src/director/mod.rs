@@ -1,6 +1,7 @@
 //! What the root's leader does for the groups: it brings each table to the servers that its settings name.
 
 pub(crate) mod moves;
+mod placement;
 mod repair;
 
 use std::collections::BTreeMap;
@@ -37,6 +38,8 @@ pub(crate) struct Director {
     pub(crate) root: RootLeader,
     pub(crate) moves: Mutex<BTreeMap<TableId, Arc<RunningMove>>>,
     leaving: Mutex<BTreeMap<ServerId, Instant>>,
+    /// When each group was first seen with a member that it is giving up.
+    replacing_since: Mutex<BTreeMap<u64, Instant>>,
     begun: Instant,
     kept_up_at: Mutex<Instant>,
     has_ended: AtomicBool,
@@ -65,6 +68,7 @@ impl Groups {
                 root,
                 moves: Mutex::default(),
                 leaving: Mutex::default(),
+                replacing_since: Mutex::default(),
                 begun,
                 kept_up_at: Mutex::new(begun),
                 has_ended: AtomicBool::new(false),
@@ -95,6 +99,9 @@ impl Director {
             let is_reachable = |group| groups.directory().is_gone(group) || groups.leader(group).is_some();
             drop(run(coordinator::tidy(&RootCoordinator(groups), is_reachable)));
             self.repair_orphans(groups);
+            if let Err(error) = self.heal_and_balance(groups) {
+                tracing::debug!(%error, "a replica cannot be moved");
+            }
         }
     }
 
@@ -102,7 +109,10 @@ impl Director {
         let catalog = &self.root.catalog;
         self.leaving.lock().retain(|_, asked| asked.elapsed() < LEAVING_MAX);
         let leaving: Vec<_> = self.leaving.lock().keys().copied().collect();
-        let moves = ReplicaMoves { balances: self.root.balances && leaving.is_empty(), leaving };
+        // Automatic sharding balances by itself, a few replicas at a time.
+        let balances =
+            self.root.balances && leaving.is_empty() && catalog.state().automatic_sharding().is_none();
+        let moves = ReplicaMoves { balances, leaving };
         for table in catalog.state().partitioned_tables() {
             catalog.move_replicas(table.id, &moves)?;
         }

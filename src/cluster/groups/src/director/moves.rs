@@ -133,7 +133,10 @@ impl RunningMove {
         let table = after.table_by_id(id).ok_or(TableError::NoTable(id))?;
         groups.load_directory();
         match table.partitioning.target() {
-            Some(target) => prepare_groups(groups, root, target, !before.has_allocated(target.first))?,
+            Some(target) => {
+                prepare_groups(groups, root, target, !before.has_allocated(target.first))?;
+                groups.keep_rows(root.engine.as_ref(), target.groups())?;
+            }
             None => root.tables.reset_trees(id)?,
         }
         let source = groups.root_tables()?;

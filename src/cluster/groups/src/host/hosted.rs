@@ -245,6 +245,9 @@ impl Hosted {
             && term > *last_term
         {
             *last_term = term;
+            if self.store.records().row_log_bytes > 0 {
+                self.replica.stamp_times();
+            }
             *self.term.write() = Some(
                 Term::begin(&self.replica, &self.store, term).inspect_err(|_| self.replica.end_term(term))?,
             );

@@ -98,7 +98,11 @@ impl Keeper {
         if directory.is_gone(self.id) {
             return self.remove(groups, progress);
         }
-        let Some(config) = directory.groups.get(&self.id) else { return Ok(()) };
+        let Some(config) = directory.config(self.id) else { return Ok(()) };
+        if config.tables.is_empty() && self.hosted().is_none() {
+            // A retired group is not worth a copy.
+            return self.remove(groups, progress);
+        }
         if self.hosted().is_none() && !progress.is_void {
             self.open(groups, progress)?;
         }

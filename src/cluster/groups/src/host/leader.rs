@@ -139,7 +139,7 @@ impl Root for RootOfTerm<'_> {
     async fn follow_current_catalog(&self) -> Answer<()> {
         self.catch_up()?;
         let directory = self.groups.load_directory();
-        if !directory.groups.contains_key(&self.term.store.id) {
+        if directory.config(self.term.store.id).is_none() {
             // The group is about to be removed, and keeps its fences until then.
             return Err(Declined::Retry);
         }

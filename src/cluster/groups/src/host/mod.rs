@@ -74,6 +74,12 @@ pub(crate) fn answer(groups: &Arc<Groups>, from: ServerId, to: Recipient, reques
         Request::Apply(decisions) => reply(run(apply(&*term()?, &decisions))),
         Request::Fence((table, id)) => reply(term()?.fence(groups, table, id)),
         Request::Watch(table) => reply(term()?.watch(groups, table)),
+        Request::Arrival((table, attempt)) => reply(term()?.arrival(groups, table, attempt)),
+        Request::KeepRows(bytes) => {
+            let term = term()?;
+            hosted()?.replica.stamp_times();
+            reply(term.keep_rows(bytes))
+        }
         Request::Load(load) => reply(term()?.load(groups, load)),
         Request::Progress((table, index)) => reply(term()?.index_progress(groups, table, index)),
         Request::Join => reply(hosted()?.admit(groups, from)),

@@ -21,12 +21,18 @@ const BYTES_MAX: usize = 32 << 20;
 const BATCH_BYTES: usize = 4 << 20;
 /// A waiting request is dropped after this time. Its sender repeats it sooner.
 const REQUEST_AGE_MAX: Duration = Duration::from_secs(5);
+/// A table is watched until no feed has asked for so long.
+const IDLE_MAX: Duration = Duration::from_secs(60);
+/// The same after its arrival, while no feed is known to have followed it.
+const UNCLAIMED_MAX: Duration = Duration::from_secs(15);
 
 #[derive(Default)]
 pub(crate) struct RecentChanges {
     /// The watched tables, by the trees of their documents.
     trees: HashMap<TreeId, TableId>,
     tables: BTreeMap<TableId, Watched>,
+    /// The tables that are moving here, with the attempts of their moves.
+    arriving: BTreeMap<TableId, u64>,
     /// In the order of the log.
     changes: VecDeque<(Instant, Change)>,
     bytes: usize,
@@ -39,6 +45,11 @@ struct Watched {
     /// The index of the last one.
     last: u64,
     asked_at: Instant,
+    idle_max: Duration,
+    /// The attempt of the move with which the watch has begun, and the index then.
+    arrival: Option<(u64, u64)>,
+    /// When the table has left the group. Its changes stay for the feeds that lag.
+    departed_at: Option<Instant>,
 }
 
 fn size(change: &Change) -> usize {
@@ -52,14 +63,36 @@ impl RecentChanges {
     pub(super) fn follow(&mut self, records: &Records, index: u64) {
         let layouts = records.watched.iter().filter_map(|table| Some(&records.served(*table).ok()?.layout));
         self.trees = layouts.map(|layout| (layout.tree, layout.id)).collect();
-        self.tables.retain(|table, _| self.trees.values().any(|watched| watched == table));
+        let is_watched = |table: &TableId| self.trees.values().any(|watched| watched == table);
+        self.tables.retain(|table, watched| {
+            if records.served(*table).is_err() {
+                watched.departed_at.get_or_insert_with(Instant::now);
+                return true;
+            }
+            watched.departed_at.is_none() && is_watched(table)
+        });
+
         for table in self.trees.values() {
+            let arrival = self.arriving.get(table).map(|attempt| (*attempt, index));
             self.tables.entry(*table).or_insert_with(|| Watched {
                 since: index,
                 last: 0,
                 asked_at: Instant::now(),
+                idle_max: if arrival.is_some() { UNCLAIMED_MAX } else { IDLE_MAX },
+                arrival,
+                departed_at: None,
             });
         }
+
+        let arriving = records.tables.iter().filter(|(_, record)| record.attempt != 0);
+        self.arriving = arriving.map(|(table, record)| (*table, record.attempt)).collect();
+    }
+
+    /// The index at which a move has brought a table, if it has been watched since.
+    pub(super) fn arrival(&mut self, table: TableId, attempt: u64) -> Option<u64> {
+        self.note_use(table);
+        let (_, index) = self.tables.get(&table)?.arrival.filter(|(known, _)| *known == attempt)?;
+        Some(index)
     }
 
     /// The changes in a batch that is about to be applied, without their position.
@@ -128,19 +161,22 @@ impl RecentChanges {
                 .and_modify(|watched| watched.since = watched.since.max(change.position.0));
         }
         self.waiting.retain(|_, (at, _)| at.elapsed() < REQUEST_AGE_MAX);
+        self.tables.retain(|_, watched| watched.departed_at.is_none_or(|at| at.elapsed() < AGE_MAX));
     }
 
     pub(super) fn note_use(&mut self, table: TableId) {
-        self.tables.entry(table).and_modify(|watched| watched.asked_at = Instant::now());
+        if let Some(watched) = self.tables.get_mut(&table) {
+            watched.asked_at = Instant::now();
+            watched.idle_max = IDLE_MAX;
+        }
     }
 
-    /// The watched tables for which no feed has asked within some time.
-    pub(super) fn unused(&self, time: Duration) -> Vec<TableId> {
-        self.tables
-            .iter()
-            .filter(|(_, watched)| watched.asked_at.elapsed() > time)
-            .map(|(table, _)| *table)
-            .collect()
+    /// The watched tables for which no feed has asked for long. Feeds only ask this replica since it has begun to lead.
+    pub(super) fn unused(&self, leading_since: Instant) -> Vec<TableId> {
+        let unused = self.tables.iter().filter(|(_, watched)| {
+            watched.departed_at.is_none() && watched.asked_at.max(leading_since).elapsed() > watched.idle_max
+        });
+        unused.map(|(table, _)| *table).collect()
     }
 
     pub(super) fn ask(&mut self, from: ServerId, request: FollowRequest) {
@@ -152,20 +188,27 @@ impl RecentChanges {
         }
     }
 
-    /// Answers the requests that need not wait any more, when the log is applied up to an index.
-    pub(super) fn take_answers(&mut self, index: u64, decided: u64) -> Vec<(ServerId, ChangeBatch)> {
+    /// Answers the requests that need not wait any more, when the log is applied up to an index. The flag marks the last
+    /// changes of a table that has left.
+    pub(super) fn take_answers(&mut self, index: u64, decided: u64) -> Vec<(ServerId, ChangeBatch, bool)> {
         let has_news = |request: &FollowRequest| {
-            self.tables
-                .get(&request.table)
-                .is_none_or(|watched| watched.last.max(watched.since) > request.after)
+            self.tables.get(&request.table).is_none_or(|watched| {
+                watched.departed_at.is_some() || watched.last.max(watched.since) > request.after
+            })
         };
         let due: Vec<_> = self
             .waiting
             .extract_if(.., |_, (_, request)| request.after <= index && (!request.waits || has_news(request)))
             .collect();
-        due.into_iter()
-            .map(|((server, _), (_, request))| (server, self.answer(request, index, decided)))
-            .collect()
+
+        let answer = |((server, _), (_, request)): ((ServerId, u64), (Instant, FollowRequest))| {
+            let batch = self.answer(request, index, decided);
+            let has_left =
+                self.tables.get(&request.table).is_some_and(|watched| watched.departed_at.is_some());
+            let is_last = has_left && batch.until == index;
+            (server, batch, is_last)
+        };
+        due.into_iter().map(answer).collect()
     }
 
     fn answer(&self, request: FollowRequest, mut until: u64, decided: u64) -> ChangeBatch {

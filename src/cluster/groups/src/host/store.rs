@@ -6,7 +6,7 @@ use parking_lot::{Mutex, RwLock};
 use photondb_base::{LogPosition, SystemClock, TableId};
 use photondb_catalog::ServerId;
 use photondb_protocol::records::{DECIDED, PROGRESS, RECORDS, Records, progress};
-use photondb_protocol::{GroupState, History};
+use photondb_protocol::{GroupState, History, row_log};
 use photondb_replica::{BatchFollower, Replica};
 use photondb_storage::{Batch, Engine, StorageError};
 use photondb_table::{LocalShards, LocalShardsOptions, TableLayout, TableLayouts, Tables};
@@ -16,7 +16,7 @@ use crate::blocking::now;
 use crate::environment::Lane;
 use crate::groups::Groups;
 use crate::host::recent::RecentChanges;
-use crate::message::{FollowRequest, Frame};
+use crate::message::{ChangeBatch, FollowRequest, Frame};
 
 pub(crate) struct Store {
     pub(super) id: u64,
@@ -138,10 +138,14 @@ impl Store {
         if applied.frozen_at.is_some_and(|frozen| frozen < applied.index) {
             return;
         }
-        for (server, batch) in applied.recent.take_answers(applied.index, applied.decided) {
-            if let Some(groups) = self.groups.upgrade() {
-                groups.send(server, Lane::Calls, Frame::Changes(batch));
-            }
+        for (server, batch, is_last) in applied.recent.take_answers(applied.index, applied.decided) {
+            let Some(groups) = self.groups.upgrade() else { return };
+            let frame = match is_last {
+                false => Frame::Changes(batch),
+                true if groups.has_parallel_commits() => Frame::LastChanges(batch),
+                true => Frame::Changes(ChangeBatch { changes: None, ..batch }),
+            };
+            groups.send(server, Lane::Calls, frame);
         }
     }
 
@@ -158,12 +162,13 @@ impl Store {
 }
 
 impl BatchFollower for Store {
-    fn apply(&self, engine: &dyn Engine, batch: Batch) -> Result<LogPosition, StorageError> {
+    fn apply(&self, engine: &dyn Engine, mut batch: Batch) -> Result<LogPosition, StorageError> {
         let applied = &mut *self.applied.lock();
         let has_records = batch.changes(RECORDS);
         let has_progress = batch.changes(PROGRESS);
         let before = has_progress.then(|| self.state(applied));
         let changes = applied.recent.collect(self.id, engine, &batch)?;
+        row_log::extend(&mut batch, &self.records(), || engine.snapshot())?;
         let position = engine.append(batch)?;
         self.reload(applied, has_records, has_progress)?;
         if let Some(before) = before {

@@ -2,14 +2,14 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use parking_lot::{Condvar, Mutex};
 use photondb_base::{IndexId, SystemClock, TableId};
 use photondb_catalog::Table;
 use photondb_protocol::leader::{Leader, lock_group};
 use photondb_protocol::records::{
-    self, CATALOG, LOADED, PROGRESS, RECORDS, TABLE, TableRecord, WATCH, maintenance,
+    self, CATALOG, LOADED, PROGRESS, RECORDS, ROW_LOG_BYTES, TABLE, TableRecord, WATCH, maintenance,
 };
 use photondb_protocol::{Answer, Declined, Participant, TableVersion, encoded};
 use photondb_replica::{Replica, ReplicatedEngine};
@@ -24,9 +24,6 @@ use crate::blocking::{now, run};
 use crate::directory::{Directory, GroupConfig};
 use crate::groups::Groups;
 use crate::host::store::Store;
-
-/// The changes of a table are kept until no feed has asked for them for so long.
-const WATCH_IDLE_MAX: Duration = Duration::from_secs(60);
 
 pub(crate) struct Term {
     pub(super) number: u64,
@@ -120,7 +117,7 @@ impl Term {
     /// Logs the layouts of a directory, and serves them.
     pub(super) fn follow(&self, groups: &Groups, directory: &Directory) -> Answer<()> {
         let is_followed = || self.followed.load(Ordering::Acquire) >= directory.version();
-        let Some(config) = directory.groups.get(&self.store.id).filter(|_| !is_followed()) else {
+        let Some(config) = directory.config(self.store.id).filter(|_| !is_followed()) else {
             return Ok(());
         };
         let records = self.store.records();
@@ -180,6 +177,12 @@ impl Term {
                     .filter(|tree| record.trees().all(|kept| kept != *tree))
                     .for_each(|tree| batch.drop_tree(tree));
                 record.put(&mut batch);
+
+                // Feeds of the former home continue with the first change here.
+                let has_arrived = *attempt == 0 && known.is_some_and(|known| known.attempt != 0);
+                if has_arrived && table.partitioning.arrival.is_some() {
+                    batch.put(RECORDS, records::key(WATCH, table.id), encoded(&table.id));
+                }
                 changed.push((table.id, Some(record.layout)));
             }
         }
@@ -251,15 +254,34 @@ impl Term {
         run(self.confirm())
     }
 
+    pub(super) fn arrival(&self, groups: &Groups, table: TableVersion, attempt: u64) -> Answer<Option<u64>> {
+        // The table may have moved on already, so the group need not know it any more.
+        self.catch_up(groups, Some(table), 0)?;
+        Ok(self.store.with_recent(|recent| recent.arrival(table.id, attempt)))
+    }
+
     pub(super) fn end_idle_watches(&self) -> Answer<()> {
-        if self.begun.elapsed() > WATCH_IDLE_MAX {
-            let _editing = self.editing.lock();
+        if self.store.with_recent(|recent| recent.unused(self.begun)).is_empty() {
+            return Ok(());
+        }
+
+        // A feed may ask until the lock is held.
+        let _editing = self.editing.lock();
+        let mut batch = maintenance();
+        for table in self.store.with_recent(|recent| recent.unused(self.begun)) {
+            batch.delete(RECORDS, records::key(WATCH, table));
+        }
+        self.engine.commit(batch)?;
+        Ok(())
+    }
+
+    pub(super) fn keep_rows(&self, bytes: u64) -> Answer<()> {
+        let _editing = self.editing.lock();
+        if self.store.records().row_log_bytes != bytes {
             let mut batch = maintenance();
-            for table in self.store.with_recent(|recent| recent.unused(WATCH_IDLE_MAX)) {
-                batch.delete(RECORDS, records::key(WATCH, table));
-            }
+            batch.put(RECORDS, [ROW_LOG_BYTES], encoded(&bytes));
             self.engine.commit(batch)?;
         }
-        Ok(())
+        run(self.confirm())
     }
 }

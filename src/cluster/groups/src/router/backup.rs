@@ -4,17 +4,21 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use photondb_catalog::{gather_partitions, may_have_partitions};
+use photondb_base::LogPosition;
+use photondb_catalog::{PartitionedTrees, gather_partitions, may_have_partitions};
 use photondb_protocol::TableVersion;
-use photondb_storage::{ExternalTrees, Gathered, KeyRange, Snapshot, StorageError, TreeId, shared};
+use photondb_storage::{
+    CutResult, Engine, ExternalEntries, ExternalTrees, Gathered, KeyRange, LogMark, MergedLog, StorageError,
+    TreeId,
+};
 use photondb_table::{TableError, ViewKind};
 
+use super::cuts::CUTS;
+use super::view::View;
+use super::{Router, increment};
 use crate::Result;
-use crate::router::view::View;
 
-use super::Router;
-
-fn failure(error: impl std::fmt::Display) -> StorageError {
+pub(super) fn failure(error: impl std::fmt::Display) -> StorageError {
     StorageError::Io {
         file: "the partitions".to_owned(),
         operation: "back up",
@@ -22,11 +26,12 @@ fn failure(error: impl std::fmt::Display) -> StorageError {
     }
 }
 
-fn read_failure(error: TableError) -> StorageError {
+pub(super) fn read_failure(error: TableError) -> StorageError {
     match error {
         TableError::Conflict | TableError::Moved => {
             failure("a table has moved or a server has failed meanwhile; try again")
         }
+        TableError::Storage(error) => error,
         other => failure(other),
     }
 }
@@ -37,44 +42,73 @@ impl ExternalTrees for Router {
             && !self.groups.load_directory().groups.is_empty()
     }
 
-    fn gather(&self, root: &dyn Snapshot) -> Result<Option<Gathered>, StorageError> {
-        if !may_have_partitions(root) {
+    fn gather(&self, engine: &dyn Engine) -> Result<Option<Gathered>, StorageError> {
+        if !self.exist() {
             return Ok(None);
         }
-        let (changes, tables) = gather_partitions(root).map_err(failure)?;
-        let view = Arc::new(View::new(&self.groups, ViewKind::Snapshot, shared(root)));
+        let is_cut = self.groups.check_cuts().is_ok();
+        let view = Arc::new(if is_cut {
+            self.groups.cut_for_base(engine).map_err(read_failure)?
+        } else {
+            View::new(&self.groups, ViewKind::Snapshot, engine.snapshot())
+        });
+
+        let (mut changes, tables) = gather_partitions(view.root.as_ref()).map_err(failure)?;
+        changes.drop_tree(CUTS);
         let groups: BTreeSet<_> = tables.iter().flat_map(|table| table.layout.groups()).collect();
         view.pin_groups(None, groups.into_iter()).map_err(read_failure)?;
+
         let mut trees = Vec::new();
         for table in tables {
-            let version = TableVersion { id: table.table, version: table.layout.version };
-            let counts: Vec<_> = table
-                .layout
-                .groups()
-                .map(|group| view.trees(group, Some(version)))
-                .collect::<Result<_>>()
-                .map_err(read_failure)?;
-            for tree in table.trees {
-                let count =
-                    counts.iter().flatten().filter(|(id, _)| *id == tree).map(|(_, count)| count).sum();
-                let inputs = table
-                    .layout
-                    .groups()
-                    .map(|group| Input { group, rest: KeyRange::all(), entries: VecDeque::new() })
-                    .collect();
-                let mut merged = MergedTree { view: Arc::clone(&view), tree, inputs };
-                if count > 0 {
-                    trees.push((
-                        tree,
-                        count,
-                        Box::new(std::iter::from_fn(move || merged.next().map_err(read_failure).transpose()))
-                            as _,
-                    ));
-                }
-            }
+            trees.extend(merged_trees(&view, &table).map_err(read_failure)?);
         }
-        Ok((!changes.is_empty()).then_some(Gathered { changes, trees }))
+        Ok(Some(Gathered { snapshot: Arc::clone(&view.root), changes, trees, is_cut }))
     }
+
+    fn cut(&self, engine: &dyn Engine) -> Result<CutResult<LogPosition>, StorageError> {
+        self.groups.cut(engine).map_err(read_failure)
+    }
+
+    fn is_unchanged_since(&self, engine: &dyn Engine, cut: LogPosition) -> bool {
+        if self.groups.exist() {
+            self.groups.is_unchanged_since(engine, cut)
+        } else {
+            cut == engine.applied()
+        }
+    }
+
+    fn changes(
+        &self,
+        engine: &dyn Engine,
+        after: LogMark,
+        end: LogMark,
+    ) -> Result<CutResult<Option<MergedLog>>, StorageError> {
+        if !self.groups.may_exist() {
+            return Ok(Ok(None));
+        }
+        increment::open(&self.groups, engine, after, end).map_err(read_failure)
+    }
+}
+
+/// The trees of a table that have entries, each with their number.
+fn merged_trees(view: &Arc<View>, table: &PartitionedTrees) -> Result<Vec<(TreeId, u64, ExternalEntries)>> {
+    let version = TableVersion { id: table.table, version: table.layout.version };
+    let counts = table.layout.groups().map(|group| view.trees(group, Some(version)));
+    let counts = counts.collect::<Result<Vec<_>>>()?;
+
+    let mut trees = Vec::new();
+    for &tree in &table.trees {
+        let count = counts.iter().flatten().filter(|(id, _)| *id == tree).map(|(_, count)| count).sum();
+        if count == 0 {
+            continue;
+        }
+        let input = |group| Input { group, rest: KeyRange::all(), entries: VecDeque::new() };
+        let mut merged =
+            MergedTree { view: Arc::clone(view), tree, inputs: table.layout.groups().map(input).collect() };
+        let entries = std::iter::from_fn(move || merged.next().map_err(read_failure).transpose());
+        trees.push((tree, count, Box::new(entries) as _));
+    }
+    Ok(trees)
 }
 
 struct MergedTree {

@@ -1,33 +1,61 @@
 //! A subscription to all groups of a table. It asks each leader for the changes after an index of the Raft log.
+//!
+//! When the table moves, the subscription first takes the last changes of each former group. Then it asks the new ones at which
+//! index they have begun to serve the table, and goes on from there.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Weak};
+use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
-use photondb_base::{Cancel, LogId, LogPositions, TableId};
+use photondb_base::{Cancel, LogId, LogPosition, LogPositions, TableId};
 use photondb_catalog::ServerId;
-use photondb_table::{CloseReason, PartitionedTable, Subscriber, TableError};
+use photondb_table::{CloseReason, GroupSubscription, PartitionedTable, Subscriber, TableError};
 
 use crate::Result;
 use crate::environment::Lane;
 use crate::groups::Groups;
-use crate::message::{ChangeBatch, FollowRequest, Frame};
+use crate::message::{ChangeBatch, FollowRequest, Frame, Request};
 
 /// A request is repeated after this time, because it or its answer may be lost.
 const REPEAT_PERIOD: Duration = Duration::from_secs(1);
 /// The subscription ends if a group has not answered for so long.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
 const CHECK_PERIOD: Duration = Duration::from_millis(100);
+const ARRIVAL_POLL: Duration = Duration::from_millis(5);
 
 pub(crate) struct Following {
     groups: Arc<Groups>,
+    own: Weak<Self>,
     id: u64,
     table: TableId,
     subscriber: Arc<dyn Subscriber>,
-    /// Locked during a delivery. Empty after the end.
-    cursors: Mutex<BTreeMap<u64, Cursor>>,
+    /// Locked during a delivery.
+    progress: Mutex<Progress>,
     advanced: Condvar,
+    /// The homes after the current one. They are added without waiting for a delivery.
+    next_homes: Mutex<VecDeque<PartitionedTable>>,
+}
+
+/// Following -> Arriving -> Following, for each move. Either can end.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    Following,
+    Arriving,
+    Ended,
+}
+
+struct Progress {
+    phase: Phase,
+    /// The groups of the current home that may have further changes.
+    cursors: BTreeMap<u64, Cursor>,
+    /// The attempt of the move that has brought the table there.
+    arrival: u64,
+    /// The last positions in the groups that the table has left.
+    former: LogPositions,
+    /// When a group has last ceased to have the table.
+    departed_at: Instant,
 }
 
 struct Cursor {
@@ -40,34 +68,69 @@ struct Cursor {
     answered_at: Instant,
 }
 
+impl Cursor {
+    fn after(groups: &Groups, group: u64, index: u64) -> Self {
+        let epoch =
+            groups.leader(group).map_or_else(|| groups.directory().epoch(group), |(_, report)| report.epoch);
+        Self { index, wanted: 0, epoch, asked: None, answered_at: Instant::now() }
+    }
+}
+
+fn arrival_of(table: &PartitionedTable) -> u64 {
+    table.layout.arrival.map_or(0, |arrival| arrival.attempt)
+}
+
 impl Following {
+    /// Follows a table after some positions.
     pub(super) fn start(
         groups: &Arc<Groups>,
         table: &PartitionedTable,
         positions: &LogPositions,
         subscriber: Arc<dyn Subscriber>,
     ) -> Arc<Self> {
-        let epoch = |group| {
-            groups.leader(group).map_or_else(|| groups.directory().epoch(group), |(_, report)| report.epoch)
-        };
-        let cursor = |group| Cursor {
-            index: positions.get(LogId(group)).0,
-            wanted: 0,
-            epoch: epoch(group),
-            asked: None,
-            answered_at: Instant::now(),
-        };
-        let cursors = Mutex::new(table.layout.groups().map(|group| (group, cursor(group))).collect());
-        let following = Arc::new(Self {
-            groups: Arc::clone(groups),
-            id: groups.new_id(),
-            table: table.id,
-            subscriber,
-            cursors,
-            advanced: Condvar::new(),
-        });
-        groups.followings.lock().insert(following.id, (table.id, Arc::downgrade(&following)));
+        let cursor = |group| (group, Cursor::after(groups, group, positions.get(LogId(group)).0));
+        let cursors = table.layout.groups().map(cursor).collect();
+        let following = Self::register(groups, table.id, cursors, arrival_of(table), subscriber);
         following.check();
+        following
+    }
+
+    /// Follows a table that has just left the root.
+    pub(super) fn from_arrival(
+        groups: &Arc<Groups>,
+        table: &PartitionedTable,
+        subscriber: Arc<dyn Subscriber>,
+    ) -> Arc<Self> {
+        let following = Self::register(groups, table.id, BTreeMap::new(), 0, subscriber);
+        following.follow_move(table);
+        following
+    }
+
+    fn register(
+        groups: &Arc<Groups>,
+        table: TableId,
+        cursors: BTreeMap<u64, Cursor>,
+        arrival: u64,
+        subscriber: Arc<dyn Subscriber>,
+    ) -> Arc<Self> {
+        let progress = Progress {
+            phase: Phase::Following,
+            cursors,
+            arrival,
+            former: LogPositions::default(),
+            departed_at: Instant::now(),
+        };
+        let following = Arc::new_cyclic(|own| Self {
+            groups: Arc::clone(groups),
+            own: Weak::clone(own),
+            id: groups.new_id(),
+            table,
+            subscriber,
+            progress: Mutex::new(progress),
+            advanced: Condvar::new(),
+            next_homes: Mutex::default(),
+        });
+        groups.followings.lock().insert(following.id, (table, Arc::downgrade(&following)));
         following
     }
 
@@ -77,27 +140,23 @@ impl Following {
             self.groups.leader(group).filter(|(_, report)| report.epoch == cursor.epoch)
         {
             cursor.asked = Some((leader, Instant::now()));
-            self.groups.send(
-                leader,
-                Lane::Calls,
-                Frame::Follow(FollowRequest {
-                    id: self.id,
-                    group,
-                    table: self.table,
-                    after: cursor.index,
-                    waits,
-                }),
-            );
+            let request = FollowRequest { id: self.id, group, table: self.table, after: cursor.index, waits };
+            self.groups.send(leader, Lane::Calls, Frame::Follow(request));
         }
     }
 
     /// Repeats unanswered requests, and ends the subscription if a group is missing.
     pub(crate) fn check(&self) {
-        let Some(mut cursors) = self.cursors.try_lock() else { return };
-        if cursors.values().any(|cursor| cursor.answered_at.elapsed() > SILENCE_MAX) {
-            return self.close(&mut cursors);
+        let Some(mut progress) = self.progress.try_lock() else { return };
+        if progress.phase != Phase::Following {
+            return;
         }
-        for (group, cursor) in cursors.iter_mut() {
+        let heard_at = progress.cursors.values().map(|cursor| cursor.answered_at).min();
+        if heard_at.unwrap_or(progress.departed_at).elapsed() > SILENCE_MAX {
+            return self.close(&mut progress);
+        }
+
+        for (group, cursor) in &mut progress.cursors {
             let leader = self.groups.leader(*group).map(|(leader, _)| leader);
             if cursor.asked.is_none_or(|(server, at)| Some(server) != leader || at.elapsed() > REPEAT_PERIOD)
             {
@@ -106,13 +165,15 @@ impl Following {
         }
     }
 
-    fn close(&self, cursors: &mut BTreeMap<u64, Cursor>) {
-        cursors.clear();
+    fn close(&self, progress: &mut Progress) {
+        progress.phase = Phase::Ended;
+        progress.cursors.clear();
         self.subscriber.closed(CloseReason::TableDropped);
         self.advanced.notify_all();
     }
 
-    pub(crate) fn receive(&self, batch: ChangeBatch) {
+    /// Delivers the changes of a group. After its last ones, the table has left it. May block.
+    pub(crate) fn receive(&self, batch: ChangeBatch, is_last: bool) {
         let ChangeBatch { request, until, decided, changes } = batch;
         // Rights that were taken away before these changes must be known, and later snapshots must contain them.
         let has_changes = changes.as_ref().is_some_and(|changes| !changes.is_empty());
@@ -122,47 +183,129 @@ impl Following {
         {
             return;
         }
-        let mut cursors = self.cursors.lock();
-        let Some(cursor) = cursors.get_mut(&request.group) else { return };
+
+        let mut progress = self.progress.lock();
+        let Some(cursor) = progress.cursors.get_mut(&request.group) else { return };
         let is_next = cursor.index == request.after;
-        match changes {
-            None if is_next => self.close(&mut cursors),
-            Some(changes) if is_next || until > cursor.index => {
-                let delivered = std::mem::replace(&mut cursor.index, until);
-                cursor.answered_at = Instant::now();
-                self.ask(request.group, cursor, cursor.wanted <= until);
-                changes
-                    .into_iter()
-                    .filter(|change| change.position.0 > delivered)
-                    .for_each(|change| self.subscriber.change(&Arc::new(change)));
-                self.advanced.notify_all();
-            }
-            _ => {}
+        let changes = match changes {
+            Some(changes) if is_next || until > cursor.index => changes,
+            None if is_next => return self.close(&mut progress),
+            _ => return,
+        };
+
+        let delivered = std::mem::replace(&mut cursor.index, until);
+        cursor.answered_at = Instant::now();
+        if is_last {
+            progress.cursors.remove(&request.group);
+            progress.former.raise(LogId(request.group), LogPosition(until));
+            progress.departed_at = Instant::now();
+        } else {
+            self.ask(request.group, cursor, cursor.wanted <= until);
+        }
+
+        for change in changes.into_iter().filter(|change| change.position.0 > delivered) {
+            self.subscriber.change(&Arc::new(change));
+        }
+        self.advanced.notify_all();
+        drop(progress);
+
+        if is_last {
+            self.arrive();
+        }
+    }
+
+    /// Goes on in the next home, if that is known and the current one has no further changes. Blocks.
+    fn arrive(&self) {
+        let mut progress = self.progress.lock();
+        if progress.phase != Phase::Following || !progress.cursors.is_empty() {
+            return;
+        }
+        let Some(home) = self.next_homes.lock().pop_front() else { return };
+        progress.phase = Phase::Arriving;
+        drop(progress);
+
+        let request = Request::Arrival(((&home).into(), arrival_of(&home)));
+        let starts = self.groups.call_each::<Option<u64>>(home.layout, &request);
+        let starts = starts.ok().and_then(|starts| starts.into_iter().collect::<Option<Vec<_>>>());
+
+        let mut progress = self.progress.lock();
+        let Some(starts) = starts else { return self.close(&mut progress) };
+        progress.phase = Phase::Following;
+        progress.arrival = arrival_of(&home);
+        for (group, index) in home.layout.groups().zip(starts) {
+            let mut cursor = Cursor::after(&self.groups, group, index);
+            self.ask(group, &mut cursor, false);
+            progress.cursors.insert(group, cursor);
         }
     }
 
     /// Waits until the subscriber has the changes up to some positions, or knows that it has ended.
     pub(super) fn wait_for(&self, positions: &LogPositions) -> Result<()> {
         let is_behind = |(group, cursor): (&u64, &Cursor)| cursor.index < positions.get(LogId(*group)).0;
-        let mut cursors = self.cursors.lock();
-        for (group, cursor) in cursors.iter_mut().filter(|(group, cursor)| is_behind((group, cursor))) {
+        let mut progress = self.progress.lock();
+        for (group, cursor) in
+            progress.cursors.iter_mut().filter(|(group, cursor)| is_behind((group, cursor)))
+        {
             cursor.wanted = cursor.wanted.max(positions.get(LogId(*group)).0);
             self.ask(*group, cursor, false);
         }
-        while cursors.iter().any(is_behind) {
-            if self.groups.is_stopped() || Cancel::is_current_cancelled() {
-                return Err(TableError::Cancelled);
-            }
+        while progress.cursors.iter().any(is_behind) {
+            check_waiting(&self.groups)?;
             self.groups.env.block(&mut || {
-                self.advanced.wait_for(&mut cursors, CHECK_PERIOD);
+                self.advanced.wait_for(&mut progress, CHECK_PERIOD);
             });
         }
         Ok(())
+    }
+
+    /// The last positions in former homes, unless the subscription has yet to reach the home of a move.
+    fn positions_before(&self, arrival: u64) -> Option<LogPositions> {
+        let progress = self.progress.lock();
+        (progress.arrival >= arrival || progress.phase == Phase::Ended).then(|| progress.former.clone())
+    }
+}
+
+impl GroupSubscription for Following {
+    fn follow_move(&self, table: &PartitionedTable) {
+        self.next_homes.lock().push_back(table.clone());
+        let own = Weak::clone(&self.own);
+        self.groups.in_background(move |_| own.upgrade().iter().for_each(|following| following.arrive()));
     }
 }
 
 impl Drop for Following {
     fn drop(&mut self) {
         self.groups.followings.lock().remove(&self.id);
+    }
+}
+
+/// Waits until all subscriptions of a table are in its present home. Returns their last positions in former ones.
+pub(super) fn wait_for_arrival(groups: &Groups, table: &PartitionedTable) -> Result<LogPositions> {
+    let Some(arrival) = table.layout.arrival else { return Ok(LogPositions::default()) };
+    loop {
+        // Looked up anew each time, because a subscription that has been given up never arrives.
+        let all =
+            groups.followings_of(table.id).into_iter().try_fold(LogPositions::default(), |all, following| {
+                Some(all.max(&following.positions_before(arrival.attempt)?))
+            });
+        if let Some(positions) = all {
+            return Ok(positions);
+        }
+
+        photondb_base::inline_budget::before_waiting().map_err(photondb_storage::StorageError::from)?;
+        check_waiting(groups)?;
+        groups.blocking(|| sleep(ARRIVAL_POLL));
+    }
+}
+
+fn check_waiting(groups: &Groups) -> Result<()> {
+    if groups.is_stopped() || Cancel::is_current_cancelled() { Err(TableError::Cancelled) } else { Ok(()) }
+}
+
+impl Groups {
+    pub(super) fn followings_of(&self, table: TableId) -> Vec<Arc<Following>> {
+        let followings = self.followings.lock();
+        let of_table = followings.values().filter(|(followed, _)| *followed == table);
+        of_table.filter_map(|(_, following)| following.upgrade()).collect()
     }
 }

@@ -2,14 +2,15 @@
 
 mod backup;
 mod commit;
+pub(crate) mod cuts;
 pub(crate) mod decisions;
 pub(crate) mod following;
+mod increment;
 mod merge;
 mod moment;
 mod plan;
 pub(crate) mod view;
 
-use std::any::Any;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -17,8 +18,8 @@ use photondb_base::{IndexId, LogPositions, TableId};
 use photondb_catalog::stored_partitions;
 use photondb_storage::Snapshot;
 use photondb_table::{
-    Forwarded, ForwardedWrite, IndexProgress, PartSummary, PartitionView, PartitionedTable, Partitions,
-    RootSnapshots, Subscriber, TableError, TableSizes, ViewKind, WritePause,
+    Forwarded, ForwardedWrite, GroupSubscription, IndexProgress, PartSummary, PartitionView,
+    PartitionedTable, Partitions, RootSnapshots, Subscriber, TableError, TableSizes, ViewKind, WritePause,
 };
 
 use crate::Result;
@@ -117,7 +118,7 @@ impl Partitions for Router {
         &self,
         table: &PartitionedTable,
         subscriber: Arc<dyn Subscriber>,
-    ) -> Result<(Arc<dyn PartitionView>, Box<dyn Any + Send + Sync>)> {
+    ) -> Result<(Arc<dyn PartitionView>, Arc<dyn GroupSubscription>)> {
         self.groups.call_each::<()>(table.layout, &Request::Watch(table.into()))?;
         let view = View::newest(&self.groups);
         let positions = view.pin(table)?;
@@ -125,19 +126,23 @@ impl Partitions for Router {
         if !self.groups.env.catch_up() {
             return Err(TableError::unavailable("Cannot subscribe: the cluster has no leader. Try again."));
         }
-        Ok((Arc::new(view), Box::new(Following::start(&self.groups, table, &positions, subscriber))))
+        Ok((Arc::new(view), Following::start(&self.groups, table, &positions, subscriber)))
+    }
+
+    fn subscribe_from_arrival(
+        &self,
+        table: &PartitionedTable,
+        subscriber: Arc<dyn Subscriber>,
+    ) -> Arc<dyn GroupSubscription> {
+        Following::from_arrival(&self.groups, table, subscriber)
+    }
+
+    fn wait_for_arrival(&self, table: &PartitionedTable) -> Result<LogPositions> {
+        following::wait_for_arrival(&self.groups, table)
     }
 
     fn wait_for_delivery(&self, table: TableId, positions: &LogPositions) -> Result<()> {
-        let followings: Vec<_> = self
-            .groups
-            .followings
-            .lock()
-            .values()
-            .filter(|(followed, _)| *followed == table)
-            .filter_map(|(_, following)| following.upgrade())
-            .collect();
-        followings.iter().try_for_each(|following| following.wait_for(positions))
+        self.groups.followings_of(table).iter().try_for_each(|following| following.wait_for(positions))
     }
 
     fn fence(&self, table: &PartitionedTable) -> Result<WritePause> {

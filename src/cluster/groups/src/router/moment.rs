@@ -20,7 +20,7 @@ use crate::gossip::SILENCE_MAX;
 use crate::groups::Groups;
 use crate::message::Request;
 
-/// How often a feed tries to find positions with the same decisions.
+/// How often a feed or a backup tries to find positions with the same decisions.
 const LOGGED_ATTEMPTS_MAX: usize = 16;
 
 /// The groups of a moment.
@@ -123,21 +123,32 @@ pub(super) fn logged(
     tables: &[PartitionedTable],
     snapshots: RootSnapshots<'_>,
 ) -> Result<View> {
-    let all = tables.iter().flat_map(|table| table.layout.groups()).collect();
+    let all = || tables.iter().flat_map(|table| table.layout.groups()).collect();
+    let pin = |view: &mut View| tables.iter().try_for_each(|table| view.pin(table).map(drop));
+    Ok(pin_logged(groups, &all, snapshots, pin)?.0)
+}
+
+/// Repeats `pin` with new views until it has no conflict. From the second attempt on, some groups are paused first.
+pub(super) fn pin_logged<T>(
+    groups: &Arc<Groups>,
+    paused: &dyn Fn() -> BTreeSet<u64>,
+    snapshots: RootSnapshots<'_>,
+    pin: impl Fn(&mut View) -> Result<T>,
+) -> Result<(View, T)> {
     for attempt in 0..LOGGED_ATTEMPTS_MAX {
         let mut view = View::new(groups, ViewKind::Snapshot, snapshots()?);
         if attempt > 0 {
             if groups.has_parallel_commits() {
-                hold::<()>(&view, &all, &Request::Pause(view.id()))?;
+                hold::<()>(&view, &paused(), &Request::Pause(view.id()))?;
             }
             view.root = current_root(groups, snapshots)?;
         }
 
-        match tables.iter().try_for_each(|table| view.pin(table).map(drop)) {
-            Ok(()) => {
+        match pin(&mut view) {
+            Ok(pinned) => {
                 // Pinning has ended the pauses.
                 view.holds.lock().clear();
-                return Ok(view);
+                return Ok((view, pinned));
             }
             Err(TableError::Conflict) => {}
             Err(error) => return Err(error),

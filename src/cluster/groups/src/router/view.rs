@@ -13,7 +13,8 @@ use photondb_protocol::{Cut, DecisionLog, TableVersion, decoded, encoded};
 use photondb_storage::{KeyRange, Snapshot, TreeId};
 use photondb_table::{
     ByteForm, Commit, DatumRange, JointCommit, NarrowOp, Narrowed, Overlay, PartitionView, PartitionedTable,
-    Partitions, ReadMode, ReadOp, ShardStream, Source, StoredRow, SurveyOp, TableError, Types, ViewKind,
+    Partitions, ReadMode, ReadOp, RivalScope, ShardStream, Source, StoredRow, SurveyOp, TableError, Types,
+    ViewKind,
 };
 
 use crate::Result;
@@ -456,7 +457,18 @@ impl PartitionView for View {
             .sum())
     }
 
-    fn rivals(&self, table: &PartitionedTable, rows: Vec<StoredRow>) -> Result<Vec<Bytes>> {
+    fn rivals(
+        &self,
+        table: &PartitionedTable,
+        rows: Vec<StoredRow>,
+        scope: RivalScope,
+    ) -> Result<Vec<Bytes>> {
+        if scope == RivalScope::AllGroups {
+            let documents: Vec<_> = rows.into_iter().filter_map(|(_, document)| document).collect();
+            let queries = table.layout.groups().map(|group| (group, Query::Rivals(documents.clone())));
+            return Ok(self.values::<Vec<Bytes>>(table, queries)?.concat());
+        }
+
         let groups = by_group(table.layout, rows.iter().map(|(key, _)| key));
         let queries = groups.into_iter().map(|(group, positions)| {
             (

@@ -1,7 +1,6 @@
 //! One server with real groups, director and catalog. Its root is an engine in memory, so that a test decides what happens
 //! between two steps, and which [`Mistake`] is made.
 
-use std::any::Any;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock, OnceLock};
@@ -22,10 +21,10 @@ use photondb_storage::{
     Batch, DiskEngine, Engine, MemoryEngine, OpenOptions, RealDisk, Snapshot, StorageError, TreeId,
 };
 use photondb_table::{
-    Conflict, Evaluator, ForwardedWrite, IndexFunction, IndexProgress, LocalShards, LocalShardsOptions,
-    PartSummary, PartitionBy, PartitionView, PartitionedTable, Partitions, ReadOp, ReturnChanges,
-    RootSnapshots, RowError, Shards, StoredRow, Subscriber, TableError, TableSizes, ViewKind, WriteHook,
-    WriteKind, WriteOp, WritePause, byte_form,
+    Conflict, Evaluator, ForwardedWrite, GroupSubscription, IndexFunction, IndexProgress, LocalShards,
+    LocalShardsOptions, PartSummary, PartitionBy, PartitionView, PartitionedTable, Partitions, ReadOp,
+    ReturnChanges, RootSnapshots, RowError, Shards, StoredRow, Subscriber, TableError, TableSizes, ViewKind,
+    WriteHook, WriteKind, WriteOp, WritePause, byte_form,
 };
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Handle, Runtime};
@@ -243,8 +242,20 @@ impl Partitions for LeaderRouter {
         &self,
         table: &PartitionedTable,
         subscriber: Arc<dyn Subscriber>,
-    ) -> Result<(Arc<dyn PartitionView>, Box<dyn Any + Send + Sync>), TableError> {
+    ) -> Result<(Arc<dyn PartitionView>, Arc<dyn GroupSubscription>), TableError> {
         self.inner.subscribe(table, subscriber)
+    }
+
+    fn subscribe_from_arrival(
+        &self,
+        table: &PartitionedTable,
+        subscriber: Arc<dyn Subscriber>,
+    ) -> Arc<dyn GroupSubscription> {
+        self.inner.subscribe_from_arrival(table, subscriber)
+    }
+
+    fn wait_for_arrival(&self, table: &PartitionedTable) -> Result<LogPositions, TableError> {
+        self.inner.wait_for_arrival(table)
     }
 
     fn wait_for_delivery(&self, table: TableId, positions: &LogPositions) -> Result<(), TableError> {

@@ -6,7 +6,7 @@ use photondb_base::{BrokenInvariant, invariant};
 
 use super::{Leader, Root, advance_barrier, log, wait_until_visible};
 use crate::participant::Settlement;
-use crate::records::{DECIDED, PROGRESS, maintenance};
+use crate::records::{DECIDED, PROGRESS, SETTLED, maintenance};
 use crate::{Answer, CommitId, Decision, Declined, Participant, encoded, prepared};
 
 /// How long a request waits for the settlement that another one logs.
@@ -123,6 +123,7 @@ async fn log_settlement(leader: &impl Leader, settlement: &Settlement) -> Answer
     }
     if let Some(last) = settlement.decided.iter().map(|decision| decision.number).max() {
         batch.put(PROGRESS, DECIDED, encoded(&last));
+        batch.put(PROGRESS, SETTLED, encoded(&settlement.decided));
     }
     drop(trees);
 

@@ -16,7 +16,7 @@ use super::marks::{Marks, Point};
 use super::{ContinuousOptions, Origin};
 use crate::error::BackupError;
 use crate::name::{IdleNote, NUMBER_BEFORE_BASE, NUMBER_MAX, TimelineName};
-use crate::stream::{BackupStream, now_ms};
+use crate::stream::{BackupStream, newest_end, now_ms};
 use crate::timeline::Timeline;
 
 /// Time between two listings of the store, in microseconds.
@@ -238,13 +238,13 @@ impl LogShipper {
 
     /// Makes the store complete up to a time at which this server has led.
     fn ship_all(&mut self, time_ms: u64) -> Result<(), BackupError> {
-        self.ship_until(self.marks.engine.applied(), time_ms)?;
+        self.ship_newest(time_ms)?;
         let (Base::Stored(_), Some(end)) = (self.base, self.end) else { return Ok(()) };
 
         let clock_ms = now_ms(self.clock.as_ref());
         if let Some(record) = self.sent_times.record_of_step(clock_ms) {
             self.marks.engine.commit(record)?;
-            return self.ship_until(self.marks.engine.applied(), time_ms.min(clock_ms));
+            return self.ship_newest(time_ms.min(clock_ms));
         }
 
         let now_us = self.clock.monotonic_us();
@@ -260,6 +260,10 @@ impl LogShipper {
     /// What a former leader has applied is committed. It only knows that it has everything up to the last of these commits.
     fn ship_committed(&mut self, position: LogPosition) -> Result<(), BackupError> {
         let Some(end) = self.end else { return Ok(()) };
+        if self.marks.engine.external_trees().is_some_and(|trees| trees.exist()) {
+            // Only a leader can make a cut.
+            return Err(StorageError::LeadershipLost.into());
+        }
 
         // Otherwise, the name would look like one after a step of the clock.
         self.led_ms = self.led_ms.max(self.timestamp_ms.saturating_add(2));
@@ -351,13 +355,14 @@ impl LogShipper {
         Ok(time_ms)
     }
 
-    fn ship_until(&mut self, position: LogPosition, time_ms: u64) -> Result<(), BackupError> {
-        if self.marks.engine.external_trees().is_some_and(|trees| trees.exist()) {
-            return Err(BackupError::Source(
-                "a continuous backup is not possible across partitions; use `photondb backup`".to_owned(),
-            ));
+    fn ship_newest(&mut self, time_ms: u64) -> Result<(), BackupError> {
+        if self.base == Base::Missing {
+            return Ok(());
         }
+        self.ship_until(newest_end(self.marks.engine.as_ref())?, time_ms)
+    }
 
+    fn ship_until(&mut self, position: LogPosition, time_ms: u64) -> Result<(), BackupError> {
         let Some(start) = self.end.filter(|_| self.base != Base::Missing) else { return Ok(()) };
         if position > start.local.position {
             let stream =
@@ -425,6 +430,12 @@ impl LogShipper {
     fn begin_base(&mut self) -> Result<Work, BackupError> {
         let time_ms = self.confirmed_time_ms()?;
         let stream = BackupStream::base(self.marks.engine.as_ref(), self.clock.as_ref())?;
+        if stream.is_final() {
+            // This reports the cause, unless that has ended.
+            newest_end(self.marks.engine.as_ref())?;
+            return Err(BackupError::Source("some partitions do not log their changes yet".to_owned()));
+        }
+
         let local = stream.header().end;
         // The following increments then continue both the old base and the new one.
         self.ship_until(local.position, time_ms)?;

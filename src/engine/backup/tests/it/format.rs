@@ -49,7 +49,7 @@ fn files_round_trip() {
         .into_iter()
         .map(|item| match item {
             BackupItem::Entry { tree, key, value } => ((tree.0, key.to_vec()), value.to_vec()),
-            BackupItem::Record { .. } => panic!("a base holds entries"),
+            BackupItem::Record { .. } | BackupItem::Rows { .. } => panic!("a base holds entries"),
         })
         .collect();
     assert_eq!(found, support::expected(130));

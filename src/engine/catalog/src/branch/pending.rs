@@ -17,6 +17,7 @@ use crate::catalog::Catalog;
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
 use crate::model::Table;
+use crate::partitions::{PartitionStep, set_pending};
 use crate::principal::Principal;
 use crate::state::State;
 
@@ -44,6 +45,8 @@ struct Log {
     held: Vec<TableId>,
     /// The fields that it has written to the stored documents of tables.
     added: Vec<(TableId, Vec<Text>)>,
+    /// The partitioned tables to which it has given pending indexes.
+    announced: HashSet<TableId>,
     /// The versions of the private tables that are open.
     followed: HashMap<TableId, Option<Arc<Table>>>,
     /// Whether the commit has been stored, or may have been.
@@ -67,6 +70,7 @@ impl Pending {
             trees_end: 0,
             held: Vec::new(),
             added: Vec::new(),
+            announced: HashSet::new(),
             followed: HashMap::new(),
             is_stored: false,
         };
@@ -148,8 +152,45 @@ impl Pending {
         }
         log.commands.push(Recorded { command, author: author.cloned(), version, first_tree });
         state.version = version + 1;
-        self.adopt(own, log, state)?;
+        if self.announce_indexes(log, &old, &state)? {
+            self.rebuild(own, log)?;
+        } else {
+            self.adopt(own, log, state)?;
+        }
         Ok((old, own.state()))
+    }
+
+    /// Lets the groups of partitioned tables build the indexes that a command has added. Returns whether there are any.
+    fn announce_indexes(&self, log: &mut Log, old: &State, new: &State) -> Result<bool> {
+        let mut has_announced = false;
+        for (_, table) in old.changed_tables(new) {
+            let Some(table) = table.filter(|table| table.partitioning.is_used()) else { continue };
+
+            // From now on, the table cannot move.
+            self.hold_one(log, table.id)?;
+            let state = self.parent.state();
+            let Some(stored) = state.table_by_id(table.id).filter(|it| it.partitioning.home.is_some()) else {
+                continue;
+            };
+
+            // Dropped ones stay, because a return to a savepoint can bring them back.
+            let mut pending = stored.partitioning.pending.clone();
+            let known: HashSet<_> = stored.indexes.values().chain(&pending).map(|index| index.id).collect();
+            pending.extend(table.indexes.values().filter(|index| !known.contains(&index.id)).cloned());
+            if pending != stored.partitioning.pending {
+                log.announced.insert(table.id);
+                self.parent.partition_step(PartitionStep::SetPending(table.id, pending))?;
+                has_announced = true;
+            }
+        }
+        Ok(has_announced)
+    }
+
+    fn withdraw_indexes(&self, tables: HashSet<TableId>) -> Result<()> {
+        for table in tables {
+            self.parent.partition_step(PartitionStep::SetPending(table, Vec::new()))?;
+        }
+        Ok(())
     }
 
     /// The result of all commands on a stored state.
@@ -251,7 +292,7 @@ impl Pending {
         };
         let stored = self.parent.store(Some(author), true, |current| self.final_edit(log, current), append);
         log.is_stored = is_stored;
-        stored?;
+        let done = stored?;
         for table in log.followed.values().flatten().filter(|table| !table.leftovers().is_empty()) {
             let removed = if log.held.contains(&table.id) {
                 self.parent.remove_leftovers(table.id)
@@ -264,6 +305,7 @@ impl Pending {
         }
 
         self.release(std::mem::take(&mut log.held));
+        self.parent.wait_for_homes(&done.old, &done.new);
         Ok(acknowledgement)
     }
 
@@ -278,22 +320,29 @@ impl Pending {
             }
             kept.extend(new.into_iter().flat_map(|table| table.trees()));
         }
+        for table in &log.announced {
+            set_pending(&mut edit, *table, Vec::new());
+        }
         end_reservations(&mut edit.batch, &log.used_trees, &kept);
         Ok(edit)
     }
 
     pub(super) fn abandon(&self, own: &Catalog) -> Result<()> {
         drop(self.tables.settle());
-        let (used_trees, is_stored) = {
-            let mut log = self.log.lock();
-            (std::mem::take(&mut log.used_trees), log.is_stored)
-        };
+        let mut log = self.log.lock();
+        let used_trees = std::mem::take(&mut log.used_trees);
+        let announced = std::mem::take(&mut log.announced);
+        let is_stored = log.is_stored;
+        drop(log);
+
         // A commit whose outcome is unknown may still claim the trees and the fields.
         let undone = if is_stored {
             Ok(())
         } else {
             self.roll_back_to(own, BranchSavepoint::default()).and(self.parent.drop_trees(&used_trees))
         };
+        // If the commit is stored after all, these indexes are no longer pending.
+        let undone = undone.and(self.withdraw_indexes(announced));
         self.release(std::mem::take(&mut self.log.lock().held));
         undone
     }

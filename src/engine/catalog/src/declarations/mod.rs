@@ -176,6 +176,12 @@ impl Catalog {
         self.drop_temporary_databases();
         for table in self.state().unsettled_tables() {
             table.proposal.iter().for_each(|proposal| self.withdraw(table.id, proposal.version));
+            if !table.partitioning.pending.is_empty()
+                && let Err(error) =
+                    self.partition_step(crate::PartitionStep::SetPending(table.id, Vec::new()))
+            {
+                tracing::warn!(table = %table.id, %error, "the indexes of an unfinished transaction stay until a restart");
+            }
         }
     }
 

@@ -7,7 +7,8 @@ use photondb_table::{PartitionBy, TableType};
 
 use super::Result;
 use super::servers::group_counts;
-use crate::{AUTH_DATABASE, CatalogError, Index, ShardConfig, State, TREE_DATABASE, Table};
+use crate::command::Edit;
+use crate::{AUTH_DATABASE, CatalogError, ShardConfig, State, TREE_DATABASE, Table};
 
 /// Maximum number of groups on one server. Each has its own threads and files.
 const GROUPS_PER_SERVER_MAX: usize = 32;
@@ -19,7 +20,19 @@ fn refusal(state: &State, table: &Table, feature: &str) -> CatalogError {
     CatalogError::Partitions(format!("Table `{}.{}`: {feature}.", state.database_name(table), table.name))
 }
 
-pub(crate) fn check(old: &State, new: &State, needs_whole_log: bool) -> Result<()> {
+pub(super) fn is_root_database(name: &str) -> bool {
+    ROOT_DATABASES.contains(&name)
+}
+
+pub(crate) fn check(old: &State, edit: &mut Edit, needs_whole_log: bool) -> Result<()> {
+    check_tables(old, &edit.state, needs_whole_log && !edit.state.allows_ordinary_partitions())?;
+
+    let changed = old.changed_tables(&edit.state);
+    let feature = changed.into_iter().find_map(|(_, table)| later_feature(table?));
+    feature.map_or(Ok(()), |feature| edit.require_ordinary_partitions_level(feature))
+}
+
+fn check_tables(old: &State, new: &State, refuses_groups: bool) -> Result<()> {
     for (before, table) in old.changed_tables(new) {
         let Some(table) = table else { continue };
         let database = new.database_name(table);
@@ -28,18 +41,14 @@ pub(crate) fn check(old: &State, new: &State, needs_whole_log: bool) -> Result<(
             if let Some(feature) = root_feature(new, table) {
                 return Err(refusal(new, table, &format!("{feature} not possible across partitions")));
             }
-            check_keys(new, table)?;
+            check_owners(new, table)?;
         }
         let has_more_groups = |before: &Arc<Table>| {
             before.partitioning.by.is_none() || replica_count(before) < replica_count(table)
         };
         if new.is_member && table.partitioning.by.is_some() && before.is_none_or(has_more_groups) {
-            if needs_whole_log {
-                return Err(refusal(
-                    new,
-                    table,
-                    "this cluster has a continuous backup, which is not possible across partitions",
-                ));
+            if refuses_groups {
+                return Err(CatalogError::NeedsUpgrade("Partitioned tables beside a continuous backup"));
             }
             check_group_count(new)?;
         }
@@ -56,52 +65,46 @@ fn root_feature(state: &State, table: &Table) -> Option<&'static str> {
     let is_stream = matches!(table.declarations().table_type, Some(TableType::Stream { .. }));
     let features = [
         (
-            ROOT_DATABASES.contains(&state.database_name(table).as_str()),
+            is_root_database(&state.database_name(table)),
             "the tables of accounts, Redis, Firebase and FluxionDB are",
         ),
-        (table.view.is_some() || !table.dependents.is_empty(), "materialised views are"),
+        (table.view.is_some() || !table.dependents.is_empty(), "live materialised views are"),
         (!table.rollups.is_empty() || state.source_rollup(table).is_some(), "rollups are"),
-        (table.sync.change_log.is_some() || table.sync.is_replica, "a change log is"),
+        (table.sync.is_replica, "the tables of an application's replica are"),
+        // Each group deletes its expired rows by itself, so the root could not log that.
+        (table.sync.change_log.is_some() && table.expiry.is_some(), "a change log together with `ttl` is"),
         (table.is_tiered, "cold storage is"),
         (is_stream, "a stream table is"),
     ];
     features.into_iter().find(|(is_used, _)| *is_used).map(|(_, feature)| feature)
 }
 
-/// Rows that share a unique value must be in the same group: now, during a move, and afterwards.
-fn check_keys(state: &State, table: &Table) -> Result<()> {
-    let declared = || table.declared.iter().flat_map(|layout| layout.in_force());
-    if table.partitioning.by == Some(PartitionBy::Key) && declared().any(|it| it.is_per_user()) {
+/// The quota and the erasure of a user need all rows in one group.
+fn check_owners(state: &State, table: &Table) -> Result<()> {
+    let mut declared = table.declared.iter().flat_map(|layout| layout.in_force());
+    if table.partitioning.by == Some(PartitionBy::Key) && declared.any(|it| it.is_per_user()) {
         return Err(refusal(
             state,
             table,
             "the rows of one user cannot be spread across partitions. Use `partition: \"prefix\"`",
         ));
     }
-    let includes_prefix = |index: &Index| {
-        declared().any(|it| {
-            it.unique_keys.iter().any(|key| {
-                key.name == index.name
-                    && it.key_columns.first().is_some_and(|prefix| key.columns.contains(prefix))
-            })
-        })
-    };
-    let wanted = table.partitioning.by.map(|by| (by, table.shards.len()));
-    let placements = table.partitioning.sets().map(|set| (set.by, set.shards.len())).chain(wanted);
-    for (by, _) in placements.filter(|(_, shards)| *shards > 1) {
-        if let Some(index) = table
-            .indexes
-            .values()
-            .find(|index| index.kind.is_unique() && !(by == PartitionBy::Prefix && includes_prefix(index)))
-        {
-            let reason = format!(
-                "`{}` cannot be unique across partitions. Use one shard, or `partition: \"prefix\"` and a UNIQUE constraint (one of `unique_keys`) that includes the first column of the primary key",
-                index.name
-            );
-            return Err(refusal(state, table, &reason));
-        }
-    }
     Ok(())
+}
+
+/// What a partitioned table has, now, during a move or afterwards, that servers below cluster level 4 would not enforce.
+fn later_feature(table: &Table) -> Option<&'static str> {
+    if table.partitioning.is_used() && table.sync.change_log.is_some() {
+        return Some("Change logs of partitioned tables");
+    }
+
+    let wanted = table.partitioning.by.map(|by| (by, table.shards.len()));
+    let mut placements = table.partitioning.sets().map(|set| (set.by, set.shards.len())).chain(wanted);
+    let has_spread_values = placements.any(|(by, shards)| {
+        let mut unique = table.indexes.values().filter(|index| index.kind.is_unique());
+        shards > 1 && unique.any(|index| !by.keeps_together(table.declared.as_deref(), &index.name))
+    });
+    has_spread_values.then_some("Unique indexes across partitions")
 }
 
 fn check_group_count(state: &State) -> Result<()> {
@@ -125,22 +128,28 @@ fn check_group_count(state: &State) -> Result<()> {
     }
 }
 
-/// The groups only know stored definitions. So a transaction may drop or rename their tables, or refer to them, but no more.
+/// The groups store the rows of a transaction before they follow its definitions. So it may add indexes, which they
+/// [get beforehand](super::Partitioning::pending), but must not change what an index or the primary key reads.
 pub(crate) fn check_branch(old: &State, new: &State) -> Result<()> {
     for (before, after) in old.changed_tables(new) {
         let (Some(before), Some(after)) = (before, after) else { continue };
-        let is_same = || {
-            before.indexes == after.indexes
-                && before.declarations() == after.declarations()
-                && before.rules == after.rules
-                && after.proposal.is_none()
-        };
-        if before.partitioning.home.is_some() && !is_same() {
-            return Err(refusal(
-                old,
-                before,
-                "definitions cannot be changed across partitions within a transaction. Run the statement by itself",
-            ));
+        if before.partitioning.home.is_none() {
+            continue;
+        }
+
+        let is_unchanged = before.indexes == after.indexes
+            && before.declarations() == after.declarations()
+            && after.proposal.is_none();
+        if !is_unchanged && !old.allows_ordinary_partitions() {
+            return Err(CatalogError::NeedsUpgrade("Definitions of partitioned tables within a transaction"));
+        }
+
+        let has_other_function = before.indexes.values().any(|known| {
+            after.indexes.values().any(|index| index.id == known.id && index.function != known.function)
+        });
+        if has_other_function || before.primary_key != after.primary_key || before.rules != after.rules {
+            let feature = "keys and rules cannot be changed across partitions within a transaction. Run the statement by itself";
+            return Err(refusal(old, before, feature));
         }
     }
     Ok(())

@@ -4,7 +4,9 @@
 //! [steps](PartitionStep) that lead there. Tables of a database with the same shards share a set of groups,
 //! and so do those of different databases once a server has many.
 
+mod automatic;
 mod checks;
+mod gathering;
 mod servers;
 mod steps;
 
@@ -14,14 +16,17 @@ use std::sync::Arc;
 use photondb_base::TableId;
 use photondb_datum::{Datum, DatumRef};
 use photondb_storage::{Snapshot, TreeId};
-use photondb_table::{PartitionBy, PartitionLayout};
+use photondb_table::{Arrival, PartitionBy, PartitionLayout};
 
+pub(crate) use self::automatic::set_automatic;
+pub use self::automatic::{AutomaticSharding, implied_partition};
 pub(crate) use self::checks::{check, check_branch};
-pub use self::steps::{PartitionStep, PartitionedTrees, gather_partitions};
-pub(crate) use self::steps::{adopt_sets, apply};
+pub use self::gathering::{CatalogChange, PartitionedTrees, gather_partitions, gather_rows};
+pub use self::steps::PartitionStep;
+pub(crate) use self::steps::{adopt_sets, apply, set_pending};
 use crate::command::Edit;
 use crate::record::Fields;
-use crate::{CatalogError, ServerId, ShardConfig, State, Table, codec};
+use crate::{CatalogError, Index, ServerId, ShardConfig, State, Table, codec};
 
 type Result<T> = std::result::Result<T, CatalogError>;
 
@@ -46,6 +51,11 @@ pub fn stored_version(snapshot: &dyn Snapshot) -> Result<u64> {
     Ok(crate::load::header(snapshot)?.map_or(0, |state| state.version()))
 }
 
+/// The catalog in a snapshot of the root, without what only a running server knows.
+pub fn stored_state(snapshot: &dyn Snapshot) -> Result<Option<State>> {
+    crate::load::load(snapshot)
+}
+
 /// How a table is partitioned, and how it should be.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Partitioning {
@@ -57,6 +67,10 @@ pub struct Partitioning {
     pub moving: Option<Move>,
     /// Rises with each change of the table, while it has a home or moves.
     pub version: u64,
+    /// The move that has brought it to its home. `None` if it was created there, or if its feeds could not follow.
+    pub arrival: Option<Arrival>,
+    /// The indexes that an open transaction has added. Only the groups have them, until it commits.
+    pub pending: Vec<Arc<Index>>,
 }
 
 /// The groups of a table, one for each shard.
@@ -89,7 +103,13 @@ impl GroupSet {
 
     /// What a table of this version needs to find its rows.
     pub fn layout(&self, version: u64) -> PartitionLayout {
-        PartitionLayout { by: self.by, first: self.first, count: self.shards.len() as u64, version }
+        PartitionLayout {
+            by: self.by,
+            first: self.first,
+            count: self.shards.len() as u64,
+            version,
+            arrival: None,
+        }
     }
 
     fn record(&self) -> Datum {
@@ -143,15 +163,21 @@ impl Partitioning {
 
     /// What is needed to find its rows, unless they are in the root.
     pub fn layout(&self) -> Option<PartitionLayout> {
-        self.home.as_ref().map(|home| home.layout(self.version))
+        self.home.as_ref().map(|home| PartitionLayout { arrival: self.arrival, ..home.layout(self.version) })
     }
 
     pub(crate) fn record(&self) -> Option<Datum> {
+        let arrival = |Arrival { attempt, source }| {
+            Datum::object([("attempt", codec::whole(attempt)), ("source", codec::whole(source))])
+        };
+        let pending = || Datum::array(self.pending.iter().map(|index| codec::index_record(index)));
         let fields = || {
             [
+                self.arrival.map(|it| ("arrival", arrival(it))),
                 self.moving.as_ref().map(|moving| ("attempt", Datum::Number(moving.attempt as f64))),
                 self.by.map(|by| ("by", by.name().into())),
                 self.home.as_ref().map(|home| ("home", home.record())),
+                (!self.pending.is_empty()).then(|| ("pending", pending())),
                 self.target().map(|target| ("target", target.record())),
                 Some(("version", Datum::Number(self.version as f64))),
             ]
@@ -163,7 +189,23 @@ impl Partitioning {
         let fields = Fields::of(record);
         let target = fields.find("target").map(GroupSet::read).transpose()?;
         let attempt = fields.find("attempt").map(|_| fields.whole("attempt")).transpose()?;
+        let arrival = |record| {
+            let fields = Fields::of(record);
+            Ok::<_, CatalogError>(Arrival {
+                attempt: fields.whole("attempt")?,
+                source: fields.whole("source")?,
+            })
+        };
+        let mut pending = Vec::new();
+        if fields.find("pending").is_some() {
+            for record in fields.items("pending")? {
+                pending.push(codec::read_index(&Fields::of(record))?.1);
+            }
+        }
+
         Ok(Self {
+            arrival: fields.find("arrival").map(arrival).transpose()?,
+            pending,
             by: fields.find("by").map(read_by).transpose()?,
             home: fields.find("home").map(GroupSet::read).transpose()?,
             moving: attempt.map(|attempt| Move { target, attempt }),

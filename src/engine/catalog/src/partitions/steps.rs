@@ -5,14 +5,13 @@ use std::time::Duration;
 
 use photondb_base::platform::Instant;
 use photondb_base::{Cancel, TableId};
-use photondb_storage::{Batch, Snapshot, TreeId};
-use photondb_table::{PartitionLayout, ShardMap};
+use photondb_table::{Arrival, ShardMap};
 
 use super::{GroupSet, Move, Partitioning, Result};
 use crate::command::{Command, Edit};
 use crate::shard_maps::{self, Starts};
 use crate::tables::store;
-use crate::{Catalog, CatalogError, ShardConfig, State, Table, codec, load};
+use crate::{Catalog, CatalogError, Index, ShardConfig, State, Table};
 
 /// How long the creation of a table waits for its new groups.
 const PLACEMENT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -38,6 +37,17 @@ pub enum PartitionStep {
     SetReplicas(u64, Vec<ShardConfig>),
     /// Gives a repaired group an epoch.
     SetEpoch(u64, u64),
+    /// Changes the servers of a set together with the settings of its tables, unless any of them has changed.
+    Rearrange {
+        /// Its first group.
+        first: u64,
+        /// Its shards now.
+        before: Vec<ShardConfig>,
+        /// Its new shards.
+        after: Vec<ShardConfig>,
+    },
+    /// Sets the [pending indexes](Partitioning::pending) of a table.
+    SetPending(TableId, Vec<Arc<Index>>),
 }
 
 impl Catalog {
@@ -144,6 +154,8 @@ pub(crate) fn apply(edit: &mut Edit, step: PartitionStep) -> Result<()> {
         PartitionStep::SetReplicas(first, shards) => {
             change_set(edit, first, |set| set.shards.clone_from(&shards))
         }
+        PartitionStep::Rearrange { first, before, after } => rearrange(edit, first, &before, &after)?,
+        PartitionStep::SetPending(table, indexes) => set_pending(edit, table, indexes),
         PartitionStep::SetEpoch(group, epoch) => {
             change_set(edit, group, |set| set.epochs[(group - set.first) as usize] = epoch)
         }
@@ -157,11 +169,17 @@ fn end_move(edit: &mut Edit, id: TableId, version: Option<u64>) -> Result<()> {
     let moving = table.partitioning.moving.take().ok_or(CatalogError::Overtaken)?;
     match version {
         Some(version) if version != table.partitioning.version => return Err(CatalogError::Overtaken),
-        Some(_) => table.partitioning.home = moving.target,
+        Some(_) => {
+            let source = table.partitioning.home.as_ref().map_or(Arrival::FROM_ROOT, |home| home.first);
+            let can_be_followed = moving.target.is_some() && edit.state.allows_ordinary_partitions();
+            table.partitioning.arrival =
+                can_be_followed.then_some(Arrival { attempt: moving.attempt, source });
+            table.partitioning.home = moving.target;
+        }
         None => {}
     }
     if table.partitioning.home.is_some() {
-        table.trees().for_each(|tree| edit.batch.drop_tree(tree));
+        table.row_trees().for_each(|tree| edit.batch.drop_tree(tree));
         ShardMap::delete(&mut edit.batch, table.tree);
     }
     shard_maps::update(edit, &table, Starts::Kept)?;
@@ -182,47 +200,29 @@ fn change_set(edit: &mut Edit, group: u64, change: impl Fn(&mut GroupSet)) {
     }
 }
 
-/// The trees of a table that a backup merges from its groups.
-pub struct PartitionedTrees {
-    /// The table.
-    pub table: TableId,
-    /// Its groups.
-    pub layout: PartitionLayout,
-    /// The documents, and the indexes whose parts fit together.
-    pub trees: Vec<TreeId>,
+/// Moves the replicas of a set, and changes the settings of its tables to match.
+fn rearrange(edit: &mut Edit, first: u64, before: &[ShardConfig], after: &[ShardConfig]) -> Result<()> {
+    let has_set = |table: &&Arc<Table>| table.partitioning.sets().any(|set| set.first == first);
+    let tables: Vec<_> = edit.state.partitioned_tables().filter(has_set).cloned().collect();
+    if tables.iter().any(|table| table.shards != before || edit.state.is_moving(table)) {
+        return Err(CatalogError::Overtaken);
+    }
+
+    for table in tables {
+        let mut table = Table { shards: after.to_vec(), ..Table::clone(&table) };
+        if let Some(home) = &mut table.partitioning.home {
+            Arc::make_mut(home).shards = after.to_vec();
+        }
+        store(edit, table);
+    }
+    Ok(())
 }
 
-/// The changes that give all tables of a snapshot their home in the root, and the trees that they need there. They keep their
-/// settings, so a cluster partitions them again.
-pub fn gather_partitions(snapshot: &dyn Snapshot) -> Result<(Batch, Vec<PartitionedTrees>)> {
-    let mut batch = Batch::new();
-    let mut gathered = Vec::new();
-    let Some(state) = load::load(snapshot)? else { return Ok((batch, gathered)) };
-    for stored in state.partitioned_tables() {
-        let mut table = Table {
-            partitioning: Partitioning { by: stored.partitioning.by, ..Partitioning::default() },
-            ..Table::clone(stored)
-        };
-        if let Some(layout) = stored.partitioning.layout() {
-            table.trees().for_each(|tree| batch.drop_tree(tree));
-            // Each group has its own statistics and graphs, so these indexes are built again.
-            for index in table
-                .indexes
-                .values_mut()
-                .filter(|index| matches!(index.kind, photondb_base::IndexKind::Named(_)))
-            {
-                Arc::make_mut(index).ready = false;
-            }
-            let ready =
-                table.layout().indexes.into_iter().filter(|index| index.ready).map(|index| index.tree);
-            let expiry = table.expiry.iter().filter(|expiry| expiry.ready).map(|expiry| expiry.tree);
-            gathered.push(PartitionedTrees {
-                table: table.id,
-                layout,
-                trees: ready.chain(expiry).chain([table.tree]).collect(),
-            });
-        }
-        codec::put_table(&mut batch, &table);
+/// Does nothing if the table was dropped, or has these already.
+pub(crate) fn set_pending(edit: &mut Edit, id: TableId, indexes: Vec<Arc<Index>>) {
+    if let Some(stored) = edit.state.table_by_id(id).filter(|table| table.partitioning.pending != indexes) {
+        let mut table = Table::clone(stored);
+        table.partitioning.pending = indexes;
+        store(edit, table);
     }
-    Ok((batch, gathered))
 }

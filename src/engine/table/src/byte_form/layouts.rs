@@ -10,11 +10,12 @@ use super::{ByteForm, ByteFormError, ByteReader, ByteWriter, byte_form_of_fields
 use crate::change_log::{ChangeLogLayout, Retention};
 use crate::declarations::DeclarationLayout;
 use crate::layout::{ExpiryLayout, IndexLayout, TableLayout};
-use crate::{PartitionBy, PartitionLayout};
+use crate::{Arrival, PartitionBy, PartitionLayout};
 
 byte_form_of_fields! {
     TableLayout { id, primary_key, long_keys, tree, durability, indexes, write_hook, expiry, declarations, is_tiered, change_log, is_replica, partitions }
-    PartitionLayout { by, first, count, version }
+    PartitionLayout { by, first, count, version, arrival }
+    Arrival { attempt, source }
     ChangeLogLayout { tree, retention }
     Retention { keep_seconds, keep_bytes }
     IndexLayout { id, name, tree, kind, function, ready }

@@ -33,6 +33,9 @@ impl LocalShards {
     pub(super) fn new_branch(&self) -> Self {
         let builder = Builder::new(Arc::clone(&self.context.engine));
         builder.set_upgrading(self.builder.is_upgrading());
+        if let Some(partitions) = self.context.partitions.get() {
+            builder.partitions.get_or_init(|| Arc::clone(partitions));
+        }
         let branch = Branch {
             parent: self.share(),
             tables: RwLock::default(),
@@ -140,7 +143,8 @@ impl Branch {
         self.tables.write().insert(id, Some(Arc::clone(&table)));
         let former = table.state();
         // The groups only know the stored versions.
-        let layout = TableLayout { partitions: former.layout.partitions, ..layout };
+        let partitions = table.origin.as_ref().and_then(|served| served.state().layout.partitions);
+        let layout = TableLayout { partitions, ..layout };
         if former.corresponds_to(&layout) {
             return Ok(());
         }

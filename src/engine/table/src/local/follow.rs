@@ -246,7 +246,7 @@ impl LocalShards {
             state.layout.partitions = layout.partitions;
             Ok(added)
         })?;
-        table.note_move(former, self.engine());
+        self.note_move(&table, former);
         if is_key_renamed {
             // Feeds identify their documents by the former name.
             table.listeners.close(CloseReason::TableDropped);

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
-use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
+use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use photondb_base::{BrokenInvariant, IndexId, LogPosition, invariant};
 use photondb_datum::Datum;
 use photondb_storage::{Batch, Engine, StorageError};
@@ -16,6 +16,8 @@ use super::table::{OpenIndex, TableState};
 use crate::change::{Change, ChangeSource, CloseReason, FlushedFile, IndexValues, Subscriber, Subscription};
 use crate::error::TableError;
 use crate::limits::SUBSCRIBERS_MAX;
+use crate::partitions::GroupSubscription;
+use crate::read::ReadSnapshot;
 
 /// The subscribers of a table.
 ///
@@ -69,14 +71,30 @@ struct Listener {
 
 /// What a subscriber can change.
 #[derive(Default)]
-struct ListenerOptions {
+pub(super) struct ListenerOptions {
     ended: AtomicBool,
     /// The indexes whose values it receives.
-    indexes: RwLock<Vec<IndexId>>,
+    pub(super) indexes: RwLock<Vec<IndexId>>,
+    /// Whether its changes come from the groups of a partitioned table. The local trees then only change while the table is
+    /// copied there.
+    is_remote: AtomicBool,
+    groups: Mutex<Option<Arc<dyn GroupSubscription>>>,
+}
+
+impl ListenerOptions {
+    pub(super) fn groups(&self) -> Option<Arc<dyn GroupSubscription>> {
+        self.groups.lock().clone()
+    }
+
+    /// Keeps a subscription to groups for as long as the subscriber listens.
+    pub(super) fn set_groups(&self, groups: Arc<dyn GroupSubscription>) {
+        self.is_remote.store(true, Ordering::Release);
+        *self.groups.lock() = Some(groups);
+    }
 }
 
 /// The connection of a subscription to its table.
-struct Source {
+pub(super) struct Source {
     listeners: Weak<Listeners>,
     options: Arc<ListenerOptions>,
 }
@@ -161,7 +179,18 @@ impl Listeners {
         in_flight: &InFlight,
         subscriber: Arc<dyn Subscriber>,
     ) -> Result<Subscription, TableError> {
-        let options = Arc::new(ListenerOptions::default());
+        let (snapshot, source) = self.add(engine, in_flight, subscriber, Arc::default())?;
+        Ok(Subscription::new(snapshot, source))
+    }
+
+    /// The parts of such a subscription.
+    pub(super) fn add(
+        self: &Arc<Self>,
+        engine: &dyn Engine,
+        in_flight: &InFlight,
+        subscriber: Arc<dyn Subscriber>,
+        options: Arc<ListenerOptions>,
+    ) -> Result<(ReadSnapshot, Source), TableError> {
         let mut list = self.list.write();
         list.retain(|listener| !listener.has_ended());
         if list.len() >= SUBSCRIBERS_MAX {
@@ -172,7 +201,20 @@ impl Listeners {
         let snapshot = to_read_snapshot(engine.snapshot());
         list.push(Listener { subscriber, options: options.clone(), position: AtomicU64::new(0) });
         drop(list);
-        Ok(Subscription::new(snapshot, Source { listeners: Arc::downgrade(self), options }))
+        Ok((snapshot, Source { listeners: Arc::downgrade(self), options }))
+    }
+
+    /// Calls `each` for all subscribers, and then `finish`. No subscriber is added meanwhile.
+    pub(super) fn visit(
+        &self,
+        mut each: impl FnMut(&Arc<dyn Subscriber>, &Arc<ListenerOptions>),
+        finish: impl FnOnce(),
+    ) {
+        let list = self.list.write();
+        for listener in list.iter().filter(|listener| !listener.has_ended()) {
+            each(&listener.subscriber, &listener.options);
+        }
+        finish();
     }
 
     /// Waits until the commit that is under way has delivered its changes.
@@ -185,6 +227,8 @@ impl Listeners {
         let list = std::mem::take(&mut *self.list.write());
         for listener in list.iter().filter(|listener| !listener.has_ended()) {
             listener.subscriber.closed(why);
+            let groups = listener.options.groups.lock().take();
+            drop(groups);
         }
     }
 }
@@ -211,6 +255,10 @@ impl ChangeSource for Source {
 
     fn end(&self) {
         self.options.ended.store(true, Ordering::Release);
+        // Dropped without the lock, because it may own the last reference to the subscriber.
+        let groups = self.options.groups.lock().take();
+        drop(groups);
+
         // If the lock is held because changes are being delivered, the next commit removes the
         // subscriber.
         if let Some(listeners) = self.listeners.upgrade()
@@ -242,7 +290,7 @@ fn deliver(
         let values = |index: &Arc<OpenIndex>| index_values(index, old.as_ref(), new.as_ref());
         let index_values = indexes.iter().filter_map(values).collect();
         let change = Arc::new(Change { table, log: LOG, position, key, old, new, index_values });
-        for listener in list {
+        for listener in list.iter().filter(|listener| !listener.options.is_remote.load(Ordering::Acquire)) {
             listener.subscriber.change(&change);
         }
     }

@@ -129,7 +129,7 @@ impl LocalShards {
                     Ok(())
                 })?,
             }
-            table.note_move(former, self.engine());
+            self.note_move(&table, former);
         }
         for table in renamed_keys {
             // Feeds identify their documents by the former name.

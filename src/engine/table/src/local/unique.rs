@@ -150,6 +150,10 @@ pub(crate) struct Duplicate {
 }
 
 impl Duplicate {
+    pub(crate) fn new(value: Datum, primary: Bytes, other: Bytes) -> Self {
+        Self { value, primary, other }
+    }
+
     /// The key of the document that has the value.
     pub(crate) fn other_key(&self) -> &Bytes {
         &self.other

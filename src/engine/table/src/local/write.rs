@@ -301,6 +301,9 @@ impl<'a> Writer<'a> {
         if let Some(transaction) = self.transaction {
             let keys = || tasks.iter().filter_map(|task| task.key.as_ref().ok());
             transaction.fetch(self.table, &state, keys())?;
+            if tasks.len() > 1 && state.layout.partitions.is_some() {
+                self.fetch_rivals_ahead(transaction, &state, tasks)?;
+            }
             is_load =
                 tasks.len() >= LOAD_ROWS_MIN && transaction.is_load(&state, &keys().collect::<Vec<_>>())?;
         }

@@ -9,7 +9,9 @@ use std::time::{Duration, Instant};
 
 use photondb::{CacheSize, Database, DatabaseOptions, OpenError};
 use photondb_base::{Cancel, SystemClock};
-use photondb_catalog::{CheckProgress, CheckReport, Principal, incomplete_tables, may_have_partitions};
+use photondb_catalog::{
+    CheckProgress, CheckReport, Principal, incomplete_tables, may_have_partitions, stored_state,
+};
 use photondb_exec::StoredFunctions;
 use photondb_exec::plugin::Registry;
 use photondb_member::{GROUPS_FOLDER, lacking_tables};
@@ -200,6 +202,19 @@ pub fn tables_in_partitions(directory: &Path) -> Result<Vec<String>, MeaningErro
         return Ok(Vec::new());
     }
     Ok(lacking_tables(snapshot.as_ref(), |_| true)?)
+}
+
+/// The database and the name of each table in a restored directory that should be partitioned, and has an unfinished index.
+pub fn partitions_without_indexes(directory: &Path) -> Result<Vec<(String, String)>, MeaningError> {
+    let engine = open(RealDisk::open_to_check(directory)?, CacheSize::Automatic.bytes())?;
+    let snapshot = engine.snapshot();
+    if !may_have_partitions(snapshot.as_ref()) {
+        return Ok(Vec::new());
+    }
+
+    let Some(state) = stored_state(snapshot.as_ref())? else { return Ok(Vec::new()) };
+    let tables = state.partitioned_tables().filter(|table| table.indexes.values().any(|index| !index.ready));
+    Ok(tables.map(|table| (state.database_name(table).to_string(), table.name.to_string())).collect())
 }
 
 /// The names of tables, each with the number of its documents that only other servers of a cluster have.

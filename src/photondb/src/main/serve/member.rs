@@ -57,6 +57,9 @@ pub fn options(
     if arguments.partition_shards {
         options = options.with_partitioned_shards();
     }
+    if arguments.automatic_sharding {
+        options = options.with_automatic_sharding();
+    }
     let token =
         secret::read(JOIN_TOKEN, arguments.join_token.as_deref(), arguments.join_token_file.as_deref());
     options.token = match token {

@@ -73,7 +73,7 @@ fn group_without_a_quorum_blocks_neither_a_start_nor_the_feeds_of_other_keys() {
     wait_until_caught_up(ann);
     wait_until_caught_up(bob);
 
-    let layout = PartitionLayout { by: PartitionBy::Key, first: 0, count: 2, version: 0 };
+    let layout = PartitionLayout { by: PartitionBy::Key, first: 0, count: 2, version: 0, arrival: None };
     let is_at_ann = |id: &u32| layout.group_of(&encode_long_primary(&Datum::from(*id)).expect("a key")) == 0;
     let id = (0..100).find(is_at_ann).expect("a key of the first group");
     for (points, selection) in (0_u32..).zip(["get", "getAll"]) {

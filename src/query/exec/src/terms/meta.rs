@@ -127,15 +127,7 @@ pub(crate) fn table_list(call: &Invocation<'_>) -> Result<Value> {
 
 pub(crate) fn table_create(call: &Invocation<'_>) -> Result<Value> {
     let placement = Placement::from_options(call)?;
-    let partition = placement.partition(call, None)?;
-    let replicas =
-        if partition.is_some() { call.env.query()?.catalog().default_partition_replicas() } else { 1 };
-    let mut options = TableOptions {
-        partition,
-        shards: placement.shards.unwrap_or(1),
-        replicas: placement.replicas_or(replicas),
-        ..TableOptions::default()
-    };
+    let mut options = TableOptions::default();
     // RethinkDB's import tool sends null if no primary key was given.
     if let Some(primary_key) = call.option("primary_key")? {
         let site = primary_key.site;
@@ -162,6 +154,14 @@ pub(crate) fn table_create(call: &Invocation<'_>) -> Result<Value> {
         return Err(special("create new tables in it"));
     }
     call.env.query()?.check_permission(Permission::Config, Scope::Database(database.id))?;
+
+    let state = call.env.query()?.catalog();
+    let placement = placement.or_default_shards(&state, &database.name);
+    options.partition = placement.partition(call, None)?;
+    options.shards = placement.shards.unwrap_or(1);
+    options.replicas =
+        placement.replicas_or(options.partition.map_or(1, |_| state.default_partition_replicas()));
+
     declare(call, &database, &name, &mut options)?;
     let applied = call.env.query()?.edit_catalog().create_table(&database.name, &name, options)?;
     call.env.query()?.wrote(applied.position);

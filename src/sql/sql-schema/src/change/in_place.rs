@@ -143,7 +143,12 @@ impl Draft<'_> {
         if old.primary_key != self.stored_primary_key() && !old.dependents.is_empty() {
             return Ok(false);
         }
-        let Revision { indexes, leftovers, .. } = self.revision()?;
+        let Revision { indexes, leftovers, primary_key } = self.revision()?;
+        // Groups would store the rows of the transaction before they know these names.
+        let renames_keys = !indexes.is_empty() || primary_key != old.primary_key;
+        if renames_keys && old.partitioning.home.is_some() && self.host.open_work().is_some() {
+            return Ok(false);
+        }
         let is_complete = |changed: &IndexOptions| {
             old.indexes.get(&changed.name).is_some_and(|index| {
                 let progress = self.host.shards().index_progress(old.id, index.id);

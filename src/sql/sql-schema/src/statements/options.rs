@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use photondb_catalog::{Permission, State, Table, is_temporary_database};
+use photondb_catalog::{Permission, State, Table, implied_partition, is_temporary_database};
 use photondb_sql_plan::{ast, expected_table_type, identifier, table_name};
 use photondb_sql_value::{Error, Result, SqlState, parse_bool};
 use photondb_table::cold::{FlushPolicy, LOCAL_STORAGE};
@@ -91,10 +91,14 @@ pub(super) fn check_expected_type(lookup: Lookup<'_>, statement: &ast::Statement
 /// Applies the parameters of a new table, before it gets columns.
 pub(super) fn create(draft: &mut Draft<'_>, options: &ast::CreateTableOptions) -> Result<()> {
     let ast::CreateTableOptions::With(options) = options else {
-        return super::check_storage_parameters(options);
+        super::check_storage_parameters(options)?;
+        return place_by_default(draft);
     };
     let mut parameters = read(options)?;
-    if !parameters.is_empty() && is_temporary_database(&draft.table.schema) {
+    if parameters.is_empty() {
+        return place_by_default(draft);
+    }
+    if is_temporary_database(&draft.table.schema) {
         return Err(Error::unsupported("a temporary table with a type or a storage"));
     }
     let implied = parameters.contains_key("access_level").then_some("shared");
@@ -120,6 +124,15 @@ pub(super) fn create(draft: &mut Draft<'_>, options: &ast::CreateTableOptions) -
         parameters.entry("deleted_retention_hours").or_insert_with(|| DEFAULT_RETENTION_HOURS.to_owned());
     }
     apply_all(draft, parameters)
+}
+
+/// Gives a new table without parameters the default shards of the cluster, if it has any.
+pub(super) fn place_by_default(draft: &mut Draft<'_>) -> Result<()> {
+    let schema = &draft.table.schema;
+    match draft.state.default_shards(schema).filter(|_| !is_temporary_database(schema)) {
+        Some(shards) => place(draft, [None, Some(shards.to_string()), None]),
+        None => Ok(()),
+    }
 }
 
 pub(super) fn set(draft: &mut Draft<'_>, options: &[ast::SqlOption]) -> Result<()> {
@@ -182,7 +195,11 @@ fn place(draft: &mut Draft<'_>, [partition, shards, replicas]: [Option<String>; 
     let state = &draft.state;
     let current = draft.old.as_deref().filter(|old| old.partitioning.by.is_some());
     let by = match partition.as_deref() {
-        None => current.and_then(|old| old.partitioning.by),
+        None => {
+            let is_implied = shards.is_some() && state.automatic_sharding().is_some();
+            let implied = is_implied.then(|| implied_partition(draft.is_per_user));
+            current.and_then(|old| old.partitioning.by).or(implied)
+        }
         Some(NONE) => None,
         Some(name) => {
             PartitionBy::parse(&name.into()).map_err(|_| invalid("partition", name, "key or prefix"))?

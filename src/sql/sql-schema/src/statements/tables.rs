@@ -52,6 +52,8 @@ fn begin<'a, 'b>(change: &'b mut Change<'a>, create: &ast::CreateTable) -> Resul
     draft.notes.drops_on_commit = create.on_commit == Some(ast::OnCommit::Drop);
     if create.like.is_none() {
         options::create(draft, &create.table_options)?;
+    } else {
+        options::place_by_default(draft)?;
     }
     Ok(Some(draft))
 }

@@ -156,6 +156,11 @@ pub(super) fn create_materialized(mut change: Change<'_>, create: &ast::CreateVi
             .with_hint("A plain view shows each user their own rows."));
     }
     let name = view_name(create, &query)?;
+    let is_partitioned = |table: &Arc<Table>| table.partitioning.is_used();
+    let reads_partitions = query
+        .tables
+        .iter()
+        .any(|table| change.state.table_by_id(TableId(table.id)).is_some_and(is_partitioned));
     let Some(draft) = change.create(&name, create.if_not_exists)? else {
         return Ok("CREATE MATERIALIZED VIEW".to_owned());
     };
@@ -165,6 +170,9 @@ pub(super) fn create_materialized(mut change: Change<'_>, create: &ast::CreateVi
         return Err(Error::internal("a query was bound as a write"));
     };
     let compile = || {
+        if reads_partitions {
+            return Err(Error::unsupported("a live view of a partitioned table"));
+        }
         check_stored_columns(plan).and_then(|()| LiveView::compile(host, &draft.table.schema, plan, &names))
     };
     let live = match may_be_live(create)?.then(compile) {

@@ -338,6 +338,7 @@ fn port_for_trees_is_opened_on_request() {
 #[ignore = "needs Helm"]
 fn settings_of_groups_and_elections_reach_the_servers() {
     for (setting, variable) in [
+        ("automaticSharding=true", r#"PHOTONDB_AUTOMATIC_SHARDING, value: "true""#),
         ("partitionShards=true", r#"PHOTONDB_PARTITION_SHARDS, value: "true""#),
         ("leaderTag=eu", r#"PHOTONDB_LEADER_TAG, value: "eu""#),
         ("clusterTimeoutFactor=10", r#"PHOTONDB_CLUSTER_TIMEOUT_FACTOR, value: "10""#),

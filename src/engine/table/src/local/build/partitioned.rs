@@ -7,6 +7,7 @@ use std::time::Duration;
 use photondb_storage::Batch;
 
 use super::{Build, Builder};
+use crate::local::partitioned::unique::find_duplicate;
 use crate::local::table::{BuildFailure, OpenIndex, OpenTable};
 use crate::{RowError, TableError};
 
@@ -25,8 +26,27 @@ impl Builder {
         if let Ok(progress) = partitions.index_progress(&partitioned, index.id) {
             index.rows_processed.store(progress.rows_processed, Ordering::Relaxed);
             index.rows_total.store(progress.rows_total, Ordering::Relaxed);
-            if progress.ready {
+            if progress.ready && !table.state().is_unique_across_groups(index) {
                 return true;
+            }
+            if progress.ready {
+                let is_wanted = || self.is_wanted(table, index);
+                match find_duplicate(
+                    partitions.as_ref(),
+                    &partitioned,
+                    index,
+                    || self.engine.snapshot(),
+                    is_wanted,
+                ) {
+                    Ok(None) => return true,
+                    Ok(Some(duplicate)) => {
+                        drop(Build { builder: self, table, index }.fail_for(&duplicate));
+                        return false;
+                    }
+                    Err(error) => {
+                        tracing::debug!(table = %table.id, %error, "a unique index cannot be verified yet")
+                    }
+                }
             }
             if let Some(error) = progress.error {
                 let failure =

@@ -1,6 +1,7 @@
 //! Passes the reads of partitioned tables on to their groups, and follows tables that move.
 
 mod feeds;
+pub(super) mod unique;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,17 +11,16 @@ use std::time::Duration;
 use photondb_base::platform::Instant;
 use photondb_base::{TableId, inline_budget};
 use photondb_datum::{Datum, Text};
-use photondb_storage::{Engine, Snapshot, StorageError};
+use photondb_storage::{Snapshot, StorageError};
 
 use super::LocalShards;
 use super::declared::visit_all;
 use super::snapshots::LocalSnapshot;
 use super::table::{OpenTable, TableState};
 use crate::{
-    Budget, CloseReason, DatumRange, Evaluator, Flow, KeyVisitor, KeysOp, NarrowOp, Narrowed,
-    PartitionLayout, PartitionView, PartitionedTable, Partitions, Program, ProgramError, ReadMode, ReadOp,
-    ReadScope, ReadSnapshot, Row, RowMachine, ShardStream, Shards, Source, SurveyOp, TableError, TableSizes,
-    Types, ViewKind,
+    Budget, DatumRange, Evaluator, Flow, KeyVisitor, KeysOp, NarrowOp, Narrowed, PartitionView,
+    PartitionedTable, Partitions, Program, ProgramError, ReadMode, ReadOp, ReadScope, ReadSnapshot, Row,
+    RowMachine, ShardStream, Shards, Source, SurveyOp, TableError, TableSizes, Types, ViewKind,
 };
 
 type Result<T> = std::result::Result<T, TableError>;
@@ -64,16 +64,6 @@ impl OpenTable {
         self.check_open()?;
         let since = self.local_since.load(Ordering::Acquire);
         Ok(since == 0 || since <= snapshot.position().0)
-    }
-
-    /// Must follow each change of the layout. A move ends the subscriptions.
-    pub(super) fn note_move(&self, former: Option<PartitionLayout>, engine: &dyn Engine) {
-        let current = self.state().layout.partitions;
-        if former.map(|layout| layout.first) != current.map(|layout| layout.first) {
-            self.local_since
-                .store(if current.is_some() { NOT_LOCAL } else { engine.applied().0 }, Ordering::Release);
-            self.listeners.close(CloseReason::TableDropped);
-        }
     }
 }
 

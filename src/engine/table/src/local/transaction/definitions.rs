@@ -35,8 +35,11 @@ impl Transaction {
         if self.shards.has_any_field(table, names)? {
             return Ok(true);
         }
-        Ok(self.has_written(table)
-            && has_any_field(self.trees().as_ref(), self.table(table)?.state().layout.tree, names)?)
+        if !self.has_written(table) {
+            return Ok(false);
+        }
+        let state = self.table(table)?.state();
+        has_any_field(self.trees_for(&state).as_ref(), state.layout.tree, names)
     }
 
     /// Like [`Tables::verify_proposal`], but the tables that this attempt has written are read with its changes.

@@ -84,7 +84,8 @@ impl LocalShards {
     pub fn rivals(&self, table: TableId, document: &Datum, trees: &dyn Snapshot) -> Result<Vec<Bytes>> {
         let mut found = Vec::new();
         for index in self.table(table)?.state().indexes.iter().filter(|index| index.unique) {
-            for value in index.values(document)? {
+            // The server of the transaction refuses a document whose values cannot be computed.
+            for value in index.values(document).unwrap_or_default() {
                 let mut entries = trees.range(
                     index.tree,
                     KeyRange::prefix(keys::secondary(&value)?.bytes),

@@ -20,16 +20,35 @@ use crate::local::scan::Scan;
 use crate::local::snapshots::{LocalSnapshot, to_read_snapshot};
 use crate::local::stream::{LocalStream, StreamContext};
 use crate::local::table::{OpenTable, TableState};
-use crate::local::{LocalShards, read_document};
+use crate::local::{LocalShards, keys, read_document};
 use crate::{
     Commit, Overlay, PartitionView, PartitionedTable, ReadOp, ReadSnapshot, ShardStream, TableError, ViewKind,
 };
 
 type Result<T> = std::result::Result<T, TableError>;
 
+/// Turns the number of a tree into that of the overlay's notes about it.
+const FETCHED: u64 = 1 << 48;
+
 /// The tree of the overlay with the keys that were fetched, whether they have a document or not.
 fn fetched_keys(state: &TableState) -> TreeId {
-    TreeId(state.layout.tree.0 | (1 << 48))
+    TreeId(state.layout.tree.0 | FETCHED)
+}
+
+/// The unique values that a change adds, as they are noted in the overlay once their rivals have been fetched.
+fn new_unique_values(state: &TableState, Effect { old, new, .. }: &Effect) -> Vec<(TreeId, Bytes)> {
+    let mut found = Vec::new();
+    for index in state.indexes.iter().filter(|index| index.unique && index.error().is_none()) {
+        // A document whose values cannot be computed is refused when it is written.
+        let values = |document: &Option<Datum>| {
+            document.as_ref().and_then(|document| index.values(document).ok()).unwrap_or_default()
+        };
+        let former = values(old);
+        for value in values(new).iter().filter(|value| !former.contains(value)) {
+            found.extend(keys::secondary(value).ok().map(|key| (TreeId(index.tree.0 | FETCHED), key.bytes)));
+        }
+    }
+    found
 }
 
 fn is_read_in(state: &TableState, reads: &ReadSet) -> bool {
@@ -332,7 +351,7 @@ impl Transaction {
         Ok(self.progress.lock().fork_for(state).apply(batch)?)
     }
 
-    /// Fetches the rows that may have the unique values of some new documents. These are in the same groups.
+    /// Fetches the rows that may have the unique values that some changes give to documents.
     pub(crate) fn fetch_rivals(
         &self,
         table: &OpenTable,
@@ -342,8 +361,29 @@ impl Transaction {
         if state.layout.partitions.is_none() || !state.has_unique() {
             return Ok(());
         }
-        let rows = effects.iter().map(|effect| (effect.key.clone(), effect.new.clone())).collect();
-        self.fetch(table, state, self.ask(state, |view, table| view.rivals(table, rows))?.iter())
+
+        let overlay = self.trees_for(state);
+        let mut fetched = Batch::new();
+        let mut rows = Vec::new();
+        for effect in effects {
+            let known = fetched.len();
+            for (tree, value) in new_unique_values(state, effect) {
+                if overlay.get(tree, &value)?.is_none() {
+                    fetched.put(tree, value, []);
+                }
+            }
+            if fetched.len() > known {
+                rows.push((effect.key.clone(), effect.new.clone()));
+            }
+        }
+        drop(overlay);
+        if rows.is_empty() {
+            return Ok(());
+        }
+
+        let rivals = self.ask(state, |view, table| view.rivals(table, rows, state.rival_scope()))?;
+        self.fetch(table, state, rivals.iter())?;
+        Ok(self.progress.lock().fork_for(state).apply(fetched)?)
     }
 
     /// Fetches the rows of some writes, those of each table together.

@@ -20,13 +20,14 @@ use crate::limits::{
     TRANSACTION_ATTEMPTS_MAX, TRANSACTION_FIRST_ATTEMPT_ALONE, WRITE_CHUNK_BYTES_MAX, WRITE_CHUNK_ROWS_MAX,
 };
 use crate::local::declared::visit_all;
+use crate::local::effect::Effect;
 use crate::local::partitioned::{REROUTE_PAUSE, not_leading};
 use crate::local::table::{OpenTable, TableState};
 use crate::local::{LocalShards, Transaction, keys};
 use crate::{
     Budget, ChangePair, Column, Conflict, DatumRange, Flow, PartSummary, PartitionedTable, PendingWrite,
-    Quota, ReadOp, RefusedRow, ReturnChanges, Shards, Source, TableError, Verb, WriteKind, WriteOp,
-    WriteSummary, byte_form,
+    Quota, ReadOp, RefusedRow, ReturnChanges, RivalScope, Shards, Source, TableError, Verb, WriteKind,
+    WriteOp, WriteSummary, byte_form,
 };
 
 type Result<T> = std::result::Result<T, TableError>;
@@ -35,7 +36,7 @@ type Result<T> = std::result::Result<T, TableError>;
 type Part = (Vec<usize>, Result<PartSummary>);
 
 impl TableState {
-    /// Whether a write may use the tables of other groups, or the identities that the root hands out.
+    /// Whether a write may use other groups, or the identities and the change logs of the root.
     pub(crate) fn needs_root_leader(&self, op: &WriteOp) -> bool {
         self.layout.partitions.is_none()
             || op.rules.as_ref().is_some_and(|rules| rules.quota().is_some())
@@ -43,6 +44,12 @@ impl TableState {
     }
 
     fn reaches_beyond_group(&self, kind: &WriteKind, lacks: impl Fn(&Column) -> bool) -> bool {
+        // The root has the change log, so that it has one order, and stays where it is when the table moves.
+        let is_deletion = matches!(kind, WriteKind::Replace { verb: Verb::Delete, .. });
+        if self.layout.change_log.is_some() || !is_deletion && self.rival_scope() == RivalScope::AllGroups {
+            return true;
+        }
+
         let Some(declared) = &self.declarations else { return false };
         let may_add = !matches!(kind, WriteKind::Replace { verb: Verb::Update | Verb::Delete, .. });
         let mut columns = declared.layout.in_force().flat_map(|declarations| &declarations.columns);
@@ -110,6 +117,26 @@ impl Writer<'_> {
         }
         refusals.values().for_each(|refusal| self.summary.note_refusal(refusal));
         changes.into_values().try_for_each(|pair| self.report_change(pair))
+    }
+
+    /// Asks the groups about the unique values of all inserted rows at once. Values that defaults or hooks change are asked for
+    /// again when their row is written.
+    pub(super) fn fetch_rivals_ahead(
+        &self,
+        transaction: &Transaction,
+        state: &TableState,
+        tasks: &[Task<'_>],
+    ) -> Result<()> {
+        let as_given = |task: &Task<'_>| match (&task.key, &task.kind) {
+            (Ok(key), TaskKind::Insert(document, _)) if document.is_plain_object() => {
+                Some(Effect { key: key.clone(), old: None, new: Some(Datum::clone(document)) })
+            }
+            _ => None,
+        };
+        if !state.has_unique() {
+            return Ok(());
+        }
+        transaction.fetch_rivals(self.table, state, &tasks.iter().filter_map(as_given).collect::<Vec<_>>())
     }
 
     /// The write of one row, if its group can evaluate it and only the counts of its result are needed.

@@ -113,26 +113,34 @@ pub fn print(arguments: &LogArguments, output: OutputArguments) -> Result<(), Co
         let mut tables = Tables::of_base(base)?;
         for file in increments.iter().take(needed.map_or(0, |last| last + 1)) {
             let mut reader = file.read_or_replacement()?;
-            while let Some(BackupItem::Record { position, time_ms, record }) = reader.next_item()? {
+            while let Some(item) = reader.next_item()? {
+                let (position, time_ms, record) = match &item {
+                    BackupItem::Record { position, time_ms, record } => (position.0, *time_ms, record),
+                    BackupItem::Rows { position, time_ms, record } => (position.0, Some(*time_ms), record),
+                    BackupItem::Entry { .. } => break,
+                };
                 // A merged increment repeats those that were read before the merge.
-                if position.0 <= applied {
+                if position <= applied {
                     continue;
                 }
-                applied = position.0;
+                // The commits of partitions share the position of the next record.
+                if matches!(item, BackupItem::Record { .. }) {
+                    applied = position;
+                }
 
                 let invalid = || CommandError::Refused(format!("{} has an invalid record", file.name()));
                 let Commit { mut changes, points } =
-                    tables.apply(Batch::unseal(&record).ok_or_else(invalid)?)?;
+                    tables.apply(Batch::unseal(record).ok_or_else(invalid)?)?;
                 changes.retain(|table, _| {
                     !arguments.points && wanted.as_ref().is_none_or(|wanted| wanted == table)
                 });
-                if last_position < Some(applied) && time_ms.is_none_or(|time_ms| times_ms.contains(&time_ms))
+                if last_position < Some(position) && time_ms.is_none_or(|time_ms| times_ms.contains(&time_ms))
                 {
                     changes
                         .iter()
-                        .try_for_each(|(table, change)| writer.push(change.row(applied, time_ms, table)))?;
+                        .try_for_each(|(table, change)| writer.push(change.row(position, time_ms, table)))?;
                     for name in &points {
-                        writer.push(point_row(applied, time_ms, name))?;
+                        writer.push(point_row(position, time_ms, name))?;
                     }
                 }
             }

@@ -77,7 +77,8 @@ pub fn position_of(set: &BackupSet, name: &str) -> Result<u64, BackupError> {
 fn position_in(file: &BackupFile, name: &str) -> Result<Option<u64>, BackupError> {
     let mut found = None;
     let mut reader = file.read_or_replacement()?;
-    while let Some(BackupItem::Record { position, record, .. }) = reader.next_item()? {
+    while let Some(item) = reader.next_item()? {
+        let BackupItem::Record { position, record, .. } = item else { continue };
         let invalid = || BackupError::Source(format!("{} has an invalid record", file.name()));
         for operation in Batch::unseal(&record).ok_or_else(invalid)?.into_operations() {
             if restore_point_name(&operation) == Some(name) {

@@ -6,19 +6,23 @@ use std::path::Path;
 use std::sync::Arc;
 
 use clap::Args;
+use photondb::{Database, DatabaseOptions};
 use photondb_backup::{
     BackupError, BackupSet, History, Moment, RemoteDirectory, RestorePlan, RestoreProgress, Timeline,
     time_text,
 };
+use photondb_client::Term;
 use photondb_datum::Datum;
+use photondb_reql::TermType;
 
 use self::web_directory::{WebDirectory, url};
 use crate::admin::backup::{described_stretches, megabytes, points};
 use crate::admin::backup_store::{StoreArguments, is_url};
-use crate::admin::check::tables_in_partitions;
+use crate::admin::check::{partitions_without_indexes, tables_in_partitions};
 use crate::admin::moment::parse_time_ms;
 use crate::command_error::CommandError;
 use crate::output::{OutputArguments, counted, number};
+use crate::printable::printable;
 use crate::progress::Progress;
 use crate::session::SessionArguments;
 
@@ -93,6 +97,7 @@ pub fn restore(
     if restored.records > 0 {
         check_has_partitions(data)?;
     }
+    build_indexes(data)?;
     if is_quiet {
         return Ok(());
     }
@@ -119,18 +124,39 @@ pub fn restore(
     )
 }
 
-/// Fails if a table was partitioned at the restored moment. Only full backups have the rows of such a table.
+/// Fails if an increment of an earlier release has left a table in partitions, whose rows it does not contain.
 fn check_has_partitions(data: &Path) -> Result<(), CommandError> {
     let lacking = tables_in_partitions(data).map_err(|error| CommandError::Refused(error.to_string()))?;
     if lacking.is_empty() {
         return Ok(());
     }
     Err(CommandError::Refused(format!(
-        "{} lacks the rows of {}, because increments do not contain partitions. All other tables were restored. For \
+        "{} lacks the rows of {}, because these increments do not contain partitions. All other tables were restored. For \
          these rows, restore a full backup, or a moment at which they were not partitioned",
         data.display(),
         lacking.join(", ")
     )))
+}
+
+/// Increments have the documents of partitions without their index entries. Until an index is built, it enforces nothing.
+fn build_indexes(data: &Path) -> Result<(), CommandError> {
+    let tables =
+        partitions_without_indexes(data).map_err(|error| CommandError::Refused(error.to_string()))?;
+    if tables.is_empty() {
+        return Ok(());
+    }
+
+    let database = Database::open_copy(&DatabaseOptions::directory(data))
+        .map_err(|source| CommandError::Open { directory: data.to_owned(), source })?;
+    for (database_name, name) in tables {
+        let wait = Term::call(TermType::IndexWait, &[Term::db(&database_name).table_of(&name)], &[]);
+        if let Err(error) = database.run_term(&wait) {
+            // It may have been under construction at that moment, or need an extension of another program.
+            let text = format!("an index of {database_name}.{name} cannot be built: {error}");
+            eprintln!("warning: {}", printable(&text));
+        }
+    }
+    database.close().map_err(|error| CommandError::Refused(error.to_string()))
 }
 
 /// Opens the backups from which a moment is restored.

@@ -1,7 +1,7 @@
 //! The options of `tableCreate` and `reconfigure` for shards and replicas.
 
 use photondb_catalog::Table;
-use photondb_catalog::{DEFAULT_TAG, NameKind, Replicas, check_name};
+use photondb_catalog::{DEFAULT_TAG, NameKind, Replicas, State, check_name, implied_partition};
 use photondb_datum::{Datum, Text};
 use photondb_table::PartitionBy;
 
@@ -67,14 +67,20 @@ impl Placement {
     ) -> Result<Option<PartitionBy>> {
         let is_implied =
             self.shards > Some(1) && call.env.query()?.services.system_tables.partitions_shards();
-        let implied = if current.is_some_and(|table| table.declarations().is_per_user()) {
-            PartitionBy::Prefix
-        } else {
-            PartitionBy::Key
-        };
+        let implied = implied_partition(current.is_some_and(|table| table.declarations().is_per_user()));
         Ok(self
             .partition
             .unwrap_or(current.and_then(|table| table.partitioning.by).or(is_implied.then_some(implied))))
+    }
+
+    /// Gives a new table of a database the default shards of the cluster, unless its options say anything about those.
+    pub(super) fn or_default_shards(self, state: &State, database: &str) -> Self {
+        match state.default_shards(database) {
+            Some(count) if self.shards.is_none() && self.partition.is_none() => {
+                Self { shards: Some(count), partition: Some(Some(PartitionBy::Key)), ..self }
+            }
+            _ => self,
+        }
     }
 
     /// The specified replicas, or a number of them.

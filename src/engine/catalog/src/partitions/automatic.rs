@@ -1,0 +1,120 @@
+//! Automatic sharding: the setting with which shards are partitions, and the cluster places their replicas by itself.
+
+use std::time::Duration;
+
+use photondb_datum::{Datum, DatumRef};
+use photondb_table::PartitionBy;
+
+use super::Result;
+use super::checks::is_root_database;
+use crate::catalog::{Applied, CatalogEditor};
+use crate::command::{Command, Edit};
+use crate::placement::SHARDS_MAX;
+use crate::{CatalogError, State};
+
+const HEAL_AFTER: &str = "heal_after_secs";
+const DEFAULT_SHARDS: &str = "default_shards";
+/// A server that restarts or changes its pod is back long before.
+const HEAL_AFTER_DEFAULT: Duration = Duration::from_secs(300);
+/// After a shorter absence, the other servers may not even have noticed it.
+const HEAL_AFTER_SECONDS_MIN: f64 = 5.0;
+
+/// The settings of automatic sharding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct AutomaticSharding {
+    /// For how long a server must be gone before its replicas are rebuilt on others.
+    pub heal_after: Duration,
+    /// The partitions of a new table that names no number of shards. With `None`, such a table is in the root.
+    pub default_shards: Option<usize>,
+}
+
+impl Default for AutomaticSharding {
+    fn default() -> Self {
+        Self { heal_after: HEAL_AFTER_DEFAULT, default_shards: None }
+    }
+}
+
+impl AutomaticSharding {
+    /// Reads the fields that [`AutomaticSharding::describe`] returns. Missing ones have their defaults. The error is a sentence.
+    pub fn parse(fields: &Datum) -> std::result::Result<Self, String> {
+        let mut parsed = Self::default();
+        for (name, value) in fields.as_object().iter().flat_map(|fields| fields.iter()) {
+            match name.as_str() {
+                HEAL_AFTER => parsed.heal_after = parse_delay(&value)?,
+                DEFAULT_SHARDS if value.is_null() => {}
+                DEFAULT_SHARDS => parsed.default_shards = Some(parse_shards(&value)?),
+                _ => {
+                    return Err(format!(
+                        "Unexpected key `{name}`: automatic sharding has `{HEAL_AFTER}` and `{DEFAULT_SHARDS}`."
+                    ));
+                }
+            }
+        }
+        Ok(parsed)
+    }
+
+    /// Its fields in `cluster_config`, and its stored form.
+    pub fn describe(self) -> Datum {
+        Datum::object([
+            (DEFAULT_SHARDS, self.default_shards.map_or(Datum::Null, |count| Datum::Number(count as f64))),
+            (HEAL_AFTER, Datum::Number(self.heal_after.as_secs_f64())),
+        ])
+    }
+
+    pub(crate) fn read(record: DatumRef<'_>) -> Result<Self> {
+        Self::parse(&record.to_datum()).map_err(|_| CatalogError::Damaged("sharding"))
+    }
+}
+
+fn parse_delay(value: &Datum) -> std::result::Result<Duration, String> {
+    let seconds = value.as_number().filter(|seconds| *seconds >= HEAL_AFTER_SECONDS_MIN);
+    seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok()).ok_or_else(|| {
+        format!(
+            "`{HEAL_AFTER}` must be a number of seconds, at least {HEAL_AFTER_SECONDS_MIN}; got {}.",
+            value.print()
+        )
+    })
+}
+
+fn parse_shards(value: &Datum) -> std::result::Result<usize, String> {
+    let is_valid = |count: &f64| count.fract() == 0.0 && (1.0..=SHARDS_MAX as f64).contains(count);
+    value.as_number().filter(is_valid).map(|count| count as usize).ok_or_else(|| {
+        format!(
+            "`{DEFAULT_SHARDS}` must be null, or a whole number from 1 to {SHARDS_MAX}; got {}.",
+            value.print()
+        )
+    })
+}
+
+impl State {
+    /// The settings of automatic sharding, if it is on.
+    pub fn automatic_sharding(&self) -> Option<AutomaticSharding> {
+        self.sharding
+    }
+
+    /// The number of partitions for a new table of a database that names none.
+    pub fn default_shards(&self, database: &str) -> Option<usize> {
+        self.sharding?.default_shards.filter(|_| !is_root_database(database))
+    }
+}
+
+/// What is hashed if a table is partitioned without naming that.
+pub fn implied_partition(is_per_user: bool) -> PartitionBy {
+    if is_per_user { PartitionBy::Prefix } else { PartitionBy::Key }
+}
+
+impl CatalogEditor<'_> {
+    /// Turns automatic sharding on, or off with `None`. Existing tables keep their kind of shards.
+    pub fn set_sharding(&self, sharding: Option<AutomaticSharding>) -> Result<Applied<()>> {
+        Ok(self.execute(Command::SetSharding(sharding))?.map(|_, _| ()))
+    }
+}
+
+pub(crate) fn set_automatic(edit: &mut Edit, sharding: Option<AutomaticSharding>) -> Result<()> {
+    if sharding.is_some() {
+        edit.require_ordinary_partitions_level("The settings of automatic sharding")?;
+    }
+    edit.state.sharding = sharding;
+    Ok(())
+}
