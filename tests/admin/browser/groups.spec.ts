@@ -45,7 +45,7 @@ test("a table moves into groups and back", async ({ page, request }) => {
 
 test("a refusal is shown in the form", async ({ page, request }) => {
   expectComplaint(/Failed to load resource/);
-  await query(request, 'r.tableCreate("logged")');
+  await query(request, 'r.tableCreate("logged", {ttl: {field: "at", seconds: 60}})');
   await query(request, 'r.table("logged").config().update({change_log: {}})');
   await open(page, "tables/test/logged/shards");
   await apply(page, "key", 2);

@@ -222,6 +222,15 @@ impl Cluster {
         self.members[new].start_with(join)
     }
 
+    /// Starts a fourth server with the arguments of the first, and lets it join.
+    pub fn add(&self, folder: &Path, name: &'static str) -> Result<Member, SupportError> {
+        let first = &self.members[0];
+        let mut member =
+            Member { arguments: first.arguments.clone(), ..Member::new(folder, name, None, &[])? };
+        member.start_with(vec!["--join".to_owned(), first.address()])?;
+        Ok(member)
+    }
+
     /// Starts a proxy, which knows only one of the servers.
     pub fn proxy(&self, known: usize) -> Result<Server, SupportError> {
         Server::start_proxy(&[self.members[known].address()], false)

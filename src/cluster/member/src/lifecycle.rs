@@ -6,6 +6,7 @@ use std::pin::{Pin, pin};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use photondb_catalog::AutomaticSharding;
 use photondb_catalog::Server as ServerSettings;
 use photondb_driver::DriverHost;
 use photondb_mesh::{Leader, Mesh, MeshOptions, StopNotice};
@@ -273,9 +274,17 @@ impl<'a> RunningMember<'a> {
             ReplicatedEngine::new(Arc::clone(&self.replica), term).with_admission(Arc::clone(&leases) as _);
         let router = self.backend.peers.partitions.router(Some(term));
         let engine = engine.with_external_trees(Arc::clone(&router) as _);
+        let founds_automatic = self.backend.peers.partitions.options.founds_automatic;
         let (database, tables) = self
             .open(move |replica, options, process, own| {
-                open_term(&replica, engine, options, process, own, |tables| tables.with_partitions(router))
+                let (database, tables) = open_term(&replica, engine, options, process, own, |tables| {
+                    tables.with_partitions(router)
+                })?;
+                // Data that a cluster is founded with has got the setting then. A new directory had no catalog for it.
+                if founds_automatic && database.catalog.is_new() {
+                    database.catalog.edit().set_sharding(Some(AutomaticSharding::default()))?;
+                }
+                Ok((database, tables))
             })
             .await?;
         self.backend.peers.partitions.lead(&database, tables);

@@ -117,7 +117,11 @@ impl Member {
             engine,
             log,
             options: database.clone(),
-            shards: ShardOptions { balances: options.auto_rebalance, partitions: options.partitions_shards },
+            shards: ShardOptions {
+                balances: options.auto_rebalance,
+                partitions: options.partitions_shards,
+                founds_automatic: options.shards_automatically,
+            },
             elections: options.elections.clone(),
             started_ms: (SystemClock::default().now_seconds() * 1000.0) as u64,
         })

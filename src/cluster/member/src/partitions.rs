@@ -29,6 +29,8 @@ pub const GROUPS_FOLDER: &str = "groups";
 pub(crate) struct ShardOptions {
     pub(crate) balances: bool,
     pub(crate) partitions: bool,
+    /// Whether the catalog of a new cluster gets automatic sharding.
+    pub(crate) founds_automatic: bool,
 }
 
 type TableTest = dyn Fn(Option<&str>, &str) -> bool + Send + Sync;

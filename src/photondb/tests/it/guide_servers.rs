@@ -108,7 +108,7 @@ fn clusters_and_shards() {
     terminal.follow("cluster.md");
     assert_eq!(terminal.servers.len(), 4);
     terminal.run("photondb cluster wait -d three && photondb table create ticks", "");
-    terminal.follow("shards.md");
+    terminal.follow("../shards.md");
     assert_eq!(terminal.query("", "r.table('ticks').config()('shards').count()"), 6);
 }
 

@@ -1,6 +1,10 @@
 //! Partitioned tables with the other features, and when their groups are missing. `failures` and `transactions` have the trials under load.
 
+mod automatic;
+mod backups;
 mod claims;
+mod definitions;
+mod feeds;
 mod isolation;
 mod single_writes;
 
@@ -23,10 +27,13 @@ struct Site {
 impl Site {
     /// Three servers, and a table `t` with 300 rows in three groups.
     fn start(replicas: usize) -> Self {
-        let folder = tempfile::tempdir().expect("a folder");
-        let cluster =
-            Cluster::start(folder.path(), None, &["--postgres-port=0", "--cluster-timeout-factor=3"], |_| {})
-                .expect("a cluster");
+        Self::start_in(tempfile::tempdir().expect("a folder"), replicas, &[])
+    }
+
+    /// The same with further flags.
+    fn start_in(folder: TempDir, replicas: usize, flags: &[&str]) -> Self {
+        let flags = [&["--postgres-port=0", "--cluster-timeout-factor=3"], flags].concat();
+        let cluster = Cluster::start(folder.path(), None, &flags, |_| {}).expect("a cluster");
         let site = Self { cluster, folder };
         run(
             site.server(1),
@@ -112,6 +119,8 @@ fn indexes_survive_moves_restarts_backups_and_dumps() {
     check_indexes(&site.restored("single"));
     photondb(site.folder.path(), site.server(1), &["dump", "-f", "t.tar.gz"]);
     run(site.server(1), "r.tableDrop('t')");
+    // The groups would wait some minutes for this increment.
+    photondb(site.folder.path(), site.server(1), &["backup", "--into", "single-backup"]);
     let folders = |member: usize| {
         site.cluster.members[member].directory.join("groups").read_dir().map_or(0, Iterator::count)
     };
@@ -203,25 +212,20 @@ fn transfers_keep_their_total_in_reads_backups_and_moves() {
 fn what_needs_one_log_is_refused_and_changes_nothing() {
     let _turn = crate::cluster_turn();
     let site = Site::start(1);
-    let mut client = site.sql(1);
-    client.batch_execute("CREATE TABLE plain (id int PRIMARY KEY, name text UNIQUE)").expect("a table");
+    run(site.server(1), "r.tableCreate('expiring', {ttl: {field: 'at', seconds: 60}})");
+    run(site.server(1), "r.table('expiring').config().update({change_log: {}})");
     let configs =
         || -> Value { run(site.server(1), "r.db('rethinkdb').table('table_config').orderBy('name')") };
     let before = configs();
-    for statement in [
-        "CREATE UNIQUE INDEX ON t (n)",
-        "ALTER TABLE plain SET (partition = 'key', shards = 2)",
-        "CREATE TABLE other (id int PRIMARY KEY, name text UNIQUE) WITH (partition = 'key', shards = 2)",
-        "BEGIN; CREATE INDEX ON t (n)",
-    ] {
-        let error = client.batch_execute(statement).expect_err(statement);
-        let error = error.as_db_error().expect(statement);
-        assert!(error.code().code() == "0A000" && error.message().contains("across partitions"), "{error}");
-    }
-    client.batch_execute("ROLLBACK").expect("it ends");
+
+    let statement =
+        "CREATE TABLE events (id int PRIMARY KEY) WITH (type = 'stream', ttl_seconds = 5, partition = 'key')";
+    let error = site.sql(1).batch_execute(statement).expect_err(statement);
+    let error = error.as_db_error().expect(statement);
+    assert!(error.code().code() == "0A000" && error.message().contains("across partitions"), "{error}");
+
     for query in [
-        "r.table('plain').reconfigure({shards: 2, replicas: 1, partition: 'key'})",
-        "r.table('t').config().update({change_log: {}})",
+        "r.table('expiring').reconfigure({shards: 2, replicas: 1, partition: 'key'})",
         "r.table('t').config().update({rollups: [{into: 'minutes', time: 'n', every: 60, fields: ['value']}]})",
     ] {
         let error = refusal(site.server(2), query);

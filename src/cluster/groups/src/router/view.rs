@@ -486,6 +486,8 @@ impl PartitionView for View {
     }
 
     fn validate(&self, only_new: bool) -> Result<bool> {
+        // A later read of these rows must reach their groups, to be among the new ones.
+        self.scanned.lock().clear();
         commit::validate(self, only_new)
     }
 

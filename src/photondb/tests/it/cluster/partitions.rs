@@ -130,7 +130,7 @@ fn rebalance_gives_partitions_to_a_new_server() {
 
 #[test]
 #[ignore = "needs a cluster"]
-fn restore_and_check_report_the_rows_that_an_increment_lacks() {
+fn an_increment_has_a_table_that_was_partitioned_and_dropped_since_the_last_backup() {
     let folder = TempDir::new().expect("a folder");
     let mut ann = Server::new(folder.path(), "ann");
     ann.start(&[]);
@@ -140,6 +140,8 @@ fn restore_and_check_report_the_rows_that_an_increment_lacks() {
     assert!(command(&ann, &backup).status.success());
 
     assert!(command(&ann, "table partition notes --shards 2 --replicas 1").status.success());
+    run(&ann, "r.table('notes').insert({})");
+    std::thread::sleep(Duration::from_millis(5));
     let moment = run(&ann, "r.now().toISO8601()").replace('"', "");
     std::thread::sleep(Duration::from_millis(5));
     run(&ann, "r.tableDrop('notes')");
@@ -153,12 +155,10 @@ fn restore_and_check_report_the_rows_that_an_increment_lacks() {
             String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned(),
         )
     };
-    for line in [&format!("restore backups --data-dir between --to {moment}"), "check between"] {
-        let (is_success, text) = offline(line);
-        assert!(!is_success && text.contains("test.notes") && text.contains("partitions"), "{text}");
-    }
-    for line in ["restore backups --data-dir latest", "check latest"] {
+    let between = format!("restore backups --data-dir between --to {moment}");
+    for line in [&between, "check between", "restore backups --data-dir latest", "check latest"] {
         let (is_success, text) = offline(line);
         assert!(is_success, "{text}");
     }
+    assert_eq!(offline("query --data-dir between r.table('notes').count()").1.trim(), "2");
 }

@@ -4,7 +4,7 @@
 //! merge it with the groups. These record what is read, and validate it at the commit.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -30,7 +30,8 @@ type Result<T> = std::result::Result<T, TableError>;
 /// Turns the number of a tree into that of the overlay's notes about it.
 const FETCHED: u64 = 1 << 48;
 
-/// The tree of the overlay with the keys that were fetched, whether they have a document or not.
+/// The tree of the overlay with the keys that were fetched, whether they have a document or not. Each has the
+/// [round](Reach::round) in which its group has last recorded the read.
 fn fetched_keys(state: &TableState) -> TreeId {
     TreeId(state.layout.tree.0 | FETCHED)
 }
@@ -69,6 +70,8 @@ pub(super) struct Reach {
     needs_moment: OnceLock<()>,
     /// Set if this attempt has written nothing, and its reads were not of one moment.
     has_torn_reads: OnceLock<()>,
+    /// How often the new reads of the view have been validated.
+    validations: Arc<AtomicU64>,
 }
 
 impl Reach {
@@ -79,6 +82,7 @@ impl Reach {
             is_snapshot: self.is_snapshot.clone(),
             needs_moment: self.needs_moment.clone(),
             has_torn_reads: OnceLock::new(),
+            validations: Arc::default(),
             ..*self
         }
     }
@@ -105,7 +109,14 @@ impl Reach {
     }
 
     pub(super) fn validate(&self, only_new: bool) -> Result<bool> {
+        self.validations.fetch_add(u64::from(only_new), Ordering::Relaxed);
         self.used().map_or(Ok(true), |view| view.validate(only_new))
+    }
+
+    /// Changes with each validation of new reads. What was fetched in an earlier round must be read again before it is used,
+    /// or the next validation would miss that it has changed.
+    fn round(&self) -> [u8; 8] {
+        self.validations.load(Ordering::Relaxed).to_be_bytes()
     }
 }
 
@@ -282,12 +293,15 @@ impl Transaction {
     ) -> Result<Option<Datum>> {
         let state = table.state();
         let key = state.key(key)?;
-        match self.overlay_of(snapshot)? {
-            Some(overlay) if overlay.get(fetched_keys(&state), &key)?.is_some() => {
-                read_document(table, overlay.as_ref(), &key)
-            }
-            _ => Ok(self.ask(&state, |view, table| view.get(table, &[key]))?.pop().flatten()),
+        let stored = || {
+            Ok(self.ask(&state, |view, table| view.get(table, std::slice::from_ref(&key)))?.pop().flatten())
+        };
+        let Some(overlay) = self.overlay_of(snapshot)? else { return stored() };
+        let Some(round) = overlay.get(fetched_keys(&state), &key)? else { return stored() };
+        if round[..] != self.partitions.round() {
+            stored()?;
         }
+        read_document(table, overlay.as_ref(), &key)
     }
 
     #[cold]
@@ -327,22 +341,27 @@ impl Transaction {
 
     fn fetch_missing(&self, state: &TableState, keys: BTreeSet<&Bytes>) -> Result<()> {
         let overlay = self.trees_for(state);
-        let mut missing = Vec::new();
+        let round = self.partitions.round();
+        let mut unread = Vec::new();
+        let mut are_new = Vec::new();
         for key in keys {
-            if overlay.get(fetched_keys(state), key)?.is_none() {
-                missing.push(key.clone());
+            let fetched_in = overlay.get(fetched_keys(state), key)?;
+            if fetched_in.as_deref() != Some(&round) {
+                unread.push(key.clone());
+                are_new.push(fetched_in.is_none());
             }
         }
         drop(overlay);
-        if missing.is_empty() {
+        if unread.is_empty() {
             return Ok(());
         }
-        let documents = self.ask(state, |view, table| view.get(table, &missing))?;
+
+        let documents = self.ask(state, |view, table| view.get(table, &unread))?;
         let mut batch = Batch::new();
         let mut scratch = Scratch::default();
-        for (key, new) in missing.into_iter().zip(documents) {
-            batch.put(fetched_keys(state), &key, []);
-            if new.is_some() {
+        for ((key, new), is_new) in unread.into_iter().zip(documents).zip(are_new) {
+            batch.put(fetched_keys(state), &key, round);
+            if is_new && new.is_some() {
                 let effect = Effect { key, old: None, new };
                 effect.prepare(state, &mut scratch).map_err(TableError::IndexQuery)?;
                 effect.apply(state, &mut batch, &scratch, &mut Touched::default(), false);
@@ -363,13 +382,14 @@ impl Transaction {
         }
 
         let overlay = self.trees_for(state);
+        let round = self.partitions.round();
         let mut fetched = Batch::new();
         let mut rows = Vec::new();
         for effect in effects {
             let known = fetched.len();
             for (tree, value) in new_unique_values(state, effect) {
-                if overlay.get(tree, &value)?.is_none() {
-                    fetched.put(tree, value, []);
+                if overlay.get(tree, &value)?.as_deref() != Some(&round) {
+                    fetched.put(tree, value, round);
                 }
             }
             if fetched.len() > known {

@@ -1,0 +1,75 @@
+//! Automatic sharding: the setting, and a cluster that heals and balances without a command.
+
+use photondb_test_support::Server;
+use serde_json::{Value, json};
+
+use super::{Site, refusal, run};
+use crate::reql::{ask, connect, eventually};
+
+const SETTING: &str = "r.db('rethinkdb').table('cluster_config').get('sharding')";
+
+fn wait_for(server: &Server, query: &str, expected: &Value) {
+    eventually(|| {
+        let found = ask(&mut connect(server), query);
+        if found == *expected { Ok(()) } else { Err(format!("{query}: {found}")) }
+    });
+}
+
+fn check_setting(site: &Site) {
+    let server = site.server(1);
+    assert_eq!(
+        run(server, SETTING),
+        json!({"id": "sharding", "default_shards": null, "heal_after_secs": 300})
+    );
+    for (change, expected) in
+        [("heal_after_secs: 1", "at least 5"), ("default_shards: 0", "whole number"), ("heal: 1", "`heal`")]
+    {
+        let error = refusal(server, &format!("{SETTING}.update({{{change}}})"));
+        assert!(error.contains(expected), "{error}");
+    }
+
+    run(server, "r.tableCreate('named', {shards: 3})");
+    run(server, "r.tableCreate('small')");
+    site.sql(1)
+        .batch_execute("CREATE TABLE named_sql (id int PRIMARY KEY) WITH (shards = 3)")
+        .expect("a table");
+    run(server, &format!("{SETTING}.update({{default_shards: 3}})"));
+    run(server, "r.tableCreate('usual')");
+    run(server, "r.tableCreate('kept', {partition: null})");
+    site.sql(1).batch_execute("CREATE TABLE usual_sql (id int PRIMARY KEY)").expect("a table");
+
+    let partitioned =
+        "r.db('rethinkdb').table('table_config').filter({partition: 'key'})('name').orderBy(name => name)";
+    assert_eq!(run(server, partitioned), json!(["named", "named_sql", "t", "usual", "usual_sql"]));
+    assert_eq!(
+        run(server, "r.db('rethinkdb').table('groups').map(group => group('replicas').count())"),
+        json!([3, 3, 3])
+    );
+}
+
+#[test]
+fn a_lost_server_is_replaced_and_a_new_one_gets_its_share() {
+    let _turn = crate::cluster_turn();
+    let mut site = Site::start_in(tempfile::tempdir().expect("a folder"), 3, &["--automatic-sharding"]);
+    check_setting(&site);
+
+    let fourth = site.cluster.add(site.folder.path(), "joe").expect("it joins");
+    let loads =
+        "r.db('rethinkdb').table('groups').filter({state: 'ready'}).concatMap(group => group('replicas'))
+        .group(server => server).count().ungroup()('reduction').orderBy(count => count)";
+    wait_for(site.server(1), loads, &json!([2, 2, 2, 3]));
+
+    run(site.server(1), &format!("{SETTING}.update({{heal_after_secs: 5}})"));
+    site.kill(0);
+    wait_for(site.server(1), loads, &json!([3, 3, 3]));
+    wait_for(
+        site.server(1),
+        "r.db('rethinkdb').table('jobs').filter({type: 'replica_move'}).count()",
+        &json!(0),
+    );
+
+    // Each server now has all rows.
+    let server = fourth.server.as_ref().expect("it runs");
+    assert_eq!(ask(&mut connect(server), "r.table('t', {readMode: 'outdated'}).sum('n')"), 1350);
+    assert_eq!(run(server, "r.table('t').rebalance()('rebalanced')"), 0);
+}
