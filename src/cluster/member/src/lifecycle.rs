@@ -282,7 +282,8 @@ impl<'a> RunningMember<'a> {
                 })?;
                 // Data that a cluster is founded with has got the setting then. A new directory had no catalog for it.
                 if founds_automatic && database.catalog.is_new() {
-                    database.catalog.edit().set_sharding(Some(AutomaticSharding::default()))?;
+                    let applied = database.catalog.edit().set_sharding(Some(AutomaticSharding::default()))?;
+                    database.engine.wait_durable(applied.position)?;
                 }
                 Ok((database, tables))
             })

@@ -250,6 +250,8 @@ pub(crate) fn place(
 }
 
 /// The connected servers with each tag that has replicas. No server may have two of them.
+///
+/// With automatic sharding, missing servers make up the number if the others are a majority. They return, or are replaced.
 fn servers_by_tag<'a>(
     state: &'a State,
     replicas: &Replicas,
@@ -259,9 +261,14 @@ fn servers_by_tag<'a>(
     connected.sort_by_key(|server| Reverse(server.id));
     let mut claimed: BTreeMap<ServerId, &Text> = BTreeMap::new();
     let mut by_tag = BTreeMap::new();
-    for (tag, _) in replicas.used() {
+    for (tag, count) in replicas.used() {
         let has_tag = |server: &&Arc<Server>| server.tags.contains(tag);
-        let servers: Vec<&Server> = connected.iter().copied().filter(has_tag).map(Arc::as_ref).collect();
+        let mut servers: Vec<&Server> = connected.iter().copied().filter(has_tag).map(Arc::as_ref).collect();
+        if state.sharding.is_some() && 2 * servers.len() > count {
+            let missing = state.servers().filter(|server| !state.is_connected(server.id)).filter(has_tag);
+            servers.extend(missing.take(count.saturating_sub(servers.len())).map(Arc::as_ref));
+        }
+
         if servers.is_empty() {
             return Err(CatalogError::NoServers(tag.to_string()));
         }

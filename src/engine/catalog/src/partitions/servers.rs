@@ -6,7 +6,7 @@ use std::sync::Arc;
 use photondb_base::DatabaseId;
 use photondb_datum::Text;
 
-use crate::{DEFAULT_TAG, Replicas, Server, ServerId, ShardConfig, State, Table};
+use crate::{DEFAULT_TAG, Replicas, ServerId, ShardConfig, State, Table};
 
 /// Beyond so many groups on a server, databases share theirs. That leaves room for tables with other shards and replicas.
 const UNSHARED_GROUPS_MAX: usize = 16;
@@ -155,10 +155,13 @@ impl State {
 
     /// The replicas of each partition if none are given: three, as far as there are servers.
     pub fn default_partition_replicas(&self) -> usize {
-        let is_usable = |server: &&Arc<Server>| {
-            self.is_connected(server.id) && server.tags.iter().any(|tag| *tag == *DEFAULT_TAG)
-        };
-        self.servers().filter(is_usable).count().clamp(1, 3)
+        let tagged = || self.servers().filter(|server| server.tags.iter().any(|tag| *tag == *DEFAULT_TAG));
+        let connected = tagged().filter(|server| self.is_connected(server.id)).count();
+
+        // A table would otherwise keep two replicas for good, only because a server was restarting.
+        let is_healed = self.sharding.is_some() && connected >= 2;
+        let servers = if is_healed { tagged().count() } else { connected };
+        servers.clamp(1, 3)
     }
 }
 

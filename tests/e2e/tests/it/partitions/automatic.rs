@@ -47,11 +47,25 @@ fn check_setting(site: &Site) {
     );
 }
 
+fn check_creation_without_a_server(site: &mut Site) {
+    site.kill(2);
+    let connected = "r.db('rethinkdb').table('server_status').count()";
+    wait_for(site.server(1), connected, &json!(2));
+    run(site.server(1), "r.dbCreate('late').do(_ => r.db('late').tableCreate('t', {shards: 2}))");
+    run(site.server(1), "r.db('late').table('t').insert(r.range(10).map(id => ({id: id})))");
+
+    site.cluster.members[2].start().expect("it starts");
+    let replicas = "r.db('rethinkdb').table('groups').filter({db: 'late'}).map(group => group('ready_replicas').count())";
+    wait_for(site.server(1), replicas, &json!([3, 3]));
+    run(site.server(1), "r.dbDrop('late')");
+}
+
 #[test]
 fn a_lost_server_is_replaced_and_a_new_one_gets_its_share() {
     let _turn = crate::cluster_turn();
     let mut site = Site::start_in(tempfile::tempdir().expect("a folder"), 3, &["--automatic-sharding"]);
     check_setting(&site);
+    check_creation_without_a_server(&mut site);
 
     let fourth = site.cluster.add(site.folder.path(), "joe").expect("it joins");
     let loads =
