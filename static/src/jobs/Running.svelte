@@ -29,6 +29,8 @@
       index?: string;
       source_server?: string;
       destination_server?: string;
+      group?: number;
+      reason?: "healing" | "balancing";
       error?: string | null;
       progress?: number | null;
     };
@@ -81,6 +83,9 @@
                 {:else if job.type === "table_move"}
                   <p>Moving <strong>{job.info.db}.{job.info.table}</strong></p>
                   {#if job.info.error}<p class="soft">The move will be tried again: {job.info.error}</p>{/if}
+                {:else if job.type === "replica_move"}
+                  <p>Moving group {job.info.group} of <strong>{job.info.db}.{job.info.table}</strong> from {job.info.source_server} to {job.info.destination_server}</p>
+                  {#if job.info.reason === "healing"}<p class="soft">{job.info.source_server} cannot be reached, so the other replicas provide the data.</p>{/if}
                 {:else if job.type === "backfill"}
                   <p>Copying <strong>{job.info.db}.{job.info.table}</strong> {#if job.info.source_server}from {job.info.source_server}{/if} to {job.info.destination_server}</p>
                 {:else if job.type === "index_construction"}

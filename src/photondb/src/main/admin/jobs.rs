@@ -71,6 +71,10 @@ fn describe(job: &Datum) -> Datum {
     let what = match kind.as_str() {
         Some(QUERY) => info("query"),
         Some(MOVE) => Datum::string(format!("{table}, {percent:.0} %")),
+        Some("replica_move") => {
+            let [group, from, to, reason] = ["group", "source_server", "destination_server", "reason"].map(text);
+            Datum::string(format!("group {group} of {table} from {from} to {to}, for {reason}"))
+        }
         Some("backfill") => {
             let [from, to] = ["source_server", "destination_server"].map(text);
             Datum::string(format!("{table} from {from} to {to}, {percent:.0} %"))
