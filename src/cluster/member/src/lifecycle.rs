@@ -48,6 +48,8 @@ use crate::upgrade::check_level;
 const UPKEEP_PERIOD: Duration = Duration::from_secs(1);
 /// How long a server that stops waits for the requests of its clients, before and after it has stopped its replica.
 const REQUESTS_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a leader that stops waits for the continuous backup of the partitions.
+const LAST_CUT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Pause before audit events are offered to the leader again.
 const AUDIT_RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Pause after the preferred leader has failed to take over, because each attempt interrupts writes.
@@ -426,8 +428,14 @@ impl<'a> RunningMember<'a> {
     async fn shut_down(&mut self) {
         self.backend.standing.note_obstacle("this server is stopping");
         let groups = Arc::clone(&self.backend.peers.partitions.groups);
-        drop(spawn_blocking(move || groups.hand_over()).await);
         let backups = self.backend.leading().and_then(|leading| leading.database.sources.backups.clone());
+        if groups.exist()
+            && let Some(backups) = backups.clone()
+        {
+            // The last file below would come too late for the groups.
+            drop(spawn_blocking(move || backups.send_continuous(LAST_CUT_TIMEOUT)).await);
+        }
+        drop(spawn_blocking(move || groups.hand_over()).await);
         if let Some(leading) = self.backend.leading() {
             let patience = prepare_handover(&self.replica, &self.mesh, &self.process.jobs).await;
             // New queries wait for the next leader.

@@ -237,6 +237,18 @@ impl ContinuousBackup {
         }
     }
 
+    /// Sends the writes before a time without waiting for the next interval, and waits briefly until they have arrived.
+    pub(super) fn send_before(&self, time_ms: u64, patience: Duration) {
+        let deadline = Instant::now() + patience;
+        let mut status = self.shared.status.lock();
+        drop(self.events.send(Event::Flush));
+        while status.coverage.is_some_and(|coverage| coverage.checked_ms < time_ms) {
+            if self.shared.reported.wait_until(&mut status, deadline).timed_out() {
+                return;
+            }
+        }
+    }
+
     /// Fails unless the destination has the files for a position. The shipper only looks for lost ones every minute.
     fn check_files(&self, timeline: Timeline, position: u64) -> Result<(), BackupError> {
         let moment = Moment::Position(position);
@@ -349,7 +361,9 @@ impl Worker {
             }
         }
 
-        if !shipper.ship_last() {
+        // Their groups can no longer be reached, and other servers may still be writing to them.
+        let has_partitions = self.engine.external_trees().is_some_and(|trees| trees.exist());
+        if has_partitions || !shipper.ship_last() {
             warn_of_missing_writes();
         }
         self.shared.report(&shipper);

@@ -171,6 +171,13 @@ impl Backups {
         state.running.as_ref().inspect(|task| task.cancel()).is_some()
     }
 
+    /// Sends the writes so far to the continuous backup, if there is one. Blocks for at most `patience`.
+    pub fn send_continuous(&self, patience: std::time::Duration) {
+        if let Some(continuous) = self.continuous.get() {
+            continuous.send_before(self.now_ms(), patience);
+        }
+    }
+
     /// Sends the last writes to the continuous backup, and ends it. Blocks for a few seconds at most.
     pub fn stop_continuous(&self) {
         if let Some(trials) = self.trials.get() {

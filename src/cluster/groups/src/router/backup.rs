@@ -46,7 +46,7 @@ impl ExternalTrees for Router {
         if !self.exist() {
             return Ok(None);
         }
-        let is_cut = self.groups.check_cuts().is_ok();
+        let is_cut = self.groups.makes_cuts();
         let view = Arc::new(if is_cut {
             self.groups.cut_for_base(engine).map_err(read_failure)?
         } else {

@@ -34,7 +34,6 @@ const ROW_LOG_BYTES_MIN: u64 = 16 << 20;
 
 const BELOW_LEVEL: &str =
     "increments across partitions need cluster level 4; see `photondb cluster finish-upgrade`";
-const NOT_LEADING: &str = "only the leader of a cluster makes increments across partitions";
 
 /// A cut, as the root logs it.
 #[derive(Clone, Default)]
@@ -125,12 +124,9 @@ impl LastCut {
 }
 
 impl Groups {
-    /// Why this server cannot take a cut.
-    pub(super) fn check_cuts(&self) -> CutResult<()> {
-        if !self.has_parallel_commits() {
-            return Err(BELOW_LEVEL.to_owned());
-        }
-        self.director().map(drop).map_err(|_| NOT_LEADING.to_owned())
+    /// Whether this server can take a cut.
+    pub(super) fn makes_cuts(&self) -> bool {
+        self.has_parallel_commits() && self.director().is_ok()
     }
 
     /// The position of a cut with all writes so far, for an increment.
@@ -142,9 +138,11 @@ impl Groups {
             self.forget_cut(root.as_ref())?;
             return Ok(Ok(root.position()));
         }
-        if let Err(reason) = self.check_cuts() {
-            return Ok(Err(reason));
+        if !self.has_parallel_commits() {
+            return Ok(Err(BELOW_LEVEL.to_owned()));
         }
+        // An error, and no reason for a full backup: the term may only be beginning.
+        self.director()?;
 
         // An idle cluster would otherwise log one cut after the other.
         let (view, stored) = self.take_cut(engine)?;

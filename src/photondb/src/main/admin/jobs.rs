@@ -72,7 +72,8 @@ fn describe(job: &Datum) -> Datum {
         Some(QUERY) => info("query"),
         Some(MOVE) => Datum::string(format!("{table}, {percent:.0} %")),
         Some("replica_move") => {
-            let [group, from, to, reason] = ["group", "source_server", "destination_server", "reason"].map(text);
+            let [group, from, to, reason] =
+                ["group", "source_server", "destination_server", "reason"].map(text);
             Datum::string(format!("group {group} of {table} from {from} to {to}, for {reason}"))
         }
         Some("backfill") => {
