@@ -99,6 +99,8 @@ struct Queue {
     has_ended: bool,
     /// The entries up to this index must precede the current record.
     due: u64,
+    /// The first entry that has applied a decision of that record. It and the later ones follow it, whatever their times say.
+    following: Option<u64>,
 }
 
 impl Queue {
@@ -175,6 +177,7 @@ impl<L: RowLogs> Merge<L> {
                 queue.due = queue.due.max(*index);
             }
             if let Some(found) = entry.applied.iter().position(|(number, _)| *number == decision.number) {
+                queue.following = queue.following.into_iter().chain([*index]).min();
                 break entry.applied.remove(found).1;
             }
             position += 1;
@@ -221,6 +224,7 @@ impl<L: RowLogs> Merge<L> {
         self.check_none_is_due()?;
 
         let RootRecord { catalog, homes, .. } = std::mem::take(&mut self.record);
+        self.queues.values_mut().for_each(|queue| queue.following = None);
         self.catalog = catalog.unwrap_or(self.catalog);
         for (table, home) in homes {
             if let Some(former) = self.homes.remove(&table) {
@@ -248,11 +252,11 @@ impl<L: RowLogs> Merge<L> {
         loop {
             let mut earliest = None;
             for (&group, queue) in &mut self.queues {
-                let due = queue.due;
+                let (due, following) = (queue.due, queue.following.unwrap_or(u64::MAX));
                 if let Some((index, entry)) = queue.get(0, group, &mut self.logs)?
                     && entry.catalog <= self.catalog
                     && entry.applied.is_empty()
-                    && (*index <= due || is_early(entry.time_ms))
+                    && (*index <= due || *index < following && is_early(entry.time_ms))
                     && earliest.is_none_or(|(time_ms, _)| entry.time_ms < time_ms)
                 {
                     earliest = Some((entry.time_ms, group));
