@@ -53,7 +53,8 @@ pub(crate) fn found_cluster(
     let mut forget = Batch::new();
     forget.drop_tree(RECORDS);
     engine.wait_durable(engine.append(forget)?)?;
-    store_first_settings(engine.as_ref(), options.shards_automatically).map_err(OpenError::from)?;
+    store_first_settings(engine.as_ref(), &member.name, options.shards_automatically)
+        .map_err(OpenError::from)?;
     Replica::found(engine.as_ref(), open_log(directory)?.as_ref(), LogTrees::ALONE, member)?;
     let cluster = Some(assign_cluster_id(engine.as_ref())?);
     let files = MemberFiles { number: 1, credentials, address, others: Vec::new(), cluster };

@@ -319,8 +319,12 @@ pub(crate) fn raise(edit: &mut Edit) -> Result<(), CatalogError> {
 }
 
 /// Gives the data of a single server the level of this version, before a cluster is founded with it. With
-/// `shards_automatically`, that is turned on, unless the data has the setting already.
-pub fn store_first_settings(engine: &dyn Engine, shards_automatically: bool) -> Result<(), CatalogError> {
+/// `shards_automatically`, that is turned on, unless the data has the setting already. `name` is that of the founder.
+pub fn store_first_settings(
+    engine: &dyn Engine,
+    name: &str,
+    shards_automatically: bool,
+) -> Result<(), CatalogError> {
     let Some(mut state) = header(engine.snapshot().as_ref())? else { return Ok(()) };
     state.level = LEVEL;
     if shards_automatically {
@@ -330,6 +334,7 @@ pub fn store_first_settings(engine: &dyn Engine, shards_automatically: bool) -> 
 
     let mut batch = Batch::new();
     put_header(&mut batch, &state);
+    crate::server_record::rename(&mut batch, engine.snapshot().as_ref(), state.server.id, name)?;
     Ok(engine.wait_durable(engine.append(batch)?)?)
 }
 

@@ -49,7 +49,7 @@ pub(crate) fn apply(edit: &mut Edit, id: TableId, moves: &ReplicaMoves) -> Resul
 
 impl State {
     /// Tags keep the rows of a partitioned table off other servers, so it only moves to those that are like one of its own.
-    fn may_store(&self, table: &crate::Table, server: &Server) -> bool {
+    pub(crate) fn may_store(&self, table: &crate::Table, server: &Server) -> bool {
         let mut own = table
             .shards
             .iter()
@@ -105,8 +105,9 @@ impl State {
 /// A placement after the moves.
 fn moved(state: &State, table: &crate::Table, moves: &ReplicaMoves) -> Vec<ShardConfig> {
     let mut shards = table.shards.clone();
-    if shards.len() == 1 && table.partitioning.by.is_none() {
-        // All servers have its documents.
+    // All servers have the documents of such a table. Automatic sharding still corrects the name of a lost one, for its status.
+    let is_healing = state.sharding.is_some() && !moves.leaving.is_empty();
+    if table.is_on_all_servers() && !is_healing {
         return shards;
     }
     let is_ready = |server: &&Server| state.member(server.id).is_some_and(|member| member.is_ready);
@@ -158,5 +159,12 @@ impl ShardConfig {
         let servers = self.replicas.iter_mut().chain(&mut self.nonvoting).chain([&mut self.primary]);
         servers.filter(|server| **server == from).for_each(|server| *server = to);
         self.sort();
+    }
+}
+
+impl crate::Table {
+    /// Whether each server stores all of its documents, whichever servers its settings name.
+    pub fn is_on_all_servers(&self) -> bool {
+        self.shards.len() == 1 && self.partitioning.by.is_none()
     }
 }

@@ -10,6 +10,7 @@ use crate::command::{Command, Edit};
 use crate::error::CatalogError;
 use crate::model::{CacheSetting, ClusterConfig, Server, ServerId};
 use crate::names::{NameKind, check_name};
+use crate::partitions::add_replicas;
 use crate::server_record;
 
 /// Changes of a server's settings. `None` keeps the current value.
@@ -85,7 +86,10 @@ pub(crate) fn register(edit: &mut Edit, new: Server) {
             let cache = known.cache.after_start(new.cache);
             Server { cache, started_ms: new.started_ms, level: new.level, ..Server::clone(known) }
         }
-        None => new,
+        None => {
+            add_replicas(edit, &new);
+            new
+        }
     };
     let name = unused_name(edit, &server);
     store(edit, Server { name, ..server });

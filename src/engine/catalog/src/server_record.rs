@@ -49,6 +49,23 @@ pub(crate) fn put(batch: &mut Batch, state: &State) {
     codec::put(batch, SERVERS_KEY, &Datum::object([("servers", servers)]));
 }
 
+/// Renames a server in the settings of an earlier cluster, which a restored directory still has.
+pub(crate) fn rename(batch: &mut Batch, snapshot: &dyn Snapshot, id: ServerId, name: &str) -> Result<()> {
+    let servers = stored_servers(snapshot)?;
+    if servers.iter().all(|server| server.id != id || server.name == *name) {
+        return Ok(());
+    }
+
+    // A former member with that name is about to be forgotten anyway.
+    let kept = servers.iter().filter(|server| server.id == id || server.name != *name);
+    let records = kept.map(|server| match server.id == id {
+        true => server_record(&Server { name: name.into(), ..Server::clone(server) }),
+        false => server_record(server),
+    });
+    codec::put(batch, SERVERS_KEY, &Datum::object([("servers", Datum::array(records))]));
+    Ok(())
+}
+
 fn server_record(server: &Server) -> Datum {
     Datum::object([
         ("cache_bytes", server.cache.bytes.map_or(Datum::Null, whole)),

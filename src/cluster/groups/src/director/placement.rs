@@ -6,7 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use photondb_catalog::{CatalogError, GroupSet, PartitionStep, Server, ServerId, ShardConfig, State};
+use photondb_catalog::{
+    CatalogError, GroupSet, PartitionStep, ReplicaMoves, Server, ServerId, ShardConfig, State,
+};
 use photondb_protocol::placement::{Candidate, Cluster, Condition, Group, Presence, ReplicaMove};
 
 use super::Director;
@@ -39,6 +41,20 @@ impl Director {
         for _ in 0..MOVES_PER_ROUND {
             let Some(next) = cluster.next_move() else { break };
             self.log_move(&state, &mut cluster, next)?;
+        }
+        self.relieve_lost_servers(&state, &cluster)
+    }
+
+    /// Names other servers in the settings of unpartitioned tables, which `wait` would otherwise never find ready.
+    fn relieve_lost_servers(&self, state: &State, cluster: &Cluster) -> Result<(), CatalogError> {
+        let lost = cluster.servers.iter().filter(|(_, server)| server.presence == Presence::Lost);
+        let moves = ReplicaMoves { leaving: lost.map(|(id, _)| *id).collect(), balances: false };
+        if moves.leaving.is_empty() {
+            return Ok(());
+        }
+
+        for table in state.tables().filter(|table| table.is_on_all_servers()) {
+            self.root.catalog.move_replicas(table.id, &moves)?;
         }
         Ok(())
     }

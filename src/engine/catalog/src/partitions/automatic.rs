@@ -1,16 +1,19 @@
 //! Automatic sharding: the setting with which shards are partitions, and the cluster places their replicas by itself.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use photondb_datum::{Datum, DatumRef};
 use photondb_table::PartitionBy;
 
 use super::Result;
-use super::checks::is_root_database;
+use super::checks::{GROUPS_PER_SERVER_MAX, is_root_database};
+use super::servers::DEFAULT_REPLICAS;
 use crate::catalog::{Applied, CatalogEditor};
 use crate::command::{Command, Edit};
 use crate::placement::SHARDS_MAX;
-use crate::{CatalogError, State};
+use crate::tables::store;
+use crate::{CatalogError, Server, State, Table};
 
 const HEAL_AFTER: &str = "heal_after_secs";
 const DEFAULT_SHARDS: &str = "default_shards";
@@ -115,6 +118,52 @@ pub(crate) fn set_automatic(edit: &mut Edit, sharding: Option<AutomaticSharding>
     if sharding.is_some() {
         edit.require_ordinary_partitions_level("The settings of automatic sharding")?;
     }
+    let default_shards = |sharding: Option<AutomaticSharding>| sharding?.default_shards;
+    if let Some(shards) =
+        default_shards(sharding).filter(|new| Some(*new) != default_shards(edit.state.sharding))
+    {
+        check_default_shards(&edit.state, shards)?;
+    }
+
     edit.state.sharding = sharding;
     Ok(())
+}
+
+/// Refuses a default with which no table could be created.
+fn check_default_shards(state: &State, shards: usize) -> Result<()> {
+    let servers = state.servers().count();
+    let shards_max = GROUPS_PER_SERVER_MAX * servers / servers.min(DEFAULT_REPLICAS);
+    if shards > shards_max {
+        return Err(CatalogError::Partitions(format!(
+            "`{DEFAULT_SHARDS}` can be at most {shards_max} in this cluster, because a server can have {GROUPS_PER_SERVER_MAX} Raft groups."
+        )));
+    }
+    Ok(())
+}
+
+/// Gives a server that is about to be added a replica of each table that had too few servers for the default.
+///
+/// Such a table is on all servers. Balancing would otherwise spread its only copy, which any failure would then break.
+pub(crate) fn add_replicas(edit: &mut Edit, newcomer: &Server) {
+    let state = &edit.state;
+    if state.sharding.is_none() || state.servers().count() >= DEFAULT_REPLICAS {
+        return;
+    }
+
+    let grows = |table: &&Arc<Table>| {
+        let is_everywhere = table.shards.iter().all(|shard| {
+            shard.replicas.len() < DEFAULT_REPLICAS
+                && state.servers().all(|server| shard.replicas.contains(&server.id))
+        });
+        table.partitioning.by.is_some() && is_everywhere && state.may_store(table, newcomer)
+    };
+    let tables: Vec<_> = state.tables().filter(grows).cloned().collect();
+    for table in tables {
+        let mut table = Arc::unwrap_or_clone(table);
+        for shard in &mut table.shards {
+            shard.replicas.push(newcomer.id);
+            shard.sort();
+        }
+        store(edit, table);
+    }
 }

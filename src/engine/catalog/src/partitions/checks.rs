@@ -11,7 +11,7 @@ use crate::command::Edit;
 use crate::{AUTH_DATABASE, CatalogError, ShardConfig, State, TREE_DATABASE, Table};
 
 /// Maximum number of groups on one server. Each has its own threads and files.
-const GROUPS_PER_SERVER_MAX: usize = 32;
+pub(super) const GROUPS_PER_SERVER_MAX: usize = 32;
 
 /// The databases of accounts, Firebase, FluxionDB and Redis.
 const ROOT_DATABASES: [&str; 4] = [AUTH_DATABASE, TREE_DATABASE, "fluxion", "keys"];
@@ -123,7 +123,7 @@ fn check_group_count(state: &State) -> Result<()> {
     match group_counts(sets.into_iter()).into_values().max().filter(|count| *count > GROUPS_PER_SERVER_MAX) {
         None => Ok(()),
         Some(count) => Err(CatalogError::Partitions(format!(
-            "A server would have {count} Raft groups, and the limit is {GROUPS_PER_SERVER_MAX}. Use fewer shards or more servers. Tables can share their groups if they have the same shards and replicas."
+            "A server would have {count} Raft groups, and the limit is {GROUPS_PER_SERVER_MAX}. Use more servers, or fewer shards for the table or in `default_shards`. Tables can share their groups if they have the same shards and replicas."
         ))),
     }
 }

@@ -18,8 +18,8 @@ use photondb_datum::{Datum, DatumRef};
 use photondb_storage::{Snapshot, TreeId};
 use photondb_table::{Arrival, PartitionBy, PartitionLayout};
 
-pub(crate) use self::automatic::set_automatic;
 pub use self::automatic::{AutomaticSharding, implied_partition};
+pub(crate) use self::automatic::{add_replicas, set_automatic};
 pub(crate) use self::checks::{check, check_branch};
 pub use self::gathering::{CatalogChange, PartitionedTrees, gather_partitions, gather_rows};
 pub use self::steps::PartitionStep;

@@ -10,6 +10,8 @@ use crate::{DEFAULT_TAG, Replicas, ServerId, ShardConfig, State, Table};
 
 /// Beyond so many groups on a server, databases share theirs. That leaves room for tables with other shards and replicas.
 const UNSHARED_GROUPS_MAX: usize = 16;
+/// The fewest replicas that survive a failure.
+pub(super) const DEFAULT_REPLICAS: usize = 3;
 
 /// The number of groups that some sets have on each server.
 pub(super) fn group_counts<'a>(sets: impl Iterator<Item = &'a [ShardConfig]>) -> BTreeMap<ServerId, usize> {
@@ -161,7 +163,7 @@ impl State {
         // A table would otherwise keep two replicas for good, only because a server was restarting.
         let is_healed = self.sharding.is_some() && connected >= 2;
         let servers = if is_healed { tagged().count() } else { connected };
-        servers.clamp(1, 3)
+        servers.clamp(1, DEFAULT_REPLICAS)
     }
 }
 

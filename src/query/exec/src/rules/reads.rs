@@ -24,6 +24,10 @@ use crate::restricted::allowance::count_read;
 const LISTING_ROWS_MIN: u64 = 256;
 /// Listing a key and finding its rows costs about as much as checking this many rows.
 const ROWS_PER_LISTED_KEY: u64 = 2;
+/// A lookup in a partitioned table costs about as much as listing this many keys.
+const KEYS_PER_REMOTE_LOOKUP: u64 = 32;
+/// As [`LISTING_ROWS_MIN`] for such a table.
+const REMOTE_LISTING_ROWS_MIN: u64 = 16;
 
 type Result<T> = std::result::Result<T, TableError>;
 
@@ -116,7 +120,13 @@ fn keys_worth_listing(shards: &dyn Shards, op: &ReadOp, reference: &Reference) -
         Source::Search { .. } | Source::Nearest(_) => shards.estimate(&ReadOp::all(op.table))?,
         _ => shards.estimate(&ReadOp { program: None, ..op.clone() })?,
     };
-    if rows < LISTING_ROWS_MIN { Ok(None) } else { reference.list_keys(rows / ROWS_PER_LISTED_KEY) }
+    let keys_max = rows / ROWS_PER_LISTED_KEY;
+    if reference.is_remote() && rows >= REMOTE_LISTING_ROWS_MIN {
+        // The reference remembers the keys, which helps even if they are too many to narrow the read.
+        let keys = reference.list_keys(rows.saturating_mul(KEYS_PER_REMOTE_LOOKUP))?;
+        return Ok(keys.filter(|keys| keys.len() as u64 <= keys_max));
+    }
+    if rows < LISTING_ROWS_MIN { Ok(None) } else { reference.list_keys(keys_max) }
 }
 
 impl RowView {

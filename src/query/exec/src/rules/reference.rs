@@ -4,7 +4,7 @@
 //! rows up, and each changefeed gets one that [follows their keys](super::followed_keys).
 
 use std::borrow::Cow;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -52,6 +52,8 @@ pub(super) struct Lookups {
     shards: Arc<dyn Shards>,
     snapshot: Option<ReadSnapshot>,
     decisions: Mutex<HashMap<(TableId, Bytes), bool>>,
+    /// All visible keys of partitioned tables, where each lookup would be a round trip.
+    remote_keys: Mutex<HashMap<TableId, HashSet<Bytes>>>,
     listed: Mutex<Vec<Reservation>>,
     /// A failed lookup hides its row, and then fails the operation.
     failure: OnceLock<EvalError>,
@@ -87,6 +89,9 @@ impl Reference {
     fn look_up(&self, lookups: &Lookups, key: &Datum) -> Result<bool> {
         let Some(view) = &self.view else { return Ok(false) };
         let Ok(encoded) = encode_long_primary(key) else { return Ok(false) };
+        if let Some(visible) = lookups.remote_keys.lock().get(&self.table.id) {
+            return Ok(visible.contains(&encoded));
+        }
         let place = (self.table.id, encoded);
         if let Some(is_visible) = lookups.decisions.lock().get(&place) {
             return Ok(*is_visible);
@@ -107,6 +112,11 @@ impl Reference {
         Ok(is_visible)
     }
 
+    /// Whether other servers may have the referenced rows.
+    pub(super) fn is_remote(&self) -> bool {
+        self.table.partitioning.home.is_some()
+    }
+
     /// All visible keys. `None` if there are more than `count_max`, or the query has no memory for them.
     pub(super) fn list_keys(&self, count_max: u64) -> Result<Option<Vec<Datum>>> {
         let Some(view) = &self.view else { return Ok(Some(Vec::new())) };
@@ -125,6 +135,10 @@ impl Reference {
             return Ok(None);
         }
 
+        if self.is_remote() {
+            let encoded = keys.iter().filter_map(|key| encode_long_primary(key).ok());
+            lookups.remote_keys.lock().insert(self.table.id, encoded.collect());
+        }
         lookups.listed.lock().push(memory);
         Ok(Some(keys))
     }
@@ -172,6 +186,7 @@ impl RowView {
             shards: Arc::clone(shards),
             snapshot: snapshot.cloned(),
             decisions: Mutex::default(),
+            remote_keys: Mutex::default(),
             listed: Mutex::default(),
             failure: OnceLock::new(),
         })))

@@ -1,10 +1,12 @@
 //! Automatic sharding: the setting, and a cluster that heals and balances without a command.
 
-use photondb_test_support::Server;
+use std::time::Duration;
+
+use photondb_test_support::{Cluster, Connection, Server};
 use serde_json::{Value, json};
 
 use super::{Site, refusal, run};
-use crate::reql::{ask, connect, eventually};
+use crate::reql::{Ask, ask, connect, eventually};
 
 const SETTING: &str = "r.db('rethinkdb').table('cluster_config').get('sharding')";
 
@@ -21,9 +23,12 @@ fn check_setting(site: &Site) {
         run(server, SETTING),
         json!({"id": "sharding", "default_shards": null, "heal_after_secs": 300})
     );
-    for (change, expected) in
-        [("heal_after_secs: 1", "at least 5"), ("default_shards: 0", "whole number"), ("heal: 1", "`heal`")]
-    {
+    for (change, expected) in [
+        ("heal_after_secs: 1", "at least 5"),
+        ("default_shards: 0", "whole number"),
+        ("default_shards: 33", "at most 32"),
+        ("heal: 1", "`heal`"),
+    ] {
         let error = refusal(server, &format!("{SETTING}.update({{{change}}})"));
         assert!(error.contains(expected), "{error}");
     }
@@ -82,8 +87,53 @@ fn a_lost_server_is_replaced_and_a_new_one_gets_its_share() {
         &json!(0),
     );
 
+    // The settings of unpartitioned tables may have named the lost server, too.
+    let unready =
+        "r.db('rethinkdb').table('table_status').count(table => table('status')('all_replicas_ready').not())";
+    wait_for(site.server(1), unready, &json!(0));
+
     // Each server now has all rows.
     let server = fourth.server.as_ref().expect("it runs");
     assert_eq!(ask(&mut connect(server), "r.table('t', {readMode: 'outdated'}).sum('n')"), 1350);
     assert_eq!(run(server, "r.table('t').rebalance()('rebalanced')"), 0);
+}
+
+#[test]
+fn a_table_from_before_the_other_servers_gets_three_replicas() {
+    let _turn = crate::cluster_turn();
+    let folder = tempfile::tempdir().expect("a folder");
+    let cluster = Cluster::start(folder.path(), None, &["--automatic-sharding"], |first| {
+        run(first, "r.tableCreate('early', {shards: 2})");
+        run(
+            first,
+            "r.table('early').insert(r.range(3000).map(id => ({id: id, owner: r.branch(id.lt(2000), 'ida', 'max')})))",
+        );
+    });
+    let mut site = Site { cluster: cluster.expect("a cluster"), folder };
+
+    let replicas = "r.db('rethinkdb').table('groups').map(group => group('ready_replicas').count())";
+    wait_for(site.server(1), replicas, &json!([3, 3]));
+    check_references(site.server(1));
+
+    site.kill(0);
+    wait_for(site.server(1), "r.table('early').count()", &json!(3000));
+}
+
+/// A round trip for each row would exceed the time limit of the user.
+fn check_references(server: &Server) {
+    for query in [
+        "r.db('rethinkdb').table('users').insert({id: 'ida', password: 'secret', role: 'user'})",
+        "r.table('early').config().update({rules: {owner: 'owner'}})",
+        "r.tableCreate('replies')",
+        "r.table('replies').config().update({rules: {read: [{field: 'to', references: 'early'}]}})",
+        "r.table('replies').insert(r.range(4000).map(id => ({id: id, to: id})))",
+    ] {
+        run(server, query);
+    }
+
+    let mut user =
+        Connection::open(server.port(), "ida", "secret", Duration::from_secs(60)).expect("a login");
+    assert_eq!(ask(&mut user, "r.table('replies').count()"), 2000);
+    run(server, "r.table('early').get(7).update({owner: 'max'})");
+    assert_eq!(user.ask("r.table('replies').between(0, 200).count()").expect("a count"), 199);
 }
