@@ -69,6 +69,8 @@ fn check_migrations(site: &Site) {
 fn check_counter_of_children(site: &Site) {
     let table = "CREATE TABLE visits (id serial PRIMARY KEY, person int REFERENCES people) WITH (partition = 'key', shards = 3, replicas = 3)";
     site.sql(1).batch_execute(table).expect("a table");
+    // A change of a unique column would wait for the others' foreign keys, which is a deadlock in PostgreSQL, too.
+    site.sql(1).batch_execute("ALTER TABLE people ADD visits int NOT NULL DEFAULT 0").expect("a column");
     thread::scope(|scope| {
         for number in 0..3 {
             let mut client = site.sql(number);
@@ -76,7 +78,7 @@ fn check_counter_of_children(site: &Site) {
                 let visit = [
                     "BEGIN",
                     "INSERT INTO visits (person) VALUES (30)",
-                    "UPDATE people SET code = code + 1 WHERE id = 30",
+                    "UPDATE people SET visits = visits + 1 WHERE id = 30",
                     "COMMIT",
                 ];
                 for statement in visit.repeat(10) {
@@ -85,7 +87,7 @@ fn check_counter_of_children(site: &Site) {
             });
         }
     });
-    assert_eq!(run(site.server(0), "r.table('people').get(30)('code')"), 60);
+    assert_eq!(run(site.server(0), "r.table('people').get(30)('visits')"), 30);
 }
 
 /// Writers at all servers race for the same values, while the table moves and the leader fails.
