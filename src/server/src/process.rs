@@ -102,6 +102,8 @@ pub struct ProcessState {
     pub extensions: OnceLock<photondb_exec::plugin::Registry>,
     /// Runs SQL for HTTP and the command line, if the build has it.
     pub sql: OnceLock<SqlService>,
+    /// Runs the triggers of tables for the other protocols, if the build has SQL.
+    pub triggers: OnceLock<crate::database::TriggerService>,
     /// Sends the mails of accounts, if the server has a way to.
     pub mailer: OnceLock<Arc<Mailer>>,
     /// The databases for which there are internal sessions.
@@ -211,6 +213,7 @@ impl ProcessState {
             conditions: Arc::default(),
             extensions: OnceLock::new(),
             sql: OnceLock::new(),
+            triggers: OnceLock::new(),
             mailer: OnceLock::new(),
             internal_databases: Arc::default(),
             is_erasure_blocked: AtomicBool::new(false),

@@ -121,7 +121,8 @@ impl State {
         }
     }
 
-    fn check_limits(
+    /// Fails if the key or the token of a principal does not cover a permission, whatever its user may do.
+    pub fn check_limits(
         &self,
         principal: &Principal,
         permission: Permission,

@@ -76,6 +76,8 @@ pub(crate) const FORMAT_VERSION_SYNC: u64 = 5;
 pub(crate) const FORMAT_VERSION_RULE_REFERENCES: u64 = 6;
 /// The format since which a cluster can shard automatically, and partitioned tables can have change logs and any unique index.
 pub(crate) const FORMAT_VERSION_ORDINARY_PARTITIONS: u64 = 6;
+/// The format since which there are stored functions, triggers and generated columns.
+pub(crate) const FORMAT_VERSION_ROUTINES: u64 = 6;
 pub(crate) const HEADER: u8 = 0;
 pub(crate) const DATABASE: u8 = 1;
 pub(crate) const TABLE: u8 = 2;

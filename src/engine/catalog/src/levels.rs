@@ -12,7 +12,7 @@ use crate::catalog::{Applied, Catalog};
 use crate::codec::{
     FORMAT_VERSION_ACCESS, FORMAT_VERSION_COLD_TIER, FORMAT_VERSION_DECLARATIONS, FORMAT_VERSION_DEFERRALS,
     FORMAT_VERSION_LONG_KEYS, FORMAT_VERSION_ORDINARY_PARTITIONS, FORMAT_VERSION_PLUGINS,
-    FORMAT_VERSION_RESHAPINGS, FORMAT_VERSION_SYNC, put_header,
+    FORMAT_VERSION_RESHAPINGS, FORMAT_VERSION_ROUTINES, FORMAT_VERSION_SYNC, put_header,
 };
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
@@ -85,8 +85,17 @@ const LEVEL_RULE_REFERENCES: u64 = 4;
 /// The level since which partitioned tables have change logs, any unique index, definitions within transactions, feeds that
 /// follow moves, increments and automatic placement.
 const LEVEL_ORDINARY_PARTITIONS: u64 = 4;
+/// The level since which servers know stored functions, triggers and generated columns.
+const LEVEL_ROUTINES: u64 = 4;
 
 impl Edit {
+    /// Prepares the metadata for a stored function or a trigger. An earlier version would write without firing it.
+    pub(crate) fn require_routines_level(&mut self) -> Result<(), CatalogError> {
+        self.state.require_level(LEVEL_ROUTINES, "Stored functions, triggers and generated columns")?;
+        self.state.require_format(FORMAT_VERSION_ROUTINES);
+        Ok(())
+    }
+
     /// Prepares the metadata for a feature of partitions that an earlier version would not enforce.
     pub(crate) fn require_ordinary_partitions_level(
         &mut self,

@@ -102,6 +102,7 @@ mod rollup;
 mod rollup_setup;
 mod shard_map;
 mod shards;
+mod triggers;
 mod types;
 mod view;
 mod violation;
@@ -134,7 +135,7 @@ pub use index_method::{
 pub use layout::{ExpiryLayout, IndexLayout, TableLayout, TableLayouts};
 pub use local::{ChangeLog, ChangeLogExtent, ChangeLogSnapshot, LoggedChanges};
 pub use local::{Classifier, FieldCensus, FieldKinds, VALUE_KINDS};
-pub use local::{Deferrals, RebaseError, RowLock, RowModes};
+pub use local::{CommitHook, Deferrals, NestedStatement, RebaseError, RowLock, RowModes};
 pub use local::{
     DrawnIdentity, IndexChange, IndexUpkeep, LocalShards, LocalShardsOptions, Savepoint, StatementWrites,
     TableProblem, TableReport, Transaction, answer_scan, check_replacement, check_table, delete_sequences,
@@ -159,6 +160,7 @@ pub use shards::{
     ComputedFields, IndexObserver, IndexProgress, KeyVisitor, RollupTargets, Shards, TableSizes,
     TableStatistics, Tables, WritePause,
 };
+pub use triggers::{Checked, Fired, RowChange, Triggers};
 pub use types::{SurveyOp, Types};
 pub use view::{
     Aggregate, Contribution, GroupValue, ViewError, ViewInput, ViewLayout, ViewProgram, ViewTables,

@@ -40,8 +40,10 @@ pub enum Violation {
     StillReferenced(BrokenReference),
     /// A row rule or a missing permission forbids the write.
     Rule,
-    /// The write hook has refused it.
+    /// The write hook or a trigger has refused it.
     WriteHook,
+    /// A trigger has written it before its own change was stored.
+    ChangedByTrigger,
     /// The document, its primary key or one of its arrays is too large.
     TooLarge,
 }

@@ -223,9 +223,12 @@ impl Environment {
 
     /// A copy that reads other tables, such as those of an earlier time.
     pub(crate) fn reading(&self, tables: TableStore) -> Result<Self> {
-        let query = self.query()?;
-        let services = Arc::new(QueryServices { tables, ..QueryServices::clone(&query.services) });
-        let surroundings = Surroundings::Query(query.with_services(services));
+        self.with_services(QueryServices { tables, ..QueryServices::clone(&self.query()?.services) })
+    }
+
+    /// A copy with other services, such as those of a transaction.
+    pub(crate) fn with_services(&self, services: QueryServices) -> Result<Self> {
+        let surroundings = Surroundings::Query(self.query()?.with_services(Arc::new(services)));
         Ok(Self { surroundings, cancel: self.cancel.clone(), ..self.lasting() })
     }
 

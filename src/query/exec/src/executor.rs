@@ -94,6 +94,13 @@ impl Executor {
         self
     }
 
+    /// Sets what runs the triggers of tables. Without it, their writes are refused.
+    #[must_use]
+    pub fn with_triggers(mut self, triggers: Arc<dyn transaction::TriggerRunner>) -> Self {
+        Arc::make_mut(&mut self.services).triggers = Some(triggers);
+        self
+    }
+
     /// Sets the plugins that queries can call.
     #[must_use]
     pub fn with_plugins(mut self, plugins: Arc<Plugins>) -> Self {

@@ -114,7 +114,7 @@ pub use time_limit::{INTERNAL_CLIENT, QUERY_TIMEOUT, ServerTimeout};
 pub use transaction::{
     Digest, HeldMemory, History, Marker, ReplayError, SharedDigest, StatementAllowance, StatementCaller,
     StatementChance, StatementTransaction, TransactionEntry, TransactionLimits, TransactionMetrics,
-    TransactionStatus, Transactions, commit_error,
+    TransactionStatus, Transactions, TriggerRunner, commit_error,
 };
 pub use typed::check_view_numbers;
 pub use view::{ViewQuery, ViewTable};

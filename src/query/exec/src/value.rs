@@ -64,6 +64,8 @@ pub(crate) struct TableRef {
     pub(crate) view: Option<Arc<RowView>>,
     /// Whether one of its defaults is the `uid` of the writer.
     pub(crate) needs_caller: bool,
+    /// Whether its writes need a statement that fires triggers.
+    pub(crate) may_fire_triggers: bool,
     /// Whether it only stands for a view of SQL, and must not be taken for an empty table.
     pub(crate) is_plain_view: bool,
     /// Collects how its rows are selected, if they are about to be written.

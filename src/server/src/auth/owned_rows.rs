@@ -82,7 +82,8 @@ pub(super) fn owner_field<'a>(state: &'a State, table: &'a Table) -> Option<&'a 
 fn delete_together(sources: &Sources, tables: &[OwnedRows]) -> Result<()> {
     let Some(first) = tables.first() else { return Ok(()) };
     let attempt = |transaction: &Transaction| {
-        let statement = transaction.begin_statement(first.table.id, now_seconds());
+        let mut statement = transaction.begin_statement(first.table.id, now_seconds());
+        statement.skip_triggers();
         for rows in tables {
             rows.for_each_write(sources, |op| {
                 if transaction.memory_bytes() > CASCADE_BYTES_MAX {

@@ -7,6 +7,7 @@ mod log_keep;
 mod options;
 mod query_memory;
 mod snowflakes;
+mod triggers;
 
 use std::any::Any;
 use std::io;
@@ -33,6 +34,7 @@ pub use closer::Closer;
 pub use log_keep::{LogKeep, LogKeepError};
 pub use options::{DatabaseOptions, Place, open_engine, open_engine_with_keys};
 pub use query_memory::{MemorySize, MemorySizeError, QueryMemory};
+pub use triggers::TriggerService;
 
 use crate::audit::AuditObserver;
 use crate::backups::Backups;
@@ -229,7 +231,9 @@ impl DatabaseOwner {
             memory: Arc::clone(&process.memory),
             spill: spill_space(&options.place),
         };
+        let triggers = Arc::new(triggers::DatabaseTriggers::default());
         let executor = Executor::new(Arc::new(services))
+            .with_triggers(triggers.clone())
             .with_parallelism(options.parallelism)
             .with_plugins(plugins)
             .with_timeout(Arc::clone(&process.query_timeout))
@@ -251,7 +255,9 @@ impl DatabaseOwner {
             sql: OnceLock::new(),
             call_queues: CallQueues::default(),
         };
-        Ok(Self { database: Arc::new(database), closer })
+        let database = Arc::new(database);
+        triggers.0.get_or_init(|| Arc::downgrade(&database));
+        Ok(Self { database, closer })
     }
 
     /// The components, for tasks that must not keep the database open.

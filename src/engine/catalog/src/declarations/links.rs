@@ -60,6 +60,41 @@ fn referrers_from(table: Option<&Arc<Table>>) -> Vec<Referrer> {
     referrers
 }
 
+impl State {
+    /// Whether the metadata has a format in which tables can have triggers.
+    pub fn may_have_triggers(&self) -> bool {
+        self.format_version >= crate::codec::FORMAT_VERSION_ROUTINES
+    }
+
+    /// Whether a write to a table can fire triggers: its own, or those of a table that the actions of foreign keys reach.
+    pub fn may_fire_triggers(&self, table: &Table) -> bool {
+        if !self.may_have_triggers() || table.sync.is_replica {
+            return false;
+        }
+
+        let mut reached = vec![table.id];
+        let mut next = 0;
+        while let Some(id) = reached.get(next) {
+            next += 1;
+            let Some(declared) = self.table_by_id(*id).and_then(|table| table.declared.as_ref()) else {
+                continue;
+            };
+            if declared.has_triggers() {
+                return true;
+            }
+            for referrer in &declared.referrers {
+                let actions = [referrer.key.on_delete, referrer.key.on_update];
+                if actions != [photondb_table::ReferentialAction::Restrict; 2]
+                    && !reached.contains(&referrer.table)
+                {
+                    reached.push(referrer.table);
+                }
+            }
+        }
+        false
+    }
+}
+
 /// Checks the tables that a command has changed against all declarations.
 pub(crate) fn check(old: &State, new: &State) -> Result<()> {
     if new.format_version < FORMAT_VERSION_DECLARATIONS {

@@ -200,6 +200,11 @@ fn require_level(edit: &mut Edit, declarations: &Declarations) -> Result<()> {
     if declarations.foreign_keys.iter().any(|key| key.deferral.is_some()) {
         edit.require_deferrals_level()?;
     }
+    if declarations.has_triggers()
+        || ["functions", "triggers"].iter().any(|name| declarations.sql_note(name).is_some())
+    {
+        edit.require_routines_level()?;
+    }
     edit.require_declarations_level()
 }
 

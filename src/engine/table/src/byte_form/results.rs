@@ -35,7 +35,7 @@ byte_form_of_choice! {
     Violation {
         Unique(key) = 0, NotNull(column) = 1, WrongType(column) = 2, TooLong(column) = 3, OutOfRange(column) = 4,
         NotIndexable(column) = 5, Check(check) = 6, MissingReference(key) = 7, StillReferenced(key) = 8, Rule = 9,
-        WriteHook = 10, TooLarge = 11,
+        WriteHook = 10, TooLarge = 11, ChangedByTrigger = 12,
     }
 }
 

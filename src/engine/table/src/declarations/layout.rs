@@ -45,9 +45,15 @@ impl DeclarationLayout {
         self.in_force().flat_map(|declarations| &declarations.foreign_keys)
     }
 
+    /// Whether its writes must fire triggers.
+    pub fn has_triggers(&self) -> bool {
+        self.in_force().any(Declarations::has_triggers)
+    }
+
     /// Whether it can refuse or change a write.
     pub fn concerns_writes(&self) -> bool {
         !self.referrers.is_empty()
+            || self.has_triggers()
             || self
                 .in_force()
                 .any(|known| known.table_type.is_some() || !known.beyond(&Declarations::NONE).is_empty())

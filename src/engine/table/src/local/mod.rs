@@ -86,7 +86,8 @@ use self::snapshots::{of_read_snapshot, to_read_snapshot};
 use self::stream::{LocalStream, StreamContext};
 use self::table::{OpenIndex, OpenTable, TableState};
 pub use self::transaction::{
-    Deferrals, RebaseError, RowLock, RowModes, Savepoint, StatementWrites, Transaction,
+    CommitHook, Deferrals, NestedStatement, RebaseError, RowLock, RowModes, Savepoint, StatementWrites,
+    Transaction,
 };
 pub(crate) use self::value_range::ValueRange;
 use self::watch::{Watch, Watcher};

@@ -10,6 +10,7 @@ mod reshaping;
 mod rules;
 #[cfg(test)]
 mod tests;
+mod triggered;
 mod typed;
 
 use std::sync::Arc;
@@ -38,6 +39,7 @@ use super::unique::{Latched, ValueLatches};
 use crate::error::TableError;
 use crate::function::WriteFunction;
 use crate::limits::{RETURN_CHANGES_ROWS_MAX, WRITE_CHUNK_ROWS_MAX};
+use crate::triggers::{Fired, Triggers};
 use crate::violation::RefusedRow;
 use crate::write::{ChangePair, Conflict, ReturnChanges, Verb, WriteKind, WriteOp, WriteSummary};
 
@@ -145,6 +147,10 @@ struct Writer<'a> {
     staged: Option<StageLocks<'a>>,
     /// What the other servers have answered, if the table is an ephemeral stream.
     has_remote_subscribers: Option<bool>,
+    /// Who fires the triggers of these rows, unless the statement of the transaction decides it.
+    fired: Option<Fired>,
+    /// Set while it writes a row whose triggers it fires.
+    triggers: Option<Arc<dyn Triggers>>,
     summary: WriteSummary,
 }
 
@@ -162,6 +168,8 @@ impl<'a> Writer<'a> {
             are_foreign_keys_enforced: false,
             staged: None,
             has_remote_subscribers: None,
+            fired: None,
+            triggers: None,
             summary,
         }
     }
@@ -293,6 +301,11 @@ impl<'a> Writer<'a> {
             if self.op.revision.is_some_and(|planned| planned != declared.layout.revision) {
                 return Err(TableError::NoTable(self.table.id));
             }
+            if declared.has_triggers
+                && let Some(triggers) = self.triggers_to_fire(&state)?
+            {
+                return self.rows_with_triggers(triggers, tasks);
+            }
             if !self.are_foreign_keys_enforced && declared.concerns_foreign_keys(&self.op.kind) {
                 return Ok(Outcome::NeedTransaction);
             }
@@ -363,6 +376,9 @@ impl<'a> Writer<'a> {
             },
             false => old.clone(),
         };
+        if changed && self.triggers.is_some() && triggered::is_overwritten(pending, key, &old)? {
+            return self.refused(&old, RefusedRow::changed_by_trigger());
+        }
         if changed && !(old.is_null() && self.discards_inserts(pending.state)?) {
             let (before, after) = (present(old.clone()), present(new.clone()));
             let effect = Effect { key: key.clone(), old: before, new: after };
@@ -469,6 +485,7 @@ impl<'a> Writer<'a> {
         if let Some(transaction) = self.transaction {
             pending.forget_snapshot();
             pending.values.iter_mut().for_each(ValueLatches::committed);
+            self.note_for_triggers(&effects);
             return transaction.add(
                 self.table,
                 pending.state,

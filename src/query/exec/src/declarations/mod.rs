@@ -44,6 +44,7 @@ impl DeclarationTarget<'_> {
         if declarations == *self.known() {
             return Ok(None);
         }
+        self.check_routines(&declarations)?;
         self.check(&declarations, now_seconds)?;
         let indexes = declarations.indexes(self.primary_key);
         let indexes = indexes.iter().map(|index| self.index(index)).collect::<Result<_, _>>()?;
@@ -55,6 +56,34 @@ impl DeclarationTarget<'_> {
         check_functions(declarations, now_seconds)
             .map_err(|error| ReqlError::op_failed(error.to_string()))?;
         self.check_permissions(declarations, self.known()).map_err(refused)
+    }
+
+    /// SQL checks who owns a function, and who may attach it to a table. The setting `sql` must be no way around that.
+    fn check_routines(&self, declarations: &Declarations) -> Result<(), ReqlError> {
+        let changed = |name| {
+            declarations.sql_note(name).filter(|note| self.known().sql_note(name).as_ref() != Some(note))
+        };
+        let functions = changed("functions");
+        if functions.is_none() && changed("triggers").is_none()
+            || self.state.has_all_permissions(self.principal)
+        {
+            return Ok(());
+        }
+
+        let lends_rights = |function: Datum| {
+            function.get("is_definer").is_some_and(|flag| flag.as_bool() != Some(false))
+                && function.get("owner").as_ref().and_then(Datum::as_str) != Some(self.principal.user())
+        };
+        let lends_rights = functions.is_some_and(|list| {
+            list.as_array()
+                .is_none_or(|functions| functions.iter().any(|it| !it.is_plain_object() || lends_rights(it)))
+        });
+        if lends_rights || !self.state.manages_credentials(self.principal) {
+            return Err(ReqlError::op_failed(
+                "Only an administrator can set functions and triggers through the setting `sql`. Define them with SQL.",
+            ));
+        }
+        Ok(())
     }
 
     fn known(&self) -> &Declarations {

@@ -14,7 +14,7 @@ use crate::request::{Scripts, Services, SystemTables};
 use crate::restricted::RestrictedLimits;
 use crate::sort::{NoSpill, SpillSpace};
 use crate::tables::{TableStore, Watches};
-use crate::transaction::{QueryTransaction, Transactions};
+use crate::transaction::{QueryTransaction, Transactions, TriggerRunner};
 
 /// [`Services`] without direct access to documents: they can only be reached through a table handle.
 #[derive(Clone)]
@@ -37,6 +37,8 @@ pub(crate) struct QueryServices {
     pub(crate) watches: Arc<Watches>,
     /// The open transactions of the database.
     pub(crate) transactions: Arc<Transactions>,
+    /// Absent where nothing can run SQL.
+    pub(crate) triggers: Option<Arc<dyn TriggerRunner>>,
     /// The transaction of this query, to which `tables` belongs.
     pub(crate) transaction: Option<Arc<QueryTransaction>>,
 }
@@ -91,6 +93,7 @@ impl From<Services> for QueryServices {
             is_for_restricted: false,
             watches: Arc::default(),
             transactions,
+            triggers: None,
             transaction: None,
         }
     }

@@ -72,6 +72,7 @@ fn sample(query: &QueryContext, state: &State, table: &Arc<Table>) -> Result<Vec
         configuration: false,
         view: None,
         needs_caller: false,
+        may_fire_triggers: false,
         is_plain_view: false,
         conditions: None,
     };

@@ -291,6 +291,7 @@ fn system_row(call: &Invocation<'_>, name: &str, key: Datum, configuration: bool
         configuration,
         view: None,
         needs_caller: false,
+        may_fire_triggers: false,
         is_plain_view: false,
         conditions: None,
     });

@@ -144,6 +144,7 @@ fn resolve(call: &Invocation<'_>, database: DatabaseRef, name: Text) -> Result<T
             configuration: false,
             view: None,
             needs_caller: false,
+            may_fire_triggers: false,
             is_plain_view: false,
             conditions: None,
         });
@@ -164,6 +165,7 @@ fn resolve(call: &Invocation<'_>, database: DatabaseRef, name: Text) -> Result<T
         configuration: false,
         view,
         needs_caller: table.declarations().needs_caller(),
+        may_fire_triggers: state.may_fire_triggers(table),
         is_plain_view: table.is_plain_view(),
         conditions: SelectionConditions::of_table(call),
     })

@@ -23,6 +23,7 @@ use crate::restricted::allow_list;
 use crate::tables::Write;
 use crate::terms::document::check_mergeable;
 use crate::terms::table;
+use crate::transaction::triggered;
 use crate::value::{TableRef, Value};
 
 pub use answer::PendingResult;
@@ -122,7 +123,12 @@ impl Written {
             rules: None,
             revision: None,
         };
-        let mut part = env.task("Perform write.", || handle.write(operation)).map_err(EvalError::of_write);
+        let fires_triggers =
+            table.may_fire_triggers && !options.ignore_write_hook && env.explainer().is_none();
+        let mut part = match fires_triggers {
+            true => env.task("Perform write.", || triggered::write(env, table, operation)),
+            false => env.task("Perform write.", || handle.write(operation)).map_err(EvalError::of_write),
+        };
         if let Some(transaction) = env.transaction().filter(|_| env.explainer().is_none()) {
             part = part.map_err(|error| transaction.fail(error));
             transaction.check_write(part.as_ref().ok().and_then(WriteSummary::refusal))?;

@@ -256,6 +256,11 @@ impl Attempt {
 }
 
 impl QueryTransaction {
+    /// The services for a statement within this query, whose failure may be caught.
+    pub(super) fn nested_services(&self, services: &QueryServices) -> QueryServices {
+        self.attempt.services(services, None).0
+    }
+
     /// Sets what is checked when the client fetches the rows of the result.
     pub(crate) fn guard_rows(&self, guard: Option<CursorGuard>) {
         *self.guard.lock() = guard;
@@ -272,12 +277,12 @@ impl QueryTransaction {
     }
 
     /// Fails if a write of the query has failed, or the transaction has no memory for it.
-    pub(super) fn finish(&self) -> EvalResult<()> {
+    pub(crate) fn finish(&self) -> EvalResult<()> {
         self.failure.lock().take().map_or_else(|| self.attempt.charge(), Err)
     }
 
     /// Fails if the query has written under rules that have been replaced since.
-    pub(super) fn check_rules(&self, catalog: &Catalog) -> Result<(), ReqlError> {
+    pub(crate) fn check_rules(&self, catalog: &Catalog) -> Result<(), ReqlError> {
         let current = |table| Some(catalog.state().table_by_id(table)?.rules.as_ref()?.version);
         match self.rules.lock().iter().all(|(table, version)| current(*table) == Some(*version)) {
             true => Ok(()),

@@ -11,6 +11,7 @@ mod registry;
 mod replay;
 mod statement;
 pub(crate) mod system_table;
+pub(crate) mod triggered;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -33,6 +34,7 @@ pub use self::registry::Transactions;
 pub use self::statement::{
     HeldMemory, StatementAllowance, StatementCaller, StatementChance, StatementTransaction, TransactionEntry,
 };
+pub use self::triggered::TriggerRunner;
 use crate::deadlines::Timed;
 use crate::environment::{EvaluationOptions, QueryServices};
 use crate::error::EvalError;

@@ -84,6 +84,21 @@ impl Executor {
         self.caller_with(limits, principal, outer.cancel.clone(), memory_limit).into_part_of(outer)
     }
 
+    /// The same for a function that runs with the rights of its owner, and within the memory limit of its caller.
+    pub fn caller_as_owner(&self, outer: &StatementCaller, owner: Principal) -> StatementCaller {
+        self.caller_within(outer, owner, Some(outer.budget(Arc::default()).bytes_max()))
+    }
+
+    /// The caller of a write that knows no SQL, for its triggers.
+    pub fn caller_of(&self, tables: &StatementTables) -> Result<StatementCaller> {
+        let env = tables.env();
+        let query = env.query().map_err(reql)?;
+        let (principal, bytes_max) = (query.principal.clone(), env.memory.bytes_max());
+        let caller =
+            self.caller_with(query.restricted_limits(), principal, env.cancel.clone(), Some(bytes_max));
+        Ok(StatementCaller { memory: Arc::clone(env.memory.usage()), ..caller })
+    }
+
     fn caller_with(
         &self,
         limits: Option<RestrictedLimits>,
@@ -168,6 +183,18 @@ impl StatementCaller {
     /// The tables outside a transaction.
     pub fn tables(&self) -> StatementTables {
         self.tables_of(Arc::clone(&self.services))
+    }
+
+    /// The tables for a statement within another one. It has the same transaction, time and random numbers, and sees the
+    /// writes so far.
+    pub fn tables_within(&self, outer: &StatementTables) -> Result<StatementTables> {
+        let outer = &outer.env().query().map_err(reql)?.services;
+        let services = match &outer.transaction {
+            Some(transaction) => transaction.nested_services(&self.services),
+            None => QueryServices::clone(&self.services),
+        };
+        let (clock, random) = (Arc::clone(&outer.clock), Arc::clone(&outer.random));
+        Ok(self.tables_of(Arc::new(QueryServices { clock, random, ..services })))
     }
 
     /// The environment for a query of ReQL.

@@ -27,6 +27,7 @@ pub(crate) struct OpenDeclarations {
     pub(crate) layout: Arc<DeclarationLayout>,
     /// One for the current declarations, and one for the proposed ones if there are any.
     pub(crate) validators: Vec<Validator>,
+    pub(crate) has_triggers: bool,
     has_foreign_keys: bool,
     /// Whether a foreign key refers to columns that an update can change.
     has_referenced_unique_key: bool,
@@ -42,6 +43,7 @@ impl OpenDeclarations {
             |referrer: &Referrer| !layout.current.is_primary(primary_key, &referrer.key.references);
         Self {
             validators: validators.collect(),
+            has_triggers: layout.has_triggers(),
             has_foreign_keys: layout.foreign_keys().next().is_some(),
             has_referenced_unique_key: layout.referrers.iter().any(is_to_unique_key),
             layout: Arc::clone(&layout),

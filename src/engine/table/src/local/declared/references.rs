@@ -23,6 +23,7 @@ use crate::local::unique::shown;
 use crate::local::write::{Refusal, write_for_foreign_key};
 use crate::read::ReadMode;
 use crate::shards::Shards;
+use crate::triggers::{Fired, RowChange};
 use crate::violation::{BrokenReference, RefusedRow, Violation};
 use crate::write::{Conflict, ReturnChanges, Verb, WriteKind, WriteOp, WriteSummary};
 
@@ -35,6 +36,8 @@ pub(crate) struct Cause {
     pub(crate) moved: RefCell<BTreeMap<usize, Datum>>,
     /// Whether errors may quote the documents that actions have reached.
     pub(crate) reads_all: bool,
+    /// Whether it ignores hooks and triggers. Its actions then ignore those of tables with triggers.
+    pub(crate) skips_triggers: bool,
 }
 
 impl From<&WriteOp> for Cause {
@@ -44,6 +47,7 @@ impl From<&WriteOp> for Cause {
             now_seconds: op.now_seconds,
             moved: RefCell::default(),
             reads_all: op.rules.is_none(),
+            skips_triggers: op.ignore_write_hook,
         }
     }
 }
@@ -107,7 +111,13 @@ pub(crate) fn check_foreign_keys(
     may_quote: bool,
 ) -> Result<(), Refusal> {
     let Some(declared) = &state.declarations else { return Ok(()) };
-    let cause = Cause { durability: None, now_seconds: 0.0, moved: RefCell::default(), reads_all: may_quote };
+    let cause = Cause {
+        durability: None,
+        now_seconds: 0.0,
+        moved: RefCell::default(),
+        reads_all: may_quote,
+        skips_triggers: false,
+    };
     let enforcer = Enforcer { transaction, cause: &cause, memory_bytes_before: 0 };
     for effect in effects {
         TableError::check_cancelled()?;
@@ -207,8 +217,8 @@ impl Enforcer<'_> {
                 continue;
             }
 
-            let summary =
-                self.write(referrer, WriteKind::Replace { keys, function: action.clone(), verb })?;
+            let kind = WriteKind::Replace { keys, function: action.clone(), verb };
+            let summary = self.write(referrer, kind, Fired::ByTable)?;
             if summary.deleted + summary.replaced < count {
                 return Err(refused_action(referrer));
             }
@@ -226,16 +236,23 @@ impl Enforcer<'_> {
     fn move_document(&self, referrer: &Referrer, key: Datum, action: &Action) -> Result<(), Refusal> {
         let state = self.table(referrer.table)?.state();
         let old = self.transaction.get(referrer.table, &key, ReadMode::Single, None)?.unwrap_or(Datum::Null);
-        let documents = vec![for_new_key(&state, &action.new_row(&old)?)];
+        let triggers = self.transaction.firing().map(|firing| firing.triggers);
+        let mut new = action.new_row(&old)?;
+        if let Some(triggers) = &triggers {
+            let change = RowChange { table: referrer.table, old: &old, new: &new, assigned: None };
+            new = triggers.before(change)?.ok().flatten().ok_or_else(|| refused_action(referrer))?;
+        }
 
         let deletion =
             WriteKind::Replace { keys: vec![key], function: Arc::new(Action::Delete), verb: Verb::Delete };
-        if self.write(referrer, deletion)?.deleted == 0 {
+        if self.write(referrer, deletion, Fired::ByWriter)?.deleted == 0 {
             return Err(refused_action(referrer));
         }
         let deletion_number = self.transaction.write_count() - 1;
 
-        let summary = self.write(referrer, WriteKind::Insert { documents, conflict: Conflict::Error })?;
+        let insertion =
+            WriteKind::Insert { documents: vec![for_new_key(&state, &new)], conflict: Conflict::Error };
+        let summary = self.write(referrer, insertion, Fired::ByWriter)?;
         if let Some(refusal) = summary.refusal() {
             return Err(if self.cause.reads_all { refusal.into() } else { refused_action(referrer) });
         }
@@ -243,23 +260,28 @@ impl Enforcer<'_> {
         // The keys that refer to this document follow it, instead of acting on a deletion.
         let inserted = self.transaction.write_number(deletion_number + 1);
         let document = inserted.and_then(|(_, mut effects)| effects.pop()?.new);
+        if let (Some(triggers), Some(new)) = (&triggers, &document) {
+            triggers.after(RowChange { table: referrer.table, old: &old, new, assigned: None });
+        }
         self.cause.moved.borrow_mut().extend(document.map(|document| (deletion_number, document)));
         Ok(())
     }
 
     /// Makes a write of an action, within the limit for all of them.
-    fn write(&self, referrer: &Referrer, kind: WriteKind) -> Result<WriteSummary, TableError> {
+    fn write(&self, referrer: &Referrer, kind: WriteKind, fired: Fired) -> Result<WriteSummary, TableError> {
+        let state = self.table(referrer.table)?.state();
+        let has_triggers = state.declarations.as_ref().is_some_and(|declared| declared.has_triggers);
         let op = WriteOp {
             table: referrer.table,
             kind,
             durability: self.cause.durability,
             return_changes: ReturnChanges::No,
-            ignore_write_hook: false,
+            ignore_write_hook: has_triggers && self.cause.skips_triggers,
             now_seconds: self.cause.now_seconds,
             rules: None,
             revision: None,
         };
-        let summary = write_for_foreign_key(self.transaction, &op)?;
+        let summary = write_for_foreign_key(self.transaction, &op, fired)?;
         if self.transaction.memory_bytes().saturating_sub(self.memory_bytes_before) > CASCADE_BYTES_MAX {
             let what = "MiB of documents that foreign keys change for one write";
             return Err(TableError::Limit { what, max: CASCADE_BYTES_MAX >> 20 });

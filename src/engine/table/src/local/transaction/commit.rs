@@ -40,7 +40,9 @@ impl Transaction {
     /// Stores all changes in one batch, unless something that was read has changed. It does not wait for the log. After
     /// any result, this attempt must not be used again, except to restart it.
     pub fn commit(&self) -> Result<Acknowledgement, TableError> {
-        self.with_restarted_identities(|| self.commit_documents(None))
+        let hooks = self.progress.lock().commit_hooks.clone();
+        let committed = self.with_restarted_identities(|| self.commit_documents(None));
+        committed.inspect(|_| hooks.iter().for_each(|hook| hook()))
     }
 
     /// The same for a transaction on a branch, with the batch of its metadata. The caller has paused the served tables
@@ -48,6 +50,9 @@ impl Transaction {
     pub fn commit_with(&self, metadata: Batch) -> Result<Acknowledgement, TableError> {
         let kept = self.progress.lock().clone();
         let committed = self.with_restarted_identities(|| self.commit_documents(Some(metadata)));
+        if committed.is_ok() {
+            kept.commit_hooks.iter().for_each(|hook| hook());
+        }
         committed.inspect_err(|_| *self.progress.lock() = kept)
     }
 

@@ -142,6 +142,7 @@ impl Transaction {
             durability: Durability::Soft,
             effects: vec![effect],
             is_dropped: false,
+            is_nested: false,
         });
     }
 

@@ -33,7 +33,8 @@ use self::identities::RestartedIdentity;
 pub(super) use self::load::LOAD_ROWS_MIN;
 pub use self::locks::{RowLock, RowModes};
 pub use self::rebase::RebaseError;
-pub use self::statement::StatementWrites;
+use self::statement::Firing;
+pub use self::statement::{NestedStatement, StatementWrites};
 use super::LocalShards;
 use super::effect::Effect;
 use super::latch::Latches;
@@ -54,6 +55,8 @@ pub struct Transaction {
     value_latches: OnceLock<Latches>,
     has_conflict: AtomicBool,
     defers_foreign_keys: AtomicBool,
+    /// The triggers of the statement that is writing.
+    firing: Mutex<Option<Firing>>,
     pub(super) defaults: ComputedDefaults,
     restarted: Mutex<Vec<RestartedIdentity>>,
     /// The foreign keys whose checks wait. `None` checks all at once.
@@ -82,7 +85,11 @@ struct Progress {
     has_deferred: bool,
     /// Changes of trees that belong to no table.
     attached: Option<Box<Batch>>,
+    commit_hooks: Vec<CommitHook>,
 }
+
+/// Runs once when its transaction has committed.
+pub type CommitHook = Arc<dyn Fn() + Send + Sync>;
 
 /// Owners of quotas, by table.
 type Quotas = BTreeMap<TableId, BTreeSet<Vec<u8>>>;
@@ -105,6 +112,8 @@ struct Write {
     effects: Vec<Effect>,
     /// Whether the transaction has dropped the table. A return to a savepoint can bring it back.
     is_dropped: bool,
+    /// Whether a statement within another one has made it, and has enforced its foreign keys.
+    is_nested: bool,
 }
 
 /// A point to which a transaction can return. What was read after it still has to be unchanged at the commit.
@@ -113,6 +122,7 @@ pub struct Savepoint {
     fork: Fork,
     overlay: Option<Fork>,
     writes: usize,
+    commit_hooks: usize,
     totals: Totals,
 }
 
@@ -129,6 +139,7 @@ impl Transaction {
             value_latches: OnceLock::new(),
             has_conflict: AtomicBool::new(false),
             defers_foreign_keys: AtomicBool::new(false),
+            firing: Mutex::default(),
             defaults: ComputedDefaults::default(),
             restarted: Mutex::default(),
             deferrals: Mutex::default(),
@@ -203,6 +214,7 @@ impl Transaction {
             fork: progress.fork.clone(),
             overlay: progress.overlay.clone(),
             writes: progress.writes.len(),
+            commit_hooks: progress.commit_hooks.len(),
             totals: progress.totals,
         }
     }
@@ -211,6 +223,7 @@ impl Transaction {
     pub fn roll_back_to(&self, savepoint: Savepoint) {
         let mut progress = self.progress.lock();
         progress.writes.truncate(savepoint.writes);
+        progress.commit_hooks.truncate(savepoint.commit_hooks);
         progress.fork = savepoint.fork;
         progress.overlay = savepoint.overlay;
         progress.totals = savepoint.totals;
@@ -279,9 +292,11 @@ impl Transaction {
         self.progress.lock().writes.len()
     }
 
-    /// The changes of one of these batches, with the state of their table.
+    /// The changes of one of these batches, with the state of their table. Those of nested statements are left out.
     pub(super) fn write_number(&self, number: usize) -> Option<(Arc<TableState>, Vec<Effect>)> {
-        self.progress.lock().writes.get(number).map(|write| (Arc::clone(&write.state), write.effects.clone()))
+        let progress = self.progress.lock();
+        let write = progress.writes.get(number)?;
+        Some((Arc::clone(&write.state), if write.is_nested { Vec::new() } else { write.effects.clone() }))
     }
 
     /// Whether the batches from number `first` on have changed a table with foreign keys, or one to which they refer.
@@ -303,6 +318,16 @@ impl Transaction {
     /// Sets changes of trees that belong to no table. The commit stores them durably, and reads do not see them before.
     pub fn attach(&self, batch: Batch) {
         self.progress.lock().attached = Some(Box::new(batch));
+    }
+
+    /// Adds something to do after the commit. A return to an earlier savepoint removes it.
+    pub fn after_commit(&self, hook: CommitHook) {
+        self.progress.lock().commit_hooks.push(hook);
+    }
+
+    /// Whether this server may commit to all tables. A follower only commits to partitions.
+    pub fn is_at_leader(&self) -> bool {
+        self.shards.following.is_none()
     }
 
     /// The trees with the writes so far. What is read from them must be unchanged at the commit.
@@ -365,6 +390,7 @@ impl Transaction {
             durability,
             effects,
             is_dropped: false,
+            is_nested: false,
         });
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! Several writes as one statement, whose foreign keys are enforced at its end.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use photondb_base::TableId;
@@ -8,10 +9,9 @@ use photondb_datum::{Datum, Object, Text};
 
 use super::Transaction;
 use crate::declarations::TableType;
-use crate::error::TableError;
 use crate::local::declared::{Cause, enforce_foreign_keys};
 use crate::local::write::{DefaultSource, Refusal};
-use crate::violation::RefusedRow;
+use crate::triggers::{Checked, Fired, Triggers};
 
 /// While it exists, the writes of a transaction do not enforce foreign keys. Unless [`StatementWrites::finish`] accepts
 /// them, the caller must roll them back.
@@ -21,17 +21,51 @@ pub struct StatementWrites<'a> {
     now_seconds: f64,
     first_write: usize,
     moved: BTreeMap<usize, Datum>,
+    skips_triggers: bool,
 }
 
-/// The outer error is that of the table, and the inner one refuses a row.
-type Checked<T> = Result<Result<T, RefusedRow>, TableError>;
+/// The triggers of a statement, and who passes them the rows that it writes itself.
+#[derive(Clone)]
+pub(crate) struct Firing {
+    pub(crate) triggers: Arc<dyn Triggers>,
+    pub(crate) fired: Fired,
+}
+
+/// While it exists, the statement that is writing waits for another one, such as that of a trigger.
+pub struct NestedStatement<'a> {
+    transaction: &'a Transaction,
+    first_write: usize,
+    outer_defers: bool,
+    outer_firing: Option<Firing>,
+}
 
 impl Transaction {
     /// Begins a statement that writes to one table.
     pub fn begin_statement(&self, table: TableId, now_seconds: f64) -> StatementWrites<'_> {
         self.defers_foreign_keys.store(true, Ordering::Relaxed);
         let first_write = self.write_count();
-        StatementWrites { transaction: self, table, now_seconds, first_write, moved: BTreeMap::new() }
+        StatementWrites {
+            transaction: self,
+            table,
+            now_seconds,
+            first_write,
+            moved: BTreeMap::new(),
+            skips_triggers: false,
+        }
+    }
+
+    /// Makes room for a statement within the current one.
+    pub fn nest_statement(&self) -> NestedStatement<'_> {
+        NestedStatement {
+            transaction: self,
+            first_write: self.write_count(),
+            outer_defers: self.defers_foreign_keys.swap(false, Ordering::Relaxed),
+            outer_firing: self.firing.lock().take(),
+        }
+    }
+
+    pub(crate) fn firing(&self) -> Option<Firing> {
+        self.firing.lock().clone()
     }
 
     pub(crate) fn defers_foreign_keys(&self) -> bool {
@@ -40,6 +74,16 @@ impl Transaction {
 }
 
 impl StatementWrites<'_> {
+    /// Lets it write to tables with triggers. The actions of foreign keys always fire theirs by themselves.
+    pub fn fire(&self, triggers: Arc<dyn Triggers>, fired: Fired) {
+        *self.transaction.firing.lock() = Some(Firing { triggers, fired });
+    }
+
+    /// Lets the actions of foreign keys ignore triggers, for maintenance whose own writes ignore them.
+    pub fn skip_triggers(&mut self) {
+        self.skips_triggers = true;
+    }
+
     /// Adds the defaults of those columns that a row lacks and `is_wanted` accepts.
     pub fn with_defaults(
         &self,
@@ -60,6 +104,8 @@ impl StatementWrites<'_> {
         let columns = validators.flat_map(|validator| &validator.columns);
         checked(columns.filter(|column| is_wanted(column.field.name())).try_fold(row, |row, column| {
             Ok(match source.value(&state, column, &row)? {
+                // A trigger may still provide the value.
+                Some(Datum::Null) => row.with(column.field.name().clone(), Datum::Null),
                 Some(value) => column.store_in(row.with(column.field.name().clone(), value))?,
                 None => row,
             })
@@ -83,14 +129,21 @@ impl StatementWrites<'_> {
         self.moved.extend(inserted.map(|document| (deletion, document)));
     }
 
-    /// Carries out the actions of foreign keys, and checks the references. Returns the documents that the statement and these
-    /// actions have deleted from the tables that can keep them. `reads_all` says whether the writer may read every document.
+    /// Carries out the actions of foreign keys, checks the references, and runs the triggers that have waited. Returns the
+    /// documents that the statement and these actions have deleted from the tables that can keep them. `reads_all` says
+    /// whether the writer may read every document.
     pub fn finish(mut self, reads_all: bool) -> Checked<Vec<(TableId, Vec<Datum>)>> {
         let moved = std::mem::take(&mut self.moved).into();
-        let cause = Cause { durability: None, now_seconds: self.now_seconds, moved, reads_all };
-        checked(
-            enforce_foreign_keys(self.transaction, self.first_write, &cause).map(|()| self.deleted(&cause)),
-        )
+        let Self { transaction, now_seconds, skips_triggers, .. } = self;
+        let cause = Cause { durability: None, now_seconds, moved, reads_all, skips_triggers };
+        let finish = || {
+            enforce_foreign_keys(transaction, self.first_write, &cause)?;
+            if let Some(firing) = transaction.firing() {
+                firing.triggers.finish()??;
+            }
+            Ok(self.deleted(&cause))
+        };
+        checked(finish())
     }
 
     fn deleted(&self, cause: &Cause) -> Vec<(TableId, Vec<Datum>)> {
@@ -98,6 +151,7 @@ impl StatementWrites<'_> {
         let mut deleted = Vec::new();
         for (number, write) in progress.writes.iter().enumerate().skip(self.first_write) {
             if write.state.table_type().is_some_and(TableType::keeps_deleted_rows)
+                && !write.is_nested
                 && !cause.moved.borrow().contains_key(&number)
             {
                 let deletions = write.effects.iter().filter(|effect| effect.new.is_none());
@@ -112,6 +166,22 @@ impl StatementWrites<'_> {
 impl Drop for StatementWrites<'_> {
     fn drop(&mut self) {
         self.transaction.defers_foreign_keys.store(false, Ordering::Relaxed);
+        *self.transaction.firing.lock() = None;
+    }
+}
+
+impl Drop for NestedStatement<'_> {
+    fn drop(&mut self) {
+        let transaction = self.transaction;
+        transaction
+            .progress
+            .lock()
+            .writes
+            .iter_mut()
+            .skip(self.first_write)
+            .for_each(|write| write.is_nested = true);
+        transaction.defers_foreign_keys.store(self.outer_defers, Ordering::Relaxed);
+        *transaction.firing.lock() = self.outer_firing.take();
     }
 }
 

@@ -11,17 +11,24 @@ use crate::error::TableError;
 use crate::limits::{TRANSACTION_ATTEMPTS_MAX, TRANSACTION_FIRST_ATTEMPT_ALONE};
 use crate::local::declared::{Cause, enforce_foreign_keys};
 use crate::local::transaction::Transaction;
+use crate::triggers::Fired;
 use crate::write::{WriteOp, WriteSummary};
 
 /// Executes the action of a foreign key. The caller enforces the foreign keys that this concerns in turn.
 pub(crate) fn write_for_foreign_key(
     transaction: &Transaction,
     op: &WriteOp,
+    fired: Fired,
 ) -> Result<WriteSummary, TableError> {
     let table = transaction.table(op.table)?;
     let writer = Writer::new(transaction.engine(), &table, op);
-    run(Writer { transaction: Some(transaction), are_foreign_keys_enforced: true, ..writer })
-        .map_err(|(error, _)| error)
+    run(Writer {
+        transaction: Some(transaction),
+        are_foreign_keys_enforced: true,
+        fired: Some(fired),
+        ..writer
+    })
+    .map_err(|(error, _)| error)
 }
 
 impl Writer<'_> {

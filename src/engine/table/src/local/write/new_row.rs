@@ -78,7 +78,10 @@ impl Writer<'_> {
         };
         let (new, is_checked) = match &state.declarations {
             Some(_) if self.reshapes.is_some() => (new, true),
-            Some(declared) => (self.stamped(declared, old, self.validated(declared, old, new)?)?, false),
+            Some(declared) => {
+                let Some(new) = self.after_triggers(old, new)? else { return Ok(old.clone()) };
+                (self.stamped(declared, old, self.validated(declared, old, new)?)?, false)
+            }
             None => (new, is_checked),
         };
         if !is_checked {

@@ -53,7 +53,8 @@ impl TableState {
         let Some(declared) = &self.declarations else { return false };
         let may_add = !matches!(kind, WriteKind::Replace { verb: Verb::Update | Verb::Delete, .. });
         let mut columns = declared.layout.in_force().flat_map(|declarations| &declarations.columns);
-        declared.concerns_foreign_keys(kind)
+        declared.has_triggers
+            || declared.concerns_foreign_keys(kind)
             || may_add && columns.any(|column| column.is_identity() && lacks(column))
     }
 }

@@ -71,6 +71,7 @@ impl StatementTable {
             keys: Mutex::default(),
             own_views: Views::default(),
             warnings: Mutex::default(),
+            triggers: OnceLock::new(),
         };
         Ok((stream, StatementTables(Arc::new(before))))
     }

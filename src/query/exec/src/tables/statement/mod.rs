@@ -9,13 +9,13 @@ mod truncation;
 mod typed;
 mod writes;
 
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 use parking_lot::Mutex;
 use photondb_base::{Cancel, IdentifierFormat, TableId};
 use photondb_catalog::{Principal, State, Table};
 use photondb_reql::{Ast, ReqlError};
-use photondb_table::{Acknowledgement, ReadSnapshot, RefusedRow, TableError};
+use photondb_table::{Acknowledgement, ReadSnapshot, RefusedRow, TableError, Transaction, Triggers};
 
 pub use self::writes::StatementWriter;
 use super::{AccessMode, TableHandle};
@@ -74,6 +74,8 @@ struct Statement {
     /// The views of user tables for a principal that is not restricted.
     own_views: Views,
     warnings: Mutex<Vec<String>>,
+    /// Its writer passes its own rows to them. They refer to these tables.
+    triggers: OnceLock<Weak<dyn Triggers>>,
 }
 
 /// A table of a statement. Each method checks the permission that it needs.
@@ -120,6 +122,7 @@ impl StatementTables {
             keys: Mutex::default(),
             own_views: Views::default(),
             warnings: Mutex::default(),
+            triggers: OnceLock::new(),
         }))
     }
 
@@ -148,6 +151,7 @@ impl StatementTables {
             configuration: false,
             view: opened.map(|(_, view)| view),
             needs_caller: config.declarations().needs_caller(),
+            may_fire_triggers: state.may_fire_triggers(&config),
             is_plain_view: false,
             conditions: None,
         };
@@ -164,6 +168,30 @@ impl StatementTables {
     pub fn take_snapshot(&self, table: TableId) -> Result<()> {
         if self.0.snapshot.get().is_none() {
             self.open(table)?.snapshot()?;
+        }
+        Ok(())
+    }
+
+    /// Makes a statement within another one read the same snapshot. `table` is any of its own tables.
+    pub fn share_snapshot(&self, outer: &Self, table: TableId) -> Result<()> {
+        let Statement { env, catalog, snapshot, later_catalog, .. } = outer.0.as_ref();
+        let query = env.query()?;
+        let state = catalog.get_or_init(|| query.catalog());
+        let shared = match snapshot.get() {
+            Some(shared) => shared,
+            None => {
+                let taken = query.services.tables.shards.lazy_snapshot(table)?;
+                if query.catalog().version() != state.version() {
+                    later_catalog.get_or_init(|| query.catalog());
+                }
+                snapshot.get_or_init(|| taken)
+            }
+        };
+
+        self.0.catalog.get_or_init(|| Arc::clone(state));
+        self.0.snapshot.get_or_init(|| shared.clone());
+        if let Some(later) = later_catalog.get() {
+            self.0.later_catalog.get_or_init(|| Arc::clone(later));
         }
         Ok(())
     }
@@ -192,6 +220,33 @@ impl StatementTables {
     /// Whether the statement runs in a transaction.
     pub fn is_in_transaction(&self) -> bool {
         self.0.env.transaction().is_some()
+    }
+
+    /// The time of the statement, in seconds since 1970.
+    pub fn now_seconds(&self) -> f64 {
+        self.0.env.now_seconds()
+    }
+
+    /// The fork of the statement's transaction. It checks no permissions.
+    pub fn fork(&self) -> Option<&Transaction> {
+        self.0.env.query().ok()?.services.tables.shards.as_transaction()
+    }
+
+    /// Lets the writes within a transaction reach tables with triggers. The writer must pass them its own rows.
+    pub fn fire_with(&self, triggers: Weak<dyn Triggers>) {
+        self.0.triggers.get_or_init(|| triggers);
+    }
+
+    /// The triggers of the statement, if its writes can fire any.
+    pub fn triggers(&self) -> Option<Arc<dyn Triggers>> {
+        self.0.triggers.get()?.upgrade()
+    }
+
+    /// Ends a statement within another one. Fails if the transaction has no memory for its writes, or their rules are outdated.
+    pub fn finish_nested(&self) -> Result<()> {
+        let Some(transaction) = self.0.env.transaction() else { return Ok(()) };
+        transaction.finish()?;
+        transaction.check_rules(&self.0.env.query()?.services.catalog).map_err(AccessError::Query)
     }
 
     pub(crate) fn env(&self) -> &Arc<Environment> {

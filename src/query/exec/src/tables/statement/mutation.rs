@@ -30,6 +30,10 @@ impl StatementTable {
         let query = env.query().map_err(AccessError::from)?;
         let Some(transaction) = query.services.tables.shards.as_transaction() else { return work() };
         let writes = transaction.begin_statement(self.config.id, env.now_seconds());
+        if self.catalog().may_have_triggers() {
+            crate::transaction::triggered::fire_by_table(env, &writes, self.config.id)
+                .map_err(AccessError::from)?;
+        }
         work()?;
         writes.finish(query.principal.is_admin()).map_err(AccessError::from)?.map_err(AccessError::from)?;
         Ok(())

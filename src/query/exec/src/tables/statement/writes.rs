@@ -1,13 +1,13 @@
 //! The writes of a statement.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use photondb_base::IndexId;
 use photondb_catalog::FieldKind;
 use photondb_datum::{Datum, Object};
 use photondb_table::limits::TRANSACTION_ATTEMPTS_MAX;
 use photondb_table::{
-    Budget, ReadOp, RefusedRow, ReturnChanges, Source, StatementWrites, TableError, Verb, Violation,
+    Budget, Fired, ReadOp, RefusedRow, ReturnChanges, Source, StatementWrites, TableError, Verb, Violation,
     WriteKind, WriteOp, WriteRules, WriteSummary,
 };
 
@@ -85,6 +85,9 @@ impl StatementTable {
     ) -> Result<std::result::Result<T, E>> {
         let transaction = env.query()?.services.tables.shards.as_transaction().ok_or_else(no_transactions)?;
         let writes = transaction.begin_statement(self.config.id, self.statement.env.now_seconds());
+        if let Some(triggers) = self.statement.triggers.get().and_then(Weak::upgrade) {
+            writes.fire(triggers, Fired::ByWriter);
+        }
         let mut writer = StatementWriter { table: self, env, writes };
         let result = work(&mut writer);
         if result.is_ok() {
@@ -201,6 +204,13 @@ impl StatementWriter<'_> {
             && stream.next_batch(Budget { rows_max: 1, ..Budget::default() }, &mut found)?
         {}
         Ok(found.pop())
+    }
+
+    /// The stored document with a primary key, even if the principal may only write. It is for triggers, which get rows
+    /// whatever their caller may read.
+    pub fn stored_row(&self, key: &Datum) -> Result<Option<Datum>> {
+        let shards = &self.env.query()?.services.tables.shards;
+        Ok(shards.get(self.table.config.id, key, photondb_table::ReadMode::Single, None)?)
     }
 
     /// The values that an index would have for a document.
