@@ -215,7 +215,11 @@ pub(crate) fn column_default(context: Context<'_>, table: &Table, position: usiz
             let is_visible =
                 context.schema_oid(schema).is_some_and(|oid| context.search_path(true).contains(&oid));
             let text = if is_visible { column.default.clone() } else { column.default_in(schema) };
-            Some(Canonical { context, table, is_pretty: false }.default(&text?, column.ty))
+            let text = text.or_else(|| column.generated.clone())?;
+            Some(context.with_qualified_calls(
+                table,
+                Canonical { context, table, is_pretty: false }.default(&text, column.ty),
+            ))
         }
     }
 }

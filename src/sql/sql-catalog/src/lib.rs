@@ -22,6 +22,7 @@ mod objects;
 mod oids;
 mod routines;
 mod source;
+mod stored;
 mod tables;
 
 pub use catalog::Catalog;

@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use photondb_sql_plan::{
-    Check, Enumeration, ForeignKey, Index, SequenceFacts, Table, TableColumn, TableKind,
+    Check, Enumeration, ForeignKey, Index, Routine, SequenceFacts, Table, TableColumn, TableKind, Trigger,
 };
 use photondb_sql_value::Result;
 
@@ -125,11 +125,29 @@ pub(crate) struct EnumType {
     pub comment: Option<String>,
 }
 
+/// A stored function.
+pub(crate) struct StoredFunction {
+    pub oid: u32,
+    pub schema_oid: u32,
+    pub routine: Arc<Routine>,
+}
+
+/// A trigger with its table.
+pub(crate) struct StoredTrigger {
+    pub oid: u32,
+    pub function_oid: u32,
+    pub relation: Relation,
+    pub trigger: Trigger,
+}
+
 /// All relations and constraints that a user may see.
 #[derive(Default)]
 pub(crate) struct Objects {
     pub relations: Vec<Relation>,
     pub constraints: Vec<Constraint>,
+    pub functions: Vec<StoredFunction>,
+    /// Those whose functions the user may see.
+    pub triggers: Vec<StoredTrigger>,
     /// By their OIDs.
     pub enums: std::collections::BTreeMap<u32, EnumType>,
     /// The OIDs of the tables at either end of a foreign key.
@@ -166,6 +184,18 @@ impl Objects {
                         facts.oid,
                         EnumType { facts: Arc::clone(facts), schema_oid, comment: table.comment.clone() },
                     );
+                    continue;
+                }
+                TableKind::Function(overloads) => {
+                    for routine in overloads {
+                        let types: Vec<_> = routine.inputs().map(|input| &input.ty).collect();
+                        let oid = objects.allocator.derive(table.oid, &format!("{types:?}"));
+                        objects.functions.push(StoredFunction {
+                            oid,
+                            schema_oid,
+                            routine: Arc::clone(routine),
+                        });
+                    }
                     continue;
                 }
                 TableKind::Sequence => Part::Sequence(0),
@@ -208,6 +238,24 @@ impl Objects {
                     comment: None,
                 });
             }
+        }
+        for trigger in &table.triggers {
+            let is_called = |function: &&StoredFunction| {
+                let place = &function.routine.place;
+                (&place.database, &place.name) == (&trigger.function.database, &trigger.function.name)
+                    && function.routine.parameters.is_empty()
+            };
+            let Some(function_oid) = self.functions.iter().find(is_called).map(|function| function.oid)
+            else {
+                continue;
+            };
+            let oid = self.allocator.derive(owner.oid, &format!("trigger {}", trigger.name));
+            self.triggers.push(StoredTrigger {
+                oid,
+                function_oid,
+                relation: owner.clone(),
+                trigger: trigger.clone(),
+            });
         }
         for check in &table.checks {
             self.add_constraint(owner, &check.name, Rule::Check(check.clone()));
@@ -253,6 +301,20 @@ impl Objects {
 
     pub(crate) fn part(&self, table: &Table, part: Part) -> Option<&Relation> {
         self.relations.get(*self.relation_by_part.get(&(table.oid, part))?)
+    }
+
+    pub(crate) fn function(&self, oid: u32) -> Option<&StoredFunction> {
+        self.functions.iter().find(|function| function.oid == oid)
+    }
+
+    pub(crate) fn trigger(&self, oid: u32) -> Option<&StoredTrigger> {
+        self.triggers.iter().find(|trigger| trigger.oid == oid)
+    }
+
+    /// Whether PostgreSQL would have triggers for a table, which include those of foreign keys.
+    pub(crate) fn has_triggers(&self, relation: &Relation) -> bool {
+        self.linked_tables.contains(&relation.oid)
+            || relation.part == Part::Rows && !relation.table.triggers.is_empty()
     }
 
     pub(crate) fn constraint(&self, oid: u32) -> Option<&Constraint> {

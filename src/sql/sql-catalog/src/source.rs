@@ -61,6 +61,9 @@ pub trait Source {
 
     /// The number by which clients cancel the session's statements.
     fn process_id(&self) -> i32;
+
+    /// The number of running triggers around the statement.
+    fn trigger_depth(&self) -> i32;
 }
 
 /// A user.

@@ -28,7 +28,9 @@ mod stream;
 
 pub use context::{Context, MemoryBudget};
 pub use optimizer::{SingleRow, single_row};
-pub use prepared::{Evaluator, FixedKey, PreparedExpressions, PreparedQuery, Rows, evaluate_constant};
+pub use prepared::{
+    Evaluator, FixedKey, NoStatistics, PreparedExpressions, PreparedQuery, Rows, evaluate_constant,
+};
 pub use reader::{Access, Cursor, Nulls, Sink, Statistics, TableReader};
 
 /// The values of one row.

@@ -190,20 +190,22 @@ impl Evaluator {
     }
 }
 
-/// The value of an expression without columns, parameters and subqueries.
-pub fn evaluate_constant(expr: &Expr, environment: &dyn Environment) -> Result<Value> {
-    struct NoStatistics;
+/// For expressions that read no tables.
+#[derive(Clone, Copy, Debug)]
+pub struct NoStatistics;
 
-    impl Statistics for NoStatistics {
-        fn estimated_rows(&self, _: &Table) -> u64 {
-            0
-        }
-
-        fn is_stored_in_order(&self, _: &Table, _: usize) -> bool {
-            false
-        }
+impl Statistics for NoStatistics {
+    fn estimated_rows(&self, _: &Table) -> u64 {
+        0
     }
 
+    fn is_stored_in_order(&self, _: &Table, _: usize) -> bool {
+        false
+    }
+}
+
+/// The value of an expression without columns, parameters and subqueries.
+pub fn evaluate_constant(expr: &Expr, environment: &dyn Environment) -> Result<Value> {
     let scalar = Compiler::new(&NoStatistics).translate(expr, &[])?;
     Frame { row: &[], environment, scope: None }.value(&scalar)
 }

@@ -36,6 +36,7 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     set("pg_options_to_table", &[TEXT_ARRAY], RECORD, options)
         .with_columns(&[("option_name", TEXT), ("option_value", TEXT)]),
     system("pg_backend_pid", &[], INT4),
+    system("pg_trigger_depth", &[], INT4),
     system("pg_blocking_pids", &[INT4], array_of(Kind::Int4)).volatile(),
     system("pg_notify", &[TEXT, TEXT], VOID).called_on_null().volatile(),
     system("pg_advisory_unlock_all", &[], VOID).volatile(),

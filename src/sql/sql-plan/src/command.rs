@@ -86,11 +86,13 @@ pub enum Command {
     Refresh(TableName),
     /// A definition of a type or a sequence, or a change of an owner.
     Object(Box<crate::ObjectStatement>),
+    /// A definition of a stored function or a trigger.
+    Routine(Box<crate::RoutineStatement>),
     /// `DO`
     Do(std::sync::Arc<crate::procedural::Block>),
     /// `CREATE FUNCTION pg_temp.name`, and whether it has `OR REPLACE`.
     CreateFunction(std::sync::Arc<crate::procedural::Function>, bool),
-    /// `DROP FUNCTION`, and whether it has `IF EXISTS`.
+    /// `DROP FUNCTION pg_temp.name`, and whether it has `IF EXISTS`.
     DropFunction(Vec<TableName>, bool),
     /// `LOCK TABLE`, and whether it has `NOWAIT`.
     Lock(Vec<TableName>, TableLockMode, bool),

@@ -22,6 +22,8 @@ mod objects;
 mod parser;
 mod plan;
 pub mod procedural;
+mod routine;
+mod routine_statement;
 mod schema;
 mod statement;
 pub mod template;
@@ -32,18 +34,27 @@ pub use administration::{
     TableSelection, UserOptions, UserStatement,
 };
 pub use binder::{
-    bind, bind_copy, bind_query, bind_row_expression, bind_with_enums, qualified_text, renaming_subquery,
-    with_absolute_times, with_column_names,
+    bind, bind_copy, bind_query, bind_row_expression, bind_table_expression, bind_with_enums, may_be_routine,
+    qualified_text, renaming_subquery, with_absolute_times, with_column_names,
 };
 pub use command::{Command, CopyOption, TableLockMode, TransactionModes};
 pub use expr::{Column, ColumnId, Comparison, Expr, ExprKind, SubqueryKind};
 pub use index_formula::{ComputedPart, FIRST_COMPUTED_PART, IndexFormula, LetterCase};
 pub use names::{TableName, custom_type_name, identifier, resolve_type, resolve_type_in, table_name};
 pub use objects::{EnumChange, ObjectAction, ObjectKind, ObjectStatement, SequenceOptions};
-pub use parser::{Statement, Syntax, expected_table_type, parse, parse_expression, with_double_quotes};
+pub use parser::{
+    Statement, Syntax, expected_table_type, parse, parse_expression, parse_type, with_double_quotes,
+};
 pub use plan::{
     AggregateCall, CommonTableId, Field, FrameBound, FrameUnit, Join, JoinKind, Limit, LockStrength,
     LockWait, Plan, Recursive, RowLocking, Scan, Search, SetCall, SetOperator, SortKey, WindowCall,
+};
+pub use routine::{
+    Language, ObjectName, PUBLIC_ROLE, Parameter, ParameterMode, Routine, RoutinePlace, RoutineType,
+    Stability, Timing, Trigger, TriggerEvent, TriggerState,
+};
+pub use routine_statement::{
+    FunctionChange, FunctionOption, NewFunction, RoutineStatement, Signature, TriggerChange, WrittenParameter,
 };
 pub use schema::{
     COLUMNS_MAX, Check, DELETED_COLUMN, Enumeration, ForeignKey, HiddenColumns, Identity, Index, IndexKind,

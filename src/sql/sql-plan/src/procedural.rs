@@ -1,14 +1,33 @@
-//! The part of PL/pgSQL that `DO` and temporary functions can use.
+//! The bodies of `DO` and of functions. One in the language SQL takes the same form as one in PL/pgSQL.
 
 use std::ops::Range;
 
 use photondb_sql_value::SqlState;
 
-pub use crate::parser::procedural::{Call, find_call};
+pub use crate::parser::procedural::{Call, called_names, find_call, parse_body, parse_condition};
+
+/// The function that stands for a row variable in the text of a query.
+pub const ROW_FUNCTION: &str = "row of variable";
+
+/// What a name means that is both a variable and a column.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum NameConflict {
+    /// It is an error.
+    #[default]
+    Error,
+    /// The variable.
+    UseVariable,
+    /// The column.
+    UseColumn,
+}
 
 /// `DECLARE … BEGIN … EXCEPTION … END`
 #[derive(Debug, Default)]
 pub struct Block {
+    /// Its label.
+    pub label: Option<String>,
+    /// The directive `#variable_conflict`, which only the outermost block has.
+    pub conflicts: NameConflict,
     /// Its variables.
     pub variables: Vec<Variable>,
     /// Its statements.
@@ -26,6 +45,17 @@ pub struct Variable {
     pub shape: Shape,
     /// Its first value.
     pub default: Option<Query>,
+    /// Whether it has `CONSTANT`.
+    pub is_constant: bool,
+    /// Whether it has `NOT NULL`.
+    pub is_required: bool,
+}
+
+impl Variable {
+    /// A variable that can change, and is null at first.
+    pub fn new(name: String, shape: Shape) -> Self {
+        Self { name, shape, default: None, is_constant: false, is_required: false }
+    }
 }
 
 /// What a variable holds.
@@ -39,6 +69,12 @@ pub enum Shape {
     Row(String),
     /// One of these two, for a name that may be a type or a table.
     Named(String, String),
+    /// The same as another variable or field, or else as the column of this query.
+    Like(Target, Option<String>),
+    /// It is another name for a variable.
+    Alias(Target),
+    /// A value with the type of its default.
+    Inferred,
 }
 
 /// A function of one session.
@@ -61,12 +97,36 @@ pub struct Function {
 pub struct Query {
     /// Its text.
     pub text: String,
-    /// The names in it that may be variables, with their places, in their order.
-    pub names: Vec<(Range<usize>, Vec<String>)>,
+    /// The names in it that may be variables, in their order.
+    pub names: Vec<Name>,
     /// Whether such a name could also be a column.
     pub reads_tables: bool,
     /// Whether it is a query or a write.
     pub is_data: bool,
+}
+
+/// Names with dots between them. Those at the beginning may be a label, a variable and a field.
+#[derive(Debug)]
+pub struct Name {
+    /// Where it begins in the text.
+    pub start: usize,
+    /// Its parts.
+    pub path: Vec<String>,
+    /// Where each part ends.
+    pub ends: Vec<usize>,
+    /// What its place needs.
+    pub usage: Usage,
+}
+
+/// What the place of a name needs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Usage {
+    /// A value.
+    Value,
+    /// A value with a name, because it is an item of a select list.
+    Column,
+    /// The fields of a row, one by one. This is the place of the `.*` after it.
+    Fields(Range<usize>),
 }
 
 /// A statement that is given, or computed.
@@ -101,20 +161,44 @@ pub enum Instruction {
     },
     /// Conditions with their statements, and those of `ELSE`.
     If(Vec<(Query, Vec<Instruction>)>, Vec<Instruction>),
-    /// `LOOP`, with the condition of `WHILE`.
-    Loop(Option<Query>, Vec<Instruction>),
-    /// `FOR targets IN … LOOP`, and whether it declares its only target.
-    For(Vec<Target>, Source, Vec<Instruction>, bool),
-    /// `EXIT`, with the condition of `WHEN`.
-    Exit(Option<Query>),
-    /// `CONTINUE`, with the condition of `WHEN`.
-    Continue(Option<Query>),
+    /// `target[position] := value`
+    AssignElement(Target, Query, Query),
+    /// A loop, with its label.
+    Loop(Option<String>, Repetition, Vec<Instruction>),
+    /// `EXIT`, with its label and the condition of `WHEN`.
+    Exit(Option<String>, Option<Query>),
+    /// `CONTINUE`, with the same.
+    Continue(Option<String>, Option<Query>),
+    /// `RETURN NEXT`
+    ReturnNext(Option<Query>),
+    /// `RETURN QUERY`, or the last statement of a function in the language SQL.
+    ReturnQuery(Source),
     /// `RETURN`
     Return(Option<Query>),
     /// `RAISE`
     Raise(Box<Raise>),
     /// `GET DIAGNOSTICS`, with the names of the items in lower case.
     Diagnostics(Vec<(Target, &'static str)>),
+}
+
+/// How often a loop runs.
+#[derive(Debug)]
+pub enum Repetition {
+    /// While a condition holds, or forever.
+    While(Option<Query>),
+    /// For each number of a range.
+    Count {
+        /// The variable that it declares.
+        name: String,
+        /// The first number, the last one and the step.
+        bounds: Box<[Query; 3]>,
+        /// Whether it counts down.
+        is_reverse: bool,
+    },
+    /// For each row of a statement.
+    Rows(Vec<Target>, Source),
+    /// For each element of an array.
+    Elements(Vec<Target>, Query),
 }
 
 /// A notice or an error. Without any part, it raises the error of its handler again.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use photondb_sql_value::{Kind, Result, Type};
 
 use crate::index_formula::{ComputedPart, IndexFormula};
+use crate::routine::{ObjectName, Routine, Trigger};
 
 /// Finds the tables of one user, with one search path.
 pub trait Schema {
@@ -18,6 +19,24 @@ pub trait Schema {
 
     /// Finds an enum type like a table, and returns it with the name of its database.
     fn enumeration(&self, _schema: Option<&str>, _name: &str) -> Option<(String, Arc<Enumeration>)> {
+        None
+    }
+
+    /// Finds the enum type of a parameter, or of a function's result.
+    fn enumeration_with_oid(&self, _oid: u32) -> Option<Arc<Enumeration>> {
+        None
+    }
+
+    /// The stored functions that a name can mean, without those that earlier ones hide.
+    ///
+    /// The text of a view or of a table's expression must mean the same in every session. Its `home` is the database of its
+    /// object, where names are searched first, and then in the schema `public` beside it.
+    fn routines(&self, _home: Option<&str>, _name: &crate::TableName) -> Vec<Arc<Routine>> {
+        Vec::new()
+    }
+
+    /// The declared columns of a table whose rows a function takes or returns. This needs no permission.
+    fn row_type(&self, _table: &ObjectName) -> Option<Arc<Table>> {
         None
     }
 }
@@ -49,6 +68,12 @@ pub struct Table {
     pub checks: Vec<Check>,
     /// Its foreign keys.
     pub foreign_keys: Vec<ForeignKey>,
+    /// Its triggers, in the order of their names.
+    pub triggers: Vec<Trigger>,
+    /// Whether SQL has to see each change of a row: for triggers, generated columns or checks.
+    pub runs_on_writes: bool,
+    /// Whether that holds for it, or for a table that the actions of foreign keys reach from it.
+    pub may_fire_triggers: bool,
     /// The text of `COMMENT ON`.
     pub comment: Option<String>,
     /// The same for its indexes, constraints and sequences, by their kinds and names, such as `index a_pkey`.
@@ -118,6 +143,8 @@ pub enum TableKind {
     Sequence,
     /// It has none, and stands for a type.
     Enum(Arc<Enumeration>),
+    /// It has none, and stands for the overloads of a stored function.
+    Function(Vec<Arc<Routine>>),
 }
 
 /// A column of a table.
@@ -141,6 +168,8 @@ pub struct TableColumn {
     pub is_hidden: bool,
     /// Its default, as text.
     pub default: Option<String>,
+    /// The expression of `GENERATED ALWAYS AS … STORED`.
+    pub generated: Option<String>,
     /// How it numbers new rows.
     pub identity: Option<Identity>,
     /// Whether the default reads the clock or a sequence, or has no form in ReQL. A statement then evaluates its text, with the
@@ -277,6 +306,8 @@ pub struct Check {
     pub name: String,
     /// The condition, as text.
     pub condition: String,
+    /// Whether ReQL cannot express it, so that SQL tests it as a trigger would.
+    pub needs_sql: bool,
 }
 
 /// A reference to the rows of a table.

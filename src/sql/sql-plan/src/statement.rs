@@ -27,6 +27,8 @@ pub struct BoundStatement {
     pub needs_all_fields: bool,
     /// Whether a select list has a `*`.
     pub has_wildcard: bool,
+    /// The least stable of the stored functions that it calls.
+    pub routines: Option<crate::Stability>,
 }
 
 /// A query or a write within `WITH`.

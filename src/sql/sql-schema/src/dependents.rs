@@ -9,7 +9,8 @@ use photondb_catalog::{self as catalog, State};
 use photondb_datum::Datum;
 use photondb_sql_plan::ast::{self, VisitMut, VisitorMut};
 use photondb_sql_plan::{
-    Action, ColumnId, ExprKind, Field, Plan, Schema, Syntax, Table, bind_query, parse, table_name,
+    Action, ColumnId, ExprKind, Field, ObjectName, Plan, Routine, Schema, Syntax, Table, TableName,
+    bind_query, parse, table_name,
 };
 use photondb_sql_value::{Error, Result};
 
@@ -199,5 +200,18 @@ impl Schema for Overlay<'_> {
         name: &str,
     ) -> Option<(String, Arc<photondb_sql_plan::Enumeration>)> {
         self.schema.enumeration(schema, name)
+    }
+
+    fn enumeration_with_oid(&self, oid: u32) -> Option<Arc<photondb_sql_plan::Enumeration>> {
+        self.schema.enumeration_with_oid(oid)
+    }
+
+    fn routines(&self, home: Option<&str>, name: &TableName) -> Vec<Arc<Routine>> {
+        let found = self.schema.routines(home, name);
+        if found.is_empty() { self.schema.routines(Some(&self.table.schema), name) } else { found }
+    }
+
+    fn row_type(&self, table: &ObjectName) -> Option<Arc<Table>> {
+        self.schema.row_type(table)
     }
 }

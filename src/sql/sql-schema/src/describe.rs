@@ -16,7 +16,8 @@ use photondb_table::{self as declared, Column, ColumnDefault};
 use crate::described_indexes::describe_indexes;
 use crate::hidden_columns::{self, visible_declarations};
 use crate::index_formulas::add_formulas;
-use crate::notes::{Notes, REFUSING_DEFAULT, default_as_reql};
+use crate::notes::{CHECK_OF_SQL, Notes, REFUSING_DEFAULT, default_as_reql};
+use crate::routines::{described_functions, described_triggers};
 use crate::sequence::Sequence;
 use crate::types::column_type;
 
@@ -93,6 +94,9 @@ pub(crate) fn describe_with_columns(
     if let Some(note) = &notes.enumeration {
         return Table { kind: TableKind::Enum(note.describe()), ..described };
     }
+    if !notes.functions.is_empty() {
+        return Table { kind: TableKind::Function(described_functions(state, table, notes)), ..described };
+    }
     if notes.sequence.is_some() {
         return Table { kind: TableKind::Sequence, ..described };
     }
@@ -100,12 +104,16 @@ pub(crate) fn describe_with_columns(
         described.kind = TableKind::MaterializedView;
         described.definition = notes.view.as_ref().map(|view| view.query.clone());
     }
+    described.triggers = described_triggers(state, table, notes);
+    described.runs_on_writes = table.declarations().has_triggers() && !table.sync.is_replica;
+    described.may_fire_triggers = state.may_fire_triggers(table);
     described.indexes = describe_indexes(table, notes, &described.columns);
     add_formulas(&mut described, table, notes);
     let (_, declarations) = visible_declarations(table);
     let check = |check: &declared::Check| Check {
         name: check.name.to_string(),
         condition: notes.check_text(check).map_or_else(|| reql_call(&check.function), str::to_owned),
+        needs_sql: check.function == *CHECK_OF_SQL && notes.check_text(check).is_some(),
     };
     let checks = declarations.checks.iter().filter(|check| notes.checked_enum(&check.name).is_none());
     described.checks = checks.map(check).collect();
@@ -140,6 +148,7 @@ fn columns(table: &catalog::Table, notes: &Notes, sample: &[Datum]) -> Vec<Table
         column.enumeration = note.enumeration.as_ref().map(|note| note.describe());
         column.owned_sequences.clone_from(&note.owned_sequences);
         column.comment.clone_from(&note.comment);
+        column.generated.clone_from(&note.generated);
         column.scale_min =
             note.scale_min.filter(|_| column.ty == Type::new(Kind::Numeric)).unwrap_or_default();
     }

@@ -18,6 +18,11 @@ pub fn enumeration(table: &Table) -> Option<Arc<Enumeration>> {
     enum_note(table).map(|note| note.describe())
 }
 
+/// The type that a database means by an OID.
+pub fn enumeration_with_oid(state: &State, database: &str, oid: u32) -> Option<Arc<Enumeration>> {
+    Some(with_oid(state, state.database(database).ok()?.id, oid)?.1.describe())
+}
+
 pub(crate) fn enum_note(table: &Table) -> Option<EnumNote> {
     Notes::field(table, "enumeration").and_then(|_| Notes::read(table).enumeration)
 }

@@ -8,7 +8,7 @@ use photondb_datum::Datum;
 use photondb_exec::HeldMemory;
 use photondb_reql::text::TextQuery;
 use photondb_reql::{Ast, ReqlError};
-use photondb_sql_plan::{BoundStatement, Column, Expr, Schema, TableLockMode};
+use photondb_sql_plan::{BoundStatement, Column, Expr, Routine, Schema, TableLockMode};
 use photondb_sql_value::{Environment, Error, Result, SqlState, Value};
 use photondb_table::{RefusedRow, Shards, Transaction};
 
@@ -100,6 +100,15 @@ pub trait Host {
 
     /// Prepares an expression without parameters and subqueries, for rows with these columns.
     fn row_function(&self, expression: &Expr, columns: &[Column]) -> Result<RowFunction<'_>>;
+
+    /// Checks the settings and the body of a new function.
+    fn check_body(&self, routine: &Routine) -> Result<()>;
+
+    /// Checks the names and the types in the condition of a new trigger.
+    fn check_condition(&self, table: &photondb_sql_plan::Table, condition: &str) -> Result<()>;
+
+    /// The value of a setting of the session.
+    fn setting(&self, name: &str) -> Result<String>;
 
     /// Sends a notice to the client.
     fn notice(&self, message: String);

@@ -2,8 +2,8 @@
 //!
 //! Invariants:
 //!
-//! Constraints and defaults become declarations, which hold for every protocol. An expression is either compiled to a ReQL
-//! function with the same results, or refused. A statement needs the permissions that the same change needs in ReQL, and
+//! Constraints and defaults become declarations, which hold for every protocol. An expression is compiled to a ReQL
+//! function with the same results, or else left to SQL, which then has to see each write. A statement needs the permissions that the same change needs in ReQL, and
 //! changes tables with one command of the catalog, so it takes effect completely or not at all.
 //!
 //! Does not know about: connections, or how queries and transactions are run.
@@ -30,6 +30,7 @@ mod index_formulas;
 mod lookup;
 mod namespaces;
 mod notes;
+mod routines;
 mod sequence;
 mod statements;
 mod types;
@@ -39,15 +40,17 @@ mod violations;
 pub use change::ViewRows;
 pub use dependents::notes_in_schema;
 pub use describe::{HIDDEN_KEY, describe, needs_sample, table_oid};
-pub use enums::enumeration;
+pub use draft::mentions;
+pub use enums::{enumeration, enumeration_with_oid};
 pub use errors::{catalog_error, conflict, reql_error, table_error};
 pub use host::{Host, OpenWork, RowFunction};
 pub use lookup::TEMPORARY_SCHEMA;
-pub use namespaces::{schema_database, schemas_of};
+pub use namespaces::{root_database, schema_database, schema_name, schemas_of};
+pub use routines::{check_execute, function_table, holds_functions, is_granted};
 pub use sequence::Sequence;
 pub use statements::{
-    check_complete, define, define_object, discard_temporary_tables, drop_committed_tables, refresh,
-    replace_for_load, table_options,
+    check_complete, define, define_object, define_routine, discard_temporary_tables, drop_committed_tables,
+    refresh, replace_for_load, table_options,
 };
 pub use versions::{SchemaVersion, VersionColumn, schema_versions};
 pub use violations::{refused_row, refused_write};

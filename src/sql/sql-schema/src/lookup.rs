@@ -26,6 +26,7 @@ pub(crate) enum RelationKind {
     MaterializedView,
     Sequence,
     Type,
+    Function,
 }
 
 impl RelationKind {
@@ -34,6 +35,7 @@ impl RelationKind {
             Some(view) if !view.is_materialized => Self::View,
             None if Notes::field(table, "sequence").is_some() => Self::Sequence,
             None if Notes::field(table, "enumeration").is_some() => Self::Type,
+            None if crate::holds_functions(table) => Self::Function,
             None if table.view.is_none() => Self::Table,
             _ => Self::MaterializedView,
         }
@@ -45,6 +47,7 @@ impl RelationKind {
             Self::View => "view",
             Self::Sequence => "sequence",
             Self::Type => "type",
+            Self::Function => "function",
             Self::MaterializedView => "materialized view",
         }
     }
@@ -112,9 +115,12 @@ impl<'a> Lookup<'a> {
     pub fn any_relation(self, name: &TableName) -> Result<Arc<Table>> {
         let found =
             self.databases(name)?.iter().find_map(|database| self.state.table_in(database, &name.name).ok());
-        found.filter(|table| !table.holds_deleted_rows()).cloned().ok_or_else(|| {
-            Error::new(SqlState::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist"))
-        })
+        found
+            .filter(|table| !table.holds_deleted_rows() && !crate::holds_functions(table))
+            .cloned()
+            .ok_or_else(|| {
+                Error::new(SqlState::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist"))
+            })
     }
 
     pub fn relation(self, name: &TableName, kind: RelationKind) -> Result<Arc<Table>> {

@@ -49,3 +49,18 @@ pub fn schemas_of<'a>(state: &'a State, own: &str) -> Vec<(&'a str, &'a Arc<Data
     }
     schemas
 }
+
+/// The database whose connections know another one as one of their schemas, or else that one itself.
+pub fn root_database<'a>(state: &'a State, database: &'a str) -> &'a str {
+    let owner = state.database(database).ok().and_then(|database| parent(state, database));
+    owner.map_or(database, |(owner, _)| &owner.name)
+}
+
+/// The name by which a connection to `own` knows a database as a schema.
+pub fn schema_name<'a>(state: &'a State, own: &str, database: &'a str) -> &'a str {
+    match state.database(database).ok().and_then(|database| parent(state, database)) {
+        _ if database == own => "public",
+        Some((owner, name)) if owner.name == *own => name,
+        _ => database,
+    }
+}

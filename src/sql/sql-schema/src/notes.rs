@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use photondb_catalog::Table;
 use photondb_datum::{Datum, json};
+use photondb_sql_plan::{Routine, Trigger, TriggerState};
 use photondb_sql_value::{Error, Result, Type};
 use photondb_table::{Check, Column, ColumnDefault};
 use serde::{Deserialize, Serialize};
@@ -15,6 +16,9 @@ use crate::versions::VersionNote;
 
 /// The beginning of the function that stands for a default which only SQL can compute.
 pub(crate) const REFUSING_DEFAULT: &str = "() => r.error";
+
+/// The function that stands for a check which only SQL can evaluate.
+pub(crate) const CHECK_OF_SQL: &str = "(_, row) => true";
 
 /// The notes of a table.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -51,6 +55,15 @@ pub(crate) struct Notes {
     /// The sequence that the table stands for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sequence: Option<SequenceNote>,
+    /// The overloads of the function that the table stands for.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub functions: Vec<Routine>,
+    /// In the order of their names.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub triggers: Vec<Trigger>,
+    /// Tells the table to refuse the writes that SQL does not see. It follows from the other notes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub runs_on_writes: bool,
     /// The comments on indexes, constraints and sequences, by their kinds and names.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub comments: BTreeMap<String, String>,
@@ -69,6 +82,9 @@ pub(crate) struct ColumnNote {
     pub ty: Option<TypeNote>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub default: Option<Translation>,
+    /// The expression of a generated column.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub generated: Option<String>,
     /// Absent for `serial`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub identity: Option<IdentityNote>,
@@ -205,6 +221,9 @@ impl Notes {
     /// The value of the setting. `None` if there is nothing to note.
     pub fn encode(&mut self) -> Result<Option<Datum>> {
         self.columns.retain(|_, note| *note != ColumnNote::default());
+        self.runs_on_writes = self.triggers.iter().any(|trigger| trigger.state != TriggerState::Disabled)
+            || self.columns.values().any(|column| column.generated.is_some())
+            || self.checks.values().any(|check| check.reql == CHECK_OF_SQL);
         let text = serde_json::to_vec(self).map_err(|error| Error::internal(error.to_string()))?;
         let notes = json::parse(&text, json::ParseLimits::default());
         Ok(Some(notes.map_err(|error| Error::invalid_parameter(error.to_string()))?)

@@ -79,6 +79,11 @@ impl Violations<'_> {
             Some(Violation::StillReferenced(reference)) => self.still_referenced(reference, &row.message),
             Some(Violation::Rule) => plain(SqlState::INSUFFICIENT_PRIVILEGE),
             Some(Violation::WriteHook) => plain(SqlState::RAISE_EXCEPTION),
+            Some(Violation::ChangedByTrigger) => Error::new(
+                SqlState::TRIGGERED_DATA_CHANGE_VIOLATION,
+                "the row was already modified by an operation that the current command has triggered",
+            )
+            .with_hint("Use an AFTER trigger instead of a BEFORE trigger to change other rows."),
             Some(Violation::TooLarge) => plain(SqlState::PROGRAM_LIMIT_EXCEEDED),
         };
         if error.table().is_some() { error } else { in_table(error, self.table) }

@@ -17,6 +17,7 @@
 
 mod errors;
 mod host;
+mod interpreter;
 mod limits;
 mod reply;
 mod request;
@@ -44,4 +45,5 @@ pub fn register(process: &ProcessState) {
         process.leader_calls.register(revision.procedure(), Arc::new(host::ForwardedCalls(revision)));
     }
     process.sql.get_or_init(|| text::open_channel);
+    process.triggers.get_or_init(|| host::triggers_for_reql);
 }

@@ -177,6 +177,7 @@ pub(crate) struct ObjectName {
     pub(crate) name: Value,
 }
 
+#[derive(Clone)]
 pub(crate) struct SettingChange {
     pub(crate) name: String,
     pub(crate) value: Option<String>,
@@ -197,7 +198,7 @@ impl Request {
             Work::Define(_) | Work::UpdateUsers(..) | Work::Administer(_) if self.transaction.is_some() => {
                 false
             }
-            Work::Execute(execution) => execution.writes() && self.transaction.is_none(),
+            Work::Execute(execution) => execution.may_write() && self.transaction.is_none(),
             Work::Administer(statement) => {
                 !statement.administration().is_some_and(Administration::is_read_only)
             }
@@ -280,6 +281,11 @@ impl Work {
 }
 
 impl Execution {
+    /// Whether it writes, or calls a function that might.
+    pub(crate) fn may_write(&self) -> bool {
+        self.writes() || self.inputs.output != Output::Plan && self.statement.effects().calls_routine
+    }
+
     pub(crate) fn writes(&self) -> bool {
         self.inputs.output != Output::Plan
             && (self.statement.effects().write.is_some() || !self.inputs.rows.is_empty())

@@ -80,6 +80,8 @@ pub(crate) struct Effects {
     pub(crate) has_locking_clause: bool,
     /// Whether it calls a function for advisory locks, or `pg_notify`.
     pub(crate) calls_leader: bool,
+    /// Whether it calls a function for advisory locks.
+    pub(crate) takes_advisory_locks: bool,
     /// Whether it takes advisory locks that outlast their transaction.
     pub(crate) locks_for_session: bool,
     /// Whether it may leave the session without such locks.
@@ -92,6 +94,8 @@ pub(crate) struct Effects {
     pub(crate) has_steps: bool,
     /// Whether it calls a function of the temporary schema.
     pub(crate) calls_own_function: bool,
+    /// Whether it may call a stored function. Only the host knows what that does.
+    pub(crate) calls_routine: bool,
     /// Whether it reads `pg_cursors`.
     pub(crate) reads_cursors: bool,
     /// Whether it is an `UPDATE` of `system.users`.
@@ -105,9 +109,10 @@ impl Effects {
         self.changes_sequences |= matches!(function.name.as_str(), "nextval" | "setval");
         let name = function.name.as_str();
         self.calls_own_function |= function.schema.as_deref() == Some(photondb_sql_schema::TEMPORARY_SCHEMA);
+        self.calls_routine |= photondb_sql_plan::may_be_routine(&function);
         let tries_lock = name.starts_with("pg_try_advisory_lock");
-        self.calls_leader |=
-            name.starts_with("pg_advisory_") || name.starts_with("pg_try_advisory_") || name == "pg_notify";
+        self.takes_advisory_locks |= name.starts_with("pg_advisory_") || name.starts_with("pg_try_advisory_");
+        self.calls_leader |= self.takes_advisory_locks || name == "pg_notify";
         self.locks_for_session |= tries_lock || name.starts_with("pg_advisory_lock");
         self.may_leave_no_locks |= tries_lock || name.starts_with("pg_advisory_unlock");
     }

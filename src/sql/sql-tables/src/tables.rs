@@ -34,6 +34,7 @@ pub struct Tables {
     /// Joins open the same fields once for each row.
     projections: Mutex<Vec<Arc<Projection>>>,
     refuses_misfits: AtomicBool,
+    is_serial: AtomicBool,
 }
 
 impl Tables {
@@ -45,6 +46,7 @@ impl Tables {
             locker: OnceLock::new(),
             projections: Mutex::default(),
             refuses_misfits: AtomicBool::new(false),
+            is_serial: AtomicBool::new(false),
         }
     }
 
@@ -62,6 +64,11 @@ impl Tables {
     /// Makes reads fail on values that do not fit their inferred columns. A write must not take them for null.
     pub fn refuse_misfits(&self) {
         self.refuses_misfits.store(true, Ordering::Relaxed);
+    }
+
+    /// Makes scans stay on the thread of the statement.
+    pub fn read_serially(&self) {
+        self.is_serial.store(true, Ordering::Relaxed);
     }
 
     /// The fields that were inferred to be integers, but in which a read has found other numbers.
@@ -197,7 +204,7 @@ impl TableReader for Tables {
         fields: &[Field],
         part_rows: u64,
     ) -> Result<Option<Vec<Box<dyn Cursor>>>> {
-        if !is_plain(table) {
+        if !is_plain(table) || self.is_serial.load(Ordering::Relaxed) {
             return Ok(None);
         }
         let projection = self.projection(table, fields)?;

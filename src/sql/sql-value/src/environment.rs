@@ -2,7 +2,7 @@
 
 use std::hash::{BuildHasher, RandomState};
 
-use crate::{Error, Result, TimeZone, Value};
+use crate::{Error, Result, TimeZone, Type, Value};
 
 /// The state of a session on which casts and functions depend.
 pub trait Environment: Send + Sync {
@@ -22,6 +22,27 @@ pub trait Environment: Send + Sync {
     fn check_cancelled(&self) -> Result<()>;
     /// Calls a function that needs the catalog or the session, such as `regclassin`.
     fn system_function(&self, name: &str, arguments: &[Value]) -> Result<Value>;
+    /// Calls a stored function. It returns one value, unless it returns a set.
+    fn call_routine(&self, _call: RoutineCall<'_>) -> Result<Vec<Value>> {
+        Err(Error::unsupported("calling a stored function in this place"))
+    }
+}
+
+/// A call of a stored function, as the binder has resolved it.
+#[derive(Clone, Copy)]
+pub struct RoutineCall<'a> {
+    /// The id of the table that stands for the functions of its name.
+    pub table: u128,
+    /// Its position among them.
+    pub position: usize,
+    /// A value for each parameter that the caller gives.
+    pub arguments: &'a [Value],
+    /// Their types.
+    pub types: &'a [Type],
+    /// The type of each result.
+    pub result: Type,
+    /// The fields of a result that is a row, if the caller relies on them.
+    pub fields: Option<&'a crate::Record>,
 }
 
 /// An environment without a session, by default in UTC and at the start of 1970.

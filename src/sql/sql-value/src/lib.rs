@@ -32,7 +32,7 @@ pub use binary::{parse_binary, write_binary};
 pub use cast::{cast, check_integer};
 pub use coercion::{CastContext, cast_context, common_type};
 pub use datetime::{Interval, TimeZone};
-pub use environment::{Environment, FixedEnvironment};
+pub use environment::{Environment, FixedEnvironment, RoutineCall};
 pub use error::{Error, ErrorFields, Result};
 pub use json::Json;
 pub use numeric::Numeric;

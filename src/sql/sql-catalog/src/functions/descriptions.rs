@@ -12,10 +12,17 @@ use crate::names::{missing, qualified_name, type_name};
 use crate::objects::{Part, Relation, column_position};
 use crate::oids;
 use crate::routines::ROUTINES;
+use crate::stored::Parameters;
 
 pub(super) fn call(context: Context<'_>, name: &str, arguments: Arguments<'_>) -> Result<Value> {
     let oid = arguments.oid(0);
     let function = || ROUTINES.by_oid.get(&oid)?.function;
+    if name.contains("function")
+        && function().is_none()
+        && let Some(stored) = context.declared_objects()?.function(oid)
+    {
+        return Ok(describe_function(context, name, stored));
+    }
     Ok(match name {
         "format_type" if arguments.integer(0).is_none() => Value::Null,
         "format_type" => {
@@ -38,7 +45,15 @@ pub(super) fn call(context: Context<'_>, name: &str, arguments: Arguments<'_>) -
         "pg_get_constraintdef" => {
             let constraint = context.objects()?.constraint(oid);
             constraint
-                .and_then(|constraint| constraint_definition(context, constraint, arguments.is_true(1)))
+                .and_then(|constraint| {
+                    let text = constraint_definition(context, constraint, arguments.is_true(1))?;
+                    let is_check = matches!(constraint.rule, crate::objects::Rule::Check(_));
+                    Some(if is_check {
+                        context.with_qualified_calls(&constraint.relation.table, text)
+                    } else {
+                        text
+                    })
+                })
                 .value()
         }
         "pg_get_function_result" => function().and_then(result_text).value(),
@@ -50,6 +65,10 @@ pub(super) fn call(context: Context<'_>, name: &str, arguments: Arguments<'_>) -
             .map(|(schema, _)| context.search_path(true).contains(&schema))
             .value(),
         // Permissions are not shown as lists.
+        "acldefault" if arguments.text(0) == Some("f") => {
+            let owner = crate::names::quoted(context.roles().name(arguments.oid(1)).unwrap_or_default());
+            vec![format!("=X/{owner}"), format!("{owner}=X/{owner}")].value()
+        }
         "acldefault" => Vec::<String>::new().value(),
         "obj_description"
             if arguments.text(1) != Some("pg_class")
@@ -62,9 +81,13 @@ pub(super) fn call(context: Context<'_>, name: &str, arguments: Arguments<'_>) -
             [oids::DEFAULT_COLLATION, oids::C_COLLATION].contains(&oid).then_some(true).value()
         }
         "pg_tablespace_location" => "".value(),
-        // There are no such objects.
-        "pg_get_triggerdef"
-        | "pg_get_ruledef"
+        "pg_get_triggerdef" => context
+            .declared_objects()?
+            .trigger(oid)
+            .map(|stored| context.trigger_definition(stored, arguments.is_true(1)))
+            .value(),
+        // There are no such objects, or they have no text.
+        "pg_get_ruledef"
         | "pg_get_partkeydef"
         | "pg_get_functiondef"
         | "pg_get_statisticsobjdef_columns"
@@ -81,6 +104,21 @@ pub(super) fn call(context: Context<'_>, name: &str, arguments: Arguments<'_>) -
     })
 }
 
+fn describe_function(context: Context<'_>, name: &str, function: &crate::objects::StoredFunction) -> Value {
+    match name {
+        "pg_get_functiondef" => context.function_definition(function).value(),
+        "pg_get_function_result" => context.result_text(&function.routine).value(),
+        "pg_get_function_arguments" => {
+            context.parameters_text(&function.routine, Parameters::Complete).value()
+        }
+        "pg_get_function_identity_arguments" => {
+            context.parameters_text(&function.routine, Parameters::Identity).value()
+        }
+        "pg_function_is_visible" => context.is_function_visible(function).value(),
+        _ => Value::Null,
+    }
+}
+
 fn describe_relation(
     context: Context<'_>,
     name: &str,
@@ -93,7 +131,9 @@ fn describe_relation(
     Ok(match name {
         "pg_table_is_visible" => context.is_visible(relation).value(),
         "pg_table_size" | "pg_relation_size" | "pg_total_relation_size" => size(context, relation).value(),
-        "pg_get_viewdef" => view_definition(context, relation).value(),
+        "pg_get_viewdef" => {
+            view_definition(context, relation).map(|text| context.with_qualified_calls(table, text)).value()
+        }
         "pg_get_indexdef" if number == 0 => index_definition(context, relation, arguments.is_true(2)).value(),
         "pg_get_indexdef" => {
             let part = relation.index().map(|index| index_parts(table, index).into_iter().nth(position));
@@ -118,10 +158,14 @@ fn describe_relation(
     })
 }
 
-/// The comment on a type or a constraint.
+/// The comment on a type, a constraint, a function or a trigger.
 fn other_comment(context: Context<'_>, oid: u32) -> Result<Option<&String>> {
     let objects = context.objects()?;
-    Ok(objects.enums.get(&oid).map_or_else(|| objects.constraint(oid)?.comment(), |ty| ty.comment.as_ref()))
+    let comment =
+        objects.enums.get(&oid).map_or_else(|| objects.constraint(oid)?.comment(), |ty| ty.comment.as_ref());
+    Ok(comment
+        .or_else(|| objects.function(oid)?.routine.comment.as_ref())
+        .or_else(|| objects.trigger(oid)?.trigger.comment.as_ref()))
 }
 
 fn size(context: Context<'_>, relation: &Relation) -> Option<i64> {

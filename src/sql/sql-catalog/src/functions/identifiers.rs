@@ -40,6 +40,15 @@ pub(super) fn call(context: Context<'_>, function: &str, arguments: Arguments<'_
             context.declared_objects()?.relation(oid).map(|relation| context.shortest_name(relation))
         }
         "regtypeout" => context.type_name(oid, None),
+        "regprocout" | "regprocedureout" if !ROUTINES.by_oid.contains_key(&oid) => {
+            context.declared_objects()?.function(oid).map(|stored| {
+                let types: Vec<_> =
+                    stored.routine.inputs().map(|input| context.routine_type_name(&input.ty)).collect();
+                let list =
+                    if function == "regprocout" { String::new() } else { format!("({})", types.join(",")) };
+                context.function_name(stored) + &list
+            })
+        }
         "regprocedureout" => ROUTINES.by_oid.get(&oid).map(|routine| {
             let parameters = routine.function.map(super::descriptions::parameters_text).unwrap_or_default();
             format!("{}({})", routine.name, parameters.replace(", ", ","))
@@ -68,7 +77,26 @@ fn find(context: Context<'_>, kind: &str, text: &str) -> Result<u32> {
                 .named(&split_name(name)?.1)
                 .iter()
                 .find(|oid| ROUTINES.by_oid[oid].function.is_none_or(fits));
-            found.copied().ok_or_else(|| missing(SqlState::UNDEFINED_FUNCTION, "function", text))
+            let (schema, name) = split_name(name)?;
+            let stored = || {
+                let has_types = |routine: &photondb_sql_plan::Routine| {
+                    routine
+                        .inputs()
+                        .map(|input| context.routine_type_oid(&input.ty))
+                        .eq(types.iter().copied())
+                };
+                Some(
+                    context
+                        .functions_named(schema.as_deref(), &name)
+                        .into_iter()
+                        .find(|stored| has_types(&stored.routine))?
+                        .oid,
+                )
+            };
+            found
+                .copied()
+                .or_else(stored)
+                .ok_or_else(|| missing(SqlState::UNDEFINED_FUNCTION, "function", text))
         }
         "regnamespace" => match split_name(text)? {
             (None, name) => context.existing_schema(&name),
@@ -76,9 +104,15 @@ fn find(context: Context<'_>, kind: &str, text: &str) -> Result<u32> {
         },
         "regproc" => {
             let (schema, name) = split_name(text)?;
-            let is_built_in = schema.is_none_or(|schema| schema == PG_CATALOG);
-            match if is_built_in { ROUTINES.named(&name) } else { &[] } {
-                [oid] => Ok(*oid),
+            let is_built_in = schema.as_ref().is_none_or(|schema| schema == PG_CATALOG);
+            let mut found = if is_built_in { ROUTINES.named(&name).to_vec() } else { Vec::new() };
+            if found.is_empty() {
+                found.extend(
+                    context.functions_named(schema.as_deref(), &name).iter().map(|stored| stored.oid),
+                );
+            }
+            match found[..] {
+                [oid] => Ok(oid),
                 [] => Err(missing(SqlState::UNDEFINED_FUNCTION, "function", text)),
                 _ => Err(Error::new(
                     SqlState::AMBIGUOUS_FUNCTION,

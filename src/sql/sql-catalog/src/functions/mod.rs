@@ -78,6 +78,7 @@ pub(crate) fn call(context: Context<'_>, name: &str, arguments: &[Value]) -> Res
                 .set(arguments.text(0).ok_or_else(no_name)?, arguments.text(1), arguments.is_true(2))?
                 .value()
         }
+        "pg_trigger_depth" => source.trigger_depth().value(),
         "pg_backend_pid" => source.process_id().value(),
         "pg_is_in_recovery" | "pg_is_other_temp_schema" | "pg_relation_is_publishable" => false.value(),
         "pg_my_temp_schema" => context.temporary_schema().unwrap_or_default().value(),

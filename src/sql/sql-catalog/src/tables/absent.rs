@@ -112,14 +112,6 @@ pub(super) static TABLES: &[Definition] = &[
         "oid:oid stxrelid:oid stxname stxnamespace:oid stxowner:oid stxstattarget:int4 \
             stxkeys:int2vector stxkind:_char stxexprs:text",
     ),
-    empty(
-        2620,
-        "pg_trigger",
-        "oid:oid tgrelid:oid tgparentid:oid tgname tgfoid:oid tgtype:int2 tgenabled:char \
-            tgisinternal:bool tgconstrrelid:oid tgconstrindid:oid tgconstraint:oid tgdeferrable:bool \
-            tginitdeferred:bool tgnargs:int2 tgattr:int2vector tgargs:bytea tgqual:text tgoldtable \
-            tgnewtable",
-    ),
     empty(12031, "pg_group", "groname grosysid:oid grolist:_oid"),
     empty(
         12032,
@@ -142,28 +134,5 @@ pub(super) static TABLES: &[Definition] = &[
         "domain_catalog domain_schema domain_name data_type:varchar character_maximum_length:int4 \
             numeric_precision:int4 numeric_scale:int4 domain_default:varchar udt_catalog udt_schema \
             udt_name",
-    ),
-    empty(
-        13041,
-        "routines",
-        "specific_catalog specific_schema specific_name routine_catalog routine_schema \
-            routine_name routine_type:varchar data_type:varchar type_udt_schema type_udt_name \
-            routine_body:varchar routine_definition:varchar external_language:varchar \
-            is_deterministic:varchar security_type:varchar",
-    ),
-    empty(
-        13042,
-        "parameters",
-        "specific_catalog specific_schema specific_name ordinal_position:int4 \
-            parameter_mode:varchar parameter_name data_type:varchar udt_schema udt_name \
-            parameter_default:varchar",
-    ),
-    empty(
-        13043,
-        "triggers",
-        "trigger_catalog trigger_schema trigger_name event_manipulation:varchar \
-            event_object_catalog event_object_schema event_object_table action_order:int4 \
-            action_condition:varchar action_statement:varchar action_orientation:varchar \
-            action_timing:varchar",
     ),
 ];

@@ -111,6 +111,7 @@ fn columns(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
     let database = context.source.database();
     for (relation, position, column) in context.objects()?.columns("rv") {
         let ty = column.ty;
+        let expression = column_default(context, &relation.table, position);
         let is_string = [Kind::Text, Kind::Varchar, Kind::Bpchar].into_iter().any(|kind| ty.is(kind));
         let length = ty.length().filter(|_| is_string);
         let bytes = length.map_or(UNLIMITED_BYTES, |length| length * CHARACTER_BYTES_MAX);
@@ -127,7 +128,7 @@ fn columns(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
         add_row! { rows,
             table_catalog: &database, table_schema: &relation.schema, table_name: &relation.name,
             column_name: &column.name, ordinal_position: position + 1,
-            column_default: column_default(context, &relation.table, position),
+            column_default: expression.as_ref().filter(|_| column.generated.is_none()),
             is_nullable: yes_or_no(!column.is_required),
             data_type: match ty.kind {
                 _ if ty.is_array => "ARRAY".to_owned(),
@@ -146,6 +147,8 @@ fn columns(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
             identity_increment: number(|facts| facts.increment),
             identity_maximum: number(|facts| facts.maximum),
             identity_minimum: number(|facts| facts.minimum),
+            is_generated: if column.generated.is_some() { "ALWAYS" } else { "NEVER" },
+            generation_expression: expression.as_ref().filter(|_| column.generated.is_some()),
             is_updatable: yes_or_no(relation.kind() == 'r' && !relation.is_system()),
         }
     }

@@ -13,6 +13,7 @@ mod dependencies;
 mod information;
 mod relations;
 mod server;
+mod stored;
 mod types;
 
 use std::collections::BTreeMap;
@@ -48,6 +49,7 @@ static TABLES: LazyLock<BTreeMap<&str, SystemTable>> = LazyLock::new(|| {
         information::TABLES,
         relations::TABLES,
         server::TABLES,
+        stored::TABLES,
         types::TABLES,
     ];
     groups.into_iter().flatten().map(|definition| (definition.name, SystemTable::new(definition))).collect()

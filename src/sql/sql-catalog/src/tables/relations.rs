@@ -157,7 +157,7 @@ fn classes(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
             relchecks: if is_stored { table.checks.len() } else { 0 },
             relhasrules: matches!(relation.kind(), 'v' | 'm') && !relation.is_system(),
             // PostgreSQL enforces foreign keys with triggers, and psql looks for keys only if there are some.
-            relhastriggers: objects.linked_tables.contains(&relation.oid),
+            relhastriggers: objects.has_triggers(relation),
             relrowsecurity: is_stored && context.source.has_row_rules(table),
             relreplident: if is_stored { 'd' } else { 'n' },
         }
@@ -200,13 +200,14 @@ fn add_attribute(
         Some(Identity::Always) => ("a", false),
         Some(Identity::ByDefault) => ("d", false),
         Some(Identity::Serial) => ("", true),
-        None => ("", column.default.is_some()),
+        None => ("", column.default.is_some() || column.generated.is_some()),
     };
     add_row! { rows,
         attrelid: relation.oid, attname: &column.name, atttypid: ty.oid(), attlen: ty.size(),
         attnum: position + 1, attndims: i32::from(ty.is_array), atttypmod: ty.public_modifier(),
         attbyval: is_by_value(ty), attalign: alignment(ty), attstorage: storage(ty),
         attnotnull: column.is_required, atthasdef: has_default, attidentity: identity,
+        attgenerated: if column.generated.is_some() { "s" } else { "" },
         attcollation: collation(ty),
     }
     Ok(())
@@ -278,7 +279,7 @@ fn table_list(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
     for relation in objects.with_kinds("r") {
         add_row! { rows,
             schemaname: &relation.schema, tablename: &relation.name, hasindexes: has_indexes(relation),
-            hastriggers: objects.linked_tables.contains(&relation.oid),
+            hastriggers: objects.has_triggers(relation),
             rowsecurity: is_stored(relation) && context.source.has_row_rules(&relation.table),
         }
     }

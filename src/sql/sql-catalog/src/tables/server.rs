@@ -102,13 +102,6 @@ pub(super) static TABLES: &[Definition] = &[
         columns: "oid:oid=1663 spcname=pg_default spcowner:oid=10 spcacl:_text spcoptions:_text",
         rows: one_row,
     },
-    Definition {
-        oid: 2612,
-        name: "pg_language",
-        columns: "oid:oid=12 lanname=internal lanowner:oid=10 lanispl:bool=f lanpltrusted:bool=f \
-            lanplcallfoid:oid=0 laninline:oid=0 lanvalidator:oid=0 lanacl:_text",
-        rows: one_row,
-    },
 ];
 
 /// The extensions that are built in: their OIDs, names, schemas and versions.

@@ -176,7 +176,8 @@ fn operators(_: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
     Ok(())
 }
 
-fn routines(_: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
+fn routines(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
+    super::stored::add_functions(context, rows)?;
     for (oid, routine) in &ROUTINES.by_oid {
         let Some(function) = routine.function else {
             add_row! { rows, oid: *oid, proname: &routine.name, prosrc: &routine.name }

@@ -36,14 +36,14 @@ pub(super) fn positional(arguments: &[FunctionArg]) -> Option<Vec<&ast::Expr>> {
 }
 
 /// The type to which a call such as `int4(x)` converts, if the name is that of a type.
-fn type_of_cast(name: &str) -> Result<Option<Type>> {
+pub(super) fn type_of_cast(name: &str) -> Result<Option<Type>> {
     match Type::from_name(name, &[]) {
         Err(error) if error.state() == SqlState::UNDEFINED_OBJECT => Ok(None),
         found => found.map(Some),
     }
 }
 
-fn types(arguments: &[Expr]) -> Vec<Type> {
+pub(super) fn types(arguments: &[Expr]) -> Vec<Type> {
     arguments.iter().map(|argument| argument.ty).collect()
 }
 
@@ -110,7 +110,8 @@ impl Binder<'_> {
             (call.null_treatment.is_some(), "IGNORE NULLS or RESPECT NULLS"),
             (call.parameters != FunctionArguments::None, "a second list of arguments"),
         ])?;
-        let name = table_name(&call.name)?.name;
+        let written = table_name(&call.name)?;
+        let name = written.name.clone();
         let list = match &call.args {
             FunctionArguments::Subquery(query) if name == "array" => {
                 return self.value_subquery(query, SubqueryKind::Array);
@@ -123,10 +124,14 @@ impl Binder<'_> {
             FunctionArguments::List(list) => list,
         };
         let class = class_of(&name);
-        if matches!(class, Some(Class::Aggregate | Class::OrderedSet | Class::Window)) {
+        let routines = self.routines_named(&written);
+        if routines.is_empty() && matches!(class, Some(Class::Aggregate | Class::OrderedSet | Class::Window))
+        {
             return self.aggregate_or_window(&name, call, list);
         }
-        let result = if class == Some(Class::Set) {
+        let result = if !routines.is_empty() {
+            self.routine_value(&written, &routines, &list.args)?
+        } else if class == Some(Class::Set) {
             self.set_value(&name, &list.args)?
         } else {
             self.scalar(&name, &list.args)?
@@ -147,6 +152,7 @@ impl Binder<'_> {
         match name {
             "grouping" if !written.is_empty() => return self.grouping(written),
             "make_interval" => return self.make_interval(written),
+            crate::procedural::ROW_FUNCTION => return self.row_of_variable(written),
             "row" => {
                 return self.record(&positional(written).ok_or_else(|| Error::unsupported("ROW with *"))?);
             }
@@ -252,6 +258,13 @@ impl Binder<'_> {
 
     /// Binds a set-returning function in a select list.
     fn set_value(&mut self, name: &str, written: &[FunctionArg]) -> Result<Expr> {
+        self.check_set_allowed()?;
+        let arguments = self.arguments(written)?;
+        let (call, names) = self.set_call(name, arguments)?;
+        self.expand_set(call, names)
+    }
+
+    pub(super) fn check_set_allowed(&mut self) -> Result<()> {
         let clause = self.scope().clause;
         if !matches!(clause, Clause::Output | Clause::Expanded(_)) {
             return fail(
@@ -259,8 +272,11 @@ impl Binder<'_> {
                 format!("set-returning functions are not allowed in {}", clause.name()),
             );
         }
-        let arguments = self.arguments(written)?;
-        let (call, names) = self.set_call(name, arguments)?;
+        Ok(())
+    }
+
+    /// Makes the select list return a row for each result of a call, and returns that result.
+    pub(super) fn expand_set(&mut self, call: SetCall, names: Vec<&'static str>) -> Result<Expr> {
         let sets = &mut self.scope().calls.sets;
         let known =
             sets.iter().position(|set| set.function == call.function && set.arguments == call.arguments);

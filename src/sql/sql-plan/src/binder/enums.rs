@@ -24,7 +24,8 @@ impl Binder<'_> {
 
     fn enumeration(&self, ty: Type) -> Option<Arc<Enumeration>> {
         let oid = ty.enum_oid()?;
-        self.enums.iter().find(|known| known.oid == oid).cloned()
+        let known = self.enums.iter().find(|known| known.oid == oid).cloned();
+        known.or_else(|| self.routine_schema?.enumeration_with_oid(oid))
     }
 
     fn known_enumeration(&self, ty: Type) -> Result<Arc<Enumeration>> {

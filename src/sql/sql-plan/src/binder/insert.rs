@@ -25,7 +25,11 @@ impl Binder<'_> {
     pub(super) fn copy(&mut self, table: &TableName, columns: &[String]) -> Result<Write> {
         let mut target = Target::new(self.table(table)?, None)?;
         let named = columns.iter().map(|name| target.field(name)).collect::<Result<_>>()?;
-        let fields = named_or_all(&target, named)?;
+        let mut fields = named_or_all(&target, named)?;
+        if !columns.is_empty() && fields.iter().any(|field| target.is_computed(*field)) {
+            return fail(SqlState::INVALID_COLUMN_REFERENCE, "generated columns cannot be used in COPY");
+        }
+        fields.retain(|field| !target.is_computed(*field));
         for field in &fields {
             // A mixed field stays JSON, as `COPY TO` writes it.
             if !target.column(*field).is_some_and(|column| column.is_mixed) {
@@ -61,7 +65,8 @@ impl Binder<'_> {
         }
         fields.truncate(width);
         for (position, field) in fields.iter().enumerate() {
-            if insert.overriding.is_none() && rows.iter().any(|row| row[position].is_some()) {
+            let may_override = insert.overriding.is_some() && !target.is_computed(*field);
+            if !may_override && rows.iter().any(|row| row[position].is_some()) {
                 target.check_not_generated(*field)?;
             }
             self.convert_column(&mut target, *field, &mut rows, position)?;

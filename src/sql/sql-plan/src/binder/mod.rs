@@ -17,6 +17,7 @@ mod locking;
 mod ordering;
 mod queries;
 mod records;
+mod routines;
 mod scope;
 mod search;
 mod select;
@@ -41,6 +42,7 @@ use sqlparser::tokenizer::Span;
 use self::common_tables::CommonTable;
 use self::hidden_columns::DeletionFilter;
 use self::inferred::JsonField;
+pub use self::routines::may_be_routine;
 use self::scope::{Clause, NamedValue, Namespace, Scope};
 pub use self::view_columns::{renaming_subquery, with_column_names};
 use self::view_text::SessionLiterals;
@@ -112,6 +114,18 @@ pub fn bind_with_enums(
     row_expression(&mut binder, expr, table, target)
 }
 
+/// The same for an expression that belongs to the definition of a table, and may call stored functions.
+pub fn bind_table_expression(
+    expr: &ast::Expr,
+    table: &Table,
+    target: Option<Type>,
+    schema: &dyn Schema,
+) -> Result<Expr> {
+    let mut binder =
+        Binder { routine_schema: Some(schema), home: Some(table.schema.clone()), ..Binder::default() };
+    row_expression(&mut binder, expr, table, target)
+}
+
 fn row_expression(
     binder: &mut Binder<'_>,
     expr: &ast::Expr,
@@ -144,6 +158,11 @@ type ComputedColumn = (String, Type, usize);
 struct Binder<'a> {
     /// Absent where subqueries are not allowed.
     schema: Option<&'a dyn Schema>,
+    /// Absent where stored functions are not allowed.
+    routine_schema: Option<&'a dyn Schema>,
+    /// The database of the view or the table whose text is being bound.
+    home: Option<String>,
+    routines: Option<crate::Stability>,
     /// Absent where parameters are not allowed.
     parameters: Option<Vec<Type>>,
     /// Whether a parameter was used before its type was known, so that the statement must be bound again.
@@ -205,7 +224,7 @@ impl ScanColumns {
 
 impl<'a> Binder<'a> {
     fn new(schema: Option<&'a dyn Schema>, parameters: Option<Vec<Type>>) -> Self {
-        Self { schema, parameters, ..Self::default() }
+        Self { schema, routine_schema: schema, parameters, ..Self::default() }
     }
 
     fn finish(self, (action, columns): BoundAction) -> BoundStatement {
@@ -220,6 +239,7 @@ impl<'a> Binder<'a> {
 
             needs_all_fields: self.needs_all_fields,
             has_wildcard: self.has_wildcard,
+            routines: self.routines,
         }
     }
 

@@ -71,6 +71,9 @@ impl Binder<'_> {
             ExprKind::Record(fields) => {
                 Some(fields.iter().map(|(name, value)| (name.clone(), value.ty)).collect())
             }
+            ExprKind::Call(function, arguments) if function.is_stored_call() => {
+                super::routines::result_fields(arguments)
+            }
             ExprKind::Column(id) => self.record_fields.get(id).cloned(),
             ExprKind::Case(branches, row) if branches.iter().all(|(_, result)| *result == null(RECORD)) => {
                 self.fields_of(row)

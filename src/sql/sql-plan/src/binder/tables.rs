@@ -102,7 +102,11 @@ impl Binder<'_> {
                 ..
             }
             | TableFactor::Function { name, alias, args, with_ordinality, .. } => {
-                self.function_source(&table_name(name)?.name, args, *with_ordinality, alias.as_ref())
+                let name = table_name(name)?;
+                match &self.routines_named(&name)[..] {
+                    [] => self.function_source(&name.name, args, *with_ordinality, alias.as_ref()),
+                    routines => self.routine_source(&name, routines, args, *with_ordinality, alias.as_ref()),
+                }
             }
             TableFactor::UNNEST { alias, array_exprs, with_offset: false, with_ordinality, .. } => {
                 let arguments = super::deep_copy(array_exprs).into_iter().map(ast::FunctionArgExpr::Expr);
@@ -140,7 +144,9 @@ impl Binder<'_> {
             None => {
                 let table = self.written_table(written)?;
                 if let TableKind::View(text) = &table.kind {
+                    let outer_home = self.home.replace(table.schema.clone());
                     let query = self.view(text)?;
+                    self.home = outer_home;
                     (view_columns(&table, query.named_values())?, query.plan)
                 } else {
                     let known_as = alias.map_or_else(|| name.name.clone(), |alias| identifier(&alias.name));

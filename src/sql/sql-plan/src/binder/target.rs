@@ -26,7 +26,7 @@ impl Target {
                 Ok(Self { name: alias.map_or_else(|| table.name.clone(), identifier), table })
             }
             TableKind::View(_) => Err(Error::unsupported("writing to a view")),
-            TableKind::Sequence | TableKind::Enum(_) => {
+            TableKind::Sequence | TableKind::Enum(_) | TableKind::Function(_) => {
                 fail(SqlState::WRONG_OBJECT_TYPE, format!("\"{}\" is not a table", table.name))
             }
             TableKind::MaterializedView => fail(
@@ -120,9 +120,13 @@ impl Target {
         Arc::make_mut(&mut self.table).columns[position].ty = ty;
     }
 
+    pub fn is_computed(&self, field: Field) -> bool {
+        self.column(field).is_some_and(|column| column.generated.is_some())
+    }
+
     pub fn check_not_generated(&self, field: Field) -> Result<()> {
         match self.column(field) {
-            Some(column) if column.identity == Some(Identity::Always) => fail(
+            Some(column) if column.identity == Some(Identity::Always) || column.generated.is_some() => fail(
                 SqlState::GENERATED_ALWAYS,
                 format!("column \"{}\" is GENERATED ALWAYS, so its value must be DEFAULT", column.name),
             ),

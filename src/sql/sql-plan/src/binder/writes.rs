@@ -230,7 +230,11 @@ impl Binder<'_> {
             (Some(value), _) => value,
             (None, Some(column @ TableColumn { has_session_default: true, .. })) => {
                 let text = &column.default_in(&target.table.schema).unwrap_or_default();
-                self.without_columns("DEFAULT", |binder| binder.expr(&parse_expression(text)?))?
+                let outer_home = self.home.replace(target.table.schema.clone());
+                let default =
+                    self.without_columns("DEFAULT", |binder| binder.expr(&parse_expression(text)?))?;
+                self.home = outer_home;
+                default
             }
             (None, _) => return Ok(None),
         };

@@ -14,6 +14,7 @@ mod limited_dialect;
 mod objects;
 mod operands;
 pub(crate) mod procedural;
+mod routines;
 mod script;
 mod strings;
 mod table_options;
@@ -30,6 +31,7 @@ use self::script::Source;
 use crate::command::Command;
 
 pub(crate) use depth::{DEPTH_MAX, too_deep};
+pub use routines::parse_type;
 pub use script::with_double_quotes;
 pub use table_options::expected_table_type;
 
@@ -88,7 +90,6 @@ const MISSING_OBJECTS: &[&str] = &[
     "tablespace",
     "text search",
     "transform",
-    "trigger",
     "unlogged sequence",
 ];
 
@@ -127,6 +128,9 @@ fn syntax(source: Source<'_>, tokens: Vec<TokenWithSpan>) -> Result<Syntax> {
     if let Some(statement) = objects::parse(cursor)? {
         return Ok(Syntax::Command(Command::Object(Box::new(statement))));
     }
+    if let Some(statement) = routines::parse(cursor)? {
+        return Ok(Syntax::Command(Command::Routine(Box::new(statement))));
+    }
     if let Some(command) = procedural::command(cursor)? {
         return Ok(Syntax::Command(command));
     }
@@ -139,13 +143,12 @@ fn syntax(source: Source<'_>, tokens: Vec<TokenWithSpan>) -> Result<Syntax> {
     cursor.words("or replace");
     if let Some(object) =
         cursor.one_of(MISSING_OBJECTS).filter(|_| matches!(verb, "create" | "alter" | "drop"))
-        && (verb, object) != ("drop", "trigger")
     {
         let error = Error::unsupported(format!("{verb} {object}").to_ascii_uppercase());
         return Err(match object {
-            "trigger" | "rule" => error.with_hint("Use a default, a check, or a write hook of ReQL."),
+            "constraint" | "rule" => error.with_hint("Use an ordinary trigger."),
             "domain" => error.with_hint("Use its base type with a CHECK constraint."),
-            "procedure" => error.with_hint("Run its body with DO."),
+            "procedure" => error.with_hint("Create a function that returns void, or run its body with DO."),
             _ => error,
         });
     }

@@ -90,7 +90,7 @@ pub(super) fn parse(mut cursor: Cursor<'_>) -> Result<Option<ObjectStatement>> {
     cursor.expect_end().map(|()| Some(ObjectStatement { kind, name, may_skip, action }))
 }
 
-fn owner(cursor: &mut Cursor<'_>) -> Result<Option<String>> {
+pub(super) fn owner(cursor: &mut Cursor<'_>) -> Result<Option<String>> {
     match cursor.one_of(&["current_user", "current_role", "session_user", "default"]) {
         Some(_) => Ok(None),
         None => cursor.value().map(Some),

@@ -136,7 +136,7 @@ fn enclose_whole_row(tokens: &mut Vec<TokenWithSpan>) {
     let qualifiers = before.rchunks_exact(2).take_while(is_qualifier).count();
     if qualifiers > 0 {
         let start = before.len() - 2 * qualifiers;
-        tokens.insert(start, TokenWithSpan::new(Token::LParen, span));
+        tokens.insert(start, TokenWithSpan::new(Token::LParen, tokens[start].span));
         tokens.push(TokenWithSpan::new(Token::RParen, span));
     }
 }

@@ -12,7 +12,10 @@ use crate::draft::{Step, check_reference_types};
 use crate::lookup::RelationKind;
 
 pub(super) fn described(table: &Table) -> String {
-    format!("{} {}", RelationKind::from_table(table).name(), table.name)
+    match RelationKind::from_table(table) {
+        RelationKind::Function => format!("function {}", crate::routines::function_name(table)),
+        kind => format!("{} {}", kind.name(), table.name),
+    }
 }
 
 impl Change<'_> {
@@ -51,6 +54,7 @@ impl Change<'_> {
             self.drop_references(&table, &described(&table), cascades, |_| true)?;
             self.drop_sequences_of(&table, None, cascades)?;
             self.drop_uses_of_type(&table, cascades)?;
+            self.drop_routine_dependents(&table, cascades)?;
         }
         Ok(())
     }

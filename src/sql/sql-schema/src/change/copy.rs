@@ -103,7 +103,9 @@ pub(super) fn fill_with(
 
 fn copy(draft: &Draft<'_>, old: &Table, writer: &mut Writer<'_>) -> Result<()> {
     let prepare = |step: &Step| match step {
-        Step::Compute(.., expr) | Step::Complete(.., expr) => Computation::new(draft, expr).map(Some),
+        Step::Compute(.., expr) | Step::Complete(.., expr) | Step::Verify(_, expr) => {
+            Computation::new(draft, expr).map(Some)
+        }
         Step::Remove(_) | Step::Rename(..) | Step::Convert(..) | Step::Number(_) => Ok(None),
     };
     let mut computations: Vec<_> = draft.steps().iter().map(prepare).collect::<Result<_>>()?;
@@ -194,6 +196,14 @@ fn apply(
             document.insert(name.clone(), stored::to_datum(&value, *ty)?);
         }
         (Step::Complete(name, ..), _) if document.get(name).is_some() => {}
+        (Step::Verify(name, _), computation) => {
+            if computation.map(|computation| computation.value(original)).transpose()?
+                == Some(Value::Bool(false))
+            {
+                let message = format!("check constraint \"{name}\" is violated by some row");
+                return Err(Error::new(SqlState::CHECK_VIOLATION, message).with_constraint(name.as_str()));
+            }
+        }
         // The insert draws the number.
         (Step::Number(_), _) => {}
         (Step::Compute(name, ty, _) | Step::Complete(name, ty, _), computation) => {

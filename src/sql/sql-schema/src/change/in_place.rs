@@ -163,7 +163,7 @@ impl Draft<'_> {
     fn added_fields(&self) -> Vec<Text> {
         let added = |step: &Step| match step {
             Step::Rename(_, name) | Step::Complete(name, ..) | Step::Number(name) => Some(name.clone()),
-            Step::Remove(_) | Step::Compute(..) | Step::Convert(..) => None,
+            Step::Remove(_) | Step::Compute(..) | Step::Convert(..) | Step::Verify(..) => None,
         };
         self.steps().iter().filter_map(added).collect()
     }
@@ -245,7 +245,7 @@ impl Draft<'_> {
                     };
                     generators.push((name.clone(), Box::new(generate)));
                 }
-                Step::Remove(_) | Step::Compute(..) | Step::Convert(..) => {}
+                Step::Remove(_) | Step::Compute(..) | Step::Convert(..) | Step::Verify(..) => {}
             }
         }
         Ok((reshaping, generators))

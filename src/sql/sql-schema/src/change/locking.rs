@@ -58,6 +58,7 @@ impl Change<'_> {
         foundations.iter().try_for_each(|table| self.host.lock(*table, TableLockMode::AccessShare))?;
         let altered = self.drafts.values().filter_map(|draft| {
             let has_no_rows = draft.notes.enumeration.is_some()
+                || !draft.notes.functions.is_empty()
                 || draft.notes.view.as_ref().is_some_and(|view| !view.is_materialized);
             Some((draft.old.as_ref()?.id, draft.is_staged() || has_no_rows))
         });

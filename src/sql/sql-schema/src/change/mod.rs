@@ -7,6 +7,7 @@ mod deleted_rows;
 mod enums;
 mod in_place;
 mod locking;
+mod routines;
 mod rules;
 mod sequences;
 mod view_rows;
@@ -15,7 +16,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use photondb_base::{DatabaseId, TableId};
-use photondb_catalog::{Command, NameKind, Permission, State, Table, check_name};
+use photondb_catalog::{Command, Database, NameKind, Permission, State, Table, check_name};
 use photondb_sql_plan::TableName;
 use photondb_sql_value::Result;
 
@@ -66,15 +67,23 @@ impl<'a> Change<'a> {
 
     /// Begins a new table. `None` if it exists and may be skipped.
     pub fn create(&mut self, name: &TableName, if_not_exists: bool) -> Result<Option<&mut Draft<'a>>> {
-        let database = self.lookup().target_schema(name)?;
-        self.lookup().require_schema(&database)?;
-        check_name(NameKind::Table, &name.name).map_err(catalog_error)?;
-        let is_unused =
-            skippable(self.host, if_not_exists, self.lookup().check_unused(&database, &name.name))?;
+        self.create_in(&*self.lookup().target_schema(name)?, &name.name, if_not_exists)
+    }
+
+    /// The same in a given database.
+    pub fn create_in(
+        &mut self,
+        database: &Database,
+        name: &str,
+        if_not_exists: bool,
+    ) -> Result<Option<&mut Draft<'a>>> {
+        self.lookup().require_schema(database)?;
+        check_name(NameKind::Table, name).map_err(catalog_error)?;
+        let is_unused = skippable(self.host, if_not_exists, self.lookup().check_unused(database, name))?;
         if is_unused.is_some() {
-            self.host.lock_name(Some(database.id), &name.name)?;
+            self.host.lock_name(Some(database.id), name)?;
         }
-        let draft = is_unused.map(|()| Draft::new(self.host, self.state, &database, &name.name));
+        let draft = is_unused.map(|()| Draft::new(self.host, self.state, database, name));
         Ok(draft.map(|draft| self.drafts.entry(draft.id).or_insert(draft)))
     }
 

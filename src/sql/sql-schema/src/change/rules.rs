@@ -151,6 +151,7 @@ impl Draft<'_> {
         for step in steps {
             match step {
                 Step::Rename(from, to) => fields.extend([from, to]),
+                Step::Verify(..) => {}
                 Step::Remove(name)
                 | Step::Number(name)
                 | Step::Compute(name, ..)

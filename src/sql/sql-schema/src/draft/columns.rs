@@ -2,9 +2,10 @@
 
 use photondb_datum::Text;
 use photondb_sql_plan::ast::{self, ColumnOption, SequenceOptions, TableConstraint};
+use photondb_sql_plan::procedural::called_names;
 use photondb_sql_plan::{
-    COLUMNS_MAX, Expr, ExprKind, Table, TableColumn, bind_with_enums, identifier, parse_expression,
-    resolve_type_in, with_absolute_times,
+    COLUMNS_MAX, Expr, ExprKind, Table, TableColumn, bind_with_enums, identifier, may_be_routine,
+    parse_expression, resolve_type_in, with_absolute_times,
 };
 use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value, stored};
 use photondb_table::ids::IdKind;
@@ -116,7 +117,8 @@ impl Draft<'_> {
                 }
                 ColumnOption::NotNull => self.set_required(name, true)?,
                 ColumnOption::Default(_) | ColumnOption::Generated { .. }
-                    if self.declare(name)?.default.is_some() =>
+                    if self.declare(name)?.default.is_some()
+                        || self.notes.column(name).generated.is_some() =>
                 {
                     return conflict("multiple default values specified");
                 }
@@ -125,8 +127,11 @@ impl Draft<'_> {
                         self.rewrite(Some(Step::Complete(name.as_str().into(), ty, value)));
                     }
                 }
-                ColumnOption::Generated { generation_expr: Some(_), .. } => {
-                    return Err(Error::unsupported("a generated column"));
+                ColumnOption::Generated { generation_expr: Some(expr), generation_expr_mode, .. } => {
+                    if *generation_expr_mode != Some(ast::GeneratedExpressionMode::Stored) {
+                        return Err(Error::unsupported("a virtual generated column").with_hint("Add STORED."));
+                    }
+                    self.set_generated(name, expr)?;
                 }
                 ColumnOption::Generated { generated_as, sequence_options, .. } => {
                     self.set_required(name, true)?;
@@ -163,12 +168,22 @@ impl Draft<'_> {
                 format!("column \"{name}\" is an identity column"),
             ));
         }
+        if self.notes.column(name).generated.is_some() {
+            return Err(Error::new(
+                SqlState::SYNTAX_ERROR,
+                format!("column \"{name}\" is a generated column"),
+            ));
+        }
         self.declare(name)?.default = None;
         let note = self.notes.column(name);
         (note.default, note.sequence_name, note.used_sequences) = (None, None, Vec::new());
         let Some(default) = default else { return Ok(None) };
         let (sql, sequences) = self.with_sequences(default)?;
-        if !sequences.is_empty() {
+        let calls_routine = called_names(&sql).iter().any(|(_, called)| {
+            may_be_routine(called)
+                && !self.host.schema().routines(Some(&self.table.schema), called).is_empty()
+        });
+        if !sequences.is_empty() || calls_routine {
             return self.set_session_default(name, sql, sequences).map(Some);
         }
         let enumeration = self.table.columns[self.position(name)?].enumeration.clone();
@@ -277,6 +292,7 @@ impl Draft<'_> {
     pub fn set_type(&mut self, name: &str, ty: Type, using: Option<&ast::Expr>) -> Result<()> {
         let position = self.position(name)?;
         let old = self.table.columns[position].clone();
+        self.check_not_computed_from(name, SqlState::FEATURE_NOT_SUPPORTED)?;
         self.note_enum(name, ty)?;
         if old.is_inferred && using.is_none() {
             self.rewrite(Some(Step::Convert(name.into(), ty)));
@@ -336,6 +352,7 @@ impl Draft<'_> {
         names.into_iter().filter(|name| ***name == *old).for_each(|name| *name = new.into());
         *self.notes.column(new) = self.notes.columns.remove(old).unwrap_or_default();
         self.rewrite(Some(Step::Rename(old.into(), new.into())));
+        self.rename_in_computed(old, new)?;
         self.recompile_checks(old, new)?;
         self.recompile_indexes(old, new)
     }
@@ -344,6 +361,7 @@ impl Draft<'_> {
     pub fn drop_column(&mut self, name: &str) -> Result<()> {
         let position = self.position(name)?;
         self.check_unused_by_reql(name)?;
+        self.check_not_computed_from(name, SqlState::DEPENDENT_OBJECTS_STILL_EXIST)?;
         self.rename_graphql_field(name, None);
         let field = Text::from(name);
         if self.key_columns().contains(&field) {

@@ -3,15 +3,18 @@
 use photondb_catalog::is_temporary_database;
 use photondb_datum::Text;
 use photondb_sql_plan::ast::{self, TableConstraint};
-use photondb_sql_plan::{bind_row_expression, identifier, parse_expression, table_name};
+use photondb_sql_plan::{identifier, parse_expression, table_name};
 use photondb_sql_value::{Error, Kind, Result, SqlState, Type, common_type};
 use photondb_table::{Check, Declarations, Deferral, ForeignKey, ReferentialAction};
 
+use super::Step;
+use super::computed::calls_routine;
 use super::{Draft, column_ident, mentions, normalized, repeated_column, with_renamed_column};
 use crate::compile::Compiler;
 use crate::describe::{HIDDEN_KEY, foreign_key_name, key_columns};
 use crate::described_indexes::primary_key_name;
 use crate::lookup::{Lookup, RelationKind};
+use crate::notes::CHECK_OF_SQL;
 use crate::notes::{IndexNote, Translation};
 use crate::types::{are_stored_alike, sql_type};
 
@@ -64,6 +67,7 @@ impl Draft<'_> {
 
     /// Adds constraints. Foreign keys are last, because they may refer to the other keys.
     pub fn add_constraints(&mut self, mut constraints: Vec<TableConstraint>) -> Result<()> {
+        self.check_generated()?;
         constraints.sort_by_key(|constraint| match constraint {
             TableConstraint::PrimaryKey(_) => 0,
             TableConstraint::ForeignKey(_) => 2,
@@ -190,14 +194,25 @@ impl Draft<'_> {
 
     /// Adds or replaces a check.
     fn set_check(&mut self, name: &str, condition: &ast::Expr) -> Result<()> {
-        let bound = bind_row_expression(condition, &self.table, Some(Type::new(Kind::Bool)))?;
-        let term = Compiler::new(self.host, "CHECK", &self.table.columns).term(&bound)?;
+        let bound = self.bind(condition, Some(Type::new(Kind::Bool)))?;
+        let compiled = (!calls_routine(&bound))
+            .then(|| Compiler::new(self.host, "CHECK", &self.table.columns).term(&bound));
+        let reql = match compiled {
+            Some(Ok(term)) => format!("(_, row) => {}.ne(false)", term.text),
+            Some(Err(error)) if error.state() != SqlState::FEATURE_NOT_SUPPORTED => return Err(error),
+            // The rows have passed it under the former name of a column.
+            _ if self.steps().iter().any(|step| matches!(step, Step::Rename(..))) => CHECK_OF_SQL.to_owned(),
+            _ => {
+                self.host
+                    .notice(format!("only SQL can evaluate the check \"{name}\", so it runs like a trigger"));
+                self.verify_with_sql(name, condition).map(|()| CHECK_OF_SQL.to_owned())?
+            }
+        };
         let (sql, columns) = normalized(condition);
         // The function relies on their types.
         for column in columns {
             self.declare(&column)?;
         }
-        let reql = format!("(_, row) => {}.ne(false)", term.text);
         let checks = &mut self.declarations.checks;
         checks.retain(|check| check.name != *name);
         // PostgreSQL tests them in the order of their names.

@@ -6,12 +6,13 @@ use photondb_datum::Text;
 use photondb_reql::index_function::IndexFunction;
 use photondb_reql::print_index_create;
 use photondb_reql::text::TextQuery;
-use photondb_sql_plan::{Expr, ExprKind, TableColumn, bind_row_expression, parse_expression};
+use photondb_sql_plan::{Expr, ExprKind, TableColumn, parse_expression};
 use photondb_sql_value::{Error, Kind, Result, SqlState, Type};
 use photondb_table::{KeyIndex, UPDATED_COLUMN, USER_COLUMN, UniqueKey};
 
+use super::computed::calls_routine;
 use super::{Draft, mentions, with_renamed_column};
-use crate::compile::{Compiler, has_stored_equality, is_immutable, quoted};
+use crate::compile::{Compiler, has_stored_equality, quoted};
 use crate::described_indexes::{index_name, primary_key_name};
 use crate::lookup::{has_index, relation_exists};
 use crate::notes::{IndexMethod, IndexNote};
@@ -58,7 +59,7 @@ fn wrapped(value: &str) -> String {
 }
 
 impl IndexNote {
-    fn texts(&mut self) -> impl Iterator<Item = &mut String> {
+    pub(crate) fn texts(&mut self) -> impl Iterator<Item = &mut String> {
         self.parts.iter_mut().map(|(text, _)| text).chain(&mut self.predicate)
     }
 }
@@ -98,11 +99,11 @@ impl Draft<'_> {
 
     /// Compiles an index, and adds or replaces it. A unique one on plain columns becomes a key, to which others can refer.
     pub fn add_index(&mut self, name: &str, mut note: IndexNote) -> Result<()> {
-        let bind = |text: &str, ty| bind_row_expression(&parse_expression(text)?, &self.table, ty);
+        let bind = |text: &str, ty| self.bind(&parse_expression(text)?, ty);
         let parts: Vec<Expr> = note.parts.iter().map(|(text, _)| bind(text, None)).collect::<Result<_>>()?;
         let predicate =
             note.predicate.as_deref().map(|text| bind(text, Some(Type::new(Kind::Bool)))).transpose()?;
-        if !parts.iter().chain(&predicate).all(is_immutable) {
+        if !parts.iter().chain(&predicate).all(|part| self.is_immutable(part)) {
             return Err(Error::new(
                 SqlState::INVALID_OBJECT_DEFINITION,
                 "the functions of an index must be immutable",
@@ -172,6 +173,11 @@ impl Draft<'_> {
     }
 
     fn ordered_value(&self, note: &IndexNote, parts: &[Expr], predicate: Option<&Expr>) -> Result<String> {
+        if parts.iter().chain(predicate).any(calls_routine) {
+            return Err(Error::unsupported("a stored function in an index")
+                .with_hint("Store its result in a generated column, and index that."));
+        }
+
         let mut compiler = Compiler::new(self.host, "an index", &self.table.columns);
         let mut values = Vec::from_iter(self.is_per_user.then(|| format!("row({})", quoted(USER_COLUMN))));
         for (position, part) in parts.iter().enumerate() {

@@ -22,6 +22,11 @@ impl Draft<'_> {
             if is_serial && includes("defaults") && self.share_sequence(&model, name)? {
                 continue;
             }
+            if includes("generated") && note.generated.is_some() {
+                let position = self.position(name)?;
+                self.table.columns[position].generated.clone_from(&note.generated);
+                self.notes.column(name).generated.clone_from(&note.generated);
+            }
             if includes(if note.identity.is_some() { "identity" } else { "defaults" }) {
                 self.declare(name)?.default = match column.identity {
                     Some(_) => Some(ColumnDefault::Identity {

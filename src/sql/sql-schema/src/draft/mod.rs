@@ -1,6 +1,7 @@
 //! The definition of a table while a statement changes it. Nothing is stored until the [change](crate::change) is committed.
 
 mod columns;
+mod computed;
 mod constraints;
 mod indexes;
 mod like;
@@ -87,6 +88,8 @@ pub(crate) enum Step {
     Convert(Text, Type),
     /// Computes a field unless the document has it.
     Complete(Text, Type, Expr),
+    /// Changes nothing, but fails if the check with this name is false.
+    Verify(Text, Expr),
     /// Fills a new identity column.
     Number(Text),
 }
@@ -258,7 +261,7 @@ pub(crate) fn column_ident(name: &str) -> ast::Ident {
     if needs_quotes { ast::Ident::with_quote('"', name) } else { ast::Ident::new(name) }
 }
 
-fn mentions(text: &str, column: &str) -> bool {
+pub fn mentions(text: &str, column: &str) -> bool {
     parse_expression(text).is_ok_and(|expr| normalized(&expr).1.contains(&column.into()))
 }
 

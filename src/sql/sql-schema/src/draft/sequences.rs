@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 
 use photondb_sql_plan::{
-    Expr, Table, TableColumn, TableName, ast, bind_row_expression, parse_expression, sequence_call,
+    Expr, Table, TableColumn, TableName, ast, bind_table_expression, parse_expression, sequence_call,
     table_name,
 };
 use photondb_sql_value::{Error, Result, SqlState};
@@ -109,7 +109,9 @@ impl Draft<'_> {
             ..self.table.columns[position].clone()
         };
         let text = column.default_in(&self.table.schema).unwrap_or_default();
-        let bound = bind_row_expression(&parse_expression(&text)?, &Table::default(), Some(column.ty))?;
+        let home = Table { schema: self.table.schema.clone(), ..Table::default() };
+        let bound =
+            bind_table_expression(&parse_expression(&text)?, &home, Some(column.ty), self.host.schema())?;
         let kind = if column.used_sequences.is_empty() { "an expression" } else { "a sequence" };
         let message = format!("The default of `{name}` is {kind} of SQL. Give the field a value.");
         let reql = format!("{REFUSING_DEFAULT}({})", quoted(&message));

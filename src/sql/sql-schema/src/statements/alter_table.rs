@@ -10,9 +10,9 @@ use photondb_sql_plan::ast::{
 use photondb_sql_plan::{TableName, identifier, resolve_type_in, sequence_call, table_name};
 use photondb_sql_value::{Error, Result, SqlState};
 
+use super::triggers;
 use super::{indexes, options, plain_name};
 use crate::change::Change;
-use crate::describe::table_oid;
 use crate::draft::Draft;
 use crate::errors::catalog_error;
 use crate::lookup::{RelationKind, skippable};
@@ -46,8 +46,10 @@ pub(super) fn alter(change: &mut Change<'_>, alter: &ast::AlterTable) -> Result<
         return rename(change, table, &table_name(new)?);
     }
     match &alter.operations[..] {
-        [Operation::DisableTrigger { name }] => return switch_foreign_keys(change, table, name, false),
-        [Operation::EnableTrigger { name }] => return switch_foreign_keys(change, table, name, true),
+        operations if operations.iter().all(|operation| triggers::switched(operation).is_some()) => {
+            let mut switches = operations.iter().filter_map(triggers::switched);
+            return switches.try_for_each(|(name, state)| triggers::switch(change, table, name, state));
+        }
         [Operation::OwnerTo { new_owner }] => {
             change.lookup().require(table, &[Permission::Config])?;
             let owner = if let ast::Owner::Ident(name) = new_owner { Some(identifier(name)) } else { None };
@@ -84,47 +86,6 @@ pub(super) fn alter(change: &mut Change<'_>, alter: &ast::AlterTable) -> Result<
         change.follow_types(table)?;
     }
     change.follow_columns(table, cascades)
-}
-
-/// `DISABLE TRIGGER ALL` and `ENABLE TRIGGER ALL`, by which PostgreSQL's clients load rows in any order.
-fn switch_foreign_keys(
-    change: &Change<'_>,
-    table: &Table,
-    trigger: &ast::Ident,
-    is_enabled: bool,
-) -> Result<()> {
-    change.lookup().require(table, &[Permission::Config])?;
-    match identifier(trigger).as_str() {
-        "user" => Ok(()),
-        "all" if is_enabled => change.host.switch_triggers(table_oid(table), true),
-        "all" => {
-            change.host.notice(
-                "the foreign keys of all tables are now checked when this session commits".to_owned(),
-            );
-            change.host.switch_triggers(table_oid(table), false)
-        }
-        name => Err(no_trigger(table, name)),
-    }
-}
-
-/// No table has triggers, so this only succeeds with `IF EXISTS`.
-pub(super) fn drop_trigger(change: &Change<'_>, statement: &ast::DropTrigger) -> Result<()> {
-    let table = statement
-        .table_name
-        .as_ref()
-        .ok_or_else(|| Error::new(SqlState::SYNTAX_ERROR, "DROP TRIGGER needs ON and a table"))?;
-    let error = match change.lookup().any_relation(&table_name(table)?) {
-        Ok(table) => no_trigger(&table, &plain_name(&statement.trigger_name)?),
-        Err(error) => error,
-    };
-    skippable(change.host, statement.if_exists, Err::<(), _>(error)).map(drop)
-}
-
-fn no_trigger(table: &Table, name: &str) -> Error {
-    Error::new(
-        SqlState::UNDEFINED_OBJECT,
-        format!("trigger \"{name}\" for table \"{}\" does not exist", table.name),
-    )
 }
 
 /// Whether PostgreSQL allows a change of a view.
@@ -386,5 +347,6 @@ pub(super) fn rename(change: &mut Change<'_>, table: &Arc<Table>, new: &TableNam
         _ if crate::Sequence::all(table).next().is_some() => change.adapt(table).keep_sequence_names(),
         _ => {}
     }
+    change.follow_in_routines(table, [&database.name, &new.name]);
     change.follow_name(table, [&database.name, &new.name])
 }

@@ -2,6 +2,8 @@
 
 mod alter_table;
 mod enums;
+mod function_types;
+mod functions;
 mod grants;
 mod indexes;
 mod objects;
@@ -9,6 +11,7 @@ mod options;
 mod schemas;
 mod sequences;
 mod tables;
+mod triggers;
 mod views;
 
 use std::sync::Arc;
@@ -18,7 +21,7 @@ use photondb_base::TableId;
 use photondb_catalog::Table;
 use photondb_datum::Datum;
 use photondb_sql_plan::ast::{self, ObjectType, Statement};
-use photondb_sql_plan::{ObjectStatement, TableName, identifier, table_name};
+use photondb_sql_plan::{ObjectStatement, RoutineStatement, TableName, identifier, table_name};
 use photondb_sql_value::{Error, Reason, Result, SqlState};
 
 pub use self::options::table_options;
@@ -69,6 +72,29 @@ pub fn define(host: &dyn Host, statement: &Statement) -> Result<String> {
 /// The same for the statements that have their own syntax trees.
 pub fn define_object(host: &dyn Host, statement: &ObjectStatement) -> Result<String> {
     with_retries(host, |change| objects::run(change, statement)).map(|()| objects::tag(statement))
+}
+
+/// The same for the statements about stored functions and triggers.
+pub fn define_routine(host: &dyn Host, statement: &RoutineStatement) -> Result<String> {
+    with_retries(host, |mut change| {
+        match statement {
+            RoutineStatement::CreateFunction(function) => functions::create(&mut change, function),
+            RoutineStatement::DropFunctions { functions, if_exists, cascades } => {
+                functions::drop(&mut change, functions, *if_exists, *cascades)
+            }
+            RoutineStatement::ChangeFunction(function, edit) => functions::alter(&mut change, function, edit),
+            RoutineStatement::Grant { functions, schemas, users, is_granted } => {
+                functions::grant(&mut change, functions, schemas, users, *is_granted)
+            }
+            RoutineStatement::CreateTrigger { table, function, trigger, replaces } => {
+                triggers::create(&mut change, table, function, trigger, *replaces)
+            }
+            RoutineStatement::ChangeTrigger(table, name, edit) => {
+                triggers::alter(&mut change, table, name, edit)
+            }
+        }?;
+        change.commit().map(|_| statement.tag().to_owned())
+    })
 }
 
 /// Runs `REFRESH MATERIALIZED VIEW`.
@@ -156,7 +182,6 @@ fn plan(change: &mut Change<'_>, statement: &Statement) -> Result<String> {
         Statement::Comment { object_type, object_name, comment, if_exists: false } => {
             (tables::comment(change, *object_type, object_name, comment.clone()), "COMMENT")
         }
-        Statement::DropTrigger(statement) => (alter_table::drop_trigger(change, statement), "DROP TRIGGER"),
         Statement::Grant(grant) => (grants::grant(change, grant), "GRANT"),
         Statement::Revoke(revoke) => (grants::revoke(change, revoke), "REVOKE"),
         Statement::CreateExtension(create) => {

@@ -148,6 +148,7 @@ impl Container {
         check_changeable(change, &database)?;
         let mut name = new_name(change, new)?;
         self.check_unused(change, &name)?;
+        let as_schema = name.clone();
         if let Some((owner, _)) = parent(change.state, &database).filter(|_| self == Self::Schema) {
             let kind = DatabaseKind::Schema { parent: owner.id, name: name.as_str().into() };
             change.commands.push(Command::SetDatabaseKind(database.id, kind));
@@ -157,6 +158,7 @@ impl Container {
             change.follow_name(table, [&name, &table.name])?;
             change.follow_type(table, [&name, &table.name])?;
         }
+        change.follow_schema_in_routines(&database, &name, (self == Self::Schema).then_some(&as_schema))?;
         change.commands.push(Command::RenameDatabase { id: database.id, name: name.into() });
         Ok(())
     }

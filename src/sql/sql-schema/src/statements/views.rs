@@ -44,6 +44,9 @@ fn bind(change: &mut Change<'_>, create: &ast::CreateView) -> Result<(String, Bo
     may_be_live(create)?;
     let text = qualified_text(&create.query, host.schema(), host.environment())?;
     let bound = bind_query(&parse_query(&text)?, host.schema())?;
+    if bound.routines.is_some() {
+        check_called_names(change, &table_name(&create.name)?, &text)?;
+    }
     change.read_tables.extend(bound.tables.iter().map(|table| TableId(table.id)));
 
     // The catalog cannot see from such a text that the columns have other names.
@@ -52,6 +55,21 @@ fn bind(change: &mut Change<'_>, create: &ast::CreateView) -> Result<(String, Bo
         return Ok((renaming_subquery(&text, &names), bound));
     }
     Ok((text, bound))
+}
+
+/// Fails if the name of a function would mean another one in the stored text, which does not follow the search path.
+fn check_called_names(change: &Change<'_>, view: &TableName, text: &str) -> Result<()> {
+    let home = change.lookup().target_schema(view)?;
+    let schema = change.host.schema();
+    for (_, name) in photondb_sql_plan::procedural::called_names(text) {
+        if schema.routines(None, &name) != schema.routines(Some(&home.name), &name) {
+            return Err(Error::unsupported(format!(
+                "finding function {name} through the search path in a view"
+            ))
+            .with_hint("Name its schema."));
+        }
+    }
+    Ok(())
 }
 
 /// Checks the parameters of a view, and returns the value of `live`.

@@ -34,7 +34,17 @@ impl AdvisoryFunction {
     pub(super) fn call(self, environment: &StatementEnvironment, arguments: &[Value]) -> Result<Value> {
         let names = &environment.names;
         let void = Value::text("");
+        if names.is_nested && !self.ends_with_transaction {
+            return Err(photondb_sql_value::Error::unsupported(
+                "an advisory lock of the session in a stored function",
+            )
+            .with_hint("Use pg_advisory_xact_lock."));
+        }
         let locks = &match environment.leader_locks("advisory locks") {
+            // A transaction without locks is serializable, so it needs none.
+            Err(_) if names.is_nested && environment.locks().is_none() => {
+                return Ok(if self.tries { Value::Bool(true) } else { void });
+            }
             // Pools of connections call this for every user.
             Err(_) if arguments.is_empty() && names.caller.restricted_limits().is_some() => return Ok(void),
             locks => locks?,

@@ -1,7 +1,7 @@
 //! Inserting the rows of `COPY FROM`.
 
 use photondb_sql_exec::{Context, PreparedExpressions, Row};
-use photondb_sql_plan::{Field, Table, bind_row_expression, parse_expression};
+use photondb_sql_plan::{Field, Schema, Table, bind_table_expression, parse_expression};
 use photondb_sql_tables::{Tables, Visibility, insert_rows};
 use photondb_sql_value::Result;
 
@@ -9,6 +9,7 @@ use photondb_sql_value::Result;
 pub(super) fn copy_rows(
     tables: &Tables,
     context: &Context,
+    schema: &dyn Schema,
     table: &Table,
     fields: &[Field],
     rows: &[Row],
@@ -24,7 +25,8 @@ pub(super) fn copy_rows(
             && !fields.contains(&Field::Document)
         {
             fields.push(Field::Column(position));
-            defaults.push(bind_row_expression(&parse_expression(text)?, &Table::default(), Some(column.ty))?);
+            let home = Table { schema: table.schema.clone(), ..Table::default() };
+            defaults.push(bind_table_expression(&parse_expression(text)?, &home, Some(column.ty), schema)?);
         }
     }
     if defaults.is_empty() {

@@ -11,7 +11,8 @@ use photondb_exec::{Outcome, Request, StatementTables};
 use photondb_reql::{Ast, GlobalOptions, Reason, ReqlError, StartQuery};
 use photondb_sql_exec::{PreparedExpressions, PreparedQuery};
 use photondb_sql_plan::{
-    Action, BoundStatement, Column, Command, Expr, Schema, Syntax, Table, TableLockMode,
+    Action, BoundStatement, Column, Command, Expr, ObjectName, Routine, Schema, Syntax, Table, TableLockMode,
+    TableName,
 };
 use photondb_sql_schema::{
     Host, OpenWork, RowFunction, define, discard_temporary_tables, drop_committed_tables, needs_sample,
@@ -25,6 +26,7 @@ use super::Served;
 use super::execution::{Resources, Runner, is_about_rows};
 use super::locks::Lock;
 use super::names::Sampling;
+use super::routines::Writes;
 use super::transaction::Enclosing;
 use super::truncation::Truncation;
 use crate::errors::{conflict, is_too_large, require_worker};
@@ -42,7 +44,9 @@ pub(super) struct Definer<'a> {
 
 impl<'a> Definer<'a> {
     pub(super) fn new(runner: Runner<'a>, enclosing: Option<&'a Enclosing<'a>>) -> Self {
-        Self { runner, enclosing, resources: runner.new_resources(), notices: RefCell::default() }
+        let resources = runner.new_resources();
+        resources.environment.allow_routines(&resources.handle, Writes::Refused);
+        Self { runner, enclosing, resources, notices: RefCell::default() }
     }
 
     pub(super) fn into_notices(self) -> Vec<Notice> {
@@ -65,6 +69,7 @@ pub(super) fn run(
             refresh(&definer, view).map(|()| "REFRESH MATERIALIZED VIEW".to_owned())
         }
         Syntax::Command(Command::Object(object)) => photondb_sql_schema::define_object(&definer, object),
+        Syntax::Command(Command::Routine(routine)) => photondb_sql_schema::define_routine(&definer, routine),
         Syntax::Command(Command::DiscardTemporary) => {
             discard_temporary_tables(&definer).map(|()| "DISCARD TEMP".to_owned())
         }
@@ -108,6 +113,18 @@ impl Schema for Definer<'_> {
         name: &str,
     ) -> Option<(String, Arc<photondb_sql_plan::Enumeration>)> {
         self.runner.names().lookup(Sampling::EXACT).enumeration(schema, name)
+    }
+
+    fn enumeration_with_oid(&self, oid: u32) -> Option<Arc<photondb_sql_plan::Enumeration>> {
+        self.runner.names().lookup(Sampling::EXACT).enumeration_with_oid(oid)
+    }
+
+    fn routines(&self, home: Option<&str>, name: &TableName) -> Vec<Arc<Routine>> {
+        self.runner.names().routines(home, name)
+    }
+
+    fn row_type(&self, table: &ObjectName) -> Option<Arc<Table>> {
+        self.runner.names().row_type(table)
     }
 
     fn table(&self, schema: Option<&str>, name: &str) -> Result<Option<Arc<Table>>> {
@@ -196,6 +213,7 @@ impl Host for Definer<'_> {
         let run = |handle: StatementTables| {
             let resources = self.runner.resources(handle, RandomState::new());
             resources.tables.refuse_misfits();
+            resources.environment.allow_routines(&resources.handle, Writes::Refused);
             let mut rows = PreparedQuery::new(plan, resources.tables.as_ref())?
                 .run(&self.runner.context(&resources, Arc::default()))?;
             while let Some(batch) = rows.next_batch()? {
@@ -262,6 +280,18 @@ impl Host for Definer<'_> {
         self.resources.environment.sequences.lock().effects.changes_sequences = true;
         let evaluator = prepared.start(&self.runner.context(&self.resources, Arc::default()));
         Ok(Box::new(move |row| evaluator.evaluate(0, row)))
+    }
+
+    fn check_body(&self, routine: &Routine) -> Result<()> {
+        self.resources.environment.check_routine(routine)
+    }
+
+    fn check_condition(&self, table: &Table, condition: &str) -> Result<()> {
+        self.resources.environment.check_trigger_condition(table, condition)
+    }
+
+    fn setting(&self, name: &str) -> Result<String> {
+        photondb_sql_catalog::Source::setting(self.resources.environment.as_ref(), name)
     }
 
     fn notice(&self, message: String) {

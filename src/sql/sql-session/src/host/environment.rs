@@ -2,7 +2,7 @@
 
 use std::hash::{BuildHasher, RandomState};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -14,13 +14,14 @@ use photondb_catalog::{
 use photondb_sql_catalog::{self as catalogs, Catalog, Role, Setting, Source};
 use photondb_sql_exec::Row;
 use photondb_sql_plan::Table;
-use photondb_sql_schema::{enumeration, schemas_of};
-use photondb_sql_value::{Environment, Error, Result, SqlState, TimeZone, Value};
+use photondb_sql_schema::{enumeration, holds_functions, schemas_of};
+use photondb_sql_value::{Environment, Error, Result, RoutineCall, SqlState, TimeZone, Value};
 use photondb_table::ids::IdKind;
 
 use super::advisory::AdvisoryFunction;
 use super::locks::RequestLocks;
 use super::names::{Names, Sampling};
+use super::routines::Nesting;
 use super::sequences::SequenceCalls;
 use super::system::{self, SYSTEM_NAMESPACE};
 use crate::errors::{cancelled, denied_to_restricted, require_worker};
@@ -38,7 +39,9 @@ pub(super) struct StatementEnvironment {
     /// The secret key of the random numbers, which a replay uses again.
     seed: RandomState,
     drawn: AtomicU64,
-    changes: Mutex<Changes>,
+    pub(super) changes: Mutex<Changes>,
+    /// Set if stored functions may run within the statement.
+    pub(super) nesting: OnceLock<Nesting>,
     pub(super) sequences: Mutex<SequenceCalls>,
     /// The request does not wait for the unread rows of its statement.
     locks: Weak<RequestLocks>,
@@ -46,12 +49,14 @@ pub(super) struct StatementEnvironment {
 
 /// What the session has to learn with the next rows.
 #[derive(Default)]
-struct Changes {
+pub(super) struct Changes {
     /// The settings after calls of `set_config`.
-    settings: Option<Settings>,
-    setting_changes: Vec<SettingChange>,
-    notices: Vec<Notice>,
-    notifications: Vec<Arc<Notification>>,
+    pub(super) settings: Option<Settings>,
+    pub(super) setting_changes: Vec<SettingChange>,
+    pub(super) notices: Vec<Notice>,
+    pub(super) notifications: Vec<Arc<Notification>>,
+    /// Whether a statement within this one has locked rows or keys before it went on.
+    pub(super) has_nested_locks: bool,
 }
 
 impl StatementEnvironment {
@@ -63,9 +68,21 @@ impl StatementEnvironment {
             seed,
             drawn: AtomicU64::new(0),
             changes: Mutex::default(),
+            nesting: OnceLock::new(),
             sequences: Mutex::default(),
             locks: locks.map(Arc::downgrade).unwrap_or_default(),
         })
+    }
+
+    /// The environment for a statement within this one. A replay gives it the same random numbers.
+    pub(super) fn nested(&self, names: Names) -> Arc<Self> {
+        let nested = Self::new(names, self.seed.clone(), self.locks().as_ref());
+        nested.drawn.store(self.random(), Ordering::Relaxed);
+        nested
+    }
+
+    pub(super) fn locks(&self) -> Option<Arc<RequestLocks>> {
+        self.locks.upgrade()
     }
 
     pub(super) fn system_rows(&self, table: &Table) -> Result<Vec<Row>> {
@@ -105,8 +122,13 @@ impl StatementEnvironment {
         std::mem::take(&mut self.changes.lock().notifications)
     }
 
-    fn notify(&self, channel: &Value, payload: &Value) -> Result<Value> {
-        self.leader_locks("notifications")?;
+    pub(super) fn notify(&self, channel: &Value, payload: &Value) -> Result<Value> {
+        // The author of a function has chosen its notifications, so they need no rights of its caller.
+        if self.names.is_nested {
+            self.check_nested_write("NOTIFY")?;
+        } else {
+            self.leader_locks("notifications")?;
+        }
         let [channel, payload] = [channel, payload].map(|value| value.as_text().unwrap_or_default());
         let notification = Notification::checked(self.names.facts.process_id, channel, payload)?;
         self.sequences.lock().count_memory(notification.size_bytes())?;
@@ -123,7 +145,7 @@ impl StatementEnvironment {
         })
     }
 
-    fn current_settings(&self) -> Settings {
+    pub(super) fn current_settings(&self) -> Settings {
         self.changes.lock().settings.clone().unwrap_or_else(|| self.names.facts.settings.clone())
     }
 
@@ -201,6 +223,9 @@ impl Environment for StatementEnvironment {
             ("current_user", []) if let Some(user) = &self.names.facts.acting_user => {
                 return Ok(Value::text(user));
             }
+            ("session_user", []) if let Some(nesting) = self.nesting.get() => {
+                return Ok(Value::text(&nesting.session_user));
+            }
             ("current_user_id", []) => {
                 return Ok(self
                     .names
@@ -218,6 +243,10 @@ impl Environment for StatementEnvironment {
             _ => return self.catalog.call(self, name, arguments),
         };
         number.map(Value::Int)
+    }
+
+    fn call_routine(&self, call: RoutineCall<'_>) -> Result<Vec<Value>> {
+        self.call_stored(call)
     }
 }
 
@@ -282,8 +311,10 @@ impl Source for StatementEnvironment {
         let mut tables = Vec::new();
         let others = self.schemas().into_iter().map(|(_, database)| database);
         let schemas = others.chain([self.database()]).chain(self.temporary_schema().map(str::to_owned));
-        let is_open_type =
-            |table| self.names.caller.restricted_limits().is_none() && enumeration(table).is_some();
+        let is_open_type = |table| {
+            self.names.caller.restricted_limits().is_none()
+                && (enumeration(table).is_some() || holds_functions(table))
+        };
         for database in schemas.filter_map(|name| state.database(&name).ok()) {
             for stored in state
                 .tables_of(database.id)
@@ -390,5 +421,9 @@ impl Source for StatementEnvironment {
 
     fn process_id(&self) -> i32 {
         self.names.facts.process_id
+    }
+
+    fn trigger_depth(&self) -> i32 {
+        self.nesting.get().map_or(0, |nesting| nesting.trigger_depth)
     }
 }

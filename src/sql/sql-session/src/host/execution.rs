@@ -8,18 +8,19 @@ use photondb_catalog::{State, Table};
 use photondb_exec::{StatementCaller, StatementTables, StatementTransaction, has_written};
 use photondb_sql_exec::{Context, Row};
 use photondb_sql_schema::check_complete;
-use photondb_sql_tables::{Tables, Visibility};
+use photondb_sql_tables::{Tables, Visibility, access_error};
 use photondb_sql_value::{
     Environment, Error, Kind, Reason, Result, SqlState, Type, Value, budget, parse_text,
 };
-use photondb_table::{Acknowledgement, observe_identities};
+use photondb_table::{Acknowledgement, Transaction, Triggers, observe_identities};
 
 use super::copy::copy_rows;
 use super::environment::StatementEnvironment;
-use super::locks::{RequestLocks, without_lock};
-use super::names::Names;
+use super::locks::{Obstacle, RequestLocks, without_lock};
+use super::names::{Names, Sampling};
 use super::plans::{Operation, Plan, Planner};
 use super::replay::Conditions;
+use super::routines::{StatementTriggers, Writes};
 use super::sequences::SequenceLog;
 use super::stream::RowStream;
 use super::transaction::Overlay;
@@ -73,7 +74,7 @@ impl Drop for Resources {
 /// A plan with the values of its parameters.
 pub(super) struct ReadyPlan {
     pub(super) plan: Arc<Plan>,
-    parameters: Arc<[Value]>,
+    pub(super) parameters: Arc<[Value]>,
 }
 
 impl Runner<'_> {
@@ -90,11 +91,19 @@ impl Runner<'_> {
             descriptions,
             caller: self.caller.clone(),
             facts: self.facts.clone(),
+            is_nested: false,
         }
     }
 
     pub(super) fn resources(self, handle: StatementTables, seed: RandomState) -> Resources {
-        let environment = StatementEnvironment::new(self.names(), seed, self.locks);
+        self.resources_with(StatementEnvironment::new(self.names(), seed, self.locks), handle)
+    }
+
+    pub(super) fn resources_with(
+        self,
+        environment: Arc<StatementEnvironment>,
+        handle: StatementTables,
+    ) -> Resources {
         let catalogs = Arc::clone(&environment);
         let tables =
             Arc::new(Tables::new(handle.clone(), Box::new(move |table| catalogs.system_rows(table))));
@@ -114,7 +123,12 @@ impl Runner<'_> {
         sequences.transaction = Arc::downgrade(attempt.fork());
         sequences.log.clone_from(&conditions.sequences);
         drop(sequences);
-        let fork = Arc::downgrade(attempt.fork());
+        self.lock_rows_on(&resources, Arc::downgrade(attempt.fork()));
+        resources
+    }
+
+    /// Lets `FOR UPDATE` lock the rows of a fork.
+    pub(super) fn lock_rows_on(self, resources: &Resources, fork: Weak<Transaction>) {
         let locks = self.locks.map(Arc::downgrade);
         resources.tables.lock_rows_with(Box::new(move |table, key, strength, wait| {
             match locks.as_ref().and_then(Weak::upgrade).zip(fork.upgrade()) {
@@ -122,7 +136,6 @@ impl Runner<'_> {
                 None => without_lock(wait),
             }
         }));
-        resources
     }
 
     /// Fails for a restricted user.
@@ -166,7 +179,7 @@ impl Runner<'_> {
         Ok((Response { description: Some(Arc::clone(&plan.description)), ..Response::default() }, None))
     }
 
-    fn plan_with(
+    pub(super) fn plan_with(
         self,
         resources: &Resources,
         own_tables: Option<&StatementTables>,
@@ -179,6 +192,9 @@ impl Runner<'_> {
             statistics: &resources.tables,
             own_tables,
         };
+        if resources.environment.names.is_nested {
+            return planner.plan(statement, declared);
+        }
         // Samples do not count towards the rows of the statement.
         Allowance::new(self.caller).spend(|| planner.plan(statement, declared)).map_err(from_reql)?
     }
@@ -288,26 +304,17 @@ impl Runner<'_> {
                 .with_rows(lines(plan.operation.explain()));
         }
         let began = (inputs.output == Output::TimedPlan).then(Instant::now);
-        let context = self.context(&resources, Arc::clone(parameters));
-        let Resources { allowance, tables, environment, handle, visibility } = &mut resources;
-        let write = statement.effects().write.or((!inputs.rows.is_empty()).then_some("COPY"));
-        environment.sequences.lock().effects = crate::statement::Effects { write, ..statement.effects() };
-        plan.take_moment(handle)?;
-        let operation = || match &plan.operation {
-            Operation::Query(query) => query.run(&context).map(|rows| (0, Vec::new(), Some(rows))),
-            Operation::Write(write) => {
-                write.run(tables, &context).map(|written| (written.count, written.rows, None))
-            }
-            Operation::Steps(steps) => super::steps::run(plan, steps, handle, tables, context.clone())
-                .map(|written| (written.count, written.rows, None)),
-            Operation::Copy(table, fields) => {
-                copy_rows(tables, &context, table, fields, &inputs.rows, *visibility)
-                    .map(|count| (count, Vec::new(), None))
-            }
-        };
-        let (result, drawn) = observe_identities(|| allowance.spend(operation));
-        let (count, rows, query) = result.map_err(from_reql)??;
-        environment.sequences.lock().add_drawn(&environment.names, drawn)?;
+        if plan.runs_routines() {
+            let may_write = resources.handle.is_in_transaction()
+                && execution.may_write()
+                && !self.facts.settings.is_read_only();
+            resources
+                .environment
+                .allow_routines(&resources.handle, if may_write { Writes::Allowed } else { Writes::Refused });
+        }
+        let mut operation = self.operation(&resources, plan, parameters, execution)?;
+        let Resources { allowance, environment, .. } = &mut resources;
+        let (count, rows, query) = allowance.spend(&mut operation).map_err(from_reql)??;
         let access = RowAccess::encode(&environment.names, plan)?;
         let mut stream =
             RowStream::new(resources, statement, Arc::clone(&plan.description)).with_rows(rows)?;
@@ -320,6 +327,7 @@ impl Runner<'_> {
         if inputs.output == Output::HeldRows && stream.is_in_transaction()
             || statement.effects().changes_sequences
             || statement.effects().needs_transaction()
+            || plan.nests_writes()
         {
             stream.materialize()?;
         }
@@ -330,6 +338,55 @@ impl Runner<'_> {
         explanation.push(format!("Execution Time: {:.3} ms", began.elapsed().as_secs_f64() * 1000.0));
         stream.description = Arc::new(Description::of_plan());
         stream.with_rows(lines(explanation))
+    }
+
+    /// Prepares to run a write, or to open a query. That gives the number of changed rows, and the rows of the result.
+    pub(super) fn operation<'r>(
+        self,
+        resources: &Resources,
+        plan: &'r Plan,
+        parameters: &Arc<[Value]>,
+        Execution { statement, inputs }: &'r Execution,
+    ) -> Result<impl FnMut() -> Result<(u64, Vec<Row>, Option<photondb_sql_exec::Rows>)> + use<'r>> {
+        let context = self.context(resources, Arc::clone(parameters));
+        let (environment, handle) = (Arc::clone(&resources.environment), resources.handle.clone());
+        let (tables, visibility) = (Arc::clone(&resources.tables), resources.visibility);
+        let write = statement.effects().write.or((!inputs.rows.is_empty()).then_some("COPY"));
+        environment.sequences.lock().effects = crate::statement::Effects { write, ..statement.effects() };
+        plan.take_moment(&handle)?;
+        if plan.runs_routines() {
+            // The statement must not see what its functions write, and their limits belong to this thread.
+            plan.used
+                .iter()
+                .take(1)
+                .try_for_each(|used| handle.take_snapshot(used.stored.id))
+                .map_err(access_error)?;
+            tables.read_serially();
+        }
+
+        let triggers = plan.fires_triggers.then(|| StatementTriggers::new(&environment, context.clone()));
+        if let Some(triggers) = &triggers {
+            handle.fire_with(Arc::downgrade(triggers) as Weak<dyn Triggers>);
+        }
+        Ok(move || {
+            let run = || match &plan.operation {
+                Operation::Query(query) => query.run(&context).map(|rows| (0, Vec::new(), Some(rows))),
+                Operation::Write(write) => {
+                    write.run(&tables, &context).map(|written| (written.count, written.rows, None))
+                }
+                Operation::Steps(steps) => super::steps::run(plan, steps, &handle, &tables, context.clone())
+                    .map(|written| (written.count, written.rows, None)),
+                Operation::Copy(table, fields) => {
+                    let schema = environment.names.lookup(Sampling::QUERIES);
+                    copy_rows(&tables, &context, &schema, table, fields, &inputs.rows, visibility)
+                        .map(|count| (count, Vec::new(), None))
+                }
+            };
+            let (result, drawn) = observe_identities(run);
+            let result =
+                result.map_err(|error| triggers.as_ref().and_then(|it| it.take_error()).unwrap_or(error))?;
+            environment.sequences.lock().add_drawn(&environment.names, drawn).map(|()| result)
+        })
     }
 
     /// Runs a statement that is its own transaction.
@@ -399,6 +456,10 @@ impl Runner<'_> {
         acknowledgement: &mut Acknowledgement,
     ) -> Result<Served> {
         let ready = self.plan(&resources, execution, false)?;
+        let needs_fork = execution.may_write() && ready.plan.nests_writes();
+        if let Some(locks) = self.locks.filter(|_| needs_fork) {
+            return Err(locks.stop(Obstacle::NoTransaction));
+        }
         if let Some((locks, table)) =
             self.locks.zip(ready.plan.targets().next()).filter(|_| execution.writes())
         {
@@ -408,7 +469,7 @@ impl Runner<'_> {
         // A use of `currval` can be refused after the rows are written.
         let writes_directly = (ready.plan.is_point_write() || !self.facts.settings.is_atomic())
             && !execution.statement.effects().reads_sequences;
-        if !execution.writes() || writes_directly {
+        if (!execution.writes() || writes_directly) && !needs_fork {
             let handle = resources.handle.clone();
             let started = self.start(resources, &ready, execution);
             *acknowledgement = handle.acknowledgement();
@@ -419,8 +480,10 @@ impl Runner<'_> {
         let committed = transaction.repeat(self.caller, true, |attempt, _| {
             let write = |handle| {
                 let resources = self.resources(handle, RandomState::new());
-                resources.environment.sequences.lock().log.clone_from(&log);
-                self.start(resources, &ready, execution)?.first_batch()
+                let environment = Arc::clone(&resources.environment);
+                environment.sequences.lock().log.clone_from(&log);
+                let served = self.start(resources, &ready, execution)?.first_batch()?;
+                environment.notify_after_commit(attempt.fork()).map(|()| served)
             };
             let served = attempt.run(self.caller, None, write).map_err(from_reql)??;
             *acknowledgement = attempt.commit(self.caller).map_err(from_reql)?;

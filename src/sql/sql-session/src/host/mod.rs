@@ -15,6 +15,7 @@ mod names;
 mod plans;
 mod registration;
 mod replay;
+mod routines;
 mod row_access;
 mod sequences;
 mod steps;
@@ -47,6 +48,8 @@ use self::locks::LockTable;
 use self::plans::Plans;
 use self::registration::Channels;
 pub(crate) use self::registration::{NOTIFICATIONS_BYTES_MAX, WATCH_ANSWER_MAX};
+use self::routines::Bodies;
+pub(crate) use self::routines::triggers_for_reql;
 pub(crate) use self::row_access::RowAccess;
 pub(crate) use self::stream::RowStream;
 pub(crate) use self::system::SYSTEM_NAMESPACE;
@@ -67,6 +70,7 @@ pub(crate) struct Host {
     descriptions: Arc<Descriptions>,
     spill_directory: Option<Arc<Path>>,
     plans: Plans,
+    bodies: Bodies,
     handles: Arc<HandleTable>,
     locks: Arc<LockTable>,
     channels: Arc<Channels>,
@@ -83,6 +87,7 @@ impl Host {
                 descriptions: Arc::new(Descriptions::new(database)),
                 spill_directory: database.spill_directory.clone(),
                 plans: Plans::new(),
+                bodies: Bodies::new(),
                 handles: Arc::clone(&database.handles),
                 locks: Arc::default(),
                 channels: Arc::default(),

@@ -8,7 +8,7 @@ use photondb_catalog::{
 };
 use photondb_exec::{StatementCaller, StatementTables};
 use photondb_sql_catalog::{check_supported, system_table};
-use photondb_sql_plan::{Enumeration, Schema, Table, TableColumn, TableKind};
+use photondb_sql_plan::{Enumeration, ObjectName, Routine, Schema, Table, TableColumn, TableKind, TableName};
 use photondb_sql_schema::{Sequence, TEMPORARY_SCHEMA, describe, enumeration, needs_sample, schema_database};
 use photondb_sql_tables::{Coverage, sample};
 use photondb_sql_value::budget::unmeasured;
@@ -27,6 +27,8 @@ pub(super) struct Names {
     pub(super) overlay: Option<Arc<Overlay>>,
     pub(super) caller: StatementCaller,
     pub(super) facts: SessionFacts,
+    /// Whether the statement is one of a stored function.
+    pub(super) is_nested: bool,
 }
 
 /// Where inferred columns come from.
@@ -203,6 +205,7 @@ impl Lookup<'_> {
         let table = unmeasured(|| self.names.open(stored, self.sampling))?;
         match table.kind {
             TableKind::Sequence => return Ok(self.sequence_row(database, name)),
+            TableKind::Function(_) => return Ok(None),
             TableKind::Enum(_) => {
                 return Err(Error::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{name}\" is a type")));
             }
@@ -247,6 +250,18 @@ impl Schema for Lookup<'_> {
             Some(schema) => find(self.names.database_of(schema)),
             None => self.names.search_path().find_map(find),
         }
+    }
+
+    fn enumeration_with_oid(&self, oid: u32) -> Option<Arc<Enumeration>> {
+        photondb_sql_schema::enumeration_with_oid(&self.names.state, &self.names.facts.database, oid)
+    }
+
+    fn routines(&self, home: Option<&str>, name: &TableName) -> Vec<Arc<Routine>> {
+        self.names.routines(home, name)
+    }
+
+    fn row_type(&self, table: &ObjectName) -> Option<Arc<Table>> {
+        self.names.row_type(table)
     }
 
     fn table(&self, schema: Option<&str>, name: &str) -> Result<Option<Arc<Table>>> {

@@ -9,8 +9,10 @@ use photondb_base::inline_budget::is_inline;
 use photondb_datum::Text;
 use photondb_exec::StatementTables;
 use photondb_sql_exec::PreparedQuery;
+use photondb_sql_plan::procedural::called_names;
 use photondb_sql_plan::{
-    Action, Change, Command, Field, OutputColumn, Syntax, Table, Write, ast, bind, bind_copy,
+    Action, Change, Command, Field, OutputColumn, Stability, Syntax, Table, Write, ast, bind, bind_copy,
+    may_be_routine,
 };
 use photondb_sql_schema::needs_sample;
 use photondb_sql_tables::{Coverage, PreparedWrite, Tables};
@@ -41,6 +43,10 @@ pub(super) struct Plan {
     pub(super) operation: Operation,
     /// Its stored tables and views.
     pub(super) used: Vec<UsedTable>,
+    /// The least stable of the stored functions that it calls.
+    pub(super) routines: Option<Stability>,
+    /// Whether its writes can fire triggers.
+    pub(super) fires_triggers: bool,
     catalog_version: u64,
     measured_bytes: usize,
     /// Counts a plan that is too large for the cache.
@@ -123,11 +129,24 @@ impl Plan {
     /// Whether it writes one row, with one operation.
     pub(super) fn is_point_write(&self) -> bool {
         matches!(&self.operation, Operation::Write(write) if !write.needs_transaction())
+            && !self.runs_routines()
+    }
+
+    /// Whether other statements may run within it.
+    pub(super) fn runs_routines(&self) -> bool {
+        self.routines.is_some() || self.fires_triggers
+    }
+
+    /// Whether these may write.
+    pub(super) fn nests_writes(&self) -> bool {
+        self.routines == Some(Stability::Volatile) || self.fires_triggers
     }
 
     /// Whether it reads or writes a few rows by their keys, or reads only through indexes.
     pub(super) fn is_short(&self) -> bool {
-        self.is_point_write() || matches!(&self.operation, Operation::Query(query) if query.is_indexed())
+        self.is_point_write()
+            || matches!(&self.operation, Operation::Query(query) if query.is_indexed())
+                && !self.runs_routines()
     }
 
     /// Whether a run should go to a worker at once.
@@ -203,6 +222,7 @@ impl<'a> Planner<'a> {
             search_path_hash: self.plans.hasher.hash_one((
                 facts.settings.search_path(),
                 &facts.temporary_schema,
+                self.names.is_nested,
                 self.names
                     .overlay
                     .as_ref()
@@ -285,13 +305,18 @@ impl<'a> Planner<'a> {
         coverage: Coverage,
     ) -> Result<Option<Arc<Plan>>> {
         let (compiled, measured_bytes) = measure(|| self.compile(statement, declared, lookup, coverage))?;
-        let Some((description, operation)) = compiled else { return Ok(None) };
+        let Some((description, operation, routines)) = compiled else { return Ok(None) };
         let memory =
             if measured_bytes > CACHED_BYTES_MAX { hold(measured_bytes)?.map(Arc::new) } else { None };
+        let used = lookup.used.take();
+        let fires_triggers =
+            used.iter().any(|used| used.table.may_fire_triggers && operation.writes(used.table.id));
         Ok(Some(Arc::new(Plan {
             description: Arc::new(description),
             operation,
-            used: lookup.used.take(),
+            used,
+            routines,
+            fires_triggers,
             catalog_version: self.names.state.version(),
             worker_runs: AtomicU8::new(0),
             measured_bytes,
@@ -306,9 +331,9 @@ impl<'a> Planner<'a> {
         declared: &[Type],
         lookup: &Lookup<'_>,
         coverage: Coverage,
-    ) -> Result<Option<(Description, Operation)>> {
+    ) -> Result<Option<(Description, Operation, Option<Stability>)>> {
         let exact = statement.template().map(|_| Statement::parse_tree(statement.text())).transpose()?;
-        let (description, operation) = match exact.iter().flatten().next().unwrap_or(statement).syntax() {
+        let compiled = match exact.iter().flatten().next().unwrap_or(statement).syntax() {
             Syntax::Data(tree) => {
                 let bound = bind(tree, lookup, declared)?;
                 if bound.needs_all_fields && !coverage.has_all_names() {
@@ -326,14 +351,26 @@ impl<'a> Planner<'a> {
                         .map(|step| Ok((Operation::new(step.action, self.statistics)?, step.width)));
                     operation = Operation::Steps(steps.chain([Ok((operation, 0))]).collect::<Result<_>>()?);
                 }
-                (Description { parameters: bound.parameters.into(), columns: bound.columns }, operation)
+                (
+                    Description { parameters: bound.parameters.into(), columns: bound.columns },
+                    operation,
+                    bound.routines,
+                )
             }
             Syntax::Command(Command::CopyFrom(table, columns, _)) => {
-                copy(bind_copy(table, columns, lookup)?)?
+                let write = bind_copy(table, columns, lookup)?;
+                let calls = |text: &String| called_names(text).iter().any(|(_, name)| may_be_routine(name));
+                let may_call = write
+                    .table
+                    .columns
+                    .iter()
+                    .any(|column| column.has_session_default && column.default.iter().any(calls));
+                let (description, operation) = copy(write)?;
+                (description, operation, may_call.then_some(Stability::Volatile))
             }
             _ => return Err(Error::unsupported("planning anything but a query or a write")),
         };
-        Ok(Some((description, operation)))
+        Ok(Some(compiled))
     }
 }
 

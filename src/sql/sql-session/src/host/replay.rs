@@ -124,7 +124,7 @@ impl Recorder {
         let recorded = RecordedStatement {
             text: Arc::clone(&self.last_text),
             parsed: is_short.then(|| statement.clone()),
-            writes: execution.writes(),
+            writes: execution.may_write(),
             overlay: overlay.cloned(),
             inputs: inputs.clone(),
             facts: SessionFacts {

@@ -39,7 +39,8 @@ impl SequenceLog {
     /// `None` if the statement needs none.
     pub(super) fn new(caller: &StatementCaller, effects: Effects) -> Option<Arc<Mutex<Self>>> {
         let new = || Self { results: HashMap::new(), memory: caller.hold_rows() };
-        (effects.changes_sequences || effects.calls_leader).then(|| Arc::new(Mutex::new(new())))
+        (effects.changes_sequences || effects.calls_leader || effects.calls_routine)
+            .then(|| Arc::new(Mutex::new(new())))
     }
 }
 
@@ -61,6 +62,22 @@ pub(super) struct SequenceCalls {
 }
 
 impl SequenceCalls {
+    /// Lends what it knows to a statement within its own one, until [`SequenceCalls::end_nested`].
+    pub(super) fn begin_nested(&mut self) -> Self {
+        Self {
+            log: self.log.clone(),
+            transaction: self.transaction.clone(),
+            used: std::mem::take(&mut self.used),
+            values: std::mem::take(&mut self.values),
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn end_nested(&mut self, nested: Self) {
+        self.used = nested.used;
+        self.values = nested.values;
+    }
+
     /// Notes the numbers that rows have got as their defaults.
     pub(super) fn add_drawn(&mut self, names: &Names, drawn: Vec<DrawnIdentity>) -> Result<()> {
         for (table, column, number) in drawn {

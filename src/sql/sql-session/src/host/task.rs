@@ -8,7 +8,7 @@ use photondb_reql::ReqlError;
 use photondb_server::limits::INLINE_BUDGET;
 use photondb_server::{Context, RecordedQuery, guarded};
 use photondb_server::{JobGuard, Jobs};
-use photondb_sql_value::{Error, Result};
+use photondb_sql_value::{Error, Result, SqlState};
 use photondb_table::{Acknowledgement, Durability};
 
 use super::execution::Runner;
@@ -19,10 +19,14 @@ use crate::errors::{from_reql, transaction_lost};
 use crate::request::{Request, Work};
 use crate::statement::Statement;
 
+/// How often a statement outside of a transaction is tried before its conflict is reported.
+const OWN_TRANSACTIONS_MAX: usize = 32;
+
 /// The result of a task, and what the log must reach before it is sent.
 type Done = (Result<Served>, Acknowledgement);
 
 /// A request that can move to a worker.
+#[derive(Clone)]
 pub(super) struct Task {
     host: Arc<Host>,
     caller: StatementCaller,
@@ -66,6 +70,18 @@ impl Task {
             match task.repeat(context, is_short).await? {
                 Ok(done) => return Ok(done),
                 Err(stopped) => task = stopped,
+            }
+        }
+
+        // Writers of other protocols ignore its locks, and can cause a conflict at the commit. The client has seen nothing by then.
+        let may_repeat =
+            matches!(&task.request.work, Work::Execute(it) if !it.statement.effects().takes_advisory_locks);
+        for _ in 1..if may_repeat { OWN_TRANSACTIONS_MAX } else { 1 } {
+            match Box::pin(task.clone().in_own_transaction(context, is_short)).await? {
+                (Err(error), _)
+                    if error.state() == SqlState::SERIALIZATION_FAILURE
+                        && !task.caller.cancel().is_cancelled() => {}
+                done => return Ok(done),
             }
         }
         Box::pin(task.in_own_transaction(context, is_short)).await

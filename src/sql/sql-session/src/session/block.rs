@@ -280,7 +280,10 @@ impl SqlSession {
             markers: hosted.markers.clone(),
         });
         let mut facts = self.environment.facts.clone();
-        if work.statement().is_some_and(|statement| statement.effects().reads_sequences) {
+        if work
+            .statement()
+            .is_some_and(|statement| statement.effects().reads_sequences || statement.effects().calls_routine)
+        {
             facts.sequence_values.clone_from(&self.sequence_values);
         }
         if work.statement().is_some_and(|statement| statement.effects().reads_cursors) {

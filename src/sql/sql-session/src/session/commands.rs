@@ -121,7 +121,9 @@ impl SqlSession {
                 self.execute_as(user, inner(statement), inputs, is_last).await?
             }
             Command::Do(block) => Box::pin(self.run_block(block, is_last)).await.map(|()| done("DO"))?,
-            Command::Refresh(_) | Command::Object(_) => Box::pin(self.define(statement, is_last)).await?,
+            Command::Refresh(_) | Command::Object(_) | Command::Routine(_) => {
+                Box::pin(self.define(statement, is_last)).await?
+            }
             Command::Lock(..)
             | Command::SetConstraints(..)
             | Command::Listen(_)

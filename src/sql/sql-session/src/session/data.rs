@@ -90,7 +90,12 @@ impl SqlSession {
         block.has_run = true;
         let is_alone =
             !block.is_explicit && !may_cascade && (is_last || writes && !self.settings().is_atomic());
-        if !is_alone && (needs_fork || effects.calls_leader || !self.settings().is_read_committed()) {
+        if !is_alone
+            && (needs_fork
+                || effects.calls_leader
+                || effects.calls_routine
+                || !self.settings().is_read_committed())
+        {
             self.host_block();
         }
         let again = (may_split && self.block().is_hosted()).then(|| execution.clone());

@@ -10,8 +10,8 @@ use photondb_sql_schema::TEMPORARY_SCHEMA;
 use photondb_sql_value::{Error, Result, SqlState, Type};
 
 use super::SqlSession;
-use super::interpreter::{Content, Interpreter, Typed};
 use crate::errors::too_many;
+use crate::interpreter::{Content, Interpreter, Typed, inputs_of};
 use crate::reply::{Notice, Reply};
 use crate::request::{Description, Inputs};
 use crate::statement::Statement;
@@ -103,7 +103,7 @@ impl SqlSession {
             Some(query) => Arc::clone(&self.describe_data(query, declared).await?.parameters),
             None => Arc::clone(declared),
         };
-        let results = Interpreter::new(self).call(&function, None).await?;
+        let results = Interpreter::new(self).call_temporary(&function, None).await?;
         let (query, inputs) = self.with_results(&call, results).await?;
         let columns = self.describe_data(query, &inputs.declared).await?.columns.clone();
         Ok(Arc::new(Description { parameters, columns }))
@@ -133,7 +133,7 @@ impl SqlSession {
                 arguments.len()
             )));
         }
-        let results = interpreter.call(&function, Some(arguments)).await?;
+        let results = interpreter.call_temporary(&function, Some(arguments)).await?;
         let (query, inputs) = self.with_results(&call, results).await?;
         let reply = self.run_data(query, inputs, is_last).await?;
         if let (Some(expected), Reply::Rows(rows)) = (expected, &reply) {
@@ -154,9 +154,12 @@ impl SqlSession {
             values.push(value);
             format!("${} AS {}", values.len(), quoted(name))
         };
-        if let [(_, Content::Row(fields, _))] = &results[..] {
-            results =
-                fields.iter().map(|(name, value)| (name.clone(), Content::Value(value.clone()))).collect();
+        if let [(_, Content::Row(row))] = &results[..] {
+            results = row
+                .fields
+                .iter()
+                .map(|(name, value)| (name.clone(), Content::Value(value.clone())))
+                .collect();
         }
         if results.len() != 1 && !call.is_source {
             return Err(
@@ -168,9 +171,10 @@ impl SqlSession {
         for (name, content) in results {
             match content {
                 Content::Value(value) => items.push(parameter(&name, value)),
-                Content::Row(fields, _) => {
+                Content::Alias(_) => {}
+                Content::Row(row) => {
                     let fields: Vec<_> =
-                        fields.into_iter().map(|(name, value)| parameter(&name, value)).collect();
+                        row.fields.into_iter().map(|(name, value)| parameter(&name, value)).collect();
                     items.push(format!("row_{} AS {}", rows.len(), quoted(&name)));
                     rows.push(format!("(SELECT {}) row_{}", fields.join(", "), rows.len()));
                 }
@@ -182,7 +186,7 @@ impl SqlSession {
         let text = format!("{before} (SELECT {}{sources}) {alias} {after}", items.join(", "));
         let query =
             self.parse_inner(text).await?.pop().ok_or_else(|| Error::internal("a query is missing"))?;
-        Ok((query, super::interpreter::inputs_of(values)))
+        Ok((query, inputs_of(values)))
     }
 
     /// Parses a text within the limits of the current statement.

@@ -8,7 +8,7 @@ mod data;
 mod definition;
 mod environment;
 mod functions;
-mod interpreter;
+mod interpreting;
 mod registration;
 mod requests;
 mod rows;

@@ -80,7 +80,7 @@ pub(super) static DEFINITIONS: &[Definition] = &[
     reported("application_name", "", Label, "The name under which the connection is listed."),
     plain("array_nulls", "on", Only(&["on"]), "NULL in the text of an array is a null element."),
     plain("bytea_output", "hex", Only(&["hex"]), "The text form of bytea."),
-    plain("check_function_bodies", "on", Boolean, NO_EFFECT),
+    plain("check_function_bodies", "on", Boolean, "Whether CREATE FUNCTION checks the body."),
     reported("client_encoding", "UTF8", Encoding, "The encoding of the client's text."),
     plain("client_min_messages", "notice", Choice(MESSAGE_LEVELS), "The lowest level of notices."),
     reported("DateStyle", "ISO, MDY", DateStyle, "The text form of dates."),

@@ -127,6 +127,8 @@ pub(super) struct Assignments {
     has_condition: bool,
     /// The columns that are set to `DEFAULT`.
     pub(super) defaults: Vec<Text>,
+    /// All columns that it sets.
+    pub(super) columns: Vec<Text>,
     /// Whether the new document is just the old one with a patch, under the same key.
     pub(super) is_plain: bool,
 }
@@ -156,8 +158,13 @@ impl Assignments {
         let key = table.indexes.iter().find(|index| index.stored_name.is_none());
         let keeps_key = |(field, _): &Assignment| matches!(field, Field::Column(position) if key.is_none_or(|key| !key.columns.contains(position)));
         let expressions = values(assignments).chain(condition).cloned().collect();
+        let name = |(field, _): &Assignment| match field {
+            Field::Column(position) => Some(table.columns[*position].name.as_str().into()),
+            _ => None,
+        };
         Ok(Self {
             slots,
+            columns: assignments.iter().filter_map(name).collect(),
             expressions: PreparedExpressions::new(expressions, input, statistics)?,
             has_condition: condition.is_some(),
             is_plain: defaults.is_empty() && assignments.iter().all(keeps_key),

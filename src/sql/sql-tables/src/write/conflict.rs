@@ -8,10 +8,9 @@ use photondb_exec::StatementWriter;
 use photondb_sql_exec::{Evaluator, Statistics};
 use photondb_sql_plan::{Field, OnConflict, Table};
 use photondb_sql_value::{Error, Result, SqlState};
-use photondb_table::{DatumRange, Source};
+use photondb_table::{DatumRange, Source, Verb};
 
 use super::assignments::{Assignments, values};
-use super::destination::insertion;
 use super::parts::Part;
 use super::{Execution, UsedColumns};
 use crate::read::{Projection, index_id};
@@ -53,6 +52,9 @@ impl ConflictClause {
 
     pub(super) fn start<'a>(&'a self, execution: &'a Execution<'a>) -> Result<Upsert<'a>> {
         let Execution { destination, table, tables, context } = execution;
+        if !self.does_nothing {
+            destination.begin_triggers(Verb::Update, &self.assignments.columns)?;
+        }
         let indexes = self.indexes.iter().map(|position| {
             let index = &table.indexes[*position];
             index.stored_name.is_some().then(|| index_id(&destination.stored, index)).transpose()
@@ -79,14 +81,14 @@ impl Upsert<'_> {
         let Self { clause, execution, evaluator, .. } = self;
         let destination = &execution.destination;
         let key_of = |document: &Datum| document.get(destination.key_field()).unwrap_or(Datum::Null);
-        let proposed =
-            destination.with_composite_key(destination.checked(writer.with_defaults(document, &|_| true))?);
-        let proposed = Datum::Object(destination.checked(writer.validated(proposed))?);
+        let Some(proposed) = destination.proposed(writer, document)? else { return Ok(None) };
+        let fields = destination.checked(writer.validated(proposed))?;
+        let proposed = Datum::Object(fields.clone());
         let Some(existing) = self.find_conflict(writer, &proposed)? else {
             if !clause.does_nothing {
                 part.mark(&key_of(&proposed));
             }
-            return destination.write_one(writer, insertion(vec![proposed])).map(Some);
+            return destination.insert_proposed(writer, fields).map(Some);
         };
         if clause.does_nothing {
             destination.checked(writer.depend_on_row(&key_of(&existing)))?;
@@ -104,7 +106,9 @@ impl Upsert<'_> {
             return Ok(None);
         }
         let patch = clause.assignments.evaluate(evaluator, &row)?;
-        let (key, stored) = destination.update(writer, &existing, patch, &clause.assignments.defaults)?;
+        let Some((key, stored)) = destination.update(writer, &existing, patch, &clause.assignments)? else {
+            return Ok(None);
+        };
         part.mark(&key);
         Ok(Some(stored))
     }

@@ -9,10 +9,10 @@ use photondb_sql_schema::refused_write;
 use photondb_sql_value::budget::collect;
 use photondb_sql_value::{Environment, Result};
 use photondb_table::{
-    Conflict, ReturnChanges, RowError, Source, UPDATED_COLUMN, Verb, WriteFunction, WriteKind,
+    Conflict, ReturnChanges, RowError, Source, Triggers, UPDATED_COLUMN, Verb, WriteFunction, WriteKind,
 };
 
-use super::assignments::Patch;
+use super::assignments::{Assignments, Patch};
 use crate::Tables;
 use crate::error::write_error;
 use crate::read::has_expired;
@@ -21,8 +21,10 @@ use crate::read::has_expired;
 pub(super) struct Destination<'a> {
     pub(super) handle: &'a StatementTables,
     pub(super) stored: StatementTable,
-    table: &'a Table,
+    pub(super) table: &'a Table,
     environment: &'a dyn Environment,
+    /// Set if the table itself has some.
+    pub(super) triggers: Option<Arc<dyn Triggers>>,
 }
 
 /// Stores the same document whatever was there. Null deletes.
@@ -49,7 +51,9 @@ impl<'a> Destination<'a> {
         verb: Verb,
         environment: &'a dyn Environment,
     ) -> Result<Self> {
-        let destination = Self { handle: &tables.handle, stored: tables.stored(table)?, table, environment };
+        let triggers = table.runs_on_writes.then(|| tables.handle.triggers()).flatten();
+        let destination =
+            Self { handle: &tables.handle, stored: tables.stored(table)?, table, environment, triggers };
         destination.checked(destination.stored.check_write(verb))?;
         if verb == Verb::Delete {
             destination.checked(destination.stored.sweep_displaced())?;
@@ -115,16 +119,25 @@ impl<'a> Destination<'a> {
         Ok(Some(found).filter(|document| !has_expired(document, horizon)))
     }
 
-    /// Updates one document, whose key may change. Returns its new key, and the document unless row rules hide it.
+    /// Updates one document, whose key may change. Returns its new key, and the document unless row rules hide it. `None` if
+    /// triggers skip the change.
     pub(super) fn update(
         &self,
         writer: &mut StatementWriter<'_>,
         old: &Datum,
         patch: Patch,
-        defaults: &[Text],
-    ) -> Result<(Datum, Datum)> {
+        assignments: &Assignments,
+    ) -> Result<Option<(Datum, Datum)>> {
+        let new = Datum::Object(self.patched(writer, old, patch, &assignments.defaults)?);
+        let Some(Datum::Object(new)) = self.before(writer, old, new, &assignments.columns)? else {
+            return Ok(None);
+        };
+        let (key, stored) = self.replace(writer, old, new)?;
+        self.after(writer, old, Some(&key), &assignments.columns).map(|()| Some((key, stored)))
+    }
+
+    fn replace(&self, writer: &mut StatementWriter<'_>, old: &Datum, new: Object) -> Result<(Datum, Datum)> {
         let old_key = old.get(self.key_field()).unwrap_or(Datum::Null);
-        let new = self.patched(writer, old, patch, defaults)?;
         let key = new.get(self.key_field()).unwrap_or(Datum::Null);
         if key == old_key {
             let function = Arc::new(Replacement(Datum::Object(new)));
@@ -149,7 +162,11 @@ impl<'a> Destination<'a> {
         let columns = self.stored.config().declarations().columns.iter();
         let nullable =
             columns.filter(|column| column.is_nullable && !column.is_identity()).map(|column| &column.name);
-        self.write_one(writer, insertion(vec![Datum::Object(with_nulls(row, nullable))]))
+        let row = with_nulls(row, nullable);
+        if self.has_triggers() {
+            return Ok(self.insert_one(writer, row)?.unwrap_or(Datum::Null));
+        }
+        self.write_one(writer, insertion(vec![Datum::Object(row)]))
     }
 
     /// The new version of a document, with the key that its columns form.

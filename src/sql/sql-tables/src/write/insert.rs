@@ -1,6 +1,7 @@
 //! `INSERT`, and the rows of `COPY`.
 
 use photondb_datum::Datum;
+use photondb_exec::StatementWriter;
 use photondb_sql_exec::{Evaluator, PreparedExpressions, PreparedQuery, Row, Statistics};
 use photondb_sql_plan::{Field, Insert, InsertSource, Table, Write};
 use photondb_sql_value::{Environment, Result};
@@ -59,12 +60,35 @@ pub fn insert_rows(
         return batches.map(|documents| Ok(inserted(&store(documents?)?))).sum();
     }
 
+    destination.begin_triggers(Verb::Insert, &[])?;
     let written = destination.write_parts(batches, |writer, documents, part| {
-        part.written.count =
-            inserted(&destination.checked(writer.write(insertion(documents.to_vec()), ReturnChanges::No))?);
+        part.written = insert_all(&destination, writer, documents, &Reporter::default())?;
         Ok(())
     })?;
     Ok(written.count)
+}
+
+fn insert_all(
+    destination: &Destination<'_>,
+    writer: &StatementWriter<'_>,
+    documents: &[Datum],
+    reporter: &Reporter,
+) -> Result<Written> {
+    if !destination.has_triggers() {
+        return report(
+            &destination.checked(writer.write(insertion(documents.to_vec()), reporter.changes()))?,
+            reporter,
+        );
+    }
+
+    let mut written = Written::default();
+    for document in documents.iter().filter_map(Datum::as_object) {
+        if let Some(stored) = destination.insert_one(writer, document.clone())? {
+            written.count += 1;
+            reporter.report(&stored, &[], &mut written)?;
+        }
+    }
+    Ok(written)
 }
 
 impl PreparedInsert {
@@ -107,13 +131,14 @@ impl PreparedInsert {
     pub(super) fn run(&self, execution: &Execution<'_>) -> Result<Written> {
         let destination = &execution.destination;
         let reporter = self.returning.start(execution)?;
+        destination.begin_triggers(Verb::Insert, &[])?;
         match &self.source {
             Source::Values(rows, expressions) => {
                 let evaluator = expressions.start(execution.context);
                 let documents = |rows: &[Vec<_>]| {
                     destination.new_documents(rows.iter().map(|row| self.evaluate(&evaluator, row)))
                 };
-                if self.needs_transaction() {
+                if self.needs_transaction() || execution.table.may_fire_triggers {
                     return self.write(execution, &reporter, rows.chunks(PART_ROWS_MAX).map(documents));
                 }
                 let summary = destination.stored.write(insertion(documents(rows)?), reporter.changes());
@@ -151,9 +176,7 @@ impl PreparedInsert {
         let upsert = self.on_conflict.as_ref().map(|clause| clause.start(execution)).transpose()?;
         destination.write_parts(batches, |writer, documents, part| {
             let Some(upsert) = &upsert else {
-                let summary =
-                    destination.checked(writer.write(insertion(documents.to_vec()), reporter.changes()))?;
-                part.written = report(&summary, reporter)?;
+                part.written = insert_all(destination, writer, documents, reporter)?;
                 return Ok(());
             };
             for document in documents.iter().filter_map(Datum::as_object) {

@@ -9,6 +9,7 @@ mod packing;
 mod parts;
 mod returning;
 mod single_row;
+mod triggered;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

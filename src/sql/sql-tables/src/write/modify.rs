@@ -69,6 +69,11 @@ impl Modification {
         let reporter = self.returning.start(execution)?;
         let evaluator = self.assignments.expressions.start(execution.context);
         let patch = |row: &[Value]| self.assignments.evaluate(&evaluator, row);
+        if destination.has_triggers() && !self.finds_deleted {
+            // The statement does not see what its triggers write.
+            destination.checked(destination.handle.take_snapshot(destination.stored.config().id))?;
+            destination.begin_triggers(verb, &self.assignments.columns)?;
+        }
         let mut rows = self.targets.run(execution.context)?;
         let rows_max = destination.modified_rows_max();
         destination.write_parts(
@@ -92,6 +97,24 @@ impl Modification {
                     }
                     return Ok(());
                 }
+                if destination.has_triggers() {
+                    for (key, row) in keys.iter().zip(rows) {
+                        // Its new values were computed from this version.
+                        let Some(old) = destination.checked(destination.stored.get(key))? else { continue };
+                        destination.check_unchanged(writer, key, &old)?;
+                        let reported = match verb {
+                            Verb::Delete => destination.delete_one(writer, key, &old)?.then_some(old),
+                            _ => destination
+                                .update(writer, &old, patch(row)?, &self.assignments)?
+                                .map(|(_, stored)| stored),
+                        };
+                        if let Some(document) = reported {
+                            part.written.count += 1;
+                            reporter.report(&document, row, &mut part.written)?;
+                        }
+                    }
+                    return Ok(());
+                }
                 let kind = if verb == Verb::Delete {
                     deletion(keys)
                 } else if self.assignments.is_plain {
@@ -104,8 +127,11 @@ impl Modification {
                 } else {
                     for (key, row) in keys.iter().zip(rows) {
                         let Some(old) = destination.current(writer, key)? else { continue };
-                        let (_, stored) =
-                            destination.update(writer, &old, patch(row)?, &self.assignments.defaults)?;
+                        let Some((_, stored)) =
+                            destination.update(writer, &old, patch(row)?, &self.assignments)?
+                        else {
+                            continue;
+                        };
                         part.written.count += 1;
                         reporter.report(&stored, row, &mut part.written)?;
                     }

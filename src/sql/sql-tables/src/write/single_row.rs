@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use photondb_datum::Datum;
 use photondb_exec::AccessError;
 use photondb_sql_exec::{Evaluator, PreparedExpressions, Statistics, single_row};
-use photondb_sql_plan::{Assignment, Change, Field, Targets, Write};
+use photondb_sql_plan::{Assignment, Change, Expr, ExprKind, Field, Targets, Write};
 use photondb_sql_value::Result;
 use photondb_table::{RowError, Verb, WriteFunction, WriteKind};
 
@@ -46,6 +46,13 @@ impl SingleRowWrite {
         let table = &write.table;
         // Moving a row to or from the deleted ones takes a transaction.
         if targets.are_deleted || table.keeps_deleted_rows() && matches!(write.change, Change::Delete(_)) {
+            return Ok(None);
+        }
+        let mut calls_routine = false;
+        targets.plan.visit_expressions(&mut |expr| calls_routine |= is_stored_call(expr));
+        values(assignments).for_each(|value| value.visit(&mut |expr| calls_routine |= is_stored_call(expr)));
+        // Their statements cannot run under the latch of a row.
+        if table.may_fire_triggers || calls_routine {
             return Ok(None);
         }
         let Some(single) = single_row(&targets.plan) else { return Ok(None) };
@@ -111,6 +118,10 @@ impl SingleRowWrite {
         };
         Ok(key.filter(|key| execution.destination.stored.is_valid_key(key)))
     }
+}
+
+fn is_stored_call(expr: &Expr) -> bool {
+    matches!(&expr.kind, ExprKind::Call(function, _) if function.is_stored_call())
 }
 
 impl RowChange {

@@ -1,15 +1,14 @@
 //! Parses the statements of PL/pgSQL.
 
-use std::convert::Infallible;
-use std::ops::ControlFlow;
-
 use photondb_sql_value::{Error, Result, SqlState};
 use sqlparser::ast;
 
+use super::queries::query;
 use super::words::Words;
 use crate::parser::{DATA_WORDS, parse_expression};
-use crate::procedural::{Block, Instruction, Query, Raise, Shape, Source, Target, Variable};
-use crate::{Syntax, identifier};
+use crate::procedural::{
+    Block, Instruction, NameConflict, Query, Raise, Repetition, Shape, Source, Target, Variable,
+};
 
 /// Maximum number of blocks, conditions and loops within each other.
 const DEPTH_MAX: usize = 32;
@@ -28,26 +27,18 @@ const DIAGNOSTICS: [&str; 9] = [
     "column_name",
 ];
 
-const REFUSED: [&str; 11] = [
-    "<<",
-    "CASE",
-    "OPEN",
-    "FETCH",
-    "MOVE",
-    "CLOSE",
-    "COMMIT",
-    "ROLLBACK",
-    "RETURN NEXT",
-    "RETURN QUERY",
-    "#",
-];
+const REFUSED: [&str; 7] = ["OPEN", "FETCH", "MOVE", "CLOSE", "COMMIT", "ROLLBACK", "CALL"];
+
+/// The variable for the operand of `CASE`.
+const CASE_OPERAND: &str = "case operand";
 
 pub(super) fn parse(text: &str) -> Result<Block> {
-    let mut parser = Parser { words: Words::new(text), depth: 0, loops: 0 };
-    parser.refuse_missing()?;
-    let block = parser.block()?;
+    let mut parser = Parser { words: Words::new(text), depth: 0, enclosing: Vec::new() };
+    let conflicts = parser.directives()?;
+    let label = parser.label()?;
+    let block = parser.block(label)?;
     parser.words.take(";");
-    if parser.words.is_empty() { Ok(block) } else { Err(parser.words.error()) }
+    if parser.words.is_empty() { Ok(Block { conflicts, ..block }) } else { Err(parser.words.error()) }
 }
 
 /// What a variable with this type holds.
@@ -59,70 +50,62 @@ pub(super) fn shape(text: &str) -> Result<Shape> {
     };
     let name = text[..text.len() - rest.len()].trim();
     Ok(match rest.to_ascii_lowercase().replace(' ', "").as_str() {
+        _ if ["cursor", "refcursor", "scroll", "no"].iter().any(|word| parts == [*word]) => {
+            return Err(Error::unsupported("a cursor in PL/pgSQL").with_hint("Use FOR … IN with its query."));
+        }
         "" if parts == ["record"] => Shape::Record,
         "" => Shape::Named(value(), row(name)),
         "%rowtype" => Shape::Row(row(name)),
-        "%type" if let Some((table, column)) = name.rsplit_once('.') => {
-            Shape::Value(format!("SELECT {column} FROM {table}"))
+        "%type" => {
+            let of_column =
+                name.rsplit_once('.').map(|(table, column)| format!("SELECT {column} FROM {table}"));
+            Shape::Like(parts, of_column)
         }
-        rest if rest.contains("cursor") || rest.contains('%') || rest.contains("notnull") => {
+        rest if rest.contains('%') => {
             return Err(Error::unsupported(format!("a variable of the type {text}")));
         }
         _ => Shape::Value(value()),
     })
 }
 
-fn query(text: String) -> Result<Query> {
-    let mut words = Words::new(&text);
-    while words.take("(") {}
-    if words.one_of(&DATA_WORDS).is_none() {
-        return Ok(Query { text, names: Vec::new(), reads_tables: false, is_data: false });
-    }
-    // A position in this text would mean nothing to the client.
-    let parsed = crate::parse(&text).map_err(|error| Error::new(error.state(), error.message()))?.pop();
-    let bytes: Vec<usize> = text.char_indices().map(|(byte, _)| byte).chain([text.len()]).collect();
-    let byte = |column: u64| bytes.get((column as usize).checked_sub(1)?).copied();
-    let mut names = Vec::new();
-    let mut reads_tables = false;
-    if let Some(Syntax::Data(tree)) = parsed.map(|statement| statement.syntax) {
-        let mut note = |path: &[&ast::Ident]| {
-            let place = path
-                .first()
-                .zip(path.last())
-                .and_then(|(first, last)| byte(first.span.start.column).zip(byte(last.span.end.column)));
-            names.extend(
-                place.map(|(start, end)| (start..end, path.iter().copied().map(identifier).collect())),
-            );
-        };
-        let ControlFlow::<Infallible>::Continue(()) = ast::visit_expressions(&tree, |expr| {
-            match expr {
-                ast::Expr::Identifier(name) => note(&[name]),
-                ast::Expr::CompoundIdentifier(path) => note(&Vec::from_iter(path)),
-                _ => {}
-            }
-            ControlFlow::Continue(())
-        });
-        reads_tables = ast::visit_relations(&tree, |_| ControlFlow::Break(())).is_break();
-    }
-    names.sort_by_key(|(place, _): &(std::ops::Range<usize>, _)| place.start);
-    names.dedup_by(|(next, _), (previous, _)| next.start < previous.end);
-    Ok(Query { text, names, reads_tables, is_data: true })
-}
-
 struct Parser<'a> {
     words: Words<'a>,
     depth: usize,
-    /// How many loops enclose the position.
-    loops: usize,
+    /// The blocks and loops around the position: their labels, and whether they are loops.
+    enclosing: Vec<(Option<String>, bool)>,
 }
 
 impl<'a> Parser<'a> {
-    fn refuse_missing(&mut self) -> Result<()> {
-        match self.words.one_of(&REFUSED) {
-            Some("<<") => Err(Error::unsupported("a label in PL/pgSQL")),
-            Some(word) => Err(Error::unsupported(format!("{word} in PL/pgSQL"))),
-            None => Ok(()),
+    fn directives(&mut self) -> Result<NameConflict> {
+        let mut conflicts = NameConflict::default();
+        while self.words.take("#") {
+            if !self.words.take("variable_conflict") {
+                return Err(Error::unsupported(format!("the directive #{:.100}", self.words.peek())));
+            }
+            conflicts = match self.words.one_of(&["error", "use_variable", "use_column"]) {
+                Some("error") => NameConflict::Error,
+                Some("use_variable") => NameConflict::UseVariable,
+                Some(_) => NameConflict::UseColumn,
+                None => return Err(self.words.error()),
+            };
         }
+        Ok(conflicts)
+    }
+
+    fn label(&mut self) -> Result<Option<String>> {
+        if !self.words.take("<<") {
+            return Ok(None);
+        }
+        let label = self.words.name()?;
+        self.words.expect(">>").map(|()| Some(label))
+    }
+
+    /// Reads the label after `END`, if there is one.
+    fn end_label(&mut self) -> Result<()> {
+        let label = self.enclosing.pop().and_then(|(label, _)| label);
+        let start = self.words;
+        let is_absent = self.words.is_empty() || self.words.peek() == ";";
+        if is_absent || Some(self.words.name()?) == label { Ok(()) } else { Err(start.error()) }
     }
 
     fn text(&mut self, ends: &[&'static str]) -> Result<&'a str> {
@@ -142,25 +125,50 @@ impl<'a> Parser<'a> {
     }
 
     fn target(&mut self) -> Result<Target> {
-        let mut target = vec![self.words.name()?];
-        if self.words.take(".") {
+        let mut target = vec![self.words.parameter().map_or_else(|| self.words.name(), Ok)?];
+        while self.words.take(".") {
             target.push(self.words.name()?);
         }
         Ok(target)
     }
 
-    fn block(&mut self) -> Result<Block> {
-        let mut block = Block::default();
+    fn variable(&mut self) -> Result<Variable> {
+        const DEFAULTS: [&str; 3] = [":=", "=", "default"];
+        let name = self.words.name()?;
+        if self.words.take("alias for") {
+            return Ok(Variable::new(name, Shape::Alias(self.target()?)));
+        }
+
+        let is_constant = self.words.take("constant");
+        let shape = shape(self.text(&[":=", "=", "default", "not null"])?)?;
+        let is_required = self.words.take("not null");
+        let default = self.words.one_of(&DEFAULTS).map(|_| self.expression(&[])).transpose()?;
+        if is_required && default.is_none() {
+            let message =
+                format!("variable \"{name}\" must have a default value, since it's declared NOT NULL");
+            return Err(Error::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
+        }
+        Ok(Variable { name, shape, default, is_constant, is_required })
+    }
+
+    fn block(&mut self, label: Option<String>) -> Result<Block> {
+        self.enclosing.push((label.clone(), false));
+        let mut block = Block { label, ..Block::default() };
         let has_variables = self.words.take("declare");
         while !self.words.take("begin") {
-            self.words.take("declare");
-            let name = if has_variables { self.words.name()? } else { return Err(self.words.error()) };
-            self.words.take("constant");
-            let shape = shape(self.text(&[":=", "=", "default"])?)?;
-            let default =
-                self.words.one_of(&[":=", "=", "default"]).map(|_| self.expression(&[])).transpose()?;
+            if !has_variables {
+                return Err(self.words.error());
+            }
+            if self.words.take("declare") {
+                continue;
+            }
+            let start = self.words;
+            let variable = self.variable()?;
+            if block.variables.iter().any(|known| known.name == variable.name) {
+                return Err(start.error().with_detail("The block has a variable with this name already."));
+            }
             self.words.expect(";")?;
-            block.variables.push(Variable { name, shape, default });
+            block.variables.push(variable);
         }
         block.body = self.instructions()?;
         if self.words.take("exception") {
@@ -176,7 +184,8 @@ impl<'a> Parser<'a> {
                 ));
             }
         }
-        self.words.expect("end").map(|()| block)
+        self.words.expect("end")?;
+        self.end_label().map(|()| block)
     }
 
     /// `None` for `OTHERS`.
@@ -218,49 +227,107 @@ impl<'a> Parser<'a> {
         Ok(instructions)
     }
 
-    fn loop_body(&mut self) -> Result<Vec<Instruction>> {
+    fn repeated(&mut self, label: Option<String>, repetition: Repetition) -> Result<Instruction> {
         self.words.expect("loop")?;
-        self.loops += 1;
+        self.enclosing.push((label.clone(), true));
         let body = self.instructions()?;
-        self.loops -= 1;
-        self.words.expect("end loop").map(|()| body)
+        self.words.expect("end loop")?;
+        self.end_label().map(|()| Instruction::Loop(label, repetition, body))
     }
 
-    fn instruction(&mut self) -> Result<Instruction> {
+    /// The statements that can have a label. `None` for others.
+    fn labelled(&mut self, label: Option<String>) -> Result<Option<Instruction>> {
+        let repetition = match self.words.peek().to_ascii_lowercase().as_str() {
+            "declare" | "begin" => return self.block(label).map(|block| Some(Instruction::Block(block))),
+            "loop" => Repetition::While(None),
+            _ if self.words.take("while") => Repetition::While(Some(self.expression(&["loop"])?)),
+            _ if self.words.take("for") => self.for_loop()?,
+            _ if self.words.take("foreach") => {
+                let targets = self.list(Self::target)?;
+                if self.words.take("slice") {
+                    return Err(Error::unsupported("FOREACH with SLICE"));
+                }
+                self.words.expect("in array")?;
+                Repetition::Elements(targets, self.expression(&["loop"])?)
+            }
+            _ if label.is_some() => return Err(self.words.error()),
+            _ => return Ok(None),
+        };
+        self.repeated(label, repetition).map(Some)
+    }
+
+    /// `None` for other statements.
+    fn assignment(&mut self) -> Result<Option<Instruction>> {
         let start = self.words;
         if let Ok(target) = self.target() {
             if self.words.one_of(&[":=", "="]).is_some() {
-                return Ok(Instruction::Assign(target, self.expression(&[])?));
+                return Ok(Some(Instruction::Assign(target, self.expression(&[])?)));
             }
-            if self.words.one_of(&["["]).is_some() {
-                return Err(Error::unsupported("assigning to an element of an array"));
+            if self.words.take("[") {
+                let position = self.expression(&["]"])?;
+                self.words.expect("]")?;
+                if self.words.one_of(&[":=", "="]).is_none() {
+                    return Err(Error::unsupported("assigning to a part of an element"));
+                }
+                return Ok(Some(Instruction::AssignElement(target, position, self.expression(&[])?)));
             }
         }
         self.words = start;
-        self.refuse_missing()?;
+        Ok(None)
+    }
+
+    /// Reads the rest of `EXIT` or `CONTINUE`. Only the first can leave a block.
+    fn jump(&mut self, keyword: &str, start: Words<'_>) -> Result<Instruction> {
+        let label =
+            if { self.words }.one_of(&[";", "when"]).is_some() { None } else { Some(self.words.name()?) };
+        let target = self
+            .enclosing
+            .iter()
+            .rfind(|(known, is_loop)| if label.is_some() { *known == label } else { *is_loop });
+        if !target.is_some_and(|(_, is_loop)| *is_loop || keyword == "exit") {
+            return Err(start.error().with_detail("No enclosing loop matches it."));
+        }
+        let condition = self.words.take("when").then(|| self.expression(&[])).transpose()?;
+        Ok(if keyword == "exit" {
+            Instruction::Exit(label, condition)
+        } else {
+            Instruction::Continue(label, condition)
+        })
+    }
+
+    fn optional_expression(&mut self) -> Result<Option<Query>> {
+        (self.words.peek() != ";").then(|| self.expression(&[])).transpose()
+    }
+
+    /// A query, or `EXECUTE` with its arguments.
+    fn source(&mut self) -> Result<Source> {
+        if self.words.take("execute") {
+            return Ok(Source::Dynamic(self.expression(&["using", "loop"])?, self.using()?));
+        }
+        query(self.text(&[])?.to_owned()).map(Source::Static)
+    }
+
+    fn instruction(&mut self) -> Result<Instruction> {
+        if let Some(assignment) = self.assignment()? {
+            return Ok(assignment);
+        }
+        let label = self.label()?;
+        if let Some(instruction) = self.labelled(label)? {
+            return Ok(instruction);
+        }
+        if let Some(word) = self.words.one_of(&REFUSED) {
+            return Err(Error::unsupported(format!("{word} in PL/pgSQL")));
+        }
+
+        let start = self.words;
         let keyword = self.words.advance().to_ascii_lowercase();
         Ok(match keyword.as_str() {
             "if" => self.branches()?,
-            "while" => Instruction::Loop(Some(self.expression(&["loop"])?), self.loop_body()?),
-            "for" => self.for_loop()?,
-            "foreach" => {
-                let target = self.target()?;
-                self.words.expect("in array")?;
-                let elements = query(format!("SELECT unnest({})", self.text(&["loop"])?))?;
-                Instruction::For(vec![target], Source::Static(elements), self.loop_body()?, false)
-            }
-            "exit" | "continue" if self.loops == 0 => return Err(start.error()),
-            "exit" | "continue" => {
-                let condition = self.words.take("when").then(|| self.expression(&[])).transpose()?;
-                if keyword == "exit" {
-                    Instruction::Exit(condition)
-                } else {
-                    Instruction::Continue(condition)
-                }
-            }
-            "return" => {
-                Instruction::Return((self.words.peek() != ";").then(|| self.expression(&[])).transpose()?)
-            }
+            "case" => self.cases()?,
+            "exit" | "continue" => self.jump(&keyword, start)?,
+            "return" if self.words.take("next") => Instruction::ReturnNext(self.optional_expression()?),
+            "return" if self.words.take("query") => Instruction::ReturnQuery(self.source()?),
+            "return" => Instruction::Return(self.optional_expression()?),
             "raise" => Instruction::Raise(Box::new(self.raise()?)),
             "assert" => {
                 let failed = query(format!("SELECT ({}) IS NOT TRUE", self.text(&[","])?))?;
@@ -301,11 +368,7 @@ impl<'a> Parser<'a> {
             }
             _ => {
                 self.words = start;
-                match keyword.as_str() {
-                    "declare" | "begin" => Instruction::Block(self.block()?),
-                    "loop" => Instruction::Loop(None, self.loop_body()?),
-                    _ => self.sql(DATA_WORDS.contains(&keyword.as_str()))?,
-                }
+                self.sql(DATA_WORDS.contains(&keyword.as_str()))?
             }
         })
     }
@@ -352,22 +415,59 @@ impl<'a> Parser<'a> {
         self.words.expect("end if").map(|()| Instruction::If(branches, otherwise))
     }
 
-    fn for_loop(&mut self) -> Result<Instruction> {
+    /// `CASE` becomes `IF`, in a block with its operand.
+    fn cases(&mut self) -> Result<Instruction> {
+        let operand = (!{ self.words }.take("when")).then(|| self.expression(&["when"])).transpose()?;
+        let mut branches = Vec::new();
+        while self.words.take("when") {
+            let condition = match operand {
+                Some(_) => query(format!("SELECT \"{CASE_OPERAND}\" IN ({})", self.text(&["then"])?))?,
+                None => self.expression(&["then"])?,
+            };
+            self.words.expect("then")?;
+            branches.push((condition, self.instructions()?));
+        }
+
+        let otherwise = if self.words.take("else") {
+            self.instructions()?
+        } else {
+            let pieces = vec!["case not found".to_owned()];
+            vec![Instruction::Raise(Box::new(Raise {
+                state: Some(SqlState::CASE_NOT_FOUND),
+                pieces,
+                ..Raise::default()
+            }))]
+        };
+        self.words.expect("end case")?;
+        let variable = |default| Variable {
+            default: Some(default),
+            ..Variable::new(CASE_OPERAND.to_owned(), Shape::Inferred)
+        };
+        Ok(Instruction::Block(Block {
+            variables: operand.into_iter().map(variable).collect(),
+            body: vec![Instruction::If(branches, otherwise)],
+            ..Block::default()
+        }))
+    }
+
+    fn for_loop(&mut self) -> Result<Repetition> {
+        let start = self.words;
         let targets = self.list(Self::target)?;
         self.words.expect("in")?;
-        if self.words.take("execute") {
-            let source = Source::Dynamic(self.expression(&["using", "loop"])?, self.using()?);
-            return Ok(Instruction::For(targets, source, self.loop_body()?, false));
+        if { self.words }.take("execute") {
+            return Ok(Repetition::Rows(targets, self.source()?));
         }
-        let sign = if self.words.take("reverse") { "-" } else { "" };
-        let mut text = self.text(&["..", "loop"])?.to_owned();
-        let counts = self.words.take("..");
-        if counts {
-            let last = self.text(&["by", "loop"])?;
-            let step = if self.words.take("by") { self.text(&["loop"])? } else { "1" };
-            text = format!("SELECT generate_series(({text})::int, ({last})::int, {sign}({step})::int)");
+        let is_reverse = self.words.take("reverse");
+        let first = self.text(&["..", "loop"])?;
+        if !self.words.take("..") {
+            return Ok(Repetition::Rows(targets, Source::Static(query(first.to_owned())?)));
         }
-        Ok(Instruction::For(targets, Source::Static(query(text)?), self.loop_body()?, counts))
+
+        let last = self.text(&["by", "loop"])?;
+        let step = if self.words.take("by") { self.text(&["loop"])? } else { "1" };
+        let [name] = <[String; 1]>::try_from(targets.concat()).map_err(|_| start.error())?;
+        let [first, last, step] = [first, last, step].map(|text| query(format!("SELECT {text}")));
+        Ok(Repetition::Count { name, bounds: Box::new([first?, last?, step?]), is_reverse })
     }
 
     fn raise(&mut self) -> Result<Raise> {
@@ -388,7 +488,9 @@ impl<'a> Parser<'a> {
                 return Err(Error::new(SqlState::SYNTAX_ERROR, "RAISE needs one parameter for each %"));
             }
         } else if { self.words }.one_of(&[";", "using"]).is_none() {
+            let condition = { self.words }.name().ok().filter(|name| name != "sqlstate");
             raise.state = self.state()?;
+            raise.pieces.extend(condition);
         }
         if self.words.take("using") {
             raise.options = self.list(|parser| {

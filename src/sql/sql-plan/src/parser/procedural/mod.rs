@@ -1,6 +1,7 @@
-//! Parses `DO`, and the definitions and calls of temporary functions.
+//! Parses the bodies of functions, `DO`, and the definitions and calls of temporary functions.
 
 mod blocks;
+mod queries;
 mod words;
 
 use std::sync::Arc;
@@ -8,13 +9,41 @@ use std::sync::Arc;
 use photondb_sql_value::{Error, Result, SqlState};
 use sqlparser::tokenizer::Token;
 
+pub use self::queries::called_names;
 use self::words::Words;
 use super::cursor::Cursor;
-use crate::Command;
-use crate::procedural::{Function, Variable};
+use super::routines::text_of;
+use crate::procedural::{Block, Function, Instruction, NameConflict, Query, Source, Variable};
+use crate::{Command, Language};
 
-/// The schema of all functions.
+/// The schema of temporary functions.
 const SCHEMA: &str = "pg_temp";
+
+/// Parses the body of a stored function.
+pub fn parse_body(language: Language, text: &str) -> Result<Block> {
+    if language == Language::Plpgsql {
+        return blocks::parse(text);
+    }
+
+    let sources =
+        super::script::split(text)?.into_iter().filter(|source| !Words::new(source.text).is_empty());
+    let mut queries =
+        sources.map(|source| queries::query(source.text.to_owned())).collect::<Result<Vec<_>>>()?;
+    let last = queries.pop().map(|query| Instruction::ReturnQuery(Source::Static(query)));
+    let run = |query| Instruction::Run {
+        source: Source::Static(query),
+        into: Vec::new(),
+        is_strict: false,
+        discards: true,
+    };
+    let body = queries.into_iter().map(run).chain(last).collect();
+    Ok(Block { conflicts: NameConflict::UseColumn, body, ..Block::default() })
+}
+
+/// Parses the condition of a trigger, whose variables are `NEW` and `OLD`.
+pub fn parse_condition(text: &str) -> Result<Query> {
+    queries::query(format!("SELECT ({text})"))
+}
 
 /// `None` for other statements.
 pub(super) fn command(mut cursor: Cursor<'_>) -> Result<Option<Command>> {
@@ -58,14 +87,6 @@ fn body(cursor: &mut Cursor<'_>, needs_language: bool) -> Result<String> {
 
 fn function(cursor: &mut Cursor<'_>) -> Result<Function> {
     let name = cursor.table_name()?;
-    if name.schema.as_deref() != Some(SCHEMA) {
-        return Err(Error::unsupported("CREATE FUNCTION outside the schema pg_temp")
-            .with_hint("Run its body with DO, or use a view."));
-    }
-    let text_of = |part: Cursor<'_>| match part.rest.first().zip(part.rest.last()) {
-        Some((first, last)) => part.source.part(first, last).text.to_owned(),
-        None => String::new(),
-    };
     let list = text_of(cursor.parenthesized().ok_or_else(|| cursor.error())?);
     let mut words = Words::new(&list);
     let mut parameters = Vec::new();
@@ -76,7 +97,7 @@ fn function(cursor: &mut Cursor<'_>) -> Result<Function> {
         if !words.is_empty() && !words.take(",") {
             return Err(Error::unsupported("a parameter with a default"));
         }
-        let variable = Variable { name, shape, default: None };
+        let variable = Variable::new(name, shape);
         parameters.push((variable, mode != Some("out"), matches!(mode, Some("out" | "inout"))));
     }
     let mut result = None;

@@ -30,7 +30,7 @@ impl<'a> Words<'a> {
 
     /// The next token, or an empty text at the end.
     pub fn peek(self) -> &'a str {
-        let pair = [":=", "..", "<<"].into_iter().find(|pair| self.0.starts_with(pair));
+        let pair = [":=", "..", "<<", ">>"].into_iter().find(|pair| self.0.starts_with(pair));
         let mut length = pair.map_or_else(|| token_length(self.0).min(self.0.len()), str::len);
         // Two quotes stand for one within a name.
         while self.0.starts_with('"') && self.0[length..].starts_with('"') {
@@ -70,6 +70,13 @@ impl<'a> Words<'a> {
 
     pub fn expect(&mut self, tokens: &str) -> Result<()> {
         if self.take(tokens) { Ok(()) } else { Err(self.error()) }
+    }
+
+    /// Reads a name such as `$1`.
+    pub fn parameter(&mut self) -> Option<String> {
+        let digits = self.0.strip_prefix('$')?.bytes().take_while(u8::is_ascii_digit).count();
+        let (name, rest) = self.0.split_at(1 + digits);
+        (digits > 0).then(|| *self = Self::new(rest)).map(|()| name.to_owned())
     }
 
     pub fn name(&mut self) -> Result<String> {

@@ -165,6 +165,7 @@ pub(in crate::host) fn table_type(names: &Names, table: &Table) -> &'static str 
             TableKind::View(_) => "view",
             TableKind::Sequence => "sequence",
             TableKind::Enum(_) => "type",
+            TableKind::Function(_) => "function",
             TableKind::MaterializedView => "materialized view",
             TableKind::Stored | TableKind::System => "table",
         },

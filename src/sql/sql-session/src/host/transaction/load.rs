@@ -218,6 +218,7 @@ fn obstacle_in_definition(table: &Table) -> Option<&'static str> {
         (declarations.table_type.is_some(), "has a TYPE"),
         (table.rules.is_some(), "has row rules"),
         (table.write_hook.is_some(), "has a write hook"),
+        (declarations.has_triggers(), "has triggers or generated columns"),
         (table.expiry.is_some(), "has a time to live"),
         (table.cold.is_some() || table.is_tiered, "has a flush policy"),
         (table.shards.len() > 1 || table.partitioning.by.is_some(), "has shards or partitions"),

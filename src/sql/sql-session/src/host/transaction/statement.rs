@@ -145,9 +145,9 @@ impl Progress {
                 .into_iter()
                 .try_for_each(|notification| self.add_action(ChannelAction::Notify(notification)))?;
         }
-        let Some(plan) =
-            findings.plan.filter(|plan| !plan.used.is_empty() && execution.inputs.output != Output::Plan)
-        else {
+        let Some(plan) = findings.plan.filter(|plan| {
+            (!plan.used.is_empty() || plan.runs_routines()) && execution.inputs.output != Output::Plan
+        }) else {
             return Ok(());
         };
         if let Err(error) = result {
@@ -215,8 +215,12 @@ impl StatementRun<'_> {
         }
         // A definition may have ended between the plan and the lock.
         let is_replaced = targets().any(|table| !is_known(&runner.state(), table));
-        findings.wants_restart =
-            is_replaced || !plan.used.iter().all(|used| is_known(self.catalog, &used.stored));
+        // It is not known in advance which tables a function uses.
+        let may_be_unknown =
+            plan.runs_routines() && self.catalog.version() != resources.environment.names.state.version();
+        findings.wants_restart = is_replaced
+            || may_be_unknown
+            || !plan.used.iter().all(|used| is_known(self.catalog, &used.stored));
         if findings.wants_restart {
             return Err(conflict());
         }
@@ -225,6 +229,7 @@ impl StatementRun<'_> {
         findings.is_beside_fork = (self.is_behind || needs_moment)
             && !self.has_definitions
             && !execution.writes()
+            && !plan.runs_routines()
             && !execution.statement.effects().has_locking_clause
             && plan.used.iter().all(|used| is_untouched(runner, attempt, &used.stored));
         if findings.is_beside_fork {
@@ -248,8 +253,10 @@ impl StatementRun<'_> {
             }
             locks.take_noted(attempt.fork())?;
         }
-        findings.wants_restart =
-            !findings.is_beside_fork && !self.is_current(runner, attempt, plan, &result, first_write)?;
+        // What a function reads after it has taken a lock must be as new as that lock.
+        let needs_newest = environment.has_nested_locks() && runner.facts.settings.is_read_committed();
+        findings.wants_restart = needs_newest && !attempt.fork().are_reads_current().map_err(access_error)?
+            || !findings.is_beside_fork && !self.is_current(runner, attempt, plan, &result, first_write)?;
         if findings.wants_restart { Err(conflict()) } else { result }
     }
 
@@ -272,7 +279,8 @@ impl StatementRun<'_> {
         if !has_moved || !self.is_behind && (self.replays || !has_written) {
             return Ok(true);
         }
-        let is_blind = plan.is_point_write() || !self.execution.inputs.rows.is_empty();
+        let is_blind =
+            plan.is_point_write() || !self.execution.inputs.rows.is_empty() && !plan.runs_routines();
         let is_blind = match result {
             Ok((response, _)) if is_blind && response.count > 0 => !self.replays || response.rows.is_empty(),
             // It has yet to read the rest.

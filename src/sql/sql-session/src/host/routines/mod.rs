@@ -1,0 +1,218 @@
+//! Stored functions and triggers. Their statements run within the one that has called them: on its thread, in its
+//! transaction, and within its limits.
+
+mod bodies;
+mod frame;
+mod lookup;
+mod rows;
+mod triggers;
+
+use std::sync::Arc;
+
+use parking_lot::ReentrantMutex;
+use photondb_base::TableId;
+use photondb_datum::Text;
+use photondb_exec::StatementTables;
+use photondb_sql_plan::{Language, Routine, RoutineType};
+use photondb_sql_value::{Error, Kind, Result, RoutineCall, SqlState, Type, Value};
+use photondb_table::Transaction;
+
+pub(super) use self::bodies::Bodies;
+use self::frame::Frame;
+pub(super) use self::triggers::StatementTriggers;
+pub(crate) use self::triggers::triggers_for_reql;
+use super::Host;
+use super::environment::StatementEnvironment;
+use super::registration::ChannelAction;
+use crate::errors::{read_only, require_worker};
+use crate::interpreter::{Content, Expected, Interpreter, Invocation, RowKind, RowValue, Typed};
+
+/// Whether the statements within one may write.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Writes {
+    Allowed,
+    /// It has no transaction, or one that only reads.
+    Refused,
+    /// It belongs to a function that is `STABLE` or `IMMUTABLE`.
+    NotVolatile,
+}
+
+/// What a statement knows to run others within itself.
+pub(super) struct Nesting {
+    /// Its own tables.
+    handle: StatementTables,
+    writes: Writes,
+    /// The number of functions around it.
+    depth: usize,
+    /// The triggers among them.
+    pub(super) trigger_depth: i32,
+    pub(super) session_user: Text,
+    /// Its functions share a fork, so they run one after the other, whichever threads evaluate it.
+    turn: ReentrantMutex<()>,
+}
+
+impl StatementEnvironment {
+    /// Lets a statement of a client call stored functions.
+    pub(super) fn allow_routines(&self, handle: &StatementTables, writes: Writes) {
+        let session_user = self.names.caller.principal().user().clone();
+        self.nesting.get_or_init(|| Nesting {
+            handle: handle.clone(),
+            writes,
+            depth: 0,
+            trigger_depth: 0,
+            session_user,
+            turn: ReentrantMutex::new(()),
+        });
+    }
+
+    fn nesting(&self) -> Result<&Nesting> {
+        self.nesting.get().ok_or_else(|| Error::unsupported("calling a stored function in this place"))
+    }
+
+    fn host(&self) -> Result<Arc<Host>> {
+        Ok(Host::of(&self.names.descriptions.database()?))
+    }
+
+    /// Fails unless a statement of a function may have this effect.
+    pub(super) fn check_nested_write(&self, command: &str) -> Result<()> {
+        match self.nesting()?.writes {
+            Writes::Allowed => Ok(()),
+            Writes::NotVolatile => Err(Error::new(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                format!("{command} is not allowed in a non-volatile function"),
+            )),
+            Writes::Refused if self.names.facts.settings.is_read_only() => Err(read_only(command)),
+            Writes::Refused => Err(Error::unsupported(format!("{command} in a function that is called in this way"))
+                .with_hint("A function only writes if a query or a write calls it directly. If it has the name of a built-in one, name its schema.")),
+        }
+    }
+
+    pub(super) fn has_nested_locks(&self) -> bool {
+        self.changes.lock().has_nested_locks
+    }
+
+    /// Sends the notifications of functions with the commit of a transaction that no session keeps.
+    pub(super) fn notify_after_commit(&self, fork: &Transaction) -> Result<()> {
+        let actions: Vec<_> = self.take_notifications().into_iter().map(ChannelAction::Notify).collect();
+        if !actions.is_empty() {
+            let (channels, database) =
+                (Arc::clone(&self.host()?.channels), Arc::clone(&self.names.facts.database));
+            fork.after_commit(Arc::new(move || channels.commit(&database, None, &actions)));
+        }
+        Ok(())
+    }
+
+    pub(super) fn call_stored(&self, call: RoutineCall<'_>) -> Result<Vec<Value>> {
+        require_worker()?;
+        let dropped = || Error::new(SqlState::UNDEFINED_FUNCTION, "a function of the statement was dropped");
+        let holder = self.names.state.table_by_id(TableId(call.table)).ok_or_else(dropped)?;
+        let routine = self.names.overloads(holder).into_iter().nth(call.position).ok_or_else(dropped)?;
+        photondb_sql_schema::check_execute(&self.names.state, self.names.caller.principal(), &routine)?;
+        if routine.is_strict && call.arguments.iter().any(Value::is_null) {
+            return Ok(if routine.is_set { Vec::new() } else { vec![Value::Null] });
+        }
+
+        let expected = match call.fields {
+            Some(fields) => {
+                Expected::Row(fields.names.iter().cloned().zip(fields.types.iter().copied()).collect())
+            }
+            None if call.result.is(Kind::Record) => Expected::Record,
+            None if call.result.is(Kind::Void) => Expected::Nothing,
+            None => Expected::Value(call.result),
+        };
+        let arguments = call.arguments.iter().cloned().zip(call.types.iter().copied()).collect();
+        let parameters = self.parameters(&routine, arguments)?;
+        self.run_function(&routine, parameters, expected, Vec::new())
+    }
+
+    /// Runs a function, which also has some `implicit` variables.
+    fn run_function(
+        &self,
+        routine: &Routine,
+        parameters: Vec<Content>,
+        expected: Expected,
+        implicit: Vec<crate::interpreter::Slot>,
+    ) -> Result<Vec<Value>> {
+        let host = self.host()?;
+        let body = host.bodies.of(routine, self.names.state.version())?;
+        let invocation = Invocation {
+            routine,
+            body: &body.block,
+            column_names: Arc::clone(&body.column_names),
+            parameters,
+            expected,
+        };
+        Frame::new(self, &host, routine)?.run(async |frame| {
+            let mut interpreter = Interpreter::new(frame);
+            implicit.into_iter().try_for_each(|slot| interpreter.push(slot))?;
+            interpreter.call_stored(invocation).await
+        })
+    }
+
+    /// A value for each parameter. Those without an argument are null.
+    fn parameters(&self, routine: &Routine, arguments: Vec<Typed>) -> Result<Vec<Content>> {
+        let element = routine.inputs().zip(&arguments).find_map(|(input, (_, ty))| input.ty.element_of(*ty));
+        let mut arguments = arguments.into_iter();
+        let content = |parameter: &photondb_sql_plan::Parameter| {
+            let (value, _) =
+                parameter.mode.is_input().then(|| arguments.next()).flatten().unwrap_or_default();
+            let ty = parameter.ty.value_type(element.unwrap_or_default());
+            if !ty.is(Kind::Record) {
+                return Ok(Content::Value((value, ty)));
+            }
+            let row = match self.fields_of(&parameter.ty)? {
+                Some(fields) => RowValue::empty(fields, RowKind::Declared),
+                None => RowValue::empty([], RowKind::Record),
+            };
+            rows::with_record(row, &value).map(Content::Row)
+        };
+        routine.parameters.iter().map(content).collect()
+    }
+
+    /// The columns of a type that is the row of a table.
+    fn fields_of(&self, ty: &RoutineType) -> Result<Option<Vec<(String, Type)>>> {
+        let RoutineType::Row(name) = ty else { return Ok(None) };
+        let missing =
+            || Error::new(SqlState::UNDEFINED_OBJECT, format!("type \"{}\" does not exist", name.name));
+        let table = self.names.row_type(name).ok_or_else(missing)?;
+        Ok(Some(table.columns.iter().map(|column| (column.name.clone(), column.ty)).collect()))
+    }
+
+    /// Checks a new function. As in PostgreSQL, only the language SQL is checked against the tables.
+    pub(super) fn check_routine(&self, routine: &Routine) -> Result<()> {
+        let host = self.host()?;
+        // This also checks its settings.
+        let frame = Frame::new(self, &host, routine)?;
+        if self.current_settings().show("check_function_bodies")?.1 == "off" {
+            return Ok(());
+        }
+        let block = photondb_sql_plan::procedural::parse_body(routine.language, &routine.body)?;
+        let is_recursive = photondb_sql_plan::procedural::called_names(&routine.body)
+            .iter()
+            .any(|(_, called)| called.name == routine.place.name);
+        if routine.language != Language::Sql
+            || is_recursive
+            || routine.inputs().any(|input| input.ty.is_polymorphic())
+        {
+            return Ok(());
+        }
+
+        let result = routine.result.value_type(Type::default());
+        let expected = match self.fields_of(&routine.result)? {
+            Some(fields) => Expected::Row(fields),
+            None if routine.outputs().count() > 1 => Expected::Row(
+                routine
+                    .outputs()
+                    .map(|output| (String::new(), output.ty.value_type(Type::default())))
+                    .collect(),
+            ),
+            None if result.is(Kind::Record) => Expected::Record,
+            None if result.is(Kind::Void) => Expected::Nothing,
+            None => Expected::Value(result),
+        };
+        let parameters = self.parameters(routine, Vec::new())?;
+        let invocation =
+            Invocation { routine, body: &block, column_names: Arc::default(), parameters, expected };
+        frame.run(async |frame| Interpreter::new(frame).check_stored(invocation).await)
+    }
+}

@@ -1,0 +1,211 @@
+//! Runs the bodies of `DO` and of functions. Each expression and each statement of SQL goes to a [`Backend`], with its
+//! variables as parameters. A block with handlers has a savepoint.
+
+mod backend;
+mod calls;
+mod loops;
+mod queries;
+mod raising;
+mod variables;
+
+use std::pin::Pin;
+use std::sync::Arc;
+
+use photondb_sql_plan::procedural::{Block, Instruction, NameConflict, Query};
+use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value};
+
+pub(crate) use self::backend::{Backend, Started};
+pub(crate) use self::calls::{Expected, Invocation};
+pub(crate) use self::queries::{ColumnNames, inputs_of};
+pub(crate) use self::variables::{Content, RowKind, RowValue, Slot};
+
+/// A value with its type.
+pub(crate) type Typed = (Value, Type);
+
+/// Where the run continues after a statement.
+enum Flow {
+    Next,
+    /// After the innermost loop, or after the loop or the block with a label.
+    Exit(Option<String>),
+    Continue(Option<String>),
+    Return(Option<Typed>),
+}
+
+pub(crate) struct Interpreter<'a, B> {
+    backend: &'a mut B,
+    /// Inner ones are last. The first is `FOUND`.
+    variables: Vec<Slot>,
+    /// The error that is being handled.
+    error: Option<Error>,
+    row_count: u64,
+    conflicts: NameConflict,
+    column_names: Arc<ColumnNames>,
+    /// Set for a stored function.
+    call: Option<calls::Progress>,
+    /// The memory of the variables and the results, and the most that they have had.
+    used_bytes: usize,
+    held_bytes: usize,
+}
+
+pub(crate) fn text(value: &str) -> Typed {
+    (Value::text(value), Kind::Text.into())
+}
+
+/// Whether a handler's condition covers an error. A code that ends with 000 stands for its class.
+fn catches(conditions: &[SqlState], state: SqlState) -> bool {
+    let covers = |condition: &SqlState| {
+        state.code().starts_with(condition.code().strip_suffix("000").unwrap_or(condition.code()))
+    };
+    conditions.iter().any(covers)
+        || conditions.is_empty() && ![SqlState::QUERY_CANCELED, SqlState::ASSERT_FAILURE].contains(&state)
+}
+
+impl<'a, B: Backend> Interpreter<'a, B> {
+    pub(crate) fn new(backend: &'a mut B) -> Self {
+        Self {
+            backend,
+            variables: vec![Slot::new("found", Content::Value((Value::Bool(false), Kind::Bool.into())))],
+            error: None,
+            row_count: 0,
+            conflicts: NameConflict::Error,
+            column_names: Arc::default(),
+            call: None,
+            used_bytes: 0,
+            held_bytes: 0,
+        }
+    }
+
+    /// Runs `DO`.
+    pub(crate) async fn run_block(&mut self, block: &Block) -> Result<()> {
+        match self.body(block).await? {
+            Flow::Return(Some(_)) => {
+                Err(Error::new(SqlState::DATATYPE_MISMATCH, "RETURN cannot have a parameter in DO"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    async fn body(&mut self, block: &Block) -> Result<Flow> {
+        self.conflicts = block.conflicts;
+        self.block(block).await
+    }
+
+    async fn block(&mut self, block: &Block) -> Result<Flow> {
+        let outer = self.variables.len();
+        for variable in &block.variables {
+            self.declare(variable, block.label.as_deref()).await?;
+        }
+        let flow = if block.handlers.is_empty() {
+            self.instructions(&block.body).await
+        } else {
+            self.guarded(block).await
+        };
+        self.keep_variables(outer);
+
+        Ok(match flow? {
+            Flow::Exit(label @ Some(_)) if label == block.label => Flow::Next,
+            flow => flow,
+        })
+    }
+
+    async fn guarded(&mut self, block: &Block) -> Result<Flow> {
+        let own = self.variables.len();
+        self.backend.add_savepoint()?;
+        let error = match self.instructions(&block.body).await {
+            Ok(flow) => return self.backend.release_savepoint().map(|()| flow),
+            Err(error) => error,
+        };
+        self.backend.roll_back().await?;
+
+        let handler = block.handlers.iter().find(|(conditions, _)| catches(conditions, error.state()));
+        let Some((_, handler)) = handler.filter(|_| self.backend.may_catch(&error)) else {
+            return Err(error);
+        };
+        self.keep_variables(own);
+        for (name, value) in [("sqlstate", error.state().code()), ("sqlerrm", error.message())] {
+            self.push(Slot::new(name, Content::Value(text(value))))?;
+        }
+        let outer = self.error.replace(error);
+        let flow = self.instructions(handler).await;
+        self.error = outer;
+        flow
+    }
+
+    fn instructions<'b>(
+        &'b mut self,
+        instructions: &'b [Instruction],
+    ) -> Pin<Box<dyn Future<Output = Result<Flow>> + Send + 'b>> {
+        Box::pin(async move {
+            // An empty loop can be cancelled, too.
+            self.backend.check_cancelled().await?;
+            for instruction in instructions {
+                match self.instruction(instruction).await? {
+                    Flow::Next => {}
+                    other => return Ok(other),
+                }
+            }
+            Ok(Flow::Next)
+        })
+    }
+
+    async fn instruction(&mut self, instruction: &Instruction) -> Result<Flow> {
+        match instruction {
+            Instruction::Block(block) => return self.block(block).await,
+            Instruction::Assign(target, query) => {
+                let value = self.evaluate(query).await?;
+                self.assign(target, value)?;
+            }
+            Instruction::AssignElement(target, position, query) => {
+                let position = self.evaluate(position).await?;
+                let value = self.evaluate(query).await?;
+                self.assign_element(target, position, value)?;
+            }
+            Instruction::Run { source, into, is_strict, discards } => {
+                self.run(source, into, *is_strict, *discards).await?
+            }
+            Instruction::If(branches, otherwise) => {
+                for (condition, body) in branches {
+                    if self.holds(Some(condition)).await? {
+                        return self.instructions(body).await;
+                    }
+                }
+                return self.instructions(otherwise).await;
+            }
+            Instruction::Loop(label, repetition, body) => {
+                return self.repeat(label.as_deref(), repetition, body).await;
+            }
+            Instruction::Exit(label, condition) if self.holds(condition.as_ref()).await? => {
+                return Ok(Flow::Exit(label.clone()));
+            }
+            Instruction::Continue(label, condition) if self.holds(condition.as_ref()).await? => {
+                return Ok(Flow::Continue(label.clone()));
+            }
+            Instruction::Exit(..) | Instruction::Continue(..) => {}
+            Instruction::Return(None) => return Ok(Flow::Return(None)),
+            Instruction::Return(Some(query)) => return Ok(Flow::Return(Some(self.evaluate(query).await?))),
+            Instruction::ReturnNext(query) => self.return_next(query.as_ref()).await?,
+            Instruction::ReturnQuery(source) => self.return_query(source).await?,
+            Instruction::Raise(raise) => self.raise(raise).await?,
+            Instruction::Diagnostics(items) => {
+                items.iter().try_for_each(|(target, item)| self.assign(target, self.diagnostics(item)?))?
+            }
+        }
+        Ok(Flow::Next)
+    }
+
+    pub(crate) async fn holds(&mut self, condition: Option<&Query>) -> Result<bool> {
+        let Some(condition) = condition else { return Ok(true) };
+        let value = self.evaluate(condition).await?;
+        Ok(self.convert(value, Kind::Bool.into())? == Value::Bool(true))
+    }
+
+    /// Notes that variables or results have grown.
+    fn count_memory(&mut self, bytes: usize) -> Result<()> {
+        self.used_bytes += bytes;
+        if self.used_bytes > self.held_bytes {
+            self.backend.hold(self.used_bytes - self.held_bytes)?;
+            self.held_bytes = self.used_bytes;
+        }
+        Ok(())
+    }
+}
