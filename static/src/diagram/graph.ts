@@ -2,7 +2,7 @@
 import { targetOf } from "../grid/references";
 import type { TableInfo } from "../lib/catalog.svelte";
 import { plural } from "../lib/format";
-import { primaryColumns } from "../table/declarations";
+import { isPlaceholder, primaryColumns } from "../table/declarations";
 import type { TableName } from "../table/edits";
 
 export interface Row {
@@ -46,7 +46,7 @@ const PLAIN_COLUMNS_MAX = 12;
 /** Tables of other databases appear with the columns that are referred to. */
 export function graphOf(database: string, tables: readonly TableInfo[], onlyKeys: boolean): Graph {
   const idOf = (place: TableName): string => (place.database === database ? place.table : `${place.database}.${place.table}`);
-  const own = tables.filter(({ db, sql }) => db === database && !sql?.enumeration && !sql?.sequence);
+  const own = tables.filter((table) => table.db === database && !isPlaceholder(table));
   const cards = new Map(own.map((table) => [table.name, cardOf(table, idOf, onlyKeys)]));
   const edges = own.flatMap(({ name, foreign_keys = [] }) =>
     foreign_keys.map((key): Edge => {

@@ -1,7 +1,7 @@
 import { isDenied, messageOf, run } from "../api/client";
 import { AUTH_DATABASE, Query, reql, SYSTEM_DATABASE, systemTable, tableQuery } from "../api/reql";
 import type { Document } from "../api/types";
-import { isPlainView, type Declarations } from "../table/declarations";
+import { isPlaceholder, isPlainView, type Declarations } from "../table/declarations";
 import type { ViewRule } from "../views/views";
 import { session } from "./session.svelte";
 import { columnsOf } from "./values";
@@ -160,8 +160,8 @@ export function isWritable(table: TableInfo): boolean {
 }
 
 /** Whether a table has columns and keys of its own, unlike a view or what stands for a type or a sequence of SQL. */
-export function isDesignable({ view, sql }: TableInfo): boolean {
-  return !view && !sql?.view && !sql?.enumeration && !sql?.sequence;
+export function isDesignable(table: TableInfo): boolean {
+  return !table.view && !table.sql?.view && !isPlaceholder(table);
 }
 
 function mayUse(database: string, table?: string): boolean {

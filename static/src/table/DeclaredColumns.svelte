@@ -20,6 +20,7 @@
     <tbody>
       {#each info.columns ?? [] as column (column.name)}
         {@const initial = defaultOf(info, column)}
+        {@const generated = info.sql?.columns?.[column.name]?.generated}
         <tr>
           <td><code>{column.name}</code></td>
           <td><code>{column.type}</code></td>
@@ -30,7 +31,10 @@
               <span class="tag">unique{columns.length > 1 ? ` (${columns.join(", ")})` : ""}</span>
             {/each}
           </td>
-          <td>{#if initial !== null}<code>{initial}</code>{/if}</td>
+          <td>
+            {#if generated}<span class="tag">generated</span> <code>{generated}</code>
+            {:else if initial !== null}<code>{initial}</code>{/if}
+          </td>
           <td>
             {#each info.foreign_keys?.filter(({ columns }) => columns.includes(column.name)) ?? [] as key (key.name)}
               <div>

@@ -141,6 +141,7 @@
                     <td class="indexes">{#if table.indexes.length > 0}<a class="soft" href={href(["tables", database, table.name, "indexes"])}>{plural(table.indexes.length, "index", "indexes")}</a>{/if}</td>
                     <td class="properties">
                       {#if isPlainView(table)}<span class="tag accent">SQL view</span>
+                      {:else if table.sql?.functions}<span class="tag accent">SQL function</span>
                       {:else if table.view}<span class="tag accent">view</span>
                       {:else if table.sql?.view}<span class="tag accent">materialized view</span>{/if}
                       {#if table.table_type}<span class="tag accent">{table.table_type.kind} table</span>{/if}

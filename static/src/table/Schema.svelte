@@ -16,6 +16,7 @@
   import DeclaredColumns from "./DeclaredColumns.svelte";
   import Distribution from "./Distribution.svelte";
   import type { TableName } from "./edits";
+  import Routines from "./Routines.svelte";
   import { FIELDS_MAX, ITEMS, summarize, type FieldSummary } from "./schema";
 
   let { place, info, settings }: { place: TableName; info: TableInfo; settings: GridSettings } = $props();
@@ -76,6 +77,7 @@
 <FilterBar {settings} sample={() => documents ?? []} />
 <div class="page">
   {#if info.columns}<DeclaredColumns {info} />{/if}
+  <Routines {info} />
   <header>
     <p class="soft" role="status">
       {#if documents === null}{failure ? "" : "Reading documents…"}

@@ -29,17 +29,42 @@ export interface UniqueKey {
   columns: string[];
 }
 
+export interface Trigger {
+  name: string;
+  timing: "before" | "after";
+  events: string[];
+  /** Those of `UPDATE OF`. */
+  columns: string[];
+  is_for_rows: boolean;
+  condition: string | null;
+  /** Its `database` is empty if that is the table's own. */
+  function: { database: string; name: string };
+  state: string;
+}
+
+/** One overload of a stored function. */
+export interface StoredFunction {
+  language: string;
+  stability: string;
+  is_definer: boolean;
+  owner: string;
+  parameters: { name: string }[];
+  body: string;
+}
+
 /** What only SQL knows about a table. */
 export interface SqlNotes {
   view?: { query: string; is_materialized: boolean };
-  columns?: Record<string, { default?: { sql: string; reql: string }; enumeration?: { name: string } }>;
+  columns?: Record<string, { default?: { sql: string; reql: string }; enumeration?: { name: string }; generated?: string }>;
   /** The name of the constraint. */
   primary_key?: string;
   /** The keys and indexes that SQL has named. A unique key has `false` if it is only an index. */
   unique_keys?: Record<string, boolean>;
   foreign_keys?: Record<string, Json>;
   indexes?: Record<string, Json>;
+  triggers?: Trigger[];
   /** Present if the table only stands for such an object. */
+  functions?: StoredFunction[];
   enumeration?: Json;
   sequence?: Json;
 }
@@ -85,6 +110,12 @@ export function primaryColumns(table: Declarations): string[] {
 /** Whether a table only stands for a view, whose rows SQL computes. ReQL can neither read nor count them. */
 export const isPlainView = ({ sql }: Declarations): boolean => sql?.view?.is_materialized === false;
 
+/** Whether a table only stands for a type, a sequence or stored functions. */
+export const isPlaceholder = ({ sql }: Declarations): boolean => Boolean(sql?.enumeration ?? sql?.sequence ?? sql?.functions);
+
+/** The columns that SQL computes from the others. */
+const generatedFields = ({ sql }: Declarations): string[] => Object.entries(sql?.columns ?? {}).flatMap(([name, { generated }]) => (generated ? [name] : []));
+
 /** The default of a column as it was written, or null. */
 export function defaultOf({ sql }: Declarations, column: DeclaredColumn): string | null {
   if (column.identity) return "identity";
@@ -104,7 +135,7 @@ function isJsonOf(text: string, value: Json | undefined): boolean {
 }
 
 /** The fields that the server sets at each write. */
-export const stampedFields = ({ table_type }: Declarations): string[] => (table_type ? [UPDATED] : []);
+export const stampedFields = (table: Declarations): string[] => [...generatedFields(table), ...(table.table_type ? [UPDATED] : [])];
 
 /** The fields that the server computes for a new document. */
 export const computedFields = (table: Declarations): string[] => [...stampedFields(table), ...(table.key_columns ? [table.primary_key] : [])];

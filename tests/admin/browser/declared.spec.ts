@@ -83,6 +83,24 @@ test("the schema shows what is declared, and a view its rows", async ({ page, re
   await expectAccessible(page, "a view of SQL");
 });
 
+test("triggers and functions are shown, and an edit computes the generated columns", async ({ page, request }) => {
+  await sql(request, `CREATE TABLE tiles (id int PRIMARY KEY, side int, area int GENERATED ALWAYS AS (side * side) STORED); INSERT INTO tiles VALUES (1, 3);
+    CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS 'BEGIN RETURN NEW; END';
+    CREATE TRIGGER kept BEFORE UPDATE OF side ON tiles FOR EACH ROW WHEN (NEW.side > 0) EXECUTE FUNCTION keep()`);
+  await open(page, "tables/test/tiles");
+  await edit(page, "3", "5");
+  await expect(cell(page, "25")).toBeVisible();
+
+  await open(page, "tables/test/tiles/schema");
+  await expect(page.getByRole("region", { name: "Declared columns" })).toContainText("generated side * side");
+  await expect(page.getByRole("region", { name: "Triggers" }).getByRole("row").last()).toHaveText(/kept.*before update of side, for each row.*side > 0.*keep/s);
+  await expectAccessible(page, "triggers");
+
+  await open(page, "tables/test/function-keep/schema");
+  await expect(page.getByRole("region", { name: "Function 1" })).toHaveText(/with the rights of admin.*BEGIN RETURN NEW; END/s);
+  await expectAccessible(page, "a stored function");
+});
+
 test("Undo restores rows that refer to each other, in any order and in a cycle", async ({ page, request }) => {
   await sql(request, `CREATE TABLE emp (id int PRIMARY KEY, boss int REFERENCES emp (id));
     INSERT INTO emp VALUES (1, null), (2, 1), (3, 2), (4, 5), (5, 3), (6, 7), (7, 6)`);
