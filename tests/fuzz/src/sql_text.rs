@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use photondb_sql_plan::{Index, Schema, Syntax, Table, TableColumn, TableKind, bind, parse, template};
+use photondb_sql_plan::{
+    Index, Language, Schema, Syntax, Table, TableColumn, TableKind, bind, parse, template,
+};
 use photondb_sql_value::{Kind, Result, SqlState, Type};
 
 struct Tables;
@@ -38,6 +40,9 @@ pub(crate) fn check(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
     if let Some(template) = template::extract(&text) {
         assert!(template.text.contains(&format!("${}", template.values.len())), "{}", template.text);
+    }
+    for language in [Language::Sql, Language::Plpgsql] {
+        drop(photondb_sql_plan::procedural::parse_body(language, &text));
     }
     for statement in parse(&text).unwrap_or_default() {
         // The leader of a cluster parses the text of a statement again.

@@ -179,7 +179,7 @@ fn sql() {
     assert!(read(&page("sql.md")) >= 6);
     assert!(read(&page("user-tables.md")) >= 3);
     assert!(read(&page("sql-admin.md")) >= 4);
-    assert!(read(&page("functions.md")) >= 3);
+    assert!(read(&page("triggers.md")) >= 3);
 }
 
 #[cfg(feature = "graphql")]

@@ -14,3 +14,14 @@ COMMENT ON TABLE shelf IS 'It''s made of wood';
 COMMENT ON INDEX app.by_price IS 'For offers';
 INSERT INTO shelf (label, shape) VALUES ('Poems', '[1, 2]');
 INSERT INTO app.book (shelf, price, facts, tags) VALUES (1, 2.5, '{"tab": "\t"}', '{x,"y z"}');
+CREATE FUNCTION app.with_tax(price numeric, rate numeric DEFAULT 0.25) RETURNS numeric LANGUAGE sql IMMUTABLE STRICT AS 'SELECT price * (1 + rate)';
+CREATE FUNCTION trim_label() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = public AS $$
+BEGIN
+  NEW.label := trim(NEW.label);
+  RETURN NEW;
+END $$;
+CREATE TRIGGER trim_label BEFORE INSERT OR UPDATE OF label ON shelf FOR EACH ROW WHEN (NEW.label <> '') EXECUTE FUNCTION trim_label();
+CREATE TABLE offer (id int PRIMARY KEY, net numeric(8, 2), gross numeric(8, 2) GENERATED ALWAYS AS (app.with_tax(net)) STORED);
+COMMENT ON FUNCTION trim_label() IS 'No blanks';
+INSERT INTO offer VALUES (1, 8);
+CREATE FUNCTION offers() RETURNS SETOF offer LANGUAGE sql STABLE AS 'SELECT * FROM public.offer';

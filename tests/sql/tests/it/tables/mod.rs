@@ -10,6 +10,7 @@ mod loads;
 mod memory_streams;
 mod permissions;
 mod random_writes;
+mod routines;
 mod rule_reads;
 mod rule_writes;
 mod shards;

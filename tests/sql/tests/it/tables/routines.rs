@@ -1,0 +1,154 @@
+//! What PostgreSQL's recorded answers cannot show of functions and triggers: other protocols, rights, limits and races.
+
+use std::thread;
+
+use photondb_sql::PhotonDb;
+use photondb_test_support::{Server, ServerOptions};
+use serde_json::json;
+
+use super::{check, new_user, reql, restricted_user, set_rules, start_with, term};
+
+const ORDERS: &str = "
+    CREATE TABLE orders (id int PRIMARY KEY, owner text, n int, twice int GENERATED ALWAYS AS (2 * n) STORED)
+    CREATE TABLE trail (id serial PRIMARY KEY, entry text)
+    CREATE FUNCTION vet() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN IF NEW.n < 0 THEN RAISE 'negative'; END IF; NEW.n := least(NEW.n, 10); RETURN NEW; END $$
+    CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO trail (entry) VALUES (TG_OP || coalesce(NEW.id, OLD.id)); RETURN NULL; END $$
+    CREATE TRIGGER vet BEFORE INSERT OR UPDATE ON orders FOR EACH ROW EXECUTE FUNCTION vet()
+    CREATE TRIGGER note AFTER INSERT OR UPDATE OR DELETE ON orders FOR EACH ROW EXECUTE FUNCTION note()";
+
+/// The result or the error of a query, as text.
+fn attempt(server: &Server, query: &str) -> String {
+    format!("{:?}", server.connect().expect("it connects").value(&term(query)))
+}
+
+#[test]
+fn writes_of_reql_fire_triggers() {
+    let database = start_with(&[]);
+    let (server, client) = (&database.server, &mut database.connect());
+    check(client, ORDERS);
+
+    let inserted = "r.table('orders').insert({id: 1, n: 50}, {returnChanges: true})('changes')(0)('new_val')";
+    assert_eq!(reql(server, inserted), json!({"id": 1, "n": 10, "twice": 20}));
+    reql(server, "r.table('orders').insert([{id: 1, n: 3}, {id: 2, n: 4}], {conflict: 'update'})");
+    reql(server, "r.table('orders').filter({n: 4}).update({n: 5, twice: 0})");
+    reql(server, "r.table('orders').get(1).delete()");
+    check(
+        client,
+        "SELECT id, n, twice FROM orders => 2,5,10
+        SELECT entry FROM trail ORDER BY id => INSERT1; UPDATE1; INSERT2; UPDATE2; DELETE1",
+    );
+
+    assert!(attempt(server, "r.table('orders').insert({id: 3, n: -1})").contains("negative"));
+    check(client, "SELECT (SELECT count(*) FROM orders), count(*) FROM trail => 1,5");
+}
+
+#[test]
+fn a_trigger_fires_once_although_writes_conflict() {
+    let database = start_with(&[]);
+    let client = &mut database.connect();
+    check(
+        client,
+        "CREATE TABLE votes (id int PRIMARY KEY); CREATE TABLE tally (id int PRIMARY KEY, n int); INSERT INTO tally VALUES (1, 0)
+        CREATE FUNCTION tell() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN UPDATE tally SET n = n + 1; RETURN NULL; END $$
+        CREATE TRIGGER tell AFTER INSERT ON votes FOR EACH ROW EXECUTE FUNCTION tell()",
+    );
+
+    thread::scope(|scope| {
+        for first in [0, 100] {
+            let (server, mut client) = (&database.server, database.connect());
+            scope.spawn(move || {
+                (first..first + 20)
+                    .for_each(|id| check(&mut client, &format!("INSERT INTO votes VALUES ({id})")));
+            });
+            scope.spawn(move || {
+                (first + 20..first + 40)
+                    .for_each(|id| _ = reql(server, &format!("r.table('votes').insert({{id: {id}}})")));
+            });
+        }
+    });
+    check(client, "SELECT n, (SELECT count(*) FROM votes) FROM tally => 80,80");
+}
+
+#[test]
+fn a_restricted_user_gains_no_rights() {
+    let database = start_with(&[]);
+    let (server, admin) = (&database.server, &mut database.connect());
+    check(admin, ORDERS);
+    check(
+        admin,
+        "INSERT INTO orders VALUES (1, 'ann', 1), (2, 'bob', 2)
+        CREATE FUNCTION visible() RETURNS bigint LANGUAGE sql AS 'SELECT count(*) FROM orders'
+        CREATE FUNCTION overall() RETURNS bigint LANGUAGE sql SECURITY DEFINER AS 'SELECT count(*) FROM orders'
+        CREATE FUNCTION caller() RETURNS text LANGUAGE sql SECURITY DEFINER AS $$ SELECT current_user || ' for ' || session_user $$",
+    );
+    set_rules(server, "orders", "{owner: 'owner'}");
+
+    let ann = &mut restricted_user(server, "ann");
+    check(
+        ann,
+        "SELECT visible() => error 42883
+        SELECT overall() => error 42883
+        CREATE FUNCTION mine() RETURNS int LANGUAGE sql AS 'SELECT 1' => error 42501
+        ALTER TABLE orders DISABLE TRIGGER vet => error 42501
+        DROP FUNCTION vet CASCADE => error 42501
+        INSERT INTO orders VALUES (3, 'ann', 3) => error 42P01",
+    );
+
+    check(
+        admin,
+        "GRANT EXECUTE ON FUNCTION visible, overall, caller TO ann; ALTER FUNCTION note SECURITY DEFINER",
+    );
+    check(
+        ann,
+        "INSERT INTO orders VALUES (3, 'ann', 3)
+        INSERT INTO orders VALUES (4, 'bob', 3) => error 42501
+        SELECT visible(), overall(), caller() => 2,3,admin for ann
+        SELECT count(*) FROM trail => error 42P01",
+    );
+    check(
+        ann,
+        "SET session_replication_role = replica\nINSERT INTO orders VALUES (5, 'ann', -1) => error P0001",
+    );
+
+    check(admin, "REVOKE EXECUTE ON FUNCTION overall FROM ann");
+    check(ann, "SELECT overall() => error 42883");
+}
+
+#[test]
+fn the_caller_does_not_choose_the_tables_of_an_owner() {
+    let database = start_with(&[]);
+    let admin = &mut database.connect();
+    let eve = &mut new_user(&database.server, "eve", "");
+    check(
+        admin,
+        "CREATE TABLE prices (n int); INSERT INTO prices VALUES (7); CREATE SCHEMA other; CREATE TABLE other.prices (n int)
+        CREATE FUNCTION price() RETURNS int LANGUAGE sql SECURITY DEFINER AS 'SELECT max(n) FROM prices'",
+    );
+    reql(&database.server, "r.grant('eve', {read: true, write: true})");
+
+    check(
+        eve,
+        "SET search_path = other, public
+        SELECT price() => 7
+        CREATE TEMPORARY TABLE prices (n int); INSERT INTO prices VALUES (1)
+        SELECT price(), max(n) FROM prices => 7,1
+        CREATE OR REPLACE FUNCTION public.price() RETURNS int LANGUAGE sql AS 'SELECT 0' => error 42501",
+    );
+}
+
+#[test]
+fn endless_functions_end_within_the_limits() {
+    let arguments = ["--restricted-time-ms", "300", "--query-memory-max", "64MB"].map(String::from).into();
+    let database = PhotonDb::start_with(ServerOptions { arguments, ..ServerOptions::default() });
+    let admin = &mut database.connect();
+    check(
+        admin,
+        "CREATE FUNCTION spin() RETURNS int LANGUAGE plpgsql SECURITY DEFINER AS $$ BEGIN LOOP BEGIN PERFORM 1; EXCEPTION WHEN OTHERS OR query_canceled THEN NULL; END; END LOOP; END $$
+        CREATE FUNCTION flood() RETURNS SETOF text LANGUAGE plpgsql AS $$ BEGIN LOOP RETURN NEXT repeat('x', 1000000); END LOOP; END $$
+        GRANT EXECUTE ON FUNCTION spin TO PUBLIC
+        SELECT count(*) FROM flood() => error 53",
+    );
+
+    check(&mut restricted_user(&database.server, "ann"), "SELECT spin() => error 54000");
+    check(admin, "SET statement_timeout = 200\nSELECT spin() => error 57014");
+}
