@@ -214,7 +214,7 @@ impl Routine {
         self.parameters.iter().filter(|parameter| parameter.mode.is_output())
     }
 
-    /// Whether callers could not tell it from another one.
+    /// Whether calls of it and of another one would look the same.
     pub fn has_same_inputs(&self, other: &Self) -> bool {
         self.inputs().map(|own| &own.ty).eq(other.inputs().map(|others| &others.ty))
     }

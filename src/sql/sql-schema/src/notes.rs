@@ -61,7 +61,7 @@ pub(crate) struct Notes {
     /// In the order of their names.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub triggers: Vec<Trigger>,
-    /// Tells the table to refuse the writes that SQL does not see. It follows from the other notes.
+    /// Makes the table refuse the writes that SQL does not see. It follows from the other notes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub runs_on_writes: bool,
     /// The comments on indexes, constraints and sequences, by their kinds and names.

@@ -269,7 +269,7 @@ impl Binder<'_> {
         self.laterally(|binder| binder.without_columns("functions in FROM", bind))
     }
 
-    /// The fields of a result in `FROM`. Those of a mere `record` stand in the alias.
+    /// The fields of a result in `FROM`. Those of a mere `record` are given by the alias.
     fn source_fields(
         &mut self,
         found: &Match<'_>,

@@ -257,7 +257,7 @@ fn option(cursor: &mut Cursor<'_>) -> Result<FunctionOption> {
                 "parallel" => matches!(value.as_str(), "safe" | "restricted" | "unsafe"),
                 _ => value.parse::<f32>().is_ok_and(|number| number > 0.0 && number.is_finite()),
             };
-            is_valid.then(|| FunctionOption::Hint(hint, value)).ok_or_else(|| start.error())?
+            is_valid.then_some(FunctionOption::Hint(hint, value)).ok_or_else(|| start.error())?
         }
     })
 }

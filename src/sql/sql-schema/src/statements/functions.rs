@@ -267,7 +267,7 @@ pub(super) fn grant(
     }
 
     for routine in routines {
-        // Whoever may call it has some of its owner's rights.
+        // Its callers have some of its owner's rights.
         let is_owner =
             *principal.user() == *routine.owner && principal.limits().is_none() && !principal.is_acting();
         if routine.is_definer && !is_owner && !state.has_all_permissions(principal) {

@@ -71,6 +71,9 @@ impl Drop for Resources {
     }
 }
 
+/// The number of changed rows, the rows that are computed already, and the query for the further ones.
+type Outcome = (u64, Vec<Row>, Option<photondb_sql_exec::Rows>);
+
 /// A plan with the values of its parameters.
 pub(super) struct ReadyPlan {
     pub(super) plan: Arc<Plan>,
@@ -340,14 +343,14 @@ impl Runner<'_> {
         stream.with_rows(lines(explanation))
     }
 
-    /// Prepares to run a write, or to open a query. That gives the number of changed rows, and the rows of the result.
+    /// Prepares to run a write, or to open a query.
     pub(super) fn operation<'r>(
         self,
         resources: &Resources,
         plan: &'r Plan,
         parameters: &Arc<[Value]>,
         Execution { statement, inputs }: &'r Execution,
-    ) -> Result<impl FnMut() -> Result<(u64, Vec<Row>, Option<photondb_sql_exec::Rows>)> + use<'r>> {
+    ) -> Result<impl FnMut() -> Result<Outcome> + use<'r>> {
         let context = self.context(resources, Arc::clone(parameters));
         let (environment, handle) = (Arc::clone(&resources.environment), resources.handle.clone());
         let (tables, visibility) = (Arc::clone(&resources.tables), resources.visibility);

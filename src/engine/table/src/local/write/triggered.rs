@@ -14,7 +14,7 @@ use crate::local::transaction::Transaction;
 use crate::triggers::{Fired, RowChange, Triggers, not_fired};
 
 impl Writer<'_> {
-    /// The triggers that this writer has yet to take up. Fails if nobody would fire them.
+    /// The triggers that this writer has yet to take up. Fails if they would not be fired.
     #[inline(never)]
     pub(super) fn triggers_to_fire(
         &self,

@@ -45,7 +45,7 @@ impl Names {
                 }
             }
         }
-        // Restricted users cannot tell a closed function from a missing one. What an author has called for them is open.
+        // To restricted users, a closed function looks like a missing one. What an author has called for them is open.
         if self.caller.restricted_limits().is_some() && home.is_none() && !self.is_nested {
             found.retain(|routine| is_granted(self.caller.principal(), routine));
         }
