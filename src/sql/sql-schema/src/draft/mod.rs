@@ -261,6 +261,7 @@ pub(crate) fn column_ident(name: &str) -> ast::Ident {
     if needs_quotes { ast::Ident::with_quote('"', name) } else { ast::Ident::new(name) }
 }
 
+/// Whether the text of an expression names a column.
 pub fn mentions(text: &str, column: &str) -> bool {
     parse_expression(text).is_ok_and(|expr| normalized(&expr).1.contains(&column.into()))
 }
