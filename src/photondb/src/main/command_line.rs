@@ -29,8 +29,10 @@ use crate::admin::{self, AdminArguments};
 use crate::changes::{self, ChangesArguments};
 use crate::command_error::EXIT_CODES;
 use crate::config::{self, ConfigArguments};
+use crate::mcp::{self, McpArguments};
 use crate::operator::{self, OperatorArguments};
 use crate::plugin::{self, PluginArguments};
+use crate::schema_files::{self, SchemaArguments};
 use crate::serve::access_arguments::AccessArguments;
 use crate::serve::alert_arguments::AlertArguments;
 use crate::serve::continuous_backup::ContinuousBackupArguments;
@@ -172,6 +174,12 @@ pub enum Command {
     /// Print the types of tables for the TypeScript SDK
     #[command(after_help = with_exit_codes(types::EXAMPLES))]
     Types(Box<TypesArguments>),
+    /// Keep the schema in a folder of files, compare it with a server, and apply it
+    #[command(after_help = with_exit_codes(schema_files::EXAMPLES))]
+    Schema(Box<SchemaArguments>),
+    /// Serve a coding assistant over the Model Context Protocol
+    #[command(after_help = with_exit_codes(mcp::EXAMPLES))]
+    Mcp(Box<McpArguments>),
     /// Print the state of the server and its tables
     #[command(after_help = with_exit_codes(status::EXAMPLES))]
     Status(Box<StatusArguments>),

@@ -9,12 +9,14 @@ mod command_line;
 mod config;
 mod confirm;
 mod file_size_limit;
+mod mcp;
 mod operator;
 mod output;
 mod password;
 mod plugin;
 mod printable;
 mod progress;
+mod schema_files;
 mod secret;
 mod serve;
 mod session;
@@ -124,6 +126,8 @@ fn run(command_line: CommandLine, words: &[OsString]) -> ExitCode {
         Some(Command::Provider(arguments)) => provider::run(&arguments),
         Some(Command::Rules(arguments)) => rules::run(&arguments),
         Some(Command::Types(arguments)) => types::run(&arguments),
+        Some(Command::Schema(arguments)) => schema_files::run(&arguments),
+        Some(Command::Mcp(arguments)) => mcp::run(&arguments),
         Some(Command::Status(arguments)) => status::run(&arguments),
         Some(Command::Stats(arguments)) => stats::run(&arguments),
         Some(Command::Changes(arguments)) => changes::run(&arguments),

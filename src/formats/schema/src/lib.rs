@@ -1,0 +1,1 @@
+//! Schemas of PhotonDB as files, and the plans that apply them.

@@ -1,0 +1,1 @@
+//! Exports the traces of PhotonDB over OTLP.
