@@ -65,6 +65,15 @@ pub struct Refused {
     pub reason: String,
 }
 
+/// The numbers of documents that were not inserted, although they were no error.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct NotInserted {
+    /// Their key existed.
+    pub conflicts: u64,
+    /// A trigger has returned null for them.
+    pub skipped: u64,
+}
+
 /// Inserts documents into one table.
 pub struct Loader<'a> {
     session: &'a mut Session,
@@ -76,8 +85,7 @@ pub struct Loader<'a> {
     unanswered: VecDeque<(Ticket, Batch)>,
     /// Counts documents that cannot be inserted. If `None`, the first one is an error.
     refused: Option<Refused>,
-    /// Number of documents whose key existed, and for which that was no error.
-    conflicts: u64,
+    not_inserted: NotInserted,
     postponed: Option<Postponed>,
     /// The position of the first row that was postponed.
     first_postponed: Option<u64>,
@@ -113,7 +121,7 @@ impl<'a> Loader<'a> {
             batch,
             unanswered,
             refused: None,
-            conflicts: 0,
+            not_inserted: NotInserted::default(),
             postponed: None,
             first_postponed: None,
         }
@@ -160,10 +168,10 @@ impl<'a> Loader<'a> {
         self.finish_counted().map(drop)
     }
 
-    /// Like [`finish`](Self::finish), but returns the number of documents whose key existed.
-    pub fn finish_with_conflicts(mut self) -> Result<u64, CommandError> {
+    /// Like [`finish`](Self::finish), but returns the numbers of documents that were not inserted.
+    pub fn finish_with_conflicts(mut self) -> Result<NotInserted, CommandError> {
         self.flush()?;
-        Ok(self.conflicts)
+        Ok(self.not_inserted)
     }
 
     /// Like [`finish`](Self::finish), but returns the number of documents that could not be
@@ -226,7 +234,8 @@ impl<'a> Loader<'a> {
         let Some(summary) = self.session.receive(ticket)?.next() else { return Ok(true) };
         let summary = summary?;
         let count = |name| summary.get(name).and_then(|count| count.as_number()).unwrap_or_default() as u64;
-        self.conflicts += count("replaced") + count("unchanged");
+        self.not_inserted.conflicts += count("replaced") + count("unchanged");
+        self.not_inserted.skipped += count("skipped");
         let first_error = summary.get("first_error");
         match (first_error.as_ref().and_then(Datum::as_str), &mut self.refused) {
             (None, _) => Ok(true),

@@ -20,6 +20,8 @@ const COUNTS: [&str; 4] = ["inserted", "replaced", "unchanged", "errors"];
 #[derive(Default)]
 struct Progress {
     counts: [u64; COUNTS.len()],
+    /// The documents for which a trigger has returned null.
+    skipped: u64,
     first_error: Option<String>,
     /// The line of the last document that was read, from 1.
     line: u64,
@@ -77,6 +79,7 @@ impl Progress {
         for (total, name) in self.counts.iter_mut().zip(COUNTS) {
             *total += count(summary, name);
         }
+        self.skipped += count(summary, "skipped");
         if self.first_error.is_none() {
             self.first_error = first_error(summary);
         }
@@ -85,7 +88,8 @@ impl Progress {
     fn summary(&self) -> Datum {
         let counts = COUNTS.iter().zip(self.counts).map(|(name, count)| (*name, Datum::Number(count as f64)));
         let error = self.first_error.as_deref().map(|error| ("first_error", Datum::from(error)));
-        Datum::object(counts.chain(error))
+        let skipped = (self.skipped > 0).then_some(("skipped", Datum::Number(self.skipped as f64)));
+        Datum::object(counts.chain(skipped).chain(error))
     }
 
     /// Returns the error of a document that cannot be read, with its line and the progress so far.

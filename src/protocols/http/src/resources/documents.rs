@@ -78,6 +78,9 @@ pub(super) async fn replace(
     options.push(("conflict", replace));
     let root = query.term_with(TermType::Insert, &[table, document], &options);
     let summary = written(&shared, &caller, query, root, &path.table()).await?;
+    if count(&summary, "skipped") > 0 {
+        return Err(skipped_by_trigger());
+    }
     let status = if count(&summary, "inserted") > 0 { StatusCode::CREATED } else { StatusCode::OK };
     respond(status, &summary)
 }
@@ -119,7 +122,14 @@ pub(super) async fn remove(
     if count(&summary, "skipped") > 0 {
         return Err(missing(&shared, &caller, &path, parameters.key_style()).await);
     }
+    if count(&summary, "unchanged") > 0 {
+        return Err(skipped_by_trigger());
+    }
     Ok(StatusCode::NO_CONTENT)
+}
+
+fn skipped_by_trigger() -> HttpError {
+    conflict("A trigger of the table has skipped this write.")
 }
 
 /// Inserts a document, an array of documents, JSON Lines, or a file.
@@ -162,6 +172,9 @@ pub(super) async fn insert(
     }
     if count(&summary, "errors") > 0 {
         return Err(conflict(first_error(&summary).unwrap_or_default()));
+    }
+    if count(&summary, "skipped") > 0 {
+        return Err(skipped_by_trigger());
     }
     let made = summary.get("generated_keys").and_then(|keys| keys.as_array()?.iter().next());
     let body = respond(StatusCode::CREATED, &summary)?;
@@ -315,7 +328,7 @@ fn location(path: &TablePath, key: &Datum) -> Result<String, ReqlError> {
             (escape(&text), "?json_key=true")
         }
     };
-    Ok(format!("/api/databases/{}/tables/{}/documents/{key}{style}", path.db, path.table))
+    Ok(format!("/api/databases/{}/tables/{}/documents/{key}{style}", path.db, escape(path.table.as_bytes())))
 }
 
 /// Percent-encodes bytes for a path segment.

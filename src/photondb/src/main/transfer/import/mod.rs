@@ -25,7 +25,7 @@ use crate::output::{counted, number};
 use crate::progress::Progress;
 use crate::session::{Session, SessionPool};
 use crate::transfer::destination;
-use crate::transfer::loader::{LoadOptions, Loader};
+use crate::transfer::loader::{LoadOptions, Loader, NotInserted};
 use rows::FileRows;
 use sequences::SequenceDefaults;
 
@@ -221,7 +221,10 @@ fn import(arguments: &ImportArguments) -> Result<(), CommandError> {
 }
 
 /// Says that the table has gained fewer documents than were imported.
-fn note_conflicts(conflicts: u64, progress: &Progress) {
+fn note_conflicts(NotInserted { conflicts, skipped }: NotInserted, progress: &Progress) {
+    if skipped > 0 {
+        progress.note(&format!("note: a trigger of the table has skipped {}", counted(skipped, "document")));
+    }
     if conflicts > 0 {
         progress.note(&format!(
             "note: {} had the key of an earlier line or of a stored document; use --conflict error to stop at the first",
