@@ -36,6 +36,30 @@ pub struct Block {
     pub handlers: Vec<(Vec<SqlState>, Vec<Instruction>)>,
 }
 
+impl Block {
+    /// Calls `visit` for all its statements, at any depth.
+    pub fn visit<'a>(&'a self, visit: &mut impl FnMut(&'a Instruction)) {
+        let mut waiting = vec![&self.body];
+        waiting.extend(self.handlers.iter().map(|(_, body)| body));
+        while let Some(body) = waiting.pop() {
+            for instruction in body {
+                visit(instruction);
+                match instruction {
+                    Instruction::Block(block) => {
+                        waiting.push(&block.body);
+                        waiting.extend(block.handlers.iter().map(|(_, body)| body));
+                    }
+                    Instruction::If(branches, otherwise) => {
+                        waiting.extend(branches.iter().map(|(_, body)| body).chain([otherwise]));
+                    }
+                    Instruction::Loop(_, _, body) => waiting.push(body),
+                    _ => {}
+                }
+            }
+        }
+    }
+}
+
 /// A variable or a parameter.
 #[derive(Debug)]
 pub struct Variable {

@@ -45,6 +45,7 @@ pub(super) struct Frame<'a> {
     facts: SessionFacts,
     writes: Writes,
     is_trigger: bool,
+    has_owner_rights: bool,
     /// The settings whose changes end with it.
     own_settings: Vec<String>,
     marks: Vec<Mark>,
@@ -87,6 +88,8 @@ impl<'a> Frame<'a> {
         }
         if routine.is_definer {
             frame.become_owner(&routine.owner)?;
+        } else if frame.has_owner_rights {
+            frame.check_trusted(routine)?;
         }
         if routine.stability != Stability::Volatile {
             frame.writes = Writes::NotVolatile;
@@ -114,6 +117,7 @@ impl<'a> Frame<'a> {
             facts: SessionFacts { settings: outer.current_settings(), ..outer.names.facts.clone() },
             writes: nesting.writes,
             is_trigger: false,
+            has_owner_rights: nesting.has_owner_rights,
             own_settings: Vec::new(),
             marks: Vec::new(),
         })
@@ -130,6 +134,23 @@ impl<'a> Frame<'a> {
         self.facts.settings.set("search_path", Some(&path))
     }
 
+    /// Everyone with `config` can replace a function or add a trigger. Their code must not run with the rights of an owner.
+    fn check_trusted(&self, routine: &Routine) -> Result<()> {
+        let principal = self.caller.principal();
+        let author = principal.switched_to(routine.owner.as_str());
+        if author.user() == principal.user() || self.outer.names.state.has_all_permissions(&author) {
+            return Ok(());
+        }
+        let message = format!(
+            "function {} of user \"{}\" cannot run within a SECURITY DEFINER function of \"{}\"",
+            routine.place.name,
+            routine.owner,
+            principal.user()
+        );
+        Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
+            .with_hint("Let one user define both, or give the inner one SECURITY DEFINER, too."))
+    }
+
     fn become_owner(&mut self, owner: &str) -> Result<()> {
         let principal = self.caller.principal();
         // A key that only reads stays so.
@@ -141,6 +162,7 @@ impl<'a> Frame<'a> {
         let owner = principal.switched_to(owner).with_auth(principal.auth());
         self.caller = self.host.executor.caller_as_owner(&self.caller, owner);
         self.facts.acting_user = None;
+        self.has_owner_rights = true;
 
         // The owner may skip triggers, but has not chosen to.
         self.own_settings.push("session_replication_role".to_owned());
@@ -171,6 +193,7 @@ impl<'a> Frame<'a> {
             handle: handle.clone(),
             writes: self.writes,
             depth: nesting.depth + 1,
+            has_owner_rights: self.has_owner_rights,
             trigger_depth: nesting.trigger_depth + i32::from(self.is_trigger),
             session_user: nesting.session_user.clone(),
             turn: ReentrantMutex::new(()),

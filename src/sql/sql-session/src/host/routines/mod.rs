@@ -44,6 +44,8 @@ pub(super) struct Nesting {
     writes: Writes,
     /// The number of functions around it.
     depth: usize,
+    /// Whether one of them has `SECURITY DEFINER`.
+    has_owner_rights: bool,
     /// The triggers among them.
     pub(super) trigger_depth: i32,
     pub(super) session_user: Text,
@@ -59,6 +61,7 @@ impl StatementEnvironment {
             handle: handle.clone(),
             writes,
             depth: 0,
+            has_owner_rights: false,
             trigger_depth: 0,
             session_user,
             turn: ReentrantMutex::new(()),
@@ -187,6 +190,9 @@ impl StatementEnvironment {
             return Ok(());
         }
         let block = photondb_sql_plan::procedural::parse_body(routine.language, &routine.body)?;
+        if routine.language != Language::Sql {
+            check_returns(routine, &block)?;
+        }
         let is_recursive = photondb_sql_plan::procedural::called_names(&routine.body)
             .iter()
             .any(|(_, called)| called.name == routine.place.name);
@@ -215,4 +221,33 @@ impl StatementEnvironment {
             Invocation { routine, body: &block, column_names: Arc::default(), parameters, expected };
         frame.run(async |frame| Interpreter::new(frame).check_stored(invocation).await)
     }
+}
+
+/// Fails if a `RETURN` of PL/pgSQL has a value where it must have none, or the reverse.
+fn check_returns(routine: &Routine, block: &photondb_sql_plan::procedural::Block) -> Result<()> {
+    let without_value = if routine.is_set {
+        Some("returning set")
+    } else if routine.result == RoutineType::Trigger {
+        None
+    } else if routine.result.value_type(Type::default()).is(Kind::Void) {
+        Some("returning void")
+    } else {
+        routine.outputs().next().map(|_| "with OUT parameters")
+    };
+
+    let mut result = Ok(());
+    block.visit(&mut |instruction| {
+        let photondb_sql_plan::procedural::Instruction::Return(value) = instruction else { return };
+        match (value, without_value) {
+            (Some(_), Some(kind)) => {
+                let message = format!("RETURN cannot have a parameter in function {kind}");
+                result = Err(Error::new(SqlState::DATATYPE_MISMATCH, message));
+            }
+            (None, None) => {
+                result = Err(Error::new(SqlState::SYNTAX_ERROR, "missing expression after RETURN"))
+            }
+            _ => {}
+        }
+    });
+    result
 }
