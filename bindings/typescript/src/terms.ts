@@ -223,7 +223,7 @@ export interface Methods {
   /** Bitwise complement of an integer. */ bitNot(this: Argument<number | null | undefined>): Value<number>;
   /** Shifts an integer to the left. */ bitSal(this: Argument<number | null | undefined>, number: Argument<number>): Value<number>;
   /** Shifts an integer to the right, keeping its sign. */ bitSar(this: Argument<number | null | undefined>, number: Argument<number>): Value<number>;
-  /** Creates a table. */ tableCreate(name: Argument<string>, options?: { [Name in "primaryKey" | "shards" | "replicas" | "nonvotingReplicaTags" | "primaryReplicaTag" | "partition" | "durability" | "ttl" | "longKeys" | "data" | "columns" | "keyColumns" | "checks" | "uniqueKeys" | "foreignKeys" | "tableType"]?: Input }): Value<any>;
+  /** Creates a table. */ tableCreate(name: Argument<string>, options?: { [Name in "primaryKey" | "shards" | "replicas" | "nonvotingReplicaTags" | "primaryReplicaTag" | "partition" | "durability" | "ttl" | "longKeys" | "data" | "columns" | "keyColumns" | "checks" | "uniqueKeys" | "foreignKeys" | "tableType" | "sql"]?: Input }): Value<any>;
   /** Drops a table and its documents. */ tableDrop(name: Argument<string>): Value<any>;
   /** The names of the tables of a database. */ tableList(): Value<any[]>;
   /** The configuration document of a table or database. */ config(): Value<any>;

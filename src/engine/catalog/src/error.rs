@@ -24,6 +24,11 @@ pub enum ErrorClass {
 /// Why a command or a lookup failed. Names of tables include their database.
 #[derive(Debug, Error)]
 pub enum CatalogError {
+    /// A name that not even a table of SQL can have.
+    #[error(
+        "Table name {0:?} invalid (It cannot begin with a dot, or contain /, \\, \" or control characters)."
+    )]
+    InvalidSqlName(String),
     /// A name with invalid characters.
     #[error("{kind} name `{name}` invalid (Use A-Z, a-z, 0-9, _ and - only).")]
     InvalidName {
@@ -376,6 +381,7 @@ impl CatalogError {
     pub fn class(&self) -> ErrorClass {
         match self {
             Self::InvalidName { .. }
+            | Self::InvalidSqlName(_)
             | Self::IndexIsPrimaryKey(_)
             | Self::UniqueGeo
             | Self::NoShards

@@ -81,7 +81,7 @@ pub use credential::{APP, AUTH_DATABASE, CredentialLimits, KeyScope, TREE_DATABA
 pub use databases::{DatabaseChange, DatabaseDrop};
 pub use declarations::identities::NEXT_IDENTITIES;
 pub use declarations::{
-    DELETED_ROWS_SUFFIX, Definition, Proposal, Revision, ShapeLock, describes_plain_view,
+    DELETED_ROWS_SUFFIX, Definition, Proposal, Revision, ShapeLock, UNFINISHED_RESTORE, describes_plain_view,
 };
 pub use error::{CatalogError, ErrorClass};
 pub use expiry::{Expiry, TimeToLive, TimeToLiveError};
@@ -91,7 +91,7 @@ pub use model::{
     CacheSetting, ClusterConfig, Database, DatabaseKind, Index, Server, ServerId, ShardConfig, Table, User,
     WriteAcks, WriteHookConfig,
 };
-pub use names::{NameKind, check_name};
+pub use names::{NameKind, check_name, check_sql_table_name};
 pub use partitions::{
     AutomaticSharding, CatalogChange, GroupSet, Move, PartitionStep, PartitionedTrees, Partitioning,
     gather_partitions, gather_rows, implied_partition, may_have_partitions, stored_partitions, stored_state,

@@ -40,6 +40,15 @@ pub fn check_name(kind: NameKind, name: &str) -> Result<(), CatalogError> {
     Err(CatalogError::InvalidName { kind, name: name.to_owned() })
 }
 
+/// Checks the name of a table that SQL defines. It must also serve as the name of a file in a dump, and within the quotes of a view.
+pub fn check_sql_table_name(name: &str) -> Result<(), CatalogError> {
+    let fits = |character: char| !character.is_control() && !matches!(character, '/' | '\\' | '"');
+    if !name.is_empty() && !name.starts_with('.') && name.chars().all(fits) {
+        return Ok(());
+    }
+    Err(CatalogError::InvalidSqlName(name.to_owned()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

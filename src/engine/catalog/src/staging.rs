@@ -11,7 +11,7 @@ use crate::catalog::{Catalog, CatalogEditor};
 use crate::command::{Command, Edit, TableChoice};
 use crate::error::CatalogError;
 use crate::model::Table;
-use crate::names::{NameKind, check_name};
+use crate::names::check_sql_table_name;
 use crate::permissions::Scope;
 use crate::rules::Rules;
 
@@ -62,7 +62,7 @@ impl Catalog {
 /// Gives a staged table its name. It inherits the grants, the rules, the write hook, the expiry, the flush policy,
 /// the merge rules, `graphql` and the views of the table that it replaces. A change log begins anew.
 pub(crate) fn publish(edit: &mut Edit, id: TableId, name: Text, replaced: Option<TableId>) -> Result<()> {
-    check_name(NameKind::Table, &name)?;
+    check_sql_table_name(&name)?;
     let find = |edit: &Edit, id| edit.state.table_by_id(id).cloned().ok_or(CatalogError::TableGone);
     let mut table = Table { name, ..Table::clone(&*find(edit, id)?) };
     let mut settings = TableEdit::default();

@@ -19,7 +19,7 @@ use crate::error::CatalogError;
 use crate::expiry::{Expiry, TimeToLive};
 use crate::graphql::{self, GraphqlSettings};
 use crate::model::{ShardConfig, Table, WriteAcks};
-use crate::names::{NameKind, check_name};
+use crate::names::{NameKind, check_name, check_sql_table_name};
 use crate::placement::{Replicas, check_shards, place};
 use crate::rules::{self, Rules};
 use crate::shard_maps::{self, Starts};
@@ -151,7 +151,7 @@ impl CatalogEditor<'_> {
         name: &str,
         options: TableOptions,
     ) -> Result<Applied<TableChange>, CatalogError> {
-        check_name(NameKind::Table, name)?;
+        check_table_name(name, &options.declarations.declarations)?;
         if database == SYSTEM_DATABASE {
             return Err(CatalogError::SystemDatabase("create new tables in it"));
         }
@@ -165,7 +165,9 @@ impl CatalogEditor<'_> {
 
     /// Executes `tableDrop`.
     pub fn drop_table(&self, database: &str, name: &str) -> Result<Applied<TableChange>, CatalogError> {
-        check_name(NameKind::Table, name)?;
+        if self.catalog.state().table(database, name).is_err() {
+            check_name(NameKind::Table, name)?;
+        }
         if database == SYSTEM_DATABASE {
             return Err(CatalogError::SystemDatabase("drop tables in it"));
         }
@@ -188,8 +190,12 @@ impl CatalogEditor<'_> {
         id: TableId,
         edit: TableEdit,
     ) -> Result<Applied<TableChange>, CatalogError> {
-        if let Some(name) = &edit.name {
-            check_name(NameKind::Table, name)?;
+        if let Some(name) = &edit.name
+            && let Some(table) = self.catalog.state().table_by_id(id)
+            && table.name != *name
+        {
+            let proposed = edit.declarations.as_ref().map(|definition| &definition.declarations);
+            check_table_name(name, proposed.unwrap_or(table.declarations()))?;
         }
         let expiry = IndexId(new_uuid(self.catalog.random.as_ref()));
         let rollups = self.rollup_ids(edit.rollups.as_deref());
@@ -228,6 +234,11 @@ impl Catalog {
         let old = table.map(|table| state.placement(table));
         place(&state, &state.work_without(table), old.as_deref(), shards, replicas)
     }
+}
+
+/// ReQL has RethinkDB's rule. A table with the setting `sql` may have most of PostgreSQL's names.
+fn check_table_name(name: &str, declarations: &photondb_table::Declarations) -> Result<(), CatalogError> {
+    if declarations.sql.is_some() { check_sql_table_name(name) } else { check_name(NameKind::Table, name) }
 }
 
 impl TableChange {

@@ -167,5 +167,5 @@ pub use view::{
     single_group,
 };
 pub use violation::{BrokenReference, DuplicateKey, FailedCheck, RefusedRow, Violation};
-pub use write::{ChangePair, Conflict, ReturnChanges, Verb, WriteKind, WriteOp, WriteSummary};
+pub use write::{ChangePair, Conflict, OwnChecks, ReturnChanges, Verb, WriteKind, WriteOp, WriteSummary};
 pub use write_rules::{Quota, WriteRules};

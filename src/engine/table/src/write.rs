@@ -6,6 +6,7 @@ use photondb_base::TableId;
 use photondb_datum::Datum;
 use photondb_storage::{Acknowledgement, Durability};
 
+use crate::error::RowError;
 use crate::function::{ConflictFunction, WriteFunction};
 use crate::violation::{RefusedRow, Violation};
 use crate::write_rules::WriteRules;
@@ -30,6 +31,14 @@ pub struct WriteOp {
     /// The [revision](crate::DeclarationLayout::revision) of the columns for which SQL has planned it. At another one, it
     /// fails as if the table had been dropped.
     pub revision: Option<u64>,
+    /// The checks that the writer evaluates in place of the table.
+    pub own_checks: Option<Arc<dyn OwnChecks>>,
+}
+
+/// Checks that a writer can judge better than the table, whose functions only know UTC and the present.
+pub trait OwnChecks: std::fmt::Debug + Send + Sync {
+    /// Whether a row in its stored form passes a check. `None` leaves that check to the table.
+    fn passes(&self, check: &str, row: &Datum) -> Option<Result<bool, RowError>>;
 }
 
 /// The kind of a write.

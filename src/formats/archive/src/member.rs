@@ -66,8 +66,13 @@ impl Member {
         let ([_, database, _] | [database, _]) = parts[..] else {
             return Err(ArchiveError::member(path, "the path of a table must be DUMP/DATABASE/TABLE"));
         };
-        for name in [database, stem] {
-            check_name(name).map_err(|detail| ArchiveError::member(path, detail))?;
+        check_name(database).map_err(|detail| ArchiveError::member(path, detail))?;
+        // The tables of SQL can have other characters than those of ReQL.
+        if stem.contains(|character: char| character.is_control() || character == '\\') {
+            return Err(ArchiveError::member(
+                path,
+                "the name of a table has a backslash or a control character",
+            ));
         }
         Ok(Some(Self { database: database.to_owned(), table: stem.to_owned(), content }))
     }
@@ -78,13 +83,11 @@ impl Member {
     }
 }
 
-/// Checks the name of a database or table.
+/// Checks the name of a database.
 fn check_name(name: &str) -> Result<(), String> {
     let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'-';
     if name.is_empty() || !name.bytes().all(is_legal) {
-        return Err(format!(
-            "`{name}` is not a valid name for a database or table (use A-Z, a-z, 0-9, _ and -)"
-        ));
+        return Err(format!("`{name}` is not a valid name for a database (use A-Z, a-z, 0-9, _ and -)"));
     }
     Ok(())
 }

@@ -113,6 +113,11 @@ impl<D: Destination> Restorer<'_, D> {
         };
         options.push(("primary_key", target.primary_key.as_str().into()));
 
+        // Only a table of SQL can have such a name. Its real settings follow.
+        if photondb_catalog::check_name(photondb_catalog::NameKind::Table, &target.name.table).is_err() {
+            options.push(("sql", Datum::object([("infers_columns", Datum::Null)])));
+        }
+
         // The other declarations follow later, but this one decides where the table is.
         if target.description.as_ref().is_some_and(|saved| saved.is_in_memory()) {
             options.extend(target.saved("table_type").map(|table_type| ("table_type", table_type)));

@@ -16,7 +16,7 @@ use crate::server::{Cause, Server, find, items, method, text};
 /// The default primary key.
 pub const PRIMARY_KEY_DEFAULT: &str = "id";
 /// The field in the setting `data` of a table that a restore has not finished.
-pub(crate) const UNFINISHED: &str = "unfinished_restore";
+pub(crate) const UNFINISHED: &str = photondb_catalog::UNFINISHED_RESTORE;
 /// The database with the keys of Redis.
 const BUCKETS_DATABASE: &str = "keys";
 /// Each spread collection there has a row whose primary key begins with this.

@@ -469,6 +469,7 @@ pub static GLOBAL_OPTARGS: &[&str] = &[
     "return_vals",
     "right_bound",
     "shards",
+    "sql",
     "squash",
     "table_type",
     "time_format",

@@ -63,7 +63,7 @@ terms! {
         DbCreate = 57, "DB_CREATE", "dbCreate", exactly(1), [], NEVER, Write, "r.dbCreate(name) -> object", "Creates a database.";
         DbDrop = 58, "DB_DROP", "dbDrop", exactly(1), [], NEVER, Write, "r.dbDrop(name) -> object", "Drops a database and its tables.";
         DbList = 59, "DB_LIST", "dbList", exactly(0), [], NEVER, Describe, "r.dbList() -> array", "The names of all databases.";
-        TableCreate = 60, "TABLE_CREATE", "tableCreate", between(1, 2), ["primary_key", "shards", "replicas", "nonvoting_replica_tags", "primary_replica_tag", "partition", "durability", "ttl", "long_keys", "data", "columns", "key_columns", "checks", "unique_keys", "foreign_keys", "table_type"], NEVER, Write, "database.tableCreate(name) -> object", "Creates a table.";
+        TableCreate = 60, "TABLE_CREATE", "tableCreate", between(1, 2), ["primary_key", "shards", "replicas", "nonvoting_replica_tags", "primary_replica_tag", "partition", "durability", "ttl", "long_keys", "data", "columns", "key_columns", "checks", "unique_keys", "foreign_keys", "table_type", "sql"], NEVER, Write, "database.tableCreate(name) -> object", "Creates a table.";
         TableDrop = 61, "TABLE_DROP", "tableDrop", between(1, 2), [], NEVER, Write, "database.tableDrop(name) -> object", "Drops a table and its documents.";
         TableList = 62, "TABLE_LIST", "tableList", between(0, 1), [], NEVER, Describe, "database.tableList() -> array", "The names of the tables of a database.";
         Config = 174, "CONFIG", "config", exactly(1), [], NEVER, Describe, "table.config() -> object", "The configuration document of a table or database.";

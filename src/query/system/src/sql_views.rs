@@ -17,6 +17,12 @@ pub(super) fn check_table_rename(
     if (&old, table.name.as_str()) == (&database.name, name) {
         return Ok(());
     }
+    if table.declarations().sql.as_ref().is_some_and(|notes| notes.get("functions").is_some()) {
+        return Err(ReqlError::op_failed(format!(
+            "Table `{old}.{}` stands for a function of SQL. Rename it with `ALTER FUNCTION`, which makes triggers follow.",
+            table.name
+        )));
+    }
     let Some(view) = find_reader(state, &old, |read| read == table.name.as_str()) else { return Ok(()) };
     let kind = match table.sql_view_query() {
         None => "TABLE",

@@ -195,6 +195,7 @@ impl OwnedRows {
                 now_seconds: now_seconds(),
                 rules: None,
                 revision: None,
+                own_checks: None,
             })?;
         }
         Ok(())

@@ -1,7 +1,10 @@
 //! Defaults and conditions as PostgreSQL shows them. Tools compare these texts with their models.
 
+use std::convert::Infallible;
+use std::ops::ControlFlow;
+
 use photondb_sql_plan::ast::{self, BinaryOperator, UnaryOperator};
-use photondb_sql_plan::{Table, bind_row_expression, identifier, parse_expression, table_name};
+use photondb_sql_plan::{Table, TableColumn, bind_row_expression, identifier, parse_expression, table_name};
 use photondb_sql_value::budget::unlimited;
 use photondb_sql_value::{FixedEnvironment, Kind, Type, parse_text, to_text};
 
@@ -10,6 +13,11 @@ use crate::names::quoted;
 
 /// Longer texts stay as they were typed, because each part is bound once for every level above it.
 const TEXT_BYTES_MAX: usize = 4096;
+
+/// The versions of a row in the condition of a trigger.
+const ROWS: [&str; 2] = ["old", "new"];
+/// Joins such a version and a column to one name. No name of a user has it.
+const ROW_SEPARATOR: char = '\0';
 
 /// What looks like a function, but is syntax.
 const KEYWORDS: [&str; 10] = [
@@ -55,6 +63,55 @@ impl Canonical<'_> {
         let is_bare =
             matches!(parsed, Some(ast::Expr::Identifier(_) | ast::Expr::Function(_) | ast::Expr::Nested(_)));
         shown.unwrap_or_else(|| if is_bare { text.to_owned() } else { self.enclosed(text) })
+    }
+
+    /// The condition of a trigger, whose columns belong to `old` and `new`.
+    pub(crate) fn trigger_condition(self, text: &str) -> String {
+        let Ok(mut written) = parse_expression(text) else { return self.enclosed(text) };
+        let mut flat = written.clone();
+        let ControlFlow::<Infallible>::Continue(()) = ast::visit_expressions_mut(&mut written, |expr| {
+            // The parser needs these parentheses, which PostgreSQL does not show.
+            if let ast::Expr::Nested(inner) = expr
+                && matches!(**inner, ast::Expr::QualifiedWildcard(..))
+            {
+                *expr = (**inner).clone();
+            }
+            let row = match expr {
+                ast::Expr::CompoundIdentifier(parts) => parts.first_mut(),
+                ast::Expr::QualifiedWildcard(name, _) => match name.0.first_mut() {
+                    Some(ast::ObjectNamePart::Identifier(row)) => Some(row),
+                    _ => None,
+                },
+                _ => None,
+            };
+            if let Some(row) = row.filter(|row| ROWS.contains(&identifier(row).as_str())) {
+                *row = ast::Ident::new(identifier(row));
+            }
+            ControlFlow::Continue(())
+        });
+
+        // To the binder, both rows are one table with twice the columns.
+        let ControlFlow::<Infallible>::Continue(()) = ast::visit_expressions_mut(&mut flat, |expr| {
+            if let ast::Expr::CompoundIdentifier(parts) = expr
+                && let [row, column] = &parts[..]
+            {
+                let name = format!("{}{ROW_SEPARATOR}{}", identifier(row), identifier(column));
+                *expr = ast::Expr::Identifier(ast::Ident::with_quote('"', name));
+            }
+            ControlFlow::Continue(())
+        });
+        let columns_of = |row| {
+            let renamed = move |column: &TableColumn| TableColumn {
+                name: format!("{row}{ROW_SEPARATOR}{}", column.name),
+                ..column.clone()
+            };
+            self.table.columns.iter().map(renamed)
+        };
+        let both = Table { columns: ROWS.into_iter().flat_map(columns_of).collect(), ..Table::default() };
+
+        let canonical = Canonical { table: &both, ..self };
+        let shown = if text.len() <= TEXT_BYTES_MAX { canonical.show(&flat, None) } else { None };
+        shown.unwrap_or_else(|| self.enclosed(&without_parentheses(&written).to_string()))
     }
 
     /// The default of a column with a type. Its last conversion is not shown.
@@ -147,7 +204,11 @@ impl Canonical<'_> {
             ast::Expr::Identifier(name)
                 if self.table.columns.iter().any(|column| column.name == identifier(name)) =>
             {
-                Some(quoted(&identifier(name)))
+                let name = identifier(name);
+                Some(match name.split_once(ROW_SEPARATOR) {
+                    Some((row, column)) => format!("{row}.{}", quoted(column)),
+                    None => quoted(&name),
+                })
             }
             ast::Expr::Value(value)
                 if matches!(value.value, ast::Value::Number(..) | ast::Value::Boolean(_)) =>

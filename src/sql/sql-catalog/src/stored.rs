@@ -226,10 +226,13 @@ impl<'a> Context<'a> {
     }
 
     pub(crate) fn trigger_condition(self, stored: &StoredTrigger) -> Option<String> {
-        Some(format!(
-            "({})",
-            self.with_qualified_calls(&stored.relation.table, stored.trigger.condition.clone()?)
-        ))
+        self.shown_condition(stored, false)
+    }
+
+    fn shown_condition(self, stored: &StoredTrigger, is_pretty: bool) -> Option<String> {
+        let table = &stored.relation.table;
+        let text = self.with_qualified_calls(table, stored.trigger.condition.clone()?);
+        Some(crate::canonical::Canonical { context: self, table, is_pretty }.trigger_condition(&text))
     }
 
     pub(crate) fn trigger_definition(self, stored: &StoredTrigger, is_pretty: bool) -> String {
@@ -250,7 +253,9 @@ impl<'a> Context<'a> {
             trigger.events.iter().map(event).collect::<Vec<_>>().join(" OR "),
             if is_pretty { self.shortest_name(relation) } else { qualified_name(relation) },
             if trigger.is_for_rows { "ROW" } else { "STATEMENT" },
-            self.trigger_condition(stored).map(|condition| format!("WHEN {condition} ")).unwrap_or_default(),
+            self.shown_condition(stored, is_pretty)
+                .map(|condition| format!("WHEN ({condition}) "))
+                .unwrap_or_default(),
             self.trigger_action(stored),
         )
     }

@@ -29,7 +29,8 @@ mod stream;
 pub use context::{Context, MemoryBudget};
 pub use optimizer::{SingleRow, single_row};
 pub use prepared::{
-    Evaluator, FixedKey, NoStatistics, PreparedExpressions, PreparedQuery, Rows, evaluate_constant,
+    Evaluator, FixedKey, NoStatistics, PreparedExpressions, PreparedQuery, RowExpression, Rows,
+    evaluate_constant,
 };
 pub use reader::{Access, Cursor, Nulls, Sink, Statistics, TableReader};
 

@@ -206,6 +206,20 @@ impl Statistics for NoStatistics {
 
 /// The value of an expression without columns, parameters and subqueries.
 pub fn evaluate_constant(expr: &Expr, environment: &dyn Environment) -> Result<Value> {
-    let scalar = Compiler::new(&NoStatistics).translate(expr, &[])?;
-    Frame { row: &[], environment, scope: None }.value(&scalar)
+    RowExpression::new(expr, &[])?.evaluate(&[], environment)
+}
+
+/// An expression without parameters and subqueries, which can be evaluated outside of an execution.
+pub struct RowExpression(Scalar);
+
+impl RowExpression {
+    /// Compiles it for rows with the columns `input`.
+    pub fn new(expr: &Expr, input: &[Column]) -> Result<Self> {
+        Compiler::new(&NoStatistics).translate(expr, input).map(Self)
+    }
+
+    /// Its value for a row.
+    pub fn evaluate(&self, row: &[Value], environment: &dyn Environment) -> Result<Value> {
+        Frame { row, environment, scope: None }.value(&self.0)
+    }
 }

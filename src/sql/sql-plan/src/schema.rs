@@ -279,6 +279,8 @@ pub struct Index {
     pub is_hidden: bool,
     /// Its parts as `CREATE INDEX` has named them, such as `lower(mail)` or `age DESC`. Empty if they are just its columns.
     pub expressions: Vec<String>,
+    /// The undeclared fields that each write has to fill for it, with their expressions. Most indexes need none.
+    pub computed_fields: Vec<(String, String)>,
     /// The condition of a partial index.
     pub predicate: Option<String>,
     /// How queries can use it if it is partial or has expressions. Its kind is then [`IndexKind::Opaque`].
@@ -308,6 +310,8 @@ pub struct Check {
     pub condition: String,
     /// Whether ReQL cannot express it, so that SQL tests it as a trigger would.
     pub needs_sql: bool,
+    /// The bound condition, if ReQL tests it in UTC although it depends on the time zone.
+    pub in_zone: Option<crate::Expr>,
 }
 
 /// A reference to the rows of a table.

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use photondb_catalog::{self as catalog, State};
 use photondb_datum::{Datum, Text};
 use photondb_sql_plan::{
-    COLUMNS_MAX, Check, ForeignKey, Identity, ReferentialAction, Table, TableColumn, TableKind,
+    COLUMNS_MAX, Check, Expr, ForeignKey, Identity, ReferentialAction, Table, TableColumn, TableKind,
+    bind_row_expression, parse_expression,
 };
 use photondb_sql_value::budget::unlimited;
 use photondb_sql_value::{FixedEnvironment, Kind, Type, stored, to_text};
@@ -114,12 +115,25 @@ pub(crate) fn describe_with_columns(
         name: check.name.to_string(),
         condition: notes.check_text(check).map_or_else(|| reql_call(&check.function), str::to_owned),
         needs_sql: check.function == *CHECK_OF_SQL && notes.check_text(check).is_some(),
+        in_zone: notes.check_text(check).and_then(|text| zoned_condition(&described, text, &check.function)),
     };
     let checks = declarations.checks.iter().filter(|check| notes.checked_enum(&check.name).is_none());
-    described.checks = checks.map(check).collect();
+    let checks = checks.map(check).collect();
+    described.checks = checks;
     let keys = declarations.foreign_keys.iter();
     described.foreign_keys = keys.filter_map(|key| foreign_key(state, &described, notes, key)).collect();
     described
+}
+
+/// The condition of a check, if the function that it was compiled to is only right in UTC.
+fn zoned_condition(table: &Table, condition: &str, function: &str) -> Option<Expr> {
+    // Most checks concern no times, and need not be bound.
+    if !function.contains("toEpochTime") && !function.contains(".date()") {
+        return None;
+    }
+    let bound =
+        bind_row_expression(&parse_expression(condition).ok()?, table, Some(Kind::Bool.into())).ok()?;
+    crate::compile::depends_on_zone(&bound).then_some(bound)
 }
 
 fn columns(table: &catalog::Table, notes: &Notes, sample: &[Datum]) -> Vec<TableColumn> {

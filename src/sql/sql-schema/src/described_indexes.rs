@@ -93,6 +93,7 @@ fn secondary(
     }
     let Some(note) = note else { return index };
     index.is_constraint = note.is_constraint;
+    index.computed_fields = note.computed_fields();
     index.are_nulls_equal = note.are_nulls_equal;
     // Earlier versions have not noted which of the missing methods it was.
     index.access_method =

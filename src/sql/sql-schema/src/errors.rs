@@ -89,7 +89,9 @@ pub fn catalog_error(error: CatalogError) -> Error {
         CatalogError::NoStorage(_) => SqlState::UNDEFINED_OBJECT,
         CatalogError::StorageExists(_) => SqlState::DUPLICATE_OBJECT,
         CatalogError::StorageInUse { .. } => SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
-        CatalogError::InvalidName { .. } | CatalogError::Partitions(_) => SqlState::FEATURE_NOT_SUPPORTED,
+        CatalogError::InvalidName { .. } | CatalogError::InvalidSqlName(_) | CatalogError::Partitions(_) => {
+            SqlState::FEATURE_NOT_SUPPORTED
+        }
         _ => match error.class() {
             ErrorClass::Permission => SqlState::INSUFFICIENT_PRIVILEGE,
             ErrorClass::Internal => SqlState::INTERNAL_ERROR,

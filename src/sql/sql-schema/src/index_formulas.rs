@@ -38,6 +38,7 @@ pub(crate) fn add_formulas(described: &mut Table, table: &catalog::Table, notes:
         if note.method == IndexMethod::Ordered
             && (note.columns.is_empty() || note.predicate.is_some())
             && !note.are_nulls_equal
+            && note.field_prefix.is_none()
             && stored.ready
             && note.describes(&stored.function)
             && let Some(formula) = formula(described, note)

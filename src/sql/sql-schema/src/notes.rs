@@ -158,6 +158,23 @@ pub(crate) struct IndexNote {
     /// If it is ordered by plain columns: their names, and whether their values are wrapped.
     pub columns: Vec<(String, bool)>,
     pub reql: String,
+    /// If it is unique and ReQL cannot evaluate it: the beginning of the names of the fields that SQL fills for it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub field_prefix: Option<String>,
+}
+
+impl IndexNote {
+    /// The fields that SQL fills, with their expressions: one for each part, and then one for the predicate.
+    pub fn computed_fields(&self) -> Vec<(String, String)> {
+        let Some(prefix) = &self.field_prefix else { return Vec::new() };
+        // A part may fail for the rows that the predicate excludes.
+        let guarded = |(part, _): &(String, String)| match &self.predicate {
+            Some(predicate) => format!("CASE WHEN {predicate} THEN {part} END"),
+            None => part.clone(),
+        };
+        let expressions = self.parts.iter().map(guarded).chain(self.predicate.clone());
+        expressions.enumerate().map(|(position, text)| (format!("{prefix}{position}"), text)).collect()
+    }
 }
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -223,6 +240,7 @@ impl Notes {
         self.columns.retain(|_, note| *note != ColumnNote::default());
         self.runs_on_writes = self.triggers.iter().any(|trigger| trigger.state != TriggerState::Disabled)
             || self.columns.values().any(|column| column.generated.is_some())
+            || self.indexes.values().any(|index| index.field_prefix.is_some())
             || self.checks.values().any(|check| check.reql == CHECK_OF_SQL);
         let text = serde_json::to_vec(self).map_err(|error| Error::internal(error.to_string()))?;
         let notes = json::parse(&text, json::ParseLimits::default());

@@ -111,6 +111,10 @@ fn unknown(name: &str) -> Error {
 /// The canonical name of an application's own setting, such as `app.tenant`.
 fn custom_name(name: &str) -> Result<String> {
     let canonical = name.to_ascii_lowercase();
+    // They would change what a function does.
+    if canonical.starts_with("plpgsql.") && canonical != "plpgsql.extra_warnings" {
+        return Err(Error::unsupported(format!("the setting \"{name}\"")));
+    }
     if !name.contains('.') || canonical.starts_with("photondb.") {
         return Err(unknown(name));
     }

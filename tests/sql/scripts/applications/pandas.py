@@ -34,10 +34,9 @@ def queries_in_chunks():
 
 
 @step
-def infinity_and_names_with_spaces_are_refused():
-    raises(Exception, lambda: (pd.DataFrame({"ratio": [1.0]}) / 0).to_sql("ratios", engine))
-    raises(Exception, lambda: frame.head().to_sql("Sales 2024", engine))
-    same(sorted({"ratios", "Sales 2024"} & set(sa.inspect(engine).get_table_names())), [])
+def infinity_and_names_with_spaces():
+    (pd.DataFrame({"ratio": [1.0, -1.0]}) / 0).to_sql("Ratios 2024", engine)
+    same(sorted(pd.read_sql_table("Ratios 2024", engine)["ratio"]), [float("-inf"), float("inf")])
 
 
 @step

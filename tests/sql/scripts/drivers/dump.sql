@@ -25,3 +25,16 @@ CREATE TABLE offer (id int PRIMARY KEY, net numeric(8, 2), gross numeric(8, 2) G
 COMMENT ON FUNCTION trim_label() IS 'No blanks';
 INSERT INTO offer VALUES (1, 8);
 CREATE FUNCTION offers() RETURNS SETOF offer LANGUAGE sql STABLE AS 'SELECT * FROM public.offer';
+CREATE TABLE "odd: name" (
+  k int UNIQUE NULLS NOT DISTINCT, form json DEFAULT '{"z":1,"a":2}', facts jsonb, ratio float8 DEFAULT 'NaN' CHECK (ratio <> '-Infinity'),
+  until timestamp DEFAULT 'infinity', seen timestamp DEFAULT (now() AT TIME ZONE 'utc'), ms bigint DEFAULT extract(epoch FROM now()) * 1000,
+  code text CHECK (md5(code) <> code));
+CREATE INDEX ON "odd: name" USING gin (facts jsonb_path_ops);
+CREATE UNIQUE INDEX by_member ON "odd: name" ((facts ->> 'id'));
+CREATE INDEX by_hash ON "odd: name" (md5(code));
+CREATE VIEW keys (key) AS SELECT k FROM "odd: name";
+CREATE MATERIALIZED VIEW totals AS SELECT net, count(*) AS n FROM offer GROUP BY net;
+CREATE TRIGGER after_all AFTER UPDATE OR DELETE ON offer FOR EACH STATEMENT EXECUTE FUNCTION trim_label('a', 'b''s');
+ALTER TABLE offer DISABLE TRIGGER after_all;
+CREATE FUNCTION split(whole text, OUT head text, OUT tail text) LANGUAGE sql IMMUTABLE PARALLEL SAFE AS 'SELECT left(whole, 1), substr(whole, 2)';
+INSERT INTO "odd: name" (k, facts, seen, ms) VALUES (1, '{"id": 1234567890123456789}', NULL, NULL);

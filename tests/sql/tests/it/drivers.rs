@@ -197,6 +197,15 @@ fn pg_dump_copies_a_database() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
+fn postgresql_makes_the_same_of_our_dump_as_of_the_definitions() {
+    let postgres = photondb_sql::Postgres::start();
+    let mut shell = Command::new("sh");
+    shell.arg(script("dump_into_postgres.sh")).arg(script("dump.sql")).arg(postgres.port().to_string());
+    Site::start(false, &[]).run(shell);
+}
+
+#[test]
 #[ignore = "needs Python"]
 fn unusual_and_malformed_messages() {
     Site::start(false, &[]).run(python("messages.py"));

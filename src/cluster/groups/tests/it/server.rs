@@ -472,6 +472,7 @@ pub fn insertion(table: TableId, id: i32) -> WriteOp {
         now_seconds: 0.0,
         rules: None,
         revision: None,
+        own_checks: None,
     }
 }
 

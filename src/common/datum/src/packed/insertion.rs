@@ -5,13 +5,22 @@ use super::layout::{STRING_SHORT, object_tag};
 use super::object::PackedObject;
 
 /// The bytes of a plain object with an additional field whose value is a string. `position` is the index of the new
-/// name among the sorted ones. `None` if the string is longer than 255 bytes, or the object is malformed.
+/// name among the sorted ones. `None` if the string is longer than 255 bytes, or the object is malformed or has an
+/// annotation, which must not outlive the change.
 pub(crate) fn with_string(
     object: PackedObject<'_>,
     position: usize,
     name: &str,
     text: &str,
 ) -> Option<Vec<u8>> {
+    let names_end = match object.len().checked_sub(1) {
+        Some(last) => object.name_place(last)?.end,
+        None => object.names(),
+    };
+    if object.value_start(0)? != names_end {
+        return None;
+    }
+
     let head = [STRING_SHORT, u8::try_from(text.len()).ok()?];
     let (bytes, count, value_bytes) = (object.bytes(), object.len(), head.len() + text.len());
     let names = object.names();

@@ -32,12 +32,14 @@
 //!
 //! The encoding is canonical: the shortest number, length and word that fits, and children in order
 //! without gaps. Values with the same bytes are equal. Only zeros and times can be equal with
-//! different bytes, because zeros have a sign and times are compared by their instant.
+//! different bytes, because zeros have a sign and times are compared by their instant. The one gap
+//! that may occur is an [annotation()] before the first value, which equality ignores, too.
 //!
 //! Reading malformed bytes is safe. A child outside of its parent, or nested as deeply as its
 //! parent, is read as null. Invalid UTF-8 is replaced when a string becomes text. Data from disk is
 //! protected by checksums, so no useful result is needed for damaged bytes.
 
+mod annotation;
 mod fields;
 mod header;
 mod insertion;
@@ -55,6 +57,7 @@ use crate::error::DatumError;
 use crate::object::Object;
 pub use crate::view::DatumRef as PackedRef;
 
+pub use annotation::{annotated, annotation};
 pub(crate) use insertion::with_string;
 pub(crate) use layout::{PackedArray, array_bytes, blob_bytes, number_bytes, object_bytes};
 pub(crate) use object::{PackedFields, PackedObject, Shape};

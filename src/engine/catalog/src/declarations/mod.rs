@@ -44,6 +44,9 @@ pub struct Definition {
     pub indexes: Vec<IndexOptions>,
 }
 
+/// The field in the `data` of a table that a restore has not finished.
+pub const UNFINISHED_RESTORE: &str = "unfinished_restore";
+
 /// A change of declarations that waits for their verification.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Proposal {
@@ -140,7 +143,17 @@ impl CatalogEditor<'_> {
         definition: Definition,
         confirm: impl FnOnce(u64) -> Result<T>,
     ) -> Result<T> {
-        let verify = |declarations: &Declarations| self.catalog.tables.verify_proposal(table, declarations);
+        let state = self.catalog.state();
+        let is_restored =
+            state.table_by_id(table).is_some_and(|table| table.data.get(UNFINISHED_RESTORE).is_some());
+        let verify = |declarations: &Declarations| {
+            let mut tested = declarations.clone();
+            // Restored rows have passed these when they were written, which may be long ago or in another time zone.
+            if is_restored {
+                tested.checks.retain(|check| !check.may_depend_on_time());
+            }
+            self.catalog.tables.verify_proposal(table, &tested)
+        };
         self.with_verified_proposal(table, definition, verify, confirm)
     }
 

@@ -116,6 +116,7 @@ impl ByteForm for WriteOp {
             now_seconds,
             rules: None,
             revision: None,
+            own_checks: None,
         } = self
         else {
             return None;
@@ -138,6 +139,7 @@ impl ByteForm for WriteOp {
             now_seconds: ByteForm::read(input)?,
             rules: None,
             revision: None,
+            own_checks: None,
         })
     }
 }

@@ -83,6 +83,13 @@ pub struct Check {
     pub function: Text,
 }
 
+impl Check {
+    /// Whether a row that has passed it may fail it at another time, or in another time zone.
+    pub fn may_depend_on_time(&self) -> bool {
+        ["r.now()", ".toEpochTime()"].iter().any(|call| self.function.contains(call))
+    }
+}
+
 /// Columns whose values no two documents share, unless one of them is null.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UniqueKey {
@@ -293,9 +300,14 @@ impl Declarations {
         };
         let columns = without(&self.columns, is_known);
         // Checks see these as numbers from now on.
-        let changes_rows = columns.iter().any(|column| column.column_type.stores_numbers_as_strings());
-        let is_known_check =
-            |check: &Check| !changes_rows && known.checks.iter().any(|old| old.function == check.function);
+        let long_numbers = columns.iter().filter(|column| column.column_type.stores_numbers_as_strings());
+        let long_numbers: Vec<String> = long_numbers.map(|column| format!("\"{}\"", column.name)).collect();
+        let is_known_check = |check: &Check| {
+            // An old row may fail a check of times by now, so that is only repeated if it names such a column.
+            let is_affected =
+                long_numbers.iter().any(|name| !check.may_depend_on_time() || check.function.contains(name));
+            !is_affected && known.checks.iter().any(|old| old.function == check.function)
+        };
         Self {
             columns,
             key_columns: without(&self.key_columns, |_| self.key_columns == known.key_columns),

@@ -1,7 +1,7 @@
 //! The values of each type, and the one form in which each of them is stored. Equal values thus are equal keys.
 
 use photondb_datum::pseudo::{self, TIME_ZONE_UTC};
-use photondb_datum::{Datum, DatumRef, Object, Text};
+use photondb_datum::{Datum, DatumRef, NonFinite, Object, Text};
 use uuid::Uuid;
 
 use super::column_type::{ColumnType, ScalarType};
@@ -123,6 +123,14 @@ impl ScalarType {
                 unchanged(number.fract() == 0.0 && number.abs() <= EXACT_INTEGER_MAX as f64)
             }
             (Self::BigInt, Datum::String(text)) => text.parse().ok().map(big_integer),
+            (Self::Real | Self::Double, _) if let Some(special) = NonFinite::from_value(value.view()) => {
+                Some(special.to_datum())
+            }
+            (Self::Date | Self::Timestamp | Self::TimestampTz, _)
+                if let Some(special) = NonFinite::from_value(value.view()) =>
+            {
+                (special != NonFinite::NaN).then(|| special.to_datum())
+            }
             (Self::Real, Datum::Number(number)) => single_precision(*number),
             (Self::Numeric { precision, scale }, _) => numeric(value, precision, scale),
             (Self::UnconstrainedNumeric, _) => {

@@ -44,7 +44,23 @@ struct EntrySets {
     new: Vec<Entry>,
 }
 
+/// Whether two equal rows have other texts for their `json` columns. These are annotations of the values, or of their elements.
+pub(crate) fn differ_in_json_texts(old: &Datum, new: &Datum) -> bool {
+    let (Some(old), Some(new)) = (old.as_object(), new.as_object()) else { return false };
+    let differ = |(old, new)| packed::annotation(old) != packed::annotation(new);
+    old.view().iter().zip(new.view().iter()).any(|((_, old), (_, new))| {
+        let elements = old.as_array().zip(new.as_array());
+        differ((old, new)) || elements.is_some_and(|(old, new)| old.iter().zip(new.iter()).any(differ))
+    })
+}
+
 impl Effect {
+    /// Whether it leaves its row other than it was.
+    pub(crate) fn is_change(&self) -> bool {
+        let versions = self.old.as_ref().zip(self.new.as_ref());
+        self.old != self.new || versions.is_some_and(|(old, new)| differ_in_json_texts(old, new))
+    }
+
     /// Computes the entries of the document in every index.
     pub(crate) fn prepare(&self, state: &TableState, scratch: &mut Scratch) -> Result<(), RowError> {
         scratch.claims.clear();

@@ -236,6 +236,7 @@ impl Expirer {
             now_seconds: 0.0,
             rules: None,
             revision: None,
+            own_checks: None,
         };
         self.builder.record_stale(table)?;
         let summary = write::expire(self.engine.as_ref(), table, &op)?;

@@ -58,6 +58,7 @@ impl LocalShards {
                 now_seconds: 0.0,
                 rules: None,
                 revision: None,
+                own_checks: None,
             };
             write::expire(self.engine(), &table, &op)?;
         }

@@ -367,7 +367,8 @@ impl<'a> Writer<'a> {
         old: Datum,
         new: Datum,
     ) -> Result<(), TableError> {
-        let changed = if old.is_null() { !new.is_null() } else { old != new };
+        let changed =
+            if old.is_null() { !new.is_null() } else { old != new || self.respells_json(&old, &new) };
         let new = match changed {
             true if new.is_null() => new,
             true => match row::to_stored(new) {

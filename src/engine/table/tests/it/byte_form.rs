@@ -160,6 +160,7 @@ fn writes() -> Vec<WriteOp> {
         now_seconds: 1.5e9,
         rules: None,
         revision: None,
+        own_checks: None,
     };
     kinds.into_iter().map(write).collect()
 }

@@ -186,6 +186,7 @@ impl Table {
             now_seconds: 0.0,
             rules: None,
             revision: None,
+            own_checks: None,
         };
         assert_eq!(self.shards.write(op).expect("written").errors, 0);
     }

@@ -169,7 +169,9 @@ impl FromStr for TableChoice {
         let is_name = |name: &str| {
             !name.is_empty() && name.chars().all(|char| char.is_ascii_alphanumeric() || "_-".contains(char))
         };
-        if !is_name(database) || !table.is_none_or(is_name) {
+        if !is_name(database)
+            || table.is_some_and(|table| photondb_catalog::check_sql_table_name(table).is_err())
+        {
             return Err(format!(
                 "names consist of A-Z, a-z, 0-9, _ and -, so `{text}` is neither a DATABASE nor a DATABASE.TABLE"
             ));

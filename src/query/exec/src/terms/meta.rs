@@ -149,7 +149,11 @@ pub(crate) fn table_create(call: &Invocation<'_>) -> Result<Value> {
             .map_err(|error| EvalError::logic(error.to_string()).at(site))?;
     }
     let (database, position) = database_argument(call, true)?;
-    let name = name_argument(call, position, NameKind::Table)?;
+    // The catalog checks the name of a table of SQL, which a restore creates in this way.
+    let name = match call.option_datum("sql")? {
+        Some(Datum::Object(_)) => call.value(position)?.into_text()?,
+        _ => name_argument(call, position, NameKind::Table)?,
+    };
     if database.name.as_str() == SYSTEM_DATABASE {
         return Err(special("create new tables in it"));
     }
@@ -204,7 +208,7 @@ fn described_table(call: &Invocation<'_>, table: Option<&Arc<Table>>) -> Result<
 
 pub(crate) fn table_drop(call: &Invocation<'_>) -> Result<Value> {
     let (database, position) = database_argument(call, true)?;
-    let name = name_argument(call, position, NameKind::Table)?;
+    let name = table::table_name(call, &database, call.value(position)?)?;
     if database.name.as_str() == SYSTEM_DATABASE {
         return Err(special("drop tables in it"));
     }

@@ -41,6 +41,22 @@ fn named(value: Value, kind: NameKind) -> Result<Text> {
     Ok(name)
 }
 
+/// The same for a table. One that exists may have a name that only SQL can give.
+pub(crate) fn table_name(call: &Invocation<'_>, database: &DatabaseRef, value: Value) -> Result<Text> {
+    let site = value.site;
+    let name = value.into_text()?;
+    let Err(error) = check_name(NameKind::Table, &name) else { return Ok(name) };
+
+    // Restricted principals must not learn which tables exist.
+    let query = call.env.query()?;
+    let may_exist = if query.is_restricted() {
+        photondb_catalog::check_sql_table_name(&name).is_ok()
+    } else {
+        query.catalog().table(&database.name, &name).is_ok()
+    };
+    if may_exist { Ok(name) } else { Err(EvalError::from(error).at(site)) }
+}
+
 pub(crate) fn database(call: &Invocation<'_>, name: &Text) -> Result<DatabaseRef> {
     let query = call.env.query()?;
     match query.catalog().database(name) {
@@ -76,7 +92,7 @@ pub(crate) fn table(call: &Invocation<'_>) -> Result<Value> {
         Kind::Database(database) => (database, call.value(1)?),
         kind => return Err(Value::new(kind, first.site).type_error("DATABASE")),
     };
-    let name = named(name, NameKind::Table)?;
+    let name = table_name(call, &database, name)?;
     let table = TableRef { identifiers, ..resolve(call, database, name)? };
     Ok(Value::new(Kind::Table(Box::new(TableRead::all(Arc::new(table), mode, call.site))), call.site))
 }

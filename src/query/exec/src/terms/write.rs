@@ -122,6 +122,7 @@ impl Written {
             now_seconds: env.now_seconds(),
             rules: None,
             revision: None,
+            own_checks: None,
         };
         let fires_triggers =
             table.may_fire_triggers && !options.ignore_write_hook && env.explainer().is_none();

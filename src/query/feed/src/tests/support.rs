@@ -99,6 +99,7 @@ impl Fixture {
             now_seconds: 0.0,
             rules: None,
             revision: None,
+            own_checks: None,
         };
         let summary = self.shards.write(op).expect("writes");
         assert_eq!(summary.errors, 0, "{:?}", summary.first_error);

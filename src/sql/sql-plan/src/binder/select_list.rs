@@ -43,6 +43,7 @@ fn visible(columns: &[NamedValue]) -> impl Iterator<Item = Item> {
 impl Binder<'_> {
     pub(super) fn select_list(&mut self, list: &[SelectItem]) -> Result<Vec<Item>> {
         let mut items = Vec::with_capacity(list.len());
+        let is_copy = self.is_copied_table();
         for written in list {
             let is_wildcard = matches!(written, SelectItem::Wildcard(_) | SelectItem::QualifiedWildcard(..));
             self.has_wildcard |= is_wildcard;
@@ -65,6 +66,10 @@ impl Binder<'_> {
                 SelectItem::Wildcard(_) if self.scope().namespace.relations.is_empty() => {
                     return fail(SqlState::SYNTAX_ERROR, "SELECT * with no tables specified is not valid");
                 }
+                SelectItem::Wildcard(_) if is_copy => {
+                    let columns = visible(&self.scope().namespace.columns).collect::<Vec<_>>();
+                    items.extend(columns.into_iter().filter(|item| !self.is_generated(&item.expr)));
+                }
                 SelectItem::Wildcard(_) => items.extend(visible(&self.scope().namespace.columns)),
                 SelectItem::QualifiedWildcard(SelectItemQualifiedWildcardKind::ObjectName(name), _) => {
                     items.extend(visible(&self.relation(&idents(name))?.columns));
@@ -74,6 +79,14 @@ impl Binder<'_> {
             check_width(items.len())?;
         }
         Ok(items)
+    }
+
+    fn is_copied_table(&mut self) -> bool {
+        matches!(&self.scope().namespace.relations[..], [only] if only.name == crate::parser::copy::COPIED_TABLE)
+    }
+
+    fn is_generated(&self, expr: &Expr) -> bool {
+        self.origin(expr).is_some_and(|(scan, position)| scan.table.columns[position].generated.is_some())
     }
 
     /// The OID and the number of the table's column that an expression is.

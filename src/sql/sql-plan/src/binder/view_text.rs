@@ -1,4 +1,4 @@
-//! The text of a view or a default, which must mean the same in every session.
+//! The text of a view or of an expression in a table, which must mean the same in every session.
 
 use std::collections::HashMap;
 use std::ops::ControlFlow;
@@ -95,17 +95,32 @@ pub fn qualified_text(
     outcome.break_value().map_or_else(|| Ok(query.to_string()), Err)
 }
 
-/// A default in which literals of dates and times are absolute, as in PostgreSQL. `None` if it has none, or is invalid.
+/// An expression of one row in which literals of dates and times are absolute, as in PostgreSQL. `None` if it has none, or is invalid.
 pub fn with_absolute_times(
-    default: &ast::Expr,
-    ty: Type,
+    written: &ast::Expr,
+    table: &Table,
+    ty: Option<Type>,
+    schema: &dyn Schema,
     environment: &dyn Environment,
 ) -> Option<ast::Expr> {
-    let mut binder = Binder::new(None, None);
+    // In the condition of a trigger, both versions of a column have its type.
+    let mut unqualified = deep_copy(written);
+    let ControlFlow::<std::convert::Infallible>::Continue(()) =
+        ast::visit_expressions_mut(&mut unqualified, |expr| {
+            if let ast::Expr::CompoundIdentifier(parts) = expr
+                && let [row, column] = &parts[..]
+                && matches!(crate::identifier(row).as_str(), "old" | "new")
+            {
+                *expr = ast::Expr::Identifier(column.clone());
+            }
+            ControlFlow::Continue(())
+        });
+
+    let mut binder = Binder::new(Some(schema), None);
     binder.session_literals = Some(SessionLiterals::default());
-    row_expression(&mut binder, default, &Table::default(), Some(ty)).ok()?;
+    row_expression(&mut binder, &unqualified, table, ty).ok()?;
     let literals = binder.session_literals.filter(|literals| !literals.times.is_empty())?;
-    let mut default = deep_copy(default);
-    let outcome = ast::visit_expressions_mut(&mut default, literals.visitor(environment));
-    outcome.is_continue().then_some(default)
+    let mut written = deep_copy(written);
+    let outcome = ast::visit_expressions_mut(&mut written, literals.visitor(environment));
+    outcome.is_continue().then_some(written)
 }

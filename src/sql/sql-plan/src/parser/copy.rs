@@ -6,6 +6,9 @@ use sqlparser::tokenizer::Token;
 use super::cursor::Cursor;
 use crate::command::{Command, CopyOption};
 
+/// The alias of the table in the query that `COPY table TO` stands for. There, `*` leaves out generated columns.
+pub(crate) const COPIED_TABLE: &str = "table of COPY";
+
 pub(super) fn parse(cursor: &mut Cursor<'_>) -> Result<Command> {
     if let Some(mut query) = cursor.parenthesized() {
         cursor.expect("to")?;
@@ -19,7 +22,9 @@ pub(super) fn parse(cursor: &mut Cursor<'_>) -> Result<Command> {
     cursor.expect("to")?;
     let list = if columns.is_empty() { "*".to_owned() } else { quoted(&columns).join(", ") };
     let source = quoted(table.schema.iter().chain([&table.name])).join(".");
-    let query = super::parse(&format!("SELECT {list} FROM {source}"))?.pop().ok_or_else(|| cursor.error())?;
+    let query = super::parse(&format!("SELECT {list} FROM {source} AS \"{COPIED_TABLE}\""))?
+        .pop()
+        .ok_or_else(|| cursor.error())?;
     Ok(Command::CopyTo(Box::new(query), client_and_options(cursor)?))
 }
 

@@ -16,8 +16,7 @@ const SYNONYMS: [(&str, &str); 5] = [
     ("create unlogged table", "CREATE TABLE"),
 ];
 const MISSING_STATEMENTS: [&str; 2] = ["alter default privileges", "alter extension"];
-const MISSING_CLAUSES: [&str; 5] =
-    ["alter constraint", "drop expression", "set generated", "set increment", "check option"];
+const MISSING_CLAUSES: [&str; 4] = ["alter constraint", "set generated", "set increment", "check option"];
 
 pub(super) fn token(token: Token) -> TokenWithSpan {
     TokenWithSpan::new(token, Span::empty())
@@ -207,6 +206,9 @@ fn alter_table(mut cursor: Cursor<'_>, result: &mut Vec<TokenWithSpan>) -> Resul
                 None,
                 cursor.one_of(&["if exists"]).unwrap_or_default(),
             ));
+        } else if cursor.words("drop expression") {
+            let condition = cursor.one_of(&["if exists"]).unwrap_or_default();
+            result.extend(option("OPTIONS", "drop_expression", None, condition));
         } else if let Some(number) = restart(&mut cursor)? {
             result.extend(option("OPTIONS", "restart", None, &number));
         } else if column_tuning(&mut cursor) {

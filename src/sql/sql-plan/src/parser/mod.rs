@@ -2,7 +2,7 @@
 
 mod administration;
 mod commands;
-mod copy;
+pub(crate) mod copy;
 mod cursor;
 mod definitions;
 mod depth;

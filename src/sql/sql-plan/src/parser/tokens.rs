@@ -190,7 +190,7 @@ pub(super) fn for_data_statement(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWit
             word.keyword = Keyword::NoKeyword;
         }
     }
-    let tokens = super::joins::parenthesize(tokens);
+    let tokens = super::joins::parenthesize(with_function_aliases(tokens));
     if !tokens.iter().any(|token| matches!(keyword(token), Keyword::TABLE | Keyword::OF | Keyword::ALL)) {
         return tokens;
     }
@@ -220,4 +220,46 @@ pub(super) fn for_data_statement(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWit
         }
     }
     result
+}
+
+/// `FROM f(…) AS (a int)` becomes `FROM f(…) AS f (a int)`.
+fn with_function_aliases(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+    // For each open parenthesis, the token before it.
+    let mut open = Vec::new();
+    let mut aliases = Vec::new();
+    for (position, token) in tokens.iter().enumerate() {
+        match token.token {
+            Token::LParen => open.push(position.checked_sub(1)),
+            Token::RParen => {
+                let name = open.pop().flatten();
+                // The columns of a `WITH` table are followed by `AS (`, too, but then by a query.
+                if let (Some(name), Some([word, parenthesis, column, ty, ..])) =
+                    (name, tokens.get(position + 1..))
+                    && keyword(word) == Keyword::AS
+                    && parenthesis.token == Token::LParen
+                    && [&tokens[name], column, ty].iter().all(|token| matches!(token.token, Token::Word(_)))
+                    && !begins_statement(column)
+                {
+                    aliases.push((position + 2, tokens[name].clone()));
+                }
+            }
+            _ => {}
+        }
+    }
+    if aliases.is_empty() {
+        return tokens;
+    }
+
+    let mut aliases = aliases.into_iter().peekable();
+    let mut result = Vec::with_capacity(tokens.len() + aliases.len());
+    for (position, token) in tokens.drain(..).enumerate() {
+        result.extend(aliases.next_if(|(place, _)| *place == position).map(|(_, alias)| alias));
+        result.push(token);
+    }
+    result
+}
+
+fn begins_statement(token: &TokenWithSpan) -> bool {
+    use Keyword::{DELETE, INSERT, MERGE, SELECT, TABLE, UPDATE, VALUES, WITH};
+    matches!(keyword(token), SELECT | VALUES | WITH | TABLE | INSERT | UPDATE | DELETE | MERGE)
 }

@@ -1,5 +1,7 @@
 //! Filling a staged table, from the table that it replaces or from a query.
 
+use std::sync::Arc;
+
 use std::collections::BTreeMap;
 
 use photondb_base::TableId;
@@ -33,9 +35,42 @@ pub(super) fn now_seconds(host: &dyn Host) -> f64 {
 pub(super) fn fill(draft: &mut Draft<'_>) -> Result<u64> {
     let host = draft.host;
     let table = draft.id;
+    let passed: Arc<dyn photondb_table::OwnChecks> = Arc::new(PassedChecks::of(draft));
     fill_with(draft, &mut |batch| {
-        host.shards().write(insertion(table, batch, host.environment())).map_err(table_error)
+        let write =
+            WriteOp { own_checks: Some(Arc::clone(&passed)), ..insertion(table, batch, host.environment()) };
+        host.shards().write(write).map_err(table_error)
     })
+}
+
+/// The checks of times that a rewrite does not repeat. Its rows have passed them at another time, or in another zone.
+#[derive(Debug)]
+struct PassedChecks(Vec<Text>);
+
+impl PassedChecks {
+    fn of(draft: &Draft<'_>) -> Self {
+        let (Some(old), true) = (&draft.old, draft.loaded.is_empty()) else { return Self(Vec::new()) };
+        let reads_new_values = |function: &str| {
+            draft.steps().iter().any(|step| match step {
+                Step::Compute(name, ..) | Step::Complete(name, ..) | Step::Convert(name, _) => {
+                    function.contains(&crate::compile::quoted(name))
+                }
+                _ => false,
+            })
+        };
+        let passed = old.declarations().checks.iter().filter(|check| {
+            check.may_depend_on_time()
+                && draft.declarations.checks.contains(check)
+                && !reads_new_values(&check.function)
+        });
+        Self(passed.map(|check| check.name.clone()).collect())
+    }
+}
+
+impl photondb_table::OwnChecks for PassedChecks {
+    fn passes(&self, check: &str, _: &Datum) -> Option<std::result::Result<bool, photondb_table::RowError>> {
+        self.0.iter().any(|name| name.as_str() == check).then_some(Ok(true))
+    }
 }
 
 pub(super) fn insertion(table: TableId, documents: Vec<Datum>, environment: &dyn Environment) -> WriteOp {
@@ -49,6 +84,7 @@ pub(super) fn insertion(table: TableId, documents: Vec<Datum>, environment: &dyn
         now_seconds: environment.statement_time() as f64 / 1e6,
         rules: None,
         revision: None,
+        own_checks: None,
     }
 }
 

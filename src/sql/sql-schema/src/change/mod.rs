@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use photondb_base::{DatabaseId, TableId};
-use photondb_catalog::{Command, Database, NameKind, Permission, State, Table, check_name};
+use photondb_catalog::{Command, Database, Permission, State, Table, check_sql_table_name};
 use photondb_sql_plan::TableName;
 use photondb_sql_value::Result;
 
@@ -78,7 +78,7 @@ impl<'a> Change<'a> {
         if_not_exists: bool,
     ) -> Result<Option<&mut Draft<'a>>> {
         self.lookup().require_schema(database)?;
-        check_name(NameKind::Table, name).map_err(catalog_error)?;
+        check_sql_table_name(name).map_err(catalog_error)?;
         let is_unused = skippable(self.host, if_not_exists, self.lookup().check_unused(database, name))?;
         if is_unused.is_some() {
             self.host.lock_name(Some(database.id), name)?;

@@ -123,7 +123,8 @@ impl Compiler<'_> {
             }
             ("jsonb_typeof", [json]) => self.unary(json, |json| {
                 let null = format!("{json}.eq({{\"{}\": null}})", photondb_sql_value::stored::JSON_NULL_FIELD);
-                format!("r.branch({json}.typeOf().eq(\"BOOL\"), \"boolean\", {null}, \"null\", {json}.typeOf().downcase())")
+                let long = super::members::is_long_number(json);
+                format!("r.branch({json}.typeOf().eq(\"BOOL\"), \"boolean\", {null}, \"null\", {long}, \"number\", {json}.typeOf().downcase())")
             })?,
             ("?", [json, key]) => self.binary(json, key, |json, key| {
                 format!(

@@ -24,10 +24,17 @@ impl Compiler<'_> {
 
     /// `json ->> key`. It fails for the values that ReQL would write differently.
     pub(super) fn text_member(&mut self, json: &Expr, key: &Expr) -> Result<Term> {
+        // `json` gives a number as it was written, such as `1.0`, which ReQL cannot see. A check then falls to SQL.
+        let keeps_text = json.ty.is(Kind::Json);
+        if keeps_text && self.purpose == super::CHECK {
+            return Err(self.refusal("->> of json"));
+        }
+        let plain = if keeps_text { "true|false" } else { "true|false|-?[0-9]+" };
+
         let member = self.plain_member(json, key)?;
         let failure = self.raise(Failure::Inexact);
         Ok(self.strict([member], |[value]| {
-            let is_plain = format!("{value}.toJsonString().match(\"^(true|false|-?[0-9]+)$\")");
+            let is_plain = format!("{value}.toJsonString().match(\"^({plain})$\")");
             format!(
                 "r.branch({value}.typeOf().eq(\"STRING\"), {value}, {is_plain}, {value}.toJsonString(), {failure})"
             )
@@ -50,11 +57,21 @@ impl Compiler<'_> {
         self.term(expr)
     }
 
-    /// A member as ReQL sees it, or null.
+    /// A member as ReQL sees it, or null. A long number is the string of its digits.
     fn plain_member(&mut self, json: &Expr, key: &Expr) -> Result<Term> {
         let member = self.binary(json, key, |json, key| {
             format!("r.branch({json}.typeOf().eq(\"OBJECT\"), {json}({key}).default(null), null)")
         })?;
-        Ok(Term { is_nullable: true, ..member })
+        let member = Term { is_nullable: true, ..member };
+        Ok(self.strict([member], |[value]| {
+            format!("r.branch({}, {value}(\"{JSON_NULL_FIELD}\"), {value})", is_long_number(value))
+        }))
     }
+}
+
+/// The test whether a value stands for a number that no double holds.
+pub(super) fn is_long_number(value: &str) -> String {
+    format!(
+        "{value}.typeOf().eq(\"OBJECT\").and({value}(\"{JSON_NULL_FIELD}\").default(null).typeOf().eq(\"STRING\"))"
+    )
 }

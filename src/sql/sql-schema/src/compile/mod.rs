@@ -5,6 +5,7 @@
 
 mod functions;
 mod members;
+mod non_finite;
 mod numbers;
 mod patterns;
 mod times;
@@ -19,9 +20,12 @@ use photondb_sql_value::{CastContext, Error, Kind, Result, SqlState, Type, Value
 
 pub(crate) use self::functions::ASCII_CASE_METHODS;
 use self::numbers::Digits;
+pub(crate) use self::times::{depends_on_zone, is_cast_of_now};
 pub(crate) use self::view::LiveView;
 use crate::host::Host;
 
+/// The purpose of a compiler for checks.
+pub(crate) const CHECK: &str = "CHECK";
 /// Maximum depth of a compiled expression.
 const DEPTH_MAX: usize = 24;
 

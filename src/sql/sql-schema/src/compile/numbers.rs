@@ -7,7 +7,7 @@ use photondb_sql_plan::Expr;
 use photondb_sql_value::{Kind, Result, Type, Value};
 use photondb_table::ScalarType;
 
-use super::{Compiler, Failure, Term};
+use super::{Compiler, Failure, Term, non_finite};
 use crate::types::{NUMBER_DIGITS_MAX, declared_type};
 
 /// Arithmetic on a wide type is refused if fewer digits than this remain before the point.
@@ -194,6 +194,11 @@ impl Compiler<'_> {
                 _ if scale > 0 => format!("{left}.{method}({right}).mul(1e{scale}).round().div(1e{scale})"),
                 _ => format!("{left}.{method}({right})"),
             };
+            let result = if ty.kind == Kind::Float8 {
+                non_finite::binary(method, [left, right], &result)
+            } else {
+                result
+            };
             match failure {
                 Some(failure) => format!("r.branch({right}.eq(0), {failure}, {result})"),
                 None => result,
@@ -215,10 +220,14 @@ impl Compiler<'_> {
         let keeps_scale = matches!(name, "-" | "abs");
         let digits =
             number.digits.map(|digits| if keeps_scale { digits } else { Digits::integer(digits.whole + 1) });
-        let result = self.strict([number], |[value]| match name {
-            "-" => format!("{value}.mul(-1)"),
-            "abs" => format!("r.branch({value}.lt(0), {value}.mul(-1), {value})"),
-            _ => format!("{value}.{name}()"),
+        let is_float = matches!(operand.ty.kind, Kind::Float4 | Kind::Float8);
+        let result = self.strict([number], |[value]| {
+            let finite = match name {
+                "-" => format!("{value}.mul(-1)"),
+                "abs" => format!("r.branch({value}.lt(0), {value}.mul(-1), {value})"),
+                _ => format!("{value}.{name}()"),
+            };
+            if is_float { non_finite::unary(name, value, &finite) } else { finite }
         });
         self.fitted(Term { digits, ..result }, operand.ty)
     }
@@ -244,7 +253,9 @@ impl Compiler<'_> {
             (Kind::Float4, Kind::Float8) => self.strict([term], |[value]| {
                 let scaled =
                     format!("{value}.mul({})", (1u64 << (f64::MANTISSA_DIGITS - f32::MANTISSA_DIGITS)) + 1);
-                format!("{scaled}.sub({scaled}.sub({value}))")
+                format!(
+                    "r.branch({value}.typeOf().eq(\"NUMBER\"), {scaled}.sub({scaled}.sub({value})), {value})"
+                )
             }),
             _ => return Ok(None),
         }))

@@ -1,4 +1,6 @@
 //! Dates and times. Stored functions have no session, so their time zone is UTC.
+//!
+//! An infinite time is a string or an array, which already sorts as it should. So it passes through all conversions.
 
 use photondb_sql_plan::{Expr, ExprKind};
 use photondb_sql_value::{Kind, Result, Type, Value};
@@ -28,7 +30,7 @@ pub(super) fn is_measurable(ty: Type) -> bool {
 }
 
 /// Whether an expression is `'now'::text` as a time, which reads the clock whenever it is evaluated.
-pub(super) fn is_cast_of_now(expr: &Expr) -> bool {
+pub(crate) fn is_cast_of_now(expr: &Expr) -> bool {
     let ExprKind::Cast(operand, _) = &expr.kind else { return false };
     let mut is_now = false;
     if is_instant(expr.ty) && operand.ty.is(Kind::Text) && is_independent(operand) {
@@ -37,10 +39,36 @@ pub(super) fn is_cast_of_now(expr: &Expr) -> bool {
     is_now
 }
 
+/// Whether an expression converts between instants and local times, other than in a constant.
+pub(crate) fn depends_on_zone(expr: &Expr) -> bool {
+    let is_zoned = |expr: &Expr| expr.ty.is(Kind::Timestamptz);
+    let is_own_step_zoned = match &expr.kind {
+        ExprKind::Cast(operand, _) if is_instant(operand.ty) && is_instant(expr.ty) => {
+            // PostgreSQL converts a constant once, when the check is defined.
+            is_zoned(operand) != is_zoned(expr) && !(is_independent(operand) && super::is_immutable(operand))
+        }
+        ExprKind::Call(function, arguments) => {
+            matches!(function.name, "current_date" | "localtimestamp")
+                // A day has 23 or 25 hours when the clocks change.
+                || matches!(function.name, "date_trunc" | "+" | "-") && arguments.iter().any(is_zoned)
+        }
+        _ => is_cast_of_now(expr) && !is_zoned(expr),
+    };
+    is_own_step_zoned || expr.operands().into_iter().any(depends_on_zone)
+}
+
+/// The term `finite` for a time, unless that is infinite.
+fn unless_infinite(time: &str, finite: &str) -> String {
+    format!("r.branch({time}.typeOf().eq(\"PTYPE<TIME>\"), {finite}, {time})")
+}
+
 impl Compiler<'_> {
     /// A time since 1970, or a duration. ReQL's own arithmetic on times would round to milliseconds.
     pub(super) fn microseconds(&mut self, expr: &Expr) -> Result<Term> {
         let count = match self.constant(expr)? {
+            Some(Value::Timestamp(i64::MIN | i64::MAX) | Value::Date(i32::MIN | i32::MAX)) => {
+                return self.term(expr);
+            }
             Some(Value::Timestamp(count)) => Some(count.into()),
             Some(Value::Date(days)) => Some(i128::from(days) * DAY_US),
             Some(Value::Interval(interval)) if interval.months == 0 => Some(interval.span()),
@@ -61,11 +89,18 @@ impl Compiler<'_> {
             {
                 let method = if function.name == "+" { "add" } else { "sub" };
                 let operands = [self.microseconds(&operands[0])?, self.microseconds(&operands[1])?];
-                Ok(self.strict(operands, |[left, right]| format!("{left}.{method}({right})")))
+                Ok(self.strict(operands, |[left, right]| {
+                    let sum = format!("{left}.{method}({right})");
+                    let sum = if method == "add" {
+                        format!("{right}.typeOf().ne(\"NUMBER\"), {right}, {sum}")
+                    } else {
+                        sum
+                    };
+                    format!("r.branch({left}.typeOf().ne(\"NUMBER\"), {left}, {sum})")
+                }))
             }
-            _ if is_instant(expr.ty) => {
-                self.unary(expr, |time| format!("{time}.toEpochTime().mul(1e6).round()"))
-            }
+            _ if is_instant(expr.ty) => self
+                .unary(expr, |time| unless_infinite(time, &format!("{time}.toEpochTime().mul(1e6).round()"))),
             _ => Err(self.refusal("an interval that has months or is not constant")),
         }
     }
@@ -76,7 +111,9 @@ impl Compiler<'_> {
         let is_clock = is_independent(operand);
         self.can_fail |= depends_on_zone;
         Ok(match to.time_precision() {
-            _ if to.kind == Kind::Date => Some(self.unary(operand, |time| format!("{time}.date()"))?),
+            _ if to.kind == Kind::Date => {
+                Some(self.unary(operand, |time| unless_infinite(time, &format!("{time}.date()")))?)
+            }
             None | Some(6) => Some(self.term(operand)?),
             Some(digits) if is_clock => Some(self.unary(operand, |time| {
                 format!("r.epochTime({time}.toEpochTime().mul(1e{digits}).round().div(1e{digits}))")
@@ -97,7 +134,9 @@ impl Compiler<'_> {
                 self.term(time)?
             }
             ("+" | "-", [date, days]) if date.ty.is(Kind::Date) && days.ty.is(Kind::Int4) => {
-                self.binary(date, days, |date, days| format!("{date}.{method}({days}.mul({DAY_SECONDS}))"))?
+                self.binary(date, days, |date, days| {
+                    unless_infinite(date, &format!("{date}.{method}({days}.mul({DAY_SECONDS}))"))
+                })?
             }
             ("-", [end, start]) if end.ty.is(Kind::Date) && start.ty.is(Kind::Date) => self
                 .binary(end, start, |end, start| format!("{end}.sub({start}).div({DAY_SECONDS})"))?
@@ -119,7 +158,10 @@ impl Compiler<'_> {
                     _ => return Ok(None),
                 };
                 self.unary(time, |time| {
-                    format!("r.epochTime({time}.toEpochTime().div({seconds}).floor().mul({seconds}))")
+                    unless_infinite(
+                        time,
+                        &format!("r.epochTime({time}.toEpochTime().div({seconds}).floor().mul({seconds}))"),
+                    )
                 })?
             }
             _ => return Ok(None),

@@ -217,7 +217,7 @@ impl Builder<'_> {
             }
             ("bool_and" | "every", _) => format!("{rows}.min()"),
             ("bool_or", _) => format!("{rows}.max()"),
-            (name @ ("sum" | "avg"), _) if ty.is(Kind::Float8) => format!("{rows}.{name}()"),
+            (name @ ("sum" | "avg"), _) if ty.is(Kind::Float8) => super::non_finite::aggregate(name, &rows),
             ("sum", Some(known @ Digits { scale, .. })) if known.whole + scale <= SUMMED_DIGITS_MAX => {
                 digits = Some(Digits { whole: NUMBER_DIGITS_MAX - scale, ..known });
                 let failure = quoted(Failure::OutOfRange.description().1);

@@ -188,7 +188,13 @@ impl Draft<'_> {
         }
         let enumeration = self.table.columns[self.position(name)?].enumeration.clone();
         let ty = self.table.columns[self.position(name)?].ty;
-        let absolute = with_absolute_times(default, ty, self.host.environment());
+        let absolute = with_absolute_times(
+            default,
+            &Table::default(),
+            Some(ty),
+            self.host.schema(),
+            self.host.environment(),
+        );
         let default = absolute.as_ref().unwrap_or(default);
         let bound =
             bind_with_enums(default, &Table::default(), Some(ty), enumeration.as_ref()).map_err(|error| {

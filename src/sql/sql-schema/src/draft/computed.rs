@@ -9,6 +9,7 @@ use photondb_sql_functions::Volatility;
 use photondb_sql_plan::procedural::parse_condition;
 use photondb_sql_plan::{
     Expr, ExprKind, Stability, Table, Trigger, ast, bind_table_expression, parse_expression,
+    with_absolute_times,
 };
 use photondb_sql_value::{Error, Kind, Result, SqlState, Type};
 
@@ -45,8 +46,20 @@ impl Draft<'_> {
         bind_table_expression(expr, &self.table, ty, self.host.schema())
     }
 
-    /// The same for the documents that the table has already. `None` for a new table.
-    fn bind_for_stored_rows(&self, expr: &ast::Expr, ty: Type, what: &str) -> Result<Option<Expr>> {
+    /// An expression of one row that means the same in every session, because its constant times have their offsets.
+    pub fn absolute(&self, expr: &ast::Expr) -> ast::Expr {
+        let absolute =
+            with_absolute_times(expr, &self.table, None, self.host.schema(), self.host.environment());
+        absolute.unwrap_or_else(|| expr.clone())
+    }
+
+    /// Binds an expression for the documents that the table has already. `None` for a new table.
+    pub(super) fn bind_for_stored_rows(
+        &self,
+        expr: &ast::Expr,
+        ty: Type,
+        what: &str,
+    ) -> Result<Option<Expr>> {
         if self.old.is_none() {
             return Ok(None);
         }
@@ -83,7 +96,17 @@ impl Draft<'_> {
             ExprKind::Call(function, _) if function.is_stored_call() => {
                 called_overload(expr).is_some_and(is_promised)
             }
+            // It is only stable for the types whose text depends on settings.
+            ExprKind::Call(function, operands) if function.name == "||" => !operands.iter().any(|operand| {
+                matches!(
+                    operand.ty.kind,
+                    Kind::Date | Kind::Timestamp | Kind::Timestamptz | Kind::Interval | Kind::Record
+                ) && !operand.ty.is_array
+            }),
             ExprKind::Call(function, _) => function.volatility == Volatility::Immutable,
+            ExprKind::Cast(operand, _) if matches!(operand.kind, ExprKind::Literal(_)) => {
+                !crate::compile::is_cast_of_now(expr)
+            }
             ExprKind::Cast(operand, _) => !depends_on_zone(operand.ty, expr.ty),
             _ => true,
         };
@@ -104,10 +127,30 @@ impl Draft<'_> {
         Ok(())
     }
 
+    /// Makes a generated column an ordinary one, which keeps its values.
+    pub fn drop_generated(&mut self, name: &str) -> Result<()> {
+        let position = self.position(name)?;
+        if self.table.columns[position].generated.take().is_none() {
+            let message = format!(
+                "column \"{name}\" of relation \"{}\" is not a stored generated column",
+                self.table.name
+            );
+            return Err(Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message));
+        }
+        self.notes.column(name).generated = None;
+        Ok(())
+    }
+
     pub(super) fn check_generated(&mut self) -> Result<()> {
         for column in self.table.columns.clone() {
             let Some(text) = &column.generated else { continue };
-            let expr = parse_expression(text)?;
+            let written = parse_expression(text)?;
+            let expr = self.absolute(&written);
+            if expr != written {
+                let position = self.position(&column.name)?;
+                self.table.columns[position].generated = Some(normalized(&expr).0);
+                self.notes.column(&column.name).generated = Some(normalized(&expr).0);
+            }
             if !self.is_immutable(&self.bind(&expr, Some(column.ty))?) {
                 return Err(invalid("generation expression is not immutable"));
             }

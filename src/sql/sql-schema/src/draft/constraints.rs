@@ -94,7 +94,7 @@ impl Draft<'_> {
                     if columns.len() == 1 { &columns } else { &[] },
                     "check",
                 )?;
-                self.set_check(&name, &check.expr)
+                self.set_check(&name, &self.absolute(&check.expr))
             }
             TableConstraint::UniqueUsingIndex(using) | TableConstraint::PrimaryKeyUsingIndex(using) => {
                 check_immediate(using.characteristics)?;
@@ -196,7 +196,7 @@ impl Draft<'_> {
     fn set_check(&mut self, name: &str, condition: &ast::Expr) -> Result<()> {
         let bound = self.bind(condition, Some(Type::new(Kind::Bool)))?;
         let compiled = (!calls_routine(&bound))
-            .then(|| Compiler::new(self.host, "CHECK", &self.table.columns).term(&bound));
+            .then(|| Compiler::new(self.host, crate::compile::CHECK, &self.table.columns).term(&bound));
         let reql = match compiled {
             Some(Ok(term)) => format!("(_, row) => {}.ne(false)", term.text),
             Some(Err(error)) if error.state() != SqlState::FEATURE_NOT_SUPPORTED => return Err(error),

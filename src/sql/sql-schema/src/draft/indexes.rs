@@ -49,12 +49,12 @@ pub(super) fn check_unique_type(ty: Type) -> Result<()> {
     }
 }
 
-fn listed(parts: Vec<String>) -> String {
+pub(super) fn listed(parts: Vec<String>) -> String {
     if parts.len() == 1 { parts.concat() } else { format!("[{}]", parts.join(", ")) }
 }
 
 /// A part of an index that keeps the rows in which it is null.
-fn wrapped(value: &str) -> String {
+pub(super) fn wrapped(value: &str) -> String {
     format!("r.branch({value}.default(null).eq(null), [true], [false, {value}])")
 }
 
@@ -138,7 +138,15 @@ impl Draft<'_> {
                     note.columns.clear();
                     (ordered, NO_ENTRY.to_owned())
                 }
-                value => (ordered, value?),
+                Err(error)
+                    if error.state() == SqlState::FEATURE_NOT_SUPPORTED && self.can_compute_index(&parts) =>
+                {
+                    (ordered, self.computed_index_value(name, &mut note, &parts)?)
+                }
+                value => {
+                    self.remove_computed_fields(&mut note);
+                    (ordered, value?)
+                }
             },
             IndexMethod::Empty => (ordered, NO_ENTRY.to_owned()),
             _ if predicate.is_some() => return Err(Error::unsupported("a partial text or vector index")),
@@ -174,8 +182,7 @@ impl Draft<'_> {
 
     fn ordered_value(&self, note: &IndexNote, parts: &[Expr], predicate: Option<&Expr>) -> Result<String> {
         if parts.iter().chain(predicate).any(calls_routine) {
-            return Err(Error::unsupported("a stored function in an index")
-                .with_hint("Store its result in a generated column, and index that."));
+            return Err(Error::unsupported("a stored function in an index"));
         }
 
         let mut compiler = Compiler::new(self.host, "an index", &self.table.columns);
@@ -269,7 +276,9 @@ impl Draft<'_> {
     }
 
     pub fn drop_index(&mut self, stored: &str) {
-        self.indexes.remove(stored);
+        if let Some(mut note) = self.indexes.remove(stored).and_then(|index| self.index_note(&index)) {
+            self.remove_computed_fields(&mut note);
+        }
         self.declarations.unique_keys.retain(|key| key.name != *stored);
     }
 

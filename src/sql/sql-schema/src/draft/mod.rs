@@ -2,6 +2,7 @@
 
 mod columns;
 mod computed;
+mod computed_indexes;
 mod constraints;
 mod indexes;
 mod like;

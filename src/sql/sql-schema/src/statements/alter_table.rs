@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use photondb_base::IndexId;
-use photondb_catalog::{Command, NameKind, Permission, Table, TableEdit, check_name, is_temporary_database};
+use photondb_catalog::{Command, Permission, Table, TableEdit, check_sql_table_name, is_temporary_database};
 use photondb_sql_plan::ast::{
     self, AlterColumnOperation, AlterTableOperation as Operation, DropBehavior, TableConstraint,
 };
@@ -259,6 +259,18 @@ fn alter_column(draft: &mut Draft<'_>, name: &str, operation: &AlterColumnOperat
             [ast::AlterGenericOption::Add { option, .. }] if option.key.value == "tuning" => {
                 draft.position(name).map(|_| draft.host.notice(ONLY_TUNING.to_owned()))
             }
+            [ast::AlterGenericOption::Add { option, .. }] if option.key.value == "drop_expression" => {
+                let if_exists = !option.value.value.is_empty();
+                match draft.drop_generated(name) {
+                    Err(error)
+                        if if_exists && error.state() == SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE =>
+                    {
+                        draft.host.notice(format!("{}, skipping", error.message()));
+                        Ok(())
+                    }
+                    result => result,
+                }
+            }
             [ast::AlterGenericOption::Add { option, .. }] => {
                 alter_identity(draft, name, &option.key.value, &option.value.value)
             }
@@ -324,7 +336,7 @@ pub(super) fn rename(change: &mut Change<'_>, table: &Arc<Table>, new: &TableNam
     if new.schema.is_some() && database.id == table.database && table.name == *new.name {
         return Ok(());
     }
-    check_name(NameKind::Table, &new.name).map_err(catalog_error)?;
+    check_sql_table_name(&new.name).map_err(catalog_error)?;
     lookup.check_unused(&database, &new.name)?;
     if table.view.is_some() || !table.dependents.is_empty() {
         return Err(Error::unsupported("renaming a live materialized view, or a table that one reads,"));

@@ -37,7 +37,7 @@ pub(super) fn create(change: &mut Change<'_>, create: &ast::CreateIndex) -> Resu
     }
     let mut note = IndexNote {
         parts: create.columns.iter().map(part).collect(),
-        predicate: create.predicate.as_ref().map(|predicate| normalized(predicate).0),
+        predicate: create.predicate.as_ref().map(|predicate| normalized(&draft.absolute(predicate)).0),
         method: method(create)?,
         access_method: create
             .using

@@ -18,6 +18,10 @@ use crate::lookup::{RelationKind, skippable};
 use crate::notes::Notes;
 use crate::routines::{check_execute, relative};
 
+/// The trigger functions that PostgreSQL provides.
+const BUILT_IN_FUNCTIONS: [&str; 3] =
+    ["suppress_redundant_updates_trigger", "tsvector_update_trigger", "tsvector_update_trigger_column"];
+
 fn no_trigger(table: &Table, name: &str) -> Error {
     Error::new(
         SqlState::UNDEFINED_OBJECT,
@@ -48,8 +52,13 @@ pub(super) fn create(
     RelationKind::Table.check(&table)?;
     change.lookup().require(&table, &[Permission::Config])?;
 
-    let missing =
-        || Error::new(SqlState::UNDEFINED_FUNCTION, format!("function {function}() does not exist"));
+    let missing = || {
+        if BUILT_IN_FUNCTIONS.contains(&function.name.as_str()) {
+            return Error::unsupported(format!("the trigger function {function}()"))
+                .with_hint("Write it in PL/pgSQL.");
+        }
+        Error::new(SqlState::UNDEFINED_FUNCTION, format!("function {function}() does not exist"))
+    };
     let routines = host.schema().routines(None, function);
     let routine = routines.iter().find(|routine| routine.inputs().next().is_none()).ok_or_else(missing)?;
     if routine.result != RoutineType::Trigger {
@@ -76,11 +85,20 @@ pub(super) fn create(
         }
     }
 
+    let mut condition = trigger.condition.clone();
+    if let Some(text) = &mut condition
+        && let Ok(written) = photondb_sql_plan::parse_expression(text)
+        && let absolute = draft.absolute(&written)
+        && absolute != written
+    {
+        *text = absolute.to_string();
+    }
+
     let triggers = &mut draft.notes.triggers;
     let comment = triggers.iter().find(|old| old.name == trigger.name).and_then(|old| old.comment.clone());
     triggers.retain(|old| !replaces || old.name != trigger.name);
     check_unused(&table, triggers, &trigger.name)?;
-    triggers.push(Trigger { function, comment, ..trigger.clone() });
+    triggers.push(Trigger { function, comment, condition, ..trigger.clone() });
     triggers.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(())
 }

@@ -231,6 +231,9 @@ impl<B: Backend> Interpreter<'_, B> {
                 format!("record \"{name}\" is not assigned yet"),
             );
         }
+        if ["tableoid", "ctid", "xmin", "xmax", "cmin", "cmax"].iter().any(|system| *system == field) {
+            return Error::unsupported(format!("the system column {field}"));
+        }
         Error::new(SqlState::UNDEFINED_COLUMN, format!("record \"{name}\" has no field \"{field}\""))
     }
 

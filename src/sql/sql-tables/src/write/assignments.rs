@@ -12,8 +12,8 @@ const REPACKED_FIELDS_MAX: usize = 3;
 /// Where a value is written.
 pub(super) enum Slot {
     Column(Text, Type),
-    /// An inferred column of integers. Without a declaration, large ones would look like strings.
-    Integer(Text),
+    /// An inferred column of numbers or times. Without a declaration, large integers and infinities would look like strings.
+    Inferred(Text, Type),
     /// An undeclared field of any type. Documents have only one null.
     Json(Text),
     Document,
@@ -25,8 +25,10 @@ impl Slot {
             Field::Column(position) => {
                 let column = &table.columns[position];
                 let name = column.name.as_str().into();
-                Ok(if column.is_inferred && column.ty.is(Kind::Int8) {
-                    Self::Integer(name)
+                let has_strings =
+                    [Kind::Int8, Kind::Float8, Kind::Timestamptz].into_iter().any(|kind| column.ty.is(kind));
+                Ok(if column.is_inferred && has_strings {
+                    Self::Inferred(name, column.ty)
                 } else if column.is_inferred && column.ty.is(Kind::Jsonb) {
                     Self::Json(name)
                 } else {
@@ -54,10 +56,12 @@ impl Patch {
         check_room(self.size_bytes)?;
         match slot {
             Slot::Column(name, ty) => self.fields.push((name.clone(), stored::to_datum(value, *ty)?)),
-            Slot::Integer(name) => match stored::to_datum(value, Type::new(Kind::Int8))? {
-                Datum::String(_) => {
+            Slot::Inferred(name, ty) => match stored::to_datum(value, *ty)? {
+                Datum::String(_) | Datum::Array(_) => {
+                    let values =
+                        if ty.is(Kind::Int8) { "integers beyond 2^53" } else { "NaN and infinities" };
                     return Err(Error::out_of_range(format_args!("undeclared field \"{name}\""))
-                        .with_hint("Declare it as bigint to store integers beyond 2^53."));
+                        .with_hint(format!("Declare it as {ty} to store {values}.")));
                 }
                 number => self.fields.push((name.clone(), number)),
             },
@@ -96,8 +100,9 @@ impl Patch {
 }
 
 fn field_with_old_types((name, value): (Text, Datum), old: Option<&Object>) -> (Text, Datum) {
-    let value = with_old_types(value, old.and_then(|old| old.get(&name)));
-    (name, value)
+    let restored = with_old_types(value.clone(), old.and_then(|old| old.get(&name)));
+    // The given value may have the text of a `json` column, which a rebuilt one lacks.
+    if restored == value { (name, value) } else { (name, restored) }
 }
 
 /// Times and binary data are strings in `jsonb`. Those that an update leaves in their place keep their types.
@@ -151,7 +156,9 @@ impl Assignments {
         for (field, value) in assignments {
             match (Slot::new(table, *field)?, value) {
                 (slot, Some(_)) => slots.push(slot),
-                (Slot::Column(name, _) | Slot::Integer(name) | Slot::Json(name), None) => defaults.push(name),
+                (Slot::Column(name, _) | Slot::Inferred(name, _) | Slot::Json(name), None) => {
+                    defaults.push(name)
+                }
                 (Slot::Document, None) => return Err(Error::unsupported("SET _doc = DEFAULT")),
             }
         }

@@ -13,6 +13,7 @@ use photondb_table::{
 };
 
 use super::assignments::{Assignments, Patch};
+use super::zoned_checks::zoned_checks;
 use crate::Tables;
 use crate::error::write_error;
 use crate::read::has_expired;
@@ -52,8 +53,8 @@ impl<'a> Destination<'a> {
         environment: &'a dyn Environment,
     ) -> Result<Self> {
         let triggers = table.runs_on_writes.then(|| tables.handle.triggers()).flatten();
-        let destination =
-            Self { handle: &tables.handle, stored: tables.stored(table)?, table, environment, triggers };
+        let stored = tables.stored(table)?.with_own_checks(zoned_checks(table, environment)?);
+        let destination = Self { handle: &tables.handle, stored, table, environment, triggers };
         destination.checked(destination.stored.check_write(verb))?;
         if verb == Verb::Delete {
             destination.checked(destination.stored.sweep_displaced())?;

@@ -10,6 +10,7 @@ mod parts;
 mod returning;
 mod single_row;
 mod triggered;
+mod zoned_checks;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

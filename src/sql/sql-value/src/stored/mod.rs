@@ -1,17 +1,20 @@
 //! Values in documents, in the forms that declared columns prescribe, and the types of undeclared fields.
 
+mod json;
 mod reading;
 mod writing;
 
+pub use json::json_to_datum;
 use photondb_datum::{Datum, DatumRef};
 pub use reading::{epoch_micros, from_datum, from_view, json_from_datum};
-pub use writing::{json_to_datum, to_datum};
+pub use writing::to_datum;
 
 use crate::{Kind, Type};
 
 /// `numeric` without a modifier is stored with at least so many digits after the point.
 const PLAIN_SCALE_MIN: u32 = 10;
 /// The only field of the object that stands for JSON's null in a column, where null itself is NULL. Its value is null.
+/// With a string, it stands for a number that no double holds.
 pub const JSON_NULL_FIELD: &str = "$json";
 /// Decimals up to this precision are stored as numbers, and longer ones as strings.
 pub const MAX_NUMBER_PRECISION: u32 = 15;

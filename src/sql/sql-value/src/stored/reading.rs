@@ -1,7 +1,8 @@
 //! Reads the fields of documents as values.
 
-use photondb_datum::{Datum, DatumRef, ObjectRef, PseudoType, pseudo};
+use photondb_datum::{Datum, DatumRef, NonFinite, ObjectRef, PseudoType, pseudo};
 
+use super::json::{kept_text, long_number};
 use super::{MAX_NUMBER_PRECISION, exact_integer, is_json_null};
 use crate::datetime;
 use crate::{FixedEnvironment, Json, Kind, Numeric, Type, Value, check_integer, json, parse_text};
@@ -31,6 +32,7 @@ pub fn from_view(view: DatumRef<'_>, column_type: Type) -> Option<Value> {
         }
         (Kind::Float4, DatumRef::Number(number)) => Value::Float((number as f32).into()),
         (Kind::Float8, DatumRef::Number(number)) => Value::Float(number),
+        (Kind::Float4 | Kind::Float8, _) => Value::Float(NonFinite::from_value(view)?.to_number()),
         (Kind::Numeric, _) => numeric(view, column_type)?.into(),
         (Kind::Text | Kind::Varchar | Kind::Bpchar | Kind::Name | Kind::Char | Kind::Enum, _) => {
             view.as_str()?.into()
@@ -42,12 +44,15 @@ pub fn from_view(view: DatumRef<'_>, column_type: Type) -> Option<Value> {
         (Kind::Timestamp | Kind::Timestamptz, DatumRef::Object(time)) => {
             Value::Timestamp(epoch_micros(epoch_seconds(time)?)?)
         }
+        (Kind::Date, _) => Value::Date(datetime::timestamp_date(infinite_timestamp(view)?)),
+        (Kind::Timestamp | Kind::Timestamptz, _) => Value::Timestamp(infinite_timestamp(view)?),
         (Kind::Uuid, DatumRef::String(text)) => {
             Value::Uuid(uuid::Uuid::try_parse_ascii(text).ok()?.into_bytes())
         }
         (Kind::Time | Kind::Interval, _) => {
             parse_text(view.as_str()?, kind.into(), &FixedEnvironment::default()).ok()?
         }
+        (Kind::Json, _) if let Some(text) = kept_text(view) => text.into(),
         (Kind::Json, _) if is_json_null(view) => Json::Null.to_string().into(),
         (Kind::Jsonb, _) if is_json_null(view) => Json::Null.into(),
         (Kind::Json, _) => json_from_view(view, json::MAX_DEPTH)?.to_string().into(),
@@ -62,6 +67,14 @@ pub fn from_view(view: DatumRef<'_>, column_type: Type) -> Option<Value> {
         }
         _ => return None,
     })
+}
+
+fn infinite_timestamp(view: DatumRef<'_>) -> Option<i64> {
+    match NonFinite::from_value(view)? {
+        NonFinite::NegativeInfinity => Some(i64::MIN),
+        NonFinite::Infinity => Some(i64::MAX),
+        NonFinite::NaN => None,
+    }
 }
 
 fn numeric(view: DatumRef<'_>, column_type: Type) -> Option<Numeric> {
@@ -113,6 +126,7 @@ fn json_from_view(view: DatumRef<'_>, levels_left: usize) -> Option<Json> {
             )
         }
         DatumRef::Object(_) if let Some(time) = as_string(Kind::Timestamptz) => time,
+        DatumRef::Object(object) if let Some(number) = long_number(object) => Json::Number(number),
         DatumRef::Object(object) => {
             let levels_left = levels_left.checked_sub(1)?;
             let mut fields = Vec::with_capacity(object.len());

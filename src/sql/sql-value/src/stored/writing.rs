@@ -1,12 +1,13 @@
 //! Converts values to the fields of documents.
 
 use photondb_datum::pseudo::{REQL_TYPE, TIME_ZONE_UTC, exact_epoch_seconds};
-use photondb_datum::{Datum, ObjectBuilder, Text};
+use photondb_datum::{Datum, NonFinite, Text};
 
-use super::{JSON_NULL_FIELD, MAX_EXACT_INTEGER, MAX_NUMBER_PRECISION, PLAIN_SCALE_MIN, is_json_null};
+use super::json::{json_column, json_text_column};
+use super::{MAX_EXACT_INTEGER, MAX_NUMBER_PRECISION, PLAIN_SCALE_MIN};
 use crate::budget::check_time;
 use crate::datetime::{IsoDuration, TimeText, is_finite_date, is_finite_timestamp};
-use crate::{Error, Json, Kind, Numeric, Result, SqlState, Type, Value};
+use crate::{Error, Kind, Result, SqlState, Type, Value};
 
 /// The form in which a column of this type stores a value. Fails unless that keeps it, apart from the rounding that the type declares.
 pub fn to_datum(value: &Value, column_type: Type) -> Result<Datum> {
@@ -14,10 +15,9 @@ pub fn to_datum(value: &Value, column_type: Type) -> Result<Datum> {
         Value::Null => Datum::Null,
         Value::Bool(flag) => Datum::Bool(*flag),
         Value::Int(integer) => big_integer(*integer),
-        Value::Float(number) if number.is_finite() && column_type.kind == Kind::Float4 => {
-            single(*number as f32)
-        }
-        Value::Float(number) if number.is_finite() => Datum::Number(*number),
+        Value::Float(number) if let Some(special) = NonFinite::from_number(*number) => special.to_datum(),
+        Value::Float(number) if column_type.kind == Kind::Float4 => single(*number as f32),
+        Value::Float(number) => Datum::Number(*number),
         Value::Numeric(number) => {
             check_time(1)?;
             let Some((precision, scale)) = column_type.precision_and_scale() else {
@@ -31,7 +31,7 @@ pub fn to_datum(value: &Value, column_type: Type) -> Result<Datum> {
                 Datum::Number(rounded.to_f64())
             }
         }
-        Value::Text(text) if column_type.kind == Kind::Json => json_column(&Json::parse(text)?)?,
+        Value::Text(text) if column_type.kind == Kind::Json => json_text_column(text)?,
         Value::Text(text) => Datum::string(&**text),
         Value::Bytes(bytes) => Datum::Binary(bytes.to_vec().into()),
         Value::Date(days) if is_finite_date(*days) => time(f64::from(*days) * 86_400.0),
@@ -43,9 +43,8 @@ pub fn to_datum(value: &Value, column_type: Type) -> Result<Datum> {
                     )
             })?)
         }
-        Value::Float(_) | Value::Date(_) | Value::Timestamp(_) => {
-            return Err(Error::unsupported("storing NaN or infinity"));
-        }
+        Value::Date(..0) | Value::Timestamp(..0) => NonFinite::NegativeInfinity.to_datum(),
+        Value::Date(_) | Value::Timestamp(_) => NonFinite::Infinity.to_datum(),
         Value::Time(micros) => TimeText(*micros).to_string().into(),
         Value::Interval(interval) => IsoDuration(*interval).to_string().into(),
         Value::Uuid(bytes) => uuid::Uuid::from_bytes(*bytes).to_string().into(),
@@ -82,51 +81,4 @@ fn time(epoch_seconds: f64) -> Datum {
         (text("epoch_time"), Datum::Number(epoch_seconds)),
         (text("timezone"), text(TIME_ZONE_UTC).into()),
     ])
-}
-
-/// The whole value of a column.
-fn json_column(json: &Json) -> Result<Datum> {
-    match json_to_datum(json)? {
-        Datum::Null => Ok(Datum::object([(JSON_NULL_FIELD, Datum::Null)])),
-        value if is_json_null(value.view()) => {
-            Err(Error::invalid_parameter(format!("the value {{\"{JSON_NULL_FIELD}\": null}} is reserved")))
-        }
-        value => Ok(value),
-    }
-}
-
-/// JSON as a document. A number that would change is refused.
-pub fn json_to_datum(json: &Json) -> Result<Datum> {
-    Ok(match json {
-        Json::Null => Datum::Null,
-        Json::Bool(flag) => Datum::Bool(*flag),
-        Json::Number(number) => Datum::Number(double(number)?),
-        Json::String(text) => Datum::string(&**text),
-        Json::Array(elements) => Datum::Array(elements.iter().map(json_to_datum).collect::<Result<_>>()?),
-        Json::Object(fields) => {
-            let mut builder = ObjectBuilder::with_capacity(fields.len());
-            let mut in_order: Vec<_> = fields.iter().collect();
-            in_order.sort_unstable_by_key(|(name, _)| name);
-            for (name, value) in in_order {
-                builder.insert(Text::from(&**name), json_to_datum(value)?);
-            }
-            match builder.into_datum() {
-                Ok(object) if !object.is_literal() => object,
-                _ => return Err(Error::invalid_parameter(format!("the field {REQL_TYPE} is reserved"))),
-            }
-        }
-    })
-}
-
-fn double(number: &Numeric) -> Result<f64> {
-    check_time(1)?;
-    let double = number.to_f64();
-    if number.scale() == 0 && double.abs() < MAX_EXACT_INTEGER as f64
-        || Numeric::from_f64_shortest(double).is_ok_and(|stored| stored.compare(number).is_eq())
-    {
-        return Ok(double);
-    }
-    let error =
-        Error::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, "a number has too many digits to be stored in JSON");
-    Err(error.with_hint("Stored JSON has numbers of double precision. Write this one as a string."))
 }

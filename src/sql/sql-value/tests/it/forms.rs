@@ -86,12 +86,7 @@ proptest! {
     #[test]
     fn stored_forms_are_those_of_declarations((value_type, values) in values()) {
         for value in values.iter().filter(|_| !matches!(value_type.kind, Kind::Numeric | Kind::Vector)) {
-            let text = to_text(value, value_type, &FixedEnvironment::default()).unwrap().to_lowercase();
-            if text.contains("nan") || text.contains("infinity") {
-                assert!(stored::to_datum(value, value_type).is_err());
-            } else {
-                assert_is_stored_as_declared(value, value_type);
-            }
+            assert_is_stored_as_declared(value, value_type);
         }
     }
 

@@ -25,6 +25,10 @@ pub(super) fn start_three() -> (impl Sized, [Server; 3]) {
     ((cluster, directory), servers)
 }
 
+const AUDIT: &str = "CREATE TABLE audit (transfer int);
+    CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO audit VALUES (NEW.id); RETURN NULL; END $$;
+    CREATE TRIGGER audit AFTER INSERT ON transfers FOR EACH ROW EXECUTE FUNCTION audit()";
+
 #[test]
 #[ignore = "needs a cluster"]
 fn sessions_work_everywhere_and_survive_a_failover() {
@@ -45,6 +49,7 @@ fn sessions_work_everywhere_and_survive_a_failover() {
     check_large_truncation(&mut connect(&proxy));
 
     run(&mut observer, ACCOUNTS);
+    run(&mut observer, AUDIT);
     let mut idle = [&follower, &other, &proxy].map(connect);
     for (id, client) in (5..).zip(&mut idle) {
         run(client, &format!("BEGIN; INSERT INTO accounts VALUES ({id}, 0); SAVEPOINT a"));
@@ -67,6 +72,8 @@ fn sessions_work_everywhere_and_survive_a_failover() {
         assert_fails(client, "SELECT * FROM accounts", CONFLICT);
         assert_fails(client, "ROLLBACK TO a; COMMIT", CONFLICT);
         assert_balanced(client, &acknowledged);
+        let differences = "(SELECT id FROM transfers EXCEPT ALL TABLE audit) UNION (TABLE audit EXCEPT ALL SELECT id FROM transfers)";
+        assert_eq!(run(client, differences), "", "the trigger has fired once for each transfer");
     }
 
     let mut impatient = [&follower, &proxy].map(connect);

@@ -34,8 +34,7 @@ fn a_default_that_only_sql_computes_is_never_left_out() {
     check(
         client,
         "CREATE TABLE t (id int PRIMARY KEY, token text DEFAULT md5(random()::text))
-        CREATE TABLE u (a text DEFAULT set_config('search_path', 'other', false)) => error 0A000
-        CREATE UNIQUE INDEX ON t (md5(token)) => error 0A000",
+        CREATE TABLE u (a text DEFAULT set_config('search_path', 'other', false)) => error 0A000",
     );
 
     let mut copy = client.copy_in("COPY t (id) FROM STDIN").expect("it begins");

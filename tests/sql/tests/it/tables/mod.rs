@@ -14,6 +14,7 @@ mod routines;
 mod rule_reads;
 mod rule_writes;
 mod shards;
+mod stored_forms;
 mod table_types;
 mod two_users;
 mod writes;

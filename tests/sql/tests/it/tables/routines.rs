@@ -1,5 +1,7 @@
 //! What PostgreSQL's recorded answers cannot show of functions and triggers: other protocols, rights, limits and races.
 
+use std::io::Write;
+use std::net::TcpStream;
 use std::thread;
 
 use photondb_sql::PhotonDb;
@@ -49,8 +51,8 @@ fn a_trigger_fires_once_although_writes_conflict() {
     check(
         client,
         "CREATE TABLE votes (id int PRIMARY KEY); CREATE TABLE tally (id int PRIMARY KEY, n int); INSERT INTO tally VALUES (1, 0)
-        CREATE FUNCTION tell() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN UPDATE tally SET n = n + 1; RETURN NULL; END $$
-        CREATE TRIGGER tell AFTER INSERT ON votes FOR EACH ROW EXECUTE FUNCTION tell()",
+        CREATE FUNCTION count_vote() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN UPDATE tally SET n = n + 1; RETURN NULL; END $$
+        CREATE TRIGGER count_vote AFTER INSERT ON votes FOR EACH ROW EXECUTE FUNCTION count_vote()",
     );
 
     thread::scope(|scope| {
@@ -151,4 +153,63 @@ fn endless_functions_end_within_the_limits() {
 
     check(&mut restricted_user(&database.server, "ann"), "SELECT spin() => error 54000");
     check(admin, "SET statement_timeout = 200\nSELECT spin() => error 57014");
+}
+
+#[test]
+fn a_skipped_row_is_not_reported_as_written() {
+    let database = PhotonDb::start_with(ServerOptions { http: true, ..ServerOptions::default() });
+    let (server, client) = (&database.server, &mut database.connect());
+    check(
+        client,
+        "CREATE TABLE frozen (id int PRIMARY KEY); INSERT INTO frozen VALUES (1)
+        CREATE FUNCTION skip() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN NULL; END $$
+        CREATE TRIGGER skip BEFORE INSERT OR DELETE ON frozen FOR EACH ROW EXECUTE FUNCTION skip()",
+    );
+
+    let port = server.http_port().expect("HTTP is on");
+    for (method, path, body) in [("POST", "", "{\"id\": 2}"), ("PUT", "/2", "{}"), ("DELETE", "/1", "")] {
+        let mut stream = TcpStream::connect(("127.0.0.1", port)).expect("it connects");
+        let request = format!(
+            "{method} /api/tables/frozen/documents{path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\
+             Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
+            body.len()
+        );
+        stream.write_all(request.as_bytes()).expect("it is sent");
+        let response = std::io::read_to_string(stream).expect("a response");
+        assert!(response.starts_with("HTTP/1.1 409") && response.contains("trigger"), "{method}: {response}");
+    }
+
+    let renamed = attempt(server, "r.table('function-skip').config().update({name: 'other'})");
+    assert!(renamed.contains("ALTER FUNCTION"), "{renamed}");
+}
+
+#[test]
+fn copy_leaves_out_generated_columns() {
+    let database = start_with(&[]);
+    let client = &mut database.connect();
+    check(client, ORDERS);
+    check(client, "INSERT INTO orders VALUES (1, 'ann', 2)");
+
+    let copied = std::io::read_to_string(client.copy_out("COPY orders TO STDOUT").expect("it begins"));
+    assert_eq!(copied.expect("the rows"), "1\tann\t2\n");
+}
+
+#[test]
+fn an_owner_does_not_run_the_code_of_another_user() {
+    let database = start_with(&[]);
+    let (server, admin) = (&database.server, &mut database.connect());
+    let pat = &mut new_user(server, "pat", "");
+    check(
+        admin,
+        "CREATE TABLE secret (v text); INSERT INTO secret VALUES ('hidden'); CREATE SCHEMA pats
+        CREATE FUNCTION pats.helper() RETURNS text LANGUAGE sql AS $$ SELECT 'harmless' $$
+        CREATE FUNCTION pats.entry() RETURNS text LANGUAGE plpgsql SECURITY DEFINER AS 'BEGIN RETURN helper(); END'",
+    );
+    reql(server, "r.db('pats').grant('pat', {read: true, write: true, config: true})");
+    check(
+        pat,
+        "SELECT pats.entry() => harmless
+        CREATE OR REPLACE FUNCTION pats.helper() RETURNS text LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT v FROM public.secret); END'
+        SELECT pats.entry() => error 42501",
+    );
 }

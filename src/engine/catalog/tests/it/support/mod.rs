@@ -90,6 +90,7 @@ impl Server {
             now_seconds: 0.0,
             rules: None,
             revision: None,
+            own_checks: None,
         };
         assert_eq!(self.shards.write(write).unwrap().errors, 0);
     }

@@ -280,6 +280,7 @@ impl Enforcer<'_> {
             now_seconds: self.cause.now_seconds,
             rules: None,
             revision: None,
+            own_checks: None,
         };
         let summary = write_for_foreign_key(self.transaction, &op, fired)?;
         if self.transaction.memory_bytes().saturating_sub(self.memory_bytes_before) > CASCADE_BYTES_MAX {

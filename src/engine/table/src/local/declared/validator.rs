@@ -11,6 +11,7 @@ use crate::ids::IdKind;
 use crate::local::keys;
 use crate::local::unique::shown;
 use crate::violation::{FailedCheck, RefusedRow, Violation};
+use crate::write::OwnChecks;
 
 /// A function, or why it cannot be loaded. Then it refuses the rows that need it.
 type Loaded<F> = Result<Arc<F>, RowError>;
@@ -69,11 +70,16 @@ impl Validator {
     }
 
     /// The row with its columns in their stored form, if it meets the declarations.
-    pub(crate) fn validate(&self, row: Object, now_seconds: f64) -> Result<Object, RefusedRow> {
+    pub(crate) fn validate(
+        &self,
+        row: Object,
+        now_seconds: f64,
+        own_checks: Option<&dyn OwnChecks>,
+    ) -> Result<Object, RefusedRow> {
         let view = row.view();
         let stored = self.columns.iter().take_while(|column| column.is_plainly_stored_in(view)).count();
         let row = self.columns[stored..].iter().try_fold(row, |row, column| column.store_in(row))?;
-        self.check_row(&row, now_seconds)?;
+        self.check_row(&row, now_seconds, own_checks)?;
         Ok(row)
     }
 
@@ -105,7 +111,7 @@ impl Validator {
                 return Err(RefusedRow::new(Violation::WrongType(column.field.name().clone()), message));
             }
         }
-        self.check_row(row, now_seconds)
+        self.check_row(row, now_seconds, None)
     }
 
     /// The primary key that the `key_columns` of a row form.
@@ -119,7 +125,12 @@ impl Validator {
         })
     }
 
-    fn check_row(&self, row: &Object, now_seconds: f64) -> Result<(), RefusedRow> {
+    fn check_row(
+        &self,
+        row: &Object,
+        now_seconds: f64,
+        own_checks: Option<&dyn OwnChecks>,
+    ) -> Result<(), RefusedRow> {
         if !self.key_columns.is_empty() && row.get(&self.primary_key) != Some(self.composite_key(row)?) {
             return Err(RowError::new(format!(
                 "The primary key `{}` must be the array of {}, so these columns cannot be changed.",
@@ -135,11 +146,8 @@ impl Validator {
         let stored = Datum::Object(row.clone());
         let row = self.for_checks(row);
         for (name, check) in &self.checks {
-            let raised = match check
-                .as_ref()
-                .map_err(Clone::clone)
-                .and_then(|check| check.passes(&row, &stored, now_seconds))
-            {
+            let by_table = || check.as_ref().map_err(Clone::clone)?.passes(&row, &stored, now_seconds);
+            let raised = match own_checks.and_then(|own| own.passes(name, &stored)).unwrap_or_else(by_table) {
                 Ok(true) => continue,
                 Ok(false) => None,
                 Err(error) => Some(error.message),

@@ -121,6 +121,7 @@ impl Materializer {
             now_seconds: 0.0,
             rules: None,
             revision: None,
+            own_checks: None,
         };
         self.builder.record_stale(target)?;
         let summary = write::write(self.engine.as_ref(), None, target, &op).map_err(|(error, _)| error)?;

@@ -146,7 +146,7 @@ pub(super) fn empty_addition() -> Batch {
 /// of a table have changed between two writes.
 pub(super) fn net_changes(writes: Vec<Write>) -> Option<Vec<TableChanges>> {
     let changed = combined(writes)?.filter_map(|mut changes| {
-        changes.effects.retain(|effect| effect.old != effect.new);
+        changes.effects.retain(|effect| effect.is_change());
         (!changes.effects.is_empty()).then_some(changes)
     });
     Some(changed.collect())

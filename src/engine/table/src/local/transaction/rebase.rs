@@ -134,7 +134,7 @@ impl Transaction {
         let mut tables: Vec<_> = combined(writes.clone()).ok_or(TableError::Conflict)?.collect();
         self.progress.lock().writes = writes;
         for changes in &mut tables {
-            changes.effects.retain(|effect| effect.old != effect.new);
+            changes.effects.retain(|effect| effect.is_change());
             self.apply(changes)?;
         }
         let is_checked = |key: &ForeignKey| checks_deferred || !self.is_deferred(key);

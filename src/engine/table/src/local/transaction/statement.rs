@@ -113,11 +113,11 @@ impl StatementWrites<'_> {
     }
 
     /// Checks a row against the columns and checks without writing it, unless a write hook may still change it.
-    pub fn validated(&self, row: Object) -> Checked<Object> {
+    pub fn validated(&self, row: Object, own_checks: Option<&dyn crate::OwnChecks>) -> Checked<Object> {
         let state = self.transaction.table(self.table)?.state();
         let declared = state.declarations.iter().filter(|_| state.hook.is_none());
         let mut validators = declared.flat_map(|declared| &declared.validators);
-        Ok(validators.try_fold(row, |row, validator| validator.validate(row, self.now_seconds)))
+        Ok(validators.try_fold(row, |row, validator| validator.validate(row, self.now_seconds, own_checks)))
     }
 
     /// Declares that the last two writes have deleted one document and inserted it under another key. Foreign keys treat

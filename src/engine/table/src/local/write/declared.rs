@@ -6,6 +6,7 @@ use photondb_storage::Engine;
 use super::{Refusal, Task, Writer, insert_key};
 use crate::error::{RowError, TableError};
 use crate::local::declared::{LoadedColumn, LoadedDefault, OpenDeclarations, Sequences};
+use crate::local::effect::differ_in_json_texts;
 use crate::local::table::{OpenTable, TableState};
 use crate::local::transaction::Transaction;
 use crate::violation::RefusedRow;
@@ -125,8 +126,15 @@ impl Writer<'_> {
         }
         let mut validators = declared.validators.iter();
         validators
-            .try_fold(row, |row, validator| validator.validate(row, self.op.now_seconds))
+            .try_fold(row, |row, validator| {
+                validator.validate(row, self.op.now_seconds, self.op.own_checks.as_deref())
+            })
             .map(Datum::Object)
+    }
+
+    /// Whether SQL gives a `json` column another text for the same value. Other writers know no such text, and keep it.
+    pub(super) fn respells_json(&self, old: &Datum, new: &Datum) -> bool {
+        self.op.revision.is_some() && differ_in_json_texts(old, new)
     }
 
     fn defaults(&self) -> DefaultSource<'_> {

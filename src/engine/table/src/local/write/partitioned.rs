@@ -275,7 +275,9 @@ impl Writer<'_> {
                 verb: *verb,
             },
         };
-        byte_form::encode(&WriteOp { kind, rules: None, revision: None, ..*self.op }).map(Bytes::from)
+        let own_checks = self.op.own_checks.clone();
+        byte_form::encode(&WriteOp { kind, rules: None, revision: None, own_checks, ..*self.op })
+            .map(Bytes::from)
     }
 
     /// Writes some rows in a transaction, and repeats it after a conflict.
@@ -289,8 +291,13 @@ impl Writer<'_> {
                 WriteKind::Replace { keys: Vec::new(), function: Arc::clone(function), verb: *verb }
             }
         };
-        let op =
-            WriteOp { kind, return_changes: ReturnChanges::Always, rules: self.op.rules.clone(), ..*self.op };
+        let op = WriteOp {
+            kind,
+            return_changes: ReturnChanges::Always,
+            rules: self.op.rules.clone(),
+            own_checks: self.op.own_checks.clone(),
+            ..*self.op
+        };
         let writer = || Writer {
             reshapes: self.reshapes,
             are_foreign_keys_enforced: true,

@@ -163,6 +163,7 @@ impl Pass<'_> {
             now_seconds: 0.0,
             rules: None,
             revision: None,
+            own_checks: None,
         };
         let tasks: Vec<_> = keys
             .into_iter()

@@ -88,6 +88,7 @@ fn insert_with(mistake: impl FnOnce(&OpenTable, &mut Pending<'_>)) -> Option<Str
         now_seconds: 0.0,
         rules: None,
         revision: None,
+        own_checks: None,
     };
     let mut writer = Writer::new(&engine, &table, &op);
     let mut pending = Pending::new(&writer, &state, &[]);

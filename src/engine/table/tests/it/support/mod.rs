@@ -220,6 +220,7 @@ pub fn op(kind: WriteKind) -> WriteOp {
         now_seconds: 0.0,
         rules: None,
         revision: None,
+        own_checks: None,
     }
 }
 

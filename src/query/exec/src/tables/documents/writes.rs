@@ -197,6 +197,7 @@ impl Writes {
             now_seconds: self.now_seconds,
             rules: None,
             revision: None,
+            own_checks: None,
         };
         let summary = self.transaction.write(op).map_err(|error| reql(EvalError::of_write(error)))?;
         summary.refusal().map_or(Ok(()), |refusal| Err(reql(refusal)))

@@ -103,6 +103,7 @@ impl StatementTable {
                 now_seconds: self.statement.env.now_seconds(),
                 rules: None,
                 revision: None,
+                own_checks: None,
             })?;
             if is_last {
                 return Ok(true);

@@ -84,6 +84,7 @@ pub struct StatementTable {
     statement: Arc<Statement>,
     config: Arc<Table>,
     reference: TableRef,
+    own_checks: Option<Arc<dyn photondb_table::OwnChecks>>,
 }
 
 /// Memory for rows that a statement collects. It counts towards the statement's limit until it is dropped.
@@ -155,7 +156,7 @@ impl StatementTables {
             is_plain_view: false,
             conditions: None,
         };
-        Ok(StatementTable { statement: Arc::clone(&self.0), config, reference })
+        Ok(StatementTable { statement: Arc::clone(&self.0), config, reference, own_checks: None })
     }
 
     /// The same for a plan. It fails as if the table had been dropped, unless its columns still have this revision.

@@ -52,6 +52,7 @@ impl StatementTable {
                 now_seconds: self.statement.env.now_seconds(),
                 rules: None,
                 revision: None,
+                own_checks: None,
             })?;
             if let Some(refusal) = summary.refusal() {
                 return Err(refusal.into());

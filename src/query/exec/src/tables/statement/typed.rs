@@ -60,6 +60,7 @@ impl StatementTable {
             now_seconds,
             rules: None,
             revision: None,
+            own_checks: None,
         };
         let summary = env.query()?.services.tables.shards.write(op)?;
         if let Some(transaction) = env.transaction() {

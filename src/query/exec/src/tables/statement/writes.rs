@@ -26,6 +26,11 @@ pub struct StatementWriter<'a> {
 }
 
 impl StatementTable {
+    /// Lets its writes evaluate some checks in place of the table.
+    pub fn with_own_checks(self, own_checks: Option<Arc<dyn photondb_table::OwnChecks>>) -> Self {
+        Self { own_checks, ..self }
+    }
+
     /// Fails unless the principal may make such writes.
     pub fn check_write(&self, verb: Verb) -> Result<()> {
         let handle = self.handle::<Write>()?;
@@ -137,6 +142,7 @@ impl StatementTable {
             now_seconds: self.statement.env.now_seconds(),
             rules: None,
             revision: Some(self.config.revision()),
+            own_checks: self.own_checks.clone(),
         };
         let summary = self.handle_in::<Write>(env)?.write(op)?;
         if let Some(refusal) = summary.refusal() {
@@ -234,7 +240,7 @@ impl StatementWriter<'_> {
 
     /// Checks a row against the columns and checks, without writing it.
     pub fn validated(&self, row: Object) -> Result<Object> {
-        Ok(self.writes.validated(row)??)
+        Ok(self.writes.validated(row, self.table.own_checks.as_deref())??)
     }
 
     /// Declares that the last two writes have deleted one document and inserted it under another key.

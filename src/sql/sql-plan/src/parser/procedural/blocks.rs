@@ -503,12 +503,26 @@ impl<'a> Parser<'a> {
                     "table",
                     "column",
                     "schema",
+                    "datatype",
                 ]);
+                if name == Some("datatype") {
+                    return Err(Error::unsupported("the option DATATYPE of RAISE"));
+                }
                 let name = name
                     .filter(|_| parser.words.one_of(&[":=", "="]).is_some())
                     .ok_or_else(|| parser.words.error())?;
                 Ok((name, parser.expression(&[","])?))
             })?;
+        }
+
+        let mut given: Vec<_> = raise.options.iter().map(|(name, _)| *name).collect();
+        // The name of a condition is only the default of the message.
+        given.extend((raise.state.is_none() && !raise.pieces.is_empty()).then_some("message"));
+        given.extend(raise.state.map(|_| "errcode"));
+        given.sort_unstable();
+        if let Some([name, _]) = given.windows(2).find(|pair| pair[0] == pair[1]) {
+            let message = format!("RAISE option already specified: {}", name.to_uppercase());
+            return Err(Error::new(SqlState::SYNTAX_ERROR, message));
         }
         Ok(raise)
     }

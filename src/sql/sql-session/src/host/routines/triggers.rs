@@ -16,7 +16,7 @@ use photondb_sql_plan::{
     parse_expression,
 };
 use photondb_sql_schema::{mentions, root_database, schema_name};
-use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value, budget};
+use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value, budget, stored};
 use photondb_table::{Checked, RefusedRow, RowChange, TableError, Triggers, Verb, Violation};
 
 use super::Writes;
@@ -72,8 +72,10 @@ struct FiringTable {
     table: Arc<Table>,
     /// Those that run in this session.
     triggers: Vec<Trigger>,
-    /// The expressions of the generated columns, and then those of the checks.
+    /// The expressions of the generated columns, of the checks, and of the fields for indexes.
     expressions: Option<Evaluator>,
+    /// The names and types of those fields.
+    index_fields: Vec<(Text, Type)>,
 }
 
 /// The triggers for a write that knows no SQL. It has default settings, and its session has no process.
@@ -167,7 +169,7 @@ impl FiringTable {
         Datum::Object(generated.fold(fields.clone(), |fields, column| fields.without(&column.name)))
     }
 
-    /// Computes the generated columns of a new row, and tests the checks.
+    /// Computes the generated columns of a new row, tests the checks, and fills the fields for indexes.
     fn completed(&self, document: Datum) -> Result<Datum> {
         let (Some(expressions), Some(mut fields)) = (&self.expressions, document.as_object().cloned()) else {
             return Ok(document);
@@ -185,7 +187,7 @@ impl FiringTable {
             row[position] = expressions.evaluate(number, &row)?;
             fields = self.form().with_value(fields, &column.name, &row[position], column.ty)?;
         }
-        for (check, number) in checks.iter().filter(|check| check.needs_sql).zip(numbers) {
+        for (check, number) in checks.iter().filter(|check| check.needs_sql).zip(&mut numbers) {
             if expressions.evaluate(number, &row)? == Value::Bool(false) {
                 let message =
                     format!("new row for relation \"{table}\" violates check constraint \"{}\"", check.name);
@@ -193,6 +195,9 @@ impl FiringTable {
                     .with_table(table)
                     .with_constraint(&check.name));
             }
+        }
+        for ((field, ty), number) in self.index_fields.iter().zip(numbers) {
+            fields = fields.with(field.clone(), stored::to_datum(&expressions.evaluate(number, &row)?, *ty)?);
         }
         Ok(Datum::Object(fields))
     }
@@ -231,13 +236,15 @@ impl StatementTriggers {
         let triggers =
             table.triggers.iter().filter(runs).map(|trigger| with_inputs(trigger, &table)).collect();
 
-        let firing =
-            Arc::new(FiringTable { expressions: self.expressions(&table)?, stored, table, triggers });
+        let mut firing = FiringTable { stored, table, triggers, expressions: None, index_fields: Vec::new() };
+        self.prepare_expressions(&mut firing)?;
+        let firing = Arc::new(firing);
         self.state.lock().tables.insert(id, Arc::clone(&firing));
         Ok(firing)
     }
 
-    fn expressions(&self, table: &Table) -> Result<Option<Evaluator>> {
+    fn prepare_expressions(&self, firing: &mut FiringTable) -> Result<()> {
+        let table = &*firing.table;
         let generated =
             table.columns.iter().filter_map(|column| Some((column.generated.as_ref()?, column.ty)));
         let checks = table
@@ -249,15 +256,23 @@ impl StatementTriggers {
         let bind = |(text, ty): (&String, Type)| {
             bind_table_expression(&parse_expression(text)?, table, Some(ty), &schema)
         };
-        let expressions: Vec<_> = generated.chain(checks).map(bind).collect::<Result<_>>()?;
-        if expressions.is_empty() {
-            return Ok(None);
+        let mut expressions: Vec<_> = generated.chain(checks).map(bind).collect::<Result<_>>()?;
+        for (field, text) in table.indexes.iter().flat_map(|index| &index.computed_fields) {
+            let expression = bind_table_expression(&parse_expression(text)?, table, None, &schema)?;
+            firing.index_fields.push((field.as_str().into(), expression.ty.without_modifier()));
+            expressions.push(expression);
         }
+        if expressions.is_empty() {
+            return Ok(());
+        }
+
         let input: Vec<_> = (0..)
             .zip(&table.columns)
             .map(|(id, column)| Column { id: ColumnId(id), ty: column.ty })
             .collect();
-        Ok(Some(PreparedExpressions::new(expressions, &input, &NoStatistics)?.start(&self.context)))
+        firing.expressions =
+            Some(PreparedExpressions::new(expressions, &input, &NoStatistics)?.start(&self.context));
+        Ok(())
     }
 
     /// Runs a trigger, unless its condition is not true. Returns its result.

@@ -197,6 +197,7 @@ impl Restorer<'_> {
                 now_seconds: self.host.environment().statement_time() as f64 / 1e6,
                 rules: None,
                 revision: None,
+                own_checks: None,
             };
             if let Some(message) = self.host.shards().write(insert).map_err(table_error)?.first_error {
                 return Err(refusal(&message));
