@@ -161,6 +161,13 @@ impl<'a> Frame<'a> {
     /// Does some work with the resources for one statement, and passes on what that has changed.
     fn with_statement<T>(&mut self, work: impl FnOnce(Runner<'_>, &Resources) -> Result<T>) -> Result<T> {
         let Self { outer, nesting, host, caller, facts, .. } = &*self;
+
+        // Otherwise `set_config` or a clause `SET` would let a function advance sequences, which no rollback undoes.
+        if outer.names.facts.settings.is_read_only() && !facts.settings.is_read_only() {
+            let message = "the mode of a transaction must be set before any query";
+            return Err(Error::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
+        }
+
         let locks = outer.locks();
         let runner =
             Runner { host, caller, facts, overlay: outer.names.overlay.as_ref(), locks: locks.as_ref() };
