@@ -9,6 +9,7 @@ mod definition;
 mod environment;
 mod functions;
 mod interpreting;
+mod reading;
 mod registration;
 mod requests;
 mod rows;

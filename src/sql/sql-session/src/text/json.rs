@@ -24,6 +24,8 @@ pub(super) struct Request {
     pub namespace_id: Option<String>,
     pub max_rows: Option<usize>,
     pub as_text: bool,
+    /// Whether its statements may only read. They cannot lift that.
+    pub read_only: bool,
     /// Whether the client relies on the session of its earlier requests.
     pub has_session: bool,
     /// Whether it asks for the rest of its last request.

@@ -133,6 +133,9 @@ impl Script {
         let statement = self.statements.next().ok_or_else(|| Error::internal("no statement is left"))?;
         self.row_count = 0;
         self.as_user = None;
+        if self.request.read_only {
+            session.confine_to_reading(&statement)?;
+        }
         match statement.syntax() {
             Syntax::Command(Command::ExecuteAs(user, _)) => self.as_user = Some(user.clone()),
             Syntax::Command(Command::Subscribe(subscription)) if let Some(url) = &self.route.socket_url => {
