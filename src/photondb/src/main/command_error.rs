@@ -30,7 +30,7 @@ const EXIT_UNREACHABLE: u8 = 3;
 /// An error of a command that uses a database.
 #[derive(Debug, Error)]
 pub enum CommandError {
-    #[error("cannot connect to {host}:{port}: {source}")]
+    #[error("cannot connect to {host}:{port}: {}", describe_connect(.source))]
     Connect { host: String, port: u16, source: ClientError },
     #[error("cannot log in to {host}:{port}: the user \"{user}\" needs a password")]
     NoPassword { host: String, port: u16, user: String },
@@ -123,7 +123,8 @@ impl CommandError {
         )
     }
 
-    fn hint(&self) -> Option<&'static str> {
+    /// What the user can do about it.
+    pub fn hint(&self) -> Option<&'static str> {
         match self {
             Self::Open { source, .. } if source.is_locked() => {
                 Some("a server is using this directory: connect to it with --connect, or stop it first")
@@ -163,6 +164,15 @@ impl CommandError {
             _ => EXIT_FAILED,
         }
     }
+}
+
+/// Of an answer in another protocol, the client reads only what precedes a zero byte. PostgreSQL's is then one letter.
+fn describe_connect(source: &ClientError) -> String {
+    let answer = source.to_string();
+    if source.is_other_protocol() && answer.len() <= 1 {
+        return "the server speaks another protocol".to_owned();
+    }
+    answer
 }
 
 /// Runs a command and prints its error.

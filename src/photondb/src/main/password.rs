@@ -10,7 +10,7 @@ use photondb_files::{Encoding, Transcoder};
 use crate::command_error::CommandError;
 
 /// Means the standard input.
-const FROM_INPUT: &str = "-";
+pub const FROM_INPUT: &str = "-";
 
 /// The source of a new password; by default, the user is asked on the terminal.
 #[derive(Debug, Args)]

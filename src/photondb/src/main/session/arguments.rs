@@ -102,6 +102,12 @@ impl SessionArguments {
         Ok((login.connect()?, login.options))
     }
 
+    /// Whether the password, the key or the token comes from the standard input.
+    pub fn reads_standard_input(&self) -> bool {
+        let mut files = self.password_file.iter().chain(&self.token_file);
+        files.any(|path| path.as_os_str() == crate::password::FROM_INPUT)
+    }
+
     /// The address of the server's driver port.
     pub fn address(&self) -> &Address {
         &self.server.0

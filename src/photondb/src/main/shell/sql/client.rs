@@ -17,11 +17,20 @@ use crate::session::{CHECK_INTERVAL, Session, SessionPool};
 
 /// Statements, with the names that the server gives their options.
 #[derive(Serialize)]
-pub(super) struct Request<'a> {
+pub struct Request<'a> {
     pub sql: &'a str,
     pub namespace_id: &'a str,
     pub max_rows: Option<usize>,
     pub as_text: bool,
+    /// Whether the server refuses all statements that could change something.
+    pub read_only: bool,
+}
+
+impl<'a> Request<'a> {
+    /// A request for all rows, with their values as JSON.
+    pub fn new(sql: &'a str, database: &'a str) -> Self {
+        Self { sql, namespace_id: database, max_rows: None, as_text: false, read_only: false }
+    }
 }
 
 /// A session that connects when it is first used. Its settings and transactions last from one request to the next.
@@ -64,19 +73,15 @@ impl SqlClient {
     /// The first column of a query.
     pub fn names(&mut self, sql: &str, database: &str) -> Result<Vec<String>, CommandError> {
         let mut names = Vec::new();
-        self.run(
-            &Request { sql, namespace_id: database, max_rows: None, as_text: true },
-            &|| true,
-            |result| {
-                names.extend(result.rows.iter().filter_map(|row| text_of(row.first()?)));
-                Ok(())
-            },
-        )?;
+        self.run(&Request { as_text: true, ..Request::new(sql, database) }, &|| true, |result| {
+            names.extend(result.rows.iter().filter_map(|row| text_of(row.first()?)));
+            Ok(())
+        })?;
         Ok(names)
     }
 
     /// Passes on all results of a request. Once `should_continue` returns false, closes the session and returns false.
-    pub(super) fn run(
+    pub fn run(
         &mut self,
         request: &Request<'_>,
         should_continue: &dyn Fn() -> bool,
@@ -108,7 +113,7 @@ impl SqlClient {
         let answer = match self.transport.insert(transport) {
             Transport::Remote(connection) => call(connection, message, should_continue)?,
             Transport::Embedded(channel, runtime) => {
-                Some(runtime.block_on(channel.answer(message.to_string().into())).json.into())
+                runtime.block_on(call_embedded(channel.as_mut(), message, should_continue))
             }
         };
         answer.map(|json| serde_json::from_slice(&json).map_err(|_| malformed())).transpose()
@@ -159,6 +164,21 @@ fn call(
             "this server has no SQL: it is RethinkDB, or an earlier version of PhotonDB".to_owned(),
         )),
         Err(error) => Err(error),
+    }
+}
+
+async fn call_embedded(
+    channel: &mut dyn SqlChannel,
+    message: &Value,
+    should_continue: &dyn Fn() -> bool,
+) -> Option<Bytes> {
+    let mut answer = channel.answer(message.to_string().into());
+    loop {
+        match tokio::time::timeout(CHECK_INTERVAL, &mut answer).await {
+            Ok(answer) => return Some(answer.json.into()),
+            Err(_) if should_continue() => {}
+            Err(_) => return None,
+        }
     }
 }
 

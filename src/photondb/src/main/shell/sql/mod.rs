@@ -1,12 +1,12 @@
 //! SQL in `photondb query` and in the shell. The server parses and runs it, so this works in builds without SQL.
 
-mod answer;
+pub mod answer;
 mod client;
 pub mod completion;
 mod printer;
 pub mod syntax;
 
-pub use client::SqlClient;
+pub use client::{Request, SqlClient};
 use printer::Printer;
 
 use crate::command_error::CommandError;
@@ -45,11 +45,10 @@ impl SqlScript<'_> {
             return usage("only one statement can be explained at a time");
         }
         let text = format!("{}{}", self.prefix, self.text);
-        let request = client::Request {
-            sql: &text,
-            namespace_id: self.database,
+        let request = Request {
             max_rows: self.page.filter(|_| self.format == OutputFormat::Table).map(|page| page.rows),
             as_text: matches!(self.format, OutputFormat::Table | OutputFormat::Csv),
+            ..Request::new(&text, self.database)
         };
         let mut printer = Printer::new(self.format);
         client.run(&request, should_continue, |result| {
