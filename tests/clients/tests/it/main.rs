@@ -9,6 +9,7 @@ mod graphql;
 mod guide;
 mod import_formats;
 mod job_queue;
+mod mcp;
 mod pandas;
 #[cfg(target_os = "linux")]
 mod peers;
