@@ -1,5 +1,6 @@
 //! `photondb db` and `photondb table`: list, create, rename and drop databases and tables.
 
+use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
@@ -42,9 +43,10 @@ Examples:
   photondb table drop shop.people
       Drop a table after a confirmation. --yes skips it.";
 
-/// What a declared column can have.
-const COLUMN_PROPERTIES: [&str; 8] =
-    ["name", "type", "nullable", "default", "default_function", "generator", "identity", "start"];
+/// The settings of a table that are lists of objects.
+const DECLARATION_LISTS: [&str; 4] = ["columns", "checks", "unique_keys", "foreign_keys"];
+/// The properties of these objects that are shown first, in this order.
+const LEADING_PROPERTIES: [&str; 6] = ["name", "type", "nullable", "columns", "table", "references"];
 
 /// The database with the system tables.
 const SYSTEM_DATABASE: &str = "rethinkdb";
@@ -330,13 +332,22 @@ pub fn print_info(
         return output.record(fields);
     }
 
-    // For a reader, the columns get a table of their own.
-    let columns = fields.extract_if(.., |(name, _)| *name == "columns").next();
+    // For a reader, each list of declarations gets a table of its own. `sql` only restates them in an inner form.
+    fields.retain(|(name, _)| *name != "sql");
+    let lists: Vec<_> = fields.extract_if(.., |(name, _)| DECLARATION_LISTS.contains(name)).collect();
     output.record(fields)?;
-    let Some((_, columns)) = columns else { return Ok(()) };
-    let columns: Vec<Datum> = columns.as_array().into_iter().flatten().collect();
-    let mut properties = COLUMN_PROPERTIES.to_vec();
-    properties.retain(|property| columns.iter().any(|column| column.get(property).is_some()));
-    write_all("\n")?;
-    output.list(&properties, columns)
+    lists.iter().try_for_each(|(name, list)| print_declarations(name, list, output))
+}
+
+fn print_declarations(name: &str, list: &Datum, output: OutputArguments) -> Result<(), CommandError> {
+    let items: Vec<Datum> = list.as_array().into_iter().flatten().collect();
+    let fields = items.iter().filter_map(Datum::as_object).flat_map(|item| item.iter());
+    let present: BTreeSet<String> = fields.map(|(property, _)| property.to_string()).collect();
+
+    let mut properties: Vec<&str> = present.iter().map(String::as_str).collect();
+    let position = |property: &&str| LEADING_PROPERTIES.iter().position(|leading| leading == property);
+    properties.sort_by_key(|property| position(property).unwrap_or(usize::MAX));
+
+    write_all(&format!("\n{name}\n"))?;
+    output.list(&properties, items)
 }
