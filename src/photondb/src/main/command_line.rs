@@ -88,6 +88,23 @@ Signals:
 Every flag can also be set with an environment variable: PHOTONDB_DIRECTORY,
 PHOTONDB_BIND, and so on.";
 
+const FIRST_STEPS: &str = "\
+Examples:
+  photondb                            Serve ./photondb_data: drivers on port 28015, the admin interface on 8080
+  photondb repl                       Open a shell for ReQL and SQL on that server
+  photondb query 'r.tableList()'      Run one query
+  photondb import -f people.csv --table people
+
+Without a command, photondb runs `serve`, and takes all options that `photondb serve --help` lists.
+`photondb COMMAND --help` explains each command, with examples.";
+
+/// Leaves the options of `serve` out of `photondb --help`, where they would bury the commands. They still work there.
+pub fn with_short_help(command: clap::Command) -> clap::Command {
+    // Other commands inherit the global options, and must go on showing them.
+    let hide = |option: clap::Arg| if option.is_global_set() { option } else { option.hide(true) };
+    command.mut_args(hide).after_help(FIRST_STEPS)
+}
+
 fn with_exit_codes(examples: &str) -> String {
     format!("{examples}\n\n{EXIT_CODES}")
 }

@@ -10,6 +10,7 @@ mod config;
 mod confirm;
 mod file_size_limit;
 mod mcp;
+mod mistakes;
 mod operator;
 mod output;
 mod password;
@@ -75,11 +76,14 @@ fn main() -> ExitCode {
         return backup::trial_process::run();
     }
     photondb_server::ProcessFacts::publish_arguments(words.iter().map(|word| word.to_string_lossy().into()));
-    let command = match config::prepare(CommandLine::command(), &words) {
-        Ok(command) => command,
+    let mut command = match config::prepare(CommandLine::command(), &words) {
+        Ok(command) => command_line::with_short_help(command),
         Err(error) => return command_error::print(&error),
     };
-    let matches = command.get_matches();
+    let matches = match command.try_get_matches_from_mut(&words) {
+        Ok(matches) => matches,
+        Err(error) => mistakes::with_advice(error, &command, &words).exit(),
+    };
     if let Err(error) = encryption::install_keys(&matches) {
         return command_error::print(&error);
     }

@@ -15,6 +15,7 @@ mod embedded;
 mod encryption;
 mod exchange;
 mod explain;
+mod first_commands;
 mod guide;
 mod guide_servers;
 mod http_term;

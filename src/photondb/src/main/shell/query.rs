@@ -12,6 +12,7 @@ use photondb_files::read_text_of;
 use photondb_reql::text::{Definitions, TextQuery};
 
 use crate::command_error::{self, CommandError};
+use crate::mistakes;
 use crate::output::{OutputArguments, OutputFormat, RowWriter, write_pretty};
 use crate::session::{Rows, Session, SessionArguments};
 use crate::shell::acting::Acting;
@@ -88,24 +89,38 @@ pub struct QueryArguments {
 /// Runs the command.
 pub fn run(arguments: &QueryArguments) -> ExitCode {
     command_error::run(|| {
-        let text = match (&arguments.file, &arguments.query) {
-            (Some(file), _) => read(file)?,
-            (None, Some(text)) if text != FROM_INPUT => text.clone(),
-            _ => read(Path::new(FROM_INPUT))?,
-        };
-        if is_sql(&text) {
-            return run_sql(&text, arguments);
-        }
-        let queries = TextQuery::parse_all(&text, &mut Definitions::default());
-        let queries = queries.map_err(|error| CommandError::Query(error.render(&text)))?;
-        if queries.is_empty() {
-            return Err(CommandError::Query("the text contains no query".to_owned()));
-        }
-        let mut session = arguments.session.open()?;
-        queries.iter().try_for_each(|query| {
-            answer(&mut session, query, arguments)
-                .map_err(|error| explained(&mut session, error, query, &text))
+        run_text(arguments).map_err(|error| match advice(arguments) {
+            Some(advice) => error.unfinished(advice),
+            None => error,
         })
+    })
+}
+
+/// Explains a failure that probably comes from a confusion of the arguments.
+fn advice(arguments: &QueryArguments) -> Option<&'static str> {
+    if arguments.query.as_deref().is_some_and(|text| Path::new(text).is_file()) {
+        return Some("to run the queries of a file, name it with -f");
+    }
+    mistakes::for_database(&arguments.database)
+}
+
+fn run_text(arguments: &QueryArguments) -> Result<(), CommandError> {
+    let text = match (&arguments.file, &arguments.query) {
+        (Some(file), _) => read(file)?,
+        (None, Some(text)) if text != FROM_INPUT => text.clone(),
+        _ => read(Path::new(FROM_INPUT))?,
+    };
+    if is_sql(&text) {
+        return run_sql(&text, arguments);
+    }
+    let queries = TextQuery::parse_all(&text, &mut Definitions::default());
+    let queries = queries.map_err(|error| CommandError::Query(error.render(&text)))?;
+    if queries.is_empty() {
+        return Err(CommandError::Query("the text contains no query".to_owned()));
+    }
+    let mut session = arguments.session.open()?;
+    queries.iter().try_for_each(|query| {
+        answer(&mut session, query, arguments).map_err(|error| explained(&mut session, error, query, &text))
     })
 }
 

@@ -95,6 +95,9 @@ pub struct ReplArguments {
 
 /// Runs the command.
 pub fn run(arguments: &ReplArguments) -> ExitCode {
+    if let Some(advice) = crate::mistakes::for_database(&arguments.database) {
+        eprintln!("hint: {advice}");
+    }
     command_error::run(|| {
         let pool = Arc::new(arguments.session.pool()?);
         let names = SchemaNames::new(pool.open()?, SqlClient::new(Arc::clone(&pool)), &arguments.database);
