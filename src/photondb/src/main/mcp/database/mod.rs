@@ -68,10 +68,8 @@ impl Database for PooledDatabase {
 
 impl From<CommandError> for Failure {
     fn from(error: CommandError) -> Self {
-        match error.hint() {
-            Some(hint) => Self::Message(format!("{error}\nhint: {hint}")),
-            None => Self::Message(error.to_string()),
-        }
+        let hint = error.hint().map(|hint| format!("\nhint: {hint}")).unwrap_or_default();
+        Self::Message(format!("{error}{hint}"))
     }
 }
 
