@@ -1,0 +1,3 @@
+//! The integration tests of `photondb-span`.
+
+mod parents;
