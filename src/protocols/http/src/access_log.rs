@@ -1,5 +1,6 @@
-//! A middleware for all requests that sets their id and security headers and writes the access log.
+//! A middleware for all requests that sets their id and security headers, traces them and writes the access log.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -11,12 +12,14 @@ use axum::http::header::{
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use axum::middleware::Next;
 use axum::response::Response;
+use photondb_span::Outcome;
 use photondb_web::{bearer, text};
 use uuid::Uuid;
 
 use crate::caller::KnownUser;
 use crate::connection::Peer;
 use crate::endpoint::Shared;
+use crate::spans;
 
 /// The header with the id of a request.
 pub(crate) const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
@@ -50,9 +53,11 @@ pub(crate) async fn around(State(shared): State<Arc<Shared>>, mut request: Reque
     let has_bearer = bearer(request.headers()).is_some();
     let is_browser = request.headers().contains_key("sec-fetch-mode");
 
-    let mut response = next.run(request).await;
-
+    let span = spans::begin(&request);
+    let mut response = span.around(pin!(next.run(request))).await;
     let status = response.status();
+    span.end(|| Outcome::Status(status.as_u16()));
+
     shared.endpoint.answers.count(status);
     let headers = response.headers_mut();
     for (name, value) in HEADERS {

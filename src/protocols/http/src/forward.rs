@@ -22,6 +22,7 @@ use tokio::io::copy_bidirectional;
 use crate::connection::Peer;
 use crate::endpoint::Shared;
 use crate::error::HttpError;
+use crate::spans;
 
 /// Headers that describe a connection, and not a message.
 const HOP_BY_HOP: [HeaderName; 6] = [
@@ -117,6 +118,7 @@ pub(crate) async fn send(
         remove_hop_by_hop(request.headers_mut());
     }
     to_http_1_1(&mut request);
+    spans::pass_on(request.headers_mut());
     let mut response = server.send_request(request).await.map_err(lost)?;
     match client_upgrade.filter(|_| response.status() == StatusCode::SWITCHING_PROTOCOLS) {
         Some(client) => drop(tokio::spawn(relay_upgraded(client, upgrade::on(&mut response), peer))),

@@ -55,6 +55,7 @@ mod route_access;
 mod router;
 mod sessions;
 mod socket;
+mod spans;
 mod sql;
 mod stack;
 mod sync;

@@ -12,6 +12,7 @@ use photondb_reql::{
 };
 use photondb_server::limits::OPTIONS_MAX;
 use photondb_server::protocol::{ClientQuery, QueryError};
+use photondb_span::{TRACEPARENT, parent_in_option};
 use serde::de::{self, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
@@ -79,13 +80,16 @@ impl QueryRequest {
             return Prepared::from_text(text, &options, explain, budget);
         }
         let kind = if explain { EXPLAIN_QUERY_TYPE } else { 1 };
+        let (parents, options): (Vec<_>, Vec<_>) = options.iter().partition(|(name, _)| *name == TRACEPARENT);
+        let parent = parents.first().and_then(|(_, json)| parent_in_option(json));
         let options = options.iter().map(|(name, value)| format!("{}:{value}", json_string(name)));
         let options = options.collect::<Vec<_>>().join(",");
         let wire = Bytes::from([&format!("[{kind},"), query.get(), ",{", &options, "}]"].concat());
         drop(query);
         let is_printed = wire.len() <= PRINTED_BYTES_MAX;
         let source = if is_printed { QuerySource::Wire(wire.clone()) } else { QuerySource::Large };
-        Prepared::new(with_room(|| ClientQuery::decode_within(wire, Some(budget))), source, explain)
+        let decoded = with_room(|| ClientQuery::decode_within(wire, Some(budget)));
+        Prepared::new(decoded.map(|query| query.with_parent(parent)), source, explain)
     }
 }
 

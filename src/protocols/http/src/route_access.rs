@@ -97,7 +97,7 @@ pub(crate) fn is_public(path: &str) -> bool {
 }
 
 /// Compares a path with a pattern, in which a name in braces stands for one segment.
-fn matches(pattern: &str, path: &str) -> bool {
+pub(crate) fn matches(pattern: &str, path: &str) -> bool {
     let mut segments = path.split('/');
     let is_next = |expected: &str| {
         segments.next().is_some_and(|segment| expected.starts_with('{') || expected == segment)

@@ -29,6 +29,7 @@ use crate::limits::{REQUEST_TIMEOUT, REQUESTS_MAX};
 use crate::mount::{self, Mount};
 use crate::options::HttpOptions;
 use crate::origin::check_host;
+use crate::spans::{TRACEPARENT, TRACESTATE};
 use crate::transaction_header::TRANSACTION_HEADER;
 use crate::{
     accounts, backups, bundle, forward, graphql, health, keys, live, login, metrics, openapi, parse, query,
@@ -139,6 +140,8 @@ fn cors(options: &HttpOptions) -> CorsLayer {
             HeaderName::from_static(CSRF_HEADER),
             HeaderName::from_static("last-event-id"),
             REQUEST_ID,
+            TRACEPARENT,
+            TRACESTATE,
             TRANSACTION_HEADER,
         ])
         .expose_headers([REQUEST_ID, RETRY_AFTER])

@@ -30,6 +30,9 @@ pub fn listener(port: u16, tls: Option<TlsFiles>) -> Result<Listener, TlsError> 
 
 /// Serves clients until the server stops.
 async fn accept_all(mut listener: ProtocolListener) {
+    // A proxy runs no procedures, but they describe the calls in its traces.
+    crate::register(&listener.state().context.process);
+
     let port = Arc::new(Port::new(listener.state().clone()));
     let mut connections = JoinSet::new();
     let mut announcing = Box::pin(port.announcer.run());

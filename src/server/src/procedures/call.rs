@@ -74,6 +74,15 @@ impl Call {
         str::from_utf8(rest.split(|byte| *byte == b'"').next()?).ok()
     }
 
+    /// The name of the procedure.
+    pub fn procedure(&self) -> &str {
+        &self.procedure
+    }
+
+    pub(crate) fn request(&self) -> &Bytes {
+        &self.request
+    }
+
     /// Whether it may write.
     pub fn writes(&self) -> bool {
         self.queue.is_some()

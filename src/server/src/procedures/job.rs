@@ -25,6 +25,10 @@ impl CallOutline {
     pub fn new(text: String, principal: Principal) -> Self {
         Self { text, principal }
     }
+
+    pub(crate) fn into_text(self) -> String {
+        self.text
+    }
 }
 
 /// Runs a call, and lists it in place of `job`. It fails if its job is deleted.

@@ -112,6 +112,13 @@ impl GatewayConnection {
     async fn exchange(&mut self, request: &[u8]) -> io::Result<Bytes> {
         if !std::mem::replace(&mut self.is_in_flight, true) {
             let mut frame = Vec::new();
+            if request != CONTINUE
+                && let Some(mut parent) = photondb_span::current()
+            {
+                // The gateway is a part of this process, and adds no span.
+                parent.is_remote = false;
+                write_frame(Token(self.token), &parent.to_frame(), &mut frame);
+            }
             write_frame(Token(self.token), request, &mut frame);
             self.unsent = Bytes::from(frame).into();
         }

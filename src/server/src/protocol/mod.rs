@@ -19,6 +19,7 @@ pub(crate) mod proxy_limits;
 mod query;
 mod scram_login;
 mod session;
+mod spans;
 mod throttle;
 mod ticket;
 
@@ -39,5 +40,6 @@ pub use photondb_plan::feed::{FeedKind, FeedRow};
 pub use query::ClientQuery;
 pub use scram_login::{ScramClient, ScramLogin};
 pub use session::{ClientSession, QueryAnswer, QueryReply};
+pub use spans::StatementSpan;
 pub use throttle::{FAILURES_PER_CLIENT_MAX, FAILURES_PER_USER_MAX};
 pub use ticket::Ticket;

@@ -8,6 +8,7 @@ use photondb_reql::{
     Ast, GlobalOptions, Query, ReqlError, StartQuery, TermType, TreeBudget, decode_query_within,
     decode_term_within, encode_start,
 };
+use photondb_span::{SpanContext, TRACEPARENT, parent_in_option};
 
 use crate::limits::OPTIONS_MAX;
 
@@ -16,6 +17,8 @@ use crate::limits::OPTIONS_MAX;
 pub struct ClientQuery {
     pub(super) query: Box<StartQuery>,
     pub(super) wire: Bytes,
+    /// The span that the client has named.
+    pub(super) parent: Option<SpanContext>,
 }
 
 impl ClientQuery {
@@ -27,7 +30,7 @@ impl ClientQuery {
     /// Like [`ClientQuery::decode`]. The memory of a large tree is taken from a budget.
     pub fn decode_within(wire: Bytes, budget: Option<&dyn TreeBudget>) -> Result<Self, ReqlError> {
         match decode_query_within(&wire, budget)? {
-            Query::Start(query) => Ok(Self { query, wire }),
+            Query::Start(query) => Ok(Self { query, wire, parent: None }),
             _ => Err(ReqlError::client("Expected a query of the type START.")),
         }
     }
@@ -54,7 +57,12 @@ impl ClientQuery {
         budget: Option<&dyn TreeBudget>,
     ) -> Result<Self, ReqlError> {
         let mut optargs = GlobalOptions::new();
+        let mut parent = None;
         for (name, json) in options {
+            if name == TRACEPARENT {
+                parent = parent_in_option(json);
+                continue;
+            }
             if optargs.len() == OPTIONS_MAX {
                 return Err(ReqlError::compile(format!("A query has more than {OPTIONS_MAX} options.")));
             }
@@ -65,20 +73,26 @@ impl ClientQuery {
             }
             optargs.push((name.into(), id));
         }
-        StartQuery::of_tree(ast, optargs, explain).map(Self::of_tree)
+        Ok(Self::of_tree(StartQuery::of_tree(ast, optargs, explain)?).with_parent(parent))
     }
 
     /// A query that was read as a syntax tree.
     pub fn of_tree(query: StartQuery) -> Self {
         let wire = Bytes::from(encode_start(&query));
-        Self { query: Box::new(query), wire }
+        Self { query: Box::new(query), wire, parent: None }
     }
 
     /// The same query with a literal as the value of an option.
     #[must_use]
     pub fn with_option(mut self, name: &'static str, value: Datum) -> Self {
         self.query.set_option(name, value);
-        Self::of_tree(*self.query)
+        Self::of_tree(*self.query).with_parent(self.parent)
+    }
+
+    /// The same query as a part of the client's trace.
+    #[must_use]
+    pub fn with_parent(self, parent: Option<SpanContext>) -> Self {
+        Self { parent, ..self }
     }
 
     /// The query in its wire form.

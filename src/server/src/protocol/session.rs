@@ -1,6 +1,7 @@
 //! The session of a client of another protocol than the driver protocol.
 
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
@@ -19,6 +20,7 @@ use super::listener::Stream;
 use super::local_query;
 use super::proxy_limits;
 use super::query::ClientQuery;
+use super::spans::outcome;
 use super::ticket::Ticket;
 use crate::RestrictedLimits;
 use crate::auth::SessionLease;
@@ -150,7 +152,10 @@ impl ClientSession {
     /// cancels the query.
     pub async fn run(&self, query: ClientQuery) -> Result<QueryReply, QueryError> {
         let began = Instant::now();
-        let reply = self.0.context.backend.run(self, query).await;
+        let span = self.query_span(&query);
+        let reply = span.around(pin!(self.0.context.backend.run(self, query))).await;
+        span.end(|| outcome(&reply));
+
         let (kind, rows) = match reply.as_ref().map(|reply| &reply.answer) {
             Ok(QueryAnswer::Atom(_)) => (QueryKind::Value, 1),
             Ok(QueryAnswer::Rows(rows, _)) => (QueryKind::Sequence, rows.len()),
@@ -236,7 +241,12 @@ impl ClientSession {
         call.check_size()?;
         self.0.lease.check()?;
         let writes = call.writes();
-        let reply = self.0.context.backend.call(self, call).await?;
+
+        let span = self.call_span(&call);
+        let reply = span.around(pin!(self.0.context.backend.call(self, call))).await;
+        span.end(|| outcome(&reply));
+
+        let reply = reply?;
         if !writes {
             // The call may have waited, and then read what was written after a revocation.
             self.0.lease.check()?;

@@ -77,6 +77,9 @@ pub fn listener(port: u16, tls: Option<TlsFiles>, options: TreeOptions) -> Resul
     let tls = tls.map(|files| TlsEndpoint::open(files, TLS)).transpose()?;
     let start = move |listener: ProtocolListener| {
         let server = listener.state().clone();
+        // A proxy runs no procedures, but they describe the calls in its traces.
+        crate::register(&server.context.process);
+
         let facts = Datum::object([
             ("port", Datum::from(u32::from(server.port))),
             ("emulator", Datum::from(options.is_emulator)),

@@ -29,6 +29,11 @@ pub(crate) async fn document() -> Response {
     ([(CONTENT_TYPE, JSON)], text.as_str()).into_response()
 }
 
+/// The patterns of all described paths.
+pub(crate) fn paths() -> impl Iterator<Item = &'static str> {
+    OPERATIONS.iter().map(|operation| operation.path)
+}
+
 fn openapi() -> Value {
     let mut paths = Map::new();
     for operation in OPERATIONS {

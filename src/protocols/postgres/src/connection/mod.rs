@@ -16,6 +16,7 @@ use photondb_postgres_wire::messages::response::{
 use photondb_postgres_wire::messages::startup::{BackendKeyData, ParameterStatus, SecretKey};
 use photondb_postgres_wire::{Formats, Frame, Request, Severity};
 use photondb_server::metrics::QueryKind;
+use photondb_span::{Span, is_on, parent_in_comment};
 use photondb_sql_session::{Settings, SqlSession, TransactionStatus};
 use photondb_sql_value::{Error, SqlState};
 use tokio::task::coop::consume_budget;
@@ -137,7 +138,10 @@ impl<'a> Connection<'a> {
 
     async fn answer(&mut self, frame: Frame) -> Outcome {
         match frame.into_request()? {
-            Request::Query(text) => self.query(&text).await,
+            Request::Query(text) => {
+                let span = commented_span(&text);
+                span.around(pin!(self.query(&text))).await
+            }
             Request::Parse(parse) => self.parse(parse).await,
             Request::Bind(bind) => Ok(self.bind(bind)?),
             Request::Describe(target) => Ok(self.describe(&target)?),
@@ -227,4 +231,12 @@ impl<'a> Connection<'a> {
         }
         Ok(())
     }
+}
+
+/// The parent for the statements of a text that name none themselves. Its comment may follow the last semicolon.
+fn commented_span(text: &str) -> Span {
+    if !is_on() {
+        return Span::default();
+    }
+    parent_in_comment(text).map(Span::standing_for).unwrap_or_default()
 }

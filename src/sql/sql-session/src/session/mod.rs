@@ -182,17 +182,23 @@ impl SqlSession {
         self.begin_statement(statement)?;
         let began = Instant::now();
         let _counted = self.client.metrics().queries.enter();
-        let reply = match statement.syntax() {
+        let span = self.client.statement_span(statement.text(), self.database(), || statement.job());
+        let reply = span.around(pin!(self.run_statement(statement, inputs, is_last))).await;
+        let error = reply.as_ref().err().map(|error| error.code.code());
+        span.end(error);
+        query_log::log_statement(self.client.principal().user(), began, error, || statement.job());
+        self.checked(reply)
+    }
+
+    async fn run_statement(&mut self, statement: &Statement, inputs: Inputs, is_last: bool) -> Result<Reply> {
+        match statement.syntax() {
             Syntax::Data(_) if statement.effects().calls_own_function => {
                 Box::pin(self.call_function(statement, inputs, is_last)).await
             }
             Syntax::Data(_) => self.run_data(statement.clone(), inputs, is_last).await,
             Syntax::Definition(_) => Box::pin(self.define(statement, is_last)).await,
             Syntax::Command(command) => Box::pin(self.run_command(statement, command, inputs, is_last)).await,
-        };
-        let error = reply.as_ref().err().map(|error| error.code.code());
-        query_log::log_statement(self.client.principal().user(), began, error, || statement.job());
-        self.checked(reply)
+        }
     }
 
     fn begin_statement(&mut self, statement: &Statement) -> Result<()> {
