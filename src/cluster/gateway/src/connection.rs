@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use photondb_datum::Datum;
 use photondb_reql::{Query, decode_query};
 use photondb_router::{Stage, Target, decide};
+use photondb_wire::spans::Requester;
 use photondb_wire::{
     Credentials, Event, Frame, NONCE_BYTES, ScramCredentials, ServerProtocol, write_server_info,
 };
@@ -59,7 +60,8 @@ async fn serve_client(
     servers: &impl Servers,
 ) -> io::Result<()> {
     let (input, output) = tokio::io::split(stream);
-    let outgoing = Outgoing::default();
+    let requester = if ticket.is_some() { Requester::Server } else { Requester::Driver(client.ip()) };
+    let outgoing = Outgoing::new(requester);
     let mut writing = pin!(outgoing.run(output));
     let mut running = pin!(run(client, ticket, servers, input, &outgoing));
     let result = tokio::select! {
@@ -133,6 +135,7 @@ async fn receive<S: Servers>(
                 driver.outgoing.append(|out| out.extend_from_slice(&answer));
                 return Err(io::Error::new(io::ErrorKind::InvalidData, "a query is too long"));
             };
+            let Some(frame) = driver.outgoing.spans.receive(frame) else { continue };
             if is_about_server(&frame)
                 && let Some(ServerInfo { id, name }) = driver.servers.info()
             {

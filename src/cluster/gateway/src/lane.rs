@@ -20,6 +20,7 @@ use tokio::time::error::Elapsed;
 use tokio::time::{sleep, timeout};
 
 use crate::class::QueryClass;
+use crate::contexts::Contexts;
 use crate::held_results::HeldResults;
 use crate::login::{Session, resume};
 use crate::new_queries::NewQueries;
@@ -260,19 +261,20 @@ impl<'a, S: Servers> Lane<'a, S> {
 
     /// Relays until the server can no longer answer, or is no longer needed.
     async fn relay(&self, session: &mut Session, own: Option<&Self>) {
-        let Session { answers, output, replaced, .. } = session;
+        let Session { answers, output, replaced, contexts, .. } = session;
         let replaced = async {
             replaced.await;
             sleep(LAST_ANSWERS).await;
         };
         tokio::select! {
-            () = self.send_requests(output) => {}
+            () = self.send_requests(output, *contexts) => {}
             () = self.receive_responses(answers, own) => {}
             () = replaced => {}
         }
     }
 
-    async fn send_requests(&self, output: &mut (impl AsyncWrite + Unpin)) {
+    async fn send_requests(&self, output: &mut (impl AsyncWrite + Unpin), contexts: Contexts) {
+        let spans = &self.driver.outgoing.spans;
         let mut new = NewQueries::default();
         let mut may_have_reads = false;
         loop {
@@ -283,7 +285,7 @@ impl<'a, S: Servers> Lane<'a, S> {
             }
             if !frames.is_empty() {
                 self.room.notify_one();
-                if send(output, frames).await.is_err() {
+                if send(output, contexts.add_to(frames, spans)).await.is_err() {
                     // The last responses may still arrive.
                     pending::<()>().await;
                 }
@@ -296,7 +298,7 @@ impl<'a, S: Servers> Lane<'a, S> {
             tokio::select! {
                 (ready, caught_up) = new.ready(|| Box::pin(self.catch_up())) => {
                     match caught_up {
-                        Ok(()) => if send(output, ready).await.is_err() {
+                        Ok(()) => if send(output, contexts.add_to(ready, spans)).await.is_err() {
                             pending::<()>().await;
                         },
                         Err(_) => {

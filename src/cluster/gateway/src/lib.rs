@@ -20,6 +20,7 @@
 
 mod class;
 mod connection;
+mod contexts;
 mod effects;
 mod held_results;
 mod lane;

@@ -13,6 +13,7 @@ use photondb_wire::magic;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::time::{sleep, timeout};
 
+use crate::contexts::Contexts;
 use crate::outgoing::Outgoing;
 use crate::servers::{Answers, Link, Servers, read};
 
@@ -34,6 +35,7 @@ pub(crate) struct Session {
     pub(crate) replaced: Pin<Box<dyn Future<Output = ()> + Send>>,
     /// Continues the session at another server.
     pub(crate) ticket: Bytes,
+    pub(crate) contexts: Contexts,
 }
 
 /// A client that has logged in.
@@ -47,8 +49,9 @@ pub(crate) struct Login {
 
 impl From<Link> for Session {
     fn from(link: Link) -> Self {
-        let Link { input, output, replaced } = link;
-        Self { answers: Answers::new(input), output, replaced, ticket: Bytes::new() }
+        let Link { input, output, replaced, is_remote } = link;
+        let contexts = Contexts { is_remote, are_wanted: false };
+        Self { answers: Answers::new(input), output, replaced, ticket: Bytes::new(), contexts }
     }
 }
 
@@ -156,6 +159,7 @@ async fn shake_hands(
                     answered = true;
                 }
                 Some(Notice::LoggedIn(ticket)) => {
+                    session.contexts.note_login(frame.as_ref());
                     outgoing.append(|out| out.extend_from_slice(&welcome));
                     let expects_order = received.starts_with(&magic::V0_3.to_le_bytes());
                     received.advance(sent);
@@ -180,7 +184,10 @@ pub(crate) async fn resume<F: Future<Output = Link>>(connect: impl Fn() -> F) ->
             () = sleep(ANSWER_TIMEOUT) => None,
         };
         match frame.as_ref().and_then(Notice::of) {
-            Some(Notice::LoggedIn(ticket)) => return Ok(Session { ticket, ..session }),
+            Some(Notice::LoggedIn(ticket)) => {
+                session.contexts.note_login(frame.as_ref());
+                return Ok(Session { ticket, ..session });
+            }
             Some(Notice::Refused(reason)) => return Err(String::from_utf8_lossy(&reason).into_owned()),
             _ => sleep(RETRY_PAUSE).await,
         }

@@ -4,6 +4,7 @@ use std::io;
 use std::pin::pin;
 
 use parking_lot::Mutex;
+use photondb_wire::spans::{RequestSpans, Requester};
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::sync::Notify;
 
@@ -13,13 +14,14 @@ const WAITING_BYTES_MAX: usize = 1024 * 1024;
 const KEPT_BYTES_MAX: usize = 64 * 1024;
 
 /// The data for a client.
-#[derive(Default)]
 pub(crate) struct Outgoing {
     state: Mutex<State>,
     /// Notifies the writer.
     changed: Notify,
     /// Notifies the tasks that wait for room.
     room: Notify,
+    /// Each ends when the first response to its request is appended.
+    pub(crate) spans: RequestSpans,
 }
 
 #[derive(Default)]
@@ -31,10 +33,18 @@ struct State {
 }
 
 impl Outgoing {
+    pub(crate) fn new(requester: Requester) -> Self {
+        let spans = RequestSpans::new(requester);
+        Self { state: Mutex::default(), changed: Notify::new(), room: Notify::new(), spans }
+    }
+
     /// Appends data.
     pub(crate) fn append(&self, write: impl FnOnce(&mut Vec<u8>)) {
         let mut state = self.state.lock();
+        let start = state.bytes.len();
         write(&mut state.bytes);
+        self.spans.answered(state.bytes.get(start..).unwrap_or_default());
+
         if state.is_lost {
             state.bytes.clear();
         }
@@ -106,7 +116,7 @@ mod tests {
 
     #[tokio::test]
     async fn all_tasks_that_wait_for_room_continue() {
-        let outgoing = Outgoing::default();
+        let outgoing = Outgoing::new(Requester::Server);
         outgoing.append(|out| out.resize(2 * WAITING_BYTES_MAX, 7));
         let (socket, mut client) = duplex(1000);
         let mut received = Vec::new();

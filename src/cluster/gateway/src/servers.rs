@@ -76,6 +76,8 @@ pub struct Link {
     pub output: Box<dyn AsyncWrite + Send + Unpin>,
     /// Ends when another server leads. The connection may stay open for long after a failure.
     pub replaced: Pin<Box<dyn Future<Output = ()> + Send>>,
+    /// Whether the server is another process.
+    pub is_remote: bool,
 }
 
 /// Reads the frames of a server.

@@ -20,26 +20,32 @@ const WAITING_BYTES_MAX: usize = 64 * 1024;
 pub(crate) struct Halves {
     input: Box<dyn AsyncRead + Send + Unpin>,
     output: Box<dyn AsyncWrite + Send + Unpin>,
+    is_remote: bool,
 }
 
 impl Halves {
     /// The connection, with the event that makes it useless.
     pub(crate) fn until(self, replaced: impl Future<Output = ()> + Send + 'static) -> Link {
-        Link { input: self.input, output: self.output, replaced: Box::pin(replaced) }
+        Link {
+            input: self.input,
+            output: self.output,
+            replaced: Box::pin(replaced),
+            is_remote: self.is_remote,
+        }
     }
 }
 
 impl From<Pipe> for Halves {
     fn from(pipe: Pipe) -> Self {
         let (input, output) = split(pipe);
-        Self { input: Box::new(input), output: Box::new(output) }
+        Self { input: Box::new(input), output: Box::new(output), is_remote: false }
     }
 }
 
 impl From<RelayStream> for Halves {
     fn from(stream: RelayStream) -> Self {
         let (input, output) = stream.into_inner();
-        Self { input: Box::new(input), output: Box::new(output) }
+        Self { input: Box::new(input), output: Box::new(output), is_remote: true }
     }
 }
 

@@ -16,7 +16,8 @@ use photondb_server::protocol::{Identity, Ticket};
 use photondb_server::query_runner::QueryRunner;
 use photondb_server::{AllowedNetworks, Context, SERVER_VERSION};
 use photondb_wire::gateway::Notice;
-use photondb_wire::{Credentials, Event, NONCE_BYTES, ScramCredentials, ServerProtocol, Version};
+use photondb_wire::spans::{RequestSpans, Requester, WANTS_CONTEXTS};
+use photondb_wire::{Credentials, Event, NONCE_BYTES, ScramCredentials, ServerProtocol, Token, Version};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use uuid::Uuid;
@@ -56,6 +57,10 @@ pub(crate) struct GatewayLink {
 impl Client {
     fn origin(&self) -> Origin {
         self.gateway.as_ref().map_or(Origin::Driver, |gateway| gateway.origin)
+    }
+
+    fn requester(&self) -> Requester {
+        if self.gateway.is_some() { Requester::Server } else { Requester::Driver(self.address.ip()) }
     }
 
     fn is_auxiliary(&self) -> bool {
@@ -119,7 +124,7 @@ pub(crate) async fn serve_connection(
     socket: DriverSocket,
     mut stopping: watch::Receiver<bool>,
 ) -> io::Result<()> {
-    let outbox = Arc::new(Outbox::new(socket));
+    let outbox = Arc::new(Outbox::new(socket, RequestSpans::new(client.requester())));
     let writer = tokio::spawn({
         let outbox = Arc::clone(&outbox);
         async move { outbox.run_writer().await }
@@ -174,7 +179,7 @@ async fn read(client: Client, outbox: &Arc<Outbox>) -> io::Result<()> {
     let sql = SqlClient::new(identity.clone(), client.address);
     let session = OpenSession(Arc::new(Session::new(runner, client.origin(), Arc::clone(outbox), sql)));
     if client.gateway.is_some() {
-        send(outbox, &Notice::LoggedIn(ticket.encode().into()));
+        welcome_gateway(outbox, &ticket);
     }
     let leaving = async {
         match &client.gateway {
@@ -227,6 +232,13 @@ async fn resume(
     send(outbox, &Notice::Refused(reason.into()));
     outbox.drain().await;
     None
+}
+
+/// Tells the gateway that its client is logged in, and whether this server wants to know the traces of its requests.
+fn welcome_gateway(outbox: &Outbox, ticket: &Ticket) {
+    let token = if photondb_span::is_on() { WANTS_CONTEXTS } else { Token(0) };
+    outbox.append(|out| Notice::LoggedIn(ticket.encode().into()).write_as(token, out));
+    outbox.flush();
 }
 
 /// Sends a notice to the gateway.

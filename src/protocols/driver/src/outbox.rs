@@ -8,6 +8,7 @@ use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
+use photondb_wire::spans::RequestSpans;
 use tokio::sync::Notify;
 
 use crate::socket::DriverSocket;
@@ -25,6 +26,8 @@ pub(crate) struct Outbox {
     /// Notifies tasks that wait for room.
     room: Notify,
     closed: AtomicBool,
+    /// Each ends when the first response to its request is appended.
+    pub(crate) spans: RequestSpans,
 }
 
 #[derive(Default)]
@@ -37,13 +40,14 @@ struct State {
 }
 
 impl Outbox {
-    pub(crate) fn new(socket: DriverSocket) -> Self {
+    pub(crate) fn new(socket: DriverSocket, spans: RequestSpans) -> Self {
         Self {
             socket,
             state: Mutex::new(State::default()),
             left: Notify::new(),
             room: Notify::new(),
             closed: AtomicBool::new(false),
+            spans,
         }
     }
 
@@ -55,7 +59,9 @@ impl Outbox {
     pub(crate) fn append(&self, write: impl FnOnce(&mut Vec<u8>)) {
         let mut state = self.state.lock();
         if !self.is_closed() {
+            let start = state.bytes.len();
             write(&mut state.bytes);
+            self.spans.answered(state.bytes.get(start..).unwrap_or_default());
         }
     }
 

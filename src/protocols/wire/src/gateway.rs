@@ -24,13 +24,18 @@ pub enum Notice {
 impl Notice {
     /// Appends the message to `output`.
     pub fn write(&self, output: &mut Vec<u8>) {
+        self.write_as(Token(0), output);
+    }
+
+    /// Like [`Notice::write`], with a token that tells newer gateways something more.
+    pub fn write_as(&self, token: Token, output: &mut Vec<u8>) {
         let (mark, content): (u8, &[u8]) = match self {
             Self::Handshake(bytes) => (b'H', bytes),
             Self::LoggedIn(ticket) => (b'T', ticket),
             Self::Refused(reason) => (b'R', reason),
             Self::Leaving => (b'L', &[]),
         };
-        write_frame(Token(0), &[&[mark], content].concat(), output);
+        write_frame(token, &[&[mark], content].concat(), output);
     }
 
     /// Reads a message. `None` if the frame is a response to the client.

@@ -14,6 +14,7 @@ pub mod gateway;
 mod handshake;
 pub mod magic;
 mod server;
+pub mod spans;
 
 pub use photondb_frames::*;
 pub use photondb_scram::{NONCE_BYTES, ScramCredentials, ScramError};

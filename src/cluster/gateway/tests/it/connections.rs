@@ -104,7 +104,7 @@ fn open(to: &mpsc::UnboundedSender<Opened>, ticket: &[u8]) -> Link {
             std::future::pending().await
         }
     });
-    Link { input: Box::new(input), output: Box::new(output), replaced }
+    Link { input: Box::new(input), output: Box::new(output), replaced, is_remote: true }
 }
 
 impl Servers for Fake {

@@ -73,7 +73,7 @@ impl Session {
     /// must flush them. If the message requests more rows of a feed, returns its token.
     pub(crate) async fn handle(self: &Arc<Self>, frame: Frame) -> Option<Token> {
         self.outbox.wait_for_room().await;
-        let Frame { token, body } = frame;
+        let Frame { token, body } = self.outbox.spans.receive(frame)?;
         if let Some(query) = ReadyQuery::recognize(&body) {
             self.start(token, query, body, None).await;
             return None;
@@ -145,6 +145,9 @@ impl Session {
             return self.send_error(token, &error);
         }
         let reply = Reply { noreply: query.noreply(), limits: query.limits() };
+
+        // No response will end this span, so it ends when the query has been started.
+        let _span = if reply.noreply { self.outbox.spans.take(token) } else { None };
         let progress = match query.start(&self.runner.database) {
             Start::Inline => {
                 self.start_inline(token, query, &body).map_or(ControlFlow::Continue(None), ControlFlow::Break)

@@ -3,6 +3,7 @@
 //! It has the type of a call that writes, so gateways send it to the leader and never repeat it.
 
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -10,6 +11,7 @@ use photondb_datum::Datum;
 use photondb_reql::ReqlError;
 use photondb_server::protocol::Identity;
 use photondb_server::sql_text::{SqlChannel, open_channel};
+use photondb_span::Span;
 use photondb_wire::{Token, write_atom};
 use tokio::sync::{Mutex, Notify};
 
@@ -54,9 +56,10 @@ impl Session {
             return self.send_error(token, &ReqlError::client("This connection is already running SQL."));
         };
         let session = Arc::clone(self);
+        let span = self.outbox.spans.context(token).map(Span::standing_for).unwrap_or_default();
         tokio::spawn(async move {
             let answer = tokio::select! {
-                answer = channel.answer(request) => answer,
+                answer = async { span.around(pin!(channel.answer(request))).await } => answer,
                 () = session.sql.closing.notified() => return,
             };
             drop(channel);
