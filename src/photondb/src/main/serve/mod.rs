@@ -28,6 +28,7 @@ pub mod sql;
 pub mod stateful_set;
 pub mod stop_signal;
 pub mod tls_arguments;
+pub mod traces;
 
 use std::io::{self, Write};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, TcpListener};
@@ -249,6 +250,7 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
     notices.print_version()?;
     arguments.rethinkdb.notices().try_for_each(|notice| notices.print(&notice))?;
     allow_many_files();
+    let _traces = traces::start(arguments.server_name.as_deref());
     for directory in [&arguments.storage_root, &arguments.backup_dir].into_iter().flatten() {
         service_manager::warn_if_read_only(directory);
     }

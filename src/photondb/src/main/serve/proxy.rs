@@ -19,7 +19,7 @@ use crate::serve::protocol_arguments::ProtocolArguments;
 use crate::serve::rethinkdb_arguments::{OtherPorts, RethinkDbArguments};
 use crate::serve::stop_signal::StopSignal;
 use crate::serve::tls_arguments::TlsArguments;
-use crate::serve::{Notices, ServeError, addresses, allow_many_files, daemon, moved, report};
+use crate::serve::{Notices, ServeError, addresses, allow_many_files, daemon, moved, report, traces};
 
 pub const EXAMPLES: &str = "\
 Examples:
@@ -147,6 +147,7 @@ fn serve(arguments: &ProxyArguments, bind: &[Bind]) -> Result<(), ServeError> {
             .print("--cluster-port, --canonical-address and --initial-password have no effect on a proxy")?;
     }
     allow_many_files();
+    let _traces = traces::start(None);
     let moved = |port| moved(port, arguments.port_offset);
     let server = ServerOptions {
         addresses: addresses(bind, !arguments.no_default_bind || bind.is_empty()),
