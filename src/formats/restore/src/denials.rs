@@ -111,10 +111,15 @@ pub(crate) fn grant<S: Server>(
         if user != APP {
             return Ok(false);
         }
-        // The server would create it at the first login, without the denial. Nobody learns the password.
-        let password = Term::call(TermType::Uuid, &[], &[]);
-        let row = Term::object(&[("id", APP.into()), ("password", password), ("role", "user".into())]);
-        write(server, &users.insert(row))?;
+        // The server would create it at the first login, without the denial.
+        write(server, &app_user_creation())?;
     }
     server.run(&Term::call(TermType::Grant, &[scope, user.into(), permissions.into()], &[])).map(|_| true)
+}
+
+/// The write that creates the user whom all accounts share. Nobody learns its password.
+pub fn app_user_creation() -> Term {
+    let password = Term::call(TermType::Uuid, &[], &[]);
+    let row = Term::object(&[("id", APP.into()), ("password", password), ("role", "user".into())]);
+    Term::db(SYSTEM_DATABASE).table_of("users").insert(row)
 }

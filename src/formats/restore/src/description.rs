@@ -96,3 +96,8 @@ pub fn declared_columns(description: &TableDescription) -> DeclaredColumns {
     let info = description.settings(&["primary_key", "columns", "key_columns", "sql"]);
     info.as_ref().map(DeclaredColumns::from_info).unwrap_or_default()
 }
+
+/// The row of a table in `table_config`, if the description has it.
+pub fn saved_config(description: &TableDescription) -> Option<Datum> {
+    description.field(CONFIG)
+}

@@ -24,12 +24,15 @@ mod server;
 mod target;
 
 pub use databases::EmptyDatabase;
-pub use denials::Denials;
+pub use denials::{Denials, app_user_creation};
 pub use description::{
-    Described, declared_columns, deleted_rows_of, describe, parent_database, saved_parent_database,
+    Described, declared_columns, deleted_rows_of, describe, parent_database, saved_config,
+    saved_parent_database,
 };
 pub use expiry::pause_expiry;
 pub use report::{Remark, Report, Severity};
 pub use restorer::{Destination, Load, RestoreOptions, restore};
-pub use server::{Cause, Server};
-pub use target::{PRIMARY_KEY_DEFAULT, TableName, Target, check, is_unfinished, look};
+pub use server::{Cause, Server, configuration, items, method, text, write};
+pub use target::{
+    BUCKETS_DATABASE, PRIMARY_KEY_DEFAULT, TableName, Target, UNFINISHED, check, is_unfinished, look, names,
+};

@@ -48,7 +48,7 @@ impl Cause {
 }
 
 /// Runs a write. A refused row is an error.
-pub(crate) fn write<S: Server>(server: &mut S, term: &Term) -> Result<(), S::Error> {
+pub fn write<S: Server>(server: &mut S, term: &Term) -> Result<(), S::Error> {
     let error = server.run(term)?.get("first_error");
     error.as_ref().and_then(Datum::as_str).map_or(Ok(()), |error| Err(S::refusal(error.to_owned())))
 }
@@ -62,12 +62,17 @@ pub(crate) fn find<S: Server>(server: &mut S, term: &Term) -> Result<Option<Datu
 }
 
 /// Calls a method without arguments.
-pub(crate) fn method(term: TermType, receiver: &Term) -> Term {
+pub fn method(term: TermType, receiver: &Term) -> Term {
     Term::call(term, std::slice::from_ref(receiver), &[])
 }
 
 /// Replaces some fields in the row of a table in `table_config`. Null removes one.
 pub(crate) fn configure<S: Server>(server: &mut S, table: &Term, settings: &Datum) -> Result<(), S::Error> {
+    write(server, &configuration(table, settings))
+}
+
+/// The write that replaces some settings of a table or a database. Null removes one.
+pub fn configuration(table: &Term, settings: &Datum) -> Term {
     let fields: Vec<_> = settings.as_object().into_iter().flat_map(|fields| fields.iter()).collect();
     let replacement = |value: &Datum| match value {
         Datum::Null => Term::call(TermType::Literal, &[], &[]),
@@ -75,15 +80,15 @@ pub(crate) fn configure<S: Server>(server: &mut S, table: &Term, settings: &Datu
         _ => value.into(),
     };
     let fields: Vec<_> = fields.iter().map(|(name, value)| (name.as_str(), replacement(value))).collect();
-    write(server, &method(TermType::Config, table).update(Term::object(&fields)))
+    method(TermType::Config, table).update(Term::object(&fields))
 }
 
 /// The elements of an array. Other values have none.
-pub(crate) fn items(value: Option<Datum>) -> Vec<Datum> {
+pub fn items(value: Option<Datum>) -> Vec<Datum> {
     value.as_ref().and_then(Datum::as_array).map(|items| items.to_vec()).unwrap_or_default()
 }
 
 /// A field that is a string.
-pub(crate) fn text(object: &Datum, field: &str) -> Option<String> {
+pub fn text(object: &Datum, field: &str) -> Option<String> {
     object.get(field)?.as_str().map(str::to_owned)
 }

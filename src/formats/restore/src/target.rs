@@ -16,9 +16,9 @@ use crate::server::{Cause, Server, find, items, method, text};
 /// The default primary key.
 pub const PRIMARY_KEY_DEFAULT: &str = "id";
 /// The field in the setting `data` of a table that a restore has not finished.
-pub(crate) const UNFINISHED: &str = "unfinished_restore";
+pub const UNFINISHED: &str = "unfinished_restore";
 /// The database with the keys of Redis.
-const BUCKETS_DATABASE: &str = "keys";
+pub const BUCKETS_DATABASE: &str = "keys";
 /// Each spread collection there has a row whose primary key begins with this.
 const COLLECTION_OWNERS: &str = "$owner";
 
@@ -134,7 +134,8 @@ pub fn is_unfinished<S: Server>(server: &mut S, name: &TableName) -> Result<bool
     Ok(config.and_then(|config| config.get("data")?.get(UNFINISHED)).is_some())
 }
 
-pub(crate) fn names<S: Server>(server: &mut S, list: &Term) -> Result<BTreeSet<String>, S::Error> {
+/// Runs a query that lists databases or tables.
+pub fn names<S: Server>(server: &mut S, list: &Term) -> Result<BTreeSet<String>, S::Error> {
     Ok(items(Some(server.run(list)?)).iter().filter_map(|name| name.as_str().map(str::to_owned)).collect())
 }
 
