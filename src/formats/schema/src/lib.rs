@@ -1,1 +1,28 @@
-//! Schemas of PhotonDB as files, and the plans that apply them.
+//! Schemas as folders of TOML files, and the plans that bring a server to them.
+//!
+//! * [`Schema::describe`] asks a server, with the descriptions of `photondb-restore`. [`Schema::read`] and
+//!   [`Schema::write`] convert from and to [`Files`].
+//! * [`Plan::new`] is a pure function of two schemas.
+//! * [`apply`] runs a plan, and succeeds once the server has been seen to equal the files.
+//!
+//! Invariants: both sources yield one normal form, so equal schemas have equal files. Nothing records the progress of a
+//! plan: the state after each query is a schema from which the next plan continues. Permissions are taken away first and
+//! given last, and a table whose rules would apply to a mixture of both schemas has none meanwhile.
+//!
+//! Does not know about: the disk, rows, users, the placement of tables, and the syntax of SQL. It only uses ReQL.
+
+mod apply;
+mod conversions;
+mod error;
+mod files;
+mod function_text;
+mod live;
+mod model;
+mod plan;
+
+pub use apply::{DataLoss, apply, plan};
+pub use error::{Mistake, SchemaError};
+pub use files::{FILE_BYTES_MAX, Files, is_schema_file, text_of_file};
+pub use live::default_databases;
+pub use model::Schema;
+pub use plan::{Cost, Plan, Step};

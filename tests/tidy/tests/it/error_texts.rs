@@ -11,6 +11,7 @@ const EXCEPTIONS: &[(&str, usize, &str)] = &[
     ("src/engine/cold/src/storage/bucket.rs", 1, "shortens the error of an object store"),
     ("src/engine/storage/src/store.rs", 1, "avoids repeating a line of the log"),
     ("src/formats/archive/src/reader.rs", 1, "the errors of `flate2`, which all have one kind"),
+    ("src/formats/schema/src/files/document.rs", 2, "finds the line to show beside a message"),
     ("src/photondb/src/main/plugin/examples.rs", 1, "the author of a plugin states the expected text"),
     ("src/query/exec/src/tables/statement/retention.rs", 1, "avoids repeating a warning"),
     ("src/query/exec/src/transaction/attempt.rs", 1, "finds the original of a copied error"),

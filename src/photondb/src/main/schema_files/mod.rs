@@ -1,16 +1,190 @@
-//! `photondb schema`.
+//! `photondb schema`: keeps the schema in a folder of files, compares it with a server, and applies it.
 
+mod folder;
+
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use clap::Args;
+use clap::{Args, Subcommand};
+use photondb_schema::{Cost, DataLoss, Plan, Schema, SchemaError, Step, default_databases};
 
-pub const EXAMPLES: &str = "";
+use self::folder::Folder;
+use crate::command_error::{self, CommandError};
+use crate::output::{OutputArguments, OutputFormat, counted, number, write_all};
+use crate::printable::one_line;
+use crate::session::{Session, SessionArguments};
+
+pub const EXAMPLES: &str = "\
+Examples:
+  photondb schema pull --db shop
+      Write schema/shop.toml, and a file for each table in schema/shop.
+  photondb schema diff -c production:28015
+      Show the steps that would give that server the schema of the files.
+  photondb schema apply -c production:28015
+      Run them. After an interruption, run it again.
+
+Only the databases that have files are compared and changed. To rename a table, a column or an index,
+give it `renamed_from = \"OLD\"` in its file.";
 
 /// Arguments of `photondb schema`.
 #[derive(Debug, Args)]
-pub struct SchemaArguments {}
+pub struct SchemaArguments {
+    #[command(subcommand)]
+    verb: SchemaVerb,
+    #[command(flatten)]
+    output: OutputArguments,
+    #[command(flatten)]
+    session: SessionArguments,
+}
+
+#[derive(Debug, Subcommand)]
+enum SchemaVerb {
+    /// Write the server's schema to a folder, with a file for each table
+    Pull {
+        #[command(flatten)]
+        place: Place,
+        /// Only this database; can be repeated [default: all but the server's own]
+        #[arg(long = "db", value_name = "NAME")]
+        databases: Vec<String>,
+    },
+    /// Show the steps that would bring the server to the files, with what each costs and destroys
+    Diff {
+        #[command(flatten)]
+        place: Place,
+        /// Exit with 1 if there are any
+        #[arg(long)]
+        check: bool,
+    },
+    /// Change the server until it has the schema of the files
+    Apply {
+        #[command(flatten)]
+        place: Place,
+        /// Also run a plan that destroys data, such as one that drops a table
+        #[arg(long)]
+        allow_data_loss: bool,
+    },
+}
+
+#[derive(Debug, Args)]
+struct Place {
+    /// The folder with the files
+    #[arg(default_value = "schema")]
+    folder: PathBuf,
+}
 
 /// Runs the command.
-pub fn run(_: &SchemaArguments) -> ExitCode {
-    ExitCode::FAILURE
+pub fn run(arguments: &SchemaArguments) -> ExitCode {
+    command_error::run(|| match &arguments.verb {
+        SchemaVerb::Pull { place, databases } => pull(arguments, &place.folder, databases),
+        SchemaVerb::Diff { place, check } => {
+            let plan = diff(arguments, &place.folder)?;
+            if *check && !plan.steps.is_empty() {
+                return Err(CommandError::Refused("the server differs from the files".to_owned()));
+            }
+            Ok(())
+        }
+        SchemaVerb::Apply { place, allow_data_loss } => {
+            let data_loss = if *allow_data_loss { DataLoss::Allowed } else { DataLoss::Refused };
+            apply(arguments, &place.folder, data_loss)
+        }
+    })
+}
+
+fn pull(arguments: &SchemaArguments, path: &Path, chosen: &[String]) -> Result<(), CommandError> {
+    // Files that are not understood may be anything, so they are neither replaced nor removed.
+    let folder = Folder::read_or_empty(path)?;
+    let earlier = folder.schema().map_err(|error| {
+        error.unfinished("nothing was written; correct or remove this file, or choose another folder")
+    })?;
+
+    let mut session = arguments.session.open()?;
+    let schema = describe(&mut session, chosen).map_err(|error| folder.error(error))?;
+    let databases = schema.databases();
+    if let Some(missing) = chosen.iter().find(|name| !databases.contains(name)) {
+        return Err(CommandError::Refused(format!("the server has no database `{missing}`")));
+    }
+
+    let files = schema.write_over(&earlier, &folder.files);
+    let replaced: Vec<String> = databases.iter().flat_map(|name| earlier.paths_of(name)).collect();
+    let changes = folder.replace(&replaced, &files)?;
+
+    let tables = schema.table_count() as u64;
+    let sentence = format!(
+        "Pulled {} into {}: {} written, {} removed",
+        counted(tables, "table"),
+        path.display(),
+        counted(changes.written, "file"),
+        changes.removed
+    );
+    let fields = [
+        ("tables", number(tables)),
+        ("written", number(changes.written)),
+        ("removed", number(changes.removed)),
+    ];
+    arguments.output.report(&sentence, &fields)
+}
+
+fn describe(session: &mut Session, chosen: &[String]) -> Result<Schema, SchemaError<CommandError>> {
+    let databases = if chosen.is_empty() { default_databases(session)? } else { chosen.to_vec() };
+    Schema::describe(session, &databases)
+}
+
+fn diff(arguments: &SchemaArguments, path: &Path) -> Result<Plan, CommandError> {
+    let folder = Folder::read(path)?;
+    let wanted = folder.schema()?;
+    let plan = photondb_schema::plan(&mut arguments.session.open()?, &wanted)
+        .map_err(|error| folder.error(error))?;
+
+    if !is_for_people(arguments.output) {
+        let columns = ["target", "action", "cost", "destroys", "details", "place"];
+        arguments.output.list(&columns, plan.steps.iter().map(Step::describe))?;
+        return Ok(plan);
+    }
+
+    let mut text = String::new();
+    for step in &plan.steps {
+        text.push_str(&heading(step));
+        text.extend(step.details.iter().map(|line| format!("    {}\n", one_line(line))));
+    }
+    let steps = counted(plan.steps.len() as u64, "step");
+    text.push_str(&match plan.losses().len() {
+        _ if plan.steps.is_empty() => "The server has the schema of the files\n".to_owned(),
+        0 => format!("{steps}; no data is lost\n"),
+        losses => format!("{steps}; data is lost in {losses}, so `apply` needs --allow-data-loss\n"),
+    });
+    write_all(&text)?;
+    Ok(plan)
+}
+
+fn apply(arguments: &SchemaArguments, path: &Path, data_loss: DataLoss) -> Result<(), CommandError> {
+    let folder = Folder::read(path)?;
+    let wanted = folder.schema()?;
+    let mut session = arguments.session.open()?;
+
+    let mut announce = |step: &Step| {
+        // A reader that has gone away is no reason to stop halfway.
+        if is_for_people(arguments.output) {
+            drop(write_all(&heading(step)));
+        }
+    };
+    let applied = photondb_schema::apply(&mut session, &wanted, data_loss, &mut announce);
+    let steps = applied.map_err(|error| folder.error(error))? as u64;
+
+    let sentence = format!("The server has the schema of the files, after {}", counted(steps, "step"));
+    arguments.output.report(&sentence, &[("steps", number(steps))])
+}
+
+fn is_for_people(output: OutputArguments) -> bool {
+    !output.is_given() || output.format() == OutputFormat::Table
+}
+
+fn heading(step: &Step) -> String {
+    let mut line = step.to_string();
+    if step.cost != Cost::Immediate {
+        line.push_str(&format!(" ({})", step.cost));
+    }
+    if let Some(loss) = &step.loss {
+        line.push_str(&format!(": DESTROYS {loss}"));
+    }
+    format!("{}\n", one_line(&line))
 }

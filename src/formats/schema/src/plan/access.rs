@@ -1,0 +1,225 @@
+//! Grants and row rules, in an order in which nobody may do more than before or after the plan.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use photondb_catalog::APP;
+use photondb_client::Term;
+use photondb_datum::Datum;
+use photondb_reql::TermType;
+use photondb_restore::{TableName, app_user_creation, configuration, items, text};
+
+use super::{Planner, Step};
+use crate::error::Mistake;
+use crate::function_text::strings_in;
+use crate::model::{Grants, Schema, Table, fields};
+
+/// A change that alters what unchanged rules let through.
+pub(super) enum Exposure {
+    /// Of what a table's rows have or may have. It concerns its own rules, and those that read it.
+    Rows(TableName),
+    /// Of what rules find when they read a table of this name.
+    Lookup(String),
+}
+
+/// Some permissions of a user. `None` leaves one to the level above.
+type Permissions = BTreeMap<String, Option<bool>>;
+
+/// Which changes of grants are made.
+#[derive(Clone, Copy)]
+enum Direction {
+    Restrict,
+    Extend,
+}
+
+impl Planner {
+    /// Users belong to a server. Only the one that it would create by itself is created.
+    pub(super) fn create_users(&mut self) -> Result<(), Mistake> {
+        let databases =
+            self.wanted.databases.values().filter_map(|it| Some((it.source.as_ref()?, &it.grants)));
+        let tables = self.wanted.tables.values().map(|table| (&table.source, &table.grants));
+        let mut needs_app = false;
+        for (source, grants) in databases.chain(tables) {
+            for user in grants.keys().filter(|user| !self.present.users.contains(*user)) {
+                if user != APP {
+                    let message = format!("The server has no user `{user}`. Create it first.");
+                    return Err(source.mistake(&format!("grants.{user}"), message));
+                }
+                needs_app = true;
+            }
+        }
+
+        if needs_app {
+            self.push(Step::new(&APP, "create the user whom accounts share", app_user_creation()));
+        }
+        Ok(())
+    }
+
+    pub(super) fn restrict_grants(&mut self) {
+        self.change_grants(Direction::Restrict);
+    }
+
+    pub(super) fn extend_grants(&mut self) {
+        self.change_grants(Direction::Extend);
+    }
+
+    fn change_grants(&mut self, direction: Direction) {
+        for (name, database) in &mut self.present.databases {
+            let Some(wanted) = self.wanted.databases.get(name) else { continue };
+            let changes = move_grants(&mut database.grants, &wanted.grants, direction);
+            self.steps.extend(grant_steps(name, &Term::db(name), &changes, direction));
+        }
+        for (name, table) in &mut self.present.tables {
+            let Some(wanted) = self.wanted.tables.get(self.renames.get(name).unwrap_or(name)) else {
+                continue;
+            };
+            let changes = move_grants(&mut table.grants, &wanted.grants, direction);
+            self.steps.extend(grant_steps(name, &name.term(), &changes, direction));
+        }
+    }
+
+    /// Sets the rules. A table goes from its old to its new ones directly, unless more than one step bears on what they
+    /// let through. Then it is closed at the position `first_change`, and opened after all of these.
+    pub(super) fn set_rules(&mut self, original: &Schema, first_change: usize) {
+        let mut closings = Vec::new();
+        for (name, table) in &original.tables {
+            if table.get("rules").is_none() {
+                continue;
+            }
+            let action = match self.wanted_for(name).and_then(|wanted| wanted.get("rules")) {
+                None => "remove the rules",
+                Some(_) if self.count_exposures(original, name) > 1 => {
+                    "close the table to restricted users meanwhile"
+                }
+                Some(_) => continue,
+            };
+
+            let query = configuration(&name.term(), &Datum::object([("rules", Datum::Null)]));
+            closings.push(Step::new(name, action, query));
+            let final_name = self.final_name(name).clone();
+            if let Some(table) = self.present.tables.get_mut(&final_name) {
+                table.set("rules", None);
+            }
+        }
+        self.steps.splice(first_change..first_change, closings);
+
+        // The rules of a closed table may refer to those that are replaced.
+        let mut tables: Vec<_> = self.wanted.tables.clone().into_iter().collect();
+        tables.sort_by_key(|(name, _)| self.table(name).get("rules").is_none());
+        for (name, wanted) in tables {
+            self.configure(&name, "set the rules", vec![("rules", wanted.get("rules"))]);
+        }
+    }
+
+    /// The number of steps that change what the rules of a table let through, including changes of rules.
+    fn count_exposures(&self, original: &Schema, name: &TableName) -> usize {
+        let final_name = self.final_name(name);
+        let read = self.tables_read(original, name);
+        let bears = |exposure: &&Exposure| match exposure {
+            Exposure::Rows(table) => table == final_name || read.contains(&table.table),
+            Exposure::Lookup(table) => read.contains(table),
+        };
+        let changes_rules = |(other, table): &(&TableName, &Table)| {
+            (*other == name || read.contains(&other.table))
+                && table.get("rules") != self.wanted_for(other).and_then(|wanted| wanted.get("rules"))
+        };
+        self.exposures.iter().filter(bears).count() + original.tables.iter().filter(changes_rules).count()
+    }
+
+    /// The names of the tables that the old or the new rules of a table may read, also through the rules of others.
+    /// Databases are disregarded, and any string counts, which errs on the closed side.
+    fn tables_read(&self, original: &Schema, name: &TableName) -> BTreeSet<String> {
+        let own = original.tables.get(name).into_iter().chain(self.wanted_for(name));
+        let mut pending: Vec<String> = own.flat_map(named_in_rules).collect();
+        let mut read = BTreeSet::new();
+        while let Some(next) = pending.pop() {
+            if read.insert(next.clone()) {
+                let all = original.tables.iter().chain(&self.wanted.tables);
+                pending.extend(
+                    all.filter(|(name, _)| name.table == next).flat_map(|(_, it)| named_in_rules(it)),
+                );
+            }
+        }
+        read
+    }
+}
+
+fn named_in_rules(table: &Table) -> Vec<String> {
+    let rules = table.get("rules").unwrap_or(Datum::Null);
+    let mut names = Vec::new();
+    for (_, function) in fields(rules.get("with")) {
+        names.extend(strings_in(function.as_str().unwrap_or_default()));
+    }
+    for reference in items(rules.get("read")).iter().filter_map(|clause| text(clause, "references")) {
+        names.extend(reference.rsplit('.').next().map(str::to_owned));
+    }
+    names
+}
+
+/// Those permissions that are `false`.
+pub(super) fn denials(grants: &Grants) -> Grants {
+    let mut denials = Grants::new();
+    move_grants(&mut denials, grants, Direction::Restrict);
+    denials
+}
+
+/// Gives permissions their wanted values where that goes in one direction, and returns these changes by user.
+fn move_grants(present: &mut Grants, wanted: &Grants, direction: Direction) -> BTreeMap<String, Permissions> {
+    // What is not set follows the level above, so it gives no less than `false`, and no more than `true`.
+    let rank = |value: Option<bool>| value.map_or(1, |value| if value { 2 } else { 0 });
+    let value = |grants: &Grants, user: &str, permission: &str| grants.get(user)?.get(permission).copied();
+
+    let mut changes = BTreeMap::<String, Permissions>::new();
+    for (user, permissions) in present.iter().chain(wanted) {
+        for permission in permissions.keys() {
+            let before = value(present, user, permission);
+            let after = value(wanted, user, permission);
+            let is_due = match direction {
+                Direction::Restrict => rank(after) < rank(before),
+                Direction::Extend => rank(after) > rank(before),
+            };
+            if is_due {
+                changes.entry(user.clone()).or_default().insert(permission.clone(), after);
+            }
+        }
+    }
+
+    for (user, permissions) in &changes {
+        let known = present.entry(user.clone()).or_default();
+        for (permission, value) in permissions {
+            match value {
+                Some(value) => known.insert(permission.clone(), *value),
+                None => known.remove(permission),
+            };
+        }
+    }
+    changes
+}
+
+fn grant_steps(
+    target: &impl ToString,
+    scope: &Term,
+    changes: &BTreeMap<String, Permissions>,
+    direction: Direction,
+) -> Vec<Step> {
+    let verb = match direction {
+        Direction::Restrict => "restrict",
+        Direction::Extend => "extend",
+    };
+    let step = |(user, permissions): (&String, &Permissions)| {
+        let (query, details) = grant(scope.clone(), user, permissions);
+        Step { details, ..Step::new(target, format!("{verb} the permissions of `{user}`"), query) }
+    };
+    changes.iter().map(step).collect()
+}
+
+/// The query that sets permissions, and its lines for [`Step::details`].
+pub(super) fn grant(scope: Term, user: &str, permissions: &Permissions) -> (Term, Vec<String>) {
+    let values =
+        permissions.iter().map(|(name, value)| (name.as_str(), value.map_or(Datum::Null, Datum::Bool)));
+    let query = Term::call(TermType::Grant, &[scope, user.into(), Datum::object(values).into()], &[]);
+    let line = |(name, value): (&String, &Option<bool>)| match value {
+        Some(value) => format!("+ grants.{user}.{name} = {value}"),
+        None => format!("- grants.{user}.{name}"),
+    };
+    (query, permissions.iter().map(line).collect())
+}

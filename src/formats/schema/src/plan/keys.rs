@@ -1,0 +1,117 @@
+//! Declarations: columns, checks and keys.
+
+use photondb_datum::Datum;
+use photondb_restore::{TableName, items, text};
+use photondb_table::Declarations;
+
+use super::access::Exposure;
+use super::columns::pending_renames;
+use super::{Cost, Planner, Step};
+use crate::model::{Table, name_of, referenced_table};
+
+impl Planner {
+    /// Like [`Planner::configure`] for declarations, which bring and take indexes, and are verified.
+    pub(super) fn redeclare(
+        &mut self,
+        name: &TableName,
+        action: &str,
+        settings: Vec<(&'static str, Option<Datum>)>,
+    ) -> Option<&mut Step> {
+        let before = self.table(name).clone();
+        self.configure(name, action, settings)?;
+
+        // The index of a former unique key goes with it. That of a former foreign key stays.
+        let table = self.table_mut(name);
+        let needed = table.key_indexes();
+        for key in before.list("unique_keys").iter().map(name_of) {
+            if table.indexes.get(&key) != needed.get(&key) {
+                table.indexes.remove(&key);
+            }
+        }
+        for (key, index) in needed {
+            table.indexes.entry(key).or_insert(index);
+        }
+
+        let is_verified = ["columns", "key_columns", "checks", "unique_keys", "foreign_keys"]
+            .into_iter()
+            .any(|setting| has_more(table, &before, setting));
+        let step = self.steps.last_mut()?;
+        if is_verified {
+            step.cost = Cost::Reads(before.facts.rows);
+        }
+        Some(step)
+    }
+
+    /// Removes the foreign keys that are not wanted as they are, or hold on to something that changes.
+    pub(super) fn release_foreign_keys(&mut self, name: &TableName) {
+        let mut keys = self.table(name).list("foreign_keys");
+        keys.retain(|key| self.keeps_foreign_key(name, key));
+        self.redeclare(name, "remove foreign keys", vec![("foreign_keys", Some(Datum::array(keys)))]);
+    }
+
+    fn keeps_foreign_key(&self, name: &TableName, key: &Datum) -> bool {
+        let target = referenced_table(key, &name.database);
+        let is_wanted = self.wanted.tables.get(name).is_some_and(|it| it.list("foreign_keys").contains(key));
+        if !is_wanted || self.replaced.contains(name) || self.replaced.contains(&target) {
+            return false;
+        }
+
+        let (Some(present), Some(wanted)) =
+            (self.present.tables.get(&target), self.wanted.tables.get(&target))
+        else {
+            return true;
+        };
+        let mut unique_keys = present.list("unique_keys");
+        unique_keys.retain(|unique| unique.get("columns") == key.get("references"));
+        unique_keys.iter().all(|unique| wanted.list("unique_keys").contains(unique))
+    }
+
+    pub(super) fn declare(&mut self, name: &TableName, wanted: &Table) {
+        let before = self.table(name).clone();
+        let settings = Declarations::OWN_SETTINGS.map(|setting| (setting, wanted.get(setting)));
+        let Some(step) = self.redeclare(name, "change the declarations", settings.to_vec()) else { return };
+        step.loss = loss_by_type(before.get("table_type"), wanted.get("table_type"));
+
+        let renamed = pending_renames(&before, wanted);
+        for column in before.list("columns").iter().map(name_of) {
+            if wanted.entry("columns", &column).is_none()
+                && renamed.iter().all(|(former, _)| *former != column)
+            {
+                step.details.push(format!("  the values of `{column}` stay in the rows"));
+            }
+        }
+
+        // Further columns, checks and keys only refuse more.
+        let loosens =
+            ["columns", "checks", "unique_keys"].into_iter().any(|it| has_more(&before, wanted, it));
+        if loosens
+            || before.get("table_type") != wanted.get("table_type")
+            || before.note("triggers") != wanted.note("triggers")
+        {
+            self.exposures.push(Exposure::Rows(name.clone()));
+        }
+    }
+
+    pub(super) fn add_foreign_keys(&mut self, name: &TableName, wanted: &Table) {
+        self.redeclare(name, "add foreign keys", vec![("foreign_keys", wanted.get("foreign_keys"))]);
+    }
+}
+
+/// Whether a list of a table has an entry that the same list of another one lacks.
+fn has_more(table: &Table, other: &Table, setting: &str) -> bool {
+    let known = other.list(setting);
+    items(table.get(setting)).iter().any(|entry| !known.contains(entry))
+}
+
+fn loss_by_type(before: Option<Datum>, after: Option<Datum>) -> Option<String> {
+    let kind = |table_type: &Option<Datum>| table_type.as_ref().and_then(|it| text(it, "kind"));
+    if before == after {
+        None
+    } else if kind(&after).as_deref() == Some("stream") {
+        Some("the rows that the stream does not keep".to_owned())
+    } else if before.is_some() && after.is_none() {
+        Some("the deleted rows that the table keeps".to_owned())
+    } else {
+        None
+    }
+}

@@ -1,0 +1,228 @@
+//! The steps from one schema to another.
+//!
+//! The planner goes through phases in the order in which the server accepts them. Each step also changes its copy of the
+//! present schema, so a phase sees the server as it will be by then.
+
+mod access;
+mod columns;
+mod derived;
+mod indexes;
+mod keys;
+mod settings;
+mod step;
+mod tables;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use photondb_client::Term;
+use photondb_datum::Datum;
+use photondb_reql::TermType;
+use photondb_restore::{TableName, configuration, items};
+
+use self::access::Exposure;
+pub use self::step::{Cost, Step};
+use crate::error::Mistake;
+use crate::files::toml_text::inline;
+use crate::model::{DEFAULTS, Schema, Table, fields, with_field};
+
+/// What has to be done to a server so that it has a schema.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Plan {
+    /// In their order. There are none if both are the same.
+    pub steps: Vec<Step>,
+}
+
+impl Plan {
+    /// Compares the schema of a server with that of files. Fails if no steps lead there.
+    pub fn new(present: &Schema, wanted: &Schema) -> Result<Self, Mistake> {
+        let mut planner = Planner {
+            present: present.clone(),
+            wanted: wanted.clone(),
+            renames: BTreeMap::new(),
+            replaced: BTreeSet::new(),
+            exposures: Vec::new(),
+            steps: Vec::new(),
+        };
+        planner.match_tables()?;
+        planner.match_rollups();
+        planner.check_column_renames()?;
+        planner.check_index_renames()?;
+
+        planner.look_for_taken_fields();
+        planner.create_users()?;
+        planner.create_databases();
+        planner.restrict_grants();
+        let first_change = planner.steps.len();
+
+        // What depends on a table lets go of it, before it is renamed or replaced.
+        planner.stop_rollups();
+        planner.stop_views();
+        planner.rename_tables();
+        planner.each_present(Planner::release_foreign_keys);
+        planner.each_present(Planner::release_settings);
+        planner.drop_replaced_tables(present);
+
+        planner.each_wanted(Planner::create_table);
+        planner.each_wanted(Planner::rename_columns);
+        planner.each_wanted(Planner::free_index_names);
+        planner.each_wanted(Planner::declare);
+        planner.each_wanted(Planner::add_foreign_keys);
+        planner.each_wanted(Planner::build_indexes);
+        planner.each_wanted(Planner::set_write_hook);
+        planner.wait_for_derived();
+        planner.start_views();
+        planner.each_wanted(Planner::start_rollups);
+        planner.each_wanted(Planner::set_other_settings);
+        planner.set_rules(present, first_change);
+
+        // The former rules and views have used these until now, and a failure so far has cost no data.
+        planner.each_wanted(Planner::drop_indexes);
+        planner.drop_unwanted_tables();
+        planner.extend_grants();
+        Ok(Self { steps: planner.steps })
+    }
+
+    /// A sentence for each step that loses data.
+    pub fn losses(&self) -> Vec<String> {
+        let loss = |step: &Step| step.loss.as_ref().map(|loss| format!("{step}, which destroys {loss}"));
+        self.steps.iter().filter_map(loss).collect()
+    }
+}
+
+struct Planner {
+    /// The server after the steps so far.
+    present: Schema,
+    wanted: Schema,
+    /// The new names of tables, by those that they have at the start.
+    renames: BTreeMap<TableName, TableName>,
+    /// The tables that are dropped early and created again, by their new names.
+    replaced: BTreeSet<TableName>,
+    exposures: Vec<Exposure>,
+    steps: Vec<Step>,
+}
+
+impl Planner {
+    fn each_present(&mut self, phase: fn(&mut Self, &TableName)) {
+        for name in self.present.tables.keys().cloned().collect::<Vec<_>>() {
+            phase(self, &name);
+        }
+    }
+
+    /// Visits the tables that stand for stored functions first, because triggers call them.
+    fn each_wanted(&mut self, phase: fn(&mut Self, &TableName, &Table)) {
+        let mut tables: Vec<_> = self.wanted.tables.clone().into_iter().collect();
+        tables.sort_by_key(|(_, table)| table.note("functions").is_none());
+        for (name, table) in &tables {
+            phase(self, name, table);
+        }
+    }
+
+    /// The name that a table has in the end.
+    fn final_name<'a>(&'a self, name: &'a TableName) -> &'a TableName {
+        self.renames.get(name).unwrap_or(name)
+    }
+
+    /// What the files say about a table of the server, also before it is renamed.
+    fn wanted_for(&self, name: &TableName) -> Option<&Table> {
+        self.wanted.tables.get(self.final_name(name))
+    }
+
+    fn table(&self, name: &TableName) -> &Table {
+        &self.present.tables[name]
+    }
+
+    fn table_mut(&mut self, name: &TableName) -> &mut Table {
+        self.present.tables.entry(name.clone()).or_default()
+    }
+
+    /// Adds a step that a place in the file of a table asks for.
+    fn add(&mut self, name: &TableName, place: &str, action: impl Into<String>, query: Term) -> &mut Step {
+        let source =
+            self.wanted_for(name).map(|table| &table.source).filter(|source| !source.file.is_empty());
+        let place = source.map(|source| format!("{}:{}", source.file, source.line(place)));
+        self.push(Step { place, ..Step::new(name, action, query) })
+    }
+
+    fn push(&mut self, step: Step) -> &mut Step {
+        let position = self.steps.len();
+        self.steps.push(step);
+        &mut self.steps[position]
+    }
+
+    /// Adds one step for those of some settings that differ from the present ones, if any do.
+    fn configure(
+        &mut self,
+        name: &TableName,
+        action: &str,
+        settings: Vec<(&'static str, Option<Datum>)>,
+    ) -> Option<&mut Step> {
+        let table = self.table_mut(name);
+        let mut written = Vec::new();
+        let mut details = Vec::new();
+        for (setting, value) in settings {
+            let before = table.get(setting);
+            table.set(setting, value);
+            let after = table.get(setting);
+            if after != before {
+                details.extend(differences(setting, before, after));
+                written.push((setting, stored_value(table, setting)));
+            }
+        }
+
+        let (place, _) = *written.first()?;
+        let step = self.add(name, place, action, configuration(&name.term(), &Datum::object(written)));
+        step.details = details;
+        Some(step)
+    }
+}
+
+/// What `table_config` needs for a setting of a table.
+fn stored_value(table: &Table, setting: &str) -> Datum {
+    match table.get(setting) {
+        Some(notes) if setting == "sql" => {
+            let local = table.facts.local_notes.iter();
+            local.fold(notes, |notes, (name, value)| with_field(&notes, name, Some(value.clone())))
+        }
+        Some(value) => value,
+        None => {
+            DEFAULTS.iter().find(|(name, _)| *name == setting).map_or(Datum::Null, |(_, word)| (*word).into())
+        }
+    }
+}
+
+/// The lines of [`Step::details`] for a setting: the entries or the keys that only one side has.
+fn differences(setting: &str, before: Option<Datum>, after: Option<Datum>) -> Vec<String> {
+    let lines = |value: Option<Datum>| -> Vec<String> {
+        match value {
+            Some(Datum::Array(_)) => {
+                items(value).iter().map(|it| format!("{setting}: {}", inline(it))).collect()
+            }
+            Some(Datum::Object(ref object)) if !object.is_empty() => {
+                fields(value).iter().map(|(key, it)| format!("{setting}.{key} = {}", inline(it))).collect()
+            }
+            _ => value.iter().map(|it| format!("{setting} = {}", inline(it))).collect(),
+        }
+    };
+    let before = lines(before);
+    let after = lines(after);
+
+    let removed = before.iter().filter(|line| !after.contains(line)).map(|line| format!("- {line}"));
+    let added = after.iter().filter(|line| !before.contains(line)).map(|line| format!("+ {line}"));
+    let details: Vec<String> = removed.chain(added).collect();
+    if details.is_empty() { vec![format!("+ {setting}: another order")] } else { details }
+}
+
+/// One query that runs `second` after `first`, so that the end of the client cannot separate them.
+fn then(first: Term, second: Term) -> Term {
+    Term::call(TermType::Funcall, &[Term::function(|_| second), first], &[])
+}
+
+/// A query that fails with a message unless a condition holds, and then runs `query`.
+fn guarded(condition: Term, query: Term, message: &str) -> Term {
+    Term::call(
+        TermType::Branch,
+        &[condition, query, Term::call(TermType::Error, &[message.into()], &[])],
+        &[],
+    )
+}

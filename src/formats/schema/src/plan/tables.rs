@@ -1,0 +1,248 @@
+//! Creating, renaming and dropping databases and tables.
+
+use photondb_catalog::DELETED_ROWS_SUFFIX;
+use photondb_client::Term;
+use photondb_datum::Datum;
+use photondb_reql::TermType;
+use photondb_restore::{TableName, configuration, method, text};
+
+use super::access::{Exposure, denials, grant};
+use super::step::rows;
+use super::{Planner, Step, differences, guarded, then};
+use crate::error::Mistake;
+use crate::model::{Database, Schema, Table, referenced_table, with_field};
+
+/// The settings that a table has from its first moment.
+const INITIAL_SETTINGS: [&str; 8] =
+    ["long_keys", "durability", "key_columns", "columns", "checks", "unique_keys", "table_type", "ttl"];
+
+impl Planner {
+    /// Finds out which table of the server each file is about, and whether that can stay.
+    pub(super) fn match_tables(&mut self) -> Result<(), Mistake> {
+        self.find_renames()?;
+
+        // The server creates these by itself, so they need no files.
+        for name in self.wanted.derived("views").into_keys().chain(self.wanted.derived("rollups").into_keys())
+        {
+            if let Some(table) = self.present.tables.get(&name)
+                && !self.renames.contains_key(&name)
+            {
+                self.wanted.tables.entry(name).or_insert_with(|| table.clone());
+            }
+        }
+
+        let present_views = self.present.derived("views");
+        let wanted_views = self.wanted.derived("views");
+        for (name, table) in &self.present.tables {
+            let Some(wanted) = self.wanted_for(name) else { continue };
+            let final_name = self.final_name(name).clone();
+            let becomes_view = wanted_views.contains_key(&final_name) && !present_views.contains_key(name);
+            let changes_place = is_in_memory(table) != is_in_memory(wanted);
+            if becomes_view || changes_place || table.primary_key != wanted.primary_key {
+                self.replaced.insert(deleted_rows(&final_name));
+                self.replaced.insert(final_name);
+            } else if table.get("long_keys").is_some() && wanted.get("long_keys").is_none() {
+                let message =
+                    "The server's table allows long keys, which cannot be undone. Add `long_keys = true`.";
+                return Err(wanted.source.mistake("long_keys", message));
+            }
+        }
+        Ok(())
+    }
+
+    fn find_renames(&mut self) -> Result<(), Mistake> {
+        for (name, table) in &self.wanted.tables {
+            let Some(former) = &table.hints.former_name else { continue };
+            let former = TableName::new(&name.database, former);
+            if !self.present.tables.contains_key(&former) {
+                continue;
+            }
+            if self.present.tables.contains_key(name) {
+                let message = format!("The server has both {former} and {name}, so neither can be renamed.");
+                return Err(table.source.mistake("renamed_from", message));
+            }
+
+            if self.present.tables.get(&deleted_rows(&former)).is_some_and(holds_deleted_rows) {
+                self.renames.insert(deleted_rows(&former), deleted_rows(name));
+            }
+            self.renames.insert(former, name.clone());
+        }
+        Ok(())
+    }
+
+    pub(super) fn create_databases(&mut self) {
+        for name in self.wanted.databases() {
+            if !self.present.databases.contains_key(&name) {
+                self.push(Step::new(
+                    &name,
+                    "create the database",
+                    method(TermType::DbCreate, &name.as_str().into()),
+                ));
+                self.present.databases.insert(name.clone(), Database::default());
+            }
+
+            let wanted = self.wanted.databases.entry(name.clone()).or_default();
+            if wanted.source.is_none() {
+                wanted.clone_from(&self.present.databases[&name]);
+            }
+        }
+
+        // A schema of SQL names its database.
+        let mut databases: Vec<_> = self.wanted.databases.clone().into_iter().collect();
+        databases
+            .sort_by_key(|(_, database)| database.kind.as_ref().is_some_and(|kind| kind.get("db").is_some()));
+        for (name, wanted) in databases {
+            let present = self.present.databases[&name].kind.clone();
+            if present != wanted.kind {
+                let setting = Datum::object([("sql", wanted.kind.clone().unwrap_or(Datum::Null))]);
+                let query = configuration(&Term::db(&name), &setting);
+                let step = self.push(Step::new(&name, "set what the database is to SQL", query));
+                step.details = differences("sql", present, wanted.kind);
+                step.place = wanted.source.map(|source| format!("{}:{}", source.file, source.line("sql")));
+            }
+        }
+    }
+
+    pub(super) fn rename_tables(&mut self) {
+        for (former, name) in self.renames.clone() {
+            // A view has been dropped instead.
+            let Some(table) = self.present.tables.remove(&former) else { continue };
+
+            // Deleted rows follow their table by themselves.
+            if !holds_deleted_rows(&table) {
+                let query =
+                    configuration(&former.term(), &Datum::object([("name", name.table.as_str().into())]));
+                self.add(&former, "renamed_from", format!("rename the table to `{}`", name.table), query);
+            }
+            self.present.tables.insert(name.clone(), table);
+            self.exposures.push(Exposure::Lookup(former.table.clone()));
+            self.exposures.push(Exposure::Lookup(name.table.clone()));
+
+            for (referrer, table) in &mut self.present.tables {
+                let follow = |key: Datum| {
+                    if referenced_table(&key, &referrer.database) != former {
+                        return key;
+                    }
+                    with_field(&key, "table", Some(name.table.as_str().into()))
+                };
+                table.set(
+                    "foreign_keys",
+                    Some(Datum::array(table.list("foreign_keys").into_iter().map(follow))),
+                );
+            }
+        }
+    }
+
+    pub(super) fn drop_replaced_tables(&mut self, original: &Schema) {
+        // A rollup writes in the background, so its table may only seem to be empty.
+        let rollups = original.derived("rollups");
+        let results: Vec<_> = rollups.keys().map(|name| self.final_name(name).clone()).collect();
+
+        // In this order, deleted rows precede their table, which would take them along.
+        for name in self.replaced.clone().iter().rev() {
+            let Some(table) = self.present.tables.get(name) else { continue };
+            if name.table.ends_with(DELETED_ROWS_SUFFIX) && !holds_deleted_rows(table) {
+                continue;
+            }
+
+            let count = table.facts.rows;
+            let step =
+                self.drop_table(name, "drop the table, because its key or the source of its rows changes");
+            if results.contains(name) {
+                step.loss = Some("the results of the former rollup".to_owned());
+            } else if count > 0 {
+                step.loss = Some(rows(count));
+            } else {
+                let is_empty = method(TermType::IsEmpty, &name.term());
+                step.queries = vec![guarded(is_empty, table_drop(name), "The table has got rows meanwhile.")];
+            }
+        }
+    }
+
+    pub(super) fn drop_unwanted_tables(&mut self) {
+        for (name, table) in self.present.tables.clone().iter().rev() {
+            if self.wanted.tables.contains_key(name) {
+                continue;
+            }
+
+            let step = self.drop_table(name, "drop the table");
+            if table.note("sequence").is_some() {
+                step.loss = Some("the counter of the sequence".to_owned());
+            } else if !only_defines(table) {
+                step.loss = Some(format!("the table with {}", rows(table.facts.rows)));
+            }
+
+            // Deleted rows may have gone together with the type of their table.
+            if holds_deleted_rows(table) {
+                let configs = Term::db(photondb_catalog::SYSTEM_DATABASE).table_of("table_config");
+                let own = Term::object(&[
+                    ("db", name.database.as_str().into()),
+                    ("name", name.table.as_str().into()),
+                ]);
+                step.queries = vec![configs.filter(own).delete()];
+            }
+        }
+    }
+
+    pub(super) fn drop_table(&mut self, name: &TableName, action: &str) -> &mut Step {
+        self.present.tables.remove(name);
+        self.exposures.push(Exposure::Lookup(name.table.clone()));
+        self.add(name, "primary_key", action, table_drop(name))
+    }
+
+    pub(super) fn create_table(&mut self, name: &TableName, wanted: &Table) {
+        if self.present.tables.contains_key(name) {
+            return;
+        }
+
+        let mut table = Table { primary_key: wanted.primary_key.clone(), ..Table::default() };
+        let mut query = Term::db(&name.database).table_create(name.table.as_str());
+        query = query.option("primary_key", wanted.primary_key.as_str());
+        let mut details = Vec::new();
+        for setting in INITIAL_SETTINGS {
+            let Some(value) = wanted.get(setting) else { continue };
+            query = query.option(setting, &value);
+            details.extend(differences(setting, None, Some(value.clone())));
+            table.set(setting, Some(value));
+        }
+        table.indexes = table.key_indexes();
+
+        // Without its denials, the table is open to the users who have a permission for its database.
+        table.grants = denials(&wanted.grants);
+        for (user, permissions) in &table.grants {
+            let permissions =
+                permissions.keys().map(|permission| (permission.clone(), Some(false))).collect();
+            let (denial, lines) = grant(name.term(), user, &permissions);
+            query = then(query, denial);
+            details.extend(lines);
+        }
+
+        self.present.tables.insert(name.clone(), table);
+        self.exposures.push(Exposure::Lookup(name.table.clone()));
+        self.add(name, "", "create the table", query).details = details;
+    }
+}
+
+fn table_drop(name: &TableName) -> Term {
+    Term::db(&name.database).table_drop(name.table.as_str())
+}
+
+fn deleted_rows(name: &TableName) -> TableName {
+    TableName::new(&name.database, &format!("{}{DELETED_ROWS_SUFFIX}", name.table))
+}
+
+fn holds_deleted_rows(table: &Table) -> bool {
+    table.get("table_type").is_some_and(|it| text(&it, "kind").as_deref() == Some("deleted_rows"))
+}
+
+fn is_in_memory(table: &Table) -> bool {
+    table.get("table_type").is_some_and(|it| it.get("memory_mb").is_some())
+}
+
+/// Whether a table only stands for a function, a type or a plain view of SQL.
+pub(super) fn only_defines(table: &Table) -> bool {
+    let is_plain_view =
+        table.note("view").is_some_and(|it| it.get("is_materialized") == Some(Datum::Bool(false)));
+    table.facts.rows == 0
+        && (is_plain_view || table.note("functions").or(table.note("enumeration")).is_some())
+}
