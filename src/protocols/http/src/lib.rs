@@ -53,6 +53,7 @@ mod query_request;
 mod resources;
 mod route_access;
 mod router;
+mod schema_files;
 mod sessions;
 mod socket;
 mod sql;

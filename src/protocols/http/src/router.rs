@@ -32,7 +32,7 @@ use crate::origin::check_host;
 use crate::transaction_header::TRANSACTION_HEADER;
 use crate::{
     accounts, backups, bundle, forward, graphql, health, keys, live, login, metrics, openapi, parse, query,
-    resources, route_access, sql, sync, terms,
+    resources, route_access, schema_files, sql, sync, terms,
 };
 
 /// How long browsers cache the CORS settings.
@@ -54,6 +54,7 @@ pub(crate) fn router(shared: Arc<Shared>, mounts: &[Mount]) -> Router {
         .merge(keys::routes())
         .merge(accounts::routes())
         .merge(resources::routes())
+        .merge(schema_files::routes())
         .merge(backups::routes().route_layer(from_fn_with_state(Arc::clone(&shared), forward::to_backups)))
         .layer(from_fn(limit_time))
         .merge(resources::routes_without_timeout())

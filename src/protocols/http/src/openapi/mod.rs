@@ -3,6 +3,7 @@
 mod accounts;
 mod keys;
 mod operations;
+mod schema_files;
 mod schemas;
 mod sql;
 
@@ -39,6 +40,7 @@ fn openapi() -> Value {
         .into_iter()
         .chain(keys::all())
         .chain(accounts::all())
+        .chain(schema_files::all())
         .chain(sql::all())
         .map(|(name, schema)| (name.to_owned(), schema))
         .collect();

@@ -289,6 +289,9 @@ operations! {
     "post" "/api/backups/sets/{set}/verify" "verifyBackup" "backups" "Starts to verify every byte of a backup." [] [] BACKUP_TASK;
     "post" "/api/backups/sets/{set}/restore" "restoreTable" "backups" "Starts to restore a table of a backup as a new table." [] [Payload::Json("NewRestore")] BACKUP_TASK;
     "get" "/api/backups/sets/{set}/download" "downloadBackup" "backups" "A backup as a tar file." [] [] &[("200", "The files.", &[Payload::Bytes("application/x-tar")])];
+    "get" "/api/schema" "schemaFiles" "schema" "The schema as the files that `photondb schema pull` writes." [] [] &[("200", "The files.", &[Payload::Json("SchemaFiles")])];
+    "get" "/api/schema/download" "downloadSchema" "schema" "The same files in a tar file." [] [] &[("200", "The folder `schema`.", &[Payload::Bytes("application/x-tar")])];
+    "post" "/api/schema/diff" "diffSchema" "schema" "Compares the server with the files of a schema, and changes nothing." [] [Payload::Json("SchemaFiles")] &[("200", "The steps of `photondb schema apply`.", &[Payload::Json("SchemaPlan")])];
     "get" "/health/live" "live" "health" "Whether the process answers." [] [] HEALTHY;
     "get" "/health/ready" "ready" "health" "Whether the server accepts requests." [] [] HEALTHY;
     "get" "/health/startup" "startup" "health" "Whether the server has started." [] [] HEALTHY;

@@ -21,7 +21,7 @@ use axum::Router;
 use axum::routing::{delete, get, post, put};
 
 use crate::endpoint::Shared;
-pub(crate) use outcome::{parse, respond};
+pub(crate) use outcome::{parse, respond, value_in};
 
 /// Routes with the usual timeout.
 pub(crate) fn routes() -> Router<Arc<Shared>> {

@@ -18,7 +18,7 @@ pub(super) async fn value(shared: &Shared, caller: &Caller, query: ClientQuery) 
 }
 
 /// Like [`value`], with the permissions of a session, and outside of transactions.
-pub(super) async fn value_in(session: &ClientSession, query: ClientQuery) -> Result<Datum, QueryError> {
+pub(crate) async fn value_in(session: &ClientSession, query: ClientQuery) -> Result<Datum, QueryError> {
     match session.run(query).await?.answer {
         QueryAnswer::Atom(value) => Ok(value),
         QueryAnswer::Rows(mut rows, mut rest) => {
