@@ -168,6 +168,11 @@ fn plugins() {
 }
 
 #[test]
+fn schemas_as_files() {
+    assert!(read(&page("schema.md")) >= 5);
+}
+
+#[test]
 fn declarations() {
     assert!(read(&page("declarations.md")) >= 4);
 }

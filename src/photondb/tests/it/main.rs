@@ -29,6 +29,7 @@ mod registry;
 mod rollups;
 mod rule_feeds;
 mod rules;
+mod schema_files;
 mod session;
 mod shell_files;
 mod start_scripts;
