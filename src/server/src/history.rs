@@ -106,7 +106,7 @@ pub(crate) async fn measure(context: Arc<Context>, mut stopping: watch::Receiver
 }
 
 fn read(process: &ProcessState, engine: &dyn Engine) -> (Totals, Levels) {
-    let engine = engine.statistics();
+    let engine = process.storage_statistics(engine);
     let protocols = process.metrics.protocols();
     let sum = |count: fn(&ProtocolMetrics) -> u64| -> u64 {
         protocols.iter().map(|(_, metrics)| count(metrics)).sum()

@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime};
 use photondb_base::{IdentifierFormat, TableId};
 use photondb_catalog::{ClusterMember, Principal, ServerId, State, Table};
 use photondb_datum::Datum;
+use photondb_storage::Statistics;
 use photondb_system::ShardState;
 use uuid::Uuid;
 
@@ -106,6 +107,11 @@ pub trait Peers: Send + Sync {
     /// The state of a group. Does not block.
     fn group(&self, _id: u64) -> GroupProgress {
         GroupProgress::default()
+    }
+
+    /// Adds this server's replicas of other groups to the figures of the root's engine.
+    fn storage_statistics(&self, root: Statistics) -> Statistics {
+        root
     }
 
     /// The moves of this server.

@@ -10,6 +10,7 @@ use parking_lot::{Mutex, RwLock};
 use photondb_base::TableId;
 use photondb_exec::{MemoryPool, RestrictedLimits, ServerTimeout, TransactionLimits, TransactionMetrics};
 use photondb_feed::limits::DISK_BYTES_DEFAULT;
+use photondb_storage::{Engine, Statistics};
 use photondb_table::Shards;
 
 use crate::SERVER_VERSION;
@@ -235,6 +236,12 @@ impl ProcessState {
     /// The other servers, if there is a cluster.
     pub fn peers(&self) -> Option<Arc<dyn Peers>> {
         self.peers.read().clone()
+    }
+
+    /// The figures of a database's engine, together with those of this server's replicas of partitioned tables.
+    pub fn storage_statistics(&self, engine: &dyn Engine) -> Statistics {
+        let root = engine.statistics();
+        self.peers().map_or(root, |peers| peers.storage_statistics(root))
     }
 
     /// Sets the other servers. They may refer to this state, so they have to be removed in the end.

@@ -31,6 +31,7 @@ use crate::memory::MemoryShare;
 use crate::message::{ChangeBatch, Frame};
 use crate::router::cuts::{LastCut, StoredCut};
 use crate::router::following::Following;
+use crate::statistics::Tally;
 
 /// Interval at which the catalog is compared with the replicas of this server.
 const CHECK_PERIOD: Duration = Duration::from_millis(100);
@@ -57,6 +58,7 @@ pub struct Groups {
     /// The start of an increment whose logs do not fit together, and the reason.
     pub(crate) broken_increment: Mutex<Option<(LogMark, String)>>,
     pub(crate) started_at: Instant,
+    pub(crate) tally: Mutex<Tally>,
     /// See [`Groups::has_parallel_commits`].
     pub(crate) is_upgraded: AtomicBool,
     pub(crate) director: RwLock<Option<Arc<crate::director::Director>>>,
@@ -106,6 +108,7 @@ impl Groups {
             last_cut: Mutex::default(),
             broken_increment: Mutex::default(),
             started_at: Instant::now(),
+            tally: Mutex::default(),
             is_upgraded: AtomicBool::new(false),
             director: RwLock::default(),
             next_id: AtomicU64::new(first_id),

@@ -31,6 +31,7 @@ mod message;
 mod ranked;
 mod readiness;
 mod router;
+mod statistics;
 mod status;
 
 pub use director::Departure;

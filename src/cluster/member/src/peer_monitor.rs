@@ -24,7 +24,7 @@ use photondb_server::database::{CacheSize, OpenDatabase};
 use photondb_server::{
     BackfillJob, GroupProgress, MoveJob, Peers, ReplicaMoveJob, ReplicaProgress, ShardState, SystemCatalog,
 };
-use photondb_storage::{Engine, encryption_keys};
+use photondb_storage::{Engine, Statistics, encryption_keys};
 use tokio::runtime::Handle;
 use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
 use tokio::time::{interval, timeout};
@@ -265,15 +265,18 @@ impl PeerMonitor {
     /// Changes the cache of this server to the size that an administrator has set.
     fn resize_cache(&self) {
         let engine = self.replica.engine();
-        // Before the cluster knows that this server has started, the size from its command line applies.
-        let own = self.current().filter(|server| server.started_ms == self.own.started_ms);
-        let Some(own) = own else { return };
-        let cache_bytes = own.cache.bytes.unwrap_or_else(|| CacheSize::Automatic.bytes());
+        let Some(cache_bytes) = self.cache_bytes() else { return };
         let share = self.partitions.groups.share_memory(cache_bytes);
         if engine.statistics().cache_bytes_max != share.cache_bytes {
             engine.set_cache_bytes_max(share.cache_bytes);
         }
         self.replica.set_spare_log_bytes_max(share.spare_log_bytes);
+    }
+
+    /// The cache for all replicas of this server. Before the cluster knows that it has started, its command line applies.
+    fn cache_bytes(&self) -> Option<u64> {
+        let own = self.current().filter(|server| server.started_ms == self.own.started_ms)?;
+        Some(own.cache.bytes.unwrap_or_else(|| CacheSize::Automatic.bytes()))
     }
 
     /// The current settings of this server, if the cluster knows them.
@@ -406,6 +409,10 @@ impl Peers for PeerMonitor {
         let leading = self.leading.lock().clone();
         leading.iter().for_each(|leading| drop(self.update_members(&leading.catalog)));
         answers.into_iter().flat_map(PeerRequest::decode_rows).collect()
+    }
+
+    fn storage_statistics(&self, root: Statistics) -> Statistics {
+        self.partitions.groups.statistics(root, self.cache_bytes())
     }
 
     fn reports(&self, name: &str, question: &Datum) -> Vec<Datum> {

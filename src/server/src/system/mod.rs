@@ -427,7 +427,7 @@ impl Sources {
 
     /// The size of the page cache in bytes.
     pub(crate) fn cache_bytes(&self) -> u64 {
-        match self.engine.statistics().cache_bytes_max {
+        match self.process.storage_statistics(self.engine.as_ref()).cache_bytes_max {
             // A database in memory has no cache.
             0 => {
                 self.catalog.state().server().cache.bytes.unwrap_or(self.process.facts.automatic_cache_bytes)

@@ -9,6 +9,7 @@ use photondb_base::{IdentifierFormat, TableId};
 use photondb_catalog::{ServerId, State, Table};
 use photondb_datum::Datum;
 use photondb_reql::ReqlError;
+use photondb_storage::Statistics;
 use photondb_table::TableStatistics;
 
 use super::{Sources, SystemTable, database_label, number, table_label};
@@ -113,6 +114,7 @@ impl Stats {
         state: &State,
         table: &Table,
         traffic: Traffic,
+        engine: &Statistics,
         format: IdentifierFormat,
     ) -> Datum {
         let id = [Datum::from(TABLE_SERVER), Datum::string(table.id.to_string()), self.sources.server_id()];
@@ -123,7 +125,7 @@ impl Stats {
             ("id", Datum::array(id)),
             ("query_engine", Datum::object(fields)),
             ("server", self.sources.server_label(format)),
-            ("storage_engine", self.storage(table.id)),
+            ("storage_engine", self.storage(table.id, engine)),
             ("table", table_label(table, format)),
         ])
     }
@@ -150,10 +152,9 @@ impl Stats {
 
     /// Returns the storage statistics of a table. The engine is shared by all tables, so some of
     /// them are estimates.
-    fn storage(&self, table: TableId) -> Datum {
+    fn storage(&self, table: TableId, engine: &Statistics) -> Datum {
         // The table may have been dropped.
         let sizes = self.sources.shards.sizes(table).unwrap_or_default();
-        let engine = self.sources.engine.statistics();
         let space = Datum::object([
             ("data_bytes", number(engine.slot_bytes_used)),
             ("garbage_bytes", number(engine.slot_bytes_pending)),
@@ -201,6 +202,7 @@ impl SystemTable for Stats {
         rows.extend(servers);
         rows.insert(0, cluster_row(&rows));
         let mut elsewhere = Traffic::by_table(&others);
+        let engine = self.sources.process.storage_statistics(self.sources.engine.as_ref());
         for (table, traffic) in tables {
             let mut of_all = traffic;
             elsewhere.remove(&table.id).into_iter().for_each(|traffic| of_all.add(traffic));
@@ -211,7 +213,7 @@ impl SystemTable for Stats {
                 ("table", table_label(table, format)),
             ]));
             if is_placed(&state, table, state.server().id) {
-                rows.push(self.table_server_row(&state, table, traffic, format));
+                rows.push(self.table_server_row(&state, table, traffic, &engine, format));
             }
         }
         rows.extend(others.into_iter().filter(|row| row.get("storage_engine").is_some()));
@@ -226,9 +228,10 @@ impl SystemTable for Stats {
         let state = self.sources.catalog.state();
         let (tables, sum) = self.tables(&state);
         let mut rows = vec![self.server_row(sum, format)];
+        let engine = self.sources.process.storage_statistics(self.sources.engine.as_ref());
         rows.extend(tables.into_iter().map(|(table, traffic)| {
             match is_placed(&state, table, state.server().id) {
-                true => self.table_server_row(&state, table, traffic, format),
+                true => self.table_server_row(&state, table, traffic, &engine, format),
                 false => self.reads_elsewhere(table, traffic),
             }
         }));

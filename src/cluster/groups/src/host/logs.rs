@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use parking_lot::Mutex;
 use photondb_protocol::encoded;
 use photondb_replica::{LogStore, LogTrees, upgrade_log};
-use photondb_storage::{Batch, Direction, Engine, KeyRange, StorageError};
+use photondb_storage::{Batch, Direction, Engine, KeyRange, Statistics, StorageError};
 use photondb_table::TableError;
 
 use crate::Result;
@@ -129,6 +129,10 @@ impl OpenLog {
 
     pub(crate) fn is_shared(&self) -> bool {
         self.shared.is_some()
+    }
+
+    pub(crate) fn statistics(&self) -> Statistics {
+        self.engine().statistics()
     }
 
     pub(super) fn engine(&self) -> &dyn Engine {

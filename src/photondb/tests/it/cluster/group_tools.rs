@@ -36,10 +36,31 @@ fn place_on_eve(server: &Server, table: &str) {
     assert_eq!(run(server, &format!("r.table('{table}').config().update({settings})('errors')")), "0");
 }
 
+const CACHE_MB: &str = "r.db('rethinkdb').table('server_status')('process')('cache_size_mb').min()";
+
+/// Writes 2 MB into `scores`, which is partitioned, and deletes them again.
+fn statistics_include_groups(server: &Server, cache_mb: &str) {
+    let text = "r.range(600).map(_ => r.uuid()).reduce((left, right) => left.add(right))";
+    let rows = format!("r.range(100).map(n => ({{id: ['large', n], text: {text}}}))");
+    assert_eq!(run(server, &format!("r.table('scores').insert({rows})('inserted')")), "100");
+
+    let usage = "r.db('rethinkdb').table('stats').hasFields('storage_engine')('storage_engine')('disk')('space_usage')";
+    let is_counted =
+        format!("{usage}.map(bytes => bytes('data_bytes').add(bytes('metadata_bytes'))).min().gt(1e6)");
+    wait("the files of the groups in `stats`", || (run(server, &is_counted) == "true").then_some(()));
+    assert_eq!(run(server, CACHE_MB), cache_mb);
+
+    assert_eq!(
+        run(server, "r.table('scores').between(['large'], ['large', r.maxval]).delete()('deleted')"),
+        "100"
+    );
+}
+
 #[test]
 fn table_is_partitioned_listed_and_returned() {
     let folder = TempDir::new().expect("a folder");
     let [ann, bob, _eve] = cluster(folder.path());
+    let cache_mb = run(&bob, CACHE_MB);
     prints(&bob, "table partition scores --shards 2 --by prefix", "Table test.scores is in 2 groups");
     assert_eq!(run(&bob, "r.db('rethinkdb').table('groups')('state').count(s => s.ne('filling'))"), "2");
     prints(&bob, "table partition scores --shards 2 --no-wait -o ndjson", r#""partition":"prefix""#);
@@ -48,6 +69,7 @@ fn table_is_partitioned_listed_and_returned() {
     prints(&bob, "status -o table", "groups 2");
     prints(&bob, "top --once", "3/3 1 test.scores");
     wait_for_metrics(&ann, &[r#"photondb_groups{state="ready"} 2"#, "photondb_table_moves 0"]);
+    statistics_include_groups(&bob, &cache_mb);
     prints(&bob, "table unpartition scores", "is in the root group");
     assert_eq!(run(&bob, "[r.db('rethinkdb').table('groups').count(), r.table('scores').count()]"), "[0,1]");
 }

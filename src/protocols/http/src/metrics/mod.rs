@@ -64,7 +64,7 @@ fn collect(shared: &Shared) -> Result<String, HttpError> {
     mail(context, &mut families);
     process::collect(context, &mut families);
     if let Some(database) = context.backend.database() {
-        storage::engine(&database.engine.statistics(), &mut families);
+        storage::engine(&context.process.storage_statistics(database.engine.as_ref()), &mut families);
         storage::column_cache(&database, &mut families);
         storage::encryption(&database, &mut families);
         storage::log(&database, &mut families);
