@@ -171,7 +171,7 @@ pub enum Command {
     /// Show, set and remove the row rules of a table
     #[command(after_help = with_exit_codes(rules::EXAMPLES))]
     Rules(Box<RulesArguments>),
-    /// Print the types of tables for the TypeScript SDK
+    /// Print the types of tables for TypeScript or Python
     #[command(after_help = with_exit_codes(types::EXAMPLES))]
     Types(Box<TypesArguments>),
     /// Keep the schema in a folder of files, compare it with a server, and apply it

@@ -1,11 +1,12 @@
-//! `photondb types`: writes the `Schema` of the TypeScript SDK from declarations, rows and indexes.
+//! `photondb types`: writes the `Schema` of the TypeScript SDK, or classes for Python, from declarations, rows and indexes.
 
 mod declared;
+mod python;
 mod shape;
 
 use std::process::ExitCode;
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 use photondb_catalog::describes_plain_view;
 use photondb_client::Term;
 use photondb_datum::Datum;
@@ -27,6 +28,8 @@ Examples:
       Write the types of all tables, for `createClient<Schema>(…)`.
   photondb types --db shop orders people
       Only two tables, for a client whose default database is `shop`.
+  photondb types --language python > schema.py
+      Write a TypedDict for the rows of each table, and one for new rows. They need Python 3.11.
 
 Declared columns get their types. Those of other fields are inferred from the first and the last rows of each
 table, in the order of their primary keys. A field that some of them lack is optional. Other rows may
@@ -41,6 +44,9 @@ pub struct TypesArguments {
     /// Only these databases and tables; all by default
     #[arg(value_name = "DB|DB.TABLE")]
     tables: Vec<TableChoice>,
+    /// The language of the types
+    #[arg(long, value_enum, default_value_t = Language::Typescript)]
+    language: Language,
     /// Number of rows of each table to read
     #[arg(long, value_name = "ROWS", default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..))]
     sample: u32,
@@ -50,6 +56,39 @@ pub struct TypesArguments {
     session: SessionArguments,
 }
 
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum Language {
+    Typescript,
+    Python,
+}
+
+/// What is known about the rows of a table.
+struct Description {
+    /// The result of `info`.
+    info: Datum,
+    columns: DeclaredColumns,
+    key: String,
+    sample: Shape,
+    /// The field that the rule `owner` fills.
+    owner: Option<String>,
+}
+
+impl Description {
+    /// Whether the server sets a field that a new row lacks.
+    fn is_filled(&self, name: &str) -> bool {
+        let column = self.columns.get(name);
+        let is_generated = !field(&self.info, &["sql", "columns", name, "generated"]).is_null();
+        let holds_uuid = column.is_none_or(|column| {
+            column.column_type.stored_form(&"00000000-0000-0000-0000-000000000000".into()).is_ok()
+        });
+
+        column.is_some_and(|column| column.has_default)
+            || is_generated
+            || (name == self.key && holds_uuid)
+            || self.owner.as_deref() == Some(name)
+    }
+}
+
 /// Runs the command.
 pub fn run(arguments: &TypesArguments) -> ExitCode {
     command_error::run(|| {
@@ -57,6 +96,7 @@ pub fn run(arguments: &TypesArguments) -> ExitCode {
         let default_database = arguments.db.database(None)?;
         let mut session = arguments.session.open()?;
         let mut members = Vec::new();
+        let mut descriptions = Vec::new();
         for table in chosen_tables(&mut session, &choices, "types")? {
             if choices.is_empty() && INTERNAL_DATABASES.contains(&table.database.as_str()) {
                 continue;
@@ -66,50 +106,80 @@ pub fn run(arguments: &TypesArguments) -> ExitCode {
                 eprintln!("photondb: {table} is left out: it is a view, whose rows only SQL can read");
                 continue;
             }
+            if matches!(arguments.language, Language::Python) && is_placeholder(&info) {
+                continue;
+            }
+
             let name =
                 if table.database == default_database { table.table.clone() } else { table.to_string() };
-            members.push(format!(
-                "{}: {}",
-                property(&name),
-                describe(&mut session, &table, &info, arguments.sample)?
-            ));
+            let description = describe(&mut session, &table, info, arguments.sample)?;
+            match arguments.language {
+                Language::Typescript => {
+                    let text = table_type(&mut session, &table, &description, arguments.sample)?;
+                    members.push(format!("{}: {text}", property(&name)));
+                }
+                Language::Python => descriptions.push((name, description)),
+            }
         }
-        write_all(&format!(
-            "// Written by `photondb types` from up to {} of each table. The default database is `{default_database}`.\n\
-             export interface Schema {}\n",
-            counted(arguments.sample.into(), "row"),
-            block(members, 0)
-        ))
+
+        let origin = format!(
+            "Written by `photondb types` from up to {} of each table. The default database is `{default_database}`.",
+            counted(arguments.sample.into(), "row")
+        );
+        write_all(&match arguments.language {
+            Language::Typescript => format!("// {origin}\nexport interface Schema {}\n", block(members, 0)),
+            Language::Python => format!("# {origin}\n{}", python::Module::write(&descriptions)),
+        })
     })
 }
 
-/// Writes the type of a table.
+/// Whether a table only stands for a type, a sequence or functions of SQL.
+fn is_placeholder(info: &Datum) -> bool {
+    ["enumeration", "sequence", "functions"].iter().any(|kind| !field(info, &["sql", kind]).is_null())
+}
+
+/// Reads a sample of a table.
 fn describe(
     session: &mut Session,
     table: &TableName,
-    info: &Datum,
+    info: Datum,
     rows: u32,
-) -> Result<String, CommandError> {
-    let columns = DeclaredColumns::from_info(info);
-    let key = field(info, &["primary_key"]);
-    let key = key.as_str().unwrap_or("id");
-    // Fields that were introduced late are often only in the rows with the largest keys.
+) -> Result<Description, CommandError> {
+    let columns = DeclaredColumns::from_info(&info);
+    let key = field(&info, &["primary_key"]).as_str().unwrap_or("id").to_owned();
+
+    let mut sample = Shape::default();
+    for document in session.rows(&sample_of(table, &key, rows).start())? {
+        sample.add(&document?);
+    }
+    if columns.is_empty() && sample.is_unknown() {
+        eprintln!("photondb: table {table} is empty, so its fields are unknown");
+    }
+
+    Ok(Description { info, columns, key, sample, owner: owner_of(session, table)? })
+}
+
+/// The first and the last rows. Fields that were introduced late are often only in those with the largest keys.
+fn sample_of(table: &TableName, key: &str, rows: u32) -> Term {
     let end = |direction, count: u32| {
         let index = Term::call(direction, &[key.into()], &[]);
         Term::call(TermType::OrderBy, &[table.term()], &[("index", index)]).limit(count)
     };
-    let ends = [end(TermType::Asc, rows / 2), end(TermType::Desc, rows.div_ceil(2))];
-    let sample = Term::call(TermType::Union, &ends, &[]);
-    let mut row = Shape::default();
-    for document in session.rows(&sample.start())? {
-        row.add(&document?);
-    }
+    Term::call(TermType::Union, &[end(TermType::Asc, rows / 2), end(TermType::Desc, rows.div_ceil(2))], &[])
+}
+
+/// Writes the type of a table in TypeScript.
+fn table_type(
+    session: &mut Session,
+    table: &TableName,
+    description: &Description,
+    rows: u32,
+) -> Result<String, CommandError> {
+    let Description { columns, key, sample: row, owner, .. } = description;
+    let sample = sample_of(table, key, rows);
     let row = match row.text(2) {
-        _ if !columns.is_empty() => declared_row(&columns, &row, key),
-        text if text == "unknown" => {
-            eprintln!("photondb: table {table} is empty, so its fields are unknown");
-            "Record<string, unknown>".to_owned()
-        }
+        _ if !columns.is_empty() => declared_row(columns, row, key),
+        text if text == "unknown" => "Record<string, unknown>".to_owned(),
         text => text,
     };
     let mut indexes = Vec::new();
@@ -125,9 +195,7 @@ fn describe(
     ];
     let defaults = columns.iter().filter(|column| column.has_default).map(|column| literal(&column.name));
     let mut filled: Vec<String> = defaults.collect();
-    filled.extend(
-        owner_of(session, table)?.map(|owner| literal(&owner)).filter(|owner| !filled.contains(owner)),
-    );
+    filled.extend(owner.as_deref().map(literal).filter(|owner| !filled.contains(owner)));
     if !filled.is_empty() {
         members.push(format!("filled: {}", filled.join(" | ")));
     }

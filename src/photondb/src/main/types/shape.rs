@@ -1,6 +1,6 @@
-//! The TypeScript type of some values.
+//! What some values have in common, and its type in TypeScript.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use photondb_datum::{Datum, Object, json};
 
@@ -11,18 +11,44 @@ const NESTED_FIELDS_MAX: usize = 200;
 const INDENT: &str = "  ";
 const GEOMETRY: &str = "{ $reql_type$: \"GEOMETRY\"; type: string; coordinates: unknown[] }";
 
+/// A type without parts, in the order in which a union names them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Simple {
+    Time,
+    Binary,
+    Boolean,
+    Number,
+    String,
+    Unknown,
+    Geometry,
+}
+
 /// What all values that were added have in common.
 #[derive(Debug, Default)]
 pub struct Shape {
-    values: usize,
-    has_null: bool,
-    /// The types without parts.
-    simple: Vec<&'static str>,
+    pub values: usize,
+    pub has_null: bool,
+    pub simple: BTreeSet<Simple>,
     /// The elements of all arrays, if there is one.
-    elements: Option<Box<Self>>,
-    objects: usize,
-    fields: BTreeMap<String, Self>,
+    pub elements: Option<Box<Self>>,
+    pub objects: usize,
+    /// Empty for a map.
+    pub fields: BTreeMap<String, Self>,
     is_map: bool,
+}
+
+impl Simple {
+    fn text(self) -> &'static str {
+        match self {
+            Self::Time => "Date",
+            Self::Binary => "Uint8Array",
+            Self::Boolean => "boolean",
+            Self::Number => "number",
+            Self::String => "string",
+            Self::Unknown => "unknown",
+            Self::Geometry => GEOMETRY,
+        }
+    }
 }
 
 impl Shape {
@@ -42,17 +68,21 @@ impl Shape {
             Datum::Object(object) if value.is_plain_object() && depth < DEPTH_MAX => {
                 return self.add_object(object, depth);
             }
-            Datum::Bool(_) => "boolean",
-            Datum::Number(_) => "number",
-            Datum::String(_) => "string",
-            Datum::Binary(_) => "Uint8Array",
-            _ if value.is_time() => "Date",
-            _ if value.is_geometry() => GEOMETRY,
-            _ => "unknown",
+            Datum::Bool(_) => Simple::Boolean,
+            Datum::Number(_) => Simple::Number,
+            Datum::String(_) => Simple::String,
+            Datum::Binary(_) => Simple::Binary,
+            _ if value.is_time() => Simple::Time,
+            _ if value.is_geometry() => Simple::Geometry,
+            _ => Simple::Unknown,
         };
-        if let Err(position) = self.simple.binary_search(&simple) {
-            self.simple.insert(position, simple);
-        }
+        self.simple.insert(simple);
+    }
+
+    /// Whether any value is possible. Null alone says nothing about the values that a field can have.
+    pub fn is_unknown(&self) -> bool {
+        let is_empty = self.simple.is_empty() && self.elements.is_none() && self.objects == 0;
+        is_empty || self.simple.contains(&Simple::Unknown)
     }
 
     fn add_object(&mut self, object: &Object, depth: usize) {
@@ -75,7 +105,11 @@ impl Shape {
     }
 
     fn alternatives(&self, level: usize) -> Vec<String> {
-        let mut all: Vec<String> = self.simple.iter().map(|&name| name.to_owned()).collect();
+        if self.is_unknown() {
+            return vec!["unknown".to_owned()];
+        }
+
+        let mut all: Vec<String> = self.simple.iter().map(|simple| simple.text().to_owned()).collect();
         if let Some(elements) = &self.elements {
             all.push(match elements.alternatives(level).as_slice() {
                 [only] => format!("{only}[]"),
@@ -84,10 +118,6 @@ impl Shape {
         }
         if self.objects > 0 {
             all.push(self.object_text(level));
-        }
-        // Null alone says nothing about the values that the field can have.
-        if all.is_empty() || self.simple.contains(&"unknown") {
-            return vec!["unknown".to_owned()];
         }
         all.extend(self.has_null.then(|| "null".to_owned()));
         all
@@ -132,7 +162,7 @@ pub fn property(name: &str) -> String {
     }
 }
 
-/// Writes a string literal.
+/// Writes a string literal, which Python reads in the same way.
 pub fn literal(text: &str) -> String {
     let mut quoted = Vec::new();
     json::write_string(text, &mut quoted);
