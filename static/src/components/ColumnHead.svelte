@@ -1,5 +1,19 @@
 <script module lang="ts">
+  import type { Json } from "../api/types";
   import type { SortKey } from "../grid/address";
+  import type { Printed } from "../lib/values";
+
+  /** What is known about a column. */
+  export interface Heading {
+    /** Labels may repeat. */
+    label: string;
+    type: string;
+    /** Whether its values are numbers, even if they are stored as texts. Undefined leaves that to each value. */
+    isNumeric: boolean | undefined;
+    /** Whether it belongs to the primary key. */
+    isKey?: boolean;
+    print?: (value: Json) => Printed;
+  }
 
   /** The controls of a grid whose columns can be arranged and whose cells can be selected. */
   export interface GridTools {
@@ -28,9 +42,11 @@
   import ArrowDown from "@lucide/svelte/icons/arrow-down";
   import ArrowUp from "@lucide/svelte/icons/arrow-up";
   import ChevronDown from "@lucide/svelte/icons/chevron-down";
+  import KeyRound from "@lucide/svelte/icons/key-round";
 
-  let { name, type, isNumeric, tools }: { name: string; type: string | undefined; isNumeric: boolean; tools: GridTools } = $props();
+  let { name, heading, isNumeric, tools }: { name: string; heading: Heading | undefined; isNumeric: boolean; tools: GridTools } = $props();
 
+  const about = $derived([heading?.type, heading?.isKey && "primary key", tools.linked.includes(name) && "foreign key"].filter(Boolean).join(", "));
   let head: HTMLElement;
   let isTarget = $state(false);
   const key = $derived(tools.sorted.find(({ column }) => column === name));
@@ -63,9 +79,9 @@
   {ondragover}
   {ondrop}
 >
-  <button class="sort" class:number={isNumeric} type="button" title="Sort by {name}{type ? ` (${type})` : ''}" onclick={(event) => tools.onsort(name, event.shiftKey)}>
-    <span>{name}</span>{#if key?.descending}<ArrowDown />{:else if key}<ArrowUp />{/if}
-  </button><button type="button" tabindex="-1" aria-label="Menu of {name}" title="Sort, filter, pin, move or hide (m)" aria-haspopup="menu" onclick={openMenu}><ChevronDown /></button>
+  <button class="sort" class:number={isNumeric} type="button" title="Sort by {name}{about && ` (${about})`}" onclick={(event) => tools.onsort(name, event.shiftKey)}>
+    {#if heading?.isKey}<KeyRound />{/if}<span>{name}</span>{#if heading?.type}<span class="type">{` ${heading.type}`}</span>{/if}{#if key?.descending}<ArrowDown />{:else if key}<ArrowUp />{/if}
+  </button><button type="button" tabindex="-1" aria-label="Menu of {name}" title="Sort, filter, pin, move or hide (Alt m)" aria-haspopup="menu" onclick={openMenu}><ChevronDown /></button>
 </div>
 
 <style>
@@ -114,5 +130,12 @@
   span {
     overflow: hidden;
     text-overflow: ellipsis;
+  }
+
+  /* In a narrow column, the type gives way to the name. */
+  .type {
+    flex-shrink: 1000;
+    color: var(--ink-faint);
+    font-weight: 400;
   }
 </style>

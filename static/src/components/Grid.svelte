@@ -4,17 +4,19 @@
   import { flushSync, onMount, untrack } from "svelte";
   import { SvelteMap } from "svelte/reactivity";
   import type { Json } from "../api/types";
+  import { isInRange, rangeOf, type Cell } from "../grid/range";
   import { fitWidths, textWidth } from "../lib/columns";
-  import { fieldOf, isDocument, printShort } from "../lib/values";
+  import { markHidden } from "../lib/hidden";
+  import { fieldOf, isDocument, printedPlainly, type Printed } from "../lib/values";
   import { rowWindow, scrollScale, scrollToRow } from "../lib/window";
-  import ColumnHead, { type GridTools } from "./ColumnHead.svelte";
+  import ColumnHead, { type GridTools, type Heading } from "./ColumnHead.svelte";
   import Value from "./Value.svelte";
 
   interface Props {
     label: string;
     columns: string[];
-    /** For columns whose types are known. Their labels may repeat, and their numbers may be texts. */
-    headings?: ReadonlyMap<string, { label: string; type: string; isNumeric: boolean; show?: (value: Json) => Json }>;
+    /** For columns whose types are known. */
+    headings?: ReadonlyMap<string, Heading>;
     count: number;
     /** Returns the row at a position, or undefined while it is being fetched. */
     row: (index: number) => Json | undefined;
@@ -25,7 +27,9 @@
     /** With them, a click selects a cell, and a row is opened by its button or Shift Enter. */
     tools?: GridTools;
     /** The selected cell. */
-    cursor?: { row: number; column: number };
+    cursor?: Cell;
+    /** The other corner of the selected range; null if only one cell is selected. Ranges need `tools`. */
+    anchor?: Cell | null;
     /** The selected rows. Without it, there are no checkboxes. */
     chosen?: { has(index: number): boolean } | undefined;
     onchoose?: (index: number) => void;
@@ -35,7 +39,7 @@
   }
 
   let {
-    label, columns, headings, count, row, onview, onopen, tools, cursor = $bindable({ row: 0, column: 0 }), chosen, onchoose, onkeydown, active = -1,
+    label, columns, headings, count, row, onview, onopen, tools, cursor = $bindable({ row: 0, column: 0 }), anchor = $bindable(null), chosen, onchoose, onkeydown, active = -1,
   }: Props = $props();
 
   const ROW_PX = 30;
@@ -52,6 +56,8 @@
   const CONTROL_PX = 28;
   /** The arrow and the menu in the head of a column. */
   const TOOLS_PX = 32;
+  /** The sign of the primary key in a head. */
+  const KEY_PX = 17;
   /** The arrow in a cell that refers to another row. */
   const LINK_PX = 18;
   /** Pinned columns scroll with the others if they would leave less than this. */
@@ -76,6 +82,7 @@
   const samples = $derived(new Map(columns.map((name) => [name, sampleOf(name)])));
   /** The widths that columns have needed so far in the current fonts. */
   const needs = $derived({ fonts, widths: new Map<string, number>() });
+  const range = $derived(anchor && rangeOf(cursor, anchor));
   const lead_px = $derived(tools ? CONTROL_PX * (chosen ? 2 : 1) : 0);
   const natural = $derived.by(() => {
     const available_px = width_px - lead_px - MARGIN_PX - columns.length;
@@ -104,6 +111,7 @@
   $effect(() => {
     const inside = clamp(cursor.row, cursor.column);
     if (inside.row !== cursor.row || inside.column !== cursor.column) cursor = inside;
+    if (anchor && (anchor.row >= count || anchor.column >= columns.length)) anchor = null;
   });
 
   // Measure texts again when the fonts have loaded.
@@ -130,11 +138,13 @@
 
   /** Returns the width that the name and the sample of a column need. */
   function widthOf(name: string): number {
-    const head_px = textWidth(name, fonts.text) + (tools ? TOOLS_PX : 0);
+    const heading = tools && headings?.get(name);
+    const head_px = textWidth(heading?.type ? `${name} ${heading.type}` : name, fonts.text) + (tools ? TOOLS_PX : 0) + (heading?.isKey ? KEY_PX : 0);
     const cells = (samples.get(name) ?? []).map((value) => {
-      const text = printShort(value, 140);
+      const { text, type } = printedOf(value, name);
+      const marked = markHidden(text.slice(0, 140)).map((piece) => piece.text).join("");
       // Digits and signs of numbers all have one width, a little more than that of an ordinary zero.
-      return textWidth(isNumber(value, name) ? "0".repeat(text.length + 1) : text, typeof value === "object" ? fonts.code : fonts.text);
+      return textWidth(type === "number" ? "0".repeat(text.length + 1) : marked, type === "array" || type === "object" ? fonts.code : fonts.text);
     });
     const link_px = tools?.linked.includes(name) ? LINK_PX : 0;
     return Math.min(Math.max(head_px, Math.max(0, ...cells) + link_px) + PADDING_PX, COLUMN_MAX_PX);
@@ -151,8 +161,15 @@
 
   function cellOf(value: Json | undefined, name: string): Json | undefined {
     if (!isDocument(value)) return name === "value" ? value : undefined;
+    // A declared column that a document lacks is null, as in SQL.
+    const isDeclared = tools !== undefined && Boolean(headings?.get(name)?.type);
     const cell = fieldOf(value, name);
-    return cell && (headings?.get(name)?.show?.(cell) ?? cell);
+    return cell === undefined && isDeclared ? null : cell;
+  }
+
+  function printedOf(cell: Json, name: string): Printed {
+    const printed = headings?.get(name)?.print?.(cell) ?? printedPlainly(cell);
+    return cell !== null && isNumber(cell, name) ? { ...printed, type: "number" } : printed;
   }
 
   function clamp(row: number, column: number): typeof cursor {
@@ -162,6 +179,35 @@
   function move(row: number, column: number): void {
     cursor = clamp(row, column);
     revealCursor();
+  }
+
+  /** Before the cursor moves: Shift begins or keeps a range, and any other move ends it. */
+  function setAnchor({ shiftKey }: KeyboardEvent | PointerEvent): void {
+    anchor = tools && shiftKey ? (anchor ?? cursor) : null;
+  }
+
+  /** Whether the mouse was pressed on a cell, and not yet released. */
+  let isDragging = false;
+
+  function pressCell(event: PointerEvent, row: number, column: number): void {
+    // The menu of a range is for all of it.
+    if (event.button !== 0 && range && isInRange(range, row, column)) return;
+    setAnchor(event);
+    cursor = { row, column };
+    isDragging = tools !== undefined && event.button === 0 && event.pointerType === "mouse";
+  }
+
+  function enterCell({ buttons }: PointerEvent, row: number, column: number): void {
+    if (!isDragging || buttons !== 1) return;
+    anchor ??= cursor;
+    cursor = { row, column };
+  }
+
+  function pressRow(event: PointerEvent, row: number): void {
+    // Cells of values handle their own presses.
+    if ((event.target as Element).closest("[role=gridcell][id]")) return;
+    anchor = null;
+    cursor = { row, column: cursor.column };
   }
 
   /** Scrolls to the selected cell, and returns its position in the window. */
@@ -189,12 +235,14 @@
 
   /** Selects a cell, and takes the focus. */
   export function select(row: number, column: number): void {
+    anchor = null;
     move(row, column);
     viewport.focus({ preventScroll: true });
   }
 
   /** Returns to the first row. */
   export function rewind(): void {
+    anchor = null;
     cursor = { row: 0, column: cursor.column };
     viewport.scrollTop = 0;
   }
@@ -221,14 +269,24 @@
       PageUp: () => move(cursor.row - page, cursor.column),
       Home: () => (jump ? move(0, 0) : move(cursor.row, 0)),
       End: () => (jump ? move(count - 1, cursor.column) : move(cursor.row, columns.length - 1)),
+    };
+    const commands: Record<string, () => void> = {
       Enter: () => (tools && !event.shiftKey ? tools.onedit() : onopen?.(cursor.row)),
       " ": () => onchoose?.(cursor.row),
+      ...(anchor && { Escape: () => (anchor = null) }),
+      ...(tools && jump && { a: selectAll }),
     };
-    const act = moves[event.key];
-    if (act && event.target === event.currentTarget) {
-      event.preventDefault();
-      act();
-    } else onkeydown?.(event, cursor.row);
+
+    const act = moves[event.key] ?? commands[event.key];
+    if (!act || event.target !== event.currentTarget) return onkeydown?.(event, cursor.row);
+    event.preventDefault();
+    if (event.key in moves) setAnchor(event);
+    act();
+  }
+
+  function selectAll(): void {
+    anchor = clamp(count, columns.length);
+    move(0, 0);
   }
 
   function resize(event: PointerEvent, name: string): void {
@@ -241,6 +299,8 @@
     handle.onpointerup = () => (handle.onpointermove = null);
   }
 </script>
+
+<svelte:window onpointerup={() => (isDragging = false)} />
 
 <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
 <div
@@ -273,7 +333,7 @@
         aria-label={tools && name}
         aria-sort={sorted?.column === name ? (sorted.descending ? "descending" : "ascending") : undefined}
       >
-        {#if tools}<ColumnHead {name} type={headings?.get(name)?.type} isNumeric={isNumeric(name)} {tools} />
+        {#if tools}<ColumnHead {name} heading={headings?.get(name)} isNumeric={isNumeric(name)} {tools} />
         {:else}<span class="name" title={headings?.get(name)?.type}>{headings?.get(name)?.label ?? name}</span>{/if}
         <span class="handle" aria-hidden="true" onpointerdown={(event) => resize(event, name)}></span>
       </div>
@@ -293,7 +353,7 @@
           aria-selected={chosen ? chosen.has(index) : undefined}
           style:grid-template-columns={template}
           onfocusin={() => viewport.focus({ preventScroll: true })}
-          onpointerdown={() => (cursor = { row: index, column: cursor.column })}
+          onpointerdown={(event) => pressRow(event, index)}
           onclick={() => tools ?? onopen?.(index)}
         >
           {#if tools}
@@ -314,9 +374,11 @@
               style:left={pins.lefts[column]}
               role="gridcell"
               tabindex="-1"
-              onpointerdown={() => (cursor = { row: index, column })}
+              aria-selected={range ? isInRange(range, index, column) : undefined}
+              onpointerdown={(event) => pressCell(event, index, column)}
+              onpointerenter={(event) => enterCell(event, index, column)}
               ondblclick={() => tools?.onedit()}
-              id={cellId(index, column)}>{#if value === undefined}<span class="waiting"></span>{:else}<Value value={cell} isNumber={isNumber(cell, name)} />{/if}{#if link}<a
+              id={cellId(index, column)}>{#if value === undefined}<span class="waiting"></span>{:else}<Value value={cell === undefined ? cell : printedOf(cell, name)} />{/if}{#if link}<a
                   href={link.href} tabindex="-1" title="{link.label} (>)" aria-label={link.label} onclick={tools?.onleave}><ArrowUpRight size={13} /></a>{/if}</span
             >
           {/each}
@@ -460,6 +522,10 @@
     height: 100%;
     cursor: col-resize;
     touch-action: none;
+  }
+
+  .cell[aria-selected="true"] {
+    background: var(--surface-selected);
   }
 
   .selecting .cursor {

@@ -21,6 +21,13 @@
     return () => observer.disconnect();
   }
 
+  /** A dialog around this one would take the key for itself. */
+  function onkeydown(event: KeyboardEvent): void {
+    if (event.key !== "Escape" || event.defaultPrevented || event.isComposing) return;
+    event.preventDefault();
+    onclose();
+  }
+
   function onpointerdown(event: PointerEvent): void {
     if (event.target !== event.currentTarget) return;
     event.preventDefault();
@@ -28,7 +35,7 @@
   }
 </script>
 
-<dialog aria-label={label} {@attach openModal} {@attach keepInWindow} {onpointerdown} onclose={({ currentTarget }) => currentTarget.isConnected && onclose()} oncancel={(event) => (event.preventDefault(), onclose())}>{@render children()}</dialog>
+<dialog aria-label={label} {@attach openModal} {@attach keepInWindow} {onpointerdown} {onkeydown} onclose={({ currentTarget }) => currentTarget.isConnected && onclose()} oncancel={(event) => (event.preventDefault(), onclose())}>{@render children()}</dialog>
 
 <style>
   dialog {

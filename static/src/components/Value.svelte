@@ -1,13 +1,23 @@
 <script lang="ts">
-  import type { Json } from "../api/types";
-  import { printShort, typeOf } from "../lib/values";
+  import { markHidden } from "../lib/hidden";
+  import type { Printed } from "../lib/values";
 
-  let { value, length_max = 200, isNumber = false }: { value: Json | undefined; length_max?: number; isNumber?: boolean } = $props();
+  /** A missing value shows nothing. */
+  let { value }: { value: Printed | undefined } = $props();
 </script>
 
-{#if value !== undefined}<span class="value {isNumber && value !== null ? 'number' : typeOf(value)}">{printShort(value, length_max)}</span>{/if}
+{#if value}
+  <span class="value {value.type}">{#each markHidden(value.text) as { text, isMark }, at (at)}{#if isMark}<span class="mark">{text}</span>{:else}{text}{/if}{/each}</span>
+{/if}
 
 <style>
+  .mark {
+    padding: 0 1px;
+    border-radius: 2px;
+    background: var(--tag);
+    color: var(--ink-soft);
+  }
+
   .value.null {
     color: var(--ink-faint);
     font-style: italic;

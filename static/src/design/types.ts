@@ -1,5 +1,5 @@
 /** The types of columns, and the defaults that suit them. */
-import { isIntegerType } from "../grid/conversion";
+import { isIntegerType } from "../column/column";
 import type { Column, DefaultKind } from "./model";
 
 export const TYPE_GROUPS: [label: string, types: string[]][] = [

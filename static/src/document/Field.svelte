@@ -7,8 +7,6 @@
   interface Props {
     name: string;
     value: Json;
-    /** The input for a declared column. */
-    declared: FieldKind | undefined;
     /** Whether the field cannot be changed. */
     fixed: boolean;
     /** Whether the input has the focus at first. */
@@ -18,18 +16,14 @@
     onremove?: (() => void) | undefined;
   }
 
-  let { name, value, declared, fixed, autofocus = false, onchange, onremove }: Props = $props();
+  let { name, value, fixed, autofocus = false, onchange, onremove }: Props = $props();
 
   const ROWS_MAX = 8;
-  /** The input in which a null begins. It stays null while the input is empty, which a checkbox cannot be. */
-  // svelte-ignore state_referenced_locally
-  const blankKind = value === null && declared !== "switch" ? declared : undefined;
-  const placeholder = $derived(value === null ? "null" : "");
   // What is typed is kept as it is, because a value can be written in several ways.
   // svelte-ignore state_referenced_locally
-  let kind = $state(blankKind ?? kindOf(value));
+  let kind = $state(kindOf(value));
   // svelte-ignore state_referenced_locally
-  let text = $state(blankKind ? "" : textOf(value));
+  let text = $state(textOf(value));
   // svelte-ignore state_referenced_locally
   let zone = $state(zoneOf(value));
   let valid = $state(true);
@@ -52,8 +46,7 @@
   }
 
   function typed(): void {
-    if (kind === blankKind && !text) send(null, true);
-    else if (kind === "number") send(numberFrom(text));
+    if (kind === "number") send(numberFrom(text));
     else if (kind === "time") send(timeFrom({ text, zone }));
     else if (kind === "code") send(read(text), true);
     else send(text);
@@ -90,9 +83,9 @@
         <input class="input zone" aria-label="Time zone of {name}" placeholder="+00:00" readonly={fixed} aria-invalid={!valid} bind:value={zone} oninput={typed} />
       </div>
     {:else if kind === "number"}
-      <input id={uid} {autofocus} class="input figures" inputmode="decimal" {placeholder} autocomplete="off" readonly={fixed} aria-invalid={!valid} bind:value={text} oninput={typed} />
+      <input id={uid} {autofocus} class="input figures" inputmode="decimal" autocomplete="off" readonly={fixed} aria-invalid={!valid} bind:value={text} oninput={typed} />
     {:else}
-      <textarea id={uid} {autofocus} class="input" class:code={kind === "code"} {rows} {placeholder} spellcheck="false" readonly={fixed} aria-invalid={!valid} bind:value={text} oninput={typed}></textarea>
+      <textarea id={uid} {autofocus} class="input" class:code={kind === "code"} {rows} spellcheck="false" readonly={fixed} aria-invalid={!valid} bind:value={text} oninput={typed}></textarea>
     {/if}
     {#if !valid}<small class="wrong">{kind === "number" ? numberProblem(text) : kind === "time" ? "Enter a date, a time and a zone such as +01:00." : "This is not valid JSON."}</small>{/if}
   </div>

@@ -2,6 +2,7 @@
   import { onDestroy } from "svelte";
   import { messageOf, type WriteSummary } from "../api/client";
   import { Query, reql } from "../api/reql";
+  import { columnOf } from "../column/column";
   import FormDialog from "../components/FormDialog.svelte";
   import { catalog } from "../lib/catalog.svelte";
   import { formatCount, plural } from "../lib/format";
@@ -12,7 +13,7 @@
   import { isFiltering, type Filter } from "./address";
   import { writeMatches } from "./bulk";
   import { printCondition } from "./conditions";
-  import { draftOf, parseDraft } from "./draft";
+  import { forField, inputOf, parseInput } from "./input";
   import type { TableRows } from "./rows.svelte";
   import { select } from "./selection";
   import ValueInput from "./ValueInput.svelte";
@@ -36,7 +37,7 @@
   let failure = $state<string | null>(null);
   let mode = $state("set");
   let field = $state("");
-  let draft = $state.raw(draftOf(null));
+  let input = $state.raw(inputOf(undefined, null));
   let expression = $state("");
   let confirmation = $state("");
   let wasRecounted = false;
@@ -51,7 +52,7 @@
   function change(): Query {
     if (mode === "reql") return new Query(`${expression}\n`);
     if (isFixed(table, field)) throw new Error("The primary key, and fields that the server sets, cannot be changed.");
-    return reql`{${field}: r.literal(${mode === "set" ? writtenValue(table, field, parseDraft(draft)) : reql``})}`;
+    return reql`{${field}: r.literal(${mode === "set" ? writtenValue(table, field, parseInput(input)) : reql``})}`;
   }
 
   async function submit(): Promise<void> {
@@ -90,7 +91,7 @@
   {:else}
     <p role="status">
       {#if count === null}Counting the documents…
-      {:else if isFiltering(filter)}<strong>{plural(count, "document")}</strong> where {[...filter.conditions.map(printCondition), filter.text].filter(Boolean).join(" and ")}.
+      {:else if isFiltering(filter)}<strong>{plural(count, "document")}</strong> where {[...filter.conditions.map((condition) => printCondition(condition, table)), filter.text].filter(Boolean).join(" and ")}.
       {:else}There is no filter, so this is the whole table: <strong>{plural(count, "document")}</strong>.{/if}
     </p>
   {/if}
@@ -107,10 +108,10 @@
       <label class="field">
         <span>Field</span>
         <!-- svelte-ignore a11y_autofocus -->
-        <input class="input" list={id} required autofocus spellcheck="false" autocomplete="off" bind:value={() => field, (name) => ((field = name), (draft = { ...draft, kind: rows.kindOf(name) }))} />
+        <input class="input" list={id} required autofocus spellcheck="false" autocomplete="off" bind:value={() => field, (name) => ((field = name), (input = forField(input, columnOf(table, name), rows.kindOf(name))))} />
       </label>
       <datalist {id}>{#each rows.columns as name (name)}<option value={name}></option>{/each}</datalist>
-      {#if mode === "set"}<div class="field"><span>New value</span><ValueInput bind:draft /></div>{/if}
+      {#if mode === "set"}<div class="field"><span>New value</span><ValueInput bind:input /></div>{/if}
     {/if}
   {/if}
   {#if cascades}<CascadeNotice {place} />{/if}

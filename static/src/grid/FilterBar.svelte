@@ -7,6 +7,7 @@
   import Omissions from "../components/Omissions.svelte";
   import { reqlSupport } from "../editor/reql";
   import { knowledgeOf } from "../explorer/knowledge";
+  import { catalog } from "../lib/catalog.svelte";
   import { plural } from "../lib/format";
   import { terms } from "../lib/terms.svelte";
   import { isFiltering, NO_FILTER, type SortKey } from "./address";
@@ -71,7 +72,7 @@
   {#if filter.conditions.length + sort.length > 0}
     <ul aria-label="Conditions and order">
       {#each filter.conditions as condition, at (at)}
-        {@render chip(printCondition(condition), "Change this condition", () => (edited = condition), () => settings.setFilter({ ...filter, conditions: filter.conditions.toSpliced(at, 1) }))}
+        {@render chip(printCondition(condition, catalog.declarations(settings.place)), "Change this condition", () => (edited = condition), () => settings.setFilter({ ...filter, conditions: filter.conditions.toSpliced(at, 1) }))}
       {/each}
       {#each sort as { column, descending }, at (at)}
         {@render chip(

@@ -7,8 +7,8 @@
   import { COMMAND_KEY } from "../lib/keys";
   import { toasts } from "../lib/toasts.svelte";
   import { editing, rereadAll } from "../table/editing.svelte";
-  import { lastCopied } from "./actions";
-  import { parseCells, withLineFeeds } from "./cells";
+  import { copiedCells } from "./actions";
+  import { parseCells } from "./cells";
   import { checkSize, checkUnchanged, editsOfBlock, KeyChange, type Block } from "./pasting";
   import type { TableRows } from "./rows.svelte";
 
@@ -17,6 +17,7 @@
     rows: TableRows;
     /** The visible columns. */
     columns: string[];
+    /** The top left cell of the selection. */
     cursor: { row: number; column: number };
   }
 
@@ -57,9 +58,7 @@
 
   async function paste(text: string): Promise<void> {
     if (columns.length === 0) throw new Error("The table has no columns yet. Import a file instead.");
-    // A copied cell stays one value, whatever it contains.
-    const copied = lastCopied();
-    const cells = copied !== null && withLineFeeds(copied) === withLineFeeds(text) ? [[copied]] : parseCells(text);
+    const cells = copiedCells(text) ?? parseCells(text);
     const targets = columns.slice(rows.count > 0 ? cursor.column : 0);
     const kinds = new Map(targets.map((column) => [column, rows.kindOf(column)]));
     const block = { cells, table: rows.table, columns: targets, kinds };

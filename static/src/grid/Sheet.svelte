@@ -3,23 +3,29 @@
   import ClipboardPaste from "@lucide/svelte/icons/clipboard-paste";
   import Waypoints from "@lucide/svelte/icons/waypoints";
   import { untrack, type Snippet } from "svelte";
-  import type { Document, Json } from "../api/types";
+  import type { Document } from "../api/types";
+  import { columnOf } from "../column/column";
+  import { printedField } from "../column/printing";
   import Grid from "../components/Grid.svelte";
   import { catalog } from "../lib/catalog.svelte";
-  import { plural } from "../lib/format";
-  import { isCommand } from "../lib/keys";
+  import { formatCount, plural } from "../lib/format";
+  import { characterOf, isCommand, letterOf } from "../lib/keys";
   import { router } from "../lib/router.svelte";
-  import { fieldOf, identityOf, printShort } from "../lib/values";
-  import { holdsNumbers, isFixed, shownValue } from "../table/declarations";
+  import { toasts } from "../lib/toasts.svelte";
+  import { fieldOf, identityOf } from "../lib/values";
+  import { isFixed } from "../table/declarations";
   import { editing } from "../table/editing.svelte";
   import ActionMenu from "./ActionMenu.svelte";
-  import { cellActions, columnActions, type Action } from "./actions";
+  import { cellActions, columnActions, copyAction, copyCells, type Action } from "./actions";
   import { isFiltering, nextSort } from "./address";
   import CellEditor from "./CellEditor.svelte";
+  import { headingsOf } from "./headings";
+  import { copiedText } from "./input";
   import { arrange, move } from "./layout";
   import LiveStatus from "./LiveStatus.svelte";
   import Paste from "./Paste.svelte";
-  import { incoming, linkFrom, linkTo, outgoing, type Link } from "./references";
+  import { COPIED_ROWS_MAX, rangeOf, sizeOfRange, type Cell } from "./range";
+  import { incoming, linkFrom, linkTo, outgoing, referenceOf, type Link } from "./references";
   import type { Movement, TableRows } from "./rows.svelte";
   import type { GridSettings } from "./settings.svelte";
 
@@ -46,25 +52,33 @@
   let grid = $state<Grid>();
   let paste = $state<Paste>();
   let cursor = $state.raw({ row: 0, column: 0 });
+  let anchor = $state.raw<Cell | null>(null);
   /** Until the user has been in the grid, the first cell is selected, whichever row comes first. */
   let hasChosenCell = $state(false);
   let menu = $state.raw<{ label: string; at: { x: number; y: number }; actions: Action[] } | null>(null);
-  let edited = $state.raw<{ document: Document; column: string; box: DOMRect; moves: boolean } | null>(null);
+  let edited = $state.raw<{ document: Document; column: string; box: DOMRect; moves: boolean; typed: string | null } | null>(null);
 
   const columns = $derived(arrange(rows.columns, settings.layout).filter((name) => !settings.layout.hidden.includes(name)).slice(0, COLUMNS_MAX));
   const table = $derived(rows.table);
-  const headings = $derived(
-    new Map(table.columns?.filter(({ type }) => !type.startsWith("json")).map(({ name, type }) => [name, { label: name, type, isNumeric: holdsNumbers(table, name), show: (cell: Json) => shownValue(table, name, cell) }])),
-  );
+  const headings = $derived(headingsOf(table));
   const sorted = $derived(settings.sort.length > 0 ? settings.sort : [{ column: rows.primaryKey, descending: false }]);
   const column = $derived(columns[cursor.column]);
   const current = $derived(rows.count > 0 ? rows.row(cursor.row) : undefined);
   const value = $derived(current && column !== undefined ? fieldOf(current, column) : undefined);
-  const shown = $derived(value && shownValue(table, column ?? "", value));
+  const range = $derived(rangeOf(cursor, anchor));
+  const isRange = $derived(sizeOfRange(range) > 1);
+  const summary = $derived.by(() => {
+    if (isRange) return `${plural(range.bottom - range.top, "row")} × ${plural(range.right - range.left, "column")}`;
+    return `${column}: ${value === undefined ? "(missing)" : printedField(table, column ?? "", value).text}`;
+  });
   const isEditable = $derived(chosen !== undefined && !isFixed(table, column ?? ""));
   const referenced = $derived(outgoing(rows.place, catalog.tables));
   const referring = $derived(incoming(rows.place, catalog.tables));
-  const actions = $derived(current && column !== undefined ? [...cellActions(settings, column, value, shown, isEditable ? edit : null), ...jumps(current, column)] : []);
+  const actions = $derived.by(() => {
+    if (isRange) return [copyAction(copy)];
+    if (!current || column === undefined) return [];
+    return [...cellActions(settings, column, value, isEditable ? () => edit() : null, copy), ...jumps(current, column)];
+  });
   const status = $derived.by(() => {
     if (editing.progress) return editing.progress;
     if (rows.loading) return rows.count > 0 ? "Loading…" : "";
@@ -101,6 +115,7 @@
   });
 
   function follow(movement: Movement): void {
+    if (anchor) anchor = { ...anchor, row: Math.max(anchor.row + movement.cursor - cursor.row, 0) };
     if (hasChosenCell) cursor = { ...cursor, row: movement.cursor };
     grid?.follow(movement.shift);
     const isAtCursor = edited && current && identityOf(current, rows.primaryKey) === identityOf(edited.document, rows.primaryKey);
@@ -134,10 +149,25 @@
     return [...(link ? [{ ...jumpAction(link), key: ">" }] : []), ...(back.length > 0 ? [{ label: "Referring rows", icon: Waypoints, key: "<", run: choose }] : [])];
   }
 
-  function edit(): void {
+  function edit(typed: string | null = null): void {
+    anchor = null;
     const box = grid?.revealCursor();
     if (!isEditable || column === undefined) onopen(cursor.row);
-    else if (current && box) edited = { document: current, column, box, moves: isFiltering(settings.filter) || sorted.some((key) => key.column === column) };
+    else if (current && box) edited = { document: current, column, box, typed, moves: isFiltering(settings.filter) || sorted.some((key) => key.column === column) };
+  }
+
+  async function copy(): Promise<void> {
+    const { top, bottom, left, right } = range;
+    const copied = columns.slice(left, right).map((name) => ({ name, declared: columnOf(table, name) }));
+    try {
+      if (bottom - top > COPIED_ROWS_MAX) throw new Error(`Copy up to ${formatCount(COPIED_ROWS_MAX)} rows, or export the table.`);
+      const documents = !isRange && current ? [current] : await rows.range(top, bottom - top);
+      if (documents.length < bottom - top) throw new Error("The table has changed while its rows were read. Copy them again.");
+
+      await copyCells(documents.map((document) => copied.map(({ name, declared }) => copiedText(declared, fieldOf(document, name)))));
+    } catch (error) {
+      toasts.fail(error);
+    }
   }
 
   const sortBy = (name: string, adds: boolean): void => settings.setSort(nextSort(adds ? settings.sort : sorted, name, adds));
@@ -152,15 +182,29 @@
   }
 
   function pressed(event: KeyboardEvent): void {
-    const key = `${isCommand(event) ? "Ctrl " : ""}${event.key}`;
-    if (column === undefined || event.altKey) return;
+    if (column === undefined) return;
+    const character = characterOf(event);
+    const letter = letterOf(event);
+    const key = isCommand(event) ? `Ctrl ${letter}` : /^[a-z]$/.test(letter) ? `Alt ${letter}` : event.key;
     const action = actions.find((each) => each.key === key);
-    const box = key === "m" ? grid?.revealCursor() : undefined;
-    if (action) action.run();
-    else if (box) openColumnMenu(column, box);
-    else if (key.toLowerCase() === "o") sortBy(column, event.shiftKey);
+
+    // Where a letter begins an edit, its command needs Alt. The signs for jumps and for help hardly begin a value.
+    const isSign = character === "?" || (character !== null && action?.key === character);
+    const isOnCell = event.target === event.currentTarget;
+    if (character !== null && isEditable && isOnCell && !isSign) {
+      // The page has commands of single letters, too.
+      event.stopPropagation();
+      edit(character);
+    } else if (action) action.run();
+    else if (key === "Alt m") openMenuAtCursor(column);
+    else if (key === "Alt o") sortBy(column, event.shiftKey);
     else return;
     event.preventDefault();
+  }
+
+  function openMenuAtCursor(name: string): void {
+    const box = grid?.revealCursor();
+    if (box) openColumnMenu(name, box);
   }
 </script>
 
@@ -171,6 +215,7 @@
     <Grid
       bind:this={grid}
       bind:cursor
+      bind:anchor
       label="Documents of {rows.place.table}"
       {columns}
       {headings}
@@ -184,7 +229,7 @@
         onmove: (name, target) => settings.setLayout(move(settings.layout, rows.columns, name, target)),
         oncolumnmenu: openColumnMenu,
         oncellmenu: openCellMenu,
-        onedit: edit,
+        onedit: () => edit(),
         linked: referenced.flatMap(({ key }) => key.columns),
         linkOf: (index, name) => linkOf(rows.row(index), name),
         onleave: noteCursor,
@@ -203,7 +248,7 @@
     <p class="figures label" role="status">{status}</p>
   </div>
   {#if actions.length > 0}
-    <p class="soft cell">{column}: {shown === undefined ? "(missing)" : printShort(shown)}</p>
+    <p class="soft cell">{summary}</p>
     <div class="actions" role="group" aria-label="Selected cell">
       {#each actions as action (action.label)}
         <button class="button quiet" type="button" title="Key: {action.key}" onclick={action.run}><action.icon />{action.label}</button>
@@ -211,9 +256,9 @@
     </div>
   {/if}
 </div>
-{#if chosen}<Paste bind:this={paste} {rows} {columns} {cursor} />{/if}
+{#if chosen}<Paste bind:this={paste} {rows} {columns} cursor={{ row: range.top, column: range.left }} />{/if}
 {#if menu}<ActionMenu {...menu} onclose={() => (menu = null)} />{/if}
-{#if edited}<CellEditor {rows} {...edited} onclose={() => (edited = null)} />{/if}
+{#if edited}<CellEditor {rows} {...edited} reference={referenceOf(referenced, edited.column)} onclose={() => (edited = null)} />{/if}
 
 <style>
   .sheet {

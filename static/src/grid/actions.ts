@@ -11,9 +11,10 @@ import Pin from "@lucide/svelte/icons/pin";
 import type { Component } from "svelte";
 import type { Json } from "../api/types";
 import { copyText } from "../lib/clipboard";
+import { plural } from "../lib/format";
 import { toasts } from "../lib/toasts.svelte";
+import { printCells, withLineFeeds } from "./cells";
 import { conditionOfCell } from "./conditions";
-import { draftOf } from "./draft";
 import { mark, move } from "./layout";
 import type { GridSettings } from "./settings.svelte";
 
@@ -25,28 +26,31 @@ export interface Action {
   run: () => void;
 }
 
-let copied: string | null = null;
+let copied: { text: string; cells: string[][] } | null = null;
 
-/** The text of the cell that was copied last. */
-export const lastCopied = (): string | null => copied;
+/** Returns the cells that were copied last, if the clipboard still has them. They then stay as they were, whatever they contain. */
+export const copiedCells = (clipboard: string): string[][] | null => (copied && withLineFeeds(copied.text) === withLineFeeds(clipboard) ? copied.cells : null);
+
+/** Copies one value as it is, and several as a block for spreadsheets. */
+export async function copyCells(cells: string[][]): Promise<void> {
+  const all = cells.flat();
+  copied = { text: all.length === 1 ? all.join("") : printCells(cells), cells };
+  await copyText(copied.text);
+  toasts.say(all.length === 1 ? "Copied the value." : `Copied ${plural(all.length, "cell")}.`);
+}
 
 /** What can be done with a cell. `edit` is null if it cannot be changed. */
-export function cellActions(settings: GridSettings, column: string, value: Json | undefined, shown: Json | undefined, edit: (() => void) | null): Action[] {
+export function cellActions(settings: GridSettings, column: string, value: Json | undefined, edit: (() => void) | null, copy: () => void): Action[] {
   const narrow = (keeps: boolean): void => settings.setFilter(settings.narrowed(conditionOfCell(column, value, keeps)));
-  const copy = (): void => {
-    copied = typeof shown === "string" ? shown : draftOf(shown).text;
-    copyText(copied).then(
-      () => toasts.say("Copied the value."),
-      (error: unknown) => toasts.fail(error),
-    );
-  };
   return [
-    { label: "Only this value", icon: Funnel, key: "f", run: () => narrow(true) },
-    { label: "Exclude", icon: FunnelX, key: "x", run: () => narrow(false) },
+    { label: "Only this value", icon: Funnel, key: "Alt f", run: () => narrow(true) },
+    { label: "Exclude", icon: FunnelX, key: "Alt x", run: () => narrow(false) },
     ...(edit ? [{ label: "Edit", icon: Pencil, key: "F2", run: edit }] : []),
-    { label: "Copy", icon: Copy, key: "Ctrl c", run: copy },
+    copyAction(copy),
   ];
 }
+
+export const copyAction = (run: () => void): Action => ({ label: "Copy", icon: Copy, key: "Ctrl c", run });
 
 /** What can be done with a column. `filter` opens the form for a condition on it. */
 export function columnActions(settings: GridSettings, column: string, all: string[], visible: string[], filter: () => void): Action[] {

@@ -1,4 +1,4 @@
-/** Reads the text that a spreadsheet puts on the clipboard. */
+/** Reads and writes the text that spreadsheets exchange over the clipboard. */
 
 const SEPARATOR = /[\t\n]/g;
 
@@ -20,6 +20,14 @@ export function parseCells(clipboard: string): string[][] {
     // A line break at the end begins no further row.
     if (start >= text.length) return rows;
   }
+}
+
+/** The opposite of `parseCells`. */
+export function printCells(rows: readonly (readonly string[])[]): string {
+  const printCell = (text: string): string => (/["\t\n\r]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text);
+  const lines = rows.map((row) => row.map(printCell).join("\t"));
+  // A last line that is empty would be taken for the end of the one before.
+  return lines.join("\n") + (lines.at(-1) === "" ? "\n" : "");
 }
 
 export const withLineFeeds = (text: string): string => text.replaceAll(/\r\n?/g, "\n");

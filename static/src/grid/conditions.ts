@@ -1,5 +1,8 @@
 import { Query, reql } from "../api/reql";
 import type { Document, Json } from "../api/types";
+import { columnOf, isJsonType, isTextType } from "../column/column";
+import { rankOf } from "../column/order";
+import { printed } from "../column/printing";
 import { fieldOf, hasMicroseconds, printShort, typeOf, type ValueType } from "../lib/values";
 import { exactNumber, longNumbersOf, type Declarations, type LongNumbers } from "../table/declarations";
 import { compareTime, equals } from "../table/equality";
@@ -54,15 +57,19 @@ export function printPath(path: FieldPath): string {
   return path.map((name, at) => (name === null ? "[]" : at === 0 ? name : `.${name}`)).join("");
 }
 
-export function printCondition({ path, operator, value }: Condition): string {
-  const shown = typeof value === "string" && operator !== "type" ? `“${value}”` : printShort(value);
+export function printCondition({ path, operator, value }: Condition, table: Declarations = { primary_key: "id" }): string {
+  const column = path.length === 1 && operator !== "type" ? columnOf(table, path[0] ?? "") : undefined;
+  const isTyped = column && !isJsonType(column.scalar) && (Array.isArray(value) || !isTextType(column.scalar)) && !problemOf({ path, operator, value }, table);
+  const plain = typeof value === "string" && operator !== "type" ? `“${value}”` : printShort(value);
+  const shown = isTyped ? printed(column, value).text : plain;
   return `${printPath(path)} ${OPERATORS[operator]}${takesValue(operator) ? ` ${shown}` : ""}`;
 }
 
 /** The form of the long numbers that a condition compares with its value, if it does. */
 function comparedForm({ path, operator, value }: Condition, table: Declarations): LongNumbers | null {
   const compares = takesValue(operator) && operator !== "contains" && operator !== "type" && value !== null;
-  return compares && path.length === 1 ? longNumbersOf(table, path[0] ?? "") : null;
+  const isSpecial = typeof value === "string" && /^(?:NaN|-?Infinity)$/.test(value) && (operator === "eq" || operator === "ne");
+  return compares && !isSpecial && path.length === 1 ? longNumbersOf(table, path[0] ?? "") : null;
 }
 
 /** Returns why the value of a condition does not suit its column, or null. */
@@ -77,6 +84,10 @@ export function predicateOf(condition: Condition, table: Declarations): Query {
   const problem = problemOf(condition, table);
   if (problem) return reql`row => r.error(${problem})`;
   const { path, operator, value } = condition;
+
+  const rank = path.length === 1 && typeof value === "string" && ["gt", "ge", "lt", "le"].includes(operator) ? rankOf(table, path[0] ?? "") : null;
+  if (rank) return reql`row => ${rank(reql`row(${path[0] ?? ""})`)}.${new Query(operator)}(${rank(reql`r.expr(${value})`)}).default(false)`;
+
   const form = comparedForm(condition, table);
   const test = descend(reql`row(${path[0] ?? ""})`, path.slice(1), (field) => (form ? compareLongNumber(field, operator, exactNumber(value)) : compare(field, operator, value)));
   return operator === "ne" || operator === "empty" ? reql`row => ${test}.default(false).not()` : reql`row => ${test}`;

@@ -1,29 +1,37 @@
 /** Reads texts as values of a column. */
 import type { Json } from "../api/types";
+import { isFloatType, isIntegerType, isJsonType, isTextType } from "../column/column";
+import { storedInterval } from "../column/interval";
+import { splitList } from "../column/list";
+import { readMoment } from "../column/moment";
 import { numberFrom, type FieldKind } from "../document/fields";
 import { parseNotation } from "../lib/notation";
 import { exactNumber } from "../table/declarations";
-import { exactTime, parseDraft } from "./draft";
+import { parseDraft } from "./draft";
 
 const TRUE = ["true", "t", "yes", "y", "1"];
 const FALSE = ["false", "f", "no", "n", "0"];
 const NOT_A_NUMBER = "Write a number like 1000, 0.5 or 1e-7.";
-
-export const isTextType = (type: string): boolean => /^(?:text|varchar|char)(?:\(.*\))?$/.test(type);
-export const isIntegerType = (type: string): boolean => /^(?:smallint|integer|bigint)$/.test(type);
+const SPECIAL_NUMBERS: [RegExp, string][] = [[/^nan$/i, "NaN"], [/^\+?inf(?:inity)?$/i, "Infinity"], [/^-inf(?:inity)?$/i, "-Infinity"]];
+/** The times that the server reads from a string as they are. */
+const ISO_TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|[+-]\d\d(?::?\d\d)?)?)?$/;
 
 /** Returns the value of a text in a declared column, or throws an error that says what is expected. The server checks ranges and lengths. */
 export function valueOfType(type: string, text: string): Json {
   if (isTextType(type)) return text;
   const word = text.trim();
-  if (/\[\]$|^json|^bytea/.test(type)) return valueOfKind("code", word);
+  if (type.endsWith("[]")) return array(type.slice(0, -"[]".length), word);
+  if (isJsonType(type)) return valueOfKind("code", word);
+  if (type === "bytea") return bytes(word);
   if (type === "boolean") return valueOfKind("switch", word);
-  if (type === "real" || type === "double precision") return Number(decimal(word));
-  if (type.startsWith("numeric")) return decimal(word);
+  if (isFloatType(type)) return specialNumber(word) ?? Number(decimal(word));
+  if (type.startsWith("numeric")) return specialNumber(word) ?? decimal(word);
   if (isIntegerType(type)) return integer(word);
-  if (type.startsWith("timestamp")) return exactTime(word);
+  if (type.startsWith("timestamp")) return timestamp(word);
   if (type === "date") return date(word);
-  return word;
+  if (type === "time") return timeOfDay(word);
+  if (type === "interval") return storedInterval(word) ?? refuse("Write an interval like 7 days, 1 year 2 months or 01:30:00.");
+  return type === "uuid" ? uuid(word) : word;
 }
 
 /** Like `valueOfType`, for a field without a declaration, whose other values are of some kind. */
@@ -64,8 +72,58 @@ function integer(word: string): number | string {
   return number;
 }
 
-function date(word: string): string {
-  const moment = /^\d{4}-\d\d-\d\d$/.test(word) ? new Date(word) : null;
-  if (!moment?.toJSON()?.startsWith(word)) throw new Error("Write a date like 2026-01-31.");
-  return word;
+function refuse(expectation: string): never {
+  throw new Error(expectation);
+}
+
+const specialNumber = (word: string): string | undefined => SPECIAL_NUMBERS.find(([spelling]) => spelling.test(word))?.[1];
+
+/** A string has no form for years before Christ or with five digits, so these become times. */
+function date(word: string): Json {
+  const moment = /^[\d-]+(?: BC)?$/i.test(word) ? readMoment(word) : null;
+  if (!moment) refuse("Write a date like 2026-01-31.");
+  return ISO_TIME.test(word) ? word : moment;
+}
+
+function timestamp(word: string): Json {
+  const moment = readMoment(word) ?? refuse("Write a time like 2026-01-31 or 2026-01-31 12:00+01:00. Without a zone, it is in UTC.");
+  const [, day, clock = "00:00", zone = "Z"] = ISO_TIME.exec(word) ?? [];
+  return day ? `${day}T${clock}${zone.length === "+01".length ? `${zone}:00` : zone}` : moment;
+}
+
+function timeOfDay(word: string): string {
+  const [, hours, minutes, seconds = "00", fraction = ""] = /^(\d\d?):([0-5]\d)(?::([0-5]\d)(\.\d{1,6})?)?$/.exec(word) ?? [];
+  const time = `${hours?.padStart(2, "0")}:${minutes}:${seconds}${fraction.replace(/\.?0*$/, "")}`;
+  return hours !== undefined && time <= "24:00:00" ? time : refuse("Write a time of day like 12:30 or 12:30:15.");
+}
+
+function uuid(word: string): string {
+  const digits = word.toLowerCase().replace(/^\{(.*)\}$/, "$1").replaceAll("-", "");
+  if (!/^[\da-f]{32}$/.test(digits)) refuse("Write a UUID of 32 hexadecimal digits, like 3f2b8c1e-5d4a-4e6f-9a7b-0c1d2e3f4a5b.");
+  return digits.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
+}
+
+function bytes(word: string): Json {
+  if (/^(?:r\.binary|Buffer\.from)\(/.test(word)) return valueOfKind("code", word);
+
+  const digits = /^\\x([\da-f]*)$/i.exec(word.replaceAll(/\s/g, ""))?.[1];
+  if (digits === undefined || digits.length % 2 === 1) refuse('Write bytes like \\x00ff, or a text like r.binary("text").');
+  return { $reql_type$: "BINARY", data: btoa(digits.replaceAll(/../g, (pair) => String.fromCharCode(Number.parseInt(pair, 16)))) };
+}
+
+/** Reads `[1, 2]`, or PostgreSQL's `{1,2}`. */
+function array(scalar: string, word: string): Json[] {
+  const items = splitList(word) ?? refuse('Write an array in brackets, like [1, 2] or ["a", "b"].');
+  const hasBraces = word.startsWith("{");
+
+  return items.map((item) => {
+    if (item.toLowerCase() === "null") return null;
+    if (!hasBraces && isJsonType(scalar)) return valueOfKind("code", item);
+    if (!isJsonType(scalar) && /^[[{]/.test(item)) refuse("Write an array with one dimension.");
+    if (!item.startsWith('"')) return valueOfType(scalar, item);
+
+    // In braces, a backslash only protects the next character.
+    const content = hasBraces ? item.slice(1, -1).replaceAll(/\\([^])/g, "$1") : String(valueOfKind("code", item));
+    return valueOfType(scalar, content);
+  });
 }

@@ -44,13 +44,6 @@ function parseNumber(text: string): number {
   return number;
 }
 
-/** Returns a time in ISO 8601 with all the digits that were written, or throws an error that says what is expected. */
-export function exactTime(text: string): string {
-  parseTime(text);
-  const [, date, clock = "00:00", zone = "Z"] = TIME.exec(text) ?? [];
-  return `${date}T${clock}${zone}`;
-}
-
 function parseTime(text: string): Document {
   const [, date, clock = "00:00", zone = "Z"] = TIME.exec(text) ?? [];
   const time = date && timeFrom({ text: `${date}T${clock}`, zone });

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import type { Document, Json } from "../api/types";
 import { Seeded } from "../lib/seeded";
 import type { Declarations } from "../table/declarations";
-import { parseCells } from "./cells";
+import { parseCells, printCells } from "./cells";
 import { valueOfKind, valueOfType } from "./conversion";
 import { checkSize, checkUnchanged, editsOfBlock, KeyChange, PASTED_ROWS_MAX, type Block } from "./pasting";
 
@@ -37,6 +37,15 @@ describe("the clipboard", () => {
       const lines = cells.map((row) => row.map((cell) => (needsQuotes.test(cell) ? quoted(cell) : cell)).join("\t"));
       const end = lines.at(-1) === "" || random.below(2) === 0 ? lineEnd : "";
       expect(parseCells(lines.join(lineEnd) + end), `seed ${seed}`).toEqual(cells);
+    }
+  });
+
+  it("returns the cells that the grid has copied", () => {
+    for (let seed = 0; seed < 2000; seed++) {
+      const random = new Seeded(seed);
+      const width = 1 + random.below(3);
+      const cells = Array.from({ length: 1 + random.below(3) }, () => Array.from({ length: width }, () => random.text(PIECES, 3)));
+      expect(parseCells(printCells(cells)), `seed ${seed}`).toEqual(cells);
     }
   });
 

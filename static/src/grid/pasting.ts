@@ -1,12 +1,14 @@
 /** Turns a block of pasted cells into edits. */
 import type { Document, Json } from "../api/types";
+import { columnOf, holdsText } from "../column/column";
+import { parseEntry } from "../column/entry";
 import { kindOf, type FieldKind } from "../document/fields";
 import { formatCount, plural } from "../lib/format";
 import { equalJson, fieldOf, printShort } from "../lib/values";
-import { computedFields, isFixed, shownValue, type Declarations } from "../table/declarations";
+import { computedFields, isFixed, type Declarations } from "../table/declarations";
 import type { Edit } from "../table/edits";
-import { isTextType, valueOfKind, valueOfType } from "./conversion";
-import { draftOf } from "./draft";
+import { valueOfKind } from "./conversion";
+import { copiedText } from "./input";
 
 /** A block is written in one transaction, and undone row by row. */
 export const PASTED_ROWS_MAX = 1000;
@@ -55,11 +57,11 @@ function newValue({ table, kinds }: Block, column: string, text: string, before:
   if (!before && computedFields(table).includes(column)) return undefined;
   // An empty cell leaves a new document its defaults.
   if (text === "" && (old === undefined || old === null || old === "")) return undefined;
-  if (old !== undefined && text === draftOf(shownValue(table, column, old)).text) return undefined;
-  const declared = table.columns?.find(({ name }) => name === column);
+  const declared = columnOf(table, column);
+  if (old !== undefined && text === copiedText(declared, old)) return undefined;
   let value: Json;
-  if (text === "") value = declared?.nullable === false && isTextType(declared.type) ? "" : null;
-  else if (declared) value = valueOfType(declared.type, text);
+  if (text === "") value = declared && !declared.isNullable && holdsText(declared) ? "" : null;
+  else if (declared) value = parseEntry(declared, text);
   else value = valueOfKind(old === undefined || old === null ? (kinds.get(column) ?? "text") : kindOf(old), text);
   if (equalJson(value, old)) return undefined;
   if (before && isFixed(table, column)) throw new KeyChange("This column cannot be changed in a stored document.");

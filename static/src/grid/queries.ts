@@ -1,5 +1,6 @@
 import { operationsIn, type Explanation } from "../api/plan";
 import { Query, reql } from "../api/reql";
+import { rankOf } from "../column/order";
 import { longNumbersOf, type Declarations } from "../table/declarations";
 import type { Filter, SortKey } from "./address";
 import { predicateOf } from "./conditions";
@@ -31,6 +32,8 @@ export function sorted(rows: Query, sort: readonly SortKey[], table: Declaration
   const isUnique = sort.some(({ column }) => column === primaryKey);
   const keys = sort.flatMap(({ column, descending }) => {
     const nullsLast = reql`row => row.hasFields(${column}).not()`;
+    const rank = rankOf(table, column);
+    if (rank) return [nullsLast, directed(reql`row => ${rank(reql`row(${column})`)}.default(null)`, descending)];
     if (longNumbersOf(table, column)) return [nullsLast, directed(column, descending)];
     return column === primaryKey ? directed(column, descending) : [nullsLast, directed(reql`row => row(${column}).default(null)`, descending)];
   });

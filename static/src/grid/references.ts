@@ -42,6 +42,11 @@ export function incoming(place: TableName, tables: readonly TableInfo[]): Refere
   return tables.flatMap((from) => (from.foreign_keys ?? []).filter((key) => isAt(to, targetOf(key, from.db))).map((key) => ({ from, key, to })));
 }
 
+/** The foreign key by which a column's value is looked up. That with the fewest columns changes the least. */
+export function referenceOf(references: readonly Reference[], column: string): Reference | undefined {
+  return references.filter(({ key }) => key.columns.includes(column)).sort((left, right) => left.key.columns.length - right.key.columns.length)[0];
+}
+
 /** The link from a document to the one that it refers to. There is none if a column of the key is null. */
 export function linkFrom({ from, key, to }: Reference, document: Document): Link | undefined {
   return linkToMatches(`Go to ${nameOf(to, from)}`, to, key.references, document, key.columns);

@@ -1,5 +1,6 @@
 import { reql, tableQuery, type Query } from "../api/reql";
 import { explain, socketValue } from "../api/socket";
+import { rankOf } from "../column/order";
 import { catalog } from "../lib/catalog.svelte";
 import { longNumbersOf, type LongNumbers } from "../table/declarations";
 import type { TableName } from "../table/edits";
@@ -40,7 +41,7 @@ export async function selectInOrder(place: TableName, filter: Filter, sort: read
   let index: string | null = null;
   if (column === declarations.primary_key && (!isFiltering(filter) || count > SORTED_MATCHES_MAX)) index = column;
   else if (sort.length === 1 && !isFiltering(filter)) index = await completeIndex(table, column, signal);
-  if (index !== null && (await isInOrder(table, index, longNumbersOf(declarations, column), signal))) {
+  if (index !== null && !rankOf(declarations, column) && (await isInOrder(table, index, longNumbersOf(declarations, column), signal))) {
     return { rows: filtered(inIndexOrder(table, index, descending), filter, declarations), count };
   }
   return { rows: sorted(rows, [{ column, descending }, ...sort.slice(1)], declarations), count };

@@ -21,6 +21,8 @@ export interface TableInfo extends Declarations {
   cold?: { storage: string; rows?: number; seconds?: number };
   /** Present if changes are logged. */
   change_log?: { keep_seconds: number; keep_bytes: number };
+  /** Present if GraphQL serves the table. */
+  graphql?: { name?: string };
   /** The views whose queries begin with this table. */
   views?: ViewRule[];
   /** Present if this table is a view. The query is only known to users who may read the configuration of the source. */

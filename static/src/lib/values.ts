@@ -4,6 +4,12 @@ import { plural } from "./format";
 /** Returns the type of a value, including pseudo-types. */
 export type ValueType = "null" | "bool" | "number" | "string" | "array" | "object" | "time" | "binary" | "geometry";
 
+/** A value as a cell shows it. Its type may differ from the stored one. */
+export interface Printed {
+  text: string;
+  type: ValueType;
+}
+
 const PSEUDO = new Map<Json | undefined, ValueType>([["TIME", "time"], ["BINARY", "binary"], ["GEOMETRY", "geometry"]]);
 
 export function isDocument(value: Json | undefined): value is Document {
@@ -73,10 +79,26 @@ export function printShort(value: Json, length_max = 200): string {
     case "geometry":
       return printGeometry(value as Document);
     default: {
-      const text = JSON.stringify(value);
+      const text = printNested(value, length_max);
       return text.length > length_max ? `${text.slice(0, length_max)}…` : text;
     }
   }
+}
+
+export const printedPlainly = (value: Json, length_max?: number): Printed => ({ text: printShort(value, length_max), type: typeOf(value) });
+
+/** Like JSON, but times, geometry and binary data look as they do alone. It may end anywhere after `length_max` characters. */
+function printNested(value: Json, length_max: number): string {
+  const type = typeOf(value);
+  if (type === "time" || type === "binary" || type === "geometry") return printShort(value);
+  if (typeof value !== "object" || value === null) return JSON.stringify(value);
+
+  let text = type === "array" ? "[" : "{";
+  for (const [name, part] of Array.isArray(value) ? value.entries() : Object.entries(value)) {
+    if (text.length > length_max) return text;
+    text += `${text.length > 1 ? "," : ""}${type === "array" ? "" : `${JSON.stringify(name)}:`}${printNested(part, length_max - text.length)}`;
+  }
+  return text + (type === "array" ? "]" : "}");
 }
 
 export function binaryLength(value: Document): number {

@@ -3,12 +3,14 @@
   import Play from "@lucide/svelte/icons/play";
   import { onDestroy } from "svelte";
   import { reql, tableQuery } from "../api/reql";
+  import type { Json } from "../api/types";
+  import { printedField, printKey } from "../column/printing";
   import Loading from "../components/Loading.svelte";
   import Value from "../components/Value.svelte";
   import { QueryRun } from "../explorer/run.svelte";
   import type { TableInfo } from "../lib/catalog.svelte";
   import { plural } from "../lib/format";
-  import { isDocument } from "../lib/values";
+  import { isDocument, type Printed } from "../lib/values";
   import { differences, isChange, kindOf } from "./difference";
   import type { TableName } from "./edits";
 
@@ -37,6 +39,15 @@
 
   start();
   onDestroy(() => run.abort());
+
+  const KEY_LENGTH_MAX = 60;
+  const VALUE_LENGTH_MAX = 80;
+
+  function shown(field: string, value: Json | undefined): Printed | undefined {
+    if (value === undefined) return undefined;
+    const { text, type } = printedField(info, field, value);
+    return { text: text.length > VALUE_LENGTH_MAX ? `${text.slice(0, VALUE_LENGTH_MAX)}…` : text, type };
+  }
 </script>
 
 <div class="page">
@@ -69,14 +80,14 @@
         {@const fields = differences(change, info.primary_key)}
         <li>
           <span class="tag {COLOURS[kind]}">{kind}</span>
-          <span class="key"><Value value={document[info.primary_key]} length_max={60} /></span>
+          <span class="key">{printKey(info, document)?.slice(0, KEY_LENGTH_MAX)}</span>
           <dl>
             {#each fields.slice(0, FIELDS_MAX) as { field, before, after } (field)}
               <div>
                 <dt>{field}</dt>
                 <dd>
-                  {#if kind !== "inserted"}<del><Value value={before} length_max={80} /></del>{/if}
-                  {#if kind !== "deleted"}<ins><Value value={after} length_max={80} /></ins>{/if}
+                  {#if kind !== "inserted"}<del><Value value={shown(field, before)} /></del>{/if}
+                  {#if kind !== "deleted"}<ins><Value value={shown(field, after)} /></ins>{/if}
                 </dd>
               </div>
             {/each}

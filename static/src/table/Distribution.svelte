@@ -14,7 +14,7 @@
     <div class="bins">
       {#each field.bins as { from, to, share }, at (at)}
         {@const conditions = [{ path: field.path, operator: "ge", value: from }, { path: field.path, operator: "lt", value: to }] satisfies Condition[]}
-        {@const label = `${conditions.map(printCondition).join(" and ")}: ${formatShare(share)}`}
+        {@const label = `${conditions.map((condition) => printCondition(condition)).join(" and ")}: ${formatShare(share)}`}
         {#if share > 0}<a href={linkTo(...conditions)} title={label} aria-label={label}><span style:height="{(share / highest) * 100}%"></span></a>{:else}<i></i>{/if}
       {/each}
     </div>

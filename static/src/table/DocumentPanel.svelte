@@ -3,14 +3,17 @@
   import { messageOf } from "../api/client";
   import { PhotonError } from "../api/sdk";
   import type { Document } from "../api/types";
+  import { columnOf, isRequired } from "../column/column";
+  import { printKey } from "../column/printing";
   import CodeEditor from "../components/CodeEditor.svelte";
   import EditDialog from "../components/EditDialog.svelte";
   import Fields from "../document/Fields.svelte";
+  import { outgoing } from "../grid/references";
   import { catalog } from "../lib/catalog.svelte";
   import { printNotation } from "../lib/notation";
   import { session } from "../lib/session.svelte";
   import { recall, remember } from "../lib/storage";
-  import { equalJson, fieldOf, printShort } from "../lib/values";
+  import { equalJson } from "../lib/values";
   import Conflict from "./Conflict.svelte";
   import { templateOf } from "./declarations";
   import Deletion from "./Deletion.svelte";
@@ -39,6 +42,9 @@
   // svelte-ignore state_referenced_locally
   const table = catalog.declarations(place);
   const template = templateOf(table);
+  // svelte-ignore state_referenced_locally
+  const references = outgoing(place, catalog.tables);
+  const required = (table.columns ?? []).flatMap(({ name }) => columnOf(table, name) ?? []).filter(isRequired);
   let remover: Deletion;
   /** The stored document on which the edit is based. After a conflict, it becomes that of the other user. */
   // svelte-ignore state_referenced_locally
@@ -63,7 +69,11 @@
   const savable = $derived((changed || (!shown && table.columns !== undefined)) && valid && !busy && !readOnly && !conflict);
   const merge = $derived(conflict?.theirs && shown ? mergeEdits(shown, typed.problem === undefined ? typed.document : shown, conflict.theirs) : null);
   const hasSpecial = $derived(/\b(?:r\.\w+|Buffer\.from)\(|\$reql_type\$/.test(text));
-  const title = $derived(shown ? printShort(shown[primaryKey] ?? null, 60) : `New document in ${place.table}`);
+  const title = $derived(shown ? nameOf(shown, 60) : `New document in ${place.table}`);
+
+  function nameOf(document: Document, length_max: number): string {
+    return printKey({ ...table, primary_key: primaryKey }, document)?.slice(0, length_max) ?? "a document";
+  }
 
   async function attempt(act: () => Promise<void>): Promise<void> {
     busy = true;
@@ -110,7 +120,7 @@
     }
     const after = typed.document;
     await attempt(async () => {
-      const name = printShort(fieldOf(after, primaryKey) ?? "a document", 40);
+      const name = nameOf(after, 40);
       await editing.make({ label: `${shown ? "Changed" : "Inserted"} ${name} in ${place.table}.`, place, edits: [{ before: shown, after }] });
     });
   }
@@ -155,17 +165,20 @@
     <Similar {place} {primaryKey} {vectors} document={shown} {onopen} locked={changed} />
   {:else if view === "fields" && typed.problem === undefined}
     {#key shown}
-      <Fields document={typed.document} {table} stored={shown !== null} {readOnly} onchange={(next) => (text = printNotation(next))} bind:valid />
+      <Fields document={typed.document} {table} {references} stored={shown !== null} {readOnly} onchange={(next) => (text = printNotation(next))} bind:valid />
     {/key}
   {:else}
     <div class="edit card">
       <CodeEditor bind:value={text} label="Document as JSON" {readOnly} autofocus onrun={() => savable && save()} />
     </div>
   {/if}
+  {#if view === "json" && !shown && required.length > 0}
+    <p class="soft hint">Required: {required.map(({ name, label }) => `${name} (${label})`).join(", ")}.</p>
+  {/if}
   {#if view === "json" && hasSpecial && !readOnly}
     <p class="soft hint">Times are written as <code>r.ISO8601("…")</code>, places as <code>r.point(longitude, latitude)</code>, binary data as <code>r.binary("text")</code> or <code>Buffer.from("…", "base64")</code>.</p>
   {/if}
-  {#if failure}<p class="notice" role="alert">{failure}</p>{/if}
+  {#if failure}<p class="notice" role="alert" {@attach (notice) => notice.scrollIntoView({ block: "nearest" })}>{failure}</p>{/if}
   {#if typed.problem !== undefined && refused}<p class="notice" role="alert">{typed.problem}</p>
   {:else if typed.problem !== undefined && changed && text.trim().length > 3}<p class="soft problem">{typed.problem}</p>{/if}
   {#snippet buttons(cancel)}

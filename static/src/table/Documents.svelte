@@ -21,7 +21,7 @@
   import Sheet from "../grid/Sheet.svelte";
   import { catalog, isWritable, type TableInfo } from "../lib/catalog.svelte";
   import { formatCount, plural } from "../lib/format";
-  import { isCommand, isTyping } from "../lib/keys";
+  import { isCommand, isTyping, letterOf } from "../lib/keys";
   import { session } from "../lib/session.svelte";
   import { toasts } from "../lib/toasts.svelte";
   import { identityOf } from "../lib/values";
@@ -150,7 +150,7 @@
     if (isCommand(event) && event.key.toLowerCase() === "z") {
       event.preventDefault();
       void (event.shiftKey ? editing.redo(place) : editing.undo(place));
-    } else if (event.key === "n" && !isCommand(event) && !event.altKey) {
+    } else if (letterOf(event) === "n" && !isCommand(event)) {
       event.preventDefault();
       opened = { document: null };
     } else if ((event.key === "Delete" || event.key === "Backspace") && chosen.size > 0) remover.start();
@@ -162,7 +162,7 @@
 <DropArea place={writable ? place : null}>
 {#snippet children(chooseFile)}
 <div class="documents">
-  <FilterBar bind:this={bar} {settings} sort={settings.sort} hint="Click a column to sort{writable ? ', double-click a cell to edit' : ''}." sample={() => [...sample, ...rows.loaded()]}>
+  <FilterBar bind:this={bar} {settings} sort={settings.sort} hint="Click a column to sort{writable ? ', type on a cell to edit' : ''}." sample={() => [...sample, ...rows.loaded()]}>
     <div class="row actions">
       {#if chosen.size > 0}
         <button class="button danger" type="button" disabled={!session.may("delete", place)} title="Delete the selected documents (Delete)" onclick={() => remover.start()}><Trash />Delete {formatCount(chosen.size)}</button>
@@ -186,7 +186,7 @@
         {/if}
         <ExportMenu bare what={exported} name={place.table} rows={() => rows.everything()} />
         {#if writable}
-          <button class="button primary tool" type="button" aria-label="New document" title="Insert a document (n)" onclick={() => (opened = { document: null })}><Plus /><span>New <span class="noun">document</span></span></button>
+          <button class="button primary tool" type="button" aria-label="New document" title="Insert a document (Alt n)" onclick={() => (opened = { document: null })}><Plus /><span>New <span class="noun">document</span></span></button>
         {/if}
       </div>
     </div>

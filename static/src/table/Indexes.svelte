@@ -55,7 +55,7 @@
       <thead><tr><th>Index</th><th>Indexed value</th><th>Kind</th><th class="state">State</th><th><span class="unseen">Actions</span></th></tr></thead>
       <tbody>
         <tr>
-          <td><strong>{info.primary_key}</strong></td><td><code>row("{info.primary_key}")</code></td>
+          <td><strong>{info.primary_key}</strong></td><td><code>{info.key_columns ? `[${info.key_columns.map((name) => `row("${name}")`).join(", ")}]` : `row("${info.primary_key}")`}</code></td>
           <td><span class="tag accent">primary key</span></td><td><span class="tag good">ready</span></td><td></td>
         </tr>
         {#each indexes.value ?? [] as index (index.index)}

@@ -19,7 +19,7 @@
   import { href } from "../lib/route";
   import { session } from "../lib/session.svelte";
   import { toasts } from "../lib/toasts.svelte";
-  import { isPlainView } from "./declarations";
+  import { isPlainView, printPrimaryKey } from "./declarations";
   import NewDatabase from "./NewDatabase.svelte";
   import { diskBytes, fetchSizes } from "./sizes";
 
@@ -137,7 +137,7 @@
                       <td class="number rate">{rateOf(table, "reads")}</td>
                       <td class="number rate">{rateOf(table, "writes")}</td>
                     {/if}
-                    <td>{#if !isPlainView(table)}<code>{table.primary_key}</code>{/if}</td>
+                    <td>{#if !isPlainView(table)}<code>{printPrimaryKey(table)}</code>{/if}</td>
                     <td class="indexes">{#if table.indexes.length > 0}<a class="soft" href={href(["tables", database, table.name, "indexes"])}>{plural(table.indexes.length, "index", "indexes")}</a>{/if}</td>
                     <td class="properties">
                       {#if isPlainView(table)}<span class="tag accent">SQL view</span>

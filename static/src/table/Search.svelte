@@ -5,7 +5,8 @@
   import type { Document } from "../api/types";
   import { isWritable, type TableInfo } from "../lib/catalog.svelte";
   import { plural } from "../lib/format";
-  import { identityOf, printShort } from "../lib/values";
+  import { printKey } from "../column/printing";
+  import { identityOf } from "../lib/values";
   import DocumentPanel from "./DocumentPanel.svelte";
   import { editing } from "./editing.svelte";
   import type { TableName } from "./edits";
@@ -75,7 +76,7 @@
       {#each matches as { doc, highlights } (identityOf(doc, info.primary_key))}
         <li>
           <button type="button" onclick={() => (opened = doc)}>
-            <code>{printShort(doc[info.primary_key] ?? null, 60)}</code>
+            <code>{printKey(info, doc)?.slice(0, 60)}</code>
             {#each highlights as excerpt, at (at)}
               {#if excerpt}<span class="excerpt">{#each partsOf(excerpt) as { text, marked }, part (part)}{#if marked}<mark>{text}</mark>{:else}{text}{/if}{/each}</span>{/if}
             {/each}

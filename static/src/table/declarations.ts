@@ -1,6 +1,6 @@
 import type { Document, Json } from "../api/types";
 import type { FieldKind } from "../document/fields";
-import { hasMicroseconds, printShort, printTime, typeOf } from "../lib/values";
+import { fieldOf, hasMicroseconds, printShort, printTime, typeOf } from "../lib/values";
 
 export interface DeclaredColumn {
   name: string;
@@ -55,7 +55,7 @@ export interface StoredFunction {
 /** What only SQL knows about a table. */
 export interface SqlNotes {
   view?: { query: string; is_materialized: boolean };
-  columns?: Record<string, { default?: { sql: string; reql: string }; enumeration?: { name: string }; generated?: string }>;
+  columns?: Record<string, { default?: { sql: string; reql: string }; enumeration?: { name: string; labels?: string[] }; generated?: string }>;
   /** The name of the constraint. */
   primary_key?: string;
   /** The keys and indexes that SQL has named. A unique key has `false` if it is only an index. */
@@ -75,6 +75,7 @@ export interface Declarations {
   columns?: DeclaredColumn[];
   /** The columns from which the server forms the primary key. */
   key_columns?: string[];
+  checks?: { name: string; function: string }[];
   unique_keys?: UniqueKey[];
   foreign_keys?: ForeignKey[];
   sql?: SqlNotes;
@@ -86,8 +87,6 @@ export interface Declarations {
 /** The field for a primary key that is not a column. */
 export const HIDDEN_KEY = "_key";
 const UPDATED = "_updated";
-/** The settings of a column by which the server fills it in. */
-const DEFAULTS = ["default", "default_function", "generator", "identity"];
 const KINDS: [RegExp, FieldKind][] = [
   [/\[\]$|^json|^bytea/, "code"],
   [/^(?:smallint|integer|bigint|real|double|numeric)/, "number"],
@@ -107,6 +106,8 @@ export function primaryColumns(table: Declarations): string[] {
   return table.key_columns ?? (isHidden ? [] : [table.primary_key]);
 }
 
+export const printPrimaryKey = (table: Declarations): string => primaryColumns(table).join(", ") || `${HIDDEN_KEY} (generated)`;
+
 /** Whether a table only stands for a view, whose rows SQL computes. ReQL can neither read nor count them. */
 export const isPlainView = ({ sql }: Declarations): boolean => sql?.view?.is_materialized === false;
 
@@ -120,7 +121,7 @@ const generatedFields = ({ sql }: Declarations): string[] => Object.entries(sql?
 export function defaultOf({ sql }: Declarations, column: DeclaredColumn): string | null {
   if (column.identity) return "identity";
   const compiled = column.default_function ?? column.generator ?? ("default" in column ? JSON.stringify(column.default) : null);
-  const note = sql?.columns?.[column.name]?.default;
+  const note = fieldOf(sql?.columns ?? {}, column.name)?.default;
   // ReQL can change a default without changing the note.
   if (note && (note.reql === compiled || ("default" in column && isJsonOf(note.reql, column.default)))) return note.sql;
   return column.default === undefined ? compiled : printShort(shownValue({ primary_key: "", columns: [column] }, column.name, column.default));
@@ -161,11 +162,10 @@ export function declaredKind(table: Declarations, name: string): FieldKind | und
   return type ? (KINDS.find(([pattern]) => pattern.test(type))?.[1] ?? "text") : undefined;
 }
 
-export const holdsNumbers = (table: Declarations, name: string): boolean => declaredKind(table, name) === "number" || longNumbersOf(table, name) !== null;
-
-/** A new document, with the declared columns that the server does not fill in. */
+/** A new document, with the declared columns that are null unless they get a value. */
 export function templateOf(table: Declarations): Document {
-  const open = (table.columns ?? []).filter((column) => !DEFAULTS.some((setting) => setting in column) && !computedFields(table).includes(column.name));
+  const leftOut = [...primaryColumns(table), ...computedFields(table)];
+  const open = (table.columns ?? []).filter((column) => column.nullable !== false && defaultOf(table, column) === null && !leftOut.includes(column.name));
   return Object.fromEntries(open.map(({ name }) => [name, null]));
 }
 
