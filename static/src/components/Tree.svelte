@@ -93,7 +93,7 @@
           {#if line.branch}
             <span class="summary">{line.type === "array" ? `[${line.text}]` : line.open ? line.size : `{ ${line.text} }`}</span>
           {:else}
-            <span class="text">{line.type === "string" ? `"${line.text}"` : line.text}</span>
+            <span class="text">{line.type === "string" ? JSON.stringify(line.text) : line.text}</span>
             {#if line.type === "time" || line.type === "geometry"}<span class="faint">{line.type}</span>{/if}
           {/if}
         </div>
@@ -121,7 +121,7 @@
     gap: 6px;
     height: 24px;
     padding-right: 12px;
-    white-space: nowrap;
+    white-space: pre;
     cursor: default;
   }
 

@@ -34,7 +34,7 @@ describe("the tree", () => {
   it("summarises collapsed branches", () => {
     const change = { new_val: { id: 1, state: "paid", lines: [{}, {}], to: { city: "Oslo" }, none: {}, more: 1 }, old_val: null };
     const [line] = flatten([change], { openDepth: 0, turned: new Set() });
-    expect(line?.text).toBe("new_val: { id: 1, state: paid, lines: [2], to: {…}, none: {}, … }, old_val: null");
+    expect(line?.text).toBe("new_val: { id: 1, state: \"paid\", lines: [2 items], to: {…}, none: {}, … }, old_val: null");
   });
 
   it("numbers values and gives each line a unique path", () => {

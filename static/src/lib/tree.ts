@@ -31,6 +31,7 @@ export const ENTRIES_MAX = 10_000;
 const SUMMARY_FIELDS_MAX = 6;
 const INNER_FIELDS_MAX = 5;
 const SUMMARY_LENGTH_MAX = 240;
+const BRIEF_LENGTH_MAX = 40;
 
 /** Returns the lines for some values. */
 export function flatten(values: readonly Json[], state: TreeState): TreeLine[] {
@@ -92,7 +93,8 @@ function sizeOf(value: Json): string {
 }
 
 function briefly(value: Json): string {
-  if (Array.isArray(value)) return `[${value.length}]`;
+  if (Array.isArray(value)) return value.length === 0 ? "[]" : `[${plural(value.length, "item")}]`;
   if (typeOf(value) === "object") return hasFields(value) ? "{…}" : "{}";
-  return printShort(value, 40);
+  if (typeof value !== "string") return printShort(value, BRIEF_LENGTH_MAX);
+  return JSON.stringify(value.slice(0, BRIEF_LENGTH_MAX)) + (value.length > BRIEF_LENGTH_MAX ? "…" : "");
 }
