@@ -7,9 +7,10 @@
   import { toasts } from "../lib/toasts.svelte";
   import { guardUnsaved } from "../lib/unsaved.svelte";
   import { inDeclaredOrder } from "../table/declarations";
+  import { fetchIndexes, type IndexDefinition } from "../table/dependents";
   import { editing } from "../table/editing.svelte";
   import type { TableName } from "../table/edits";
-  import { changesOf, lossesOf, problemsOf, type Language } from "./changes";
+  import { changesOf, droppedRulesOf, lossesOf, problemsOf, type Language } from "./changes";
   import Designer from "./Designer.svelte";
   import { designOf, emptyDesign, type Design } from "./model";
   import { alterInReql } from "./reql";
@@ -21,7 +22,7 @@
   let { place, info }: { place: TableName; info: TableInfo } = $props();
 
   /** What the form began with. */
-  let start = $state.raw<{ language: Language; table: TableInfo; design: Design } | null>(null);
+  let start = $state.raw<{ language: Language; table: TableInfo; indexes: IndexDefinition[]; design: Design } | null>(null);
   let design = $state(emptyDesign());
   let failure = $state<string | null>(null);
   let isAsking = $state(false);
@@ -34,6 +35,9 @@
     return language === "SQL" ? alterInSql(place, table.sql ?? {}, before, design) : (alterInReql(place, table.indexes, before, design)?.text ?? "");
   });
   const losses = $derived(start?.language === "SQL" && statement ? lossesOf(start.design, design) : []);
+  /** Alone, these need no confirmation, because they can be added again. */
+  const droppedRules = $derived(start?.language === "SQL" && statement ? droppedRulesOf(start.design, design, start.table, start.indexes) : []);
+  const warnings = $derived([...losses, ...droppedRules]);
   const undeclared = $derived(start?.language === "ReQL" ? changesOf(start.design, design).dropped : []);
   const isDirty = $derived(statement !== "" || problems.length > 0);
   guardUnsaved(() => isDirty);
@@ -50,9 +54,9 @@
   async function load(): Promise<void> {
     failure = null;
     try {
-      const [table, language] = await Promise.all([currentTable(), fetchLanguage(place.database)]);
+      const [table, language, indexes] = await Promise.all([currentTable(), fetchLanguage(place.database), fetchIndexes(place)]);
       const stored = designOf(place, table, inDeclaredOrder(table, await fetchFields(place, language)));
-      start = { language, table, design: stored };
+      start = { language, table, indexes, design: stored };
       design = structuredClone(stored);
     } catch (error) {
       [start, design, failure] = [null, emptyDesign(), messageOf(error)];
@@ -101,7 +105,7 @@
       <Designer bind:design {place} before={start.design} onlyDeclares={start.language === "ReQL"} />
       <hr />
       <Statement language={start.language} text={statement} {problems} />
-      {#if losses.length > 0}<ul class="notice warn">{#each losses as loss (loss)}<li>{loss}</li>{/each}</ul>{/if}
+      {#if warnings.length > 0}<ul class="notice warn">{#each warnings as loss (loss)}<li>{loss}</li>{/each}</ul>{/if}
       {#each undeclared as { id, name } (id)}<p class="notice info">“{name}” only loses its declaration. The documents keep its values.</p>{/each}
       {#if failure}<p class="notice" role="alert">{failure}</p>{/if}
       <div class="row">
@@ -119,7 +123,7 @@
 {#if isAsking}
   <Confirm title="Change stored data of {place.table}?" action="Apply" onconfirm={apply} onclose={() => (isAsking = false)}>
     <div class="stack">
-      <ul>{#each losses as loss (loss)}<li>{loss}</li>{/each}</ul>
+      <ul>{#each warnings as loss (loss)}<li>{loss}</li>{/each}</ul>
       <p>This cannot be undone.</p>
       <Statement language="SQL" text={statement} />
     </div>

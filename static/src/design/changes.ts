@@ -1,6 +1,8 @@
 /** Compares two designs of a table. */
 import { valueOfType } from "../grid/conversion";
 import { equalJson } from "../lib/values";
+import type { Declarations } from "../table/declarations";
+import { describeCheckLosses, describeIndexLoss, describeKeyLoss, indexesOn, type IndexDefinition } from "../table/dependents";
 import { columnOf, namesOf, needsValue, type Column, type Design, type Foreign, type Unique } from "./model";
 import { fullType, isValidSize, sizeExample } from "./types";
 
@@ -91,4 +93,23 @@ export function lossesOf(before: Design, after: Design): string[] {
     ...kept.filter(({ isRetyped }) => isRetyped).map(({ column }) => `The values of “${column.name}” are converted to ${fullType(column)}, which may round them. The table may be copied.`),
     ...(hasNewPrimary ? [`The primary key ${key}. The table is copied, and its changefeeds end.`] : []),
   ];
+}
+
+/** Returns the keys, checks and indexes that a change in SQL drops, also those that go with a column. */
+export function droppedRulesOf(before: Design, after: Design, table: Declarations, indexes: readonly IndexDefinition[]): string[] {
+  const { dropped, uniques, foreigns } = changesOf(before, after);
+
+  // A key that is only changed is added again.
+  const isGone = ({ id }: { id: string }): boolean => ![...after.uniques, ...after.foreigns].some((key) => key.id === id);
+  const uniqueKeys = uniques.dropped.filter(isGone).flatMap(({ stored }) => stored ?? []);
+  const foreignKeys = foreigns.dropped.filter(isGone).flatMap(({ stored }) => stored ?? []);
+  const keyIndexes = [...uniqueKeys, ...foreignKeys].map(({ name }) => name).filter((name) => indexes.some(({ index }) => index === name));
+
+  const sentences = [
+    ...uniqueKeys.map((key) => describeKeyLoss("unique", key)),
+    ...foreignKeys.map((key) => describeKeyLoss("foreign", key)),
+    ...dropped.flatMap(({ name }) => describeCheckLosses(table, name)),
+    ...[...dropped.flatMap(({ name }) => indexesOn(table, indexes, name)), ...keyIndexes].map(describeIndexLoss),
+  ];
+  return [...new Set(sentences)];
 }

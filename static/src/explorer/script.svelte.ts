@@ -1,12 +1,14 @@
 import { messageOf } from "../api/client";
 import { Query } from "../api/reql";
 import { PhotonError } from "../api/sdk";
+import type { Operation } from "../api/plan";
 import { explain } from "../api/socket";
 import type { QueryOptions } from "../api/types";
 import { isDocument } from "../lib/values";
-import { lossesOf, mayDelete } from "./losses";
+import { mayOverwrite } from "./losses";
 import { QueryRun } from "./run.svelte";
 import { locate, type Statement } from "./statements";
+import { warningOfPlans, type Warning } from "./warning";
 
 export interface ScriptRequest {
   script: string;
@@ -14,8 +16,8 @@ export interface ScriptRequest {
   options: QueryOptions;
   /** The user as whom the statements run, or an empty text. */
   as: string;
-  /** Asks whether whole tables may be deleted. */
-  confirm: (losses: string[]) => Promise<boolean>;
+  /** Asks whether whole tables may be deleted or changed, if any would be. */
+  confirm: (warning: Warning) => Promise<boolean>;
 }
 
 /** A write reports the documents that it has refused in its result. */
@@ -52,9 +54,9 @@ export class ScriptRun {
     this.steps = request.statements.map((statement) => ({ statement, run: new QueryRun() }));
     this.shown = 0;
     this.#isRunning = true;
-    const losses = await this.#check(request.options, signal);
-    if (losses?.length && !(await request.confirm(losses))) this.abort();
-    if (losses) await this.#runAll(request, signal);
+    const warning = await this.#check(request.options, signal);
+    if (warning && !(await request.confirm(warning))) this.abort();
+    if (warning) await this.#runAll(request, signal);
     if (!signal.aborted) this.#isRunning = false;
     return !signal.aborted;
   }
@@ -65,14 +67,14 @@ export class ScriptRun {
     for (const { run } of this.steps) run.abort();
   }
 
-  /** Returns the whole tables that the statements delete, or null if one is invalid, so that none may run. */
-  async #check(options: QueryOptions, signal: AbortSignal): Promise<string[] | null> {
+  /** Returns what the statements do to whole tables, or null if one is invalid, so that none may run. */
+  async #check(options: QueryOptions, signal: AbortSignal): Promise<Warning | null> {
     const db = String(options["db"]);
-    const losses: string[] = [];
+    const plans: Operation[] = [];
     for (const [at, { statement, run }] of this.steps.entries()) {
-      if (this.steps.length === 1 && !mayDelete(statement.text)) break;
+      if (this.steps.length === 1 && !mayOverwrite(statement.text)) break;
       try {
-        losses.push(...lossesOf((await explain(new Query(statement.text), signal, { db })).plan, db));
+        plans.push((await explain(new Query(statement.text), signal, { db })).plan);
       } catch (error) {
         if (signal.aborted) return null;
         run.refuse(statement.text, error instanceof PhotonError ? error.body : { kind: "Error", message: messageOf(error) });
@@ -80,7 +82,7 @@ export class ScriptRun {
         return null;
       }
     }
-    return losses;
+    return warningOfPlans(plans, db);
   }
 
   async #runAll({ options, as }: ScriptRequest, signal: AbortSignal): Promise<void> {

@@ -36,9 +36,15 @@ export function isSubscription(text: string): boolean {
 }
 
 /** The deletions whose condition is written as empty. */
-export function graphqlLossesOf(text: string): string[] {
+export const graphqlLossesOf = (text: string): string[] => unconditional(text, "delete").map((name) => `${name} deletes all rows.`);
+
+/** Describes the mutations that change all rows of a table. */
+export const graphqlChangesOf = (text: string): string[] => unconditional(text, "update").map((name) => `${name} changes all rows.`);
+
+/** The mutations of a kind with an empty condition. */
+function unconditional(text: string, verb: "delete" | "update"): string[] {
   const code = tokensOf(text).filter((token) => !token.startsWith('"')).join(" ");
-  return [...code.matchAll(/\b(delete\w+) \( where : \{ \} \)/g)].map(([, name]) => `${name} deletes all rows.`);
+  return [...code.matchAll(new RegExp(String.raw`\b(${verb}\w+) \([^()]*?\bwhere : \{ \}`, "g"))].map(([, name = ""]) => name);
 }
 
 function opened(bracket: string, { kind, current }: Scope, schema: Schema): Scope {

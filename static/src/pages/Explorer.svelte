@@ -28,8 +28,9 @@
   import StatementList from "../explorer/StatementList.svelte";
   import { statementsOf } from "../explorer/statements";
   import TabBar from "../explorer/TabBar.svelte";
+  import { isHarmless, warningOfSql, type Warning } from "../explorer/warning";
   import GraphqlResults from "../graphql/GraphqlResults.svelte";
-  import { graphqlLossesOf } from "../graphql/text";
+  import { graphqlChangesOf, graphqlLossesOf } from "../graphql/text";
   import { catalog } from "../lib/catalog.svelte";
   import { isCommand } from "../lib/keys";
   import { router } from "../lib/router.svelte";
@@ -38,7 +39,6 @@
   import { terms } from "../lib/terms.svelte";
   import { toasts } from "../lib/toasts.svelte";
   import AuthInput from "../rules/AuthInput.svelte";
-  import { sqlLossesOf } from "../sql/losses";
   import SqlResults from "../sql/SqlResults.svelte";
   import { isPlainView } from "../table/declarations";
 
@@ -53,8 +53,8 @@
   let saving = $state(false);
   let connecting = $state(false);
   let copyingAs = $state<DriverLanguage | null>(null);
-  /** The question whether whole tables may be deleted. */
-  let warning = $state.raw<{ losses: string[]; answer: (agrees: boolean) => void } | null>(null);
+  /** The question whether whole tables may be deleted or changed. */
+  let warning = $state.raw<(Warning & { answer: (agrees: boolean) => void }) | null>(null);
   let selection = $state.raw<Place>({ from: 0, to: 0 });
   let helpFor = $state<string | null>(null);
   let editor = $state.raw<EditorView>();
@@ -130,8 +130,9 @@
 
   onDestroy(() => warning?.answer(false));
 
-  function confirm(losses: string[]): Promise<boolean> {
-    return new Promise<boolean>((answer) => (warning = { losses, answer })).finally(() => (warning = null));
+  async function confirm(found: Warning): Promise<boolean> {
+    if (isHarmless(found)) return true;
+    return new Promise<boolean>((answer) => (warning = { ...found, answer })).finally(() => (warning = null));
   }
 
   async function start(extra: { profile?: boolean } = {}): Promise<void> {
@@ -152,13 +153,11 @@
     } else if (runAs?.trim()) {
       toasts.fail(new Error("Only ReQL can run as another user."));
     } else if (isGraphql) {
-      const losses = graphqlLossesOf(text);
-      if (losses.length > 0 && !(await confirm(losses))) return;
+      if (!(await confirm({ deletions: graphqlLossesOf(text), changes: graphqlChangesOf(text), consequences: [] }))) return;
       await graphqlRun.start(text, notebook.database);
       onEnd(graphqlRun.time_ms, graphqlRun.error ? null : graphqlRun.count, graphqlRun.status === "live");
     } else {
-      const losses = sqlLossesOf(text);
-      if (losses.length > 0 && !(await confirm(losses))) return;
+      if (!(await confirm(await warningOfSql(text, notebook.database)))) return;
       await sqlRun.start(text, notebook.database, (answer) => onEnd(answer?.took ?? null, answer?.results.at(-1)?.row_count ?? null));
     }
   }
@@ -296,9 +295,11 @@
 {#if connecting}<ConnectDialog database={notebook.database} onclose={() => (connecting = false)} />{/if}
 {#if copyingAs}<CodeDialog language={copyingAs} queries={isSql ? tab.text.slice(part.from, part.to).trim() : statements.map(({ text }) => text)} database={notebook.database} onclose={() => (copyingAs = null)} />{/if}
 {#if warning}
-  <Confirm title="Delete a whole table?" action="Run and delete" onconfirm={async () => warning?.answer(true)} onclose={() => warning?.answer(false)}>
+  {@const verb = warning.deletions.length > 0 ? "Delete" : "Change"}
+  <Confirm title="{verb} a whole table?" action="Run and {verb.toLowerCase()}" onconfirm={async () => warning?.answer(true)} onclose={() => warning?.answer(false)}>
     <div class="stack">
-      {#each warning.losses as loss, at (at)}<p class="notice warn" class:code={isSql}>{loss}</p>{/each}
+      {#each [...warning.deletions, ...warning.changes] as loss, at (at)}<p class="notice warn" class:code={isSql}>{loss}</p>{/each}
+      {#each warning.consequences as consequence (consequence)}<p>{consequence}</p>{/each}
       <p>This cannot be undone. Nothing has run yet.</p>
     </div>
   </Confirm>
@@ -414,7 +415,18 @@
     }
 
     .bar {
-      gap: var(--space-1);
+      gap: var(--space-1) 2px;
+      padding-inline: var(--space-2);
+    }
+
+    /* The name of the database needs the room. */
+    .database span,
+    .bar :global(.button.primary svg) {
+      display: none;
+    }
+
+    .database select {
+      padding-inline: 4px 0;
     }
 
     .bar :global(.button.quiet) {
