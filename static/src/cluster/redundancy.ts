@@ -32,7 +32,7 @@ export interface Redundancy {
 
 /** The smallest cluster that still has a majority after a failure. */
 const SERVERS_MIN = 3;
-const NO_LEADER = "The cluster has no leader, so it refuses writes and up-to-date reads. More than half of its servers must be running and connected.";
+export const NO_LEADER = "The cluster has no leader, so it refuses writes and up-to-date reads. More than half of its servers must be running and connected.";
 
 /** Returns a query that reduces rows of `table_status` to a `Sharding`, so that the response does not grow with the number of tables. */
 export function shardingQuery(statuses: Query): Query {
@@ -49,6 +49,8 @@ export function shardingQuery(statuses: Query): Query {
     .default({ready_min: null, unavailable: false})`;
 }
 
+export const lacksLeader = (members: readonly Member[]): boolean => !members.some(({ state }) => state === "leader");
+
 /** Whether a server has no vote, and is not just joining. */
 export function isNonvoting({ state, votes }: Member): boolean {
   return votes === false && state !== "copying";
@@ -56,7 +58,7 @@ export function isNonvoting({ state, votes }: Member): boolean {
 
 /** Describes the redundancy of a cluster. `sharding` is null if the user may not read `table_status`. */
 export function describeRedundancy(members: readonly Member[], sharding: Sharding | null, hasGroups = false): Redundancy {
-  if (!members.some(({ state }) => state === "leader")) return { text: NO_LEADER, tooSmall: false };
+  if (lacksLeader(members)) return { text: NO_LEADER, tooSmall: false };
   const current = members.filter(({ state }) => state === "leader" || state === "ready");
   const voting = members.filter((member) => !isNonvoting(member));
   const voters = voting.filter(({ state }) => state !== "copying").length;

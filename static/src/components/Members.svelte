@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { describeRedundancy, isNonvoting, type Member, type Sharding } from "../cluster/redundancy";
+  import { describeRedundancy, isNonvoting, lacksLeader, type Member, type Sharding } from "../cluster/redundancy";
   import { formatCount, formatMilliseconds } from "../lib/format";
 
   let { members, sharding, hasGroups }: { members: Member[]; sharding: Sharding | null; hasGroups: boolean } = $props();
@@ -36,7 +36,7 @@
       {/each}
     </tbody>
   </table>
-  <p class="soft">
+  <p class:soft={!lacksLeader(members)}>
     {redundancy.text}
     {#if redundancy.tooSmall}Surviving a failure takes three servers{members.some(isNonvoting) ? " that vote" : ""}: <code>photondb cluster token</code> invites another one.{/if}
   </p>

@@ -16,11 +16,13 @@
   import Plug from "@lucide/svelte/icons/plug";
   import TriangleAlert from "@lucide/svelte/icons/triangle-alert";
   import Groups from "../cluster/Groups.svelte";
+  import { lacksLeader, NO_LEADER } from "../cluster/redundancy";
   import Access from "../components/Access.svelte";
   import Members from "../components/Members.svelte";
   import PollFailure from "../components/PollFailure.svelte";
   import Tour from "../components/Tour.svelte";
   import ConnectDialog from "../connect/ConnectDialog.svelte";
+  import { currentTarget } from "../connect/target";
   import Load from "../history/Load.svelte";
   import { catalog } from "../lib/catalog.svelte";
   import { quantile } from "../lib/metrics";
@@ -29,7 +31,7 @@
   import { session } from "../lib/session.svelte";
   import { momentOf } from "../lib/values";
   import { diskBytes } from "../table/sizes";
-  import { fetchSnapshot, REMEDIES, type Metered } from "./dashboard";
+  import { describeServers, fetchSnapshot, REMEDIES, type Metered } from "./dashboard";
 
   const PERIOD_MS = 1000;
   const MEGABYTE = 1024 * 1024;
@@ -78,8 +80,33 @@
   /** What stands in place of a list that is not known. */
   const unknown = $derived(poll.failure ? "Unknown while the server does not answer." : now ? "You may not read this." : "Loading…");
   const critical = $derived(now?.issues.some((issue) => issue.critical) ?? false);
-  const address = $derived(now?.status ? `${now.status.network.hostname}:${now.status.network.reql_port}` : "");
+  const hasIssues = $derived((now?.issues.length ?? 0) > 0);
+  /** The browser has reached the server under this name, which the name of its machine does not promise. */
+  const address = $derived.by(() => {
+    const { address, ports } = currentTarget("");
+    return ports["driver"] && `${address.hostname}:${ports["driver"].port}`;
+  });
+  const servers = $derived(now && describeServers(now));
 </script>
+
+{#snippet issues()}
+  <section class="card" aria-label="Issues">
+    <header><h2>Issues</h2></header>
+    {#each now?.issues ?? [] as issue (issue.id)}
+      {@const remedy = REMEDIES[issue.type]}
+      <div class="issue" class:critical={issue.critical}>
+        <TriangleAlert />
+        <div>
+          <strong>{issue.type.replaceAll("_", " ")}</strong>
+          <p class="soft">{issue.description}{#if remedy} <a href={remedy.page}>{remedy.label}</a>{/if}</p>
+        </div>
+      </div>
+    {:else}
+      {#if now && seesIssues}<p class="fine"><CircleCheck />No issues.</p>
+      {:else}<p class="fine soft">{unknown}</p>{/if}
+    {/each}
+  </section>
+{/snippet}
 
 <div class="page">
   <header>
@@ -87,7 +114,7 @@
       <h1>{session.server.name}</h1>
       <p class="soft figures">
         {#if now?.status}
-          {PRODUCT.exec(now.status.process.version)?.[1] ?? now.status.process.version}{#if started}, up for {formatSeconds((Date.now() - started.getTime()) / 1000)}{/if}, drivers at <code>{address}</code>{#if now.servers > 1}, {now.servers} servers{/if}
+          {PRODUCT.exec(now.status.process.version)?.[1] ?? now.status.process.version}{#if started}, up for {formatSeconds((Date.now() - started.getTime()) / 1000)}{/if}{#if address}, drivers at <code>{address}</code>{/if}{#if servers}, {servers}{/if}
         {:else}&nbsp;{/if}
       </p>
     </div>
@@ -106,25 +133,27 @@
     <Access />
   {:else}
     <PollFailure {poll} what="the status of the server" />
+    {#if now && now.members.length > 0 && lacksLeader(now.members)}<p class="notice urgent" role="alert">{NO_LEADER}</p>{/if}
+    {#if hasIssues}<div class="urgent">{@render issues()}</div>{/if}
     <Tour tables={catalog.tables.length} />
 
     <div class="tiles figures">
       <div class="tile card"><span>Reads / s</span><strong class="reads">{figures ? formatShort(figures.reads) : "–"}</strong><small>documents</small></div>
       <div class="tile card"><span>Writes / s</span><strong class="writes">{figures ? formatShort(figures.writes) : "–"}</strong>
         <small title={SYNC_MEANING}>{sync_ms === null ? "documents" : `disk: ${formatMilliseconds(sync_ms)}`}</small></div>
-      <div class="tile card"><span>Queries / s</span><strong>{figures ? formatShort(figures.queries) : "–"}</strong><small>{figures ? `${formatCount(figures.active)} running, ${formatBytes(figures.query_memory_bytes)}` : "–"}</small></div>
+      <div class="tile card"><span>Queries / s</span><strong>{figures ? formatShort(figures.queries) : "–"}</strong><small>{figures ? `${formatCount(figures.active)} running, using ${formatBytes(figures.query_memory_bytes)} of memory` : "queries"}</small></div>
       <div class="tile card">
         <span>Latency</span><strong>{latency_ms ? formatMilliseconds(latency_ms.median) : "–"}</strong>
         <small>{latency_ms ? `99 %: ${formatMilliseconds(latency_ms.tail)}` : "median"}</small>
       </div>
-      <div class="tile card"><span>Connections</span><strong>{connections === undefined ? "–" : formatCount(connections)}</strong><small>{figures ? formatCount(figures.connections) : "–"} of drivers</small></div>
+      <div class="tile card"><span>Connections</span><strong>{connections === undefined ? "–" : formatCount(connections)}</strong><small>{figures?.connections ? `${formatCount(figures.connections)} from drivers` : figures ? "none from drivers" : "open now"}</small></div>
       <div class="tile card"><span>Feeds</span><strong>{now?.metered ? formatCount(now.metered.feeds) : "–"}</strong><small>live queries</small></div>
       <div class="tile card">
         <span>Cache{#if hitRate !== null}, {hitRate} % hits{/if}</span><strong>{now?.storage ? formatBytes(now.storage.cache_bytes) : "–"}</strong>
-        <small>of {now?.status ? formatBytes(cache_max_bytes) : "–"}</small>
+        <small>{now?.status ? `of ${formatBytes(cache_max_bytes)}` : "in use"}</small>
         <progress class="progress" max={cache_max_bytes || 1} value={now?.storage?.cache_bytes ?? 0} aria-label="Cache in use"></progress>
       </div>
-      <div class="tile card"><span>Disk</span><strong>{now?.storage ? formatBytes(diskBytes(now.storage)) : "–"}</strong><small>{now?.storage ? formatBytes(now.storage.metadata_bytes) : "–"} of log</small></div>
+      <div class="tile card"><span>Disk</span><strong>{now?.storage ? formatBytes(diskBytes(now.storage)) : "–"}</strong><small>{now?.storage ? `log: ${formatBytes(now.storage.metadata_bytes)}` : "data and log"}</small></div>
     </div>
 
     {#if now && now.members.length > 0}<Members members={now.members} sharding={now.sharding} hasGroups={now.groups.length > 0} />{/if}
@@ -132,23 +161,8 @@
 
     <Load {columns} span_s={SPAN_S} />
 
-    <div class="columns">
-      <section class="card" aria-label="Issues">
-        <header><h2>Issues</h2></header>
-        {#each now?.issues ?? [] as issue (issue.id)}
-          {@const remedy = REMEDIES[issue.type]}
-          <div class="issue" class:critical={issue.critical}>
-            <TriangleAlert />
-            <div>
-              <strong>{issue.type.replaceAll("_", " ")}</strong>
-              <p class="soft">{issue.description}{#if remedy} <a href={remedy.page}>{remedy.label}</a>{/if}</p>
-            </div>
-          </div>
-        {:else}
-          {#if now && seesIssues}<p class="fine"><CircleCheck />No issues.</p>
-          {:else}<p class="fine soft">{unknown}</p>{/if}
-        {/each}
-      </section>
+    <div class="columns" class:single={hasIssues}>
+      {#if !hasIssues}{@render issues()}{/if}
       <section class="card" aria-label="Recent log">
         <header><h2>Recent log</h2><span class="spacer"></span><a href="#/logs">All messages</a></header>
         <ul>
@@ -168,6 +182,10 @@
 {#if connecting}<ConnectDialog onclose={() => (connecting = false)} />{/if}
 
 <style>
+  .urgent {
+    margin-bottom: var(--space-4);
+  }
+
   .groups {
     margin-top: var(--space-4);
   }
@@ -217,6 +235,10 @@
     grid-template-columns: minmax(0, 1fr) minmax(0, 2fr);
     gap: var(--space-4);
     align-items: start;
+  }
+
+  .columns.single {
+    grid-template-columns: minmax(0, 1fr);
   }
 
   .issue,

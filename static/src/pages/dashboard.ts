@@ -67,6 +67,7 @@ export interface Metered {
   /** Number of syncs of the log, and their total duration in seconds. */
   syncs: number;
   sync_s: number;
+  storage: Storage | null;
 }
 
 /** Number of log messages on the dashboard. */
@@ -98,7 +99,10 @@ export async function fetchSnapshot(): Promise<Snapshot> {
   const text = await metrics;
   const metered = text === null ? null : meter(parseMetrics(text));
   const status = answer.status.find(({ id }) => id === session.server.id) ?? answer.status[0] ?? null;
-  return { ...digest(answer.stats, status?.id), issues: answer.issues, logs: answer.logs, status, servers: answer.status.length, members: answer.members, groups, sharding: answer.sharding, metered };
+  const figures = digest(answer.stats, status?.id);
+  // `stats` only describes the disk of a server that has a table.
+  const storage = figures.storage ?? metered?.storage ?? null;
+  return { ...figures, storage, issues: answer.issues, logs: answer.logs, status, servers: answer.status.length, members: answer.members, groups, sharding: answer.sharding, metered };
 }
 
 export function meter(metrics: Metrics): Metered {
@@ -111,7 +115,21 @@ export function meter(metrics: Metrics): Metered {
     durations: histogram(metrics, "photondb_query_duration_seconds"),
     syncs: total(metrics, "photondb_log_syncs_total"),
     sync_s: total(metrics, "photondb_log_sync_seconds_total"),
+    storage: metrics.has("photondb_data_bytes") ? storageIn(metrics) : null,
   };
+}
+
+function storageIn(metrics: Metrics): Storage {
+  const bytes = (name: string): number => total(metrics, `photondb_${name}_bytes`);
+  return { data_bytes: bytes("data"), metadata_bytes: bytes("log"), cache_bytes: bytes("cache"), garbage_bytes: 0, preallocated_bytes: 0 };
+}
+
+/** How many servers a cluster has, and how many of them this one reaches. Null for a single server. */
+export function describeServers({ servers, members }: Pick<Snapshot, "servers" | "members">): string | null {
+  const reachable = members.length > 0 ? members.filter(({ state }) => state !== "unreachable").length : servers;
+  const all = Math.max(members.length, reachable);
+  if (all <= 1) return null;
+  return reachable < all ? `${reachable} of ${all} servers reachable` : `${all} servers`;
 }
 
 /** The page on which an issue of a type can be solved. */
@@ -135,6 +153,6 @@ export function digest(stats: Document[], server?: string): Digest {
     connections: engine["client_connections"] ?? 0,
     active: engine["clients_active"] ?? 0,
     query_memory_bytes: engine["query_memory_bytes"] ?? 0,
-    storage: storageOf(stats),
+    storage: storageOf(stats, server),
   };
 }

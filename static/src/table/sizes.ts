@@ -72,9 +72,12 @@ export function bytesOf(stats: Document[]): Map<string, number> {
   return bytes;
 }
 
-/** Returns the statistics of the storage engine, which are the same in every row. */
-export function storageOf(stats: Document[]): Storage | null {
-  const row = stats.find((other) => (other["id"] as string[])[0] === "table_server");
+/** Returns the statistics of the storage engine, which are the same in every row of a server. Without an id, those of any server. */
+export function storageOf(stats: Document[], server?: string): Storage | null {
+  const row = stats.find((other) => {
+    const [kind, , id] = other["id"] as string[];
+    return kind === "table_server" && (server === undefined || id === server);
+  });
   const engine = row?.["storage_engine"] as
     | { cache: { in_use_bytes: number }; disk: { space_usage: Omit<Storage, "cache_bytes"> } }
     | undefined;
