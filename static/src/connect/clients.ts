@@ -13,7 +13,7 @@ export interface Client {
 }
 
 /** Quotes a word for a POSIX shell. */
-const quoted = (word: string): string => (/^[\w.:/@-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
+export const quoted = (word: string): string => (/^[\w.:/@-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
 const words = (...parts: (string | false)[]): string => parts.filter(Boolean).join(" ");
 const PASSWORD = '"$PHOTONDB_PASSWORD"';
 const DRIVER = { protocol: "driver", flags: "--driver-port 28015" };

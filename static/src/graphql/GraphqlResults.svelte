@@ -39,7 +39,7 @@
   {:else}
     <div class="empty">
       <p class="soft"><kbd>Ctrl</kbd> <kbd>Enter</kbd> runs the operation. <kbd>Ctrl</kbd> <kbd>Space</kbd> proposes fields.</p>
-      <p class="soft">To add a table, run <code>{'r.table("users").config().update({graphql: {}})'}</code>.</p>
+      <p class="soft">To add a table, choose <strong>Serve through GraphQL</strong> in its settings.</p>
     </div>
   {/if}
 </div>
@@ -61,6 +61,15 @@
   input {
     flex: 1;
     min-width: 0;
+  }
+
+  .empty {
+    display: grid;
+    place-content: center;
+    gap: var(--space-2);
+    height: 100%;
+    padding: var(--space-4);
+    text-align: center;
   }
 
   .body {

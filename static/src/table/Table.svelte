@@ -1,4 +1,5 @@
 <script lang="ts">
+  import ChevronLeft from "@lucide/svelte/icons/chevron-left";
   import ChevronRight from "@lucide/svelte/icons/chevron-right";
   import Terminal from "@lucide/svelte/icons/terminal";
   import { messageOf, run } from "../api/client";
@@ -20,6 +21,7 @@
   import PlainView from "../views/PlainView.svelte";
   import ViewNotice from "../views/ViewNotice.svelte";
   import Views from "../views/Views.svelte";
+  import Api from "./Api.svelte";
   import Changes from "./Changes.svelte";
   import ColdStatus from "./ColdStatus.svelte";
   import { isPlainView } from "./declarations";
@@ -51,6 +53,7 @@
     ["rules", "Rules", "config"],
     ["shards", "Shards", null],
     ["changes", "Live changes", "read"],
+    ["api", "API", null],
     ["settings", "Settings", "config"],
   ] as const;
   /** The others need ReQL, which cannot read a plain view. */
@@ -149,8 +152,24 @@
   let bar: HTMLElement | undefined = $state();
   $effect(() => {
     if (tab && tabs.length > 0) bar?.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
+    findHiddenTabs();
   });
+
+  let hasTabsBefore = $state(false);
+  let hasTabsAfter = $state(false);
+
+  function findHiddenTabs(): void {
+    if (!bar) return;
+    hasTabsBefore = bar.scrollLeft > 1;
+    hasTabsAfter = bar.scrollLeft + bar.clientWidth < bar.scrollWidth - 1;
+  }
+
+  function scrollTabs(direction: -1 | 1): void {
+    bar?.scrollBy({ left: (direction * bar.clientWidth) / 2, behavior: "smooth" });
+  }
 </script>
+
+<svelte:window onresize={findHiddenTabs} />
 
 {#snippet pending(failure: string | null)}
   {#if failure}<div class="page"><p class="notice" role="alert">{failure}</p></div>{:else}<Loading />{/if}
@@ -174,11 +193,15 @@
       <p class="definition soft" tabindex="0" role="group" aria-label="Query of the view">Only SQL can read this view: <code>{info?.sql?.view?.query}</code></p>
     {/if}
     {#if info?.cold && session.sees("cold_status")}<ColdStatus id={info.id} />{/if}
-    <nav class="tabs" aria-label="Parts of the table" bind:this={bar}>
-      {#each tabs as [name, label] (name)}
-        <a href={href(["tables", database, table, name], settings.parameters())} aria-current={tab === name ? "page" : undefined}>{isView && name === "documents" ? "Rows" : label}</a>
-      {/each}
-    </nav>
+    <div class="bar">
+      <nav class="tabs" aria-label="Parts of the table" bind:this={bar} onscroll={findHiddenTabs}>
+        {#each tabs as [name, label] (name)}
+          <a href={href(["tables", database, table, name], settings.parameters())} aria-current={tab === name ? "page" : undefined}>{isView && name === "documents" ? "Rows" : label}</a>
+        {/each}
+      </nav>
+      {#if hasTabsBefore}<button class="more before" type="button" tabindex="-1" aria-label="Earlier tabs" onclick={() => scrollTabs(-1)}><ChevronLeft size={16} /></button>{/if}
+      {#if hasTabsAfter}<button class="more after" type="button" tabindex="-1" aria-label="Further tabs" onclick={() => scrollTabs(1)}><ChevronRight size={16} /></button>{/if}
+    </div>
   </header>
   <div class="content">
     {#if info}
@@ -197,6 +220,7 @@
       {:else if tab === "rules"}<Rules {place} />
       {:else if tab === "shards"}<Shards {place} />
       {:else if tab === "changes"}<Changes {place} {info} />
+      {:else if tab === "api"}<Api {info} sample={sample ?? []} />
       {:else if tab === "settings"}<TableSettings {place} {info} />
       {:else if isView}<PlainView {query} {database} />
       {:else}
@@ -251,6 +275,33 @@
     margin-top: var(--space-1);
     overflow-y: auto;
     overflow-wrap: anywhere;
+  }
+
+  .bar {
+    position: relative;
+  }
+
+  /* The arrows lie in the margins of the header, and cover little of the tabs. */
+  .more {
+    position: absolute;
+    inset-block: 0 2px;
+    display: grid;
+    place-items: center;
+    width: 28px;
+    padding: 0;
+    border: 0;
+    background: var(--surface);
+    box-shadow: 0 0 6px 2px var(--surface);
+    color: var(--ink-soft);
+    cursor: pointer;
+  }
+
+  .before {
+    left: calc(-1 * var(--space-4));
+  }
+
+  .after {
+    right: calc(-1 * var(--space-4));
   }
 
   .tabs {

@@ -11,7 +11,7 @@
   import { toasts } from "../lib/toasts.svelte";
   import { guardUnsaved } from "../lib/unsaved.svelte";
   import ChangeLog from "./ChangeLog.svelte";
-  import { isPlainView } from "./declarations";
+  import { isPlainView, printPrimaryKey } from "./declarations";
   import type { TableName } from "./edits";
   import { functionOfHook } from "./indexes";
 
@@ -29,12 +29,13 @@
   let expires = $state(initial.ttl !== undefined);
   let expiryField = $state(initial.ttl?.field ?? "");
   let seconds = $state<number | null>(initial.ttl?.seconds ?? null);
+  let isServed = $state(Boolean(initial.graphql));
   let hook = $state(initial.write_hook ? functionOfHook(initial.write_hook.query) : "");
   let failure = $state<string | null>(null);
   let hookFailure = $state<string | null>(null);
   const support = reqlSupport(() => knowledgeOf(place.database));
 
-  const entered = (): string => JSON.stringify([name, database, durability, acks, expires && [expiryField, seconds]]);
+  const entered = (): string => JSON.stringify([name, database, durability, acks, isServed, expires && [expiryField, seconds]]);
   /** The inputs when they were last saved. */
   // svelte-ignore state_referenced_locally
   const saved = { settings: entered(), hook };
@@ -45,6 +46,8 @@
     const settings = entered();
     const ttl: Json = expires ? { field: expiryField, ...(seconds ? { seconds } : {}) } : null;
     const edit: Document = { name, db: database, durability, write_acks: acks };
+    // A table that stays served keeps its names and relations.
+    if (isServed !== Boolean(info.graphql)) edit["graphql"] = isServed ? {} : null;
     // `config()` needs the permission `config` on this table. Writing to `table_config` would need permissions on the system table.
     const row = reql`${tableQuery(place.database, place.table)}.config()`;
     const merged = reql`t => t.without("ttl").merge(${edit})`;
@@ -103,8 +106,12 @@
           <label class="field"><span>Seconds after it</span><input class="input" type="number" min="0" bind:value={seconds} placeholder="0" /></label>
         </div>
       {/if}
+      {#if !isPlainView(info)}
+        <label class="check"><input type="checkbox" bind:checked={isServed} />Serve through GraphQL</label>
+        {#if info.graphql && !isServed}<p class="notice warn">The names, types and relations that were set for GraphQL are lost.</p>{/if}
+      {/if}
       <dl>
-        <div><dt>Primary key</dt><dd><code>{info.primary_key}</code></dd></div>
+        <div><dt>Primary key</dt><dd><code>{printPrimaryKey(info)}</code></dd></div>
         {#if info.long_keys}<div><dt>Long keys</dt><dd>up to 1,536 bytes instead of 127</dd></div>{/if}
         <div><dt>Id</dt><dd><code>{info.id}</code></dd></div>
       </dl>
