@@ -25,6 +25,7 @@
   import Logo from "./Logo.svelte";
   import Palette from "./Palette.svelte";
   import Shortcuts from "./Shortcuts.svelte";
+  import TableLinks from "./TableLinks.svelte";
 
   let { name, children }: { name: string; children: Snippet } = $props();
 
@@ -56,6 +57,8 @@
 
   const THEME_LABELS = { system: "Theme of the system", light: "Light theme", dark: "Dark theme" };
   const ThemeIcon = $derived(theme.choice === "system" ? Monitor : theme.choice === "light" ? Sun : Moon);
+
+  const [, database, table, tab] = $derived(router.route.path);
 
   let helping = $state(false);
   let searching = $state(false);
@@ -109,6 +112,7 @@
         </a>
       {/each}
     </nav>
+    {#if name === "tables" && database !== undefined && table !== undefined}<TableLinks {database} {table} {tab} />{/if}
     <div class="foot">
       <p class="who" title="{session.server.name}, version {session.server.version}">
         <span class="server">{session.server.name}</span>
