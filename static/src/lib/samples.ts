@@ -12,6 +12,26 @@ const CUSTOMERS = 200;
 const DAY_S = 86_400;
 const START_S = 1_704_067_200;
 
+const required = (name: string, type: string): Document => ({ name, type, nullable: false });
+
+/** The options of the tables. An order's foreign key makes the index on `customer`. */
+const DECLARATIONS: Record<"customers" | "orders", Document> = {
+  customers: {
+    columns: [required("id", "text"), required("city", "text"), { name: "joined", type: "timestamptz", default_function: "() => r.now()" }, { name: "newsletter", type: "boolean", default: false }],
+  },
+  orders: {
+    columns: [
+      required("id", "text"),
+      required("customer", "text"),
+      { name: "placed", type: "timestamptz", default_function: "() => r.now()" },
+      { name: "lines", type: "jsonb" },
+      { name: "total", type: "numeric(10, 2)" },
+      { name: "state", type: "text", default: "new" },
+    ],
+    foreign_keys: [{ name: "customer", columns: ["customer"], table: "customers" }],
+  },
+};
+
 export function sampleCustomers(): Document[] {
   return Array.from({ length: CUSTOMERS }, (_, at) => ({
     id: `customer-${String(at + 1).padStart(3, "0")}`,
@@ -43,7 +63,7 @@ export function sampleOrders(): Document[] {
 export async function loadSamples(): Promise<void> {
   await attempt(reql`r.dbCreate(${SAMPLE_DATABASE})`);
   for (const [table, documents] of [["customers", sampleCustomers()], ["orders", sampleOrders()]] as const) {
-    await attempt(reql`r.db(${SAMPLE_DATABASE}).tableCreate(${table})`);
+    await attempt(reql`r.db(${SAMPLE_DATABASE}).tableCreate(${table}, ${DECLARATIONS[table]})`);
     await run(reql`${tableQuery(SAMPLE_DATABASE, table)}.insert(${documents}, {conflict: "replace"})`);
   }
   const orders = tableQuery(SAMPLE_DATABASE, "orders");
