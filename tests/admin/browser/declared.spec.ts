@@ -1,5 +1,8 @@
-import type { Page } from "@playwright/test";
-import { cell, expect, expectAccessible, expectComplaint, open, openRow, press, query, sql, test } from "./support";
+import { execFileSync } from "node:child_process";
+import type { Locator, Page } from "@playwright/test";
+import { cell, expect, expectAccessible, expectComplaint, expectFits, open, openRow, press, query, sql, test, type } from "./support";
+
+test.use({ permissions: ["clipboard-read", "clipboard-write"] });
 
 const AT = "2024-01-02 10:00:00.123456";
 
@@ -15,8 +18,8 @@ test("rows with microseconds, also in their key, are found, edited, deleted and 
   await open(page, "tables");
   await expect(page.getByRole("row", { name: /notes/ })).toHaveText([/user table/]);
   await open(page, "tables/test/notes");
-  await expect(page.getByRole("columnheader")).toHaveText(["Row", "at", "title", "_user", "_updated", "_key"]);
-  await cell(page, `${AT}Z`).click();
+  await expect(page.getByRole("columnheader")).toHaveText(["Row", "at timestamp", "title text", /_user/, /_updated/, "_key"]);
+  await cell(page, AT).click();
   await press(page, "Only this value");
   await expect(page.getByText("1 found")).toBeVisible();
   await edit(page, "a", "b");
@@ -135,4 +138,96 @@ test("a new document gets its defaults, and deletions respect foreign keys", asy
   await expect(page.getByText("Stopped after 1 of 2 documents.")).toBeVisible();
   await press(page, "Undo");
   await expect.poll(() => query(request, 'r.table("orders").count()')).toBe(2);
+});
+
+test("values are typed, shown and found as in SQL", async ({ page, request }) => {
+  await sql(request, `CREATE TYPE mood AS ENUM ('sad', 'ok', 'glad'); CREATE TABLE shelves (room text, n bigint, label text, PRIMARY KEY (room, n));
+    INSERT INTO shelves VALUES ('a', 9007199254740993, 'top'), ('b', 2, 'low');
+    CREATE TABLE goods (id serial PRIMARY KEY, name text NOT NULL, price numeric(8, 2) DEFAULT 5, wait interval, ats timestamp[], m mood, room text, n bigint,
+      FOREIGN KEY (room, n) REFERENCES shelves);
+    INSERT INTO goods (name, wait, m) VALUES ('', '10 days', 'glad')`);
+  await open(page, "tables/test/goods");
+  await press(page, "New document");
+  const input = (name: string): Locator => page.getByRole("textbox", { name, exact: true });
+  await expect(input("name")).toHaveAttribute("aria-required", "true");
+  await expect(input("price")).toHaveAttribute("placeholder", "default: 5");
+  for (const [name, text] of Object.entries({ name: "x  y", wait: "8 days", ats: `[${AT}, null]` })) await input(name).fill(text);
+  await page.getByRole("combobox", { name: "m", exact: true }).selectOption("ok");
+  await press(page, "Find in shelves");
+  await page.getByRole("searchbox").fill("TO");
+  await expect(page.getByRole("dialog", { name: "Find in shelves" }).getByRole("listitem")).toHaveText(["a, 9007199254740993 top"]);
+  await expectAccessible(page, "a form of declared columns");
+  await page.keyboard.press("Enter");
+  await press(page, "Insert");
+
+  const added = ["", "2", "x··y", "5.00", "8 days", `[${AT}, null]`, "ok", "a", "9007199254740993"];
+  const row = (number: number): Locator => page.getByRole("row").nth(number).getByRole("gridcell");
+  await expect(row(2)).toHaveText(added);
+  expect(await sql(request, "SELECT wait, ats, n FROM goods WHERE id = 2")).toEqual(["8 days", `{"${AT}",NULL}`, "9007199254740993"]);
+
+  // As texts, these would be in the other order.
+  for (const parameters of ["asc=wait", "asc=m", 'where=["wait","lt","P9D"]']) {
+    await open(page, "tables/test/goods");
+    await expect(row(2)).toHaveText(added);
+    await open(page, `tables/test/goods?${parameters}`);
+    await expect(row(1), parameters).toHaveText(added);
+  }
+  await expect(page.getByRole("button", { name: "wait < 9 days", exact: true })).toBeVisible();
+
+  await row(1).nth(7).dblclick();
+  await press(page, "Find in shelves");
+  await press(page, "b, 2 low");
+  await press(page, "Save");
+  await expect.poll(() => sql(request, "SELECT room, n FROM goods WHERE id = 2")).toEqual(["b", "2"]);
+});
+
+test("typing edits a cell, a range is copied, and the sidebar switches tables", async ({ page, request }) => {
+  await open(page, "tables/test/shelves");
+  await cell(page, "low").click();
+  await page.keyboard.type('fox "n"');
+  await page.keyboard.press("Enter");
+  await expect(cell(page, 'fox "n"')).toBeVisible();
+
+  await cell(page, "9007199254740993").click();
+  for (const key of ["Shift+ArrowRight", "Shift+ArrowDown", "ControlOrMeta+c"]) await page.keyboard.press(key);
+  await expect(page.getByText("Copied 4 cells.")).toBeVisible();
+  await expectAccessible(page, "a range of cells");
+  expect(await page.evaluate(() => navigator.clipboard.readText())).toBe('9007199254740993\ttop\n2\t"fox ""n"""');
+
+  await page.getByRole("navigation", { name: "Tables of test" }).getByRole("link", { name: "goods" }).click();
+  await expect(page.getByRole("heading", { name: "goods" })).toBeVisible();
+  await page.setViewportSize({ width: 360, height: 740 });
+  await expect(page.getByRole("button", { name: "Further tabs" })).toBeVisible();
+  await expectFits(page, "the tabs of a table");
+
+  await query(request, 'r.table("goods").indexCreate("price")');
+  await open(page, "explorer");
+  await type(page, "ReQL query", "ALTER TABLE goods DROP price");
+  await press(page, "Run");
+  await expect(page.getByRole("dialog")).toContainText("The index “price” is dropped");
+});
+
+test("the examples of a table work", async ({ page, request }) => {
+  await sql(request, `CREATE TABLE "odd-ones" (shop text, n bigint, "it's" text NOT NULL, day date NOT NULL, moods mood[], wait interval, PRIMARY KEY (shop, n))`);
+  await open(page, "tables/test/odd-ones/settings");
+  await page.getByLabel("Serve through GraphQL").check();
+  await press(page, "Save");
+  await expect(page.getByText("Saved.")).toBeVisible();
+  await page.getByRole("link", { name: "API" }).click();
+
+  const runners: Record<string, (code: string) => Promise<unknown>> = {
+    HTTP: async (input) => execFileSync("sh", ["-"], { input, encoding: "utf8" }),
+    SQL: (code) => sql(request, code),
+    GraphQL: async (code) => (await request.post("/api/graphql/test", { data: { query: code } })).text(),
+  };
+  for (const [client, run] of Object.entries(runners)) {
+    await press(page, client);
+    for (const [operation, rows] of Object.entries({ Insert: 1, List: 1, Get: 1, Update: 1, Delete: 0 })) {
+      await press(page, operation);
+      const answer = String(await run(await page.locator("pre").innerText()));
+      expect(answer, `${operation} in ${client}`).not.toMatch(/"error"|"errors":\s*[^0]/);
+      if (operation === "Get") expect(answer, client).toContain("example");
+      expect(await query(request, 'r.table("odd-ones").count()'), `${operation} in ${client}`).toBe(rows);
+    }
+  }
 });

@@ -168,5 +168,5 @@ test("the grid keeps the order of an imported file's columns", async ({ page }) 
   await page.getByLabel("File to import").setInputFiles({ name: "order.csv", mimeType: "", buffer: Buffer.from("zone,amount,name\nb,1,Ann\na,2,Bob\n") });
   await expect(page.getByRole("dialog").getByRole("grid")).toBeVisible();
   await press(page.getByRole("dialog"), "Import");
-  await expect(page.getByRole("grid", { name: "Documents of order" }).getByRole("columnheader")).toHaveText(["Row", "zone", "amount", "name", "id"]);
+  await expect(page.getByRole("grid", { name: "Documents of order" }).getByRole("columnheader")).toHaveText(["Row", /^\s*zone /, /^\s*amount /, /^\s*name /, /^\s*id\b/]);
 });

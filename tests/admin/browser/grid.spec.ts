@@ -78,9 +78,9 @@ test("cells are edited with the keyboard, and keep their types and the changes o
   await expect.poll(() => query(request, film)).toMatchObject([{ Budget: 1 }]);
 
   await cell(page, "008").dblclick();
-  for (const key of ["9", "Escape", "x"]) await page.keyboard.press(key);
+  for (const key of ["9", "Escape", "Alt+x"]) await page.keyboard.press(key);
   await expectFound(page, 59);
-  for (const key of ["m", "ArrowUp", "Enter"]) await page.keyboard.press(key);
+  for (const key of ["Alt+m", "ArrowUp", "Enter"]) await page.keyboard.press(key);
   await expect.poll(() => heads(page)).not.toContain("Code");
 });
 

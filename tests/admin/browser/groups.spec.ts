@@ -34,6 +34,7 @@ test("a table moves into groups and back", async ({ page, request }) => {
   await open(page, "");
   await expect(page.getByRole("region", { name: "Servers" })).toContainText("A partitioned table also needs");
   await expect(groups.getByText("test.orders")).toHaveCount(2);
+  await expect(page.getByText("drivers at 127.0.0.1:")).toContainText("3 servers");
   await inspect(page, "dashboard");
 
   await open(page, "tables/test/orders/shards");

@@ -15,6 +15,7 @@ const PLACES: [string, string | RegExp][] = [
   ["tables/test/people/views", "No views read this table"],
   ["tables/test/people/rules", "This table has no rules"],
   ["tables/test/people/changes", "Waiting for the first change"],
+  ["tables/test/people/api", "/tables/people/documents"],
   ["tables/test/people/settings", "Write hook"],
   ["trees", "No trees yet"],
   ["users", "Always has all permissions"],

@@ -42,6 +42,11 @@ test("deleting a whole table needs a confirmation", async ({ page, request }) =>
     await expect(page.getByRole("dialog", { name: "Delete a whole table?" })).toContainText("notes");
     await page.getByRole("button", { name: "Cancel" }).click();
   }
+  for (const text of ['r.table("notes").update({id: 0})', "UPDATE notes SET id = 0", "ALTER TABLE notes DROP id"]) {
+    await run(page, text);
+    await expect(page.getByRole("dialog", { name: "Change a whole table?" })).toContainText("notes");
+    await page.getByRole("button", { name: "Cancel" }).click();
+  }
   expect(await count()).toBe(3);
   await run(page, 'r.table("notes").filter({id: 1}).delete()');
   await expect.poll(count).toBe(2);
