@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use photondb_catalog::{NameKind, check_name};
+use photondb_catalog::{NameKind, check_name, check_sql_table_name};
 use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::pseudo::keeping_microseconds;
 use photondb_datum::{Datum, Text};
@@ -126,7 +126,9 @@ impl Document {
     }
 
     pub fn check_name(&self, kind: NameKind, name: &str, place: &str) -> Result<(), Mistake> {
-        check_name(kind, name).map_err(|error| self.source.mistake(place, error.to_string()))
+        let checked =
+            if kind == NameKind::Table { check_sql_table_name(name) } else { check_name(kind, name) };
+        checked.map_err(|error| self.source.mistake(place, error.to_string()))
     }
 
     pub fn repeats(&self, name: &str, other: &Source) -> Mistake {

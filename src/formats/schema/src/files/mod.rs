@@ -62,6 +62,11 @@ impl Schema {
             let database = databases_by_folder.get(folder).map_or(folder, String::as_str);
             document.check_name(NameKind::Database, database, "")?;
             let name = TableName::new(database, &document.name(NameKind::Table, file)?);
+            // Only a table of SQL can have a name that ReQL would refuse.
+            if document.root.get("sql").is_none() {
+                let checked = photondb_catalog::check_name(NameKind::Table, &name.table);
+                checked.map_err(|error| document.source.mistake("name", error.to_string()))?;
+            }
             if let Some(other) = documents.get(&name) {
                 return Err(document.repeats(&name.table, &other.source));
             }

@@ -10,7 +10,10 @@ const NAME_BYTES_MAX: usize = 100;
 /// It is the name itself, unless that is too long, means a device on Windows, or differs from another only in case. Then
 /// it ends with `~` and a number, which no table can.
 pub(super) fn file_names<'a>(names: impl Iterator<Item = &'a str>) -> BTreeMap<&'a str, String> {
-    let shortened = |name: &str| name.chars().take(NAME_BYTES_MAX).collect::<String>();
+    // The tables of SQL can have characters that some file systems refuse or respell.
+    let portable =
+        |character: char| if character.is_ascii_alphanumeric() || character == '-' { character } else { '_' };
+    let shortened = |name: &str| name.chars().take(NAME_BYTES_MAX).map(portable).collect::<String>();
     let mut alike = BTreeMap::<String, Vec<&str>>::new();
     for name in names {
         alike.entry(shortened(name).to_ascii_lowercase()).or_default().push(name);
@@ -20,7 +23,7 @@ pub(super) fn file_names<'a>(names: impl Iterator<Item = &'a str>) -> BTreeMap<&
     for (folded, names) in alike {
         let is_safe = names.len() == 1 && !is_device(&folded);
         for (position, name) in names.into_iter().enumerate() {
-            if is_safe && name.len() <= NAME_BYTES_MAX {
+            if is_safe && shortened(name) == name {
                 files.insert(name, name.to_owned());
             } else {
                 files.insert(name, format!("{}~{}", shortened(name), position + 1));

@@ -64,6 +64,7 @@ const INDEX: Shape = Record(&[
     ("is_unique", Flag),
     ("is_constraint", Flag),
     ("are_nulls_equal", Flag),
+    ("field_prefix", Words),
     ("columns", List(&Tuple(&[Words, Flag]))),
     ("reql", Words),
 ]);

@@ -207,6 +207,13 @@ impl Planner {
         }
         table.indexes = table.key_indexes();
 
+        // Only a table of SQL can have such a name. Its real notes follow with its other settings.
+        if photondb_catalog::check_name(photondb_catalog::NameKind::Table, &name.table).is_err() {
+            let notes = Datum::object([("comment", Datum::from("unfinished"))]);
+            query = query.option("sql", &notes);
+            table.set("sql", Some(notes));
+        }
+
         // Without its denials, the table is open to the users who have a permission for its database.
         table.grants = denials(&wanted.grants);
         for (user, permissions) in &table.grants {
