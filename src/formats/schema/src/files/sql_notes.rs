@@ -15,7 +15,7 @@ const LOCAL_NOTES: [&str; 2] = ["oid", "versions"];
 /// Makes writes of other protocols fire triggers. It follows from the other notes.
 const RUNS_ON_WRITES: &str = "runs_on_writes";
 /// The function that stands for a check which only SQL can evaluate.
-const CHECK_OF_SQL: &str = "(_, row) => true";
+pub(crate) const CHECK_OF_SQL: &str = "(_, row) => true";
 
 enum Shape {
     Flag,
@@ -141,6 +141,7 @@ pub(super) fn read(document: &Document, notes: &Datum) -> Result<Datum, Mistake>
     let is_enabled = |trigger: &Datum| text(trigger, "state").as_deref() != Some("disabled");
     let runs_on_writes = items(notes.get("triggers")).iter().any(is_enabled)
         || fields(notes.get("columns")).iter().any(|(_, column)| column.get("generated").is_some())
+        || fields(notes.get("indexes")).iter().any(|(_, index)| index.get("field_prefix").is_some())
         || fields(notes.get("checks"))
             .iter()
             .any(|(_, it)| text(it, "reql").as_deref() == Some(CHECK_OF_SQL));

@@ -5,6 +5,7 @@
 
 mod access;
 mod columns;
+mod computed;
 mod derived;
 mod indexes;
 mod keys;
@@ -50,6 +51,7 @@ impl Plan {
         planner.check_index_renames()?;
 
         planner.look_for_taken_fields();
+        planner.look_for_uncomputed_rows();
         planner.create_users()?;
         planner.create_databases();
         planner.restrict_grants();
