@@ -21,6 +21,7 @@
     plugins: () => import("./pages/Plugins.svelte"),
     jobs: () => import("./pages/Jobs.svelte"),
     backups: () => import("./pages/Backups.svelte"),
+    schema: () => import("./schema/Schema.svelte"),
     logs: () => import("./pages/Logs.svelte"),
     settings: () => import("./pages/Settings.svelte"),
   };

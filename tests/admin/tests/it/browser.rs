@@ -149,6 +149,12 @@ fn views() {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
+fn schema_files() {
+    run("schema.spec.ts");
+}
+
+#[test]
 #[ignore = "long run; needs Chromium"]
 fn unsaved_edits() {
     run("unsaved.spec.ts");
