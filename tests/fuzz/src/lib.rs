@@ -42,6 +42,7 @@ mod reql_text;
 mod resp;
 mod rethinkdb_config;
 mod rules;
+mod schema_file;
 mod seal;
 mod sql_copy;
 mod sql_function;
@@ -77,7 +78,7 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 35] = [
+pub const TARGETS: [Target; 36] = [
     Target { name: "accounts", check: accounts::check, input_bytes_max: 2048 },
     Target { name: "archive", check: archive::check, input_bytes_max: 8192 },
     Target { name: "backup", check: backup::check, input_bytes_max: 2048 },
@@ -96,6 +97,7 @@ pub const TARGETS: [Target; 35] = [
     Target { name: "resp", check: resp::check, input_bytes_max: 20_000 },
     Target { name: "rethinkdb_config", check: rethinkdb_config::check, input_bytes_max: 512 },
     Target { name: "rules", check: rules::check, input_bytes_max: 1024 },
+    Target { name: "schema_file", check: schema_file::check, input_bytes_max: 4096 },
     Target { name: "seal", check: seal::check, input_bytes_max: 512 },
     Target { name: "sql_copy", check: sql_copy::check, input_bytes_max: 512 },
     Target { name: "sql_function", check: sql_function::check, input_bytes_max: 256 },

@@ -29,6 +29,7 @@ fn damaged_seeds_are_accepted() {
         ("sql_copy", "binary"),
         ("envelope", "writing"),
         ("rethinkdb_config", "instance"),
+        ("schema_file", "settings"),
     ] {
         let target = Target::named(name).expect("a target");
         let bytes = fs::read(target.corpus().join(seed)).expect(seed);
