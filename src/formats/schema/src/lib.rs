@@ -19,6 +19,7 @@ mod function_text;
 mod live;
 mod model;
 mod plan;
+mod times;
 
 pub use apply::{DataLoss, apply, plan};
 pub use error::{Mistake, SchemaError};

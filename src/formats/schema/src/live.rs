@@ -4,6 +4,7 @@ use photondb_archive::TableDescription;
 use photondb_catalog::{AUTH_DATABASE, SYSTEM_DATABASE, TREE_DATABASE, is_temporary_database};
 use photondb_client::Term;
 use photondb_datum::Datum;
+use photondb_datum::pseudo::keeping_microseconds;
 use photondb_reql::index_function::{IndexFunction, decode_write_hook};
 use photondb_reql::text::TextQuery;
 use photondb_reql::{Ast, TermType};
@@ -14,8 +15,8 @@ use photondb_restore::{
 
 use crate::error::SchemaError;
 use crate::files::sql_notes;
-use crate::function_text;
 use crate::model::{Database, Index, SETTINGS, Schema, Table, fields};
+use crate::{function_text, times};
 
 /// The fields of `table_config` that belong to one server, or that the description has in another place.
 const OTHER_FIELDS: [&str; 8] =
@@ -71,7 +72,8 @@ impl Schema {
         name: TableName,
     ) -> Result<TableDescription, SchemaError<S::Error>> {
         // All grants are read later, and the denials are among them.
-        let described = describe(server, &name, &Denials::default()).map_err(SchemaError::Server)?;
+        let described = keeping_microseconds(|| describe(server, &name, &Denials::default()));
+        let described = described.map_err(SchemaError::Server)?;
         if let Some(omission) = described.omissions.into_iter().next() {
             return Err(SchemaError::Indescribable(omission));
         }
@@ -132,6 +134,7 @@ fn table_of(description: &TableDescription) -> Result<Table, String> {
     if table.get("data").is_some_and(|data| data.get(UNFINISHED).is_some()) {
         return Err("its restore is unfinished; repeat that first".to_owned());
     }
+    times::spell_defaults(&mut table);
     table.facts.local_notes = sql_notes::local(table.get("sql"));
     table.set("sql", table.get("sql").map(|notes| sql_notes::portable(&notes)));
 

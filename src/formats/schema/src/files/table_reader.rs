@@ -11,8 +11,8 @@ use super::database_file::read_grants;
 use super::document::{Document, child};
 use super::settings::{self, Neighbours};
 use crate::error::Mistake;
-use crate::function_text;
 use crate::model::{Index, SETTINGS, Table, name_of, with_field};
+use crate::{function_text, times};
 
 /// The keys beside the [`SETTINGS`].
 const OWN_KEYS: [&str; 6] = ["name", "renamed_from", "primary_key", "indexes", "write_hook", "grants"];
@@ -43,6 +43,7 @@ pub(super) fn read(
 
     let settings = take_hints(document, &mut table)?;
     settings::read(name, document, &settings, neighbours, &mut table)?;
+    times::spell_defaults(&mut table);
     read_indexes(document, &mut table)?;
 
     check_former_names(&table)?;

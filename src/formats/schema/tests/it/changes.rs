@@ -124,6 +124,17 @@ fn a_renamed_column_keeps_microseconds() {
 }
 
 #[test]
+fn times_as_defaults_are_readable_and_exact() {
+    let text = r#"columns = [
+  { name = "a", type = "timestamptz", default = "2030-01-01T00:00:00.123456Z" },
+  { name = "b", type = "timestamp[]", default = ["1969-12-31T23:59:59.25Z"] },
+  { name = "c", type = "date", default = "2030-01-31" },
+]
+"#;
+    assert_eq!(Fixture::with(&files(&[(TABLE, text)])).pull()[TABLE], text);
+}
+
+#[test]
 fn functions_of_drivers_become_text_that_computes_the_same() {
     let deep = format!("d => d('a'){}", ".add(0.1234567891)".repeat(40));
     let functions = [
