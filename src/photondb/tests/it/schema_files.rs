@@ -70,3 +70,54 @@ fn only_administrators_export_and_compare() {
         403
     );
 }
+
+/// Fails when SQL gets a note whose shape the reader of files does not know.
+#[cfg(feature = "sql")]
+#[test]
+fn definitions_of_sql_reach_another_server() {
+    use crate::support::{binary, ran};
+
+    const DEFINITIONS: &str = "
+        CREATE TYPE mood AS ENUM ('calm', 'keen');
+        CREATE SEQUENCE numbers START 5;
+        CREATE TABLE goods (id text PRIMARY KEY, cents int DEFAULT 3 CHECK (cents > 0), m mood, code text UNIQUE,
+          n bigint DEFAULT nextval('numbers'), at timestamptz DEFAULT '2030-01-01 00:00:00.123456Z',
+          euros numeric(8, 2) GENERATED ALWAYS AS (cents / 100.0) STORED);
+        CREATE TABLE log (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, good text REFERENCES goods, cents int);
+        CREATE INDEX ON log (lower(good), cents DESC) WHERE cents > 1;
+        COMMENT ON TABLE log IS 'Prices';
+        CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS
+          $$ BEGIN INSERT INTO log (good, cents) VALUES (NEW.id, NEW.cents); RETURN NEW; END $$;
+        CREATE TRIGGER note AFTER INSERT ON goods FOR EACH ROW EXECUTE FUNCTION note();
+        CREATE VIEW prices AS SELECT good, cents FROM log;
+        CREATE USER TABLE drafts (id int PRIMARY KEY);
+        CREATE SCHEMA archive";
+    let folder = tempfile::tempdir().expect("a folder");
+    let run = |directory: &str, arguments: &[&str]| {
+        let ran = ran(binary(folder.path(), &[arguments, &["--data-dir", directory]].concat()), "");
+        assert_eq!(ran.code, Some(0), "{arguments:?}: {}", ran.errors);
+        ran.output
+    };
+    for directory in ["source", "copy"] {
+        assert_eq!(ran(binary(folder.path(), &["create", "-d", directory]), "").code, Some(0));
+    }
+    run("source", &["query", DEFINITIONS]);
+    run("source", &["schema", "pull"]);
+
+    let function = folder.path().join("schema/test/function-note.toml");
+    let text = fs::read_to_string(&function).expect("reads");
+    fs::write(&function, text.replace("NEW.cents", "NEW.cents * 2")).expect("writes");
+    run("copy", &["schema", "apply"]);
+
+    run("copy", &["query", "INSERT INTO goods (id) VALUES ('tea')"]);
+    assert_eq!(
+        run("copy", &["query", "-o", "csv", "SELECT * FROM prices"]).trim_end().lines().last(),
+        Some("tea,6")
+    );
+    for query in [
+        "SELECT indexdef FROM pg_indexes ORDER BY 1",
+        "SELECT column_default FROM information_schema.columns ORDER BY 1",
+    ] {
+        assert_eq!(run("copy", &["query", query]), run("source", &["query", query]));
+    }
+}
