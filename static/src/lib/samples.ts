@@ -22,7 +22,7 @@ const DECLARATIONS: Record<"customers" | "orders", Document> = {
   orders: {
     columns: [
       required("id", "text"),
-      required("customer", "text"),
+      { name: "customer", type: "text" },
       { name: "placed", type: "timestamptz", default_function: "() => r.now()" },
       { name: "lines", type: "jsonb" },
       { name: "total", type: "numeric(10, 2)" },
@@ -67,7 +67,7 @@ export async function loadSamples(): Promise<void> {
     await run(reql`${tableQuery(SAMPLE_DATABASE, table)}.insert(${documents}, {conflict: "replace"})`);
   }
   const orders = tableQuery(SAMPLE_DATABASE, "orders");
-  for (const field of ["customer", "placed", "total"]) {
+  for (const field of ["placed", "total"]) {
     await attempt(reql`${orders}.indexCreate(${field})`);
   }
 }
