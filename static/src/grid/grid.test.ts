@@ -73,8 +73,13 @@ it("shows a default as SQL wrote it, unless ReQL has changed it", () => {
   expect(defaults).toEqual(["1 + 1", "3", "identity", null]);
 });
 
-it.each(["1,000", "", ".", "e5", "0x10", "1e999", "Infinity", true, {}])("refuses to compare a long number with %j", (value) => {
+it.each(["1,000", "", ".", "e5", "0x10", "1e999", "infinite", true, {}])("refuses to compare a long number with %j", (value) => {
   const table = { primary_key: "id", columns: [{ name: "n", type: "numeric(20, 2)" }] };
   for (const operator of ["eq", "ne", "gt"] as const) expect(predicateOf({ path: ["n"], operator, value }, table).text).toMatch(/^row => r.error.*not a number/);
   for (const operator of ["contains", "type", "empty"] as const) expect(problemOf({ path: ["n"], operator, value }, table)).toBeNull();
+});
+
+it("finds a long number that is not finite by its stored word", () => {
+  const table = { primary_key: "id", columns: [{ name: "n", type: "numeric" }] };
+  expect(predicateOf({ path: ["n"], operator: "eq", value: "Infinity" }, table).text).toBe('row => row("n").eq("Infinity")');
 });

@@ -22,7 +22,7 @@
     GraphQL: "For any client of GraphQL, and for the explorer.",
   };
 
-  let client = $state(EXAMPLE_CLIENTS.find((name) => name === recall("client", "")) ?? "HTTP");
+  let client = $state<ExampleClient>(EXAMPLE_CLIENTS.find((name) => name === recall<string>("client", "")) ?? "HTTP");
   let operation = $state<Operation>("List");
   const target = $derived(currentTarget(info.db));
   const table = $derived(exampleTableOf(info, sample));

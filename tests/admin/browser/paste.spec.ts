@@ -17,7 +17,7 @@ test.beforeEach(async ({ page, request }) => {
 test("a block is converted by the types of its columns, and undone as one step", async ({ page, request }) => {
   await cell(page, "Ann").click();
   await paste(page, '007\t30\tTRUE\t1234567890.123456789\t2024-01-02 10:00:00.123456\r\n"a\n""b"""\t\tFALSE\t\t\r\n');
-  await expect(cell(page, "2024-01-02 10:00:00.123456")).toBeVisible();
+  await expect(cell(page, "2024-01-02 10:00:00.123456+00")).toBeVisible();
   const pasted = [{ name: "007", age: 30, paid: true, sum: "1234567890.123456789000000000" }, { name: 'a\n"b"', paid: false }];
   expect(await people(request)).toMatchObject(pasted);
   await page.keyboard.press("ControlOrMeta+z");
