@@ -2,6 +2,7 @@
   import Activity from "@lucide/svelte/icons/activity";
   import Archive from "@lucide/svelte/icons/archive";
   import Database from "@lucide/svelte/icons/database";
+  import FileCode from "@lucide/svelte/icons/file-code";
   import Gauge from "@lucide/svelte/icons/gauge";
   import KeyRound from "@lucide/svelte/icons/key-round";
   import ListTree from "@lucide/svelte/icons/list-tree";
@@ -42,6 +43,7 @@
     { page: "dashboard", label: "Dashboard", icon: Gauge, key: "d" },
     { page: "explorer", label: "Explorer", icon: Terminal, key: "e" },
     { page: "tables", label: "Tables", icon: Database, key: "t" },
+    { page: "schema", label: "Schema", icon: FileCode, key: "c", shown: () => session.isAdmin },
     { page: "trees", label: "Trees", icon: ListTree, key: "r", shown: () => session.seesTrees },
     { page: "users", label: "Users", icon: Users, key: "u", shown: () => session.sees("users", "permissions") },
     { page: "auth", label: "Auth", icon: KeyRound, key: "a", shown: () => session.managesAccounts },
@@ -383,7 +385,7 @@
       height: 14px;
     }
 
-    /* Eleven entries fit into two rows only without their icons. */
+    /* Eleven or twelve entries fit into two rows only without their icons. */
     aside nav:has(a:nth-child(11)) {
       grid-template-columns: repeat(6, auto);
     }

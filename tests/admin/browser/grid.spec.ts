@@ -188,7 +188,7 @@ test("bars of the schema filter the grid, the export and the map", async ({ page
   await open(page, "tables/test/films/schema");
   await page.getByRole("link", { name: /^Comedy/ }).click();
   await expectFound(page, 20);
-  await page.getByRole("link", { name: "Schema" }).click();
+  await page.getByRole("main").getByRole("link", { name: "Schema" }).click();
   await page.getByRole("link", { name: /^Budget ≥ 0 and Budget < 50/ }).click();
   await expectFound(page, 2);
   expect(JSON.parse(await exportAs(page, "JSON"))).toHaveLength(2);
