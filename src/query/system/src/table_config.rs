@@ -219,7 +219,13 @@ impl Row {
         let is_new = table.is_none();
         let format = write.identifiers;
         let mut fields = Fields::of(write.new)?;
-        let name = fields::name(&fields.require("name")?, "table name").map_err(within("name"))?;
+        let has_sql_notes =
+            write.new.get("sql").is_some() || table.is_some_and(|table| table.declarations().sql.is_some());
+        let name = match fields.require("name")? {
+            // A table of SQL can have other names, which the catalog checks.
+            Datum::String(name) if has_sql_notes => name,
+            name => fields::name(&name, "table name").map_err(within("name"))?,
+        };
         let database = fields::database(&fields.require("db")?, state, format)?;
         fields.require("id")?;
         check_indexes(&mut fields, table)?;

@@ -81,6 +81,8 @@ impl SessionArguments {
                     return Err(CommandError::Refused(text));
                 }
                 let database = Database::open(&DatabaseOptions::directory(directory)).map_err(fail)?;
+                // Writes of ReQL need it, too, for the triggers of their tables.
+                crate::serve::sql::register(&database);
                 Ok(SessionPool::Embedded(Arc::new(database)))
             }
         }

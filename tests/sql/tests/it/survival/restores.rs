@@ -324,3 +324,35 @@ fn a_damaged_dump_is_refused_before_the_first_write() {
     std::fs::write(&path, [whole, vec![0; 512]].concat()).unwrap();
     site.run(&site.server, "restore d.tar.gz");
 }
+
+#[test]
+fn schema_files_carry_unusual_names_and_never_leave_rows_uncomputed() {
+    let table = r#"CREATE TABLE "a: b" (id int PRIMARY KEY, body text)"#;
+    let site = Site::start(&format!(r#"{table}; CREATE UNIQUE INDEX by_hash ON "a: b" (md5(body))"#));
+    site.run(&site.server, "schema pull");
+    let other = site.other();
+    site.run(&other, "schema apply");
+    assert_eq!(sql(&other, r#"INSERT INTO "a: b" VALUES (1, 'x'), (2, 'x')"#), "23505");
+
+    sql(&other, r#"INSERT INTO "a: b" VALUES (1, 'x')"#);
+    site.notices(r#"ALTER TABLE "a: b" ADD twice int GENERATED ALWAYS AS (2 * id) STORED"#);
+    site.run(&site.server, "schema pull");
+    let said = site.fail(&other, "schema apply");
+    assert!(said.contains("Only SQL can apply the generated column `twice`"), "{said}");
+
+    sql(&other, r#"ALTER TABLE "a: b" ADD twice int GENERATED ALWAYS AS (2 * id) STORED"#);
+    site.run(&other, "schema diff --check");
+}
+
+#[test]
+fn triggers_fire_in_a_directory_without_a_server() {
+    let site =
+        Site::start("CREATE TABLE t (id int PRIMARY KEY, twice int GENERATED ALWAYS AS (2 * id) STORED)");
+    site.server.stop("TERM").unwrap();
+
+    let query = "r.table('t').insert({id: 4}, {returnChanges: true})('changes')(0)('new_val')('twice')";
+    let mut command = std::process::Command::new(photondb_test_support::server_binary());
+    let output =
+        command.args(["query", "--data-dir", "data", query]).current_dir(&site.folder).output().unwrap();
+    assert_eq!(String::from_utf8_lossy(&output.stdout), "8\n", "{output:?}");
+}

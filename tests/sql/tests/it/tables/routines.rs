@@ -167,7 +167,9 @@ fn a_skipped_row_is_not_reported_as_written() {
     );
 
     let port = server.http_port().expect("HTTP is on");
-    for (method, path, body) in [("POST", "", "{\"id\": 2}"), ("PUT", "/2", "{}"), ("DELETE", "/1", "")] {
+    for (method, path, body) in
+        [("POST", "", "{\"id\": 2}"), ("PUT", "/2?json_key=true", "{}"), ("DELETE", "/1?json_key=true", "")]
+    {
         let mut stream = TcpStream::connect(("127.0.0.1", port)).expect("it connects");
         let request = format!(
             "{method} /api/tables/frozen/documents{path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\

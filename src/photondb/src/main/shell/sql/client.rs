@@ -131,7 +131,6 @@ impl Transport {
         match pool.open()? {
             Session::Remote(connection) => Ok(Self::Remote(connection)),
             Session::Embedded(database) => {
-                crate::serve::sql::register(&database);
                 let runtime = Runtime::new().map_err(CommandError::Thread)?;
                 let channel = runtime.block_on(async { database.sql_channel() });
                 let no_user = || CommandError::Refused("the user `admin` cannot log in".to_owned());
