@@ -13,7 +13,7 @@ use parquet::basic::{ConvertedType, LogicalType};
 use parquet::schema::types::{ColumnDescPtr, ColumnPath};
 use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::pseudo::{TIME_ZONE_UTC, time};
-use photondb_datum::{Datum, ObjectBuilder, Text};
+use photondb_datum::{Datum, NonFinite, ObjectBuilder, Text};
 use photondb_files::{Message, Occurrences, exact_number, quote_long_integers, rounded_time};
 use photondb_sql_value::datetime::DAY_US;
 use photondb_sql_value::stored::{MAX_EXACT_INTEGER, to_datum};
@@ -85,12 +85,12 @@ impl Converter {
             DataType::Null => Datum::Null,
             DataType::Boolean => Datum::Bool(array.as_boolean().value(at)),
             DataType::Int32 => Datum::Number(array.as_primitive::<Int32Type>().value(at).into()),
-            DataType::Float64 => self.float(array.as_primitive::<Float64Type>().value(at))?,
+            DataType::Float64 => self.float(array.as_primitive::<Float64Type>().value(at)),
             DataType::Float32 if array.as_primitive::<Float32Type>().value(at).fract() == 0.0 => {
-                self.float(array.as_primitive::<Float32Type>().value(at).into())?
+                self.float(array.as_primitive::<Float32Type>().value(at).into())
             }
             // By way of the text, 0.1 does not become 0.10000000149.
-            DataType::Float16 | DataType::Float32 => self.float(text()?.parse().unwrap_or(f64::NAN))?,
+            DataType::Float16 | DataType::Float32 => self.float(text()?.parse().unwrap_or(f64::NAN)),
             DataType::Int64 if self.has_declared_numbers => {
                 bigint(array.as_primitive::<Int64Type>().value(at))
             }
@@ -112,7 +112,7 @@ impl Converter {
             DataType::BinaryView => binary(array.as_binary_view().value(at)),
             DataType::FixedSizeBinary(_) => binary(array.as_fixed_size_binary().value(at)),
             DataType::Date32 => match array.as_primitive::<Date32Type>().value(at) {
-                days if days.saturating_abs() == i32::MAX => self.infinite_time()?,
+                days if days.saturating_abs() == i32::MAX => self.infinite_time(days.into()),
                 days => time(f64::from(days) * DAY_SECONDS, TIME_ZONE_UTC),
             },
             DataType::Date64 => {
@@ -158,23 +158,25 @@ impl Converter {
         parse_json(&String::from_utf8_lossy(&quoted))
     }
 
-    /// DuckDB writes `infinity` as the highest number of days or ticks.
-    fn infinite_time(&mut self) -> Result<Datum, String> {
+    /// DuckDB writes `infinity` as the highest number of days or ticks, and `-infinity` as its negative.
+    fn infinite_time(&mut self, ticks: i64) -> Datum {
         if self.receiver == Receiver::DeclaredColumn {
-            return Err("an infinite time cannot be stored".to_owned());
+            let infinity = if ticks < 0 { NonFinite::NegativeInfinity } else { NonFinite::Infinity };
+            return Datum::from(infinity.name());
         }
         self.infinite_times.add(self.line, || "infinity".to_owned());
-        Ok(Datum::Null)
+        Datum::Null
     }
 
-    fn float(&mut self, number: f64) -> Result<Datum, String> {
-        Datum::number(number).or_else(|_| {
-            if self.receiver == Receiver::DeclaredColumn {
-                return Err(format!("{number} cannot be stored"));
-            }
-            self.non_finite.add(self.line, || number.to_string());
-            Ok(Datum::Null)
-        })
+    fn float(&mut self, number: f64) -> Datum {
+        let Some(special) = NonFinite::from_number(number) else { return Datum::Number(number) };
+
+        // The column converts the name, or refuses it if its type has no such value.
+        if self.receiver == Receiver::DeclaredColumn {
+            return Datum::from(special.name());
+        }
+        self.non_finite.add(self.line, || number.to_string());
+        Datum::Null
     }
 
     fn exact(&mut self, text: String) -> Datum {
@@ -188,7 +190,11 @@ impl Converter {
 
     fn timestamp(&mut self, array: &dyn Array, at: usize, unit: TimeUnit) -> Result<Datum, String> {
         let Some((microseconds, is_rounded)) = timestamp_microseconds(array, at, unit) else {
-            return self.infinite_time();
+            let (ticks, _) = ticks_and_factor(array, at, unit);
+            if ticks.saturating_abs() < i64::MAX && self.receiver == Receiver::DeclaredColumn {
+                return Err("the time is out of range".to_owned());
+            }
+            return Ok(self.infinite_time(ticks));
         };
         let example = || format!("{} seconds since 1970", microseconds as f64 / 1e6);
         if !self.receiver.is_exact() {
@@ -272,12 +278,7 @@ pub fn parse_exact_json(text: &str) -> Result<Datum, String> {
 /// The microseconds since 1970 of a timestamp, and whether they are rounded. They stay within its second. `None` if
 /// it is infinite or has no such number.
 pub fn timestamp_microseconds(array: &dyn Array, at: usize, unit: TimeUnit) -> Option<(i64, bool)> {
-    let (ticks, factor) = match unit {
-        TimeUnit::Second => (array.as_primitive::<TimestampSecondType>().value(at), 1_000_000),
-        TimeUnit::Millisecond => (array.as_primitive::<TimestampMillisecondType>().value(at), 1000),
-        TimeUnit::Microsecond => (array.as_primitive::<TimestampMicrosecondType>().value(at), 1),
-        TimeUnit::Nanosecond => (array.as_primitive::<TimestampNanosecondType>().value(at), 1),
-    };
+    let (ticks, factor) = ticks_and_factor(array, at, unit);
     if ticks.saturating_abs() == i64::MAX {
         return None;
     }
@@ -286,6 +287,16 @@ pub fn timestamp_microseconds(array: &dyn Array, at: usize, unit: TimeUnit) -> O
     }
     let fraction = ((ticks.rem_euclid(1_000_000_000) + 500) / 1000).min(999_999);
     Some((ticks.div_euclid(1_000_000_000) * 1_000_000 + fraction, ticks % 1000 != 0))
+}
+
+/// A timestamp in its own unit, and the microseconds of that unit, or 1 if it is finer.
+fn ticks_and_factor(array: &dyn Array, at: usize, unit: TimeUnit) -> (i64, i64) {
+    match unit {
+        TimeUnit::Second => (array.as_primitive::<TimestampSecondType>().value(at), 1_000_000),
+        TimeUnit::Millisecond => (array.as_primitive::<TimestampMillisecondType>().value(at), 1000),
+        TimeUnit::Microsecond => (array.as_primitive::<TimestampMicrosecondType>().value(at), 1),
+        TimeUnit::Nanosecond => (array.as_primitive::<TimestampNanosecondType>().value(at), 1),
+    }
 }
 
 /// A number, or beyond 2^53 a string of 19 digits.

@@ -75,6 +75,11 @@ impl DeclaredColumn {
         self.sql_type.kind.is_number()
     }
 
+    /// Whether its values, or their elements, are floating-point numbers, which include NaN and the infinities.
+    pub fn has_floats(&self) -> bool {
+        matches!(self.sql_type.kind, Kind::Float4 | Kind::Float8)
+    }
+
     /// Whether its values, or their elements, are decimals.
     pub fn has_decimals(&self) -> bool {
         self.sql_type.kind == Kind::Numeric

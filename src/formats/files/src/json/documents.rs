@@ -7,7 +7,7 @@ use photondb_archive::{Splitter, Step};
 use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::{Datum, DatumError, Text};
 
-use super::exact::{check_json_columns, has_field, with_exact_values, with_exact_values_of_file};
+use super::exact::{has_field, with_exact_values, with_exact_values_of_file};
 use super::extended::{ExtendedJson, has_non_finite, unconverted_note};
 use super::features::{FeatureFilter, are_features};
 use super::geometry::Geometries;
@@ -276,13 +276,7 @@ impl JsonDocuments {
         let exact = match self.destination.as_ref().map(Destination::columns) {
             Some(columns) if columns.is_empty() => Cow::Borrowed(text),
             Some(columns) if self.is_as_written => with_exact_values(text, columns),
-            Some(columns) => {
-                if !self.is_from_mongodb {
-                    check_json_columns(text, columns)
-                        .map_err(|text| FileError::line(&self.name, line, text))?;
-                }
-                with_exact_values_of_file(text, columns)
-            }
+            Some(columns) => with_exact_values_of_file(text, columns),
             None => Cow::Borrowed(text),
         };
         let replacement = match (self.extended.as_mut().filter(|_| self.is_from_mongodb), exact) {
@@ -379,7 +373,7 @@ impl JsonDocuments {
         for (name, value) in object.iter() {
             let column = table.columns().for_field(&name, |other| object.contains_key(other));
             if column.is_some_and(|column| column.is_enforced) && has_one(&name, &value) {
-                let text = format!("`{name}`: `NaN` and `Infinity` cannot be stored");
+                let text = format!("`{name}`: this column cannot store `NaN` and `Infinity`");
                 return Err(FileError::line(&self.name, self.line(), text));
             }
         }

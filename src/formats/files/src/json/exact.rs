@@ -6,14 +6,17 @@ use std::ops::Range;
 use memchr::memmem;
 use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::pseudo::keeping_microseconds;
-use photondb_table::ScalarType;
+use photondb_table::{ColumnType, ScalarType};
 
 use super::lexer::{Lexeme, Lexer};
+use super::tidy::NON_FINITE;
 use crate::declared::{DeclaredColumn, DeclaredColumns};
 use crate::exact::exact_number;
 
 /// The field of a time that has its seconds.
 const EPOCH_TIME: &[u8] = b"epoch_time";
+/// The field that marks the times, binary data and geometries of ReQL.
+const PSEUDO_TYPE: &[u8] = b"$reql_type$";
 
 /// The fields of a document, or of the documents in an array: the name with its quotes, and where the value is.
 fn fields(text: &[u8]) -> impl Iterator<Item = (&[u8], Range<usize>)> {
@@ -53,23 +56,32 @@ pub fn has_field(text: &[u8], name: &str) -> bool {
 
 /// Puts quotes around the numbers of a JSON text that `is_quoted` accepts.
 pub fn quote_numbers(text: &[u8], mut is_quoted: impl FnMut(&str) -> bool) -> Vec<u8> {
-    let mut quoted = Vec::with_capacity(text.len() + 1);
+    replace_words(text, |word| as_number(word).is_some_and(&mut is_quoted).then(|| in_quotes(word)))
+}
+
+/// Replaces words of a JSON text: its numbers, `true` and whatever else is neither a string nor punctuation.
+fn replace_words(text: &[u8], mut replace: impl FnMut(&[u8]) -> Option<Vec<u8>>) -> Vec<u8> {
+    let mut replaced = Vec::with_capacity(text.len() + 1);
     let mut lexer = Lexer::default();
     let mut word_start = 0;
     // The blank ends a text that is only a number.
     for byte in text.iter().chain(b" ") {
         let is_word = lexer.push(*byte) == Lexeme::Plain && !b",:[]{}".contains(byte);
         if !is_word {
-            if as_number(&quoted[word_start..]).is_some_and(&mut is_quoted) {
-                quoted.insert(word_start, b'"');
-                quoted.push(b'"');
+            if let Some(replacement) = replace(&replaced[word_start..]) {
+                replaced.truncate(word_start);
+                replaced.extend(replacement);
             }
-            word_start = quoted.len() + 1;
+            word_start = replaced.len() + 1;
         }
-        quoted.push(*byte);
+        replaced.push(*byte);
     }
-    quoted.pop();
-    quoted
+    replaced.pop();
+    replaced
+}
+
+fn in_quotes(word: &[u8]) -> Vec<u8> {
+    [b"\"", word, b"\""].concat()
 }
 
 fn as_number(word: &[u8]) -> Option<&str> {
@@ -90,32 +102,48 @@ pub fn with_exact_values<'a>(text: &'a [u8], columns: &DeclaredColumns) -> Cow<'
     rewrite(text, |name, value| exact_value(columns.get(name)?, value))
 }
 
-/// The same for a file, in which names may have another case, and numbers may be meant as text.
+/// The same for a file, in which names may have another case, numbers may be meant as text, and `NaN` may occur.
 pub(super) fn with_exact_values_of_file<'a>(text: &'a [u8], columns: &DeclaredColumns) -> Cow<'a, [u8]> {
     rewrite(text, |name, value| {
         let column = columns.for_field(name, |other| has_field(text, other))?;
-        if column.has_texts() { quoted(value, |_| true) } else { exact_value(column, value) }
+        if column.has_texts() {
+            quoted(value, |_| true)
+        } else if column.is_enforced && column.has_json() {
+            with_long_numbers(value)
+        } else if column.is_enforced && column.has_floats() {
+            with_quoted_non_finite(value)
+        } else {
+            exact_value(column, value)
+        }
     })
 }
 
-/// Refuses a document of a file if SQL would refuse one of its JSON columns for the digits of a number.
-pub(super) fn check_json_columns(text: &[u8], columns: &DeclaredColumns) -> Result<(), String> {
-    for (name, range) in fields(text).filter(|(_, range)| may_lose_digits(&text[range.clone()])) {
-        let name = json::parse(name, ParseLimits::default()).ok();
-        let column = name.and_then(|name| columns.for_field(name.as_str()?, |other| has_field(text, other)));
-        let Some(column) = column.filter(|column| column.has_json()) else { continue };
-        let mut rounded = None;
-        quote_numbers(&text[range], |number| {
-            if rounded.is_none() && may_lose_digits(number.as_bytes()) && !column.column_type.is_array {
-                rounded = column.parse(number).err();
-            }
-            false
-        });
-        if let Some(message) = rounded {
-            return Err(format!("`{}`: {message}", column.name));
-        }
+/// A JSON value whose numbers that no double holds have the form in which SQL stores them. `None` if there is none.
+fn with_long_numbers(value: &[u8]) -> Option<Vec<u8>> {
+    // The fields of a time or a point must stay numbers.
+    if !may_lose_digits(value) || memmem::find(value, PSEUDO_TYPE).is_some() {
+        return None;
     }
-    Ok(())
+
+    let jsonb = DeclaredColumn::new("", ColumnType { scalar: ScalarType::Jsonb, is_array: false });
+    let replaced = replace_words(value, |word| {
+        let stored = jsonb.parse(as_number(word)?).ok().filter(|stored| stored.as_number().is_none())?;
+        json::to_string(&stored).ok().map(String::into_bytes)
+    });
+    (replaced != value).then_some(replaced)
+}
+
+/// A number or an array with `NaN` and the infinities as strings, which their column accepts. `None` if there is none.
+fn with_quoted_non_finite(value: &[u8]) -> Option<Vec<u8>> {
+    if value.contains(&b'{') {
+        let wrapper = json::parse(value, ParseLimits::default()).ok()?;
+        let number = wrapper.get("$numberDouble")?;
+        let word = number.as_str()?.as_bytes();
+        return NON_FINITE.contains(&word).then(|| in_quotes(word));
+    }
+
+    let replaced = replace_words(value, |word| NON_FINITE.contains(&word).then(|| in_quotes(word)));
+    (replaced != value).then_some(replaced)
 }
 
 fn rewrite(text: &[u8], replace: impl Fn(&str, &[u8]) -> Option<Vec<u8>>) -> Cow<'_, [u8]> {

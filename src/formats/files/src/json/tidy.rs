@@ -1,7 +1,7 @@
 //! Correcting JSON that people and programs write, but its standard does not allow.
 
 /// Numbers that JSON cannot express, as written by Python and JavaScript programs.
-const NON_FINITE: [&[u8]; 6] = [b"-Infinity", b"Infinity", b"-NaN", b"NaN", b"-inf", b"inf"];
+pub const NON_FINITE: [&[u8]; 6] = [b"-Infinity", b"Infinity", b"-NaN", b"NaN", b"-inf", b"inf"];
 /// Replaces them, as in JavaScript.
 const NULL: &[u8] = b"null";
 

@@ -118,10 +118,10 @@ impl Cells {
     fn push_value(&mut self, column: &FileColumn, value: &Value) -> Result<(), String> {
         match value {
             Value::Bool(flag) => self.booleans.push(*flag),
-            Value::Int(integer) | Value::Time(integer) | Value::Timestamp(integer) => {
-                self.integers.push(*integer)
-            }
-            Value::Date(days) => self.integers.push((*days).into()),
+            Value::Int(integer) | Value::Time(integer) => self.integers.push(*integer),
+            // For DuckDB, `-infinity` is one more than the lowest number.
+            Value::Timestamp(microseconds) => self.integers.push((*microseconds).max(-i64::MAX)),
+            Value::Date(days) => self.integers.push((*days).max(-i32::MAX).into()),
             Value::Float(number) => self.floats.push(*number),
             Value::Text(text) => self.bytes.push(text.as_bytes().to_vec().into()),
             Value::Bytes(bytes) => self.bytes.push(bytes.to_vec().into()),

@@ -143,12 +143,16 @@ fn all_rows_are_saved_if_a_part_of_the_key_has_long_numbers() {
 }
 
 #[test]
-fn json_columns_refuse_numbers_that_they_would_round() {
+fn json_columns_keep_the_digits_of_long_numbers() {
     let mut exchange = Exchange::start();
     exchange.sql("CREATE TABLE t (id bigint PRIMARY KEY, j jsonb)");
-    exchange.write("long.json", r#"{"id": 1, "j": {"a": [9007199254740993]}}"#);
-    let error = exchange.command("import -f long.json --table t --force").expect_err("a refusal");
-    assert!(error.contains("line 1: `j`"), "{error}");
+    let value = r#"{"a": [9007199254740993, 1.5, 0.12345678901234567890123]}"#;
+    exchange.write("long.json", format!(r#"{{"id": 1, "j": {value}}}"#));
+    let messages = exchange.run("import -f long.json --table t --force");
+    assert!(!messages.contains("rounded"), "{messages}");
+    assert_eq!(exchange.sql("SELECT j FROM t"), [[Some(value.to_owned())]]);
+
+    exchange.sql("DELETE FROM t");
     exchange.write("fit.json", r#"{"id": 9007199254740993, "j": ["9007199254740993", 0.30000000000000004]}"#);
     exchange.run("import -f fit.json --table t --force");
     assert_eq!(exchange.sql("SELECT id FROM t"), exchange.sql("SELECT 9007199254740993"));

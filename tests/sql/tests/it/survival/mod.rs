@@ -240,6 +240,8 @@ fn restart_and_back_up(folder: &Path, flags: &[String]) {
     assert_eq!(answer(&mut connect(&logical, "admin", "shop"), "TABLE app.items"), "42P01");
     assert_eq!(sql(&logical, "SELECT count(*) FROM app.items"), "0");
     assert_eq!(ask(&logical, "analyst", "SELECT count(*) FROM salaries"), "1");
+    // A table that exists applies its checks to restored rows as to any others, and this one's row is ahead of UTC.
+    sql(&logical, "DROP TABLE visits");
     succeed(folder, &logical, "restore dump.tar.gz --force -i test");
     check_copy(&logical, "after --force");
 

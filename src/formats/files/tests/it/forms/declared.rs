@@ -78,12 +78,26 @@ fn json_keeps_the_digits_of_declared_columns() {
 }
 
 #[test]
-fn numbers_that_are_not_finite_are_only_refused_in_declared_columns() {
+fn floating_point_columns_take_numbers_that_are_not_finite() {
+    for (column_type, fields, expected) in [
+        ("real", r#""v": NaN"#, r#""NaN""#),
+        ("double precision", r#""w": NaN, "V": -Infinity"#, r#"["-Infinity"]"#),
+        ("real[]", r#""v": [1, Infinity]"#, r#"[1, "Infinity"]"#),
+        ("real", r#""_id": 1, "v": {"$numberDouble": "NaN"}"#, r#""NaN""#),
+    ] {
+        let text = format!("{{\"id\": 2, {fields}}}");
+        let expected = json(&format!("[{expected}]"));
+        assert_eq!(values(&text, Format::Ndjson, &declared(column_type)), Ok(expected), "{fields}");
+    }
+}
+
+#[test]
+fn other_declared_columns_refuse_numbers_that_are_not_finite() {
     for (column_type, fields) in [
-        ("real", r#""v": NaN"#),
-        ("real", r#""w": NaN, "V": -Infinity"#),
-        ("real[]", r#""v": [1, NaN]"#),
-        ("real", r#""_id": 1, "v": {"$numberDouble": "NaN"}"#),
+        ("integer", r#""v": NaN"#),
+        ("numeric", r#""w": NaN, "V": -Infinity"#),
+        ("jsonb", r#""v": [1, NaN]"#),
+        ("integer", r#""_id": 1, "v": {"$numberDouble": "NaN"}"#),
     ] {
         let text = format!("{{\"id\": 1}}\n{{\"id\": 2, {fields}}}");
         let error = values(&text, Format::Ndjson, &declared(column_type)).expect_err(fields);

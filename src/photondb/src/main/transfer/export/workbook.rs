@@ -191,6 +191,8 @@ impl Column<'_> {
             Datum::Number(number) if declared.column_type.scalar != ScalarType::BigInt => {
                 Ok(Cell::Number(*number))
             }
+            // NaN and the infinities.
+            _ if declared.has_floats() => text(),
             _ if declared.has_numbers() => {
                 let digits = declared.text(value)?;
                 Ok(short_number(&digits).map_or_else(
