@@ -1,6 +1,7 @@
 //! The size of the page cache.
 
 use std::fs;
+use std::process::Command;
 use std::str::FromStr;
 use std::sync::OnceLock;
 
@@ -93,6 +94,16 @@ pub fn memory_bytes() -> Option<u64> {
 }
 
 fn machine_bytes() -> Option<u64> {
+    if cfg!(target_os = "macos") { macos_machine_bytes() } else { linux_machine_bytes() }
+}
+
+/// macOS has no `/proc`. Asking its program once saves an unsafe call of the C library.
+fn macos_machine_bytes() -> Option<u64> {
+    let output = Command::new("/usr/sbin/sysctl").args(["-n", "hw.memsize"]).output().ok()?;
+    str::from_utf8(&output.stdout).ok()?.trim().parse().ok()
+}
+
+fn linux_machine_bytes() -> Option<u64> {
     let text = fs::read_to_string("/proc/meminfo").ok()?;
     let line = text.lines().find(|line| line.starts_with("MemTotal:"))?;
     let kilobytes: u64 = line.split_whitespace().nth(1)?.parse().ok()?;
