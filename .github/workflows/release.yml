@@ -1,4 +1,4 @@
-# Builds the files of a release from a tag, and attaches them to a draft. Nothing is uploaded to a registry.
+# Builds the files of a release from a tag, and attaches them to a draft. `publish.yml` uploads the image and the chart later.
 name: Release
 
 on:

@@ -1,4 +1,4 @@
-//! The workflow that builds releases.
+//! The workflows that test changes, and build and publish releases.
 
 use std::process::Command;
 
@@ -8,7 +8,9 @@ use crate::project::run;
 
 #[test]
 #[ignore = "needs actionlint"]
-fn the_workflow_passes_actionlint() {
-    let workflow = workspace_root().join(".github/workflows/release.yml");
-    assert_eq!(run(Command::new(installed_program("actionlint", "actionlint")).arg(workflow)), "");
+fn the_workflows_pass_actionlint() {
+    let folder = std::fs::read_dir(workspace_root().join(".github/workflows")).expect("the folder");
+    let workflows: Vec<_> = folder.map(|entry| entry.expect("a workflow").path()).collect();
+    assert!(!workflows.is_empty());
+    assert_eq!(run(Command::new(installed_program("actionlint", "actionlint")).args(workflows)), "");
 }
