@@ -237,19 +237,19 @@ fn trees() {
 
 #[test]
 #[ignore = "needs Chromium, PostgreSQL and Redis"]
-fn the_readme() {
+fn the_page_about_protocols() {
     let redis = redis_program("redis-cli");
     let [postgres, resp] = [(); 2].map(|()| free_port().expect("a port").to_string());
     let path =
         format!("{}:{}", std::env::var("PATH").unwrap_or_default(), redis.with_file_name("").display());
-    let readme = workspace_root().join("README.md");
+    let page = workspace_root().join("docs/guide/protocols.md");
     let variables = [
         ("PATH", path.as_ref()),
-        ("PHOTONDB_README", readme.as_ref()),
+        ("PHOTONDB_PAGE", page.as_ref()),
         ("PHOTONDB_TEST_POSTGRES_PORT", postgres.as_ref()),
         ("PHOTONDB_TEST_RESP_PORT", resp.as_ref()),
     ];
-    run_with_server("readme.spec.ts", &["--postgres-port", &postgres, "--resp-port", &resp], &variables);
+    run_with_server("protocols.spec.ts", &["--postgres-port", &postgres, "--resp-port", &resp], &variables);
 }
 
 #[test]

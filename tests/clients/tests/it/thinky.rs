@@ -1,4 +1,4 @@
-//! What the README's first paragraph claims, in one application: an ORM, live queries, search, time series, a cluster and dumps.
+//! What the README claims, in one application: an ORM, live queries, search, time series, a cluster and dumps.
 
 use std::process::Command;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Runs the examples in the README.
+//! Runs the examples in the README, and those of the page that continues them with other clients.
 //!
 //! Every code block marked `python` or `javascript` is run in order, with one data directory. The
 //! server is killed and restarted between blocks. The output of a line must be the same as the
@@ -26,7 +26,8 @@ struct Session {
 
 #[test]
 fn examples_of_the_readme_work() {
-    let sessions = sessions("README.md");
+    let mut sessions = sessions_of("README.md");
+    sessions.extend(sessions_of("docs/guide/protocols.md"));
     for language in [Language::Python, Language::Javascript] {
         assert!(sessions.iter().any(|session| session.language == language), "no {language:?} session");
     }
@@ -46,7 +47,7 @@ fn first_steps_work_after_the_readme() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let server = Server::start(&folder.path().join("data")).expect("the server starts");
     let javascript = JavascriptClient::fetch().expect("the npm packages can be fetched");
-    for session in sessions("README.md") {
+    for session in sessions_of("README.md") {
         run(&session, &server, folder.path(), &javascript);
     }
     let page = std::fs::read_to_string(workspace_root().join("docs/guide/start.md")).expect("the page");
@@ -65,7 +66,7 @@ fn first_steps_work_after_the_readme() {
         }
     }
     assert!(outputs >= 5, "{outputs} outputs were compared");
-    let programs = sessions("docs/guide/start.md");
+    let programs = sessions_of("docs/guide/start.md");
     assert!(!programs.is_empty());
     for program in &programs {
         run(program, &server, folder.path(), &javascript);
@@ -109,7 +110,7 @@ fn run(session: &Session, server: &Server, folder: &Path, javascript: &Javascrip
     assert_eq!(printed, expected, "{}", shown());
 }
 
-fn sessions(page: &str) -> Vec<Session> {
+fn sessions_of(page: &str) -> Vec<Session> {
     let page = std::fs::read_to_string(workspace_root().join(page)).expect("the page can be read");
     let mut sessions = Vec::new();
     let mut open: Option<Session> = None;

@@ -22,7 +22,7 @@ fn check_installation(project: &Project) {
     project.run_examples(
         project.command("node"),
         "readme.mjs",
-        &examples("README.md", "javascript", "photondb.open("),
+        &examples("docs/guide/protocols.md", "javascript", "photondb.open("),
     );
 }
 

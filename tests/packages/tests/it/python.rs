@@ -24,7 +24,11 @@ fn python(project: &Project) -> Command {
 fn check_installation(project: &Project) {
     let version = run(project.command(project.path("environment/bin/photondb")).arg("version"));
     assert!(version.contains(env!("CARGO_PKG_VERSION")), "{version}");
-    project.run_examples(python(project), "readme.py", &examples("README.md", "python", "import photondb"));
+    project.run_examples(
+        python(project),
+        "readme.py",
+        &examples("docs/guide/protocols.md", "python", "import photondb"),
+    );
 }
 
 #[test]

@@ -2,10 +2,10 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { expect, open, query, test } from "./support";
 
-const BLOCKS = readFileSync(process.env["PHOTONDB_README"] ?? "", "utf8").split("```");
+const BLOCKS = readFileSync(process.env["PHOTONDB_PAGE"] ?? "", "utf8").split("```");
 const block = (start: string): string => BLOCKS.find((text) => text.startsWith(start))?.replace(/^\w+\n/, "") ?? "";
 
-test("the README's live query sees what its SQL and Redis commands write", async ({ page, request }) => {
+test("the page's changefeed sees what its SQL and Redis commands write", async ({ page, request }) => {
   await query(request, 'r.tableCreate("films")');
   await query(request, 'r.table("films").insert({id: 1, title: "Alien"})');
   await open(page, "tables");
