@@ -130,14 +130,14 @@ mod tests {
         let marked = annotated(parse(r#"{"a":1,"z":2}"#), b"secret");
         let row = Datum::object([("id", Datum::Number(1.0)), ("form", marked.clone())]);
         let row = super::super::decode(super::super::encode(&row)).unwrap();
-        let updated = row.as_object().unwrap().repacked("id", Some(Datum::Number(2.0)));
+        let updated = row.as_object().unwrap().clone().repacked(&"id".into(), Some(Datum::Number(2.0)));
         assert_eq!(annotation(updated.view().get("form").unwrap()), Some(&b"secret"[..]));
 
         let fields = marked.as_object().unwrap();
         let patch = parse(r#"{"z":3}"#);
         let changes = [
-            fields.repacked("a", Some(Datum::Number(3.0))),
-            fields.repacked("z", None),
+            fields.clone().repacked(&"a".into(), Some(Datum::Number(3.0))),
+            fields.clone().repacked(&"z".into(), None),
             fields.clone().with("m".into(), Datum::from("text")),
             fields.clone().without("a"),
             fields.clone().merged_shallow(patch.as_object().unwrap()),

@@ -231,7 +231,7 @@ impl<B: Backend> Interpreter<'_, B> {
                 format!("record \"{name}\" is not assigned yet"),
             );
         }
-        if ["tableoid", "ctid", "xmin", "xmax", "cmin", "cmax"].iter().any(|system| *system == field) {
+        if ["tableoid", "ctid", "xmin", "xmax", "cmin", "cmax"].contains(&field) {
             return Error::unsupported(format!("the system column {field}"));
         }
         Error::new(SqlState::UNDEFINED_COLUMN, format!("record \"{name}\" has no field \"{field}\""))
