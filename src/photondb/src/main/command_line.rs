@@ -312,7 +312,7 @@ pub struct ServeArguments {
     pub cluster_port: Option<u16>,
 
     /// Join the cluster of the server at this address; may be repeated. A host name stands for all its
-    /// addresses, and `kubernetes:SERVICE` for all pods of a service. A member also looks there for servers that have moved
+    /// addresses, and `kubernetes:SERVICE` for all pods of a service. A server that has joined also looks there for servers that have moved
     #[arg(short, long, value_name = "HOST:PORT", value_delimiter = ',', env = "PHOTONDB_JOIN")]
     #[arg(value_parser = crate::serve::join_addresses::parse)]
     pub join: Vec<String>,
@@ -321,7 +321,7 @@ pub struct ServeArguments {
     #[arg(long, value_name = "TOKEN", env = "PHOTONDB_JOIN_TOKEN", hide_env_values = true)]
     pub join_token: Option<String>,
 
-    /// File with that token
+    /// File with the token for --join
     #[arg(long, value_name = "FILE", env = "PHOTONDB_JOIN_TOKEN_FILE")]
     pub join_token_file: Option<PathBuf>,
 
@@ -330,7 +330,7 @@ pub struct ServeArguments {
     #[arg(long, value_name = "SECRET", env = "PHOTONDB_CLUSTER_SECRET", hide_env_values = true)]
     pub cluster_secret: Option<String>,
 
-    /// File with that secret. A new one takes effect when the files of all servers have it
+    /// File with the secret of the cluster. A new secret takes effect when the files of all servers have it
     #[arg(long, value_name = "FILE", env = "PHOTONDB_CLUSTER_SECRET_FILE")]
     pub cluster_secret_file: Option<PathBuf>,
 
@@ -339,7 +339,7 @@ pub struct ServeArguments {
     #[arg(long, env = "PHOTONDB_FOUND_IF_ALONE", value_parser = FalseyValueParser::new())]
     pub found_if_alone: bool,
 
-    /// The StatefulSet of this pod in Kubernetes. The leader retires the members beyond its replicas, and records the
+    /// The StatefulSet of this pod in Kubernetes. The leader retires the servers beyond its number of pods, and records the
     /// cluster in the ConfigMap NAME-cluster, so that no second one is founded
     #[arg(long, value_name = "NAME", env = "PHOTONDB_STATEFUL_SET")]
     pub stateful_set: Option<String>,
@@ -439,7 +439,7 @@ pub struct ServeArguments {
     )]
     pub initial_password_file: Option<PathBuf>,
 
-    /// The same, but the password also follows later changes of the file, and is set after a restore
+    /// Like --initial-password-file, but the password also follows later changes of the file, and is set after a restore
     #[arg(long, value_name = "FILE", env = "PHOTONDB_ADMIN_PASSWORD_FILE")]
     pub admin_password_file: Option<PathBuf>,
 

@@ -59,7 +59,7 @@ pub struct TestMail {
     /// Use the template of this kind of mail, such as reset or invitation
     #[arg(long)]
     kind: Option<String>,
-    /// Choose that template as for a reader of this language
+    /// Use the template for readers of this language
     #[arg(long, value_name = "TAG", requires = "kind")]
     language: Option<String>,
 }

@@ -73,7 +73,7 @@ struct Provider {
     /// File with the shared secret of HS256 tokens on its first line; `-` is the standard input
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
-    /// Ask for that secret on the terminal
+    /// Ask for the shared secret of HS256 tokens on the terminal
     #[arg(long, conflicts_with = "secret_file")]
     ask_secret: bool,
     /// The id of the application at the provider, for logins in a browser
@@ -82,7 +82,7 @@ struct Provider {
     /// File with the secret of that application on its first line; `-` is the standard input
     #[arg(long, value_name = "FILE")]
     client_secret_file: Option<PathBuf>,
-    /// Ask for that secret on the terminal
+    /// Ask for the secret of the application on the terminal
     #[arg(long, conflicts_with = "client_secret_file")]
     ask_client_secret: bool,
     /// An Azure tenant whose users may log in; may be repeated
@@ -106,7 +106,7 @@ struct Provider {
     /// Its login page, instead of the discovered one or that of github.com
     #[arg(long, value_name = "URL")]
     authorize_url: Option<String>,
-    /// The same for the address at which codes are exchanged for tokens
+    /// The address at which it exchanges codes for tokens, instead of the discovered one or that of github.com
     #[arg(long, value_name = "URL")]
     token_url: Option<String>,
     /// The API of a GitHub Enterprise Server

@@ -20,7 +20,7 @@ pub struct Settings {
     /// Whether anyone can create an account with an e-mail address and a password
     #[arg(long, value_name = "yes|no", value_parser = BoolishValueParser::new())]
     signup: Option<bool>,
-    /// Whether anyone can create a guest account, which has neither
+    /// Whether anyone can create a guest account, which has no e-mail address and no password
     #[arg(long, value_name = "yes|no", value_parser = BoolishValueParser::new())]
     guests: Option<bool>,
     /// Whether users can log in with a mailed link
@@ -38,7 +38,7 @@ pub struct Settings {
     /// A page to which logins with a provider may return; may be repeated, and replaces the list
     #[arg(long, value_name = "URL")]
     redirect_url: Vec<String>,
-    /// Empty that list
+    /// Remove all pages that --redirect-url has allowed
     #[arg(long, conflicts_with = "redirect_url")]
     no_redirect_urls: bool,
     /// The address at which browsers reach this server; an empty text removes it

@@ -19,7 +19,7 @@ pub struct StoreArguments {
     #[arg(long, value_name = "JSON", env = "PHOTONDB_BACKUP_CREDENTIALS", hide_env_values = true)]
     backup_credentials: Option<String>,
 
-    /// File with these credentials
+    /// File with the value of --backup-credentials
     #[arg(
         long,
         value_name = "FILE",

@@ -10,13 +10,13 @@ const OTHER_KINDS: [&str; 4] = ["function", "multi", "geo", "unique"];
 /// Describes a text or a vector index.
 #[derive(Debug, Args)]
 pub struct SearchIndexArguments {
-    /// Index the words of these fields for full-text search; alone, of the field with the index's name
+    /// Index the words of these fields for full-text search; without a value, of the field with the index's name
     #[arg(long, value_name = "FIELD", num_args = 0..=1, value_delimiter = ',', conflicts_with_all = OTHER_KINDS, conflicts_with = "vector")]
     text: Option<Vec<String>>,
     /// Language of the texts, such as english, so that a word also finds its other forms
     #[arg(long, requires = "text")]
     language: Option<String>,
-    /// Index the vectors in this field for similarity search; alone, in the field with the index's name
+    /// Index the vectors in this field for similarity search; without a value, in the field with the index's name
     #[arg(long, value_name = "FIELD", conflicts_with_all = OTHER_KINDS, requires = "dimensions")]
     vector: Option<Option<String>>,
     /// Length of the vectors

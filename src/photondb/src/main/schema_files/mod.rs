@@ -4,15 +4,22 @@ mod folder;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::Arc;
 
 use clap::{Args, Subcommand};
-use photondb_schema::{Cost, DataLoss, Plan, Schema, SchemaError, Step, default_databases};
+use photondb_schema::{
+    Cost, DataLoss, Plan, Progress, Schema, SchemaError, Step, default_databases, with_sql_schemas,
+};
 
 use self::folder::Folder;
 use crate::command_error::{self, CommandError};
 use crate::output::{OutputArguments, OutputFormat, counted, number, write_all};
 use crate::printable::one_line;
 use crate::session::{Session, SessionArguments};
+use crate::shell::sql::{Request, SqlClient};
+
+/// The database of a statement that uses no table.
+const DATABASE_DEFAULT: &str = "test";
 
 pub const EXAMPLES: &str = "\
 Examples:
@@ -43,7 +50,7 @@ enum SchemaVerb {
     Pull {
         #[command(flatten)]
         place: Place,
-        /// Only this database; can be repeated [default: all but the server's own]
+        /// Only this database, with its schemas of SQL; can be repeated [default: all but the server's own]
         #[arg(long = "db", value_name = "NAME")]
         databases: Vec<String>,
     },
@@ -51,7 +58,7 @@ enum SchemaVerb {
     Diff {
         #[command(flatten)]
         place: Place,
-        /// Exit with 1 if there are any
+        /// Exit with 1 if the server differs from the files
         #[arg(long)]
         check: bool,
     },
@@ -107,6 +114,7 @@ fn pull(arguments: &SchemaArguments, path: &Path, chosen: &[String]) -> Result<(
     let files = schema.write_over(&earlier, &folder.files);
     let replaced: Vec<String> = databases.iter().flat_map(|name| earlier.paths_of(name)).collect();
     let changes = folder.replace(&replaced, &files)?;
+    schema.possible_renames(&earlier).iter().for_each(|sentence| warn(sentence));
 
     let tables = schema.table_count() as u64;
     let sentence = format!(
@@ -125,7 +133,8 @@ fn pull(arguments: &SchemaArguments, path: &Path, chosen: &[String]) -> Result<(
 }
 
 fn describe(session: &mut Session, chosen: &[String]) -> Result<Schema, SchemaError<CommandError>> {
-    let databases = if chosen.is_empty() { default_databases(session)? } else { chosen.to_vec() };
+    let databases =
+        if chosen.is_empty() { default_databases(session)? } else { with_sql_schemas(session, chosen)? };
     Schema::describe(session, &databases)
 }
 
@@ -159,19 +168,33 @@ fn diff(arguments: &SchemaArguments, path: &Path) -> Result<Plan, CommandError> 
 fn apply(arguments: &SchemaArguments, path: &Path, data_loss: DataLoss) -> Result<(), CommandError> {
     let folder = Folder::read(path)?;
     let wanted = folder.schema()?;
-    let mut session = arguments.session.open()?;
+    let pool = Arc::new(arguments.session.pool()?);
+    let mut session = pool.open()?;
 
-    let mut announce = |step: &Step| {
-        // A reader that has gone away is no reason to stop halfway.
-        if is_for_people(arguments.output) {
-            drop(write_all(&heading(step)));
-        }
+    let mut client = SqlClient::new(pool);
+    let mut run_sql = |database: Option<&str>, statement: &str| {
+        let request = Request::new(statement, database.unwrap_or(DATABASE_DEFAULT));
+        let outcome = client.run(&request, &|| true, |_| Ok(()));
+
+        // The next statement may be for another database.
+        client.close();
+        outcome.map(drop)
     };
-    let applied = photondb_schema::apply(&mut session, &wanted, data_loss, &mut announce);
+    let mut report = |progress: Progress<'_>| match progress {
+        // A reader that has gone away is no reason to stop halfway.
+        Progress::Step(step) if is_for_people(arguments.output) => drop(write_all(&heading(step))),
+        Progress::Warning(step, warning) => warn(&format!("{}: {warning}", step.target)),
+        _ => {}
+    };
+    let applied = photondb_schema::apply(&mut session, &mut run_sql, &wanted, data_loss, &mut report);
     let steps = applied.map_err(|error| folder.error(error))? as u64;
 
     let sentence = format!("The server has the schema of the files, after {}", counted(steps, "step"));
     arguments.output.report(&sentence, &[("steps", number(steps))])
+}
+
+fn warn(text: &str) {
+    eprintln!("warning: {}", one_line(text));
 }
 
 fn is_for_people(output: OutputArguments) -> bool {

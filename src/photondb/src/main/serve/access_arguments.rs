@@ -58,11 +58,11 @@ pub struct AccessArguments {
     #[arg(long, value_name = "[USER=]COUNT", value_delimiter = ',', env = "PHOTONDB_CONNECTIONS_PER_USER")]
     connections_per_user: Vec<Limit<String>>,
 
-    /// Maximum number of queries per second from an address, in the same form
+    /// Maximum number of queries per second from an address, in the form of --connections-per-address
     #[arg(long, value_name = "[NETWORK=]COUNT", value_delimiter = ',', env = "PHOTONDB_QUERIES_PER_ADDRESS")]
     queries_per_address: Vec<Limit<Network>>,
 
-    /// Maximum number of queries per second of a user, in the same form
+    /// Maximum number of queries per second of a user, in the form of --connections-per-user
     #[arg(long, value_name = "[USER=]COUNT", value_delimiter = ',', env = "PHOTONDB_QUERIES_PER_USER")]
     queries_per_user: Vec<Limit<String>>,
 

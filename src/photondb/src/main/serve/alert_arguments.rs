@@ -19,11 +19,11 @@ pub struct AlertArguments {
     #[arg(long, value_name = "URL", env = "PHOTONDB_ALERT_WEBHOOK", hide_env_values = true)]
     alert_webhook: Option<String>,
 
-    /// Read that URL from a file, which keeps it out of the list of processes
+    /// Read the URL of the webhook from a file, which keeps it out of the list of processes
     #[arg(long, value_name = "FILE", env = "PHOTONDB_ALERT_WEBHOOK_FILE")]
     alert_webhook_file: Option<PathBuf>,
 
-    /// The body that its receiver expects; for pagerduty, end the URL with ?routing_key=KEY
+    /// The format that the receiver of the webhook expects; for pagerduty, end the URL with ?routing_key=KEY
     #[arg(long, value_name = "FORMAT", default_value = "json", env = "PHOTONDB_ALERT_FORMAT")]
     alert_format: FormatName,
 }

@@ -28,7 +28,7 @@ pub struct ContinuousBackupArguments {
     #[arg(long, value_name = "SECONDS", default_value = "1", env = "PHOTONDB_BACKUP_INTERVAL", value_parser = clap::value_parser!(u64).range(1..=INTERVAL_SECONDS_MAX))]
     backup_interval: u64,
 
-    /// Days after which it takes another full backup
+    /// Days after which the continuous backup takes another full backup
     #[arg(long, value_name = "DAYS", default_value = "1", env = "PHOTONDB_BACKUP_FULL_AFTER", value_parser = days)]
     backup_full_after: f64,
 
@@ -36,7 +36,7 @@ pub struct ContinuousBackupArguments {
     #[arg(long, value_name = "DAYS", default_value = "7", env = "PHOTONDB_BACKUP_RETENTION", value_parser = days)]
     backup_retention: f64,
 
-    /// Days after its newest file at which a timeline is removed that has ended, as with a recovery; never by default
+    /// Remove a timeline that has ended, for example with a recovery, this many days after its newest file; never by default
     #[arg(long, value_name = "DAYS", env = "PHOTONDB_BACKUP_ENDED_RETENTION", value_parser = days)]
     backup_ended_retention: Option<f64>,
 
@@ -44,7 +44,7 @@ pub struct ContinuousBackupArguments {
     #[arg(long, value_name = "DAYS", env = "PHOTONDB_BACKUP_VERIFY_AFTER", value_parser = days)]
     backup_verify_after: Option<f64>,
 
-    /// Folder with room for that copy of the data; the data directory by default
+    /// Folder for the copy of the data that --backup-verify-after restores; the data directory by default
     #[arg(long, value_name = "DIR", env = "PHOTONDB_BACKUP_VERIFY_DIR")]
     backup_verify_dir: Option<PathBuf>,
 

@@ -19,7 +19,7 @@ pub struct MailArguments {
     #[arg(long, value_name = "URL", env = "PHOTONDB_SMTP_URL", hide_env_values = true)]
     smtp_url: Option<String>,
 
-    /// Read that URL from a file, which keeps it out of the list of processes
+    /// Read the URL of the mail server from a file, which keeps it out of the list of processes
     #[arg(long, value_name = "FILE", env = "PHOTONDB_SMTP_URL_FILE")]
     smtp_url_file: Option<PathBuf>,
 

@@ -31,11 +31,11 @@ pub struct ProtocolArguments {
     #[arg(long, value_name = "PORT", env = "PHOTONDB_FLUXION_PORT")]
     fluxion_port: Option<u16>,
 
-    /// The master key of that port, which has all rights in the database `fluxion`
+    /// The master key of --fluxion-port, which has all rights in the database `fluxion`
     #[arg(long, value_name = "KEY", env = "PHOTONDB_FLUXION_SECRET_KEY", hide_env_values = true)]
     fluxion_secret_key: Option<String>,
 
-    /// File with that key
+    /// File with the master key of --fluxion-port
     #[arg(long, value_name = "FILE", env = "PHOTONDB_FLUXION_SECRET_KEY_FILE")]
     fluxion_secret_key_file: Option<PathBuf>,
 

@@ -13,7 +13,7 @@ const SPREAD_MEMBERS: usize = 128;
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Limits of Redis's scripts and collections, and of the users of trees")]
 pub struct ProtocolLimitArguments {
-    /// Milliseconds of CPU time after which a script is stopped and undone
+    /// Milliseconds of CPU time after which a Redis script is stopped and undone
     #[arg(long, value_name = "MILLISECONDS", default_value_t = ProtocolLimits::default().script_duration_max.as_millis() as u32, env = "PHOTONDB_RESP_SCRIPT_TIME_MS", value_parser = value_parser!(u32).range(1..))]
     resp_script_time_ms: u32,
 

@@ -48,7 +48,7 @@ value_parser = join_addresses::parse,
     #[arg(long, value_name = "TOKEN", env = "PHOTONDB_JOIN_TOKEN", hide_env_values = true)]
     join_token: Option<String>,
 
-    /// File with that token
+    /// File with the token of --join-token
     #[arg(long, value_name = "FILE", env = "PHOTONDB_JOIN_TOKEN_FILE")]
     join_token_file: Option<PathBuf>,
 
@@ -57,7 +57,7 @@ value_parser = join_addresses::parse,
     #[arg(long, value_name = "SECRET", env = "PHOTONDB_CLUSTER_SECRET", hide_env_values = true)]
     cluster_secret: Option<String>,
 
-    /// File with that secret
+    /// File with the secret of the cluster
     #[arg(long, value_name = "FILE", env = "PHOTONDB_CLUSTER_SECRET_FILE")]
     cluster_secret_file: Option<PathBuf>,
 

@@ -16,7 +16,7 @@ pub struct RegionArguments {
     #[arg(long, env = "PHOTONDB_NONVOTING", value_parser = FalseyValueParser::new())]
     pub nonvoting: bool,
 
-    /// Wait this many times as long before electing another leader, from 1 to 10
+    /// Multiply the time that passes before another leader is elected by this number, from 1 to 10
     #[arg(long, value_name = "FACTOR", default_value_t = 1.0, env = "PHOTONDB_CLUSTER_TIMEOUT_FACTOR", value_parser = parse_factor)]
     cluster_timeout_factor: f64,
 }

@@ -17,11 +17,11 @@ pub struct RethinkDbArguments {
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',', env = "PHOTONDB_BIND_DRIVER")]
     bind_driver: Vec<Bind>,
 
-    /// The same for HTTP
+    /// Like --bind-driver, for HTTP
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',', env = "PHOTONDB_BIND_HTTP")]
     bind_http: Vec<Bind>,
 
-    /// The same for the other servers of a cluster
+    /// Like --bind-driver, for the other servers of a cluster
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',', env = "PHOTONDB_BIND_CLUSTER")]
     bind_cluster: Vec<Bind>,
 

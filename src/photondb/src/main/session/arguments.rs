@@ -214,7 +214,7 @@ struct AddressFlags {
     #[arg(long, value_name = "HOST", env = "RETHINKDB_HOSTNAME", global = true)]
     host_name: Option<String>,
 
-    /// Only the driver port; see --host-name
+    /// The driver port of the server, for use with --host-name
     #[arg(long = "driver-port", value_name = "PORT", env = "RETHINKDB_DRIVER_PORT", global = true)]
     remote_port: Option<u16>,
 }

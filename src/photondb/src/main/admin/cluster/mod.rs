@@ -50,7 +50,7 @@ const TOKEN_VALID: Duration = Duration::from_secs(3600);
 pub struct ClusterArguments {
     #[command(subcommand)]
     verb: ClusterVerb,
-    /// The data directory of a member
+    /// The data directory of a server of the cluster
     #[arg(
         short,
         long,
