@@ -17,6 +17,8 @@ mod password;
 mod plugin;
 mod printable;
 mod progress;
+#[cfg(test)]
+mod reference;
 mod schema_files;
 mod secret;
 mod serve;
