@@ -59,6 +59,12 @@ test("a key has its scope and its databases, until it is revoked", async (t) => 
   assert.deepEqual(await rows("run_reql", "r.table('plans')"), [{ id: 1 }]);
   assert.match((await answer("list_tables", {})).text, /"plans"/);
   assert.match((await answer("describe_table", { table: "plans" })).text, /"id":"NUMBER"/);
+
+  // Like every reader that is not restricted, it sees the rules of its tables and the names in other databases.
+  photondb(["rules", "set", "other.plans", "-"], '{owner: "author"}');
+  assert.match((await answer("describe_table", { table: "plans" })).text, /"rules":\{"owner":"author"\}/);
+  assert.match((await answer("list_tables", {})).text, /"database":"test"/);
+
   await refused("run_reql", "r.table('plans').delete()", /permission/);
   await refused("run_sql", "DELETE FROM plans", /42501/);
   await refused("run_reql", { query: "r.table('salaries')", database: "test" }, /permission/);

@@ -1,7 +1,7 @@
 //! Describes a query of ReQL, or a call between servers, from its wire form.
 
 use bytes::Bytes;
-use photondb_reql::{Ast, Query, StartQuery, TermId, TermType, decode_query};
+use photondb_reql::{Ast, Query, StartQuery, TermId, TermType, WRITING_CALL_QUERY_TYPE, decode_query};
 use photondb_server::RecordedQuery;
 use photondb_server::procedures::Call;
 
@@ -11,11 +11,16 @@ use super::{Operation, TEXT_LENGTH_MAX};
 const DEFAULT_DATABASE: &str = "test";
 /// How drivers begin a query. The number of its outermost term follows.
 const START: &str = "[1,[";
+/// The name of a message with SQL on the port for drivers. It has the type of a call, but an object and no procedure.
+const SQL_REQUEST: &str = "SQL request";
 
 /// `body` may be only the beginning of the frame.
 pub(super) fn operation(body: Bytes) -> Operation {
     if let Ok(envelope) = Call::from_envelope(&body) {
         return call(Some(envelope));
+    }
+    if body.starts_with(format!("[{WRITING_CALL_QUERY_TYPE},{{").as_bytes()) {
+        return named(Some(SQL_REQUEST));
     }
     match decode_query(&body) {
         Ok(Query::Start(start)) => query(&start, &body),
@@ -117,6 +122,12 @@ mod tests {
         for frame in [call.to_envelope(), call.encode().expect("a query")] {
             assert_eq!(operation(frame.into()).summary().as_deref(), Some("CALL resp"));
         }
+    }
+
+    #[test]
+    fn a_message_with_sql_has_a_name_and_no_text() {
+        let frame = Bytes::from_static(br#"[103,{"sql":"SELECT 'secret'"}]"#);
+        assert_eq!(operation(frame), named(Some(SQL_REQUEST)));
     }
 
     #[test]

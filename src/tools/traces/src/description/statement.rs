@@ -3,7 +3,7 @@
 use super::Operation;
 
 pub(super) fn operation(outline: &str, database: String) -> Operation {
-    let text = without_booleans(outline.trim());
+    let text = without_settings(&without_booleans(outline.trim()));
     let words = outer_words(&text);
     let name = words.first().map(|word| word.to_ascii_uppercase());
 
@@ -26,6 +26,51 @@ fn without_booleans(outline: &str) -> String {
         text.extend([if is_boolean { "?" } else { word }, &piece[word.len()..]]);
     }
     text
+}
+
+/// The value of a setting or a password can be a bare word, which the tokenizer takes for a name.
+fn without_settings(outline: &str) -> String {
+    let mut is_quoted = false;
+    let statements = outline.split(|character: char| {
+        is_quoted ^= character == '"';
+        character == ';' && !is_quoted
+    });
+    let shortened = statements.map(|statement| match value_start(statement) {
+        Some(start) if !statement[start..].trim().is_empty() => format!("{} ?", &statement[..start]),
+        _ => statement.to_owned(),
+    });
+    shortened.collect::<Vec<_>>().join(";")
+}
+
+/// The offset from which a statement has the value of a setting or a password.
+fn value_start(statement: &str) -> Option<usize> {
+    let is_one_of = |word: &str, keywords: &[&str]| keywords.iter().any(|it| word.eq_ignore_ascii_case(it));
+    let words: Vec<&str> = outer_words(statement).into_iter().filter(|word| !word.is_empty()).collect();
+    let end_of = |word: &str| word.as_ptr().addr() - statement.as_ptr().addr() + word.len();
+
+    // In other statements, SET assigns columns or changes their definitions.
+    let object = words.iter().skip(1).find(|word| !is_one_of(word, &["OR", "REPLACE"]));
+    let has_settings = is_one_of(words.first()?, &["ALTER", "CREATE"])
+        && is_one_of(object?, &["ROLE", "USER", "DATABASE", "SYSTEM", "FUNCTION", "PROCEDURE"]);
+    let position = words.iter().position(|word| is_one_of(word, &["SET", "PASSWORD"]))?;
+    if position > 0 && !has_settings {
+        return None;
+    }
+    if is_one_of(words[position], &["PASSWORD"]) {
+        return Some(end_of(words[position]));
+    }
+
+    let mut rest = words[position + 1..].iter().skip_while(|word| is_one_of(word, &["SESSION", "LOCAL"]));
+    let name = rest.next()?;
+    if is_one_of(name, &["TRANSACTION", "CONSTRAINTS", "CHARACTERISTICS"]) {
+        return None;
+    }
+    let after_name = statement[end_of(name)..].trim_start();
+    match rest.next() {
+        _ if after_name.starts_with('=') => Some(statement.len() - after_name.len() + 1),
+        Some(word) if is_one_of(word, &["TO", "ZONE"]) => Some(end_of(word)),
+        _ => Some(end_of(name)),
+    }
 }
 
 fn is_in_name(character: char) -> bool {
@@ -79,6 +124,25 @@ mod tests {
             ("(a SQL statement of 20 kB)", None),
         ] {
             assert_eq!(operation(outline, String::new()).summary().as_deref(), summary, "{outline}");
+        }
+    }
+
+    #[test]
+    fn values_of_settings_are_removed() {
+        for (outline, expected) in [
+            ("SET application_name = secret", "SET application_name = ?"),
+            ("set local app.user to \"sec;ret\", secret; SELECT a", "set local app.user to ?; SELECT a"),
+            ("SELECT a; SET x=secret;", "SELECT a; SET x= ?;"),
+            ("SET TIME ZONE secret", "SET TIME ZONE ?"),
+            ("SET SESSION AUTHORIZATION secret", "SET SESSION AUTHORIZATION ?"),
+            ("ALTER ROLE ann SET x TO secret", "ALTER ROLE ann SET x TO ?"),
+            ("CREATE OR REPLACE FUNCTION f() SET x = secret", "CREATE OR REPLACE FUNCTION f() SET x = ?"),
+            ("CREATE USER ann PASSWORD secret", "CREATE USER ann PASSWORD ?"),
+            ("UPDATE t SET password = b", "UPDATE t SET password = b"),
+            ("SET TRANSACTION READ ONLY", "SET TRANSACTION READ ONLY"),
+            ("SET", "SET"),
+        ] {
+            assert_eq!(operation(outline, String::new()).text.as_deref(), Some(expected));
         }
     }
 
