@@ -1,6 +1,7 @@
 //! Running plans.
 
-use photondb_restore::{Cause, Server, write};
+use photondb_datum::Datum;
+use photondb_restore::{Cause, Server, items, text};
 
 use crate::error::SchemaError;
 use crate::model::Schema;
@@ -19,18 +20,32 @@ pub enum DataLoss {
     Allowed,
 }
 
+/// What [`apply`] reports while it runs.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum Progress<'a> {
+    /// A step begins.
+    Step(&'a Step),
+    /// The server has accepted a step, but thinks that it is mistaken.
+    Warning(&'a Step, &'a str),
+}
+
+/// Runs a statement of SQL, which is the second argument, in a database or else in the default one.
+pub type SqlRunner<'a, E> = dyn FnMut(Option<&str>, &str) -> Result<(), E> + 'a;
+
 /// The plan that brings the databases of a schema on a server to it.
 pub fn plan<S: Server>(server: &mut S, wanted: &Schema) -> Result<Plan, SchemaError<S::Error>> {
     let present = Schema::describe(server, &wanted.databases())?;
     Ok(Plan::new(&present, wanted)?)
 }
 
-/// Changes a server until it has a schema, and returns the number of steps. `announce` precedes each of them.
+/// Changes a server until it has a schema, and returns the number of steps.
 pub fn apply<S: Server>(
     server: &mut S,
+    run_sql: &mut SqlRunner<'_, S::Error>,
     wanted: &Schema,
     data_loss: DataLoss,
-    announce: &mut dyn FnMut(&Step),
+    report: &mut dyn FnMut(Progress<'_>),
 ) -> Result<usize, SchemaError<S::Error>> {
     let mut count = 0;
     let mut next = plan(server, wanted)?;
@@ -44,8 +59,15 @@ pub fn apply<S: Server>(
         }
 
         for step in &next.steps {
-            announce(step);
-            run(server, step).map_err(|error| SchemaError::Step { step: step.with_place(), error })?;
+            report(Progress::Step(step));
+            match run(server, run_sql, step, report) {
+                Ok(()) => {}
+                // A plan begins with its checks.
+                Err(error) if step.is_check && count == 0 => {
+                    return Err(SchemaError::Check { step: step.with_place(), error });
+                }
+                Err(error) => return Err(SchemaError::Step { step: step.with_place(), error }),
+            }
         }
         count += next.steps.len();
         next = plan(server, wanted)?;
@@ -58,8 +80,24 @@ pub fn apply<S: Server>(
     Err(SchemaError::StillDiffers(next.steps.iter().map(lines).collect()))
 }
 
-fn run<S: Server>(server: &mut S, step: &Step) -> Result<(), S::Error> {
-    let Err(error) = step.queries.iter().try_for_each(|query| write(server, query)) else { return Ok(()) };
+fn run<S: Server>(
+    server: &mut S,
+    run_sql: &mut SqlRunner<'_, S::Error>,
+    step: &Step,
+    report: &mut dyn FnMut(Progress<'_>),
+) -> Result<(), S::Error> {
+    if let Some(statement) = &step.statement {
+        run_sql(statement.database.as_deref(), &statement.text)?;
+    }
+
+    let outcome = step.queries.iter().try_for_each(|query| {
+        let summary = server.run(query)?;
+        for warning in items(summary.get("warnings")).iter().filter_map(Datum::as_str) {
+            report(Progress::Warning(step, warning));
+        }
+        text(&summary, "first_error").map_or(Ok(()), |error| Err(S::refusal(error)))
+    });
+    let Err(error) = outcome else { return Ok(()) };
     if let Some(cleanup) = &step.cleanup
         && S::cause(&error) != Cause::Fatal
     {

@@ -46,6 +46,15 @@ pub enum SchemaError<E> {
         /// Its error.
         error: E,
     },
+    /// A step that only checks has found something in the way. No step has changed anything.
+    #[error("{step}: {error}")]
+    #[non_exhaustive]
+    Check {
+        /// The step, after the file and the line that have asked for it.
+        step: String,
+        /// Its error.
+        error: E,
+    },
     /// All steps have succeeded, but these are still needed.
     #[error("the server still differs from the files:\n  {}", .0.join("\n  "))]
     StillDiffers(Vec<String>),

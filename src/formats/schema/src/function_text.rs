@@ -43,6 +43,33 @@ pub(crate) fn strings_in(query: &str) -> BTreeSet<String> {
     strings
 }
 
+/// The names of the tables that a query names by strings.
+pub(crate) fn tables_in(query: &str) -> Vec<String> {
+    let Ok(TextQuery { ast, .. }) = TextQuery::parse(query) else { return Vec::new() };
+    let tables = ast.terms().filter(|(_, term)| *term == TermType::Table);
+    tables.filter_map(|(id, _)| Some(ast.constant(*ast.args(id).last()?)?.as_str()?.to_owned())).collect()
+}
+
+/// The fields that a function of row rules reads by name from its rows, which are the parameters after `auth`.
+pub(crate) fn fields_of_rows_in(function: &str) -> Vec<String> {
+    let Ok(TextQuery { ast, .. }) = TextQuery::parse(function) else { return Vec::new() };
+    let parameters = ast.parameters(ast.root()).unwrap_or_default();
+    let is_row =
+        |id: TermId| ast.variable(id).is_some_and(|it| parameters.iter().skip(1).any(|row| *row == it));
+
+    let mut names = Vec::new();
+    for (id, term) in ast.terms() {
+        use TermType as T;
+        if matches!(term, T::Bracket | T::GetField | T::HasFields | T::Pluck | T::Without)
+            && let [receiver, selectors @ ..] = ast.args(id)
+            && is_row(*receiver)
+        {
+            names.extend(selectors.iter().filter_map(|it| Some(ast.constant(*it)?.as_str()?.to_owned())));
+        }
+    }
+    names
+}
+
 struct Printer<'a> {
     ast: &'a Ast,
     /// The parameters of the enclosing functions, with their names.

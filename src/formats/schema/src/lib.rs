@@ -9,7 +9,8 @@
 //! plan: the state after each query is a schema from which the next plan continues. Permissions are taken away first and
 //! given last, and a table whose rules would apply to a mixture of both schemas has none meanwhile.
 //!
-//! Does not know about: the disk, rows, users, the placement of tables, and the syntax of SQL. It only uses ReQL.
+//! Does not know about: the disk, rows, users, the placement of tables, and the grammar of SQL. It uses ReQL for
+//! everything but filling a materialized view.
 
 mod apply;
 mod conversions;
@@ -19,11 +20,12 @@ mod function_text;
 mod live;
 mod model;
 mod plan;
+mod sql_text;
 mod times;
 
-pub use apply::{DataLoss, apply, plan};
+pub use apply::{DataLoss, Progress, SqlRunner, apply, plan};
 pub use error::{Mistake, SchemaError};
 pub use files::{FILE_BYTES_MAX, Files, is_schema_file, text_of_file};
-pub use live::default_databases;
+pub use live::{default_databases, with_sql_schemas};
 pub use model::Schema;
 pub use plan::{Cost, Plan, Step};

@@ -15,7 +15,7 @@ use photondb_restore::{
 
 use crate::error::SchemaError;
 use crate::files::sql_notes;
-use crate::model::{Database, Index, SETTINGS, Schema, Table, fields};
+use crate::model::{Database, Index, SETTINGS, Schema, Table, fields, with_field};
 use crate::{function_text, times};
 
 /// The fields of `table_config` that belong to one server, or that the description has in another place.
@@ -29,6 +29,19 @@ pub fn default_databases<S: Server>(server: &mut S) -> Result<Vec<String>, Schem
     databases
         .retain(|name| !is_reserved(name) && ![TREE_DATABASE, BUCKETS_DATABASE].contains(&name.as_str()));
     Ok(databases.into_iter().collect())
+}
+
+/// Some databases, and those that SQL knows as their schemas.
+pub fn with_sql_schemas<S: Server>(
+    server: &mut S,
+    databases: &[String],
+) -> Result<Vec<String>, SchemaError<S::Error>> {
+    let is_schema = |row: &&Datum| {
+        row.get("sql").and_then(|kind| text(&kind, "db")).is_some_and(|parent| databases.contains(&parent))
+    };
+    let rows = system_rows(server, "db_config")?;
+    let schemas = rows.iter().filter(is_schema).filter_map(|row| text(row, "name"));
+    Ok(databases.iter().cloned().chain(schemas.filter(|name| !is_reserved(name))).collect())
 }
 
 /// Whether no files can describe a database.
@@ -61,6 +74,7 @@ impl Schema {
         }
 
         schema.find_incomplete(server).map_err(SchemaError::Server)?;
+        schema.find_outside(server).map_err(SchemaError::Server)?;
         schema.users = system_rows(server, "users")?.iter().filter_map(|row| text(row, "id")).collect();
         system_rows(server, "permissions")?.iter().for_each(|row| schema.add_grant(row));
         Ok(schema)
@@ -103,6 +117,17 @@ impl Schema {
         Ok(())
     }
 
+    fn find_outside<S: Server>(&mut self, server: &mut S) -> Result<(), S::Error> {
+        let configs = Term::db(SYSTEM_DATABASE).table_of("table_config").has_fields("sql");
+        for row in items(Some(server.run(&configs.pluck(vec!["db", "name", "sql"]).coerce_to("array"))?)) {
+            let (Some(database), Some(table)) = (text(&row, "db"), text(&row, "name")) else { continue };
+            if !self.databases.contains_key(&database) && !is_reserved(&database) {
+                self.outside.entry(TableName { database, table }).or_default().set("sql", row.get("sql"));
+            }
+        }
+        Ok(())
+    }
+
     /// Notes a row of `permissions`, if it is about a part of the schema.
     fn add_grant(&mut self, row: &Datum) {
         let (Some(user), Some(database)) = (text(row, "user"), text(row, "database")) else { return };
@@ -137,6 +162,10 @@ fn table_of(description: &TableDescription) -> Result<Table, String> {
     times::spell_defaults(&mut table);
     table.facts.local_notes = sql_notes::local(table.get("sql"));
     table.set("sql", table.get("sql").map(|notes| sql_notes::portable(&notes)));
+    if table.note("comment") == Some(sql_notes::UNREFRESHED.into()) {
+        table.facts.is_incomplete = true;
+        table.set("sql", table.get("sql").map(|notes| with_field(&notes, "comment", None)));
+    }
 
     for index in &description.indexes {
         let invalid = |problem: String| format!("index `{}`: {problem}", index.name);

@@ -47,6 +47,8 @@ pub struct Schema {
     pub(crate) tables: BTreeMap<TableName, Table>,
     /// The users of a server. Files have none.
     pub(crate) users: BTreeSet<String>,
+    /// The tables in a server's other databases, with only their setting `sql`. They may need those in these databases.
+    pub(crate) outside: BTreeMap<TableName, Table>,
 }
 
 #[derive(Clone, Debug, Default)]

@@ -121,3 +121,58 @@ fn definitions_of_sql_reach_another_server() {
         assert_eq!(run("copy", &["query", query]), run("source", &["query", query]));
     }
 }
+
+#[cfg(feature = "sql")]
+#[test]
+fn changes_of_sql_reach_a_server_with_rows() {
+    use crate::support::{binary, ran};
+
+    let folder = tempfile::tempdir().expect("a folder");
+    let attempt = |directory: &str, arguments: &[&str]| {
+        ran(binary(folder.path(), &[arguments, &["--data-dir", directory]].concat()), "")
+    };
+    let run = |directory: &str, arguments: &[&str]| {
+        let ran = attempt(directory, arguments);
+        assert_eq!(ran.code, Some(0), "{arguments:?}: {}", ran.errors);
+        ran
+    };
+    let design = |statements: &str| {
+        run("source", &["query", statements]);
+        run("source", &["schema", "pull", "--db", "test"]).errors
+    };
+    let value =
+        |query: &str| run("copy", &["query", "-o", "csv", query]).output.lines().last().map(str::to_owned);
+    for directory in ["source", "copy"] {
+        assert_eq!(ran(binary(folder.path(), &["create", "-d", directory]), "").code, Some(0));
+    }
+
+    design("CREATE TABLE goods (id int PRIMARY KEY, mail text, secret text); CREATE SCHEMA archive");
+    run("copy", &["schema", "apply"]);
+    run("copy", &["query", "INSERT INTO goods VALUES (1, 'a', 'b'), (2, 'c', 'd')"]);
+
+    let snapshot = "CREATE MATERIALIZED VIEW archive.few WITH (live = false) AS SELECT id FROM goods";
+    design(&format!("ALTER TABLE goods ADD n int NOT NULL DEFAULT 3; {snapshot}"));
+    run("copy", &["schema", "apply"]);
+    assert_eq!(value("SELECT sum(n) FROM goods").as_deref(), Some("6"));
+    assert_eq!(value("SELECT count(*) FROM archive.few").as_deref(), Some("2"));
+
+    design(&format!(
+        "DROP MATERIALIZED VIEW archive.few; ALTER TABLE goods DROP secret; {snapshot} WHERE id = 1"
+    ));
+    run("copy", &["schema", "apply", "--allow-data-loss"]);
+    assert_eq!(value("SELECT count(*) FROM archive.few").as_deref(), Some("1"));
+
+    design("ALTER TABLE goods ADD secret text");
+    run("copy", &["schema", "apply"]);
+    assert_eq!(value("SELECT count(secret) FROM goods").as_deref(), Some("0"));
+
+    design("CREATE USER TABLE drafts (id int PRIMARY KEY)");
+    run("copy", &["schema", "apply"]);
+    run("copy", &["query", "INSERT INTO drafts VALUES (1); DELETE FROM drafts"]);
+    design("ALTER TABLE drafts ADD n int NOT NULL DEFAULT 4");
+    run("copy", &["schema", "apply"]);
+    assert_eq!(value("SELECT n FROM drafts WHERE _deleted = true").as_deref(), Some("4"));
+
+    assert!(design("ALTER TABLE goods RENAME mail TO email").contains("renamed_from = \"mail\""));
+    assert!(attempt("copy", &["schema", "apply"]).errors.contains("renamed_from = \"mail\""));
+}

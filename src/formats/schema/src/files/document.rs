@@ -76,13 +76,13 @@ impl Source {
 
         // The place comes first. A wrong key follows it, or else the list of the right ones.
         let last = quoted.last().filter(|last| message.ends_with(&format!("found `{last}`.")));
-        for word in quoted.first().into_iter().chain(last.or(quoted.get(1))).copied() {
+        for word in quoted.first().into_iter().chain(last.or(quoted.get(1))) {
             let is_within = word.strip_prefix(setting).is_some_and(|rest| rest.starts_with(['.', '[']));
             let key = format!(".{word}");
             let mut inner =
                 self.lines.keys().filter(|known| known.starts_with(&place) && known.ends_with(&key));
             if is_within || place.is_empty() {
-                word.clone_into(&mut place);
+                place = (*word).to_owned();
             } else if let Some(found) = inner.next() {
                 place = found.clone();
             }

@@ -2,6 +2,7 @@
 
 mod database_file;
 mod document;
+mod enums;
 mod names;
 mod settings;
 pub(crate) mod sql_notes;
@@ -81,6 +82,7 @@ impl Schema {
         }
         schema.check_reserved()?;
         schema.check_former_names()?;
+        schema.check_enums()?;
         Ok(schema)
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use photondb_base::TableId;
 use photondb_catalog::graphql::GraphqlSettings;
-use photondb_catalog::{NameKind, Rules, TimeToLive, ViewRule};
+use photondb_catalog::{NameKind, Rules, TimeToLive, ViewRule, check_name};
 use photondb_datum::{Datum, Text};
 use photondb_restore::{PRIMARY_KEY_DEFAULT, TableName, items, text};
 use photondb_table::cold::FlushPolicy;
@@ -89,7 +89,13 @@ pub(super) fn read(
     for setting in ["views", "rollups"] {
         for (position, entry) in table.list(setting).iter().enumerate() {
             let into = text(entry, "into").unwrap_or_default();
-            document.check_name(NameKind::Table, &into, &format!("{setting}[{position}].into"))?;
+
+            // Only a table of SQL can have a name that ReQL would refuse, and that has a file.
+            if neighbours.find(&TableName::new(&name.database, &into)).is_err() {
+                let place = format!("{setting}[{position}].into");
+                check_name(NameKind::Table, &into)
+                    .map_err(|error| document.source.mistake(&place, error.to_string()))?;
+            }
         }
     }
     check_queries(document, table)

@@ -16,6 +16,8 @@ const LOCAL_NOTES: [&str; 2] = ["oid", "versions"];
 const RUNS_ON_WRITES: &str = "runs_on_writes";
 /// The function that stands for a check which only SQL can evaluate.
 pub(crate) const CHECK_OF_SQL: &str = "(_, row) => true";
+/// The comment of a materialized view that a plan has created and not yet filled.
+pub(crate) const UNREFRESHED: &str = "Not filled yet. Run `photondb schema apply` again.";
 
 enum Shape {
     Flag,

@@ -11,7 +11,7 @@ use photondb_restore::{TableName, app_user_creation, configuration, items, text}
 use super::{Planner, Step};
 use crate::error::Mistake;
 use crate::function_text::strings_in;
-use crate::model::{Grants, Schema, Table, fields};
+use crate::model::{Grants, Index, Schema, Table, fields};
 
 /// A change that alters what unchanged rules let through.
 pub(super) enum Exposure {
@@ -77,20 +77,28 @@ impl Planner {
         }
     }
 
-    /// Sets the rules. A table goes from its old to its new ones directly, unless more than one step bears on what they
-    /// let through. Then it is closed at the position `first_change`, and opened after all of these.
+    /// Sets the rules. Old ones end at the position `first_change`, so that no failure leaves them in force. The new ones
+    /// replace them there, unless they may count on a later step. Then the table is closed until all of these are done.
     pub(super) fn set_rules(&mut self, original: &Schema, first_change: usize) {
         let mut closings = Vec::new();
+        let mut replacements = Vec::new();
         for (name, table) in &original.tables {
             if table.get("rules").is_none() {
                 continue;
             }
-            let action = match self.wanted_for(name).and_then(|wanted| wanted.get("rules")) {
-                None => "remove the rules",
-                Some(_) if self.count_exposures(original, name) > 1 => {
-                    "close the table to restricted users meanwhile"
+            let rules = self.wanted_for(name).and_then(|wanted| wanted.get("rules"));
+            let changes = rules != table.get("rules");
+            let action = if rules.is_none() {
+                "remove the rules"
+            } else if self.count_exposures(original, name) > 1
+                || changes && self.is_prepared_later(original, name)
+            {
+                "close the table to restricted users meanwhile"
+            } else {
+                if changes && self.configure(name, "set the rules", vec![("rules", rules)]).is_some() {
+                    replacements.extend(self.steps.pop());
                 }
-                Some(_) => continue,
+                continue;
             };
 
             let query = configuration(&name.term(), &Datum::object([("rules", Datum::Null)]));
@@ -100,7 +108,7 @@ impl Planner {
                 table.set("rules", None);
             }
         }
-        self.steps.splice(first_change..first_change, closings);
+        self.steps.splice(first_change..first_change, closings.into_iter().chain(replacements));
 
         // The rules of a closed table may refer to those that are replaced.
         let mut tables: Vec<_> = self.wanted.tables.clone().into_iter().collect();
@@ -108,6 +116,29 @@ impl Planner {
         for (name, wanted) in tables {
             self.configure(&name, "set the rules", vec![("rules", wanted.get("rules"))]);
         }
+    }
+
+    /// Whether the plan gives a table something that its new rules may count on: its name, a declaration that limits what
+    /// they let users write, or an index of a table that they read.
+    fn is_prepared_later(&self, original: &Schema, name: &TableName) -> bool {
+        let (Some(before), Some(after)) = (original.tables.get(name), self.wanted_for(name)) else {
+            return true;
+        };
+        if self.final_name(name) != name || self.replaced.contains(name) {
+            return true;
+        }
+
+        let limits = ["columns", "checks", "unique_keys", "foreign_keys", "table_type"];
+        let is_new =
+            |table: &Table, index: &str, definition: &Index| table.indexes.get(index) != Some(definition);
+        let read = self.tables_read(original, name);
+        let gets_index = |(other, table): (&TableName, &Table)| {
+            let mut indexes = self.wanted_for(other).into_iter().flat_map(|wanted| &wanted.indexes);
+            read.contains(&other.table) && indexes.any(|(index, it)| is_new(table, index, it))
+        };
+        limits.into_iter().any(|setting| before.get(setting) != after.get(setting))
+            || after.indexes.iter().any(|(index, it)| it.flags.unique && is_new(before, index, it))
+            || original.tables.iter().any(gets_index)
     }
 
     /// The number of steps that change what the rules of a table let through, including changes of rules.

@@ -9,7 +9,7 @@ use photondb_reql::TermType;
 use photondb_restore::{TableName, items, method, text};
 
 use super::access::Exposure;
-use super::{Cost, Planner, guarded};
+use super::{Cost, Planner};
 use crate::error::Mistake;
 use crate::function_text::strings_in;
 use crate::model::{Table, name_of};
@@ -46,11 +46,8 @@ impl Planner {
             for (former, column) in pending_renames(&present, &wanted) {
                 let both =
                     name.term().has_fields(Term::array(&[former.as_str().into(), column.as_str().into()]));
-                let query =
-                    guarded(method(TermType::IsEmpty, &both), Term::object(&[]), &taken(&former, &column));
                 let action = format!("check that no row has both `{former}` and `{column}`");
-                self.add(&name, &place_of(&wanted, &column), action, query).cost =
-                    Cost::Reads(present.facts.rows);
+                self.check_empty(&name, &place_of(&wanted, &column), action, &both, &taken(&former, &column));
             }
         }
     }
@@ -94,7 +91,7 @@ impl Planner {
     }
 }
 
-fn place_of(table: &Table, column: &str) -> String {
+pub(super) fn place_of(table: &Table, column: &str) -> String {
     let position = table.list("columns").iter().position(|known| name_of(known) == column);
     format!("columns[{}]", position.unwrap_or_default())
 }

@@ -44,12 +44,8 @@ impl Planner {
                     "Only SQL can apply {what} to the rows that {name} has. Add it on this server with SQL, and apply the files again."
                 );
                 let query = guarded(method(TermType::IsEmpty, &name.term()), Term::object(&[]), &message);
-                self.add(
-                    &name,
-                    "sql",
-                    format!("check that the table is empty, because it gets {what}"),
-                    query,
-                );
+                let action = format!("check that the table is empty, because it gets {what}");
+                self.add(&name, "sql", action, query).is_check = true;
             }
         }
     }

@@ -6,6 +6,7 @@ use photondb_datum::Datum;
 use photondb_restore::{TableName, configuration, text};
 
 use super::access::Exposure;
+use super::step::rows;
 use super::tables::only_defines;
 use super::{Cost, Planner};
 use crate::function_text::strings_in;
@@ -72,8 +73,12 @@ impl Planner {
         // ReQL cannot rename a table that a view of SQL names.
         for (name, table) in self.present.tables.clone() {
             let query = table.note("view").and_then(|view| text(&view, "query")).unwrap_or_default();
-            if only_defines(&table) && self.renames.keys().any(|renamed| query.contains(&renamed.table)) {
-                self.drop_table(&name, "drop the view of SQL, because it names a table that is renamed");
+            let is_replaced = self.replaced.contains(self.final_name(&name)) && !doomed.contains(&name);
+            let is_in_the_way = self.renames.keys().any(|renamed| query.contains(&renamed.table));
+            if is_in_the_way && (only_defines(&table) || is_replaced) {
+                let step =
+                    self.drop_table(&name, "drop the view of SQL, because it names a table that is renamed");
+                step.loss = (table.facts.rows > 0).then(|| rows(table.facts.rows));
             }
         }
         while let Some(target) = doomed.pop_first() {

@@ -5,7 +5,7 @@ use photondb_restore::{TableName, items, text};
 use photondb_table::Declarations;
 
 use super::access::Exposure;
-use super::columns::pending_renames;
+use super::values::{bare_column, emptied_columns, removed_columns};
 use super::{Cost, Planner, Step};
 use crate::model::{Table, name_of, referenced_table};
 
@@ -68,18 +68,33 @@ impl Planner {
 
     pub(super) fn declare(&mut self, name: &TableName, wanted: &Table) {
         let before = self.table(name).clone();
-        let settings = Declarations::OWN_SETTINGS.map(|setting| (setting, wanted.get(setting)));
-        let Some(step) = self.redeclare(name, "change the declarations", settings.to_vec()) else { return };
-        step.loss = loss_by_type(before.get("table_type"), wanted.get("table_type"));
 
-        let renamed = pending_renames(&before, wanted);
-        for column in before.list("columns").iter().map(name_of) {
-            if wanted.entry("columns", &column).is_none()
-                && renamed.iter().all(|(former, _)| *former != column)
-            {
-                step.details.push(format!("  the values of `{column}` stay in the rows"));
-            }
+        // These stay until their values have gone.
+        let emptied = emptied_columns(&before, wanted);
+        let mut columns = wanted.list("columns");
+        columns
+            .extend(emptied.iter().filter_map(|it| before.entry("columns", it)).map(|it| bare_column(&it)));
+        let mut declared = wanted.clone();
+        declared.set("columns", Some(Datum::array(columns)));
+
+        let mut undeclared = removed_columns(&before, wanted);
+        undeclared.retain(|column| !emptied.contains(column) && wanted.note("view").is_none());
+        let mut losses: Vec<String> =
+            loss_by_type(before.get("table_type"), wanted.get("table_type")).into_iter().collect();
+        for column in &undeclared {
+            let advice = self.rename_advice_for(name, column);
+            losses.extend(
+                advice.map(|advice| {
+                    format!("the column `{column}`, whose values no new column gets; {advice}")
+                }),
+            );
         }
+
+        let settings = Declarations::OWN_SETTINGS.map(|setting| (setting, declared.get(setting)));
+        let Some(step) = self.redeclare(name, "change the declarations", settings.to_vec()) else { return };
+        step.loss = (!losses.is_empty()).then(|| losses.join(", and "));
+        step.details
+            .extend(undeclared.iter().map(|column| format!("  the values of `{column}` stay in the rows")));
 
         // Further columns, checks and keys only refuse more.
         let loosens =

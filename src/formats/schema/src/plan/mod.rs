@@ -6,19 +6,22 @@
 mod access;
 mod columns;
 mod computed;
+mod dependents;
 mod derived;
 mod indexes;
 mod keys;
 mod settings;
+mod snapshots;
 mod step;
 mod tables;
+mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_reql::TermType;
-use photondb_restore::{TableName, configuration, items};
+use photondb_restore::{TableName, configuration, items, method};
 
 use self::access::Exposure;
 pub use self::step::{Cost, Step};
@@ -42,16 +45,24 @@ impl Plan {
             wanted: wanted.clone(),
             renames: BTreeMap::new(),
             replaced: BTreeSet::new(),
+            unfilled_views: BTreeMap::new(),
+            added_columns: BTreeMap::new(),
             exposures: Vec::new(),
             steps: Vec::new(),
         };
         planner.match_tables()?;
         planner.match_rollups();
+        planner.match_snapshots();
         planner.check_column_renames()?;
         planner.check_index_renames()?;
+        planner.check_dependents()?;
+        planner.find_possible_renames();
 
         planner.look_for_taken_fields();
         planner.look_for_uncomputed_rows();
+        planner.look_for_unfillable_rows();
+        planner.look_for_removed_labels();
+        planner.look_for_sql();
         planner.create_users()?;
         planner.create_databases();
         planner.restrict_grants();
@@ -67,6 +78,7 @@ impl Plan {
 
         planner.each_wanted(Planner::create_table);
         planner.each_wanted(Planner::rename_columns);
+        planner.each_wanted(Planner::fill_columns);
         planner.each_wanted(Planner::free_index_names);
         planner.each_wanted(Planner::declare);
         planner.each_wanted(Planner::add_foreign_keys);
@@ -76,9 +88,11 @@ impl Plan {
         planner.start_views();
         planner.each_wanted(Planner::start_rollups);
         planner.each_wanted(Planner::set_other_settings);
+        planner.each_wanted(Planner::empty_columns);
+        planner.refresh_snapshots();
         planner.set_rules(present, first_change);
 
-        // The former rules and views have used these until now, and a failure so far has cost no data.
+        // The former rules and views have used these until now.
         planner.each_wanted(Planner::drop_indexes);
         planner.drop_unwanted_tables();
         planner.extend_grants();
@@ -92,6 +106,27 @@ impl Plan {
     }
 }
 
+impl Schema {
+    /// A sentence for each column that an earlier schema has and this one lacks, in a table that has also got new ones.
+    pub fn possible_renames(&self, earlier: &Self) -> Vec<String> {
+        let mut sentences = Vec::new();
+        for (name, table) in &self.tables {
+            let Some(before) = earlier.tables.get(name).filter(|_| table.note("view").is_none()) else {
+                continue;
+            };
+            let added = values::added_columns(before, table);
+            if added.is_empty() {
+                continue;
+            }
+            for removed in values::removed_columns(before, table) {
+                let advice = values::rename_advice(&removed, &added);
+                sentences.push(format!("{name} has lost a column and got another; {advice}"));
+            }
+        }
+        sentences
+    }
+}
+
 struct Planner {
     /// The server after the steps so far.
     present: Schema,
@@ -100,6 +135,10 @@ struct Planner {
     renames: BTreeMap<TableName, TableName>,
     /// The tables that are dropped early and created again, by their new names.
     replaced: BTreeSet<TableName>,
+    /// The materialized views that need a `REFRESH`, with the comments that they get afterwards.
+    unfilled_views: BTreeMap<TableName, Option<Datum>>,
+    /// The new columns of the tables that stay, by the new names of these.
+    added_columns: BTreeMap<TableName, Vec<String>>,
     exposures: Vec<Exposure>,
     steps: Vec<Step>,
 }
@@ -128,6 +167,23 @@ impl Planner {
     /// What the files say about a table of the server, also before it is renamed.
     fn wanted_for(&self, name: &TableName) -> Option<&Table> {
         self.wanted.tables.get(self.final_name(name))
+    }
+
+    /// The tables that keep their rows, each with its present name, its present state and its file.
+    fn kept_tables(&self) -> Vec<(TableName, Table, Table)> {
+        let kept =
+            self.present.tables.iter().filter(|(name, _)| !self.replaced.contains(self.final_name(name)));
+        kept.filter_map(|(name, table)| Some((name.clone(), table.clone(), self.wanted_for(name)?.clone())))
+            .collect()
+    }
+
+    /// Adds a step that fails with a message unless a selection of a table's rows is empty.
+    fn check_empty(&mut self, name: &TableName, place: &str, action: String, rows: &Term, message: &str) {
+        let count = self.table(name).facts.rows;
+        let query = guarded(method(TermType::IsEmpty, rows), Term::object(&[]), message);
+        let step = self.add(name, place, action, query);
+        step.cost = Cost::Reads(count);
+        step.is_check = true;
     }
 
     fn table(&self, name: &TableName) -> &Table {

@@ -33,9 +33,20 @@ pub struct Step {
     pub loss: Option<String>,
     /// The file and the line that ask for it.
     pub place: Option<String>,
+    /// Whether it changes nothing, and only fails if something is in the way of later steps.
+    pub(crate) is_check: bool,
+    /// Precedes the queries.
+    pub(crate) statement: Option<Statement>,
     pub(crate) queries: Vec<Term>,
     /// Follows a failure, which would otherwise stand in the way of the next run.
     pub(crate) cleanup: Option<Term>,
+}
+
+/// A statement of SQL.
+#[derive(Clone, Debug)]
+pub(crate) struct Statement {
+    pub database: Option<String>,
+    pub text: String,
 }
 
 impl Step {
@@ -47,6 +58,8 @@ impl Step {
             cost: Cost::Immediate,
             loss: None,
             place: None,
+            is_check: false,
+            statement: None,
             queries: vec![query],
             cleanup: None,
         }

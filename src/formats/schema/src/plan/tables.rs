@@ -146,13 +146,14 @@ impl Planner {
             }
 
             let count = table.facts.rows;
+            let can_have_rows = !only_defines(table);
             let step =
                 self.drop_table(name, "drop the table, because its key or the source of its rows changes");
             if results.contains(name) {
                 step.loss = Some("the results of the former rollup".to_owned());
             } else if count > 0 {
                 step.loss = Some(rows(count));
-            } else {
+            } else if can_have_rows {
                 let is_empty = method(TermType::IsEmpty, &name.term());
                 step.queries = vec![guarded(is_empty, table_drop(name), "The table has got rows meanwhile.")];
             }
@@ -238,7 +239,7 @@ fn deleted_rows(name: &TableName) -> TableName {
     TableName::new(&name.database, &format!("{}{DELETED_ROWS_SUFFIX}", name.table))
 }
 
-fn holds_deleted_rows(table: &Table) -> bool {
+pub(super) fn holds_deleted_rows(table: &Table) -> bool {
     table.get("table_type").is_some_and(|it| text(&it, "kind").as_deref() == Some("deleted_rows"))
 }
 

@@ -5,7 +5,7 @@ use std::cell::Cell;
 use photondb::{Database, DatabaseOptions, Datum, RunError, Term};
 use photondb_reql::legacy;
 use photondb_restore::{Cause, Server};
-use photondb_schema::{DataLoss, Files, Plan, Schema, SchemaError, default_databases};
+use photondb_schema::{DataLoss, Files, Plan, Progress, Schema, SchemaError, SqlRunner, default_databases};
 
 pub struct Fixture(pub Database);
 
@@ -86,16 +86,37 @@ impl Fixture {
 
     pub fn apply(&self, files: &Files, data_loss: DataLoss) -> Result<usize, SchemaError<Failure>> {
         let mut client = Client { database: &self.0, queries_left: &Cell::new(None) };
-        photondb_schema::apply(&mut client, &schema(files), data_loss, &mut |_| {})
+        photondb_schema::apply(&mut client, &mut no_sql, &schema(files), data_loss, &mut |_| {})
+    }
+
+    /// Applies files with a substitute for SQL, and returns the server's warnings.
+    pub fn apply_with(
+        &self,
+        files: &Files,
+        run_sql: &mut SqlRunner<'_, Failure>,
+    ) -> Result<Vec<String>, SchemaError<Failure>> {
+        let mut client = Client { database: &self.0, queries_left: &Cell::new(None) };
+        let mut warnings = Vec::new();
+        photondb_schema::apply(&mut client, run_sql, &schema(files), DataLoss::Allowed, &mut |progress| {
+            if let Progress::Warning(_, warning) = progress {
+                warnings.push(warning.to_owned());
+            }
+        })?;
+        Ok(warnings)
     }
 
     /// Applies files until the steps have sent some queries. Returns whether that was before the last one.
     pub fn apply_until_killed(&self, files: &Files, data_loss: DataLoss, queries: usize) -> bool {
         let left = Cell::new(None);
         let mut client = Client { database: &self.0, queries_left: &left };
-        let mut start_counting = |_: &_| left.set(left.get().or(Some(queries)));
-        match photondb_schema::apply(&mut client, &schema(files), data_loss, &mut start_counting) {
-            Err(SchemaError::Step { error: Failure { cause: Cause::Fatal, .. }, .. }) => true,
+        let mut start_counting = |_: Progress<'_>| left.set(left.get().or(Some(queries)));
+        match photondb_schema::apply(&mut client, &mut no_sql, &schema(files), data_loss, &mut start_counting)
+        {
+            Err(SchemaError::Step { error, .. } | SchemaError::Check { error, .. })
+                if error.cause == Cause::Fatal =>
+            {
+                true
+            }
             Ok(_) | Err(SchemaError::Server(Failure { cause: Cause::Fatal, .. })) => false,
             Err(error) => panic!("{error}\n{}", shown(files)),
         }
@@ -110,6 +131,11 @@ impl Fixture {
     pub fn pull(&self) -> Files {
         self.describe().write()
     }
+}
+
+/// The database in memory has no SQL.
+pub fn no_sql(_database: Option<&str>, _statement: &str) -> Result<(), Failure> {
+    Err(Failure { message: "no SQL".to_owned(), cause: Cause::Other })
 }
 
 pub fn files(files: &[(&str, &str)]) -> Files {

@@ -112,10 +112,11 @@ impl Folder {
             SchemaError::Server(error) => error,
             SchemaError::Mistake(mistake) => self.mistake(&mistake),
             SchemaError::LosesData(_) => refused.unfinished(
-                "--allow-data-loss runs it; to keep a table under another name, give its file `renamed_from`",
+                "--allow-data-loss runs it; to keep a table or a column under another name, give it `renamed_from`",
             ),
             SchemaError::Step { error, .. } if error.is_fatal() => error.unfinished(CONTINUE),
             SchemaError::Step { .. } => refused.unfinished(CONTINUE),
+            SchemaError::Check { .. } => refused.unfinished("nothing was changed"),
             _ => refused,
         }
     }
