@@ -212,9 +212,10 @@ mod tests {
         assert!(is_chosen(&some, "test", "a-b"));
         assert!(!is_chosen(&some, "test", "other"));
         assert!(is_chosen(&[], "test", "other"));
+        assert!(is_chosen(&choices(&["a.b.c d"]), "a", "b.c d"), "a table of SQL can have this name");
         assert_eq!(unmatched(&some, &[("shop", "x")]).map(ToString::to_string), Some("test.a-b".into()));
         assert_eq!(unmatched(&some, &[("shop", "x"), ("test", "a-b")]), None);
-        for text in ["", ".", "shop.", ".orders", "a.b.c", "sh op", "a/b"] {
+        for text in ["", ".", "shop.", ".orders", "a.b/c", "sh op", "a/b"] {
             assert!(text.parse::<TableChoice>().is_err(), "{text}");
         }
     }
