@@ -2,21 +2,24 @@ import { autocompletion, type Completion as Item, type CompletionContext, type C
 import { setDiagnostics } from "@codemirror/lint";
 import type { Extension } from "@codemirror/state";
 import { type EditorView, hoverTooltip } from "@codemirror/view";
-import type { ErrorBody, Term } from "../api/types";
-import { complete, optionName, writtenName, type Knowledge, type Proposal } from "../explorer/completion";
+import type { ErrorBody } from "../api/types";
+import { complete, writtenName, type Knowledge, type Proposal } from "../explorer/completion";
 import { tableAt } from "../explorer/context";
 import { placeOf } from "../explorer/place";
+import { explanationOf, linesOf, spansOf } from "../explorer/reference";
 
 /** Completion, and the documentation of a term under the pointer. */
 export function reqlSupport(knowledge: () => Knowledge): Extension {
   return [
     autocompletion({ override: [(context) => propose(context, knowledge())], icons: false, activateOnTypingDelay: 60 }),
-    hoverTooltip((view, position) => {
+    hoverTooltip(async (view, position) => {
       const word = view.state.wordAt(position);
       const name = word ? view.state.sliceDoc(word.from, word.to) : "";
       const isCall = word !== null && word.from > 0 && view.state.sliceDoc(word.from - 1, word.from) === ".";
       const term = isCall ? knowledge().terms.find((other) => writtenName(other) === name) : undefined;
-      return term && word ? { pos: word.from, end: word.to, above: true, create: () => ({ dom: termInfo(term) }) } : null;
+      if (!term || !word) return null;
+      const dom = await termInfo(term.signature, term.doc, term.name);
+      return { pos: word.from, end: word.to, above: true, create: () => ({ dom }) };
     }),
   ];
 }
@@ -44,20 +47,39 @@ function item(proposal: Proposal): Item {
   const made: Item = { label: proposal.label, type: proposal.kind, boost: proposal.first ? 1 : (BOOSTS[proposal.kind] ?? 0) };
   if (proposal.detail && proposal.kind !== "term") made.detail = proposal.detail;
   if (proposal.insert !== undefined) made.apply = proposal.insert;
-  if (proposal.doc) made.info = () => docElement(proposal.detail ?? proposal.label, proposal.doc ?? "", proposal.options ?? []);
+  const { term, doc } = proposal;
+  if (term !== undefined && proposal.kind === "option") made.info = () => optionInfo(term, proposal.label);
+  else if (doc) made.info = () => termInfo(proposal.detail ?? proposal.label, doc, term);
   return made;
 }
 
-function termInfo(term: Term): HTMLElement {
-  return docElement(term.signature, term.doc, term.options.map(optionName));
+/** The signature and the summary, followed by what the reference says about the term. */
+async function termInfo(signature: string, summary: string, term?: string): Promise<HTMLElement> {
+  const explanation = term === undefined ? undefined : await explanationOf(term);
+  const { text = [], options = [], example = "" } = explanation ?? {};
+  const element = docElement(signature, [summary, ...text.flatMap(linesOf), ...options.map(optionLine)]);
+  if (example !== "") element.append(part("pre", example));
+  return element;
 }
 
-function docElement(signature: string, doc: string, options: readonly string[]): HTMLElement {
+async function optionInfo(term: string, name: string): Promise<HTMLElement | null> {
+  const option = (await explanationOf(term))?.options.find(([other]) => other === name);
+  return option ? docElement(term, [optionLine(option)]) : null;
+}
+
+function optionLine([name, fallback, meaning]: readonly string[]): string {
+  return `**${name}** (default: ${fallback}): ${meaning}.`;
+}
+
+function docElement(title: string, lines: readonly string[]): HTMLElement {
   const element = document.createElement("div");
   element.className = "cm-doc";
-  element.append(part("b", signature), part("span", doc));
-  const shown = options.filter((name) => !name.startsWith("_"));
-  if (shown.length > 0) element.append(part("i", `Options: ${shown.join(", ")}`));
+  // A long text scrolls, which must be possible with the keyboard.
+  element.tabIndex = 0;
+  element.append(part("b", title));
+  for (const line of lines) {
+    element.appendChild(document.createElement("p")).append(...spansOf(line).map(({ tag, text }) => part(tag, text)));
+  }
   return element;
 }
 

@@ -51,7 +51,7 @@ const look = EditorView.theme({
   ".cm-tooltip-autocomplete ul li[aria-selected] .cm-completionDetail": { color: "inherit" },
   ".cm-completionMatchedText": { textDecoration: "none", fontWeight: "700" },
   ".cm-completionDetail": { color: "var(--ink-faint)", fontStyle: "normal", marginLeft: "1em" },
-  ".cm-tooltip.cm-completionInfo": { padding: "10px 12px", maxWidth: "320px", margin: "0 6px" },
+  ".cm-tooltip.cm-completionInfo": { padding: "10px 12px", maxWidth: "400px", margin: "0 6px" },
   ".cm-lintRange-error": { backgroundImage: "none", borderBottom: "2px solid var(--bad)", backgroundColor: "var(--bad-soft)" },
   ".cm-lintRange-warning": { backgroundImage: "none", borderBottom: "2px solid var(--warn)" },
   ".cm-diagnostic": { padding: "6px 10px", borderLeft: "0", fontFamily: "var(--font-text)", fontSize: "0.75rem" },
@@ -70,8 +70,11 @@ const look = EditorView.theme({
     borderRadius: "5px",
   },
   ".cm-doc b": { display: "block", marginBottom: "4px", fontFamily: "var(--font-code)", fontSize: "0.75rem", fontWeight: "600" },
-  ".cm-doc": { fontFamily: "var(--font-text)", fontSize: "0.75rem", lineHeight: "1.5" },
-  ".cm-doc i": { display: "block", marginTop: "6px", color: "var(--ink-soft)", fontStyle: "normal" },
+  ".cm-doc": { fontFamily: "var(--font-text)", fontSize: "0.75rem", lineHeight: "1.5", maxHeight: "22em", overflowY: "auto" },
+  ".cm-doc p": { margin: "6px 0 0", whiteSpace: "normal" },
+  ".cm-doc code, .cm-doc pre": { fontFamily: "var(--font-code)", fontSize: "0.6875rem" },
+  ".cm-doc pre": { margin: "8px 0 0", color: "var(--ink-soft)", whiteSpace: "pre-wrap", overflowWrap: "anywhere" },
+  ".cm-tooltip-hover .cm-doc": { padding: "10px 12px" },
 });
 
 /** The theme of a single-line editor, which is as high as an input field. */

@@ -26,7 +26,8 @@ export interface Proposal {
   insert?: string;
   detail?: string;
   doc?: string;
-  options?: readonly string[];
+  /** The term that is proposed, or whose option is. The reference explains it under this name. */
+  term?: string;
   /** Whether it is listed first among proposals of its kind. */
   first?: boolean;
 }
@@ -127,7 +128,7 @@ function terms(knowledge: Knowledge, onR: boolean, after: string | null): Propos
     kind: "term",
     detail: term.signature,
     doc: term.doc,
-    options: term.options.map(optionName),
+    term: term.name,
     first: preferred.includes(term.on ?? ""),
   }));
 }
@@ -135,7 +136,7 @@ function terms(knowledge: Knowledge, onR: boolean, after: string | null): Propos
 function options(knowledge: Knowledge, call: string): Proposal[] {
   const term = knowledge.terms.find(({ name }) => name === call);
   const names = (term?.options ?? []).filter((name) => !name.startsWith("_")).map(optionName);
-  return names.map((label) => ({ label, kind: "option", insert: `${label}: `, detail: `option of ${call}` }));
+  return names.map((label) => ({ label, kind: "option", insert: `${label}: `, detail: `option of ${call}`, term: call }));
 }
 
 function values(knowledge: Knowledge, call: string, names: Names): Proposal[] {

@@ -69,6 +69,7 @@ test("the editor completes queries", async ({ page }) => {
   await page.keyboard.type(".filt");
   await expect(list.getByRole("option", { name: "filter" })).toBeVisible();
   await expect(page.getByText("The elements that satisfy a predicate.").first()).toBeVisible();
+  await expect(page.getByText("the document is left out").first()).toBeVisible();
   await page.waitForTimeout(200);
   await page.keyboard.press("Enter");
   await page.keyboard.type("({ ci");

@@ -1,12 +1,22 @@
-//! Generates the ReQL reference, `docs/reql.md`: each term with its options and examples, whose
-//! results are computed by the database.
+//! Generates the ReQL reference: `docs/reql.md`, the pages in `docs/reql`, and the texts that the
+//! explorer's completion shows. Names, signatures, summaries and lists of options come from the table
+//! of terms. Explanations and examples come from the files in `texts`, whose format `texts/README.md`
+//! describes. The database computes the results of the examples.
 //!
-//! Invariants: every term has examples or a remark. An example that fails is an error.
+//! Invariants: every term and every option has an explanation. An example that fails unexpectedly is
+//! an error.
 //!
-//! Does not know about: how queries are evaluated.
+//! Does not know about: how queries are evaluated, drivers.
 
-mod examples;
+mod completion;
+mod coverage;
+mod names;
 mod page;
+mod python;
+mod sample;
+mod source;
 
-pub use examples::{Entry, Example, Examples};
-pub use page::write_page;
+pub use source::Reference;
+
+/// Why the reference cannot be generated.
+pub type Error = Box<dyn std::error::Error>;

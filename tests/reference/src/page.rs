@@ -1,153 +1,159 @@
-//! Generates the page, with one section for each family of terms.
+//! Writes the pages in Markdown.
 
-use std::error::Error;
+use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use photondb::{Database, DatabaseOptions, Datum};
-use photondb_datum::json;
-use photondb_reql::text::TextQuery;
-use photondb_reql::{Family, TERMS, TermInfo, encode_query};
+use photondb_reql::TermInfo;
+use photondb_reql::text::method_name;
 
-use crate::examples::{Entry, Example, Examples};
+use crate::completion::Completion;
+use crate::names::{anchor, camel_case, python_name};
+use crate::sample::Sample;
+use crate::source::{Block, Chapter, Example, OVERVIEW, OptionText, Reference, Section};
+use crate::{Error, python};
 
-const INTRODUCTION: &str = "\
-# ReQL reference
+const COMPLETION_PATH: &str = "static/src/explorer/reference.json";
 
-Every term of the language, in the notation of the JavaScript driver. This notation also works in
-`photondb query`, in the shell, in the admin interface and over HTTP. Options are the fields of an
-object at the end: `r.table('films').insert(film, {conflict: 'update'})`. Drivers for other languages
-spell names in their own way: `order_by`, `return_changes`.
-
-The answers below come from a run of the examples on these tables:
-
-";
-
-/// Generates the page. Returns an error if a term has no examples or an example fails.
-pub fn write_page(examples: &Examples) -> Result<String, Box<dyn Error>> {
-    let mut page = INTRODUCTION.to_owned();
-    page.push_str("```js\n");
-    examples.setup.iter().for_each(|query| page.extend([query, "\n"]));
-    page.push_str("```\n");
-    let mut database = sample(examples)?;
-    let mut family = None;
-    let mut shown: Option<&Entry> = None;
-    for info in TERMS {
-        if family != Some(info.family) {
-            family = Some(info.family);
-            write!(page, "\n## {}\n", heading(info.family))?;
+impl Reference {
+    /// Runs the examples, and returns the contents of all generated files by their paths in the workspace.
+    /// The error lists every example that has failed.
+    pub fn generate(&self) -> Result<BTreeMap<String, String>, Error> {
+        let sample = Sample::open(&self.setup)?;
+        let mut writer =
+            Writer { reference: self, sample, completion: Completion::default(), failures: Vec::new() };
+        let mut files = BTreeMap::new();
+        for chapter in &self.chapters {
+            let path = match chapter.name {
+                OVERVIEW => "docs/reql.md".to_owned(),
+                name => format!("docs/reql/{name}.md"),
+            };
+            files.insert(path, writer.page(chapter)?);
         }
-        let name = name(info);
-        let entry = examples.entry(name).ok_or_else(|| format!("`{name}` has no example"))?;
-        // Terms with the same examples are listed together, followed by the examples.
-        if shown != Some(entry) {
-            let names: Vec<String> = entry.names.iter().map(|name| format!("`{}`", title(name))).collect();
-            write!(page, "\n### {}\n\n", names.join(", "))?;
-            shown = Some(entry);
+        files.insert(COMPLETION_PATH.to_owned(), writer.completion.json());
+        if writer.failures.is_empty() { Ok(files) } else { Err(writer.failures.join("\n").into()) }
+    }
+}
+
+struct Writer<'a> {
+    reference: &'a Reference,
+    sample: Sample<'a>,
+    completion: Completion,
+    failures: Vec<String>,
+}
+
+impl Writer<'_> {
+    fn page(&mut self, chapter: &Chapter) -> Result<String, Error> {
+        let mut parts = Vec::new();
+        for section in &chapter.sections {
+            let level = if parts.is_empty() { "#" } else { "##" };
+            parts.push(format!("{level} {}", section.heading));
+            parts.extend(summary(&section.terms));
+
+            self.sample.restore()?;
+            let mut first_examples = None;
+            for block in &section.blocks {
+                parts.push(match block {
+                    Block::Text(text) => text.clone(),
+                    Block::Options(options) => table(options),
+                    Block::Examples(examples) => {
+                        let javascript = self.javascript(examples);
+                        first_examples.get_or_insert_with(|| javascript.clone());
+                        code(&javascript, &self.python(examples))
+                    }
+                    Block::Setup => setup(&self.reference.setup)?,
+                    Block::Index => index(&self.reference.chapters)?,
+                });
+            }
+            self.completion.add(section, &first_examples.unwrap_or_default());
         }
-        describe(&mut page, info)?;
-        let is_last = entry.names.last().is_some_and(|last| last == name);
-        // Two spaces end a line in Markdown.
-        page.push_str(if is_last { "\n" } else { "  \n" });
-        if is_last {
-            show(&mut page, &database, entry)?;
-            if info.effect.is_write() {
-                database = sample(examples)?;
+        Ok(parts.join("\n\n") + "\n")
+    }
+
+    /// The lines of some examples, each followed by its result.
+    fn javascript(&mut self, examples: &[Example]) -> Vec<String> {
+        let mut lines = Vec::new();
+        for example in examples {
+            lines.push(example.query.clone());
+            match self.sample.comment(example) {
+                Ok(comment) => lines.extend(comment.map(|comment| format!("// {comment}"))),
+                Err(error) => self.failures.push(format!("{}: {error}", example.query)),
             }
         }
+        lines
     }
-    Ok(page)
-}
 
-/// Returns the name of a term in the file of examples. Two terms have the method `object`.
-fn name(info: &'static TermInfo) -> &'static str {
-    if info.name == "MAKE_OBJ" { info.name } else { info.method }
-}
-
-/// What the heading of a term says; this one has no name in queries.
-fn title(name: &str) -> &str {
-    if name == "MAKE_OBJ" { "{…}" } else { name }
-}
-
-fn describe(page: &mut String, info: &TermInfo) -> std::fmt::Result {
-    write!(page, "`{}`: {}", info.signature, info.doc)?;
-    // Options that begin with an underscore are used internally by drivers.
-    let options: Vec<String> =
-        info.optargs.iter().filter(|name| !name.starts_with('_')).map(|name| format!("`{name}`")).collect();
-    if !options.is_empty() {
-        write!(page, " Options: {}.", options.join(", "))?;
-    }
-    Ok(())
-}
-
-fn show(page: &mut String, database: &Database, entry: &Entry) -> Result<(), Box<dyn Error>> {
-    let remarks = entry.examples.iter().filter_map(|example| match example {
-        Example::Remark(text) => Some(text),
-        _ => None,
-    });
-    remarks.for_each(|text| page.extend([text, "\n"]));
-    let mut block = String::new();
-    for example in &entry.examples {
-        match example {
-            Example::Remark(_) => {}
-            Example::Parse(query) => {
-                wire(query)?;
-                writeln!(block, "{query}")?;
+    /// The same queries in Python: all of them, or none.
+    fn python(&mut self, examples: &[Example]) -> Vec<String> {
+        let mut lines = Vec::new();
+        for example in examples.iter().filter(|example| example.has_drivers) {
+            match example.python.clone().map_or_else(|| python::translate(&example.query), Ok) {
+                Ok(line) => lines.push(line),
+                Err(error) => self.failures.push(format!("{}: {error}", example.query)),
             }
-            Example::Run(query) => writeln!(block, "{query}\n// {}", answer(database, query)?)?,
+        }
+        if let Some(example) = examples.iter().find(|example| !example.has_drivers && !lines.is_empty()) {
+            self.failures.push(format!("{}: needs a paragraph without examples for drivers", example.query));
+        }
+        lines
+    }
+}
+
+/// The signatures and summaries of a section's terms.
+fn summary(terms: &[&TermInfo]) -> Option<String> {
+    match terms {
+        [] => None,
+        [info] => Some(format!("`{}`{}\n\n{}", info.signature, other_spelling(info), info.doc)),
+        _ => {
+            let lines: Vec<String> =
+                terms.iter().map(|info| format!("* `{}`: {}", info.signature, info.doc)).collect();
+            Some(lines.join("\n"))
         }
     }
-    if !block.is_empty() {
-        write!(page, "\n```js\n{block}```\n")?;
+}
+
+/// The terms above this number are PhotonDB's own, and the official drivers lack them.
+const LAST_ID_OF_DRIVERS: u16 = 1000;
+
+fn other_spelling(info: &TermInfo) -> String {
+    let name = python_name(info);
+    let differs = method_name(info.term).is_some_and(|method| method != name);
+    if differs && info.id <= LAST_ID_OF_DRIVERS { format!(" (in Python: `{name}`)") } else { String::new() }
+}
+
+fn table(options: &[OptionText]) -> String {
+    let mut lines = vec!["| option | default | meaning |".to_owned(), "|---|---|---|".to_owned()];
+    for OptionText { name, default, meaning } in options {
+        lines.push(format!("| `{}` | {default} | {meaning} |", camel_case(name)));
     }
-    Ok(())
+    lines.join("\n")
 }
 
-fn sample(examples: &Examples) -> Result<Database, Box<dyn Error>> {
-    let database = Database::open(&DatabaseOptions::in_memory())?;
-    for query in &examples.setup {
-        answer(&database, query)?;
+fn code(javascript: &[String], python: &[String]) -> String {
+    let first = format!("```js\n{}\n```", javascript.join("\n"));
+    if python.is_empty() { first } else { format!("{first}\n\n```python\n{}\n```", python.join("\n")) }
+}
+
+fn setup(queries: &[String]) -> Result<String, Error> {
+    let python = queries.iter().map(|query| python::translate(query)).collect::<Result<Vec<_>, _>>()?;
+    Ok(code(queries, &python))
+}
+
+/// For each family, a table of its terms.
+fn index(chapters: &[Chapter]) -> Result<String, Error> {
+    let has_terms = |section: &&Section| !section.terms.is_empty();
+    let mut tables = Vec::new();
+    for chapter in
+        chapters.iter().filter(|chapter| chapter.sections.iter().any(|section| has_terms(&section)))
+    {
+        let mut table = format!("### {}\n\n| term | summary |\n|---|---|", chapter.title());
+        for Section { heading, terms, .. } in chapter.sections.iter().filter(has_terms) {
+            let summary = match terms[..] {
+                [info] => info.doc.to_owned(),
+                _ => terms.iter().map(|info| format!("`{}`", info.method)).collect::<Vec<_>>().join(", "),
+            };
+            write!(table, "\n| [{heading}](reql/{}.md#{}) | {summary} |", chapter.name, anchor(heading))?;
+        }
+        tables.push(table);
     }
-    Ok(database)
-}
-
-/// Runs a query and returns its result as JSON on one line.
-fn answer(database: &Database, query: &str) -> Result<String, Box<dyn Error>> {
-    let failed = |error| format!("{query}: {error}");
-    let rows = database.query(&wire(query)?).map_err(failed)?;
-    let is_sequence = rows.is_sequence();
-    let mut rows = rows.collect::<Result<Vec<Datum>, _>>().map_err(failed)?;
-    let value = match rows.len() {
-        1 if !is_sequence => rows.remove(0),
-        _ => Datum::array(rows),
-    };
-    Ok(json::to_string(&value)?)
-}
-
-/// Converts a query to its wire form.
-fn wire(query: &str) -> Result<Vec<u8>, Box<dyn Error>> {
-    let text = TextQuery::parse(query).map_err(|error| error.render(query))?;
-    Ok(encode_query(&text.ast, text.ast.root(), &[]))
-}
-
-fn heading(family: Family) -> &'static str {
-    match family {
-        Family::Value => "Values",
-        Family::Function => "Functions",
-        Family::Control => "Control and types",
-        Family::Comparison => "Comparison",
-        Family::Arithmetic => "Numbers",
-        Family::Database => "Databases and tables",
-        Family::Index => "Secondary indexes",
-        Family::Selection => "Selecting documents",
-        Family::Write => "Writing documents",
-        Family::Transformation => "Transforming sequences",
-        Family::Aggregation => "Aggregation",
-        Family::Series => "Statistics on series",
-        Family::Join => "Joins",
-        Family::Document => "Objects",
-        Family::Array => "Arrays and sets",
-        Family::String => "Strings",
-        Family::Time => "Times",
-        Family::Geography => "Geometry",
-    }
+    Ok(tables.join("\n\n"))
 }

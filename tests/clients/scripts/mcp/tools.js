@@ -83,7 +83,7 @@ test("the manual needs no server, and a search leads to its sections", async (t)
   assert.match((await answer("read_manual", {})).text, /^reql\.md: /m);
 
   const [, page, passage] = (await answer("search_manual", "get_all")).text.match(/^## (\S+)\n\n(.+)/);
-  assert.match(page, /^reql\.md#/);
+  assert.equal(page, "reql/selecting.md#getall");
   assert.ok((await answer("read_manual", { page })).text.includes(passage));
   assert.match((await answer("search_manual", "qqqzzz")).text, /none of these words/);
 });

@@ -17,6 +17,7 @@ mod python;
 mod redis;
 mod redis_data;
 mod redis_queues;
+mod reql_reference;
 mod rethinkdb_go;
 mod rethinkdbdash;
 mod search_guide;

@@ -1,3 +1,3 @@
 //! The integration tests of `photondb-reference`.
 
-mod reql_page;
+mod reql_pages;
