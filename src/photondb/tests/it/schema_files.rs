@@ -120,6 +120,20 @@ fn definitions_of_sql_reach_another_server() {
     ] {
         assert_eq!(run("copy", &["query", query]), run("source", &["query", query]));
     }
+
+    for (needed, user) in [
+        ("function-note", "trigger `note`"),
+        ("mood", "column `m`"),
+        ("numbers", "column `n`"),
+        ("log", "view"),
+    ] {
+        let file = folder.path().join(format!("schema/test/{needed}.toml"));
+        let text = fs::read_to_string(&file).expect("reads");
+        fs::remove_file(&file).expect("removes");
+        let refused = ran(binary(folder.path(), &["schema", "diff", "--data-dir", "copy"]), "");
+        assert!(refused.errors.contains(&format!("The {user} needs test.{needed}")), "{refused:?}");
+        fs::write(&file, text).expect("writes");
+    }
 }
 
 #[cfg(feature = "sql")]

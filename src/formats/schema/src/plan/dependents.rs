@@ -79,10 +79,15 @@ impl Planner {
 
         for (position, trigger) in items(table.note("triggers")).iter().enumerate() {
             let function = trigger.get("function").unwrap_or(Datum::Null);
-            if let (Some(database), Some(function)) = (text(&function, "database"), text(&function, "name")) {
-                let user = format!("The trigger `{}`", text(trigger, "name").unwrap_or_default());
-                need(function_table(&database, &function), &format!("sql.triggers[{position}]"), &user, true);
-            }
+
+            // SQL leaves the database empty if it is that of the table.
+            let database = text(&function, "database").filter(|database| !database.is_empty());
+            let function = function_table(
+                database.as_deref().unwrap_or(home),
+                &text(&function, "name").unwrap_or_default(),
+            );
+            let user = format!("The trigger `{}`", text(trigger, "name").unwrap_or_default());
+            need(function, &format!("sql.triggers[{position}]"), &user, true);
         }
         for named in qualified_names(&view_query(table).unwrap_or_default()) {
             need(named.name, "sql.view.query", "The view", named.is_relation);
