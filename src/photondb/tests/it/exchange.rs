@@ -345,7 +345,7 @@ fn invalid_options_are_refused_before_anything_is_written() {
         ("import -f a.xlsx --table test.x", 1, "the workbook is damaged"),
         ("import -f a.json --table test.x --documents data", 1, "no array or object at `data`"),
         ("import -f a.json --table test.x --all-rows", 2, "--all-rows can only be used with the format csv"),
-        ("import -f a.csv --table a.b.c", 2, "neither a DATABASE nor a DATABASE.TABLE"),
+        ("import -f a.csv --table a.b/c", 2, "neither a DATABASE nor a DATABASE.TABLE"),
         ("import -f a.csv --table test.x --types id:int", 2, "types are string, number"),
         ("import -f a.csv --table test.x --types n:number", 2, "has no column `n`, but id"),
         ("import -f a.csv --table test.x --max-document-size 5", 2, "can only be used with the format json"),
