@@ -152,9 +152,9 @@ fn functions_of_drivers_become_text_that_computes_the_same() {
     let copy = with_rows(&pulled[TABLE]);
     assert_eq!(shown(&copy.pull()), shown(&pulled));
     assert!(source.plan(&pulled).expect("plans").steps.is_empty());
-    for position in 0..functions.len() {
+    for (position, function) in functions.iter().enumerate() {
         let keys = format!("r.db('shop').table('t').distinct({{index: 'i{position}'}}).coerceTo('array')");
-        assert_ne!(source.json(&keys), "[]", "{}", functions[position]);
+        assert_ne!(source.json(&keys), "[]", "{function}");
         assert_eq!(copy.json(&keys), source.json(&keys));
     }
 }

@@ -7,9 +7,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use clap::{Args, Subcommand};
-use photondb_schema::{
-    Cost, DataLoss, Plan, Progress, Schema, SchemaError, Step, default_databases, with_sql_schemas,
-};
+use photondb_schema::{Cost, DataLoss, Plan, Progress, Schema, Step, default_databases, with_sql_schemas};
 
 use self::folder::Folder;
 use crate::command_error::{self, CommandError};
@@ -105,7 +103,7 @@ fn pull(arguments: &SchemaArguments, path: &Path, chosen: &[String]) -> Result<(
     })?;
 
     let mut session = arguments.session.open()?;
-    let schema = describe(&mut session, chosen).map_err(|error| folder.error(error))?;
+    let schema = describe(&mut session, chosen, &folder)?;
     let databases = schema.databases();
     if let Some(missing) = chosen.iter().find(|name| !databases.contains(name)) {
         return Err(CommandError::Refused(format!("the server has no database `{missing}`")));
@@ -132,10 +130,11 @@ fn pull(arguments: &SchemaArguments, path: &Path, chosen: &[String]) -> Result<(
     arguments.output.report(&sentence, &fields)
 }
 
-fn describe(session: &mut Session, chosen: &[String]) -> Result<Schema, SchemaError<CommandError>> {
+fn describe(session: &mut Session, chosen: &[String], folder: &Folder) -> Result<Schema, CommandError> {
     let databases =
-        if chosen.is_empty() { default_databases(session)? } else { with_sql_schemas(session, chosen)? };
-    Schema::describe(session, &databases)
+        if chosen.is_empty() { default_databases(session) } else { with_sql_schemas(session, chosen) };
+    let databases = databases.map_err(|error| folder.error(error))?;
+    Schema::describe(session, &databases).map_err(|error| folder.error(error))
 }
 
 fn diff(arguments: &SchemaArguments, path: &Path) -> Result<Plan, CommandError> {
