@@ -143,6 +143,7 @@ mod tests {
             .into_iter()
             .chain(keys::all())
             .chain(accounts::all())
+            .chain(schema_files::all())
             .chain(sql::all())
             .map(|(name, _)| name)
             .collect();

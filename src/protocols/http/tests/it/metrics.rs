@@ -51,7 +51,10 @@ async fn the_column_cache_is_reported() {
         let values = values(&fixture).await;
         seen.push((values["photondb_column_cache_bytes"] > 0.0, values["photondb_column_cache_rows_total"]));
     }
-    assert_eq!(seen, [(false, 0.0), (true, 0.0), (true, 10_000.0)]);
+    // The second scan fills the cache. If its threads do not overlap in time, the later one already uses what the other has built.
+    let while_filling = seen[1].1;
+    assert!(while_filling < 10_000.0, "{seen:?}");
+    assert_eq!(seen, [(false, 0.0), (true, while_filling), (true, while_filling + 10_000.0)]);
     fixture.stop().await;
 }
 

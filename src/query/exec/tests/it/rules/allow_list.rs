@@ -77,7 +77,7 @@ const REFUSED: &[&str] = &[
 const REFUSED_OPTIONS: &str = "attempts auth checks columns data dry_run emergency_repair foreign_keys geo header \
     identifier_format key_columns long_keys unique_keys \
     nonvoting_replica_tags overwrite page page_limit params partition primary_key primary_replica_tag redirects replicas \
-    result_format return_vals shards table_type timeout ttl unique use_outdated verify wait_for";
+    result_format return_vals shards sql table_type timeout ttl unique use_outdated verify wait_for";
 
 fn expanded(query: &str) -> String {
     let mut text = String::new();
