@@ -24,6 +24,7 @@
     schema: () => import("./schema/Schema.svelte"),
     logs: () => import("./pages/Logs.svelte"),
     settings: () => import("./pages/Settings.svelte"),
+    manual: () => import("./manual/Manual.svelte"),
   };
 
   void session.load();

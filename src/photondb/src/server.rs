@@ -81,7 +81,10 @@ pub(crate) fn bind(
 ) -> Result<(Vec<BoundListener>, ListenerFacts), ServerError> {
     let mut listeners = vec![photondb_driver::listener(options.driver_port, options.driver_tls.clone())?];
     if let Some(port) = options.http_port {
-        let mounts = vec![Mount { prefix: "/api/trees", routes: photondb_firebase::admin_routes }];
+        let mounts = vec![
+            Mount { prefix: "/api/trees", routes: photondb_firebase::admin_routes },
+            Mount { prefix: "/api/manual", routes: |_| photondb_manual::routes() },
+        ];
         let (tls, http) = (options.http_tls.clone(), options.http.clone());
         listeners.push(photondb_http::listener_with(port, tls, http, mounts)?);
     }

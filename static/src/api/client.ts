@@ -48,6 +48,16 @@ export async function request<T>(method: string, path: string, body?: unknown, s
   }
 }
 
+/** Like `request`, for a route that answers with text. */
+export async function fetchText(path: string): Promise<string> {
+  const response = await fetch(addressOf(path)).catch(() => null);
+  if (!response) throw new PhotonError({ kind: UNREACHABLE, message: "The server cannot be reached." });
+  if (response.status === 401) onUnauthorized();
+  const text = await response.text();
+  if (!response.ok) throw errorOfAnswer(parseAnswer(text), response.status, response.statusText);
+  return text;
+}
+
 /** Like `request`, for a route whose errors have another form. */
 export async function postJson(path: string, body: unknown, signal?: AbortSignal): Promise<Response> {
   const headers = { "Content-Type": "application/json", ...(csrfToken && { "X-Csrf-Token": csrfToken }) };

@@ -1,6 +1,7 @@
 <script lang="ts">
   import Activity from "@lucide/svelte/icons/activity";
   import Archive from "@lucide/svelte/icons/archive";
+  import BookOpen from "@lucide/svelte/icons/book-open";
   import Database from "@lucide/svelte/icons/database";
   import FileCode from "@lucide/svelte/icons/file-code";
   import Gauge from "@lucide/svelte/icons/gauge";
@@ -23,6 +24,8 @@
   import { session } from "../lib/session.svelte";
   import { theme } from "../lib/theme.svelte";
   import { toasts } from "../lib/toasts.svelte";
+  import { manualAddress } from "../manual/address";
+  import { partAbout } from "../manual/parts";
   import Logo from "./Logo.svelte";
   import Palette from "./Palette.svelte";
   import Shortcuts from "./Shortcuts.svelte";
@@ -52,6 +55,7 @@
     { page: "backups", label: "Backups", icon: Archive, key: "b", shown: () => session.isAdmin },
     { page: "logs", label: "Logs", icon: ScrollText, key: "l", shown: () => session.sees("logs") },
     { page: "settings", label: "Settings", icon: Settings, key: "s" },
+    { page: "manual", label: "Manual", icon: BookOpen, key: "m" },
   ];
   const entries = $derived(ALL.filter(({ shown }) => shown?.() ?? true));
   /** How long to wait for the second key after `g`. */
@@ -70,6 +74,11 @@
     document.title = `${ALL.find(({ page }) => page === name)?.label ?? ""} · ${session.server.name || "PhotonDB"}`;
   });
 
+  /** The manual opens at its part about the current page. */
+  function addressOf({ page }: Entry): string {
+    return page === "manual" ? manualAddress(partAbout([name, ...router.route.path.slice(1)])) : `#/${page}`;
+  }
+
   function pressed(event: KeyboardEvent): void {
     if (document.querySelector("dialog[open]")) return;
     if (isCommand(event) && event.key === "k") {
@@ -82,7 +91,7 @@
     const entry = entries.find(({ key }) => key === event.key);
     if (now - ledAt < LEAD_MS && entry) {
       event.preventDefault();
-      router.go([entry.page]);
+      location.hash = addressOf(entry);
     } else if (event.key === "?") helping = true;
     ledAt = event.key === "g" ? now : 0;
   }
@@ -109,7 +118,7 @@
     </button>
     <nav aria-label="Pages">
       {#each entries as entry (entry.page)}
-        <a href="#/{entry.page}" aria-current={name === entry.page ? "page" : undefined} title="{entry.label} (g {entry.key})">
+        <a href={addressOf(entry)} aria-current={name === entry.page ? "page" : undefined} title="{entry.label} (g {entry.key})">
           <entry.icon /><span>{entry.label}</span>
         </a>
       {/each}
@@ -385,9 +394,13 @@
       height: 14px;
     }
 
-    /* Eleven or twelve entries fit into two rows only without their icons. */
+    /* Eleven or more entries fit into two rows only without their icons. */
     aside nav:has(a:nth-child(11)) {
       grid-template-columns: repeat(6, auto);
+    }
+
+    aside nav:has(a:nth-child(13)) {
+      grid-template-columns: repeat(7, auto);
     }
 
     aside nav:has(a:nth-child(11)) a:nth-child(n) {

@@ -17,6 +17,7 @@ const PLACES: [string, string | RegExp][] = [
   ["tables/test/people/changes", "Waiting for the first change"],
   ["tables/test/people/api", "/tables/people/documents"],
   ["tables/test/people/settings", "Write hook"],
+  ["schema", "Files of this server"],
   ["trees", "No trees yet"],
   ["users", "Always has all permissions"],
   ["auth", "No accounts yet"],
@@ -30,6 +31,8 @@ const PLACES: [string, string | RegExp][] = [
   ["logs", /message|Message/],
   ["logs/audit", "Who"],
   ["settings", "Command line"],
+  ["manual/guide/admin.md", "Every server includes it"],
+  ["manual?search=backup", "The best matches"],
 ];
 const WIDTHS_PX = [360, 768, 1440, 3840];
 
@@ -64,7 +67,7 @@ for (const colorScheme of THEMES) {
 test("all pages can be reached in a narrow window", async ({ page }) => {
   await page.setViewportSize({ width: 360, height: 740 });
   await open(page, "dashboard");
-  for (const name of ["Explorer", "Tables", "Trees", "Users", "Auth", "Plugins", "Jobs", "Backups", "Logs", "Settings"]) {
+  for (const name of ["Explorer", "Tables", "Schema", "Trees", "Users", "Auth", "Plugins", "Jobs", "Backups", "Logs", "Settings", "Manual"]) {
     await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name }).click();
     await expect(page.getByRole("heading", { level: 1 })).toContainText(name);
   }

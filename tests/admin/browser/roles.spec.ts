@@ -51,9 +51,9 @@ test("each role gets a user, and admin a password", async ({ request }) => {
 });
 
 for (const [role, pages] of [
-  ["service", ["Dashboard", "Explorer", "Tables", "Trees", "Auth", "Settings"]],
-  ["dba", ["Dashboard", "Explorer", "Tables", "Trees", "Users", "Auth", "Plugins", "Jobs", "Logs", "Settings"]],
-  ["system", ["Dashboard", "Explorer", "Tables", "Schema", "Trees", "Users", "Auth", "Plugins", "Jobs", "Backups", "Logs", "Settings"]],
+  ["service", ["Dashboard", "Explorer", "Tables", "Trees", "Auth", "Settings", "Manual"]],
+  ["dba", ["Dashboard", "Explorer", "Tables", "Trees", "Users", "Auth", "Plugins", "Jobs", "Logs", "Settings", "Manual"]],
+  ["system", ["Dashboard", "Explorer", "Tables", "Schema", "Trees", "Users", "Auth", "Plugins", "Jobs", "Backups", "Logs", "Settings", "Manual"]],
 ] as const) {
   test(`the role ${role} sees the pages that it may use`, async ({ page }) => {
     await logIn(page, `a_${role}`);

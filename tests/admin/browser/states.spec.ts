@@ -6,7 +6,7 @@ const EMPTY = /\bNo (?!login)|Nothing|\bno (documents|text index|times|values|ta
 const BROKEN = "The disk is on fire.";
 
 const TABS = ["documents", "search", "schema", "design", "series", "map", "indexes", "rules", "shards", "changes"].map((tab) => `tables/test/stations/${tab}`);
-const PAGES = ["dashboard", "tables", "trees", "users", "auth", "auth/invitations", "auth/templates", "auth/keys", "auth/providers", "auth/settings", "plugins", "jobs", "jobs/slow", "jobs/connections", "jobs/replicas", "backups", "logs", "logs/audit", "settings", ...TABS];
+const PAGES = ["dashboard", "tables", "schema", "trees", "users", "auth", "auth/invitations", "auth/templates", "auth/keys", "auth/providers", "auth/settings", "plugins", "jobs", "jobs/slow", "jobs/connections", "jobs/replicas", "backups", "logs", "logs/audit", "settings", "manual", "manual?search=backup", ...TABS];
 
 test.beforeAll(async ({ request }) => {
   await createTable(request, "stations", 'r.range(30).map(n => ({id: n, name: "Station", at: r.epochTime(n), level: n, place: r.point(n, n)}))');
@@ -20,7 +20,7 @@ type Trouble = "pending" | "failed";
 async function disturb(page: Page, trouble: Trouble, spared?: RegExp): Promise<void> {
   expectComplaint(/503/);
   const error = { kind: "Busy", message: BROKEN };
-  await page.route(/\/api\/(query|sql|auth|backups|saved-queries|trees)/, async (route) => {
+  await page.route(/\/api\/(query|sql|auth|backups|saved-queries|trees|schema|manual)/, async (route) => {
     if (spared?.test(route.request().postData() ?? "")) await route.fallback();
     else if (trouble === "failed") await route.fulfill({ status: 503, json: { error } });
   });

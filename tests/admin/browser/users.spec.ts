@@ -125,7 +125,7 @@ test("users with a single table can edit it, whatever its primary key", async ({
   await expect(access.getByRole("link", { name: "test.goods" })).toBeVisible();
   await expect(access.getByRole("row")).toHaveCount(2);
   await expect(page.getByText("You do not have permission")).toHaveCount(0);
-  await expect(page.getByRole("navigation", { name: "Pages" }).getByRole("link")).toHaveText(["Dashboard", "Explorer", "Tables", "Settings"]);
+  await expect(page.getByRole("navigation", { name: "Pages" }).getByRole("link")).toHaveText(["Dashboard", "Explorer", "Tables", "Settings", "Manual"]);
   await expectAccessible(page, "access");
 
   await access.getByRole("link", { name: "test.goods" }).click();

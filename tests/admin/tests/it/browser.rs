@@ -29,6 +29,13 @@ fn explorer() {
 
 #[test]
 #[ignore = "needs Chromium"]
+fn manual() {
+    let parts = workspace_root().join("static/src/manual/parts.ts");
+    run_with("manual.spec.ts", &[("PHOTONDB_PARTS", parts.as_ref())]);
+}
+
+#[test]
+#[ignore = "needs Chromium"]
 fn graphql() {
     run("graphql.spec.ts");
 }

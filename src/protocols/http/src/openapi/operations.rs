@@ -31,7 +31,7 @@ pub(super) enum Payload {
 /// Name, schema and description of a parameter in the query string.
 type QueryParameter = (&'static str, fn() -> Value, &'static str);
 
-pub(super) const QUERY_PARAMETERS: [QueryParameter; 42] = [
+pub(super) const QUERY_PARAMETERS: [QueryParameter; 43] = [
     ("purge", || json!({"type":"boolean"}), "Whether to erase at once, instead of after 30 days."),
     (
         "filter",
@@ -98,6 +98,7 @@ pub(super) const QUERY_PARAMETERS: [QueryParameter; 42] = [
     ("error", || json!({"type":"string"}), "Why the provider has issued no code."),
     ("error_description", || json!({"type":"string"}), "The provider's explanation of `error`."),
     ("owner", || json!({"type":"string"}), "The user who saved the query; by default the current one."),
+    ("words", || json!({"type":"string"}), "What to look for in the manual."),
 ];
 
 const LINES: Payload = Payload::Text("application/x-ndjson");
@@ -202,6 +203,8 @@ operations! {
     "get" "/api/changes" "changes" "queries" "The changes of a query as server-sent events." [&["query", "db"]] [] &[("200", "Events.", &[Payload::Text("text/event-stream")])];
     "post" "/api/parse" "parse" "queries" "Converts a query to the term that drivers send." [] [Payload::Json("QueryText")] &[("200", "The term.", &[Payload::Json("ParsedQuery")])];
     "get" "/api/terms" "terms" "queries" "The terms of the language." [] [] &[("200", "All terms.", &[Payload::Json("Terms")])];
+    "get" "/api/manual/pages/{page}" "manualPage" "manual" "A page of the manual. `README.md` lists the others." [] [] &[("200", "The page.", &[Payload::Text("text/markdown")])];
+    "get" "/api/manual/search" "searchManual" "manual" "Searches the manual." [&["words"]] [] &[("200", "At most 20 passages, the best one first.", &[Payload::Json("Passages")])];
     "get" "/api/session" "session" "sessions" "The current user." [] [] SESSION;
     "post" "/api/login" "logIn" "sessions" "Logs in with a password; sets a cookie." [] [Payload::Json("Credentials")] SESSION;
     "post" "/api/logout" "logOut" "sessions" "Ends the session of the cookie." [] [] SESSION;

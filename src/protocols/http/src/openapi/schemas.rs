@@ -9,6 +9,7 @@ pub(super) fn all() -> Vec<(&'static str, Value)> {
         ("Query", query()),
         ("Answer", answer()),
         ("Terms", list(object(&[("name", string()), ("signature", string()), ("doc", string())], &["name"]))),
+        ("Passages", object(&[("passages", list(passage()))], &["passages"])),
         ("Transaction", object(&[("id", string())], &["id"])),
         ("Session", session()),
         ("Credentials", closed(object(&[("user", string()), ("password", string())], &["user"]))),
@@ -50,6 +51,11 @@ pub(super) fn all() -> Vec<(&'static str, Value)> {
             json!({ "type": "object", "properties": { "inserted": number(), "replaced": number(), "errors": number() } }),
         ),
     ]
+}
+
+fn passage() -> Value {
+    let names = ["link", "title", "heading", "text"];
+    object(&names.map(|name| (name, string())), &names)
 }
 
 fn error() -> Value {

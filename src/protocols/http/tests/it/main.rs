@@ -6,6 +6,7 @@ mod events;
 mod files;
 mod hostile;
 mod keys;
+mod manual;
 mod metrics;
 mod query;
 mod resources;
