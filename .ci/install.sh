@@ -110,6 +110,7 @@ install_programs() {
   provide actionlint from_conda actionlint actionlint actionlint=1.7
   provide Helm from_conda helm helm kubernetes-helm=4.1.3
   provide Kubernetes from_conda kubernetes kube-apiserver kubernetes-server=1.34 kubernetes-client=1.34 etcd rclone
+  provide mdBook from_conda mdbook mdbook mdbook=0.5.2
   provide Prometheus from_debian promtool prometheus
   provide Redis from_conda redis redis-server redis-server=7.2
   provide SeaweedFS from_conda seaweedfs weed seaweedfs=4.18

@@ -3,3 +3,4 @@
 mod browser;
 mod bundle;
 mod schema;
+mod site;
