@@ -1,5 +1,6 @@
 <script lang="ts">
   import { describeRedundancy, isNonvoting, lacksLeader, type Member, type Sharding } from "../cluster/redundancy";
+  import { manualAddress } from "../manual/address";
   import { formatCount, formatMilliseconds } from "../lib/format";
 
   let { members, sharding, hasGroups }: { members: Member[]; sharding: Sharding | null; hasGroups: boolean } = $props();
@@ -39,6 +40,7 @@
   <p class:soft={!lacksLeader(members)}>
     {redundancy.text}
     {#if redundancy.tooSmall}Surviving a failure takes three servers{members.some(isNonvoting) ? " that vote" : ""}: <code>photondb cluster token</code> invites another one.{/if}
+    {#if members.some(isNonvoting)}A non-voting server can still <a href={manualAddress("guide/regions.md#non-voting-servers-and-partitions")}>vote and lead in the groups of partitioned tables</a>.{/if}
   </p>
 </section>
 

@@ -12,7 +12,7 @@ pub struct RegionArguments {
     leader_tag: Option<String>,
 
     /// Receive all data and answer reads, but do not vote, lead or count towards the quorum. A start without it
-    /// restores the vote
+    /// restores the vote. The groups of partitioned tables choose their own voters, and may include this server
     #[arg(long, env = "PHOTONDB_NONVOTING", value_parser = FalseyValueParser::new())]
     pub nonvoting: bool,
 
