@@ -41,7 +41,7 @@ def difference(source, comment, conn):
             return None
         text = json.dumps(list(result) if isinstance(result, Cursor) else result)
         return None if canonical(text) == expected else text
-    except Exception as error:
+    except Exception as error:  # noqa: BLE001 - any error is a difference to report
         found = ERROR + getattr(error, "message", repr(error)).split("\n")[0]
         return None if found == comment else found
 

@@ -143,7 +143,8 @@ fn values_are_stored_as_given_or_refused() {
         "2"
     );
     assert_fails(client, "INSERT INTO t (id, at) VALUES (3, '9000-01-01 00:00:00.000001Z')", "22008");
-    assert_fails(client, "INSERT INTO t (id, j) VALUES (3, '0.12345678901234567890123')", "22003");
+    run(client, "INSERT INTO t (id, j) VALUES (3, '0.12345678901234567890123')");
+    assert_eq!(run(client, "SELECT j FROM t WHERE id = 3"), "0.12345678901234567890123");
 }
 
 #[test]
