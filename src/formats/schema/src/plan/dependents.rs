@@ -58,7 +58,7 @@ impl Planner {
             self.check_snapshots_of_all_columns(&name, &present, &wanted)?;
             check_own_users(&present, &wanted)?;
         }
-        Ok(())
+        self.wanted.tables.values().try_for_each(check_columns_of_triggers)
     }
 
     /// Whether the files decide about a table, and do not have it.
@@ -273,6 +273,23 @@ fn check_own_users(present: &Table, wanted: &Table) -> Result<(), Mistake> {
         {
             let message = format!("In `{place}`: The column `{column}` {fate}. Change this, too.");
             return Err(wanted.source.mistake(&place, message));
+        }
+    }
+    Ok(())
+}
+
+/// Fails if a trigger waits for the update of a column that its table cannot have. It would never fire.
+fn check_columns_of_triggers(table: &Table) -> Result<(), Mistake> {
+    if table.note("infers_columns") != Some(Datum::Bool(false)) {
+        return Ok(());
+    }
+    for (position, trigger) in items(table.note("triggers")).iter().enumerate() {
+        let columns = items(trigger.get("columns"));
+        let mut names = columns.iter().filter_map(Datum::as_str);
+        if let Some(unknown) = names.find(|name| table.entry("columns", name).is_none()) {
+            let place = format!("sql.triggers[{position}].columns");
+            let message = format!("In `{place}`: The table has no column `{unknown}`.");
+            return Err(table.source.mistake(&place, message));
         }
     }
     Ok(())

@@ -47,6 +47,17 @@ fn nothing_is_taken_from_its_dependents() {
 }
 
 #[test]
+fn a_trigger_cannot_wait_for_a_column_that_does_not_exist() {
+    let trigger = "{ name = 'audit', columns = ['b'], function = { database = '', name = 'f' } }";
+    for (infers_columns, is_refused) in [(false, true), (true, false)] {
+        let table = format!("{COLUMNS}\nsql.infers_columns = {infers_columns}\nsql.triggers = [{trigger}]");
+        let plan = Fixture::new().plan(&files(&[FUNCTION, (TABLE, &table)]));
+        let names_column = plan.as_ref().is_err_and(|error| error.to_string().contains("no column `b`"));
+        assert_eq!((plan.is_err(), names_column), (is_refused, is_refused), "{plan:?}");
+    }
+}
+
+#[test]
 fn a_view_that_follows_a_rename_is_accepted() {
     let before = view(r#"SELECT a FROM "shop".t"#, false);
     let after = view(r#"SELECT a FROM (SELECT "b" AS "a" FROM "shop"."t") AS "t""#, false);
