@@ -183,6 +183,21 @@ impl Draft<'_> {
         self.notes.checks.remove(name);
     }
 
+    /// Removes the triggers and the generated columns that need a column, as `CASCADE` does.
+    pub fn drop_computed_from(&mut self, column: &str) -> Result<()> {
+        self.notes.triggers.retain(|trigger| !names_column(trigger, column));
+
+        let reads =
+            |note: &crate::notes::ColumnNote| note.generated.iter().any(|text| mentions(text, column));
+        let generated: Vec<_> =
+            self.notes.columns.iter().filter(|(_, note)| reads(note)).map(|(name, _)| name.clone()).collect();
+        for name in generated {
+            self.notes.triggers.retain(|trigger| !names_column(trigger, &name));
+            self.drop_column(&name)?;
+        }
+        Ok(())
+    }
+
     /// Fails if a generated column or a trigger needs a column that is dropped, or gets another type.
     pub(super) fn check_not_computed_from(&self, column: &str, state: SqlState) -> Result<()> {
         let reads = |(_, note): &(&String, &crate::notes::ColumnNote)| {

@@ -194,10 +194,15 @@ fn apply(draft: &mut Draft<'_>, operation: &Operation) -> Result<Vec<TableConstr
             }
             return Ok(vec![constraint.clone()]);
         }
-        Operation::DropColumn { column_names, if_exists, .. } => {
+        Operation::DropColumn { column_names, if_exists, drop_behavior, .. } => {
             for name in column_names.iter().map(identifier) {
-                skippable(host, *if_exists, draft.position(&name))?
-                    .map_or(Ok(()), |_| draft.drop_column(&name))?;
+                if skippable(host, *if_exists, draft.position(&name))?.is_none() {
+                    continue;
+                }
+                if *drop_behavior == Some(DropBehavior::Cascade) {
+                    draft.drop_computed_from(&name)?;
+                }
+                draft.drop_column(&name)?;
             }
         }
         Operation::DropConstraint { if_exists, name, .. } => {

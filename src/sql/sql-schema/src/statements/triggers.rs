@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use photondb_catalog::{Permission, Table, is_temporary_database};
+use photondb_catalog::{AUTH_DATABASE, Permission, Table, is_temporary_database};
 use photondb_sql_plan::ast::{self, AlterTableOperation as Operation};
 use photondb_sql_plan::procedural::parse_condition;
 use photondb_sql_plan::{
@@ -51,6 +51,12 @@ pub(super) fn create(
     }
     RelationKind::Table.check(&table)?;
     change.lookup().require(&table, &[Permission::Config])?;
+    // Logins rely on their writes being stored as they are, and no file of a schema describes these tables.
+    if state.database_name(&table) == *AUTH_DATABASE {
+        return Err(Error::unsupported("a trigger on a table with credentials").with_hint(
+            "Let the application call a function after each login, which adds the rows for current_user().",
+        ));
+    }
 
     let missing = || {
         if BUILT_IN_FUNCTIONS.contains(&function.name.as_str()) {
