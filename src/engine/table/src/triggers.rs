@@ -48,6 +48,9 @@ pub trait Triggers: Send + Sync {
     /// Notes a change that is written. Its triggers wait for the end of the statement.
     fn after(&self, change: RowChange<'_>);
 
+    /// Notes that the changes from now until [`Triggers::finish`] are the actions of foreign keys.
+    fn begin_actions(&self);
+
     /// Runs the triggers that have waited.
     fn finish(&self) -> Checked<()>;
 }

@@ -35,6 +35,7 @@ pub struct Tables {
     projections: Mutex<Vec<Arc<Projection>>>,
     refuses_misfits: AtomicBool,
     is_serial: AtomicBool,
+    writes_singly: AtomicBool,
 }
 
 impl Tables {
@@ -47,6 +48,7 @@ impl Tables {
             projections: Mutex::default(),
             refuses_misfits: AtomicBool::new(false),
             is_serial: AtomicBool::new(false),
+            writes_singly: AtomicBool::new(false),
         }
     }
 
@@ -69,6 +71,15 @@ impl Tables {
     /// Makes scans stay on the thread of the statement.
     pub fn read_serially(&self) {
         self.is_serial.store(true, Ordering::Relaxed);
+    }
+
+    /// Makes writes store each row before they compute the next. A volatile function has to see the earlier ones.
+    pub fn write_singly(&self) {
+        self.writes_singly.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn writes_singly(&self) -> bool {
+        self.writes_singly.load(Ordering::Relaxed)
     }
 
     /// The fields that were inferred to be integers, but in which a read has found other numbers.

@@ -8,7 +8,7 @@ use photondb_sql_value::Result;
 use crate::compiler::{Compiler, Demand};
 use crate::expression::{Scalar, Variability};
 use crate::node::{Hints, Node, Operator};
-use crate::optimizer::conjuncts;
+use crate::optimizer::{calls_volatile_routine, conjuncts};
 use crate::scope::Scope;
 use crate::stream::{BATCH_ROWS, Chunk, Source, replay};
 
@@ -17,6 +17,8 @@ struct Filter {
     gates: Vec<Scalar>,
     /// Each is tested only for the rows that meet those before it.
     conditions: Vec<Scalar>,
+    /// Whether it may test more rows than are wanted.
+    may_read_ahead: bool,
 }
 
 impl Compiler<'_> {
@@ -33,7 +35,8 @@ impl Compiler<'_> {
         gates.sort_by_key(|condition| condition.variability);
         let conditions =
             gates.split_off(gates.partition_point(|condition| condition.variability < Variability::Row));
-        Ok(self.finish(Filter { gates, conditions }, input.columns.clone(), vec![input]))
+        let may_read_ahead = !calls_volatile_routine(condition);
+        Ok(self.finish(Filter { gates, conditions, may_read_ahead }, input.columns.clone(), vec![input]))
     }
 }
 
@@ -46,7 +49,8 @@ impl Operator for Filter {
         let mut rejected = 0;
         Ok(Box::new(move |wanted| {
             // The more rows are rejected, the further it pays to read ahead.
-            let Some(chunk) = input.next(BATCH_ROWS.min(wanted + rejected / 8))? else { return Ok(None) };
+            let ahead = if self.may_read_ahead { rejected / 8 } else { 0 };
+            let Some(chunk) = input.next(BATCH_ROWS.min(wanted + ahead))? else { return Ok(None) };
             let count = chunk.len();
             let chunk = self.apply(chunk, &input.scope)?;
             rejected += count - chunk.len();

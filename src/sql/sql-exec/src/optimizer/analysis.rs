@@ -43,6 +43,14 @@ pub(crate) fn is_volatile(expr: &Expr) -> bool {
     contains(expr, is_volatile_call)
 }
 
+/// Whether it calls a stored function that may write, or read what its statement has written.
+pub(crate) fn calls_volatile_routine(expr: &Expr) -> bool {
+    contains(expr, |part| {
+        is_volatile_call(part)
+            && matches!(part.kind, ExprKind::Call(function, _) if function.is_stored_call())
+    })
+}
+
 pub(crate) fn is_volatile_plan(plan: &Plan) -> bool {
     let mut is_found = false;
     plan.visit_expressions(&mut |part| is_found |= is_volatile_call(part));

@@ -26,8 +26,8 @@ use rustc_hash::FxHashMap;
 
 use crate::reader::Statistics;
 pub(crate) use analysis::{
-    ColumnSet, as_column, has_subquery, is_lateral, is_ordered, is_volatile, is_volatile_plan, keeps_values,
-    outer_columns, outer_tables, references,
+    ColumnSet, as_column, calls_volatile_routine, has_subquery, is_lateral, is_ordered, is_volatile,
+    is_volatile_plan, keeps_values, outer_columns, outer_tables, references,
 };
 pub(crate) use candidates::Candidates;
 pub(crate) use conditions::{EquiJoin, conjunction, conjuncts, join_key};

@@ -261,13 +261,19 @@ impl Binder<'_> {
         if !ordering.locks.is_empty() {
             plan = Plan::Lock(Box::new(plan), ordering.locks);
         }
+
+        // As in PostgreSQL, the rows that `OFFSET` skips have their effects.
+        let mut columns: Vec<_> = outputs.iter().map(|output| output.column).zip(values).collect();
+        if ordering.offset.is_some() && columns.iter().any(|(_, value)| is_volatile(value)) {
+            let copies = columns.iter().map(|(column, _)| (*column, (*column).into())).collect();
+            plan = Plan::Project(Box::new(plan), mem::replace(&mut columns, copies));
+        }
         if ordering.offset.is_some() || ordering.count.is_some() {
             plan = Plan::Limit(
                 Box::new(plan),
                 Box::new(Limit { offset: ordering.offset, count: ordering.count }),
             );
         }
-        let columns = outputs.iter().map(|output| output.column).zip(values).collect();
         Ok(BoundQuery { plan: Plan::Project(Box::new(plan), columns), outputs })
     }
 

@@ -29,11 +29,9 @@ pub(super) fn copy_rows(
             defaults.push(bind_table_expression(&parse_expression(text)?, &home, Some(column.ty), schema)?);
         }
     }
-    if defaults.is_empty() {
-        return insert_rows(tables, table, &fields, rows, visibility, context.environment.as_ref());
-    }
-    let evaluator = PreparedExpressions::new(defaults, &[], tables)?.start(context);
-    let complete = |row: &Row| Ok(row.iter().cloned().chain(evaluator.evaluate_all(&[])?).collect());
-    let rows = rows.iter().map(complete).collect::<Result<Vec<Row>>>()?;
-    insert_rows(tables, table, &fields, &rows, visibility, context.environment.as_ref())
+    let defaults = match defaults.is_empty() {
+        true => None,
+        false => Some(PreparedExpressions::new(defaults, &[], tables)?.start(context)),
+    };
+    insert_rows(tables, table, &fields, rows, defaults.as_ref(), visibility, context.environment.as_ref())
 }

@@ -424,6 +424,6 @@ impl Source for StatementEnvironment {
     }
 
     fn trigger_depth(&self) -> i32 {
-        self.nesting.get().map_or(0, |nesting| nesting.trigger_depth)
+        self.nesting.get().map_or(0, Nesting::trigger_depth)
     }
 }

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use photondb_catalog::{State, Table};
 use photondb_exec::{StatementCaller, StatementTables, StatementTransaction, has_written};
 use photondb_sql_exec::{Context, Row};
+use photondb_sql_plan::Stability;
 use photondb_sql_schema::check_complete;
 use photondb_sql_tables::{Tables, Visibility, access_error};
 use photondb_sql_value::{
@@ -366,8 +367,13 @@ impl Runner<'_> {
                 .map_err(access_error)?;
             tables.read_serially();
         }
+        if plan.routines == Some(Stability::Volatile) {
+            tables.write_singly();
+        }
 
-        let triggers = plan.fires_triggers.then(|| StatementTriggers::new(&environment, context.clone()));
+        let triggers = plan
+            .fires_triggers
+            .then(|| StatementTriggers::new(&environment, context.clone(), &plan.operation));
         if let Some(triggers) = &triggers {
             handle.fire_with(Arc::downgrade(triggers) as Weak<dyn Triggers>);
         }
@@ -377,8 +383,11 @@ impl Runner<'_> {
                 Operation::Write(write) => {
                     write.run(&tables, &context).map(|written| (written.count, written.rows, None))
                 }
-                Operation::Steps(steps) => super::steps::run(plan, steps, &handle, &tables, context.clone())
-                    .map(|written| (written.count, written.rows, None)),
+                Operation::Steps(steps) => {
+                    let written = super::steps::run(plan, steps, &handle, &tables, context.clone())?;
+                    triggers.iter().try_for_each(|triggers| triggers.finish_statement())?;
+                    Ok((written.count, written.rows, None))
+                }
                 Operation::Copy(table, fields) => {
                     let schema = environment.names.lookup(Sampling::QUERIES);
                     copy_rows(&tables, &context, &schema, table, fields, &inputs.rows, visibility)

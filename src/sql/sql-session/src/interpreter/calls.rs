@@ -283,9 +283,11 @@ impl<B: Backend> Interpreter<'_, B> {
 
     pub(super) async fn return_query(&mut self, source: &Source) -> Result<()> {
         let Progress { is_set, language, .. } = *self.set_progress()?;
-        let (mut rows, columns) = match self.open(source).await? {
+        let returns_nothing = matches!(self.progress()?.expected, Expected::Nothing);
+        let rows_max = (!is_set && !returns_nothing).then_some(1);
+        let (mut rows, columns) = match self.open(source, rows_max).await? {
             Started::Rows(rows, columns) => (rows, columns),
-            Started::Done(_) if matches!(self.progress()?.expected, Expected::Nothing) => return Ok(()),
+            Started::Done(_) if returns_nothing => return Ok(()),
             Started::Done(_) => return Err(misfit("It returns no rows.".to_owned())),
         };
 

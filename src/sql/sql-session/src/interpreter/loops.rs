@@ -79,7 +79,7 @@ impl<B: Backend> Interpreter<'_, B> {
                 self.push(Slot::new(name, Content::Value((Value::Null, INT4))).within(label))?;
                 Remaining::Numbers { next, last, step: if *is_reverse { -step } else { step } }
             }
-            Repetition::Rows(_, source) => match self.open(source).await? {
+            Repetition::Rows(_, source) => match self.open(source, None).await? {
                 Started::Rows(rows, columns) => Remaining::Rows(rows, columns),
                 Started::Done(_) => {
                     return Err(Error::new(SqlState::SYNTAX_ERROR, "the statement of FOR returns no rows"));

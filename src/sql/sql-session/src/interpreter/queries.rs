@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use photondb_sql_functions::quote_literal;
-use photondb_sql_plan::OutputColumn;
 use photondb_sql_plan::procedural::{Name, NameConflict, Query, ROW_FUNCTION, Source, Target, Usage};
+use photondb_sql_plan::{OutputColumn, Syntax, ast};
 use photondb_sql_value::budget::unlimited;
 use photondb_sql_value::{Error, ErrorFields, Result, SqlState, Type, Value, to_text};
 
@@ -63,6 +63,17 @@ fn without_position(error: Error) -> Error {
 
 fn aliased(value: &str, name: &str) -> String {
     format!("{value} AS \"{}\"", name.replace('"', "\"\""))
+}
+
+/// Whether a statement is a query that writes nothing itself, and to which a `LIMIT` can be added.
+fn is_unlimited_query(statement: &Statement) -> bool {
+    let Syntax::Data(tree) = statement.syntax() else { return false };
+    let ast::Statement::Query(query) = &**tree else { return false };
+    let has_inner_clauses = matches!(*query.body, ast::SetExpr::Query(_));
+    statement.effects().write.is_none()
+        && query.limit_clause.is_none()
+        && query.fetch.is_none()
+        && !has_inner_clauses
 }
 
 /// Whether the last word of a text begins a list in which names can have aliases.
@@ -197,10 +208,24 @@ impl<B: Backend> Interpreter<'_, B> {
         self.backend.start(statement, inputs).await.map_err(without_position)
     }
 
-    /// Runs statements, and returns the last one with whether it writes.
-    async fn open_text(&mut self, text: String, values: Vec<Typed>) -> Result<(Started<B::Rows>, bool)> {
+    /// Runs statements, and returns the last one with whether it writes. A query computes at most `rows_max` rows.
+    async fn open_text(
+        &mut self,
+        text: String,
+        values: Vec<Typed>,
+        rows_max: Option<usize>,
+    ) -> Result<(Started<B::Rows>, bool)> {
+        let mut statements = self.backend.parse(text).await.map_err(without_position)?;
+        // Further rows would be locked, and their functions called.
+        if let Some(rows_max) = rows_max
+            && let Some(query) = statements.pop_if(|last| is_unlimited_query(last))
+        {
+            let limited = format!("{}\nLIMIT {rows_max}", query.text());
+            statements.extend(self.backend.parse(limited).await.map_err(without_position)?);
+        }
+
         let mut last = (Started::Done(0), false);
-        for statement in self.backend.parse(text).await.map_err(without_position)? {
+        for statement in statements {
             if let Started::Rows(rows, _) = &mut last.0 {
                 self.drain(rows).await?;
             }
@@ -210,7 +235,11 @@ impl<B: Backend> Interpreter<'_, B> {
         Ok(last)
     }
 
-    async fn open_source(&mut self, source: &Source) -> Result<(Started<B::Rows>, bool)> {
+    async fn open_source(
+        &mut self,
+        source: &Source,
+        rows_max: Option<usize>,
+    ) -> Result<(Started<B::Rows>, bool)> {
         let (text, values) = match source {
             Source::Static(query) => self.prepare(query).await?,
             Source::Dynamic(text, arguments) => {
@@ -225,11 +254,15 @@ impl<B: Backend> Interpreter<'_, B> {
                 with_known_rows(&text, values)
             }
         };
-        self.open_text(text, values).await
+        self.open_text(text, values, rows_max).await
     }
 
-    pub(super) async fn open(&mut self, source: &Source) -> Result<Started<B::Rows>> {
-        Ok(self.open_source(source).await?.0)
+    pub(super) async fn open(
+        &mut self,
+        source: &Source,
+        rows_max: Option<usize>,
+    ) -> Result<Started<B::Rows>> {
+        Ok(self.open_source(source, rows_max).await?.0)
     }
 
     /// Reads all rows, and returns the first one with their number.
@@ -271,7 +304,7 @@ impl<B: Backend> Interpreter<'_, B> {
         }
 
         let (text, values) = self.prepare(query).await?;
-        let (started, _) = self.open_text(text, values).await?;
+        let (started, _) = self.open_text(text, values, None).await?;
         let values = self.only_row(started).await?;
         let several = |values: Vec<_>| {
             Error::new(SqlState::SYNTAX_ERROR, format!("query returned {} columns", values.len()))
@@ -292,7 +325,10 @@ impl<B: Backend> Interpreter<'_, B> {
         is_strict: bool,
         discards: bool,
     ) -> Result<()> {
-        let count = match self.open_source(source).await? {
+        // As in PostgreSQL, `EXECUTE` computes all rows. `STRICT` has to notice a second one.
+        let takes_first_row = !into.is_empty() && matches!(source, Source::Static(_));
+        let rows_max = takes_first_row.then_some(if is_strict { 2 } else { 1 });
+        let count = match self.open_source(source, rows_max).await? {
             (Started::Done(count), _) if into.is_empty() => count,
             (Started::Done(_), _) => {
                 return Err(Error::new(

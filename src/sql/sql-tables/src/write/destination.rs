@@ -26,6 +26,8 @@ pub(super) struct Destination<'a> {
     environment: &'a dyn Environment,
     /// Set if the table itself has some.
     pub(super) triggers: Option<Arc<dyn Triggers>>,
+    /// Whether each row is stored before the next one is computed.
+    pub(super) writes_singly: bool,
 }
 
 /// Stores the same document whatever was there. Null deletes.
@@ -54,7 +56,9 @@ impl<'a> Destination<'a> {
     ) -> Result<Self> {
         let triggers = table.runs_on_writes.then(|| tables.handle.triggers()).flatten();
         let stored = tables.stored(table)?.with_own_checks(zoned_checks(table, environment)?);
-        let destination = Self { handle: &tables.handle, stored, table, environment, triggers };
+        let writes_singly = tables.writes_singly();
+        let destination =
+            Self { handle: &tables.handle, stored, table, environment, triggers, writes_singly };
         destination.checked(destination.stored.check_write(verb))?;
         if verb == Verb::Delete {
             destination.checked(destination.stored.sweep_displaced())?;

@@ -11,7 +11,6 @@ use super::assignments::{Patch, Slot};
 use super::conflict::ConflictClause;
 use super::destination::{Destination, insertion};
 use super::packing::RowPacker;
-use super::parts::PART_ROWS_MAX;
 use super::returning::{Reporter, Returning};
 use super::{Execution, Written};
 use crate::Tables;
@@ -41,18 +40,23 @@ pub enum Visibility {
     Private,
 }
 
-/// Inserts rows whose values have the types of `fields`, and returns their number.
+/// Inserts rows whose values have the types of `fields`, and returns their number. The values of `defaults` complete each row.
 pub fn insert_rows(
     tables: &Tables,
     table: &Table,
     fields: &[Field],
     rows: &[Row],
+    defaults: Option<&Evaluator>,
     visibility: Visibility,
     environment: &dyn Environment,
 ) -> Result<u64> {
     let destination = Destination::open(tables, table, Verb::Insert, environment)?;
     let slots = slots(table, fields)?;
-    let batches = rows.chunks(PART_ROWS_MAX).map(|rows| documents(&destination, &slots, rows));
+    let batches = rows.chunks(destination.inserted_rows_max()).map(|rows| {
+        let Some(defaults) = defaults else { return documents(&destination, &slots, rows) };
+        let complete = |row: &Row| Ok(row.iter().cloned().chain(defaults.evaluate_all(&[])?).collect());
+        documents(&destination, &slots, &rows.iter().map(complete).collect::<Result<Vec<Row>>>()?)
+    });
     if visibility == Visibility::Private {
         let store = |documents| {
             destination.checked(destination.stored.write(insertion(documents), ReturnChanges::No))
@@ -131,6 +135,7 @@ impl PreparedInsert {
     pub(super) fn run(&self, execution: &Execution<'_>) -> Result<Written> {
         let destination = &execution.destination;
         let reporter = self.returning.start(execution)?;
+        let rows_max = destination.inserted_rows_max();
         destination.begin_triggers(Verb::Insert, &[])?;
         match &self.source {
             Source::Values(rows, expressions) => {
@@ -139,14 +144,14 @@ impl PreparedInsert {
                     destination.new_documents(rows.iter().map(|row| self.evaluate(&evaluator, row)))
                 };
                 if self.needs_transaction() || execution.table.may_fire_triggers {
-                    return self.write(execution, &reporter, rows.chunks(PART_ROWS_MAX).map(documents));
+                    return self.write(execution, &reporter, rows.chunks(rows_max).map(documents));
                 }
                 let summary = destination.stored.write(insertion(documents(rows)?), reporter.changes());
                 report(&destination.checked(summary)?, &reporter)
             }
             Source::Query(query) => {
                 let mut rows = query.run(execution.context)?;
-                let batches = std::iter::from_fn(|| rows.next_batch().transpose());
+                let batches = std::iter::from_fn(|| rows.next_rows(rows_max).transpose());
                 self.write(
                     execution,
                     &reporter,

@@ -97,15 +97,17 @@ impl Modification {
                     }
                     return Ok(());
                 }
-                if destination.has_triggers() {
+                if destination.has_triggers() || destination.writes_singly {
                     for (key, row) in keys.iter().zip(rows) {
-                        // Its new values were computed from this version.
+                        // Its new values are computed from this version, by functions that may write it themselves.
                         let Some(old) = destination.checked(destination.stored.get(key))? else { continue };
+                        let patch = (verb != Verb::Delete).then(|| patch(row)).transpose()?;
                         destination.check_unchanged(writer, key, &old)?;
-                        let reported = match verb {
-                            Verb::Delete => destination.delete_one(writer, key, &old)?.then_some(old),
-                            _ => destination
-                                .update(writer, &old, patch(row)?, &self.assignments)?
+
+                        let reported = match patch {
+                            None => destination.delete_one(writer, key, &old)?.then_some(old),
+                            Some(patch) => destination
+                                .update(writer, &old, patch, &self.assignments)?
                                 .map(|(_, stored)| stored),
                         };
                         if let Some(document) = reported {

@@ -11,7 +11,7 @@ use super::Written;
 use super::destination::Destination;
 
 /// Maximum number of rows in a part.
-pub(super) const PART_ROWS_MAX: usize = 4096;
+const PART_ROWS_MAX: usize = 4096;
 /// The memory that is allowed for a stored row whose size is not known yet.
 const UNKNOWN_ROW_BYTES: usize = 512 << 10;
 
@@ -35,9 +35,16 @@ impl Part<'_> {
 }
 
 impl Destination<'_> {
+    /// How many new rows are computed before they are stored.
+    pub(super) fn inserted_rows_max(&self) -> usize {
+        if self.writes_singly { 1 } else { PART_ROWS_MAX }
+    }
+
     /// How many stored rows are changed at once. A transaction counts their memory only afterwards.
     pub(super) fn modified_rows_max(&self) -> usize {
-        if self.handle.is_in_transaction() {
+        if self.writes_singly {
+            1
+        } else if self.handle.is_in_transaction() {
             self.handle.memory_bytes_max() / UNKNOWN_ROW_BYTES
         } else {
             PART_ROWS_MAX

@@ -186,6 +186,38 @@ fn a_skipped_row_is_not_reported_as_written() {
 }
 
 #[test]
+fn each_row_of_a_copy_gets_its_default_after_the_earlier_ones() {
+    let database = start_with(&[]);
+    let client = &mut database.connect();
+    check(
+        client,
+        "CREATE TABLE cards (id int PRIMARY KEY, place bigint)
+        CREATE FUNCTION next_place() RETURNS bigint LANGUAGE sql AS 'SELECT count(*) + 1 FROM cards'
+        ALTER TABLE cards ALTER place SET DEFAULT next_place()",
+    );
+
+    let mut writer = client.copy_in("COPY cards (id) FROM STDIN").expect("it begins");
+    std::io::Write::write_all(&mut writer, b"7\n8\n9\n").expect("it is sent");
+    writer.finish().expect("it ends");
+    check(client, "SELECT place FROM cards ORDER BY id => 1; 2; 3");
+}
+
+#[test]
+fn tables_with_credentials_get_no_triggers() {
+    let database = start_with(&[]);
+    let client = &mut database.connect();
+    reql(
+        &database.server,
+        "r.dbCreate('photondb_auth').do(_ => r.db('photondb_auth').tableCreate('accounts'))",
+    );
+    check(
+        client,
+        "CREATE FUNCTION skip() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN NULL; END $$
+        CREATE TRIGGER skip BEFORE INSERT ON photondb_auth.accounts FOR EACH ROW EXECUTE FUNCTION skip() => error 0A000",
+    );
+}
+
+#[test]
 fn copy_leaves_out_generated_columns() {
     let database = start_with(&[]);
     let client = &mut database.connect();

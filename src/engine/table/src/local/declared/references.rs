@@ -369,7 +369,7 @@ fn refused_action(referrer: &Referrer) -> Refusal {
     still_referenced(
         referrer,
         None,
-        "has to change a document, which its declarations or its write hook refuse",
+        "has to change a document, which its declarations, its triggers or its write hook refuse",
     )
 }
 

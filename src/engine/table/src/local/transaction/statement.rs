@@ -137,9 +137,13 @@ impl StatementWrites<'_> {
         let Self { transaction, now_seconds, skips_triggers, .. } = self;
         let cause = Cause { durability: None, now_seconds, moved, reads_all, skips_triggers };
         let finish = || {
+            let triggers = transaction.firing().map(|firing| firing.triggers);
+            if let Some(triggers) = &triggers {
+                triggers.begin_actions();
+            }
             enforce_foreign_keys(transaction, self.first_write, &cause)?;
-            if let Some(firing) = transaction.firing() {
-                firing.triggers.finish()??;
+            if let Some(triggers) = &triggers {
+                triggers.finish()??;
             }
             Ok(self.deleted(&cause))
         };

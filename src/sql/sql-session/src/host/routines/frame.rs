@@ -2,6 +2,7 @@
 
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::task::{Context, Poll, Waker};
 
 use parking_lot::ReentrantMutex;
@@ -201,7 +202,8 @@ impl<'a> Frame<'a> {
             writes: self.writes,
             depth: nesting.depth + 1,
             has_owner_rights: self.has_owner_rights,
-            trigger_depth: nesting.trigger_depth + i32::from(self.is_trigger),
+            triggers_around: nesting.trigger_depth() + i32::from(self.is_trigger),
+            is_in_actions: AtomicBool::new(false),
             session_user: nesting.session_user.clone(),
             turn: ReentrantMutex::new(()),
         });

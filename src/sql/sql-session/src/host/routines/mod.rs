@@ -8,6 +8,8 @@ mod rows;
 mod triggers;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 
 use parking_lot::ReentrantMutex;
 use photondb_base::TableId;
@@ -47,10 +49,19 @@ pub(super) struct Nesting {
     /// Whether one of them has `SECURITY DEFINER`.
     has_owner_rights: bool,
     /// The triggers among them.
-    pub(super) trigger_depth: i32,
+    triggers_around: i32,
+    /// Whether its foreign keys are carrying out their actions.
+    is_in_actions: AtomicBool,
     pub(super) session_user: Text,
     /// Its functions share a fork, so they run one after the other, whichever threads evaluate it.
     turn: ReentrantMutex<()>,
+}
+
+impl Nesting {
+    /// The result of `pg_trigger_depth()`. In PostgreSQL, the action of a foreign key is a trigger itself.
+    pub(super) fn trigger_depth(&self) -> i32 {
+        self.triggers_around + i32::from(self.is_in_actions.load(Relaxed))
+    }
 }
 
 impl StatementEnvironment {
@@ -62,7 +73,8 @@ impl StatementEnvironment {
             writes,
             depth: 0,
             has_owner_rights: false,
-            trigger_depth: 0,
+            triggers_around: 0,
+            is_in_actions: AtomicBool::new(false),
             session_user,
             turn: ReentrantMutex::new(()),
         });
@@ -70,6 +82,12 @@ impl StatementEnvironment {
 
     fn nesting(&self) -> Result<&Nesting> {
         self.nesting.get().ok_or_else(|| Error::unsupported("calling a stored function in this place"))
+    }
+
+    fn set_in_actions(&self, is_in_actions: bool) {
+        if let Some(nesting) = self.nesting.get() {
+            nesting.is_in_actions.store(is_in_actions, Relaxed);
+        }
     }
 
     fn host(&self) -> Result<Arc<Host>> {

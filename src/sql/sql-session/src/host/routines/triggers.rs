@@ -26,6 +26,7 @@ use crate::host::Host;
 use crate::host::environment::StatementEnvironment;
 use crate::host::execution::Runner;
 use crate::host::names::Sampling;
+use crate::host::plans::Operation;
 use crate::interpreter::{Content, Expected, Interpreter, RowValue, Slot, text};
 use crate::request::SessionFacts;
 use crate::settings::Settings;
@@ -42,6 +43,8 @@ pub(in crate::host) struct StatementTriggers {
 enum Writer {
     /// A statement of SQL, which takes the errors and the notifications.
     Sql,
+    /// The same with writes within `WITH`. The triggers after each of them wait for the whole statement.
+    SqlSteps,
     /// Another protocol. This has to apply the limits, and to pass the notifications on to the commit.
     Other,
 }
@@ -204,13 +207,13 @@ impl FiringTable {
 }
 
 impl StatementTriggers {
-    pub(in crate::host) fn new(environment: &Arc<StatementEnvironment>, context: Context) -> Arc<Self> {
-        Arc::new(Self {
-            environment: Arc::clone(environment),
-            context,
-            writer: Writer::Sql,
-            state: Mutex::default(),
-        })
+    pub(in crate::host) fn new(
+        environment: &Arc<StatementEnvironment>,
+        context: Context,
+        operation: &Operation,
+    ) -> Arc<Self> {
+        let writer = if matches!(operation, Operation::Steps(_)) { Writer::SqlSteps } else { Writer::Sql };
+        Arc::new(Self { environment: Arc::clone(environment), context, writer, state: Mutex::default() })
     }
 
     /// The error that has stopped the statement, if a trigger has raised it.
@@ -377,7 +380,8 @@ impl StatementTriggers {
         firing.completed(change.new).map(Some)
     }
 
-    fn finish_statement(&self) -> Result<()> {
+    /// Runs the triggers that have waited.
+    pub(in crate::host) fn finish_statement(&self) -> Result<()> {
         let next = || self.state.lock().waiting.pop_front();
         while let Some(change) = next() {
             self.run_all(&change, Timing::After, true)?;
@@ -396,7 +400,7 @@ impl StatementTriggers {
     fn checked<T>(&self, work: impl FnOnce() -> Result<T>) -> Checked<T> {
         let cancel = self.environment.names.caller.cancel();
         let result = match self.writer {
-            Writer::Sql => work(),
+            Writer::Sql | Writer::SqlSteps => work(),
             Writer::Other => budget::scope(&self.context.budget, cancel, None, work),
         };
         let error = match result {
@@ -443,8 +447,16 @@ impl Triggers for StatementTriggers {
         }
     }
 
+    fn begin_actions(&self) {
+        self.environment.set_in_actions(true);
+    }
+
     fn finish(&self) -> Checked<()> {
-        self.checked(|| self.finish_statement())
+        self.environment.set_in_actions(false);
+        match self.writer {
+            Writer::SqlSteps => Ok(Ok(())),
+            Writer::Sql | Writer::Other => self.checked(|| self.finish_statement()),
+        }
     }
 }
 
