@@ -95,14 +95,31 @@ Examples:
   photondb query 'r.tableList()'      Run one query
   photondb import -f people.csv --table people
 
-Without a command, photondb runs `serve`, and takes all options that `photondb serve --help` lists.
-`photondb COMMAND --help` explains each command, with examples.";
+`photondb COMMAND --help` explains each command, with examples.
 
-/// Leaves the options of `serve` out of `photondb --help`, where they would bury the commands. They still work there.
+Without a command, photondb runs `serve`, and takes these options, which `photondb serve --help` explains:";
+
+/// The width to which `photondb --help` fills the names of options.
+const OPTION_NAMES_COLUMNS: usize = 120;
+
+/// Lets `photondb --help` only name the options of `serve`, because their explanations would bury the commands.
 pub fn with_short_help(command: clap::Command) -> clap::Command {
+    let options = command.get_arguments().filter(|option| !option.is_global_set() && !option.is_hide_set());
+    let mut names: Vec<_> =
+        options.filter_map(clap::Arg::get_long).map(|name| format!(" --{name}")).collect();
+    names.sort();
+
+    let mut lines: Vec<String> = Vec::new();
+    for name in names {
+        match lines.last_mut() {
+            Some(line) if line.len() + name.len() <= OPTION_NAMES_COLUMNS => line.push_str(&name),
+            _ => lines.push(format!(" {name}")),
+        }
+    }
+
     // Other commands inherit the global options, and must go on showing them.
     let hide = |option: clap::Arg| if option.is_global_set() { option } else { option.hide(true) };
-    command.mut_args(hide).after_help(FIRST_STEPS)
+    command.mut_args(hide).after_help(format!("{FIRST_STEPS}\n{}", lines.join("\n")))
 }
 
 fn with_exit_codes(examples: &str) -> String {

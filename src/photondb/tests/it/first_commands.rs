@@ -13,11 +13,11 @@ fn run(words: &str) -> Ran {
 fn the_help_lists_the_commands_and_leaves_the_options_to_serve() {
     for words in ["--help", "-h", "help"] {
         let help = run(words).output;
-        assert!(help.lines().count() < 80, "{help}");
+        assert!(help.lines().count() < 100, "{help}");
         assert!(help.contains("\n  query ") && help.contains("photondb serve --help"), "{help}");
     }
 
-    // The options are hidden, but all are still known without the word `serve`.
+    // All options are still named and known without the word `serve`.
     let help = run("serve --help").output;
     let is_option = |line: &&str| line.starts_with("      --") || line.starts_with("  -");
     let long_name =
@@ -26,7 +26,9 @@ fn the_help_lists_the_commands_and_leaves_the_options_to_serve() {
     assert!(options.len() > 100, "{help}");
 
     let script = run("completions fish").output;
+    let short_help = run("--help").output;
     for option in options {
+        assert!(short_help.split_whitespace().any(|word| word == option), "{option}");
         let known = format!("-l {} ", option.trim_start_matches('-'));
         assert!(
             script.lines().any(|line| line.contains("needs_command") && line.contains(&known)),
