@@ -94,7 +94,7 @@ test("the grid follows when others change the columns", async ({ page, request }
   await open(page, "tables/test/parts");
   await expect(badge(page, "Live")).toBeVisible();
   await sql(request, "ALTER TABLE parts RENAME a TO b");
-  await expect(page.getByRole("columnheader")).toHaveText(["Row", "id", "b"]);
+  await expect(page.getByRole("columnheader")).toHaveText(["Row", "id integer", "b text"]);
   await sql(request, "ALTER TABLE parts ALTER b TYPE int USING b::int");
   await expect(cell(page, "7")).toBeVisible();
 });
