@@ -15,6 +15,7 @@ from peers.products.mongodb import Connection, renamed
 
 # MongoDB has no computed indexes, but an index can have a collation.
 CASE_INSENSITIVE = {"locale": "en", "strength": 2}
+EXCEEDED_MEMORY_WITHOUT_DISK = 292
 
 
 class MongoDBSession(Session):
@@ -25,6 +26,7 @@ class MongoDBSession(Session):
         self.client = Connection(instance)
         self.database = self.client.table.database
         self.timeout_ms = timeout_seconds * 1000
+        self.spilling_queries: set[str] = set()
 
     def load(self, table: Table, batches: Iterable[list[Document]]) -> None:
         collection = self.database[table.name]
@@ -46,8 +48,9 @@ class MongoDBSession(Session):
         collection = self.database[request.collection]
         try:
             if isinstance(request, Aggregate):
-                # If they may, builds with debug checks spill groups to disk on purpose.
-                return list(collection.aggregate(request.pipeline, allowDiskUse=False, maxTimeMS=self.timeout_ms))
+                # If they may, builds with debug checks spill groups to disk on purpose. So only those that must, may.
+                may_spill = query.name in self.spilling_queries
+                return list(collection.aggregate(request.pipeline, allowDiskUse=may_spill, maxTimeMS=self.timeout_ms))
 
             rows = collection.find(
                 request.filter,
@@ -62,4 +65,7 @@ class MongoDBSession(Session):
         except ExecutionTimeout as error:
             raise TimeoutError from error
         except OperationFailure as error:
+            if error.code == EXCEEDED_MEMORY_WITHOUT_DISK and query.name not in self.spilling_queries:
+                self.spilling_queries.add(query.name)
+                return self.run(query, form)
             raise BenchmarkError(str(error)) from error
