@@ -58,7 +58,29 @@ impl Planner {
             self.check_snapshots_of_all_columns(&name, &present, &wanted)?;
             check_own_users(&present, &wanted)?;
         }
-        self.wanted.tables.values().try_for_each(check_columns_of_triggers)
+        for (name, table) in &self.wanted.tables {
+            check_columns_of_triggers(table)?;
+            self.check_functions_of_triggers(name, table)?;
+        }
+        Ok(())
+    }
+
+    /// Fails if a trigger names a function that is not made for triggers. Each write to its table would fail.
+    fn check_functions_of_triggers(&self, name: &TableName, table: &Table) -> Result<(), Mistake> {
+        for (position, trigger) in items(table.note("triggers")).iter().enumerate() {
+            let called = function_of_trigger(trigger, &name.database);
+            let known = self.wanted.tables.get(&called).or_else(|| self.present.outside.get(&called));
+            let Some(known) = known else { continue };
+
+            if !items(known.note("functions")).iter().any(is_trigger_function) {
+                let place = format!("sql.triggers[{position}].function");
+                let message = format!(
+                    "In `{place}`: {called} has no function without parameters whose result is `trigger`."
+                );
+                return Err(table.source.mistake(&place, message));
+            }
+        }
+        Ok(())
     }
 
     /// Whether the files decide about a table, and do not have it.
@@ -78,16 +100,8 @@ impl Planner {
         };
 
         for (position, trigger) in items(table.note("triggers")).iter().enumerate() {
-            let function = trigger.get("function").unwrap_or(Datum::Null);
-
-            // SQL leaves the database empty if it is that of the table.
-            let database = text(&function, "database").filter(|database| !database.is_empty());
-            let function = function_table(
-                database.as_deref().unwrap_or(home),
-                &text(&function, "name").unwrap_or_default(),
-            );
             let user = format!("The trigger `{}`", text(trigger, "name").unwrap_or_default());
-            need(function, &format!("sql.triggers[{position}]"), &user, true);
+            need(function_of_trigger(trigger, home), &format!("sql.triggers[{position}]"), &user, true);
         }
         for named in qualified_names(&view_query(table).unwrap_or_default()) {
             need(named.name, "sql.view.query", "The view", named.is_relation);
@@ -266,16 +280,32 @@ fn check_own_users(present: &Table, wanted: &Table) -> Result<(), Mistake> {
         emptied_columns(present, wanted).into_iter().map(|former| (former, "is removed".to_owned()));
     for (column, fate) in renames.chain(removals) {
         let mut uses = fields_in_rules(wanted).into_iter().chain(columns_in_notes(wanted));
-        let in_sql = || expressions(wanted).into_iter().find(|(.., sql)| has_name(sql, &column));
-        let place = uses.find(|(_, used)| *used == column).map(|(place, _)| place);
-        if let Some(place) =
-            place.or_else(|| in_sql().filter(|_| view_query(wanted).is_none()).map(|it| it.0))
-        {
+        let mut place = uses.find(|(_, used)| *used == column).map(|(place, _)| place);
+
+        // The names in the query of a view are those of other tables' columns.
+        if place.is_none() && view_query(wanted).is_none() {
+            let in_sql = expressions(wanted).into_iter().find(|(.., sql)| has_name(sql, &column));
+            place = in_sql.map(|(place, ..)| place);
+        }
+        if let Some(place) = place {
             let message = format!("In `{place}`: The column `{column}` {fate}. Change this, too.");
             return Err(wanted.source.mistake(&place, message));
         }
     }
     Ok(())
+}
+
+/// The table that stands for the function of a trigger, whose own table is in the database `home`.
+fn function_of_trigger(trigger: &Datum, home: &str) -> TableName {
+    let function = trigger.get("function").unwrap_or(Datum::Null);
+
+    // SQL leaves the database empty if it is that of the table.
+    let database = text(&function, "database").filter(|database| !database.is_empty());
+    function_table(database.as_deref().unwrap_or(home), &text(&function, "name").unwrap_or_default())
+}
+
+fn is_trigger_function(function: &Datum) -> bool {
+    text(function, "result").as_deref() == Some("trigger") && items(function.get("parameters")).is_empty()
 }
 
 /// Fails if a trigger waits for the update of a column that its table cannot have. It would never fire.

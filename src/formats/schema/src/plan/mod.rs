@@ -111,9 +111,10 @@ impl Schema {
     pub fn possible_renames(&self, earlier: &Self) -> Vec<String> {
         let mut sentences = Vec::new();
         for (name, table) in &self.tables {
-            let Some(before) = earlier.tables.get(name).filter(|_| table.note("view").is_none()) else {
+            if table.note("view").is_some() {
                 continue;
-            };
+            }
+            let Some(before) = earlier.tables.get(name) else { continue };
             let added = values::added_columns(before, table);
             if added.is_empty() {
                 continue;

@@ -108,7 +108,7 @@ impl Planner {
 
         // Deleted rows have no defaults of their own, but must fit their table when they are recovered.
         let TableName { database, table } = self.final_name(name);
-        let origin = table.strip_suffix(DELETED_ROWS_SUFFIX).filter(|_| holds_deleted_rows(wanted));
+        let origin = if holds_deleted_rows(wanted) { table.strip_suffix(DELETED_ROWS_SUFFIX) } else { None };
         let origin = origin.and_then(|origin| self.wanted.tables.get(&TableName::new(database, origin)));
 
         let with_filling = |name: &String| {

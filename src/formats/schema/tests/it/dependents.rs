@@ -6,7 +6,8 @@ use crate::support::{Fixture, files, no_sql, schema};
 
 const TABLE: &str = "shop/t.toml";
 const COLUMNS: &str = "columns = [{ name = 'a', type = 'int' }]";
-const FUNCTION: (&str, &str) = ("shop/function-f.toml", "sql.functions = [{ body = 'BEGIN END' }]");
+const FUNCTION: (&str, &str) =
+    ("shop/function-f.toml", "sql.functions = [{ result = 'trigger', body = 'BEGIN END' }]");
 
 fn view(query: &str, is_materialized: bool) -> String {
     format!("sql.view = {{ query = '{query}', is_materialized = {is_materialized}, columns = [] }}")
@@ -54,6 +55,22 @@ fn a_trigger_cannot_wait_for_a_column_that_does_not_exist() {
         let plan = Fixture::new().plan(&files(&[FUNCTION, (TABLE, &table)]));
         let names_column = plan.as_ref().is_err_and(|error| error.to_string().contains("no column `b`"));
         assert_eq!((plan.is_err(), names_column), (is_refused, is_refused), "{plan:?}");
+    }
+}
+
+#[test]
+fn a_trigger_needs_a_function_that_is_made_for_triggers() {
+    let table = "sql.triggers = [{ name = 'audit', function = { database = '', name = 'f' } }]";
+    for (functions, is_refused) in [
+        ("{ result = 'trigger' }", false),
+        ("{ result = 'record', parameters = [{ name = 'a' }] }, { result = 'trigger' }", false),
+        ("{ result = 'record' }", true),
+        ("{ result = 'trigger', parameters = [{ name = 'a' }] }", true),
+    ] {
+        let functions = format!("sql.functions = [{functions}]");
+        let plan = Fixture::new().plan(&files(&[(FUNCTION.0, &functions), (TABLE, table)]));
+        let names_cause = plan.as_ref().is_err_and(|error| error.to_string().contains("result is `trigger`"));
+        assert_eq!((plan.is_err(), names_cause), (is_refused, is_refused), "{functions}: {plan:?}");
     }
 }
 
