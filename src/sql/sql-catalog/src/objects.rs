@@ -168,6 +168,10 @@ impl Objects {
             table.schema == own || ![PUBLIC, PG_CATALOG, INFORMATION_SCHEMA].contains(&table.schema.as_str())
         });
         tables.sort_by(|a, b| (&a.schema, &a.name).cmp(&(&b.schema, &b.name)));
+        if context.source.setting("application_name")? == "pg_dump" {
+            tables.iter_mut().for_each(show_reql_view_as_table);
+        }
+
         let mut objects = Self::default();
         for table in tables.into_iter().chain(system_tables()) {
             let is_system = table.kind == TableKind::System;
@@ -372,4 +376,11 @@ impl Objects {
 
 pub(crate) fn column_position(table: &Table, name: &str) -> Option<usize> {
     table.columns.iter().position(|column| column.name == name)
+}
+
+/// `pg_dump` gives up at a view that has no query in SQL. Of a table, it saves the rows.
+fn show_reql_view_as_table(table: &mut Arc<Table>) {
+    if table.kind == TableKind::MaterializedView && table.definition.is_none() {
+        Arc::make_mut(table).kind = TableKind::Stored;
+    }
 }

@@ -10,6 +10,8 @@ use postgres::NoTls;
 use postgres::error::SqlState;
 use tempfile::TempDir;
 
+use crate::survival::reql;
+
 /// Long enough for a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(600);
 pub(crate) const PASSWORD: &str = "secret";
@@ -194,6 +196,29 @@ fn pg_dump_copies_a_database() {
     let mut shell = Command::new("sh");
     shell.arg(script("dump.sh")).arg(script("dump.sql"));
     Site::secured().run(shell);
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn pg_dump_saves_a_view_of_reql_as_a_table() {
+    let site = Site::start(false, &[]);
+    let mut client = site.connect().expect("it connects");
+    client.batch_execute("CREATE TABLE t (id int PRIMARY KEY, city text)").expect("a table");
+    client.batch_execute("INSERT INTO t VALUES (1, 'Oslo'), (2, 'Oslo')").expect("rows");
+    let views = r#"[{into: 'cities', query: "r.table('t').group('city').count()"}]"#;
+    let create =
+        format!("r.table('t').config().update({{views: {views}}}).do(_ => r.table('cities').sync())");
+    assert_eq!(reql(&site.server, &create), r#"{"synced":1}"#);
+
+    let copy =
+        "createdb copy && pg_dump -f dump.sql && psql -Xq -v ON_ERROR_STOP=1 -d copy -f dump.sql >/dev/null";
+    let mut shell = Command::new("sh");
+    shell.arg("-c").arg(format!("{copy} && psql -XAt -d copy -c 'SELECT id, reduction FROM cities'"));
+    assert_eq!(site.run(shell).trim(), "Oslo|2");
+
+    // Other clients still learn that they cannot write to it.
+    let views = client.query_one("SELECT matviewname::text FROM pg_matviews", &[]).expect("one view");
+    assert_eq!(views.get::<_, &str>(0), "cities");
 }
 
 #[test]

@@ -53,7 +53,7 @@ fn sql(server: &Server, text: &str) -> String {
 }
 
 /// The result as JSON, or the error.
-fn reql(server: &Server, text: &str) -> String {
+pub(crate) fn reql(server: &Server, text: &str) -> String {
     let ast = TextQuery::parse(text).expect(text).ast;
     let term = String::from_utf8(encode(&ast, ast.root())).expect("text");
     let result = server.connect().expect("a connection").value(&term);
