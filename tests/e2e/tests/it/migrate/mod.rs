@@ -6,6 +6,7 @@ mod once;
 mod proxy;
 mod under_load;
 
+use std::collections::HashSet;
 use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -90,12 +91,8 @@ impl Run {
 
     /// Waits for a text among what is printed after some bytes. Returns the position of its end.
     fn wait_for(&self, text: &str, after: usize) -> usize {
-        eventually(|| {
-            let output = self.output();
-            output[after..]
-                .find(text)
-                .map(|position| after + position + text.len())
-                .ok_or(format!("no {text:?} in {output}"))
+        while_advancing(&self.log, text, |output| {
+            output[after..].find(text).map(|position| after + position + text.len())
         })
     }
 
@@ -113,9 +110,30 @@ impl Run {
     }
 
     fn wait(mut self, exit_code: i32) -> String {
-        let status = eventually(|| self.process.status().ok_or_else(|| self.output()));
+        let status = while_advancing(&self.log, "the end", |_| self.process.status());
         assert_eq!(status.code(), Some(exit_code), "{}", self.output());
         self.output()
+    }
+}
+
+/// Waits for something in a run. A large table takes long, so the time limit begins anew with each report of progress.
+fn while_advancing<T>(log: &NamedTempFile, what: &str, mut find: impl FnMut(&str) -> Option<T>) -> T {
+    let mut reports = 0;
+    loop {
+        let found = eventually(|| {
+            let output = std::fs::read_to_string(log.path()).expect("text");
+            let distinct: HashSet<&str> = output.lines().filter(|line| line.contains(" of about ")).collect();
+            let has_advanced = distinct.len() > reports;
+            reports = distinct.len();
+
+            match find(&output) {
+                None if !has_advanced => Err(format!("waited in vain for {what:?} in {output}")),
+                found => Ok(found),
+            }
+        });
+        if let Some(found) = found {
+            return found;
+        }
     }
 }
 
