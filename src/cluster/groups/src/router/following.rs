@@ -153,7 +153,7 @@ impl Following {
         }
         let heard_at = progress.cursors.values().map(|cursor| cursor.answered_at).min();
         if heard_at.unwrap_or(progress.departed_at).elapsed() > SILENCE_MAX {
-            return self.close(&mut progress);
+            return self.close(&mut progress, "a partition does not answer");
         }
 
         for (group, cursor) in &mut progress.cursors {
@@ -165,7 +165,9 @@ impl Following {
         }
     }
 
-    fn close(&self, progress: &mut Progress) {
+    fn close(&self, progress: &mut Progress, cause: &str) {
+        // Clients get RethinkDB's message, which names no cause.
+        tracing::info!(table = %self.table, cause, "changefeeds have ended");
         progress.phase = Phase::Ended;
         progress.cursors.clear();
         self.subscriber.closed(CloseReason::TableDropped);
@@ -189,7 +191,9 @@ impl Following {
         let is_next = cursor.index == request.after;
         let changes = match changes {
             Some(changes) if is_next || until > cursor.index => changes,
-            None if is_next => return self.close(&mut progress),
+            None if is_next => {
+                return self.close(&mut progress, "a partition no longer has the next changes");
+            }
             _ => return,
         };
 
@@ -229,7 +233,10 @@ impl Following {
         let starts = starts.ok().and_then(|starts| starts.into_iter().collect::<Option<Vec<_>>>());
 
         let mut progress = self.progress.lock();
-        let Some(starts) = starts else { return self.close(&mut progress) };
+        let Some(starts) = starts else {
+            return self
+                .close(&mut progress, "the partitions to which the table has moved lack its first changes");
+        };
         progress.phase = Phase::Following;
         progress.arrival = arrival_of(&home);
         for (group, index) in home.layout.groups().zip(starts) {

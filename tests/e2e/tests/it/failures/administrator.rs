@@ -103,6 +103,7 @@ impl Trial<'_> {
         self.wait_for_writes();
         // Long enough for evicting documents, so that the next step has to move them.
         thread::sleep(EVICTION_PAUSE);
+        self.check_feeds_continue();
     }
 
     /// Gives all shards enough replicas for the loss of servers.

@@ -1,7 +1,7 @@
 //! What the clients of a cluster and the test share.
 
 use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Mutex, MutexGuard, OnceLock};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -26,6 +26,8 @@ pub struct Servers {
     pub is_moving: AtomicBool,
     /// Number of changefeeds that are open.
     pub open_feeds: AtomicU64,
+    /// The first changefeed that has ended without a reason: its server, and how it ended.
+    pub lost_feed: OnceLock<(usize, String)>,
     /// Whether the writers should end.
     pub is_over: AtomicBool,
     /// Whether the test has failed, so that all clients should end.

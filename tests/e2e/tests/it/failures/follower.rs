@@ -30,11 +30,12 @@ pub fn follow(server: usize, servers: &Servers, writers: &[Progress]) -> Vec<Fee
         let Some(mut connection) = servers.connect(server) else { continue };
         let mut feed = Feed { from: Vec::new(), seen: Vec::new(), is_complete: false };
         let failed = receive(&mut connection, servers, writers, &mut feed);
-        assert!(
-            failed.is_none() || !servers.is_up(server) || servers.is_moving.load(Ordering::SeqCst),
-            "the feed of server {server} has ended after {} changes: {failed:?}",
-            feed.seen.len()
-        );
+        let may_end = !servers.is_up(server) || servers.is_moving.load(Ordering::SeqCst);
+        if let Some(error) = failed
+            && !may_end
+        {
+            servers.lost_feed.get_or_init(|| (server, format!("after {} changes: {error}", feed.seen.len())));
+        }
         if !feed.from.is_empty() {
             servers.open_feeds.fetch_sub(1, Ordering::SeqCst);
             feeds.push(feed);

@@ -154,6 +154,13 @@ impl Trial<'_> {
         server.freeze(is_frozen).expect("a signal");
     }
 
+    /// Fails if a changefeed has ended without a reason. The log of its server has the cause.
+    fn check_feeds_continue(&self) {
+        let Some((server, ending)) = self.servers.lost_feed.get() else { return };
+        let log = self.cluster.members[*server].server.as_ref().map(Server::output).unwrap_or_default();
+        panic!("the feed of server {server} has ended {ending}\n{log}");
+    }
+
     /// Ends the changefeeds, and returns the numbers of all stored documents by their writer.
     fn finish(&self) -> Vec<BTreeSet<u64>> {
         // A feed that began after the last documents would never end.
@@ -273,9 +280,11 @@ fn with_clients(is_partitioned: bool, work: impl FnOnce(&mut Trial<'_>)) {
         let written: Vec<Written> =
             writing.into_iter().map(|writer| writer.join().expect("a writer")).collect();
         let reads: u64 = reading.into_iter().map(|reader| reader.join().expect("a reader")).sum();
+        trial.check_feeds_continue();
         let stored = trial.finish();
         let feeds: Vec<Feed> =
             following.into_iter().flat_map(|follower| follower.join().expect("a follower")).collect();
+        trial.check_feeds_continue();
         check(&written, &feeds, &stored);
         let all: usize = stored.iter().map(BTreeSet::len).sum();
         println!("{all} documents are stored, {reads} reads and {} changefeeds were complete", feeds.len());
