@@ -30,7 +30,8 @@ const PASSED_PERCENT_MIN: f64 = 98.0;
 fn own_suite() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let server = Server::start(&folder.path().join("data")).expect("the server starts");
-    run_suite(server.port(), folder.path(), !omits("the slow tests of streams"));
+    let expected = load("rethinkdbdash.txt");
+    run_suite(server.port(), folder.path(), &expected, !omits("the slow tests of streams"));
 }
 
 #[test]
@@ -38,10 +39,15 @@ fn own_suite() {
 fn own_suite_on_partitioned_tables() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let cluster = Topology::Partitioned.start(folder.path()).expect("the cluster starts");
-    run_suite(cluster.port(), folder.path(), false);
+    let expected = load("rethinkdbdash.txt").and(load("rethinkdbdash_partitioned.txt"));
+    run_suite(cluster.port(), folder.path(), &expected, false);
 }
 
-fn run_suite(port: u16, folder: &Path, whole: bool) {
+fn load(name: &str) -> ExpectedFailures {
+    ExpectedFailures::load(&file("expected_failures").join(name)).expect("a list")
+}
+
+fn run_suite(port: u16, folder: &Path, expected: &ExpectedFailures, whole: bool) {
     let client = JavascriptClient::fetch_packages(FOLDER, &PACKAGES).expect("rethinkdbdash can be fetched");
     let files = files(&client.folder().join("node_modules/rethinkdbdash/test"), whole);
     let mut node = client.command();
@@ -51,7 +57,6 @@ fn run_suite(port: u16, folder: &Path, whole: bool) {
     let left_out = format!("{ONLINE}|{UNKNOWN_HOST}|{RANDOM_PORT}|{FOREIGN_PORT}");
     let report = run_mocha(node, client.folder(), &files, &left_out, TEST_TIMEOUT, TIMEOUT, folder)
         .expect("the suite runs");
-    let expected = ExpectedFailures::load(&file("expected_failures/rethinkdbdash.txt")).expect("a list");
     println!("rethinkdbdash: {} tests pass, {} fail", report.passed, report.failed.len());
     for (test, message) in &report.failed {
         println!("  {test}: {}", message.lines().next().unwrap_or_default());
