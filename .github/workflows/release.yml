@@ -27,7 +27,7 @@ jobs:
     steps:
       - run: |
           apt-get update
-          apt-get install --yes --no-install-recommends debootstrap iproute2 openssl python3 python3-venv rpm systemd
+          apt-get install --yes --no-install-recommends debootstrap iproute2 libdeflate-tools openssl python3 python3-venv rpm systemd
       - uses: actions/checkout@v4
         with:
           persist-credentials: false

@@ -17,7 +17,7 @@ PACKAGES = ["base-files", "bash", "ca-certificates", "libc6", "libgcc-s1", "libt
 AUTHORITIES = "usr/share/ca-certificates/"
 # Packages contain these folders, but in a system they are links into /usr.
 MERGED = ("bin", "lib", "lib64", "sbin")
-# Documentation, translations, and modules for rare character sets.
+# Documentation, translations, modules for rare character sets, and vectorized mathematics, which nothing links.
 LEFT_OUT = (
     "usr/share/bug/",
     "usr/share/doc/",
@@ -29,6 +29,7 @@ LEFT_OUT = (
     "usr/share/menu/",
     "/gconv/",
     "/audit/",
+    "/libmvec.so.1/",
 )
 
 
