@@ -145,12 +145,21 @@ impl Following {
         }
     }
 
-    /// Repeats unanswered requests, and ends the subscription if a group is missing.
+    /// Repeats unanswered requests, and ends the subscription if a group is missing or was repaired.
     pub(crate) fn check(&self) {
         let Some(mut progress) = self.progress.try_lock() else { return };
         if progress.phase != Phase::Following {
             return;
         }
+
+        // A repair may have lost delivered changes. Waiting on would leave the feed silent while others write.
+        let is_repaired = |(group, cursor): (&u64, &Cursor)| {
+            self.groups.leader(*group).is_some_and(|(_, report)| report.epoch > cursor.epoch)
+        };
+        if progress.cursors.iter().any(is_repaired) {
+            return self.close(&mut progress, "a partition was repaired");
+        }
+
         let heard_at = progress.cursors.values().map(|cursor| cursor.answered_at).min();
         if heard_at.unwrap_or(progress.departed_at).elapsed() > SILENCE_MAX {
             return self.close(&mut progress, "a partition does not answer");

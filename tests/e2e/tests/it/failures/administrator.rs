@@ -166,6 +166,14 @@ impl Trial<'_> {
         self.note_port(server);
     }
 
+    /// A feed cannot continue in a repaired group, and must end without waiting for a timeout.
+    fn check_repair_ends_feeds(&self, survivor: usize) {
+        wait("the end of the feeds", || self.servers.open_feeds.load(Ordering::SeqCst) == 0);
+        let log = self.cluster.members[survivor].server.as_ref().expect("it runs").output();
+        let since_repair = log.rsplit_once("without a quorum was repaired").map_or("", |(_, rest)| rest);
+        assert!(!since_repair.contains("a partition does not answer"), "{log}");
+    }
+
     /// The leader has all acknowledged writes, so none may be lost.
     pub fn repair(&mut self, survivor: usize, repair: impl FnOnce(&Self)) {
         let others = [1, 2].map(|distance| (survivor + distance) % SERVERS);
@@ -177,6 +185,9 @@ impl Trial<'_> {
         };
         wait("the loss of the majority", is_lost);
         repair(self);
+        if self.servers.is_partitioned {
+            self.check_repair_ends_feeds(survivor);
+        }
         for (joined, other) in others.into_iter().enumerate() {
             self.join(other, survivor);
             self.cluster.wait_until_ready(joined + 2).expect("it is ready");
