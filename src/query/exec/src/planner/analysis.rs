@@ -374,7 +374,11 @@ impl<'a> Analysis<'a> {
                 for patch in patches {
                     let patch = self.apply(&patch, std::slice::from_ref(&row));
                     self.require(patch.clone(), Types::OBJECT);
+                    let may_fail_within = !patch.inner_objects().is_empty();
                     row = Formula::Merged(Box::new([row, patch]));
+                    if may_fail_within {
+                        self.require(row.clone(), Types::OBJECT);
+                    }
                 }
                 row
             }

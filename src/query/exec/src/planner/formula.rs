@@ -143,6 +143,19 @@ impl Formula {
         }
     }
 
+    /// The fields of a spelled-out object whose values are spelled-out objects, times or geometries.
+    pub(super) fn inner_objects(&self) -> Vec<(Text, Self)> {
+        let mut fields: Vec<_> = match self {
+            Self::Object(fields) => fields.clone(),
+            Self::Constant(Datum::Object(object)) => {
+                object.iter().map(|(name, value)| (name, Self::Constant(value))).collect()
+            }
+            _ => Vec::new(),
+        };
+        fields.retain(|(_, value)| matches!(value, Self::Object(_) | Self::Constant(Datum::Object(_))));
+        fields
+    }
+
     /// Number of its nodes.
     pub(super) fn size(&self) -> usize {
         1 + match self {

@@ -72,13 +72,35 @@ impl<'a> Analysis<'a> {
             Formula::Object(fields) => {
                 may_be_object && fields.iter().all(|(_, value)| has(value, Types::VALUES))
             }
-            Formula::Merged(parts) => may_be_object && parts.iter().all(|part| has(part, Types::OBJECT)),
+            Formula::Merged(parts) => {
+                may_be_object
+                    && parts.iter().all(|part| has(part, Types::OBJECT))
+                    && self.are_inner_objects_mergeable(&parts[0], &parts[1])
+            }
             Formula::Projected(object, _) => may_be_object && has(object, Types::OBJECT | null_if(missing)),
             Formula::Unknown { gives, needs } => {
                 allowed.contains(*gives) && needs.iter().all(|(needed, types)| has(needed, *types))
             }
             Formula::Opaque => false,
         }
+    }
+
+    /// Whether the objects that a patch spells out can be merged into the fields that they meet. Times and geometries
+    /// are objects too, and become invalid if they get other fields.
+    fn are_inner_objects_mergeable(&self, object: &Formula, patch: &Formula) -> bool {
+        let no_object = Types::ANY - Types::OBJECT - Types::TIMES - Types::OTHER;
+        patch.inner_objects().iter().all(|(name, new)| {
+            let old = self.field_of(object, name);
+            let kind =
+                if let Formula::Constant(value) = new { Types::of(value.view()) } else { Types::OBJECT };
+            if self.is_within(&old, no_object) {
+                true
+            } else if kind == Types::OBJECT {
+                self.is_within(&old, no_object | Types::OBJECT) && self.are_inner_objects_mergeable(&old, new)
+            } else {
+                Types::TIMES.contains(kind) && self.is_within(&old, no_object | Types::TIMES)
+            }
+        })
     }
 
     fn is_call_within(&self, call: &Formula, term: T, operands: &[Formula], allowed: Types) -> bool {

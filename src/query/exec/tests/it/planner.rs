@@ -188,6 +188,28 @@ fn one_unusual_document_ends_a_rewrite_until_it_is_gone() {
 }
 
 #[test]
+fn a_merge_that_spoils_a_time_or_a_geometry_keeps_its_error() {
+    let blog = Blog::new();
+    blog.run("POSTS.get(5).update({place: r.point(1, 2), meta: {at: r.epochTime(1)}})", "{}")
+        .expect("updated");
+    for (patch, fails) in [
+        ("{place: {more: 1}}", true),
+        ("p => ({place: {more: p('id')}})", true),
+        ("{meta: {at: {more: 1}}}", true),
+        ("{meta: r.epochTime(1)}", true),
+        ("{meta: {more: 1}}", false),
+        ("{created: r.epochTime(1), place: 1}", false),
+    ] {
+        for rest in ["filter({author: 7}).count()", "pluck('id').count()"] {
+            let query = format!("POSTS.merge({patch}).{rest}");
+            let expected = blog.run(&query, AS_WRITTEN);
+            assert_eq!(expected.is_err(), fails, "{query}");
+            assert_eq!(blog.run(&query, "{}"), expected, "{query}");
+        }
+    }
+}
+
+#[test]
 fn a_lookup_is_skipped_only_while_every_reference_is_valid() {
     let blog = Blog::new();
     let query = "POSTS.merge(p => ({city: USERS.get(p('author'))('city')})).filter({id: 3})";
