@@ -132,7 +132,14 @@ fn the_index_and_changefeeds_agree_on_random_texts() {
             let best = table.try_best(&query, texts.len()).expect("a query");
             assert!(found.iter().all(|id| best.iter().any(|best| best.id == *id)), "{name}: {search:?}");
             let unmarked = Some(Datum::array([Datum::Null, Datum::Null]));
-            assert!(best.iter().all(|best| best.highlights != unmarked), "{name}: {search:?}");
+            for hit in best.iter().filter(|best| best.highlights == unmarked) {
+                // Only another ending of a corrected word may stay unmarked, as the guide says.
+                let case = format!("{name}: {search:?} in {:?}", texts[hit.id]);
+                let spelled =
+                    Datum::object([("text", Datum::string(&search)), ("prefix", Datum::Bool(true))]);
+                let without_typos = table.try_best(&spelled, texts.len()).expect("a query");
+                assert!(!name.is_empty() && without_typos.iter().all(|other| other.id != hit.id), "{case}");
+            }
             hits += found.len();
         }
     }
