@@ -5,12 +5,13 @@
 //! Does not know about: any suite.
 
 use std::fmt::Display;
-use std::hash::{BuildHasher, RandomState};
 use std::io::Write;
 use std::panic::Location;
 
 /// The variable that selects full runs.
 const LONG_VARIABLE: &str = "PHOTONDB_LONG";
+/// The variable with the seed of a long run. `.ci/run long` sets it at random, and prints it.
+const SEED_VARIABLE: &str = "PROPTEST_RNG_SEED";
 /// The seed of all samples.
 const SAMPLE_SEED: u64 = 1;
 
@@ -48,9 +49,17 @@ pub fn omits(part: &str) -> bool {
     true
 }
 
-/// Returns a fixed seed for a sample, and a random one in a long run.
+/// Returns a fixed seed for a sample. A long run uses the seed of its property tests, so one number repeats all of it.
+///
+/// # Panics
+/// If that seed is not a number.
 pub fn seed() -> u64 {
-    if is_long() { RandomState::new().hash_one(0) } else { SAMPLE_SEED }
+    match std::env::var(SEED_VARIABLE) {
+        Ok(text) if is_long() => {
+            text.parse().unwrap_or_else(|_| panic!("{SEED_VARIABLE} must be a number, not {text:?}"))
+        }
+        _ => SAMPLE_SEED,
+    }
 }
 
 #[track_caller]
