@@ -23,7 +23,7 @@ import embedded
 import notices
 import packages
 from files import File, ReleaseError, archive, run
-from image import image
+from image import image, smallest_gzip
 from program import ARCHITECTURES, PROJECT, Architecture, build, c_library_version, installation, licences, stripped
 
 USER = 10001
@@ -49,7 +49,7 @@ def image_archive(
     ]
     settings = dockerfile.settings((sources / "Dockerfile").read_text())
     layers = [base, [File("usr/local/bin/photondb", stripped(program, architecture), 0o755), *licences(sources)]]
-    return image(layers, settings, architecture.debian, f"photondb:{version}", seconds)
+    return image(layers, settings, architecture.debian, f"photondb:{version}", seconds, compress=smallest_gzip)
 
 
 def make(arguments: argparse.Namespace, folder: Path) -> list[Path]:

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import gzip
 import hashlib
 import json
 import tempfile
+from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import Any
 
@@ -27,13 +29,32 @@ class Blobs:
         return {"mediaType": f"{OCI}.{kind}", "digest": f"sha256:{digest}", "size": len(content)}
 
 
+def smallest_gzip(layer: bytes) -> bytes:
+    """All engines read the format gzip. libdeflate makes it 3 % smaller than zlib does."""
+    with tempfile.NamedTemporaryFile() as file:
+        file.write(layer)
+        file.flush()
+        return run("libdeflate-gzip", "-12", "-c", file.name)
+
+
+def quickest_gzip(layer: bytes) -> bytes:
+    """For images that are not published. It does not compress, and needs no other program."""
+    return gzip.compress(layer, compresslevel=0, mtime=0)
+
+
 def image(
-    layers: list[list[File]], settings: dict[str, Any], architecture: str, name: str, seconds: int
+    layers: list[list[File]],
+    settings: dict[str, Any],
+    architecture: str,
+    name: str,
+    seconds: int,
+    *,
+    compress: Callable[[bytes], bytes],
 ) -> bytes:
     """Returns the archive of an image. The same input results in the same bytes."""
     blobs = Blobs()
     tars = [archive(files, seconds) for files in layers]
-    layer_entries = [blobs.add(compressed(tar), "layer.v1.tar+gzip") for tar in tars]
+    layer_entries = [blobs.add(compress(tar), "layer.v1.tar+gzip") for tar in tars]
     config = {
         "created": datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%dT%H:%M:%SZ"),
         "architecture": architecture,
@@ -80,14 +101,6 @@ def image(
         ],
         seconds,
     )
-
-
-def compressed(layer: bytes) -> bytes:
-    """A layer in the format gzip, which all engines read. libdeflate makes it 3 % smaller than zlib does."""
-    with tempfile.NamedTemporaryFile() as file:
-        file.write(layer)
-        file.flush()
-        return run("libdeflate-gzip", "-12", "-c", file.name)
 
 
 def encoded(value: object) -> bytes:

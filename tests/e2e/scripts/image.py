@@ -12,7 +12,7 @@ sys.path.insert(0, "packaging/release")
 
 import dockerfile
 from files import File
-from image import image
+from image import image, quickest_gzip
 
 settings = dockerfile.settings(pathlib.Path("Dockerfile").read_text())
 assert settings["User"] == "10001" and settings["Entrypoint"] == ["photondb"], settings
@@ -23,8 +23,9 @@ layers = [
     [File("data", is_folder=True, owner=10001), File("bin", link="usr/bin")],
     [File("usr/bin/x", b"x", 0o755)],
 ]
-content = image(layers, settings, "arm64", "photondb:1.2", 1_700_000_000)
-assert content == image([layer[::-1] for layer in layers], settings, "arm64", "photondb:1.2", 1_700_000_000)
+arguments = (settings, "arm64", "photondb:1.2", 1_700_000_000)
+content = image(layers, *arguments, compress=quickest_gzip)
+assert content == image([layer[::-1] for layer in layers], *arguments, compress=quickest_gzip)
 
 with tarfile.open(fileobj=io.BytesIO(content)) as archive:
     parts = {entry.name: archive.extractfile(entry).read() for entry in archive}

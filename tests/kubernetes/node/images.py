@@ -1,17 +1,14 @@
 """Writes an image to the standard output, with the code of `packaging/release`."""
 
-import gzip
 import shutil
 import sys
-from functools import partial
 from pathlib import Path
 from typing import Any
-from unittest.mock import patch
 
 import debian_base
 import dockerfile
 from files import File, run
-from image import image
+from image import image, quickest_gzip
 
 DOCKERFILE = Path(__file__).parents[3] / "Dockerfile"
 ARCHITECTURE = run("dpkg", "--print-architecture").decode().strip()
@@ -22,8 +19,8 @@ CREATED_SECONDS = 1_700_000_000
 
 def write(name: str, layers: list[list[File]], settings: dict[str, Any]) -> None:
     # The node unpacks the image at once, and compressing it would take most of a minute.
-    with patch("gzip.compress", partial(gzip.compress, compresslevel=0)):
-        sys.stdout.buffer.write(image(layers, settings, ARCHITECTURE, f"localhost/{name}", CREATED_SECONDS))
+    content = image(layers, settings, ARCHITECTURE, f"localhost/{name}", CREATED_SECONDS, compress=quickest_gzip)
+    sys.stdout.buffer.write(content)
 
 
 def write_pause() -> None:
