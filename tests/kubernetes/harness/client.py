@@ -14,7 +14,8 @@ from harness.waiting import await_value, in_background
 
 TABLES: dict[str, dict[str, object]] = {
     "plain": {},
-    "sharded": {"shards": 4, "replicas": 2},
+    # Ranges of keys. The operator's automatic sharding would make partitions, whose two replicas survive no failure.
+    "sharded": {"shards": 4, "replicas": 2, "partition": None},
     "partitioned": {"shards": 2, "replicas": 3, "partition": "key"},
 }
 PLAIN = ("plain",)
