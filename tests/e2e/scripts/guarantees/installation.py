@@ -5,6 +5,7 @@ import itertools
 import json
 import os
 import re
+import signal
 import ssl
 import subprocess
 import time
@@ -102,6 +103,7 @@ class Installation:
         self.hosts = itertools.count(1)
         self.secrets = ["secret-of-"]
         self.clients = []
+        self.servers = []
         self.start_servers(cluster_ports)
         self.prepare()
 
@@ -115,8 +117,17 @@ class Installation:
             self.start("single")
 
     def start(self, name, *flags):
-        self.ports = Process(self.cleanup, name, [PROGRAM, "serve", "-d", name, *FLAGS, *flags]).ports
+        server = Process(self.cleanup, name, [PROGRAM, "serve", "-d", name, *FLAGS, *flags])
+        self.servers.append(server)
+        self.ports = server.ports
         assert set(self.ports) == set(ANNOUNCEMENTS)
+
+    def pause_servers(self, seconds):
+        for server in self.servers:
+            server.send_signal(signal.SIGSTOP)
+        time.sleep(seconds)
+        for server in self.servers:
+            server.send_signal(signal.SIGCONT)
 
     def prepare(self):
         self.admin = Login("admin", "secret-of-admin")

@@ -23,6 +23,8 @@ from installation import CLOSED, FEW_CONNECTIONS, FEW_QUERIES, OPEN, PROGRAM, US
 from languages import Reql
 
 REPORTS = ["audit_log", "connections", "current_issues", "jobs", "logs", "server_status", "slow_queries", "sync_clients"]
+# From this duration on, a query is listed in `slow_queries`.
+SLOW_QUERY_S = 0.1
 ROWS = []
 
 
@@ -282,7 +284,9 @@ def jobs_and_slow_queries(site, protocol):
         with concurrent.futures.ThreadPoolExecutor() as pool:
             request = pool.submit(client.run, protocol.language.slow)
             wait_until("the answer", lambda: request.done() or is_listed_in("jobs"))
-            return not request.done()
+            # A fast machine would finish some requests before they count as slow. One that outlasts the pause is slow.
+            site.pause_servers(SLOW_QUERY_S)
+            return is_listed_in("jobs")
 
     # Queries of one shape share an entry, which names only the user of the slowest.
     site.run("r.db('rethinkdb').table('slow_queries').delete()")
