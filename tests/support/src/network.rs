@@ -288,15 +288,25 @@ fn owner(port: u16, processes: &[Option<u32>]) -> Option<usize> {
 mod tests {
     use super::*;
 
+    /// Waits for a packet, and returns its sender. Skips others, because the servers of other tests may still send to
+    /// the previous owner of the port.
+    fn sender_of(packet: &[u8], socket: &UdpSocket) -> Option<SocketAddr> {
+        let mut buffer = [0; 100];
+        loop {
+            let (length, from) = socket.recv_from(&mut buffer).ok()?;
+            if &buffer[..length] == packet {
+                return Some(from);
+            }
+        }
+    }
+
     /// Sends a packet from the process of this test, which is the server 1, to the server 0.
     fn arrives(server: &UdpSocket, client: &UdpSocket) -> bool {
         let relay = SocketAddr::new(RELAYS.into(), server.local_addr().expect("an address").port());
         client.send_to(b"question", relay).expect("sent");
-        let mut buffer = [0; 100];
-        let Ok((length, from)) = server.recv_from(&mut buffer) else { return false };
-        assert_eq!(&buffer[..length], b"question");
+        let Some(from) = sender_of(b"question", server) else { return false };
         server.send_to(b"answer", from).expect("sent");
-        client.recv_from(&mut buffer).is_ok_and(|(length, _)| &buffer[..length] == b"answer")
+        sender_of(b"answer", client) == Some(relay)
     }
 
     #[test]
@@ -308,6 +318,10 @@ mod tests {
         network.add(server.local_addr().expect("an address").port()).expect("a relay");
         network.add(client.local_addr().expect("an address").port()).expect("a relay");
         network.started(1, std::process::id());
+        let stranger = UdpSocket::bind((SERVERS, 0)).expect("a port");
+        for socket in [&*server, &client] {
+            stranger.send_to(b"stray", socket.local_addr().expect("an address")).expect("sent");
+        }
         assert!(arrives(&server, &client));
         let cut = Link { is_cut: true, ..Link::default() };
         for (from, to) in [(0, 1), (1, 0)] {
