@@ -226,10 +226,11 @@ wire_as!(Reason, String, |reason| reason.name().to_owned(), |name| Some(Self::fr
 wire_as!(Error, ErrorFields, |error| ErrorFields::clone(error), |fields| Some(received_error(fields)));
 wire_as!(Statement, String, |statement| statement.text().to_owned(), |text| Self::parse(&text).ok()?.pop());
 wire_as!(Settings, Vec<u8>, settings_bytes, |bytes| Self::decode(&bytes));
-wire_as!(Type, (u32, i32), |ty| (ty.oid(), ty.modifier), |(oid, modifier)| Some(Self {
-    modifier,
-    ..Self::from_oid(oid)?
-}));
+wire_as!(Type, (u32, i32), |ty| (ty.oid(), ty.modifier), |(oid, modifier)| {
+    let ty = Self { modifier, ..Self::from_oid(oid)? };
+    // The modifier of an enum holds its OID, so the two can contradict each other.
+    (ty.oid() == oid).then_some(ty)
+});
 
 fn received_error(fields: ErrorFields) -> Error {
     let reason = legacy::reason_of_sql(fields.code.code(), &fields.message);
