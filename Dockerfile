@@ -29,7 +29,7 @@ COPY --from=build /out/doc /usr/share/doc/photondb
 USER 10001
 WORKDIR /data
 VOLUME /data
-# Listen on all addresses; published ports determine who can connect. Set PHOTONDB_INITIAL_PASSWORD too.
+# Listen on all addresses; published ports determine who can connect. Without a password, the server does not start.
 ENV PHOTONDB_DIRECTORY=/data \
     PHOTONDB_BIND=all
 EXPOSE 28015 8080

@@ -7,7 +7,7 @@ services:
     image: photondb
     restart: unless-stopped
     environment:
-      # Only used for a new volume; `photondb user passwd admin` changes the password later.
+      # Only used while `admin` has no password; `photondb user passwd admin` changes the password later.
       PHOTONDB_INITIAL_PASSWORD: ${PHOTONDB_INITIAL_PASSWORD:?choose a password for admin}
     ports:
       - "127.0.0.1:28015:28015"

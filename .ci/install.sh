@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Installs the programs that tests need, from conda-forge (with micromamba) and Debian (as root). Read by `.ci/run`.
 
-LAST_RELEASE=7b921195
+LAST_RELEASE=a4f853d0
 
 # from_conda FOLDER PROGRAM PACKAGE...: tests look in the build folder, and then in PATH.
 from_conda() {

@@ -81,7 +81,7 @@ spec:
                       type: boolean
                       default: false
                     replaceLostClaims:
-                      description: Deletes a claim that no node can mount any more, if the other servers have all data.
+                      description: Deletes a claim whose volume was on a deleted node, if the other servers have all data.
                       type: boolean
                       default: false
                 secrets:
@@ -240,7 +240,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: operator
-          image: photondb:0.1.5
+          image: photondb:0.2.0
           args: [operator]
           terminationMessagePolicy: FallbackToLogsOnError
           resources:

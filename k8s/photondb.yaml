@@ -15,7 +15,7 @@ metadata:
   labels:
     app.kubernetes.io/name: photondb
     app.kubernetes.io/instance: photondb
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   podSelector:
     matchLabels:
@@ -42,7 +42,7 @@ metadata:
   labels:
     app.kubernetes.io/name: photondb
     app.kubernetes.io/instance: photondb
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   # More than half of the servers must stay.
   maxUnavailable: 1
@@ -60,7 +60,7 @@ metadata:
   labels:
     app.kubernetes.io/name: photondb
     app.kubernetes.io/instance: photondb
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.2.0"
 ---
 # The servers record their cluster and its members here, so that pods with new volumes do not found a second one.
 apiVersion: v1
@@ -70,7 +70,7 @@ metadata:
   labels:
     app.kubernetes.io/name: photondb
     app.kubernetes.io/instance: photondb
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.2.0"
   annotations:
     helm.sh/resource-policy: keep
 ---
@@ -81,7 +81,7 @@ metadata:
   labels:
     app.kubernetes.io/name: photondb
     app.kubernetes.io/instance: photondb
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.2.0"
 rules:
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
@@ -102,7 +102,7 @@ metadata:
   labels:
     app.kubernetes.io/name: photondb
     app.kubernetes.io/instance: photondb
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.2.0"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -119,7 +119,7 @@ metadata:
   labels:
     app.kubernetes.io/name: photondb
     app.kubernetes.io/instance: photondb
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   type: ClusterIP
   selector:
@@ -137,7 +137,7 @@ metadata:
   labels:
     app.kubernetes.io/name: photondb
     app.kubernetes.io/instance: photondb
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   publishNotReadyAddresses: true
   selector:
@@ -156,7 +156,7 @@ metadata:
   labels:
     app.kubernetes.io/name: photondb
     app.kubernetes.io/instance: photondb
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -173,7 +173,7 @@ metadata:
   labels:
     app.kubernetes.io/name: photondb
     app.kubernetes.io/instance: photondb
-    app.kubernetes.io/version: "0.1.5"
+    app.kubernetes.io/version: "0.2.0"
   annotations:
     photondb/replicas-value: "3"
 spec:
@@ -192,10 +192,10 @@ spec:
   template:
     metadata:
       labels:
-        photondb/checksum: "74c71200329e13348c3f3cd972cec4b2"
+        photondb/checksum: "0d8df81206db71a329915bf69d2c45d0"
         app.kubernetes.io/name: photondb
         app.kubernetes.io/instance: photondb
-        app.kubernetes.io/version: "0.1.5"
+        app.kubernetes.io/version: "0.2.0"
     spec:
       serviceAccountName: photondb
       # The variables of a service such as `photondb-http` would look like settings of the server.
@@ -226,7 +226,7 @@ spec:
               app.kubernetes.io/instance: photondb
       containers:
         - name: photondb
-          image: photondb:0.1.5
+          image: photondb:0.2.0
           imagePullPolicy: IfNotPresent
           # Only the first server may found a cluster, and only if no other one exists.
           command: ["bash", "-c"]

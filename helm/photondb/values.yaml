@@ -24,7 +24,7 @@ operator:
   enabled: false
   # It changes nothing, and only reports.
   paused: false
-  # It deletes a volume claim that no node can mount any more, if the other servers have all data.
+  # It deletes a claim whose volume was on a deleted node, if the other servers have all data.
   replaceLostClaims: false
 
 image:

@@ -19,10 +19,11 @@ ARCHIVE_BYTES_MAX = 50_000_000
 NANOSECONDS = 1_000_000_000
 CERTIFICATE = "/tmp/cert.pem"
 KEY = "/tmp/key.pem"
+PASSWORD_FILE = "/tmp/password"
 
 
 def check_image(archive: Path, root: Path) -> None:
-    """Starts the image three times on the same data: as it is, with TLS, and without HTTP."""
+    """Starts the image without a password, and then on the same data with one, with TLS, and without HTTP."""
     size_bytes = archive.stat().st_size
     size = f"{size_bytes / 1e6:.1f} MB"
     require(size_bytes <= ARCHIVE_BYTES_MAX, f"the archive has {size}; the limit is {ARCHIVE_BYTES_MAX / 1e6:g} MB")
@@ -35,6 +36,15 @@ def check_image(archive: Path, root: Path) -> None:
     mount_system_folders(root)
     environment = dict(variable.split("=", 1) for variable in settings["Env"])
     chroot = Chroot(root, user.uid, user.gid, settings.get("WorkingDir", "/"), environment)
+    refused = attempt(*chroot.command(*settings["Entrypoint"], *settings["Cmd"]), environment=environment)
+    require(refused.returncode == 1, "the server does not refuse to start without a password")
+    passed("image", "does not start without a password")
+
+    password = root / PASSWORD_FILE.lstrip("/")
+    password.write_text("of the release check")
+    os.chown(password, user.uid, user.gid)
+    environment |= {"PHOTONDB_INITIAL_PASSWORD_FILE": PASSWORD_FILE, "PHOTONDB_PASSWORD_FILE": PASSWORD_FILE}
+    chroot = replace(chroot, environment=environment)
     with started(chroot, settings):
         write_document(chroot)
         read_document(chroot)

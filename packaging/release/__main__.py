@@ -1,6 +1,6 @@
 """Makes the files of a release from a tag.
 
-    python3 packaging/release v0.1.5
+    python3 packaging/release v0.2.0
 
 Writes an archive of the sources, an archive with the program, packages for Debian and Red Hat, a container
 image, the packages for Python and npm, and their checksums into the folder `dist`.

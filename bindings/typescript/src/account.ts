@@ -36,8 +36,8 @@ export interface AccountAuth extends Auth {
    */
   takeMailLink(url?: string): MailLink | null;
   /**
-   * Confirms an address with the code of a mail, and returns the address. It gives no login. If others have asked for the address too,
-   * or with the setting `strict_verification`, it needs the login or the password of whoever has asked, and else has the status 403.
+   * Confirms an address with the code of a mail, and returns the address. It gives no login. It needs the login or the password
+   * of whoever has asked for the address, and else has the status 403.
    */
   verifyEmail(code: string, password?: string): Promise<string>;
   /** Sends a mail with a code for `logInWithCode`, if the server has the setting `login_links`. This device remembers the address. */
@@ -58,7 +58,7 @@ export interface AccountAuth extends Auth {
   changePassword(currentPassword: string, password: string): Promise<User>;
   /** Returns null if the address changes only when it is confirmed, which is so on every server that sends mail. */
   changeEmail(email: string, password: string, redirectUri?: string): Promise<User | null>;
-  /** Turns a guest into a member with the same uid and data. Returns null if the address has to be confirmed first. */
+  /** Turns a guest into a member with the same uid and data. Returns null if the address has to be confirmed first, as on every server that sends mail. */
   upgradeGuest(email: string, password: string, redirectUri?: string): Promise<User | null>;
   /** Asks the server for the current state of the user. A client with an open connection learns of changes by itself. */
   reloadUser(): Promise<User | null>;

@@ -14,8 +14,8 @@ export interface Auth {
   /** Calls the listener now, and when the user changes in any tab. Returns a function that unsubscribes. */
   subscribe(listener: (user: User | null) => void): () => void;
   /**
-   * Creates an account, and logs in. The mail that verifies the address links to `redirectUri`; without one, it has only a code.
-   * With the server's setting `verify_email`, this sends the mail and rejects with {@link VERIFICATION_REQUIRED}.
+   * A server with mail sends a code for `verifyEmail`, which creates the account, and this rejects with {@link VERIFICATION_REQUIRED}.
+   * The mail links to `redirectUri`; without one, it has only the code. A server without mail creates the account, and logs in.
    */
   signUp(email: string, password: string, redirectUri?: string): Promise<User>;
   logIn(email: string, password: string): Promise<User>;

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { type Client, VERIFICATION_REQUIRED } from "../src/index.js";
+import { type Client, type User, VERIFICATION_REQUIRED } from "../src/index.js";
 import { storageOf } from "../src/session.js";
 import { createReplica } from "../src/sync.js";
 import { Mailbox } from "./mailbox.js";
@@ -29,9 +29,11 @@ async function codeFor(r: Client, email: string, action: "verify" | "reset"): Pr
   return link!.code;
 }
 
-async function requireVerification(): Promise<void> {
-  await server.request("PATCH", "auth/settings", { verify_email: true });
-  onTestFinished(() => server.request("PATCH", "auth/settings", { verify_email: false }));
+/** Signs up, confirms the address, and logs in. */
+async function join(r: Client, email: string): Promise<User> {
+  await failureOf(r.auth.signUp(email, PASSWORD));
+  await r.auth.verifyEmail(await mailbox.code(email), PASSWORD);
+  return r.auth.logIn(email, PASSWORD);
 }
 
 /** Holds back the answers of a route, as a slow network would. Returns a function that delivers them. */
@@ -62,7 +64,9 @@ test("only the links of mails are taken for such", () => {
 test("an address is verified and changed, and a forgotten password is reset", async () => {
   const r = clientOf(server);
   expect((await failureOf(r.auth.signUp("ida@example.com", PASSWORD, `${PAGE}/unlisted`))).status).toBe(400);
-  const { uid } = await r.auth.signUp("ida@example.com", PASSWORD);
+  await server.request("POST", "auth/accounts", { email: "ida@example.com", password: PASSWORD });
+  const { uid } = await r.auth.logIn("ida@example.com", PASSWORD);
+  await r.auth.sendVerification();
   const code = await mailbox.code("ida@example.com");
   expect(r.auth.user?.email_verified).toBeUndefined();
   expect(await r.auth.verifyEmail(code)).toBe("ida@example.com");
@@ -73,7 +77,9 @@ test("an address is verified and changed, and a forgotten password is reset", as
   expect((await failureOf(r.auth.changeEmail("ida@example.org", "a wrong password", PAGE))).status).toBe(403);
   expect(await r.auth.changeEmail("ida@example.org", PASSWORD, PAGE)).toBeNull();
   const phone = clientOf(server);
-  await phone.auth.verifyEmail(await codeFor(phone, "ida@example.org", "verify"));
+  const moving = await codeFor(phone, "ida@example.org", "verify");
+  expect((await failureOf(phone.auth.verifyEmail(moving))).status).toBe(403);
+  await phone.auth.verifyEmail(moving, PASSWORD);
   expect([phone.auth.user, r.auth.user?.email]).toEqual([null, "ida@example.com"]);
   expect((await r.auth.reloadUser())?.email).toBe("ida@example.org");
 
@@ -82,17 +88,15 @@ test("an address is verified and changed, and a forgotten password is reset", as
   expect(await r.auth.reloadUser()).toBeNull();
 });
 
-test("with verify_email, a sign-up logs nobody in", async () => {
-  await requireVerification();
+test("a sign-up logs nobody in", async () => {
   const r = clientOf(server);
   expect(await failureOf(r.auth.signUp("max@example.com", PASSWORD, PAGE))).toMatchObject({ kind: VERIFICATION_REQUIRED, status: 202 });
-  await r.auth.verifyEmail(await codeFor(r, "max@example.com", "verify"));
+  await r.auth.verifyEmail(await codeFor(r, "max@example.com", "verify"), PASSWORD);
   expect(r.auth.user).toBeNull();
   expect((await r.auth.logIn("max@example.com", PASSWORD)).email_verified).toBe(true);
 });
 
 test("a contested address is confirmed by the session or the password that has asked for it", async () => {
-  await requireVerification();
   for (const [email, password] of [["uma@example.com", undefined], ["val@example.com", PASSWORD]] as const) {
     const [owner, rival] = [clientOf(server), clientOf(server)];
     const { uid } = await owner.auth.logInAsGuest();
@@ -135,22 +139,22 @@ test("a guest who becomes a member keeps the replica and its pending writes", as
   await local.sync.wait();
   await local.sync.pause();
   await local.table("notes").insert({ id: "of a guest" }).run();
-  const member = await r.auth.upgradeGuest("eva@example.com", PASSWORD);
-  expect(member).toMatchObject({ uid, provider: "password", email: "eva@example.com" });
-  expect([r.auth.user, (await local.sync.status()).pending]).toEqual([member, 1]);
+  await r.auth.upgradeGuest("eva@example.com", PASSWORD);
+  await r.auth.verifyEmail(await mailbox.code("eva@example.com"));
+  expect(r.auth.user).toMatchObject({ uid, provider: "password", email: "eva@example.com" });
+  expect((await local.sync.status()).pending).toBe(1);
   await local.sync.resume();
   await local.sync.wait();
   expect(await r.table("notes").run()).toEqual([{ id: "of a guest", author: uid }]);
 });
 
 test("a connected guest learns that the sign-up was confirmed on another device", async () => {
-  await requireVerification();
   const r = clientOf(server);
   const { uid } = await r.auth.logInAsGuest();
   const { shows } = watch(r.table("notes")("id"));
   await shows([]);
   expect(await r.auth.upgradeGuest("tom@example.com", PASSWORD, PAGE)).toBeNull();
-  await clientOf(server).auth.verifyEmail(await codeFor(r, "tom@example.com", "verify"));
+  await clientOf(server).auth.verifyEmail(await codeFor(r, "tom@example.com", "verify"), PASSWORD);
   await expect.poll(() => r.auth.user).toMatchObject({ uid, email: "tom@example.com", email_verified: true });
   await r.table("notes").insert({ id: "after" }).run();
   await shows(["after"]);
@@ -159,7 +163,7 @@ test("a connected guest learns that the sign-up was confirmed on another device"
 test("a new password logs out other devices, but no client of the same storage, however late the answer is", async () => {
   const storage = storageOf("localStorage");
   const r = clientOf(server, { storage });
-  const user = await r.auth.signUp("kim@example.com", PASSWORD);
+  const user = await join(r, "kim@example.com");
   const tab = clientOf(server, { storage });
   const phone = clientOf(server);
   await phone.auth.logIn("kim@example.com", PASSWORD);
@@ -185,7 +189,7 @@ test("a new password logs out other devices, but no client of the same storage, 
 
 test("a new password does not undo a logout", async () => {
   const r = clientOf(server);
-  await r.auth.signUp("lou@example.com", PASSWORD);
+  await join(r, "lou@example.com");
   const { isAnswered, deliver } = holdAnswers("me/password");
   const changing = r.auth.changePassword(PASSWORD, NEW_PASSWORD);
   await isAnswered;
@@ -198,9 +202,7 @@ test("a new password does not undo a logout", async () => {
 test("sessions are listed and ended", async () => {
   const [r, phone, tablet] = [clientOf(server), clientOf(server), clientOf(server)];
   expect(await failureOf(r.auth.sessions())).toMatchObject({ kind: "Unauthorized", sent: false });
-  await r.auth.signUp("ben@example.com", PASSWORD);
-  await r.auth.sendVerification(PAGE);
-  await mailbox.link("ben@example.com", "verify");
+  await join(r, "ben@example.com");
   for (const other of [phone, tablet]) await other.auth.logIn("ben@example.com", PASSWORD);
   const ownOf = async ({ auth }: Client) => (await auth.sessions()).find(({ current }) => current)!;
   const time = expect.stringMatching(/^\d{4}-\d\d-\d\dT/);
@@ -217,7 +219,7 @@ test("sessions are listed and ended", async () => {
 test("a deletion erases the rows and the pending writes, and a wrong password nothing", async () => {
   const storage = storageOf("localStorage");
   const r = clientOf(server, { storage, name: "zoe" });
-  const { uid } = await r.auth.signUp("zoe@example.com", PASSWORD);
+  const { uid } = await join(r, "zoe@example.com");
   await r.table("notes").insert({ id: "erased" }).run();
   const local = createReplica(r, { follow: [r.table("notes")], writable: true });
   await local.sync.wait();

@@ -51,7 +51,7 @@ test("a subscription outlives its connection and changes of its table", async ()
 
 test("a subscription recovers from a write that overflows its queue", async () => {
   const { sql } = clientOf(server);
-  await sql(`CREATE SHARED TABLE pages (id INT PRIMARY KEY, body TEXT); CREATE USER 'pia' WITH PASSWORD '${PASSWORD}'`).run();
+  await sql(`CREATE SHARED TABLE pages (id INT PRIMARY KEY, body TEXT) ACCESS LEVEL public; CREATE USER 'pia' WITH PASSWORD '${PASSWORD}'`).run();
   const client = clientOf(server);
   await client.auth.logInAsUser("pia", PASSWORD);
   const { shows, live } = watch(client.sql`SELECT id FROM pages OPTIONS (last_rows = 1)`);

@@ -8,6 +8,12 @@
 {{- $continuous := .Values.backup.continuous | default dict }}
 {{- if and $continuous.bucket $continuous.existingClaim }}
 {{- fail "Set only one of backup.continuous.bucket and backup.continuous.existingClaim." }}
+{{- end }}
+{{- if and $continuous.verifyAfterDays (not (or $continuous.bucket $continuous.existingClaim)) }}
+{{- fail "backup.continuous.verifyAfterDays has no effect without backup.continuous.bucket or backup.continuous.existingClaim." }}
+{{- end }}
+{{- if and $continuous.verifyDirectory (not $continuous.verifyAfterDays) }}
+{{- fail "backup.continuous.verifyDirectory has no effect without backup.continuous.verifyAfterDays." }}
 {{- end -}}
 metadata:
   labels:

@@ -47,6 +47,7 @@ pub fn restore_encrypted_backup(
     key_file: impl AsRef<Path>,
 ) -> Result<(), BackupError> {
     let mut set = BackupSet::open(backups.as_ref())?.with_keys(Some(&read_keys(key_file.as_ref())?));
+    photondb_server::backups::check_single_database(&set, Moment::Latest)?;
     set.restore_into(Moment::Latest, data.as_ref(), &mut |_| true).map(drop)
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use photondb_driver::DRIVER;
 use photondb_http::{HTTP, HttpOptions, Mount};
 use photondb_server::database::{Closer, DatabaseOwner};
-use photondb_server::protocol::ProtocolListener;
+use photondb_server::protocol::{Logins, ProtocolListener};
 use photondb_server::tls::TlsFiles;
 use photondb_server::{BoundListener, Context, Listener, ListenerFacts, LocalBackend, ServerError};
 
@@ -15,7 +15,7 @@ use crate::protocol_port::{ProtocolPort, register_procedures};
 /// Options of a server.
 #[derive(Clone, Debug)]
 pub struct ServerOptions {
-    /// The addresses to listen on.
+    /// The addresses to listen on. Others than those of loopback need a password for `admin`.
     pub addresses: Vec<IpAddr>,
     /// The port for drivers; 0 selects a free one.
     pub driver_port: u16,
@@ -27,6 +27,13 @@ pub struct ServerOptions {
     pub driver_tls: Option<TlsFiles>,
     /// The certificate for HTTPS; `None` disables TLS.
     pub http_tls: Option<TlsFiles>,
+}
+
+impl ServerOptions {
+    /// The first address at which other machines could reach the server.
+    pub fn public_address(&self) -> Option<IpAddr> {
+        self.addresses.iter().copied().find(|address| !address.to_canonical().is_loopback())
+    }
 }
 
 impl Default for ServerOptions {
@@ -120,6 +127,13 @@ impl Server {
         options: &ServerOptions,
         further: Vec<Listener>,
     ) -> Result<Self, ServerError> {
+        if let Some(address) = options.public_address()
+            && !Logins::required(&database.catalog.state())
+            && !database.sources.process.access.read().allows_remote_admin_without_password
+        {
+            return Err(ServerError::NoPassword(address));
+        }
+
         let (listeners, ports) = bind(options, further)?;
         database.sources.process.listeners.write().clone_from(&ports);
         let context = context(database);

@@ -11,8 +11,8 @@ use photondb_datum::Datum;
 use photondb_exec::{Executor, Principal};
 use photondb_reql::{Ast, GlobalOptions, ReqlError, StartQuery, TermType, legacy};
 use photondb_restore::{
-    Cause, Denials, Destination, Load, RestoreOptions, Server, TableName, Target, deleted_rows_of, describe,
-    is_unfinished, plugins,
+    Cause, Denials, Destination, Identities, Load, Namesakes, RestoreOptions, RowOwners, Server, TableName,
+    Target, UserReferences, deleted_rows_of, describe, is_unfinished, plugins,
 };
 use photondb_seal::KeyRing;
 use photondb_server::backups::{RestoredTable, TablePlace, TableRestore, TableRestorer};
@@ -172,6 +172,7 @@ fn copy(
     advance: &mut dyn FnMut(u64, u64) -> bool,
 ) -> Result<RestoredTable, CopyError> {
     let tables = saved.describe(&restore.source)?;
+    let warnings = protect_owners(saved, live, &tables, restore)?;
     let sources = plugins::used_by(&tables).into_iter().map(|label| plugins::source(saved, &label));
     let options = RestoreOptions {
         pauses_expiry: restore.pauses_expiry,
@@ -188,14 +189,37 @@ fn copy(
     let mut copy = Copy { live, saved, advance, documents: 0 };
     match photondb_restore::restore(&mut copy, &mut targets.collect::<Vec<_>>(), &options) {
         Ok(report) => {
-            let sentence = |remark| format!("Note: {}.", format!("{remark}").trim_end_matches('.'));
-            Ok(RestoredTable {
-                documents: copy.documents,
-                remarks: report.remarks.iter().map(sentence).collect(),
-            })
+            let sentence = |remark: String| format!("Note: {}.", remark.trim_end_matches('.'));
+            let remarks = report.remarks.into_iter().map(|remark| remark.text).chain(warnings);
+            Ok(RestoredTable { documents: copy.documents, remarks: remarks.map(sentence).collect() })
         }
         Err(error) => live.drop_unfinished(&names).and(Err(error)),
     }
+}
+
+/// Returns the warnings.
+fn protect_owners(
+    saved: &mut Saved,
+    mut live: Live<'_>,
+    tables: &[TableDescription],
+    restore: &TableRestore,
+) -> Result<Vec<String>, CopyError> {
+    let policy =
+        if restore.allows_namesakes { Namesakes::Allowed } else { Namesakes::Refused("`allow_namesakes`") };
+    // A `dba` may restore, but could not tell the users apart.
+    let present = Identities::read(&mut Live { principal: &Principal::embedded_admin(), ..live })?;
+    let mut owners = RowOwners::new(Identities::read(saved)?, present, policy);
+
+    for table in tables {
+        let references = UserReferences::of(table);
+        owners.add_table(&references);
+        if references.needs_rows() {
+            for row in saved.0.query(&TableName::new(&table.database, &table.table).term().start())? {
+                owners.add_row(&references, &row?);
+            }
+        }
+    }
+    owners.protect(&mut live)
 }
 
 impl Live<'_> {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use parking_lot::Mutex;
+use tokio::sync::watch;
 
 use crate::issues::Issue;
 
@@ -11,6 +12,7 @@ use crate::issues::Issue;
 pub struct Conditions {
     issues: Mutex<BTreeMap<&'static str, String>>,
     obstacles: Mutex<BTreeSet<&'static str>>,
+    are_clients_held: watch::Sender<bool>,
 }
 
 impl Conditions {
@@ -42,6 +44,20 @@ impl Conditions {
     /// Takes back [`Conditions::add_obstacle`].
     pub fn remove_obstacle(&self, reason: &'static str) {
         self.obstacles.lock().remove(reason);
+    }
+
+    /// Lets the clients of a server that is starting wait, because a task has yet to prepare it for them.
+    pub fn hold_clients(&self) {
+        self.are_clients_held.send_replace(true);
+    }
+
+    /// Takes back [`Conditions::hold_clients`].
+    pub fn release_clients(&self) {
+        self.are_clients_held.send_replace(false);
+    }
+
+    pub(crate) async fn until_clients_are_released(&self) {
+        drop(self.are_clients_held.subscribe().wait_for(|are_held| !are_held).await);
     }
 
     /// One of the reasons not to be ready.

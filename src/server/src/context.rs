@@ -50,7 +50,7 @@ impl Context {
         let access = Arc::new(Access::new(process.access.read().clone()));
         let admission = Admission::new(cache_bytes);
         Arc::new_cyclic(|context| Self {
-            logins: Logins::new(context.clone(), Arc::clone(&backend), workers.clone(), &process),
+            logins: Logins::new(context.clone(), Arc::clone(&backend), workers.clone(), &access, &process),
             auth: AuthStore::new(context.clone()),
             accounts: accounts(context.clone()),
             backend,

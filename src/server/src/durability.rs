@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use photondb_base::LogPosition;
 use photondb_exec::has_written;
 use photondb_reql::{RUN_AGAIN, Reason, ReqlError, final_error};
-use photondb_storage::{Acknowledgement, Engine, StagedWrite, StorageError, WhenReached};
-use photondb_table::TableError;
+use photondb_storage::{Acknowledgement, Engine, Seen, StagedWrite, StorageError, WhenReached};
+use photondb_table::{TableError, storage_reason};
 use tokio::sync::oneshot;
 use tokio::task::yield_now;
 use tokio::time::sleep;
@@ -56,6 +56,26 @@ pub async fn wait_for_log(
         true => Ok(()),
         false => confirm(engine, has_written(acknowledgement)).await,
     }
+}
+
+/// Waits until the hard writes that a result has seen are durable.
+pub async fn wait_for_seen(seen: Option<Seen>) -> Result<(), ReqlError> {
+    let Some(seen) = seen else { return Ok(()) };
+    let (done, synced) = oneshot::channel();
+    // The receiver is gone if the connection was closed.
+    seen.when_durable(Box::new(move |result| drop(done.send(result))));
+    match synced.await {
+        Ok(synced) => synced.map_err(seen_not_durable),
+        Err(_) => Err(final_error(ReqlError::stopping(), true)),
+    }
+}
+
+/// The error of a query that has seen a write whose sync has failed. The query may have written, too.
+pub fn seen_not_durable(error: StorageError) -> ReqlError {
+    ReqlError::op_indeterminate(format!(
+        "The result depends on a write that could not be made durable: {error}"
+    ))
+    .because(storage_reason(&error))
 }
 
 async fn wait_durable(database: &OpenDatabase, position: LogPosition) -> Result<(), ReqlError> {

@@ -1,7 +1,7 @@
 //! Errors of the server itself.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use photondb_storage::StorageError;
 use thiserror::Error;
@@ -19,6 +19,11 @@ pub enum ServerError {
         /// The cause.
         source: io::Error,
     },
+    /// Other machines could reach the server at this address, and `admin` has no password.
+    #[error(
+        "the user `admin` has no password, so the server does not listen on {0}, where other machines could reach it"
+    )]
+    NoPassword(IpAddr),
     /// The port of a listening socket cannot be determined.
     #[error("cannot determine the port of a listener: {0}")]
     LocalAddress(io::Error),

@@ -183,29 +183,32 @@ fn foreign_cluster(sources: &Sources) -> Option<Issue> {
         kind: "foreign_cluster",
         is_critical: true,
         description: format!(
-            "A server of another cluster, at {ip}, takes `{name}` for its member. If `{name}` has lost its directory, it serves a second database: stop it, move the new directory away, and start it with --join. Otherwise, remove the lost server from the other cluster, or check the certificates."
+            "A server of another cluster, at {ip}, takes `{name}` for its member. While `{name}` is alone in its own cluster, it refuses queries of tables. If it has lost its directory, stop it, move the new directory away, and start it with --join. Otherwise, remove the lost server from the other cluster, or check the certificates, and restart `{name}`."
         ),
         info: vec![("address", Datum::string(ip.to_string())), ("server", Datum::String(name))],
     })
 }
 
-/// `admin` has no password, and the server accepts connections from other machines.
+/// `admin` has no password, and the server listens on addresses that other machines reach.
 fn open_admin(sources: &Sources) -> Option<Issue> {
     let is_open = sources.catalog.state().user("admin").is_some_and(|admin| !admin.has_password);
     let listeners = sources.process.listeners.read();
     let mut reachable = listeners.addresses.iter().filter(|address| !address.ip().is_loopback()).peekable();
     reachable.peek().filter(|_| is_open)?;
+    let consequence = if sources.process.access.read().allows_remote_admin_without_password {
+        "everyone who reaches this server is `admin`. Set a password with `photondb user passwd admin` or on the page Users."
+    } else {
+        "clients of other machines are refused. Run `photondb user passwd admin` on this machine, or start the server with --initial-password-file FILE. To let everyone be `admin`, start all servers with --allow-remote-admin-without-password."
+    };
     Some(Issue {
         kind: "admin_without_password",
         is_critical: true,
-        description: "The user `admin` has no password, and other machines can connect to this server. Set a password with `photondb user passwd admin` or on the page Users."
-            .to_owned(),
+        description: format!("The user `admin` has no password, so {consequence}"),
         info: vec![("addresses", Datum::array(reachable.map(|address| Datum::string(address.to_string()))))],
     })
 }
 
-/// There are keys, accounts or row rules, but every client can bypass them as `admin`. That includes the clients of a
-/// reverse proxy on this machine.
+/// There are keys, accounts or row rules, but every client that is admitted can bypass them as `admin`.
 fn unprotected_access(state: &State) -> Option<Issue> {
     state.user(ADMIN).filter(|admin| !admin.has_password)?;
     let (has_credentials, has_rules) = (state.database(AUTH_DATABASE).is_ok(), state.has_rules());

@@ -17,7 +17,7 @@ use photondb_exec::{
     Answer, BatchLimits, Executor, Failure, MemoryUse, Priority, Request, RestrictedLimits, ResultStream,
 };
 use photondb_reql::{Bindings, Query, ReqlError, StartQuery, decode_query};
-use photondb_storage::{Acknowledgement, StagedWrite};
+use photondb_storage::{Acknowledgement, Seen, StagedWrite};
 use photondb_table::collect_forwarded;
 
 use crate::access::request_too_large;
@@ -213,22 +213,25 @@ impl QueryRunner {
     }
 
     /// Runs a short query on this thread. `respond` reads the first rows and creates the response.
-    /// Returns `None` if that takes too long. The query has changed nothing then.
+    /// Returns `None` if that takes too long. The query has changed nothing then. Otherwise, the caller must hold back the
+    /// response until what it has seen is durable.
     pub fn run_short<T>(
         &self,
         query: ReadyQuery,
         wire: &[u8],
         cancel: &Cancel,
         respond: impl FnOnce(Answer) -> Result<T, Failure>,
-    ) -> Option<Result<T, Failure>> {
+    ) -> Option<(Result<T, Failure>, Option<Seen>)> {
         let executor = &self.database.executor;
         let work = || respond(query.run(executor, self.principal.clone(), cancel.clone(), Arc::default())?);
         let logged = LoggedQuery::begin(wire);
-        let result = run_inline(INLINE_BUDGET, || guarded(work).unwrap_or_else(failure)).ok()?;
+        let (result, seen) =
+            Seen::collect(|| run_inline(INLINE_BUDGET, || guarded(work).unwrap_or_else(failure)));
+        let result = result.ok()?;
         if let Some(logged) = logged {
             logged.end(self.principal.user(), result.as_ref().err());
         }
-        Some(result)
+        Some((result, seen))
     }
 
     /// [`QueryRunner::run_short`] for a query that may stage or forward a write.

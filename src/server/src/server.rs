@@ -61,7 +61,17 @@ impl Server {
             self.context.process.certificates.write().insert(listener.name(), expiry);
         }
         self.tls_endpoints.extend(listener.tls());
-        self.protocols.spawn(listener.serve(&self.context, self.stopping.subscribe(), &self.permits));
+
+        let serving = listener.serve(&self.context, self.stopping.subscribe(), &self.permits);
+        let (conditions, mut stopping) =
+            (Arc::clone(&self.context.process.conditions), self.stopping.subscribe());
+        self.protocols.spawn(async move {
+            tokio::select! {
+                () = conditions.until_clients_are_released() => {}
+                _ = stopping.wait_for(|stop| *stop) => {}
+            }
+            serving.await;
+        });
     }
 
     /// Reloads all certificates, for new connections. If the files of a listener are invalid, it

@@ -14,9 +14,11 @@ use std::thread;
 use parking_lot::{Condvar, Mutex};
 use photondb_base::limits::THREAD_STACK_BYTES;
 use photondb_reql::ReqlError;
+use photondb_storage::Seen;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
+use crate::durability::wait_for_seen;
 use crate::limits::{RESERVED_WORKERS, WORKER_IDLE_MAX};
 
 /// The worker threads.
@@ -37,14 +39,15 @@ impl Workers {
         }
     }
 
-    /// Runs `work` on a worker. It runs to its end even if the future is dropped.
+    /// Runs `work` on a worker. It runs to its end even if the future is dropped. Its result is held back until the hard writes
+    /// that it has read are durable, which takes no worker.
     pub async fn run<T, F>(&self, work: F) -> Result<T, ReqlError>
     where
         T: Send + 'static,
         F: FnOnce() -> T + Send + 'static,
     {
         let permit = Arc::clone(&self.permits).acquire_owned().await.map_err(|_| stopping())?;
-        self.start(permit, work).await.map_err(|_| stopping())?
+        finish(self.start(permit, work)).await
     }
 
     /// Like [`Workers::run`], but uses the reserve if all workers are busy. The work must not wait for queries.
@@ -57,19 +60,19 @@ impl Workers {
             permit = Arc::clone(&self.permits).acquire_owned() => permit,
             permit = Arc::clone(&self.reserve).acquire_owned() => permit,
         };
-        self.start(permit.map_err(|_| stopping())?, work).await.map_err(|_| stopping())?
+        finish(self.start(permit.map_err(|_| stopping())?, work)).await
     }
 
     fn start<T: Send + 'static>(
         &self,
         permit: OwnedSemaphorePermit,
         work: impl FnOnce() -> T + Send + 'static,
-    ) -> oneshot::Receiver<Result<T, ReqlError>> {
+    ) -> Outcome<T> {
         let (sender, outcome) = oneshot::channel();
         let (runtime, threads) = (Handle::current(), Arc::clone(&self.threads));
         self.threads.submit(Box::new(move || {
             let _runtime = runtime.enter();
-            let outcome = guarded(work);
+            let outcome = Seen::collect(|| guarded(work));
             // Updated before the result is sent, because the caller may submit another task
             // immediately, which this thread can run.
             threads.state.lock().running -= 1;
@@ -100,6 +103,15 @@ impl Workers {
         self.threads.submitted.notify_all();
         state.threads == 0
     }
+}
+
+/// The result of work on a worker, and the pending writes that it has seen.
+type Outcome<T> = oneshot::Receiver<(Result<T, ReqlError>, Option<Seen>)>;
+
+async fn finish<T>(outcome: Outcome<T>) -> Result<T, ReqlError> {
+    let (result, seen) = outcome.await.map_err(|_| stopping())?;
+    wait_for_seen(seen).await?;
+    result
 }
 
 /// The threads and their queue.

@@ -59,14 +59,13 @@ export interface AuthSettings {
   verify_email: boolean;
   self_service: boolean;
   allow_common_passwords: boolean;
-  strict_verification: boolean;
   login_links: boolean;
   invitations: boolean;
   mail_languages: string[];
 }
 
 /** The settings that the server omits while they have their default. */
-const OMITTED_SETTINGS = { verify_email: false, self_service: true, allow_common_passwords: false, strict_verification: false, login_links: false, invitations: false, mail_languages: [] };
+const OMITTED_SETTINGS = { verify_email: false, self_service: true, allow_common_passwords: false, login_links: false, invitations: false, mail_languages: [] };
 
 export interface MailState {
   mode: "smtp" | "dev" | "off";

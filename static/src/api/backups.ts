@@ -81,6 +81,8 @@ export interface TableRestore {
   into: string;
   /** The moment to restore; by default the last one of the backup. */
   time_ms?: number;
+  /** Whether its rows may go to other users with the names of their owners. */
+  allow_namesakes?: boolean;
 }
 
 const PATH = "backups";

@@ -18,7 +18,7 @@ export interface QueryAnswer {
   profile?: Json[];
 }
 
-export type Rights = Partial<Record<"read" | "write" | "delete" | "config" | "connect", boolean>>;
+export type Rights = Partial<Record<"read" | "write" | "delete" | "config" | "connect" | "truncate" | "create" | "usage" | "owner", boolean>>;
 
 /** A row of the table `permissions`. Without a database it applies to everything. */
 export interface PermissionRow {

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { changeAuthSettings, fetchAuthSettings, rotateSigningKey, type AuthSettings } from "../api/auth";
+  import { changeAuthSettings, fetchAuthSettings, fetchMail, rotateSigningKey, type AuthSettings } from "../api/auth";
   import { messageOf, serverAddress } from "../api/client";
   import Confirm from "../components/Confirm.svelte";
   import Loading from "../components/Loading.svelte";
@@ -10,7 +10,10 @@
 
   const PERIOD_MS = 10_000;
 
-  const settings = new Poll(fetchAuthSettings, PERIOD_MS);
+  const settings = new Poll(async () => {
+    const [stored, mail] = await Promise.all([fetchAuthSettings(), fetchMail()]);
+    return { ...stored, hasMail: mail.mode !== "off" };
+  }, PERIOD_MS);
   /** Only what the user has edited is sent, so that the changes of others stay. */
   let edits = $state<Partial<AuthSettings>>({});
   /** The return URLs as they are typed. */
@@ -54,11 +57,17 @@
       <header><h2>Sign-up and logins</h2></header>
       <div class="stack body">
         <label class="check"><input type="checkbox" bind:checked={() => shown.signup, (value) => (edits.signup = value)} />Anyone can sign up with an e-mail address</label>
+        {#if shown.hasMail}
+          <p class="soft">A sign-up counts only when its address is verified by mail.</p>
+        {:else if settings.value?.verify_email}
+          <p class="notice">This server sends no mail, so it refuses sign-ups.</p>
+          <label class="check"><input type="checkbox" bind:checked={() => !shown.verify_email, (value) => (edits.verify_email = !value)} />Accept unverified sign-ups, which reveal whether an address has an account</label>
+        {:else}
+          <p class="soft">This server sends no mail, so a sign-up is not verified, and reveals whether an address has an account.</p>
+        {/if}
         <label class="check"><input type="checkbox" bind:checked={() => shown.guests, (value) => (edits.guests = value)} />Anyone can get a guest account</label>
-        <label class="check"><input type="checkbox" bind:checked={() => shown.verify_email, (value) => (edits.verify_email = value)} />A sign-up counts only when its address is verified by mail</label>
         <label class="check"><input type="checkbox" bind:checked={() => shown.self_service, (value) => (edits.self_service = value)} />Users can change their address, change or reset their password, and delete their account</label>
         <label class="check"><input type="checkbox" bind:checked={() => shown.allow_common_passwords, (value) => (edits.allow_common_passwords = value)} />Common passwords are allowed</label>
-        <label class="check"><input type="checkbox" bind:checked={() => shown.strict_verification, (value) => (edits.strict_verification = value)} />Confirming an address always needs the password or the session that asked</label>
         <label class="check"><input type="checkbox" bind:checked={() => shown.login_links, (value) => (edits.login_links = value)} />Users can log in with a mailed link</label>
         <label class="check"><input type="checkbox" bind:checked={() => shown.invitations, (value) => (edits.invitations = value)} />Users with a verified address can invite others</label>
         <label class="field">

@@ -25,11 +25,12 @@
   let table = $state("");
   let typed = $state<string | null>(null);
   let moment = $state("");
+  let allowsNamesakes = $state(false);
   /** A table that still exists is restored next to it. */
   const into = $derived(typed ?? (names.includes(table) ? `${table}_restored` : table));
 
   async function restore(): Promise<void> {
-    await restoreTable(set.name, { table, into, ...(moment ? { time_ms: new Date(moment).getTime() } : {}) });
+    await restoreTable(set.name, { table, into, ...(allowsNamesakes ? { allow_namesakes: true } : {}), ...(moment ? { time_ms: new Date(moment).getTime() } : {}) });
   }
 </script>
 
@@ -53,4 +54,5 @@
     <input class="input" value={into} oninput={(event) => (typed = event.currentTarget.value)} required pattern="[A-Za-z0-9_\-]+\.[A-Za-z0-9_\-]+" title="DATABASE.TABLE" spellcheck="false" autocomplete="off" />
     <small>A new table with the documents, indexes and write hook. No existing table is changed.</small>
   </label>
+  <label class="check"><input type="checkbox" bind:checked={allowsNamesakes} />Allow namesakes: a newer user with an owner’s name gets those rows</label>
 </FormDialog>

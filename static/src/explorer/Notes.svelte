@@ -1,11 +1,11 @@
 <script lang="ts">
   import Trash from "@lucide/svelte/icons/trash-2";
   import X from "@lucide/svelte/icons/x";
+  import Confirm from "../components/Confirm.svelte";
   import Loading from "../components/Loading.svelte";
   import { formatMilliseconds, formatMoment, plural } from "../lib/format";
   import { find } from "../lib/search";
   import { session } from "../lib/session.svelte";
-  import { toasts } from "../lib/toasts.svelte";
   import { notebook } from "./notebook.svelte";
   import { saved, type SavedQuery } from "./saved.svelte";
 
@@ -15,6 +15,7 @@
 
   let shown = $state<"history" | "saved">("history");
   let typed = $state("");
+  let removing = $state<SavedQuery | null>(null);
   const history = $derived(find(notebook.history, typed, ({ text }) => text));
   const kept = $derived(find(saved.list, typed, ({ name, owner, text }) => `${name} ${owner} ${text}`));
   const all = $derived(shown === "history" ? notebook.history : saved.list);
@@ -23,14 +24,6 @@
     shown = "saved";
     // Other users may have shared queries in the meantime.
     void saved.load();
-  }
-
-  async function remove(query: SavedQuery): Promise<void> {
-    try {
-      await saved.remove(query);
-    } catch (error) {
-      toasts.fail(error);
-    }
   }
 </script>
 
@@ -74,10 +67,10 @@
           <button class="entry" type="button" onclick={() => notebook.show(query.text)}>
             <strong>{query.name}</strong>
             <code>{query.text}</code>
-            <small class="faint">{query.owner !== session.user ? `by ${query.owner}` : query.shared ? "shared with all users" : "only for you"}</small>
+            <small class="faint">{query.owner !== session.user ? `by ${query.owner}` : query.shared ? "shared" : "only for you"}</small>
           </button>
           {#if saved.mayRemove(query)}
-            <button class="button quiet icon" type="button" aria-label="Delete {query.name}" onclick={() => remove(query)}><Trash /></button>
+            <button class="button quiet icon" type="button" aria-label="Delete {query.name}" onclick={() => (removing = query)}><Trash /></button>
           {/if}
         </li>
       {:else}<li class="none soft">Save a query with <kbd>Ctrl</kbd> <kbd>S</kbd> to find it here.</li>{/each}
@@ -85,6 +78,12 @@
     {/if}
   </ul>
 </aside>
+{#if removing}
+  {@const query = removing}
+  <Confirm title="Delete “{query.name}”?" action="Delete" onconfirm={() => saved.remove(query)} onclose={() => (removing = null)}>
+    <p>{query.owner === session.user ? "This saved query" : `This saved query of ${query.owner}`} is deleted{query.shared ? " for all users" : ""}. That cannot be undone.</p>
+  </Confirm>
+{/if}
 
 <style>
   aside {

@@ -7,7 +7,7 @@ export interface SavedQuery {
   text: string;
   /** The user who saved it. */
   owner: string;
-  /** Whether all users see it. */
+  /** Whether the users who may read the table of saved queries see it. */
   shared: boolean;
   saved_ms: number;
 }

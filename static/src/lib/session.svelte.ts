@@ -1,8 +1,10 @@
+import { tick } from "svelte";
 import { fetchSession, messageOf, postLogin, postLogout, setCsrfToken, whenUnauthorized } from "../api/client";
 import { SYSTEM_DATABASE, TREE_DATABASE } from "../api/reql";
 import { socket } from "../api/socket";
 import type { SessionAnswer } from "../api/types";
 import { ADMIN, allows, type Right, type Scope } from "../users/permissions";
+import { claimStorage, releaseStorage, whenOwnerLeaves } from "./storage";
 import { confirmLeaving, hasUnsaved } from "./unsaved.svelte";
 
 /** The current user with its permissions. */
@@ -31,9 +33,16 @@ class Session {
   readonly seesTrees = $derived(this.may("read", { database: TREE_DATABASE }) || this.permissions.some(({ database, permissions }) => database === TREE_DATABASE && permissions.read));
 
   readonly #reload = (): void => void this.load();
+  /** `used` once the pages have been open. They serve only one user, and are loaded again for the next. */
+  #page: "fresh" | "used" | "ending" = "fresh";
 
   constructor() {
     whenUnauthorized(this.#reload);
+    whenOwnerLeaves(() => void this.#restart());
+    // The back button can bring back a page that has missed a logout.
+    addEventListener("pageshow", ({ persisted }) => {
+      if (persisted) this.#reload();
+    });
   }
 
   may(right: Right, scope: Scope): boolean {
@@ -64,11 +73,33 @@ class Session {
   async logout(): Promise<void> {
     if (!confirmLeaving()) return;
     await postLogout();
+    releaseStorage();
+    await this.#restart();
+  }
+
+  /** Loads the page again, so that no result, text or list of the previous user stays in memory. */
+  async #restart(): Promise<void> {
+    // The address may contain a query or a filter.
+    if (this.#page === "used") history.replaceState(null, "", location.pathname);
+    this.#page = "ending";
     socket.close();
-    this.#take(await fetchSession());
+
+    // An open form could hold up the reload with a question.
+    this.answer = null;
+    await tick();
+    location.reload();
   }
 
   #take(answer: SessionAnswer): void {
+    if (this.#page === "ending") return;
+    if (answer.user != null) {
+      if (!claimStorage(answer.user)) {
+        void this.#restart();
+        return;
+      }
+      this.#page = "used";
+    }
+
     // An open socket keeps the previous login.
     if (this.answer && this.answer.csrf !== answer.csrf) socket.close();
     setCsrfToken(answer.csrf ?? null);

@@ -83,7 +83,8 @@
   const support = [
     language.of([]),
     EditorView.updateListener.of((update) => {
-      if (update.docChanged) notebook.keep();
+      // The tab gets the new text from another listener, which may run later.
+      if (update.docChanged) queueMicrotask(() => notebook.keep());
       if (update.docChanged || update.selectionSet) {
         selection = update.state.selection.main;
         helpFor = enclosingCall(update.state.doc.toString(), update.state.selection.main.head);

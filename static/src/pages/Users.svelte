@@ -17,7 +17,7 @@
   import EditRole from "../users/EditRole.svelte";
   import NewScope from "../users/NewScope.svelte";
   import Password from "../users/Password.svelte";
-  import { applies, clearQuery, collectUsers, grantQuery, RIGHTS, settingOf, scopeName, type Right, type Setting, type Scope, type User, type UserRow } from "../users/permissions";
+  import { applies, clearQuery, collectUsers, grantQuery, rightsOf, settingOf, scopeName, type Right, type Setting, type Scope, type User, type UserRow } from "../users/permissions";
   import { erasureOf, ROLES } from "../users/roles";
 
   const PERIOD_MS = 5000;
@@ -27,6 +27,10 @@
     delete: "Delete documents, which also needs write",
     config: "Create, drop and configure tables and indexes",
     connect: "Open connections with r.http",
+    truncate: "Empty tables with TRUNCATE, which also needs write",
+    create: "Create tables and other objects of SQL, and own them",
+    usage: "If denied, suspends all other permissions in the scope",
+    owner: "Owns it, and so may do everything with a table unless that is denied here",
   };
 
   const users = new Poll(async () => {
@@ -50,9 +54,9 @@
     await users.refresh();
   }
 
-  async function clear(user: string, scope: Scope): Promise<void> {
+  async function clear(row: PermissionRow): Promise<void> {
     try {
-      await run(clearQuery(user, scope));
+      await run(clearQuery(row));
       await users.refresh();
     } catch (error) {
       toasts.fail(error);
@@ -124,15 +128,15 @@
               <thead>
                 <tr>
                   <th>Scope</th>
-                  {#each RIGHTS as right (right)}<th title={MEANING[right]}>{right}</th>{/each}
+                  {#each rightsOf(user.grants) as right (right)}<th title={MEANING[right]}>{right}</th>{/each}
                   <th><span class="unseen">Actions</span></th>
                 </tr>
               </thead>
               <tbody>
                 {#each scopesOf(user) as row (scopeName(row))}
                   <tr>
-                    <td><code>{scopeName(row)}</code></td>
-                    {#each RIGHTS as right (right)}
+                    <td><code>{scopeName(row)}</code>{#if row.permissions.owner}{" "}<span class="tag">owner</span>{/if}{#if row.permissions.usage === false}{" "}<span class="tag bad">no usage</span>{/if}</td>
+                    {#each rightsOf(user.grants) as right (right)}
                       <td data-right={right}>
                         {#if applies(right, row)}
                           {@const value = settingOf(row.permissions, right)}
@@ -142,7 +146,7 @@
                             {value}
                             onchange={(event) => grant(user.name, row, right, event.currentTarget.value as Setting)}
                           >
-                            <option value="inherit">{row.database !== undefined ? "inherit" : right === "delete" ? "like write" : "not set"}</option>
+                            <option value="inherit">{row.database !== undefined ? "inherit" : right === "delete" || right === "truncate" ? "like write" : "not set"}</option>
                             <option value="allow">allow</option>
                             <option value="deny">deny</option>
                           </select>
@@ -151,7 +155,7 @@
                     {/each}
                     <td class="number">
                       {#if row.database !== undefined}
-                        <button class="button quiet icon" type="button" aria-label="Clear {scopeName(row)} of {user.name}" onclick={() => clear(user.name, row)}><Trash /></button>
+                        <button class="button quiet icon" type="button" aria-label="Clear {scopeName(row)} of {user.name}" onclick={() => clear(row)}><Trash /></button>
                       {/if}
                     </td>
                   </tr>

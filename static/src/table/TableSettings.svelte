@@ -32,6 +32,7 @@
   let isServed = $state(Boolean(initial.graphql));
   let hook = $state(initial.write_hook ? functionOfHook(initial.write_hook.query) : "");
   let failure = $state<string | null>(null);
+  let warnings = $state.raw<string[]>([]);
   let hookFailure = $state<string | null>(null);
   const support = reqlSupport(() => knowledgeOf(place.database));
 
@@ -53,7 +54,7 @@
     const merged = reql`t => t.without("ttl").merge(${edit})`;
     const query = ttl ? reql`${row}.replace(t => t.merge(${edit}).merge({ttl: r.literal(${ttl})}))` : reql`${row}.replace(${merged})`;
     try {
-      await write(query);
+      warnings = (await write(query)).warnings ?? [];
       saved.settings = settings;
       failure = null;
       await catalog.load();
@@ -115,6 +116,7 @@
         {#if info.long_keys}<div><dt>Long keys</dt><dd>up to 1,536 bytes instead of 127</dd></div>{/if}
         <div><dt>Id</dt><dd><code>{info.id}</code></dd></div>
       </dl>
+      {#each warnings as warning, index (index)}<p class="notice warn" role="alert">{warning}</p>{/each}
       {#if failure}<p class="notice" role="alert">{failure}</p>{/if}
       <div><button class="button primary" type="submit">Save</button></div>
     </div>

@@ -22,9 +22,9 @@
 
   async function save(): Promise<void> {
     if (password !== again) throw new Error("The two passwords differ.");
-    const row = { id: name, password: password === "" ? false : password, ...(role ? { role } : {}) };
+    const row = { id: name, password, ...(role ? { role } : {}) };
     const users = systemTable("users");
-    await write(user === null ? reql`${users}.insert(${row})` : reql`${users}.get(${user}).update(${{ password: row.password }})`);
+    await write(user === null ? reql`${users}.insert(${row})` : reql`${users}.get(${user}).update(${{ password }})`);
     if (user === null && scope) await run(allowQuery(name, scope, rights));
     toasts.say(user === null ? `Created user ${name}.` : "The password is set.");
     onsaved();
@@ -44,10 +44,9 @@
   <label class="field">
     <span>Password</span>
     <!-- svelte-ignore a11y_autofocus -->
-    <input class="input" type="password" bind:value={password} autocomplete="new-password" autofocus={user !== null} />
+    <input class="input" type="password" bind:value={password} required autocomplete="new-password" autofocus={user !== null} />
   </label>
-  <label class="field"><span>Repeat the password</span><input class="input" type="password" bind:value={again} autocomplete="new-password" /></label>
-  <p class="soft">Leave it empty for a user without a password.</p>
+  <label class="field"><span>Repeat the password</span><input class="input" type="password" bind:value={again} required autocomplete="new-password" /></label>
   {#if user === null}
     <RoleField bind:role />
     <ScopeFields bind:scope bind:rights optional />

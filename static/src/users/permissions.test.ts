@@ -6,7 +6,7 @@ it("grants in the scope that is meant", () => {
   expect(grantQuery("ann", { database: "d" }, "write", "deny").text).toBe('r.db("d").grant("ann", {"write":false})');
   expect(grantQuery("ann", { database: "d", table: "t" }, "config", "inherit").text).toBe('r.db("d").table("t").grant("ann", {"config":null})');
   // `connect` only exists for everything, not for databases and tables.
-  expect(clearQuery("ann", { database: "d" }).text).toBe('r.db("d").grant("ann", {"read":null,"write":null,"delete":null,"config":null})');
+  expect(clearQuery({ user: "ann", database: "d", permissions: { usage: false } }).text).toBe('r.db("d").grant("ann", {"read":null,"write":null,"delete":null,"config":null,"usage":null})');
 });
 
 it("lists the wider scopes first", () => {
@@ -43,4 +43,12 @@ it("falls back on the role, and lets delete follow write", () => {
   expect(databases.map((database) => allows(rows, "config", { database }, "service"))).toEqual([false, false, false, false]);
   expect(databases.map((database) => allows(rows, "config", { database }, "dba"))).toEqual([true, true, true, false]);
   expect(allows([{ user: "ann", permissions: { write: true, delete: false } }], "delete", { database: "d" })).toBe(false);
+});
+
+it("gives an owner the rights on the table, unless usage is denied", () => {
+  const place = { database: "d", table: "t" };
+  const rows = [{ user: "ann", ...place, permissions: { owner: true, delete: false } }];
+  expect((["read", "write", "config", "delete"] as const).map((right) => allows(rows, right, place))).toEqual([true, true, true, false]);
+  expect(allows([{ user: "ann", database: "d", permissions: { owner: true } }], "read", place)).toBe(false);
+  expect(allows([...rows, { user: "ann", database: "d", permissions: { usage: false } }], "read", place, "dba")).toBe(false);
 });

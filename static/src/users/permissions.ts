@@ -2,8 +2,17 @@ import { AUTH_DATABASE, Query, reql, SYSTEM_DATABASE, tableQuery } from "../api/
 import type { Json, PermissionRow, Rights, Role } from "../api/types";
 import { momentOf } from "../lib/values";
 
-export const RIGHTS = ["read", "write", "delete", "config", "connect"] as const;
-export type Right = (typeof RIGHTS)[number];
+export type Right = keyof Rights;
+const USUAL_RIGHTS: Right[] = ["read", "write", "delete", "config", "connect"];
+/** These come from SQL's statements. */
+const SQL_RIGHTS: Right[] = ["truncate", "create", "usage", "owner"];
+/** What the owner of a table may do, unless its row for that table says otherwise. */
+const OF_OWNER: Right[] = ["read", "write", "delete", "truncate", "config"];
+
+/** The usual rights, and the others that some rows mention. */
+export function rightsOf(rows: readonly PermissionRow[]): Right[] {
+  return [...USUAL_RIGHTS, ...SQL_RIGHTS.filter((right) => rows.some((row) => right in row.permissions))];
+}
 
 /** The user with all permissions. */
 export const ADMIN = "admin";
@@ -42,6 +51,7 @@ export function settingOf(rights: Rights, right: Right): Setting {
 /**
  * Whether some rows of `permissions` allow something: the narrowest scope that mentions the right decides, and
  * otherwise the role. What is granted on everything includes neither the system tables nor the credentials.
+ * A denial of `usage` suspends all rights.
  */
 export function allows(rows: readonly PermissionRow[], right: Right, { database, table }: Scope, role: Role | null = null): boolean {
   const isOrdinary = database !== SYSTEM_DATABASE && database !== AUTH_DATABASE;
@@ -49,15 +59,23 @@ export function allows(rows: readonly PermissionRow[], right: Right, { database,
   if (database !== undefined && table !== undefined) levels.push({ database, table });
   if (database !== undefined) levels.push({ database });
   if (isOrdinary) levels.push({});
-  const granted = (name: Right): boolean | undefined =>
-    levels.map((level) => rows.find((row) => row.database === level.database && row.table === level.table)?.permissions[name]).find((value) => value !== undefined);
+  const applying = levels.flatMap((level) => rows.filter((row) => row.database === level.database && row.table === level.table));
+  if (applying.some((row) => row.permissions.usage === false)) return false;
+
+  const granted = (name: Right): boolean | undefined => applying.map((row) => valueOf(row, name)).find((value) => value !== undefined);
   const byRole = role === "dba" ? right !== "connect" && database !== AUTH_DATABASE : role === "service" && isOrdinary && right !== "connect" && right !== "config";
   if (right === "delete") return granted(right) !== false && (granted("write") ?? byRole);
   return granted(right) ?? byRole;
 }
 
-/** `connect` allows requests to web addresses and only exists for everything. */
+function valueOf({ table, permissions }: PermissionRow, right: Right): boolean | undefined {
+  const isImplied = table !== undefined && permissions.owner === true && OF_OWNER.includes(right);
+  return permissions[right] ?? (isImplied ? true : undefined);
+}
+
+/** `connect` allows requests to web addresses and only exists for everything, `usage` and `owner` only for databases and tables. */
 export function applies(right: Right, scope: Scope): boolean {
+  if (right === "usage" || right === "owner") return scope.database !== undefined;
   return right !== "connect" || scope.database === undefined;
 }
 
@@ -72,9 +90,9 @@ export function allowQuery(user: string, scope: Scope, rights: readonly Right[])
 }
 
 /** Removes all permissions of a scope. */
-export function clearQuery(user: string, scope: Scope): Query {
-  const rights = Object.fromEntries(RIGHTS.filter((right) => applies(right, scope)).map((right) => [right, null]));
-  return reql`${target(scope)}.grant(${user}, ${rights})`;
+export function clearQuery(row: PermissionRow): Query {
+  const rights = Object.fromEntries(rightsOf([row]).filter((right) => applies(right, row)).map((right) => [right, null]));
+  return reql`${target(row)}.grant(${row.user}, ${rights})`;
 }
 
 export function scopeName({ database, table }: Scope): string {

@@ -158,12 +158,13 @@ job("stop a query that runs for too long", 2, async (page, ask) => {
   expect(await endless).toBe("stopped");
 });
 
-job("run a query, and keep it for the team", 4, async (page, ask) => {
+job("run a query, and keep it for the team", 5, async (page, ask) => {
   await goTo(page, "Explorer");
   await type(page, "ReQL query", `${people}.group("city").count()`);
   await page.getByRole("button", { name: "Run", exact: true }).click();
   await expect(page.getByRole("status").filter({ hasText: "4 groups" })).toBeVisible();
   await page.getByRole("button", { name: "Save", exact: true }).click();
+  await page.getByRole("dialog").getByRole("checkbox").check();
   await page.getByRole("dialog").getByLabel("Name").fill("People of each city");
   await page.keyboard.press("Enter");
   await expect(page.getByText("Saved as “People of each city”.")).toBeVisible();

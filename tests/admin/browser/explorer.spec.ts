@@ -135,6 +135,7 @@ test("queries are remembered, saved and kept in tabs", async ({ page }) => {
   await expect(page.getByRole("tree", { name: "Result" })).toContainText("42");
   await page.keyboard.press("ControlOrMeta+s");
   await page.getByRole("dialog").getByLabel("Name").fill("The answer");
+  await expect(page.getByRole("dialog").getByLabel("Share")).not.toBeChecked();
   await expectAccessible(page, "save");
   await page.getByRole("dialog").getByRole("button", { name: "Save" }).click();
   await page.getByRole("button", { name: "New query" }).click();
@@ -149,7 +150,12 @@ test("queries are remembered, saved and kept in tabs", async ({ page }) => {
   await notes.getByRole("button", { name: /^The answer/ }).click();
   await expect(page.getByRole("textbox", { name: "ReQL query" })).toContainText("r.expr(1).add(41)");
   await expectAccessible(page, "notes");
+  await expect(notes.getByText("only for you")).toBeVisible();
   await notes.getByRole("button", { name: "Delete The answer" }).click();
+  await press(page.getByRole("dialog"), "Cancel");
+  await notes.getByRole("button", { name: "Delete The answer" }).click();
+  await expectAccessible(page, "deleting a saved query");
+  await press(page.getByRole("dialog", { name: "Delete “The answer”?" }), "Delete");
   await expect(notes.getByText("The answer")).toHaveCount(0);
 });
 

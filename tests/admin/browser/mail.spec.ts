@@ -19,8 +19,9 @@ async function inspect(page: Page, name: string): Promise<void> {
 test("the settings show their defaults, and are saved", async ({ page, request }) => {
   await open(page, "auth/settings");
   await expect(page.getByLabel("Users can change their address")).toBeChecked();
+  await expect(page.getByText("A sign-up counts only when its address is verified by mail.")).toBeVisible();
   await page.getByLabel("Users can change their address").uncheck();
-  for (const label of ["Anyone can sign up", "A sign-up counts only", "Common passwords", "mailed link"]) await page.getByLabel(label).check();
+  for (const label of ["Anyone can sign up", "Common passwords", "mailed link"]) await page.getByLabel(label).check();
   await page.getByLabel("Languages of mails").fill("en, fr");
   await page.getByLabel("Return URLs").fill("http://localhost:5173/\napp://done");
   await page.getByRole("button", { name: "Save" }).click();
@@ -41,7 +42,7 @@ test("the mails of --dev-mode are shown, and only web pages become links", async
   await expect(mails.getByRole("link")).toHaveText([/^http:\/\/localhost:5173\/#photondb_action=verify&code=/]);
   await inspect(page, "mails");
   const code = (await mails.getByRole("link").getAttribute("href"))!.split("code=")[1];
-  expect((await request.post("/api/auth/verify", { data: { code } })).status()).toBe(200);
+  expect((await request.post("/api/auth/verify", { data: { code, password: PASSWORD } })).status()).toBe(200);
 });
 
 test("an account loses its verified mark, and is erased", async ({ page, request }) => {

@@ -18,6 +18,7 @@ test("users get roles, lose the permission delete, and are restored", async ({ p
   await page.getByRole("button", { name: "User", exact: true }).click();
   const dialog = page.getByRole("dialog");
   await dialog.getByLabel("Name").fill("ann");
+  for (const label of ["Password", "Repeat the password"]) await dialog.getByLabel(label, { exact: true }).fill(PASSWORD);
   await dialog.getByLabel("Role").selectOption("dba");
   await dialog.getByRole("button", { name: "Create" }).click();
   const ann = page.getByRole("region", { name: "User ann" });

@@ -33,6 +33,9 @@ test("users are created with permissions", async ({ page, request }) => {
       ["orders", { read: true, write: false }],
     ]),
   );
+  // The rights of SQL appear when the user has one.
+  await query(request, 'r.db("test").table("orders").grant("ann", {owner: true})');
+  await expect(ann.getByLabel("owner of ann on test.orders")).toHaveValue("allow");
   await ann.getByRole("button", { name: "Clear test.orders of ann" }).click();
   await expect(ann.getByLabel("write of ann on test.orders")).toHaveCount(0);
 });

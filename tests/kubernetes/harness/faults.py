@@ -33,7 +33,7 @@ def lose_volumes(servers: Servers, *ordinals: int) -> None:
 def lose_node(servers: Servers, ordinal: int) -> None:
     """No node can mount the volume of this server any more. See `node/volumes.py`."""
     volume = servers.namespace.volumes()[f"data-{servers.pod_name(ordinal)}"].name
-    run("kubectl", "label", "node", "node", f"lacks-{volume}=true")
+    run("kubectl", "label", "node", "node", f"{volume}/node-")
     delete_pods(servers, ordinal, grace_seconds=1)
 
 

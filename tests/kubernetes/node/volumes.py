@@ -17,7 +17,10 @@ def provision(name: str, claim: Object) -> None:
     # A new file system is not empty either.
     (FOLDERS / name / "lost+found").mkdir(parents=True, exist_ok=True)
 
-    nodes = {"matchExpressions": [{"key": f"lacks-{name}", "operator": "DoesNotExist"}]}
+    # The only node has a name of its own for each volume, so a test can take one volume away.
+    label = f"{name}/node"
+    api.call("PATCH", "/api/v1/nodes/node", {"metadata": {"labels": {label: "node"}}})
+    nodes = {"matchExpressions": [{"key": label, "operator": "In", "values": ["node"]}]}
     spec = {
         "storageClassName": "folders",
         "claimRef": {key: claim["metadata"][key] for key in ("namespace", "name", "uid")},

@@ -1,4 +1,4 @@
-import type { MailLink } from "@photondb/sdk";
+import { type MailLink, PhotonError } from "@photondb/sdk";
 import { useState, useSyncExternalStore } from "react";
 import { r } from "./db";
 import { Card, Form, Password } from "./Form";
@@ -21,8 +21,20 @@ function subscribe(listener: () => void) {
 /** Returns the link in a mail that has led to this page, until the user is done with it. */
 export const useMailLink = () => useSyncExternalStore(subscribe, () => opened);
 
-export function FromMail({ link: { action, code } }: { link: MailLink }) {
+function Verify({ code }: { code: string }) {
   const [confirmed, setConfirmed] = useState<string>();
+  // A code counts only with the login or the password of whoever has asked for it.
+  const [needsPassword, setNeedsPassword] = useState(!r.auth.user);
+  const confirm = async ({ password }: { password?: string }) => {
+    try {
+      const email = await r.auth.verifyEmail(code, password);
+      setConfirmed(email);
+      if (password && !r.auth.user) await r.auth.logIn(email, password);
+    } catch (error) {
+      if (needsPassword || !(error instanceof PhotonError && error.status === 403)) throw error;
+      setNeedsPassword(true);
+    }
+  };
   if (confirmed) {
     return (
       <Card title="Your address is confirmed">
@@ -31,16 +43,18 @@ export function FromMail({ link: { action, code } }: { link: MailLink }) {
       </Card>
     );
   }
-  if (action === "verify") {
-    // This takes a click, because mail scanners open links too.
-    return (
-      <Card title="Confirm your address">
-        <p>Go on only if you have asked for this mail.</p>
-        <Form button="Confirm" action={async () => setConfirmed(await r.auth.verifyEmail(code))} />
-        <button onClick={() => show(null)}>Cancel</button>
-      </Card>
-    );
-  }
+  // This takes a click, because mail scanners open links too.
+  return (
+    <Card title="Confirm your address">
+      <p>{needsPassword ? "Enter the password with which you have asked for this mail." : "Go on only if you have asked for this mail."}</p>
+      <Form button="Confirm" action={confirm}>{needsPassword && <Password />}</Form>
+      <button onClick={() => show(null)}>Cancel</button>
+    </Card>
+  );
+}
+
+export function FromMail({ link: { action, code } }: { link: MailLink }) {
+  if (action === "verify") return <Verify code={code} />;
   return (
     <Card title="Choose a new password">
       <Form button="Save and log in" action={({ password }) => r.auth.resetPassword(code, password).then(() => show(null))}>

@@ -1,6 +1,6 @@
 import { expect, type Page, test } from "@playwright/test";
 import { Mailbox } from "../mailbox.js";
-import { add, goOffline, inspect, lists, PASSWORD, signUp, start, stop, stored, tasks } from "./example.js";
+import { add, goOffline, inspect, keptLink, lists, PASSWORD, signUp, start, stop, stored, tasks } from "./example.js";
 
 const SECOND_PASSWORD = "another long password";
 const THIRD_PASSWORD = "the third long password";
@@ -18,9 +18,12 @@ async function submit(page: Page, name: string, fields: Record<string, string> =
   await button.click();
 }
 
-/** Sends a request as `admin` to the server that a page is logged in to. */
+/** The URL of the API to which a page is logged in. */
+const apiOf = async (page: Page): Promise<string> => (await page.evaluate(() => Object.keys(localStorage)[0]!)).split(" ")[1]!;
+
+/** Sends a request as `admin` to that server. */
 async function administer(page: Page): Promise<(method: string, path: string, data?: object) => Promise<any>> {
-  const api = (await page.evaluate(() => Object.keys(localStorage)[0]!)).split(" ")[1];
+  const api = await apiOf(page);
   return async (method, path, data) => (await page.request.fetch(api + path, { method, data })).json();
 }
 
@@ -28,7 +31,7 @@ test("a member verifies, resets, changes and deletes the account, with mail over
   const mailbox = await new Mailbox().start();
   try {
     const url = await start({}, mailbox.flags);
-    const ida = await signUp(browser, url, "ida@example.com");
+    const ida = await signUp(browser, url, "ida@example.com", mailbox);
     const admin = await administer(ida);
     const tab = await ida.context().newPage();
     const phone = await (await browser.newContext()).newPage();
@@ -36,10 +39,13 @@ test("a member verifies, resets, changes and deletes the account, with mail over
     await add(ida, "New task", "Book the cabin");
 
     await test.step("the link verifies the address in all tabs, once", async () => {
+      const [{ uid }] = (await admin("GET", "auth/accounts?search=ida@")).items;
+      await admin("PATCH", `auth/accounts/${uid}`, { email_verified: false });
       await press(ida, "Account");
       await expect(section(ida, "Address")).toContainText("Not verified");
       await expect(section(ida, "Devices")).toContainText("This device");
       await inspect(ida, "account");
+      await press(ida, "Send the link again");
       const link = await mailbox.link("ida@example.com", "verify");
       await tab.goto(link);
       await expect(title(tab)).toHaveText("Confirm your address");
@@ -144,13 +150,12 @@ test("a guest becomes a member, and a sign-up waits for its link, with the mails
   await page.goto(url);
   await submit(page, "Try it as a guest");
   await add(page, "New list", "Garden");
-  const admin = await administer(page);
-  await admin("PATCH", "auth/settings", { verify_email: true });
-  const confirm = async (address: string): Promise<void> => {
-    const text = async () => (await admin("GET", "auth/mail")).items.find(({ to }: { to: string }) => to === address)?.text ?? "";
-    await expect.poll(text).toContain(url);
-    await page.goto(/http\S+/.exec(await text())![0]);
-    await submit(page, "Confirm");
+  const api = await apiOf(page);
+  const confirm = async (address: string, fields = {}): Promise<void> => {
+    await page.goto(await keptLink(page, api, address));
+    await expect(title(page)).toHaveText("Confirm your address");
+    await inspect(page, "confirmation");
+    await submit(page, "Confirm", fields);
     await press(page, "Continue");
   };
 
@@ -167,7 +172,6 @@ test("a guest becomes a member, and a sign-up waits for its link, with the mails
   await submit(page, "Sign up", { Email: "eva@example.com", Password: PASSWORD });
   await expect(page.getByRole("alert")).toContainText("We have sent you a mail.");
   await inspect(page, "sign-up");
-  await confirm("eva@example.com");
-  await submit(page, "Log in", { Email: "eva@example.com", Password: PASSWORD });
+  await confirm("eva@example.com", { Password: PASSWORD });
   await expect(title(page)).toHaveText("Welcome");
 });

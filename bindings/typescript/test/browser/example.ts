@@ -1,10 +1,11 @@
 /** Starts the example, and uses its page. */
 
 import { AxeBuilder } from "@axe-core/playwright";
-import { type Browser, expect, type Page } from "@playwright/test";
+import { type Browser, expect, type Page, type Response } from "@playwright/test";
 import { type ChildProcess, spawn } from "node:child_process";
 import { rmSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import type { Mailbox } from "../mailbox.js";
 import { end, IS_LONG, lineOf } from "../servers.js";
 
 const folder = fileURLToPath(new URL("../../example/", import.meta.url));
@@ -21,7 +22,20 @@ export function start(variables: Record<string, string> = {}, flags: string[] = 
 
 export const stop = (): Promise<void> => end(example, "SIGTERM");
 
-export async function signUp(browser: Browser, url: string, email: string): Promise<Page> {
+const isSignUp = (response: Response): boolean => response.url().endsWith("auth/signup") && response.request().method() === "POST";
+
+/** Waits for a mail that a server with `--dev-mode` keeps, and returns its link. `api` is the URL of its API. */
+export async function keptLink(page: Page, api: string, email: string): Promise<string> {
+  const text = async (): Promise<string> => {
+    const { items } = await (await page.request.get(`${api}auth/mail`)).json();
+    return items.find(({ to }: { to: string }) => to === email)?.text ?? "";
+  };
+  await expect.poll(text).toContain("http");
+  return /http\S+/.exec(await text())![0];
+}
+
+/** Signs up in a new browser. If the server has mail, the address is confirmed in a second tab. */
+export async function signUp(browser: Browser, url: string, email: string, mailbox?: Mailbox): Promise<Page> {
   const page = await (await browser.newContext()).newPage();
   // A client begins with a random server. This one begins with the first.
   await page.addInitScript(() => void (Math.random = () => 0));
@@ -29,7 +43,17 @@ export async function signUp(browser: Browser, url: string, email: string): Prom
   await page.getByRole("button", { name: "Create an account" }).click();
   await page.getByLabel("Email").fill(email);
   await page.getByLabel("Password").fill(PASSWORD);
-  await page.getByRole("button", { name: "Sign up" }).click();
+  const [answer] = await Promise.all([page.waitForResponse(isSignUp), page.getByRole("button", { name: "Sign up" }).click()]);
+
+  if (answer.status() === 202) {
+    const tab = await page.context().newPage();
+    await tab.goto(await (mailbox?.link(email, "verify") ?? keptLink(page, answer.url().replace("auth/signup", ""), email)));
+    await tab.getByLabel("Password").fill(PASSWORD);
+    await tab.getByRole("button", { name: "Confirm" }).click();
+    await tab.getByRole("button", { name: "Continue" }).click();
+    await expect(tab.getByRole("status")).toHaveText("Up to date");
+    await tab.close();
+  }
   await expect(page.getByRole("status")).toHaveText("Up to date");
   return page;
 }

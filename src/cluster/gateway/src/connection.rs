@@ -10,7 +10,8 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_datum::Datum;
 use photondb_reql::{Query, decode_query};
-use photondb_router::{Stage, Target, decide};
+use photondb_router::{Decision, Outage, Refusal, Stage, Target, decide};
+use photondb_wire::gateway::RequestKind;
 use photondb_wire::spans::Requester;
 use photondb_wire::{
     Credentials, Event, Frame, NONCE_BYTES, ScramCredentials, ServerProtocol, write_server_info,
@@ -22,6 +23,7 @@ use crate::class::{QueryClass, Sender};
 use crate::lane::{Driver, Lane};
 use crate::login::{Login, log_in};
 use crate::outgoing::Outgoing;
+use crate::queries::refusal_error;
 use crate::servers::{ServerInfo, Servers, read};
 
 /// Maximum time from the connection to the end of the login.
@@ -145,7 +147,23 @@ async fn receive<S: Servers>(
                 driver.outgoing.append(|out| write_server_info(frame.token, &info, out));
                 continue;
             }
-            let lane = if own.has(frame.token) || runs_here(&frame, leader, driver) { own } else { leader };
+            let lane = if own.has(frame.token) {
+                own
+            } else if leader.has(frame.token) {
+                leader
+            } else {
+                match route(&frame, leader, driver) {
+                    // The lanes would run it, because this server leads.
+                    Decision::Refuse(refusal @ Refusal::Unavailable(Outage::SecondDatabase))
+                        if RequestKind::of(&frame.body) == RequestKind::Other =>
+                    {
+                        refuse(&frame, refusal, driver.outgoing)?;
+                        continue;
+                    }
+                    decision if decision.target() == Some(Target::Replica) => own,
+                    _ => leader,
+                }
+            };
             lane.receive(frame).await;
         }
         if !read(&mut input, protocol.input()).await? {
@@ -154,14 +172,21 @@ async fn receive<S: Servers>(
     }
 }
 
-/// Whether a request is a new query for the server that the driver is connected to.
-fn runs_here<S: Servers>(frame: &Frame, leader: &Lane<'_, S>, driver: &Driver<'_, S>) -> bool {
-    if leader.has(frame.token) {
-        return false;
-    }
+/// The router's decision about a request that belongs to no open query.
+fn route<S: Servers>(frame: &Frame, leader: &Lane<'_, S>, driver: &Driver<'_, S>) -> Decision {
     let sender = Sender { expects_order: driver.expects_order, has_noreply: &|| leader.has_noreply() };
     let class = QueryClass::sent_by(sender, &frame.body).with_partitions(driver.servers.partitions());
-    decide(&class, driver.servers.state(), Stage::New).target() == Some(Target::Replica)
+    decide(&class, driver.servers.state(), Stage::New)
+}
+
+/// Answers a new query with a refusal. A client that expects no reply learns of it by the end of its connection.
+fn refuse(frame: &Frame, refusal: Refusal, outgoing: &Outgoing) -> io::Result<()> {
+    if matches!(decode_query(&frame.body), Ok(Query::Start(query)) if query.flag("noreply", false)) {
+        return Err(io::Error::new(io::ErrorKind::ConnectionRefused, "a query with `noreply` was refused"));
+    }
+
+    outgoing.append(|out| refusal_error(refusal, &frame.body).write(frame.token, out));
+    Ok(())
 }
 
 /// Whether a driver asks to which server it is connected.

@@ -9,6 +9,7 @@
 //! Invariants:
 //!
 //! * A group that does not answer is an error, never a shorter result.
+//! * Files that may have the only copy of a write are set aside, and never deleted.
 //! * A group accepts a write only for the version of the table that it has logged.
 //! * A view reads a table only in the groups that its snapshot of the root names.
 //! * A feed receives each change of a group once and in order, or ends with an error.
@@ -37,6 +38,7 @@ mod status;
 pub use director::Departure;
 pub use environment::{Environment, Lane, RootLeader};
 pub use groups::Groups;
+pub use host::stored::{StoredGroups, open_to_check};
 pub use memory::{LOG_CACHE_BYTES, MemoryShare};
 pub use message::is_well_formed;
 pub use readiness::{GroupHealth, GroupReadiness};

@@ -178,6 +178,7 @@ impl Group for MemberBackend {
         let state = self.standing.group_state(self.mesh.leader(), self.peers.minority.is_majority_lost());
         GroupState {
             has_catalog_lease: self.peers.partitions.groups.exist() && self.peers.lease.is_valid(),
+            is_second_database: self.mesh.is_second_database(),
             ..state
         }
     }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use photondb_mesh::{ClusterError, MemberFiles, Mesh, prepare_copy};
+use photondb_mesh::{ClusterError, MemberFiles, Mesh, prepare_copy, set_data_aside};
 use photondb_replica::Replica;
 use photondb_sharding::{Sharding, rescue_documents};
 use photondb_storage::{DiskEngine, DiskSpace, Engine, OpenOptions, RealDisk, StorageError};
@@ -78,7 +78,7 @@ impl DataCopy {
 }
 
 /// Returns whether the copy of a server's data is newer than what it has. If so, adds the documents that the copy lacks.
-/// Damaged data counts as old.
+/// Damaged data counts as old, and is set aside.
 pub(crate) fn accept_copy(copy: &Path, own: &Path) -> Result<bool, MemberError> {
     let open = |directory: &Path| {
         let engine = DiskEngine::open(OpenOptions::new(Arc::new(RealDisk::open(directory)?)))?;
@@ -93,7 +93,11 @@ pub(crate) fn accept_copy(copy: &Path, own: &Path) -> Result<bool, MemberError> 
             own.close()?;
             copied > applied
         }
-        Err(StorageError::Corrupt { .. } | StorageError::LogMissing { .. }) => true,
+        Err(StorageError::Corrupt { .. } | StorageError::LogMissing { .. }) => {
+            // Its documents cannot be rescued, and the copy has only stubs for the shards of this server.
+            set_data_aside(own)?;
+            true
+        }
         // This server may have the only replica of a shard.
         Err(error) => return Err(error.into()),
     };

@@ -6,7 +6,7 @@ use std::path::Path;
 use photondb_catalog::{store_first_settings, stored_server};
 use photondb_mesh::{
     Authority, ClusterError, Credentials, Identity, MemberFiles, add, allows_nonvoting, forget,
-    generated_name,
+    generated_name, set_data_aside,
 };
 use photondb_replica::{LogTrees, Member, Replica, assign_cluster_id};
 use photondb_server::database::{DatabaseOptions, OpenError, open_engine};
@@ -97,7 +97,11 @@ pub(crate) fn join(
     let files = add(&credentials, &options.join, &member, options.has_newcomer, options.join_timeout)
         .map_err(failed)?;
     if has_left {
-        // Until a cluster has admitted the server, this may be the last copy of the data.
+        // Until its own cluster has admitted the server again, this may be the last copy of the data.
+        let former_cluster = MemberFiles::read(directory).ok().flatten().and_then(|former| former.cluster);
+        if former_cluster.is_none() || former_cluster != files.cluster {
+            set_data_aside(directory)?;
+        }
         forget(directory)?;
     }
     make_folder(&MemberFiles::folder(directory))?;

@@ -20,6 +20,7 @@ mod error;
 
 mod former_member;
 mod group_environment;
+mod inspection;
 mod joining;
 mod leading;
 mod lease_grantor;
@@ -55,6 +56,7 @@ mod upgrade;
 use photondb_storage::TreeId;
 
 pub use error::{Ended, MemberError};
+pub use inspection::{lost_logs, member_engines};
 pub use lifecycle::Serving;
 pub use member::Member;
 pub use minority::{given_up_shards, incomplete_tables_in};

@@ -16,6 +16,7 @@ use tokio::task::spawn_blocking;
 use crate::disk::{OpenStorage, accept_copy};
 use crate::error::{Ended, MemberError};
 use crate::former_member::{OUTDATED, retire};
+use crate::inspection::log_folder;
 use crate::joining::{found_cluster, join};
 use crate::lifecycle::{RunningMember, Serving};
 use crate::minority::given_up_shards;
@@ -157,7 +158,7 @@ impl Member {
 /// Fails unless the encryption keys fit, before a copy of the leader's data can replace anything.
 fn check_keys(directory: &Path) -> Result<(), MemberError> {
     photondb_storage::check_encryption_keys(directory)?;
-    Ok(photondb_storage::check_encryption_keys(&MemberFiles::folder(directory).join("log"))?)
+    Ok(photondb_storage::check_encryption_keys(&log_folder(directory))?)
 }
 
 /// Carries out a repair that a command has requested, unless it would give up shards without permission.
@@ -218,7 +219,7 @@ pub(crate) fn log_bytes_max() -> usize {
 }
 
 pub(crate) fn open_log(directory: &Path) -> Result<Arc<dyn Engine>, MemberError> {
-    let folder = MemberFiles::folder(directory).join("log");
+    let folder = log_folder(directory);
     make_folder(&folder)?;
     let options = OpenOptions {
         cache_bytes_max: LOG_CACHE_BYTES,

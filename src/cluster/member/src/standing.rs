@@ -75,7 +75,7 @@ impl Standing {
             replica: if self.is_behind() { ReplicaState::Behind } else { ReplicaState::Following },
             is_majority_lost,
             is_cut_off: self.is_cut_off.load(Ordering::Relaxed),
-            has_catalog_lease: false,
+            ..GroupState::default()
         }
     }
 }

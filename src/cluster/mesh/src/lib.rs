@@ -76,5 +76,7 @@ pub use repair::{RepairPlan, begin_repair, plan_repair, repair_running};
 pub use secret_files::reseal_secrets;
 pub use strangers::ForeignMember;
 pub use successor::Successor;
-pub use tool::{MemberStatus, add, copy_data, forget, incomplete_tables, members, remove, status};
+pub use tool::{
+    MemberStatus, add, copy_data, forget, incomplete_tables, members, remove, set_data_aside, status,
+};
 pub use upgrade::{allows_nonvoting, finish_upgrade, wait_until_caught_up};

@@ -189,7 +189,21 @@ impl Mesh {
 
     /// A server of another cluster that keeps addressing this one as its peer.
     pub fn foreign_member(&self) -> Option<ForeignMember> {
+        self.review_claim();
         self.strangers.member()
+    }
+
+    /// Whether this server has lost the data of its cluster and founded another one, as far as it can tell.
+    pub fn is_second_database(&self) -> bool {
+        self.review_claim();
+        self.strangers.is_claimed()
+    }
+
+    /// A stranger must not be able to take a cluster of several servers out of service.
+    fn review_claim(&self) {
+        if self.strangers.is_claimed() && self.replica().is_some() && !self.is_alone() {
+            self.strangers.dismiss_claim();
+        }
     }
 
     /// Whether a new server that does not answer may be copying the data from this one.

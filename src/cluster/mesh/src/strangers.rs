@@ -1,6 +1,7 @@
 //! Servers that connect to this one, and do not belong to its cluster.
 
 use std::net::{IpAddr, SocketAddr};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -29,6 +30,8 @@ pub struct ForeignMember {
 pub(crate) struct Strangers {
     started: Instant,
     member: Mutex<Option<(ForeignMember, Instant)>>,
+    /// Whether a credible one has appeared since the start.
+    is_claimed: AtomicBool,
     member_logged: Throttle,
     failure_logged: Throttle,
 }
@@ -52,6 +55,7 @@ impl Strangers {
         Self {
             started: Instant::now(),
             member: Mutex::default(),
+            is_claimed: AtomicBool::new(false),
             member_logged: Throttle::default(),
             failure_logged: Throttle::default(),
         }
@@ -61,6 +65,9 @@ impl Strangers {
     pub(crate) fn note_member(&self, ip: IpAddr, has_certificate: bool) {
         let was_credible = self.member().is_some_and(|member| member.is_credible);
         let is_credible = has_certificate || was_credible || self.started.elapsed() < START_TIME;
+        if is_credible {
+            self.is_claimed.store(true, Ordering::Release);
+        }
         *self.member.lock() = Some((ForeignMember { ip, is_credible, has_certificate }, Instant::now()));
         if self.member_logged.is_due() {
             tracing::error!(
@@ -84,8 +91,20 @@ impl Strangers {
         }
     }
 
-    /// The last server of another cluster that has addressed this one as its peer, unless it has given up.
+    /// The last server of another cluster that has addressed this one as its peer, unless it has given up. A claim stays,
+    /// because the lost data does not return when the other servers fall silent.
     pub(crate) fn member(&self) -> Option<ForeignMember> {
-        self.member.lock().filter(|(_, at)| at.elapsed() < ATTEMPT_AGE_MAX).map(|(member, _)| member)
+        let (member, at) = (*self.member.lock())?;
+        (self.is_claimed() || at.elapsed() < ATTEMPT_AGE_MAX).then_some(member)
+    }
+
+    /// Whether another cluster has credibly claimed this server.
+    pub(crate) fn is_claimed(&self) -> bool {
+        self.is_claimed.load(Ordering::Acquire)
+    }
+
+    /// Forgets the claim, but not the attempts of the other cluster.
+    pub(crate) fn dismiss_claim(&self) {
+        self.is_claimed.store(false, Ordering::Release);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::ErrorKind;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use capnp_rpc::RpcSystem;
@@ -346,20 +346,32 @@ pub fn forget(directory: &Path) -> Result<(), ClusterError> {
 
 /// Removes the files of the storage engine.
 pub(crate) fn remove_data(directory: &Path) -> Result<(), ClusterError> {
-    let fail = |path: &Path| {
-        let path = path.to_owned();
-        move |source| ClusterError::File { path, source }
-    };
-    let entries = match fs::read_dir(directory) {
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
-        entries => entries.map_err(fail(directory))?,
-    };
-    for entry in entries {
-        let path = entry.map_err(fail(directory))?.path();
-        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        if name == "data" || name.starts_with("log-") {
-            fs::remove_file(&path).map_err(fail(&path))?;
-        }
+    for path in data_files(directory)? {
+        fs::remove_file(&path).map_err(|source| ClusterError::File { path: path.clone(), source })?;
     }
     Ok(())
+}
+
+/// Moves the files of the storage engine out of the way, because no other server may have their documents.
+pub fn set_data_aside(directory: &Path) -> Result<(), ClusterError> {
+    photondb_storage::set_aside(&data_files(directory)?, directory, "data")
+        .map_err(|source| ClusterError::File { path: directory.to_owned(), source })
+}
+
+fn data_files(directory: &Path) -> Result<Vec<PathBuf>, ClusterError> {
+    let failed = |source| ClusterError::File { path: directory.to_owned(), source };
+    let entries = match fs::read_dir(directory) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+        entries => entries.map_err(failed)?,
+    };
+
+    let mut paths = Vec::new();
+    for entry in entries {
+        let entry = entry.map_err(failed)?;
+        let name = entry.file_name();
+        if name == "data" || name.to_string_lossy().starts_with("log-") {
+            paths.push(entry.path());
+        }
+    }
+    Ok(paths)
 }

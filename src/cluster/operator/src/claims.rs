@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::core::v1::{
-    Node, NodeSelectorRequirement, NodeSelectorTerm, PersistentVolume, PersistentVolumeClaim,
-};
+use k8s_openapi::api::core::v1::{Node, NodeSelectorTerm, PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::api::ListParams;
 use kube::{Api, Client};
 
 use crate::error::OperatorError;
 use crate::observation::{Claim, ClaimState};
+
+/// How the labels end that name one node, such as `kubernetes.io/hostname` and `topology.topolvm.io/node`.
+const NODE_LABEL_NAMES: [&str; 4] = ["hostname", "node", "nodeid", "nodename"];
 
 /// The number of bytes in a quantity of Kubernetes, such as `10Gi`.
 pub fn quantity_bytes(quantity: &str) -> Option<u64> {
@@ -50,36 +51,48 @@ pub(crate) fn observe(claim: &PersistentVolumeClaim) -> Claim {
     }
 }
 
-/// Whether all nodes that could mount the volume of a claim have been deleted. A node that is only down still counts.
+/// Whether the volume of a claim was on nodes that have all been deleted. A node that is only down still counts.
 pub(crate) async fn has_lost_its_nodes(
     client: &Client,
     claim: &PersistentVolumeClaim,
 ) -> Result<bool, OperatorError> {
     let Some(name) = claim.spec.as_ref().and_then(|spec| spec.volume_name.as_ref()) else { return Ok(false) };
     let volume = Api::<PersistentVolume>::all(client.clone()).get(name).await?;
-    let Some(affinity) = volume.spec.and_then(|spec| spec.node_affinity?.required) else { return Ok(false) };
+    let Some(selectors) = holding_nodes(&volume) else { return Ok(false) };
 
     let nodes = Api::<Node>::all(client.clone());
-    for term in &affinity.node_selector_terms {
-        if !nodes.list_metadata(&ListParams::default().labels(&label_selector(term))).await?.items.is_empty()
-        {
+    for selector in &selectors {
+        if !nodes.list_metadata(&ListParams::default().labels(selector)).await?.items.is_empty() {
             return Ok(false);
         }
     }
     Ok(true)
 }
 
-/// Leaves out what a selector of labels cannot express, and so finds more nodes rather than fewer.
-fn label_selector(term: &NodeSelectorTerm) -> String {
-    let translate =
-        |NodeSelectorRequirement { key, operator, values }: &NodeSelectorRequirement| match operator.as_str()
-        {
-            "In" | "NotIn" => {
-                Some(format!("{key} {} ({})", operator.to_lowercase(), values.as_ref()?.join(",")))
-            }
-            "Exists" => Some(key.clone()),
-            "DoesNotExist" => Some(format!("!{key}")),
-            _ => None,
-        };
-    term.match_expressions.iter().flatten().filter_map(translate).collect::<Vec<_>>().join(",")
+/// The selectors of labels for the nodes whose own disks hold a volume. `None` if it may outlive its nodes, as a disk does
+/// that is tied to a zone or a rack: the next node there can mount it.
+pub fn holding_nodes(volume: &PersistentVolume) -> Option<Vec<String>> {
+    let spec = volume.spec.as_ref()?;
+    // The other sources are network storage. A CSI driver can be either, which only its labels show.
+    if spec.local.is_none() && spec.host_path.is_none() && spec.csi.is_none() {
+        return None;
+    }
+
+    let terms = &spec.node_affinity.as_ref()?.required.as_ref()?.node_selector_terms;
+    if terms.is_empty() {
+        return None;
+    }
+    terms.iter().map(named_nodes).collect()
+}
+
+/// Selects the nodes that a term names. Its other conditions are left out, because a node that fails them still has its disk.
+fn named_nodes(term: &NodeSelectorTerm) -> Option<String> {
+    let names_a_node = |label: &str| {
+        let name = label.rsplit('/').next().unwrap_or(label).replace(['-', '_'], "");
+        NODE_LABEL_NAMES.contains(&name.to_ascii_lowercase().as_str())
+    };
+    let mut conditions = term.match_expressions.iter().flatten();
+    let condition =
+        conditions.find(|condition| condition.operator == "In" && names_a_node(&condition.key))?;
+    Some(format!("{} in ({})", condition.key, condition.values.as_ref()?.join(",")))
 }

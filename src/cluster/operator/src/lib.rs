@@ -28,6 +28,6 @@ mod snapshot;
 mod stateful_set;
 mod status;
 
-pub use claims::quantity_bytes;
+pub use claims::{holding_nodes, quantity_bytes};
 pub use controller::run;
 pub use error::OperatorError;

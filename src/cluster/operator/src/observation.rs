@@ -40,7 +40,7 @@ pub struct Wanted {
     pub storage_bytes: u64,
     /// Whether the operator only reports.
     pub is_paused: bool,
-    /// Whether it may delete a claim that no node can mount.
+    /// Whether it may delete a claim whose volume is lost.
     pub replaces_lost_claims: bool,
 }
 
@@ -124,7 +124,7 @@ pub enum ClaimState {
     Unbound,
     /// It has a volume.
     Bound,
-    /// No node can mount its volume any more.
+    /// Its volume is gone, or was on nodes that have been deleted.
     Lost,
     /// It was deleted, and vanishes with its pod.
     Terminating,

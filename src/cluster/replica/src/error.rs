@@ -20,6 +20,11 @@ pub enum ReplicaError {
         "the data of this server is older than its replication log in the folder `cluster`. Restore the whole directory from the same snapshot"
     )]
     DataOlderThanLog,
+    /// The log is missing or ends before the data, and no other voter has its entries.
+    #[error(
+        "the replication log in the folder `cluster/log` is missing or older than the data, so the last acknowledged writes may be lost. Put that folder back. To continue without these writes, run `photondb cluster repair -d DIRECTORY`, and start the server again"
+    )]
+    LogLost,
     /// This server and the leader have committed different changes.
     #[error(
         "this server and the leader of its cluster have accepted different writes, because servers were started from older snapshots of their directories. To give up the writes that only this server has, start it with --join and a new data directory. To keep its data instead, stop all other servers and run `photondb cluster repair` here"

@@ -16,6 +16,7 @@
 //! * A follower that has acknowledged an entry learns of its commit without a further write, even if heartbeats stall.
 //! * A server votes and acknowledges only what is durable on its disk.
 //! * A server that knows that it has lost acknowledged entries helps to elect no leader that lacks them.
+//! * The only voter does not start without its log. Only a repair gives up the entries in it.
 //!
 //! Does not know about: what keys and values mean, networks, how servers join.
 //!
@@ -83,6 +84,7 @@ pub use node::{Node, NodeOptions, Ready, Refusal, TICK};
 pub use priority::Priority;
 pub use progress::{Follower, Role, Status};
 pub use reads::Lease;
-pub use repair::Repair;
+pub use recovery::check_log;
+pub use repair::{Repair, begin_log};
 pub use replica::{Links, Replica, ReplicaOptions, Upkeep};
 pub use save::Save;

@@ -9,6 +9,7 @@ use photondb_storage::{Batch, Engine};
 use raft::eraftpb::{Message, MessageType};
 use raft::{ProgressState, StateRole};
 
+use crate::apply;
 use crate::error::ReplicaError;
 use crate::format::encoded;
 use crate::log::{COPY_REQUESTED, EntryId, RaftLog};
@@ -48,7 +49,26 @@ fn floor_batch(trees: LogTrees, floor: Option<EntryId>) -> Batch {
     batch
 }
 
-/// Reads the log of a server. Begins a new one if it does not continue the data.
+/// Fails if some data has no log, or if its only voter would not start with this one. Changes nothing.
+pub fn check_log(data: &dyn Engine, log: &dyn Engine, trees: LogTrees) -> Result<(), ReplicaError> {
+    let Some((applied, members)) = apply::read(data)? else { return Ok(()) };
+    let stored = RaftLog::read(log, trees, members.conf_state())?;
+    if voters(&members).len() == 1 {
+        return log_of_only_voter(stored, applied).map(drop);
+    }
+    stored.map(drop).ok_or(ReplicaError::LogLost)
+}
+
+/// The only voter has no leader to catch up with, so its log must continue its data.
+fn log_of_only_voter(stored: Option<RaftLog>, applied: EntryId) -> Result<RaftLog, ReplicaError> {
+    let log = stored.ok_or(ReplicaError::LogLost)?;
+    if applied.index < log.start().index {
+        return Err(ReplicaError::DataOlderThanLog);
+    }
+    log.continuing(applied).ok_or(ReplicaError::LogLost)
+}
+
+/// Reads the log of a server. Begins a new one if it does not continue the data, and other voters have the entries.
 pub(crate) fn open_log(
     engine: &dyn Engine,
     trees: LogTrees,
@@ -62,22 +82,20 @@ pub(crate) fn open_log(
     let is_copy = snapshot.get(trees.state, COPY_REQUESTED)?.is_some();
     let voters = voters(members);
     let (log, lost) = match RaftLog::read(engine, trees, members.conf_state())? {
-        Some(log) if applied.index < log.start().index => match voters == [own] {
-            true => return Err(ReplicaError::DataOlderThanLog),
-            false => (None, Some(log.last())),
-        },
+        stored if voters == [own] => (Some(log_of_only_voter(stored, applied)?), None),
+        Some(log) if applied.index < log.start().index => (None, Some(log.last())),
         log => match log.and_then(|log| log.continuing(applied)) {
             Some(log) => (Some(log), None),
             // A new server has no log yet, and does not vote.
             None => (None, (!is_copy && voters.contains(&own)).then_some(UNKNOWN)),
         },
     };
-    // No other server has what the only voter has lost. This is also the case after a repair.
+    // A repair has given up what the only voter had lost before.
     let floor = stored_floor.max(lost).filter(|_| voters != [own]);
     if floor != stored_floor {
         engine.wait_durable(engine.append(floor_batch(trees, floor))?)?;
     }
-    if lost.is_some() && floor.is_some() {
+    if lost.is_some() {
         tracing::warn!(
             "the data and the replication log of this server do not belong together, or the log is lost. It catches up with the leader"
         );

@@ -38,7 +38,7 @@ impl Repair {
         let (applied, members) =
             apply::read(engine.as_ref())?.ok_or(ReplicaError::Damaged("the list of members is missing"))?;
         if members.by_number.contains_key(&self.new_number) {
-            return Ok(());
+            return begin_log(engine.as_ref(), log, trees);
         }
         let own = members.by_number.get(&self.old_number).map(|(own, _)| own.clone());
         // A server that has applied its own removal no longer knows its id and name.
@@ -59,9 +59,19 @@ impl Repair {
             last_number: self.new_number,
             ..Members::default()
         };
-        // The old log does not contain this entry, so the node begins a new log.
-        apply::begin(engine.as_ref(), EntryId { index: last.index + 1, term: last.term + 1 }, &members)
+        apply::begin(engine.as_ref(), EntryId { index: last.index + 1, term: last.term + 1 }, &members)?;
+        begin_log(engine.as_ref(), log, trees)
     }
+}
+
+/// Begins the log of repaired data, unless it has one. The entries of another log are given up.
+pub fn begin_log(data: &dyn Engine, log: &dyn Engine, trees: LogTrees) -> Result<(), ReplicaError> {
+    let (applied, members) =
+        apply::read(data)?.ok_or(ReplicaError::Damaged("the list of members is missing"))?;
+    if RaftLog::load(log, trees, applied, members.conf_state())?.is_some() {
+        return Ok(());
+    }
+    RaftLog::create(log, trees, applied)
 }
 
 #[cfg(test)]

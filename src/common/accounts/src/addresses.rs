@@ -66,10 +66,7 @@ impl Accounts {
 
         let now_ms = self.host.now_ms();
         let applicant = code.subject(self.store.read(&code.account).await?, now_ms)?;
-        let is_contested = !applicant.has_address(&email) && self.is_contested(&email).await?;
-        if is_contested || settings.strict_verification || proof.password.is_some() {
-            self.check_proof(proof, &code, &applicant).await?;
-        }
+        self.check_proof(proof, &code, &applicant).await?;
 
         let confirm = |stored: Option<Account>| {
             let former = code.subject(stored, now_ms)?;

@@ -1,7 +1,7 @@
 //! Who has asked for an address that is not confirmed yet.
 //!
-//! The mails of two applicants read the same, so the owner of the address cannot tell which one is theirs. The address is then
-//! contested, and a code counts only together with the password or a session of its applicant.
+//! A code counts only together with the password or a session of its applicant, because the recipient may be somebody else. An
+//! address with several applicants is contested: none of them ends the code of another, and a reset gives its owner a new account.
 
 use std::net::IpAddr;
 
@@ -133,7 +133,7 @@ impl Accounts {
         }
 
         let message = "Confirming this address needs the `password` or the session with which it was asked for. \
-                       If you have neither, reset your password.";
+                       If you have neither, sign up again or reset your password.";
         let password = proof.password.ok_or_else(|| AccountError::Forbidden(message.to_owned()))?;
         let stored = code.password.as_ref().or(account.password.as_ref());
         let email = account.email.as_deref().or(code.sent_to.as_deref()).unwrap_or_default();

@@ -133,6 +133,7 @@ impl Accounts {
             (Some(email), Some(password), false) => {
                 settings.check_signup(&email, &password, page.as_ref())?;
                 if settings.verify_email {
+                    self.require_mail_for_signups()?;
                     let password = self.note_signup(&email, password, None).await?;
                     let letter = Letter::SignUp { password, guest: None, request: 0 };
                     let order = Order::new(letter, &email, page, &client);
@@ -145,7 +146,6 @@ impl Accounts {
             _ => return Err(invalid("Expected either `email` and `password`, or `guest: true`.")),
         }
         self.store.insert(&account).await?;
-        self.welcome(&account, page, &client).await;
         self.begin_session(&account, client).await.map(Some)
     }
 
@@ -153,11 +153,14 @@ impl Accounts {
         self.signups.count(network_of(client), self.host.now_ms())
     }
 
-    /// Asks a new member to confirm the address, if the server sends mail.
-    pub(crate) async fn welcome(&self, account: &Account, page: Option<String>, client: &Client) {
-        if let Some(to) = &account.email {
-            self.try_to_queue_mail(Order::new(Letter::address(account), to, page, client)).await;
+    /// A server that has lost its mail must not begin to accept unverified sign-ups by itself.
+    pub(crate) fn require_mail_for_signups(&self) -> Result<()> {
+        if self.host.mailer().is_some() {
+            return Ok(());
         }
+        let message = "Sign-ups are verified by mail, but this server sends none. Start it with --smtp-url, or \
+                       with --dev-mode. To accept unverified sign-ups, set `verify_email` to false at /api/auth/settings.";
+        Err(AccountError::Conflict(message.to_owned()))
     }
 
     /// Exchanges a credential for tokens.

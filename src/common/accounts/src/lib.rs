@@ -7,7 +7,8 @@
 //! * A token proves only who its bearer is. The claims and the database user come from the account as it is now.
 //! * The key decides the algorithm of a signature, and the configuration decides the keys. A token decides neither.
 //! * Passwords, refresh tokens and codes are stored as hashes, and appear in no error and no log.
-//! * No answer reveals whether an address has an account, unless the settings let anybody sign up without a mail.
+//! * No answer reveals whether an address has an account, unless a server without mail lets anybody sign up.
+//! * The code for an address counts only with the password or a session of whoever has asked for it.
 //! * A row is changed only if it is still as it was read, so several servers can work at the same time.
 //! * A uid belongs to one provider, and is never the name of a database user. Such a user has sessions but no account.
 //!

@@ -106,7 +106,7 @@ impl Accounts {
         self.check_own_password(&account, password, client.address).await?;
 
         // Without mail, the answer tells whether the address is taken. That is news unless signing up tells it, too.
-        if self.mailer().is_ok() || !settings.signup || settings.verify_email {
+        if settings.verify_email || !settings.signup {
             self.mailer()?;
             let account = self.begin_address_request(&account).await?;
             self.note_applicant(&email, Applicant { account: Some(account.id.clone()), password: None })
@@ -158,6 +158,7 @@ impl Accounts {
         settings.check_signup(&email, &password, page.as_ref())?;
 
         if settings.verify_email {
+            self.require_mail_for_signups()?;
             let password = self.note_signup(&email, password, Some(guest.id.clone())).await?;
             let request = self.begin_address_request(&guest).await?.address_requests;
             let letter = Letter::SignUp { password, guest: Some(guest.id), request };
@@ -172,7 +173,6 @@ impl Accounts {
             self.move_to_address(account, &email)
         };
         let account = self.change_own(&guest, enrol).await?;
-        self.welcome(&account, page, &client).await;
         self.admitted_user(&account).await.map(Some)
     }
 

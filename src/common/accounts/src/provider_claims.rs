@@ -11,8 +11,9 @@ use crate::{Object, claims};
 
 /// By how much the clock of a provider may differ from ours.
 pub(crate) const SKEW_MS: u64 = 60_000;
+const AZURE_VERIFIED_FLAG: &str = "xms_edov";
 /// The claims that say whether `email` is verified: that of OpenID Connect, and Azure's.
-const VERIFIED_FLAGS: [&str; 2] = ["email_verified", "xms_edov"];
+const VERIFIED_FLAGS: [&str; 2] = ["email_verified", AZURE_VERIFIED_FLAG];
 const LOGOUT_EVENT: &str = "http://schemas.openid.net/event/backchannel-logout";
 
 /// The claim in which Firebase says how a user has signed in.
@@ -108,7 +109,11 @@ impl Provider {
                 "The subject of the token is missing, or cannot be part of a uid.",
             ));
         }
-        let is_verified = VERIFIED_FLAGS.iter().filter_map(|name| claims.get(*name)).all(is_true);
+
+        // A tenant of Azure can give a user any address, and its tokens have the flag only on request.
+        let lacks_flag = self.kind == Kind::Azure && !claims.contains_key(AZURE_VERIFIED_FLAG);
+        let mut flags = VERIFIED_FLAGS.iter().filter_map(|name| claims.get(*name));
+        let is_verified = !lacks_flag && flags.all(is_true);
         let email = claims.get("email").and_then(Value::as_str).filter(|_| is_verified).map(str::to_owned);
         let names = self.claim_names().filter(|name| is_verified || *name != "email");
         Ok(Subject { uid, email, claims: claims::select(claims, names) })

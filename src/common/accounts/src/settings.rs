@@ -37,7 +37,7 @@ pub struct Settings {
     /// For how long an access token is valid.
     pub token_lifetime_sec: u64,
     // Servers of version 0.1.0 refuse rows with the following fields, so these are left out while they have their defaults.
-    /// Whether a sign-up takes effect only when the link in its mail is opened.
+    /// Whether a sign-up takes effect only when the link in its mail is opened. It is always so on a server with mail.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub verify_email: bool,
     /// Whether users may change their address and password, ask for a reset, and delete their account.
@@ -46,9 +46,9 @@ pub struct Settings {
     /// Whether users may choose passwords that are easy to guess.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub allow_common_passwords: bool,
-    /// Whether confirming an address always needs the password or a session of whoever has asked for it.
+    /// Has no effect and cannot be changed. It stays as stored, because a server of version 0.1.5 in the cluster goes by it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub strict_verification: bool,
+    strict_verification: bool,
     /// Whether users may log in with a mailed link.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub login_links: bool,
@@ -118,7 +118,9 @@ impl Settings {
         if is_allowed {
             return Ok(());
         }
-        Err(AccountError::Forbidden(format!("Signing up is switched off by the setting `{setting}`.")))
+        Err(AccountError::Forbidden(format!(
+            "Signing up is switched off by the setting `{setting}`. An administrator allows it with `photondb account settings --{setting} yes`."
+        )))
     }
 
     /// Checks a password that a user has chosen. Those of managers only need the length.
@@ -182,14 +184,30 @@ pub(crate) fn require(is_allowed: bool, setting: &str) -> Result<()> {
 impl Accounts {
     /// Returns the settings.
     pub async fn settings(&self) -> Result<Settings> {
-        Ok(self.store.read::<SettingsRow>(ID).await?.map(SettingsRow::into_settings).unwrap_or_default())
+        Ok(self.settings_in_force(self.store.read::<SettingsRow>(ID).await?))
+    }
+
+    fn settings_in_force(&self, row: Option<SettingsRow>) -> Settings {
+        let mut settings = row.map(SettingsRow::into_settings).unwrap_or_default();
+        settings.verify_email |= self.mailer().is_ok();
+        settings
     }
 
     /// Replaces some fields of the settings, and returns all of them.
     pub async fn change_settings(&self, changes: &Object) -> Result<Settings> {
+        if changes.contains_key("strict_verification") {
+            return Err(invalid(
+                "`strict_verification` is no setting. Confirming an address always needs the password or a session.",
+            ));
+        }
+
         let change = |row: Option<SettingsRow>| {
-            let former = row.map(SettingsRow::into_settings).unwrap_or_default();
+            // This stores `verify_email`, so that a server of the cluster that lacks mail refuses sign-ups.
+            let former = self.settings_in_force(row);
             let settings = former.with(changes)?;
+            if !settings.verify_email && self.mailer().is_ok() {
+                return Err(invalid("`verify_email` is always true on a server with mail."));
+            }
             if settings.verify_email && !former.verify_email
                 || settings.login_links && !former.login_links
                 || settings.invitations && !former.invitations
@@ -199,11 +217,7 @@ impl Accounts {
             if !settings.self_service {
                 self.require_upgrade("Settings for `self_service`")?;
             }
-            if settings.strict_verification
-                || settings.login_links
-                || settings.invitations
-                || !settings.mail_languages.is_empty()
-            {
+            if settings.login_links || settings.invitations || !settings.mail_languages.is_empty() {
                 self.require_extended_accounts("These settings")?;
             }
             Ok((Some(SettingsRow::of(settings.clone())), settings))

@@ -97,6 +97,10 @@ pub fn decide(class: &impl Class, group: GroupState, stage: Stage) -> Decision {
 }
 
 fn admit(class: &impl Class, group: GroupState) -> Decision {
+    if group.is_second_database && !class.needs_no_quorum() {
+        return Decision::Refuse(Refusal::Unavailable(Outage::SecondDatabase));
+    }
+
     let prefers_replica = || group.reads_from_replica() || class.follows_pending_writes();
     let uses_replica = class.is_feed()
         || (prefers_replica() && class.is_read_of_tables())

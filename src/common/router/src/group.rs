@@ -10,6 +10,7 @@ pub const LEADER_TIMEOUT: Duration = Duration::from_secs(10);
 const NO_LEADER: &str = "The primary replica isn't connected to a quorum of replicas. The cluster has no leader that this server can reach, so the query was not run. Either half of the servers or more are down, or this one is cut off from them. `photondb cluster status` at another server shows which.";
 const CUT_OFF: &str = "This server is cut off from the leader of its cluster, so the query was not run. Use another server, and check the network and the addresses of the servers.";
 const BEHIND: &str = "This server has not caught up with the leader of its cluster yet, so the query was not run. Use another server, or try again later.";
+const SECOND_DATABASE: &str = "Another cluster takes this server for its member, so it has probably lost its directory, and the query was not run. Use another server. Stop this one, move its directory away, and start it with --join.";
 
 /// A Raft group as one server sees it. The default is that of a server that knows nothing about the group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -24,6 +25,8 @@ pub struct GroupState {
     pub is_cut_off: bool,
     /// Whether the replica certainly has the current catalog and credentials.
     pub has_catalog_lease: bool,
+    /// Whether this server has founded the group in the place of one whose data it has lost.
+    pub is_second_database: bool,
 }
 
 /// Which server accepts the writes of a group.
@@ -50,7 +53,7 @@ pub enum ReplicaState {
     Absent,
 }
 
-/// Why a request has waited in vain. It is displayed as a message for the client.
+/// Why a request cannot run. It is displayed as a message for the client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outage {
     /// None of the servers that this one reaches leads.
@@ -59,6 +62,8 @@ pub enum Outage {
     CutOff,
     /// This server lacks changes of the leader.
     Behind,
+    /// This server has lost the data of its cluster, and has founded another one.
+    SecondDatabase,
 }
 
 impl GroupState {
@@ -88,6 +93,7 @@ impl fmt::Display for Outage {
             Self::NoLeader => NO_LEADER,
             Self::CutOff => CUT_OFF,
             Self::Behind => BEHIND,
+            Self::SecondDatabase => SECOND_DATABASE,
         })
     }
 }

@@ -10,6 +10,7 @@
 //! * Only feeds, reads of tables and writes to partitions use a replica, and without a quorum the requests that need none.
 //! * A replica catches up first, unless the request accepts old data, or the quorum is lost and it needs none.
 //!   A catalog lease is enough for a write to partitions.
+//! * A server that has lost the data of its cluster only describes itself.
 //! * Feeds never depend on the leader's database, so they survive elections.
 //!
 //! Does not know about: languages, connections, time, which group a request belongs to.

@@ -8,6 +8,7 @@ const NO_QUORUM: GroupState = GroupState {
     is_majority_lost: true,
     is_cut_off: false,
     has_catalog_lease: false,
+    is_second_database: false,
 };
 
 #[derive(Clone, Copy, Debug)]
@@ -67,6 +68,7 @@ fn groups() -> Vec<GroupState> {
                     is_majority_lost,
                     is_cut_off,
                     has_catalog_lease: !(is_cut_off || is_majority_lost),
+                    is_second_database: false,
                 });
             }
         }
@@ -179,6 +181,17 @@ fn only_new_requests_are_refused_for_a_lost_quorum() {
     for access in [Access::Read, Access::Feed, Access::AtLeader, Access::Write, Access::Pinned] {
         let refusal = Refusal::Unavailable(Outage::NoLeader);
         assert_eq!(decide(&access, NO_QUORUM, Stage::New), Decision::Refuse(refusal));
+    }
+}
+
+#[test]
+fn a_second_database_neither_reads_nor_writes() {
+    let refusal = Decision::Refuse(Refusal::Unavailable(Outage::SecondDatabase));
+    for group in groups() {
+        let group = GroupState { is_second_database: true, ..group };
+        for access in [Access::Read, Access::OutdatedRead, Access::Feed, Access::Write, Access::Pinned] {
+            assert_eq!(decide(&access, group, Stage::New), refusal);
+        }
     }
 }
 

@@ -5,6 +5,15 @@ use std::net::{IpAddr, SocketAddr};
 use axum::http::HeaderMap;
 
 const FORWARDED_FOR: &str = "x-forwarded-for";
+/// The headers that reverse proxies add.
+const PROXY_HEADERS: [&str; 6] =
+    [FORWARDED_FOR, "forwarded", "via", "x-forwarded-host", "x-forwarded-proto", "x-real-ip"];
+
+/// Whether a request shows that it has passed a reverse proxy. Its client may then be anywhere, whatever the headers say: a
+/// proxy can pass on what the client has made up.
+pub fn is_forwarded(headers: &HeaderMap) -> bool {
+    PROXY_HEADERS.iter().any(|name| headers.contains_key(*name))
+}
 
 /// Returns the last address on a request's way that is not a trusted proxy. Each proxy appends the address of its client
 /// to the header, so anything before that address is what the client has made up.

@@ -15,7 +15,7 @@ mod origin;
 use std::time::Duration;
 
 pub use body::{discard_body, for_each_part, read_body};
-pub use forwarded_for::forwarded_client;
+pub use forwarded_for::{forwarded_client, is_forwarded};
 pub use headers::{bearer, called, check_host, text};
 pub use origin::{is_listed_origin, is_local_name, is_loopback_name};
 

@@ -73,6 +73,40 @@ pub enum BackupError {
     /// The requested time or position is not covered by the backups.
     #[error("{0}")]
     NotCovered(String),
+    /// A backup would hide those of another database, or let them expire.
+    #[error(
+        "{directory} has backups of another database, such as {file}. If this server has lost its data, restore them. Otherwise, give each database a directory of its own",
+        directory = .directory.display()
+    )]
+    OtherDatabase {
+        /// The directory.
+        directory: PathBuf,
+        /// A base of the other database.
+        file: String,
+    },
+    /// The newest backups of a directory cannot be decrypted, so they may be those of another database.
+    #[error(
+        "{directory} may have backups of another database: the key of {file} is missing. Keep that key in the key file until a full backup has a new one, or use another directory",
+        directory = .directory.display()
+    )]
+    UnknownDatabase {
+        /// The directory.
+        directory: PathBuf,
+        /// The base whose key is missing.
+        file: String,
+    },
+    /// The backups of several databases cover the requested state.
+    #[error(
+        "{directory} has backups of several databases, such as {files}. Choose with --to a time that only one of them covers, or move the files of each database into a directory of its own. `photondb backup list` shows them",
+        directory = .directory.display(),
+        files = .files.join(" and ")
+    )]
+    SeveralDatabases {
+        /// The directory.
+        directory: PathBuf,
+        /// Two bases of different databases.
+        files: [String; 2],
+    },
     /// Another process is writing to this set.
     #[error("another backup is being written into {directory}", directory = .directory.display())]
     Busy {
@@ -100,7 +134,7 @@ impl BackupError {
     }
 
     /// Whether a file does not exist.
-    pub(crate) fn is_missing_file(&self) -> bool {
+    pub fn is_missing_file(&self) -> bool {
         matches!(self, Self::Io { source, .. } if source.kind() == io::ErrorKind::NotFound)
     }
 

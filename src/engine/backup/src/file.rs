@@ -134,6 +134,11 @@ impl BackupFile {
         }
     }
 
+    /// Whether reading it takes requests to another machine.
+    pub fn is_remote(&self) -> bool {
+        matches!(self.location, Location::Remote(_))
+    }
+
     /// The name of the file.
     pub fn name(&self) -> String {
         name_of(&self.path)

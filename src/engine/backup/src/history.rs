@@ -11,6 +11,7 @@ use photondb_storage::LogMark;
 
 use crate::file::{BackupFile, Order};
 use crate::header::BackupKind;
+use crate::set::Moment;
 
 /// A base with the increments after it. Any log position and time from the end of the base to the
 /// end of the last increment can be restored.
@@ -48,6 +49,17 @@ impl Stretch {
     pub fn times_ms(&self) -> (u64, u64) {
         let first_ms = self.base().map_or(0, |base| base.header.time_ms);
         (first_ms, self.files.last().map_or(0, BackupFile::complete_ms))
+    }
+
+    /// Whether it can be restored as of a moment. Every stretch has a latest state.
+    pub fn covers(&self, moment: Moment) -> bool {
+        let (first, last) = self.positions();
+        let (first_ms, last_ms) = self.times_ms();
+        match moment {
+            Moment::Latest => true,
+            Moment::Position(position) => (first..=last).contains(&position),
+            Moment::Time(time_ms) => (first_ms..=last_ms).contains(&time_ms),
+        }
     }
 
     /// The file that was written last.

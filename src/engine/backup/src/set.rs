@@ -278,14 +278,7 @@ impl BackupSet {
         if moment == Moment::Latest {
             self.check_newest(newest)?;
         }
-        let is_inside = |stretch: &&Stretch| {
-            let ((first, last), (first_ms, last_ms)) = (stretch.positions(), stretch.times_ms());
-            match moment {
-                Moment::Latest => true,
-                Moment::Position(position) => (first..=last).contains(&position),
-                Moment::Time(time_ms) => (first_ms..=last_ms).contains(&time_ms),
-            }
-        };
+        let is_inside = |stretch: &&Stretch| stretch.covers(moment);
         let Some(stretch) = stretches.iter().rev().find(is_inside) else {
             let mut text = not_covered(moment, &stretches);
             for file in &self.unreadable {
@@ -471,7 +464,8 @@ impl BackupSet {
     }
 
     /// Keeps the `count` bases that lead to the newest backups, with their increments, and removes the other backups.
-    /// Returns the removed files, except for unreadable ones. Continuous backups are left alone.
+    /// Returns the removed files, except for unreadable ones. Continuous backups are left alone. Removes nothing if the
+    /// files of the newest state are damaged.
     pub fn retain(&mut self, count: usize) -> Result<Vec<BackupFile>, BackupError> {
         let _lock = lock(&self.directory)?;
         self.select_timeline(None);
@@ -492,6 +486,14 @@ impl BackupSet {
         };
         let old: Vec<BackupFile> = self.files.iter().filter(is_old).cloned().collect();
         let lost = self.unreadable.iter().filter(|lost| !self.may_be_newer(lost, oldest));
+
+        // So far, only the ends of the kept files were read. An old backup may be the last intact one.
+        if !old.is_empty() {
+            for file in stretches.last().into_iter().flat_map(|newest| &newest.files) {
+                file.verify()?;
+            }
+        }
+
         // Newest first: if this is interrupted, the remaining files can still be restored.
         for path in lost.map(|file| &file.path).chain(old.iter().rev().map(|file| &file.path)) {
             fs::remove_file(path).map_err(BackupError::io("remove", path))?;

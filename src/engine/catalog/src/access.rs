@@ -1,6 +1,6 @@
 //! What a principal may do, from its user's role and grants, and the limits of its key or token.
 
-use photondb_base::DatabaseId;
+use photondb_base::{DatabaseId, TableId};
 use photondb_datum::Text;
 
 use crate::credential::{AUTH_DATABASE, CredentialLimits};
@@ -12,13 +12,19 @@ use crate::role::Role;
 use crate::state::{SYSTEM_DATABASE_ID, State};
 use crate::users::ADMIN;
 
-/// The kinds of databases, which roles treat differently.
+/// The database of the table with saved queries.
+pub const SAVED_QUERIES_DATABASE: &str = "photondb";
+/// The table with the saved queries of all users. Only those with all permissions can use it directly.
+pub const SAVED_QUERIES_TABLE: &str = "saved_queries";
+
+/// The kinds of databases and tables, which roles treat differently.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Area {
     /// The databases of applications, and the server as a whole.
     Ordinary,
     System,
     Credentials,
+    SavedQueries,
 }
 
 impl State {
@@ -31,16 +37,42 @@ impl State {
                 .is_some_and(|user| user.role != Some(Role::User) && self.grants(user, permission, scope))
     }
 
-    /// Whether a user's grants give a permission, or else the role does.
+    /// Whether a user's grants give a permission, or else the role does. The rows of a rollup or view also need `read` on
+    /// its sources, or a grant of `read` on that very table.
     pub fn grants(&self, user: &User, permission: Permission, scope: Scope) -> bool {
+        // A write can return rows.
+        let reveals_rows = matches!(permission, Permission::Read | Permission::Write | Permission::Delete);
+        self.grants_directly(user, permission, scope) && (!reveals_rows || self.grants_sources(user, scope))
+    }
+
+    /// Whether a user sees the queries that others have shared, which needs `read` on their table.
+    pub fn grants_shared_queries(&self, user: &str) -> bool {
+        let Some((database, table)) = self.saved_queries() else { return false };
+        let scope = Scope::Table(database, table);
+        user == ADMIN
+            || self
+                .active_user(user)
+                .is_some_and(|user| self.grants_in(Area::Ordinary, user, Permission::Read, scope))
+    }
+
+    /// Like [`State::grants`], without regard to the sources of a table.
+    pub(crate) fn grants_directly(&self, user: &User, permission: Permission, scope: Scope) -> bool {
+        self.grants_in(self.area(scope), user, permission, scope)
+    }
+
+    fn grants_in(&self, area: Area, user: &User, permission: Permission, scope: Scope) -> bool {
         if let Some(owner) = self.temporary_owner(scope) {
             return user.name.as_str() == owner || user.role == Some(Role::System);
         }
-        let area = self.area(scope);
-        let is_about_rows = matches!(permission, Permission::Read | Permission::Write | Permission::Delete);
+        let is_about_rows = matches!(
+            permission,
+            Permission::Read | Permission::Write | Permission::Delete | Permission::Truncate
+        );
         let by_role = match (user.role, area) {
             (Some(Role::System), _) => return true,
             (_, Area::Credentials) => return user.grants.allows_without_global(permission, scope),
+            // With `config`, the table could be renamed and then read.
+            (_, Area::SavedQueries) => return false,
             (Some(Role::Dba), _) => permission != Permission::Connect,
             (Some(Role::Service | Role::User), Area::Ordinary) => is_about_rows,
             (Some(Role::Service | Role::User), Area::System) | (None, _) => false,
@@ -79,11 +111,25 @@ impl State {
         if principal.is_always_restricted() {
             return Err(denied(principal.user(), permission));
         }
+        if principal.hides_credentials() && self.leads_to_credentials(principal, permission, scope) {
+            return Err(CatalogError::HiddenCredentials);
+        }
         self.check_permission(principal.user(), permission, scope)?;
         if principal.password().is_some() && self.controls_access(permission, scope) {
             self.check_password_is_current(principal)?;
         }
-        self.check_limits(principal, permission, scope)
+        self.check_limits(principal, permission, scope)?;
+        self.check_limits_of_sources(principal, scope)
+    }
+
+    /// Fails if a view would show a key or token the rows of a database that is beyond its limits.
+    fn check_limits_of_sources(&self, principal: &Principal, scope: Scope) -> Result<(), CatalogError> {
+        let Some(limits) = principal.limits() else { return Ok(()) };
+        let is_within = |source| self.is_within(limits, Permission::Read, source);
+        if self.user(principal.user()).is_some_and(|user| self.all_sources(user, scope, is_within)) {
+            return Ok(());
+        }
+        Err(CatalogError::BeyondScope(Permission::Read.name()))
     }
 
     /// Fails unless a restricted principal has a permission on the rows that a table's rules open to it. The role `user`
@@ -152,12 +198,37 @@ impl State {
             Scope::Database(id) | Scope::Table(id, _) if self.auth_database() == Some(id) => {
                 Area::Credentials
             }
+            Scope::Table(database, table) if self.saved_queries() == Some((database, table)) => {
+                Area::SavedQueries
+            }
             _ => Area::Ordinary,
         }
     }
 
+    fn saved_queries(&self) -> Option<(DatabaseId, TableId)> {
+        let database = self.databases.get(SAVED_QUERIES_DATABASE)?.id;
+        Some((database, self.tables.find(database, SAVED_QUERIES_TABLE)?.id))
+    }
+
     fn auth_database(&self) -> Option<DatabaseId> {
         self.databases.get(AUTH_DATABASE).map(|database| database.id)
+    }
+
+    /// Whether a permission reaches credentials, or the rows that a view or rollup has computed from them.
+    fn leads_to_credentials(&self, principal: &Principal, permission: Permission, scope: Scope) -> bool {
+        let is_other = |scope| self.area(scope) != Area::Credentials;
+        let is_derived =
+            self.user(principal.user()).is_some_and(|user| !self.all_sources(user, scope, is_other));
+
+        // With `r.http`, a query could ask this server's own HTTP port for them.
+        !is_other(scope) || is_derived || permission == Permission::Connect
+    }
+
+    /// Whether a newer state has changed the database of credentials, or one of its tables.
+    fn moves_credentials_in(&self, new: &Self) -> bool {
+        let Some(database) = self.auth_database() else { return false };
+        let mut changed = self.changed_tables(new).into_iter().filter_map(|(before, _)| before);
+        new.auth_database() != Some(database) || changed.any(|table| table.database == database)
     }
 
     /// The role with which a principal administers the server. A key or token has none.
@@ -192,7 +263,7 @@ impl State {
     /// tables.
     pub fn is_privileged(&self, user: &str) -> bool {
         let leads_to_all = |scope, permissions: &Permissions| match self.area(scope) {
-            Area::Ordinary => false,
+            Area::Ordinary | Area::SavedQueries => false,
             Area::System => permissions.write == Some(true),
             Area::Credentials => {
                 Permission::ALL.iter().any(|permission| permissions.get(*permission) == Some(true))
@@ -225,6 +296,10 @@ impl State {
         {
             return Err(error);
         }
+        // Credentials would no longer be hidden under another name.
+        if author.hides_credentials() && self.moves_credentials_in(new) {
+            return Err(CatalogError::HiddenCredentials);
+        }
         if self.has_all_permissions(author) {
             return Ok(());
         }
@@ -236,6 +311,9 @@ impl State {
         }
         if self.auth_database() != new.auth_database() {
             return Err(CatalogError::AuthDatabase);
+        }
+        if self.saved_queries() != new.saved_queries() {
+            return Err(CatalogError::SavedQueries);
         }
         Ok(())
     }

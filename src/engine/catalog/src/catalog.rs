@@ -10,7 +10,7 @@ use parking_lot::{Mutex, RwLock};
 use photondb_base::{IndexId, LogPosition, Random, TableId, TreeId};
 use photondb_datum::Text;
 use photondb_scram::{ITERATIONS_DEFAULT, SALT_BYTES, ScramCredentials};
-use photondb_storage::{Batch, Engine, Purpose};
+use photondb_storage::{Batch, Engine, Entries, Purpose, Seen};
 use photondb_table::{
     IndexObserver, ShardMap, TableLayout, TableLayouts, Tables, WritePause, delete_sequences,
 };
@@ -207,6 +207,11 @@ impl Catalog {
         self.state.load_full()
     }
 
+    /// Notes that a result describes the metadata, so that it is [held back](Seen) until that is durable.
+    pub fn note_described(&self) -> Result<(), CatalogError> {
+        Ok(Seen::note(&self.engine, self.engine.applied(), Entries::Tree(METADATA_TREE))?)
+    }
+
     pub(crate) fn publish(&self, state: &Arc<State>) {
         self.admin_password_version.store(state.password_version(ADMIN), Ordering::Release);
         self.state.store(Arc::clone(state));
@@ -305,7 +310,9 @@ impl Catalog {
         author.map_or(Ok(()), |author| old.check_author(&edit.state, author, &users))?;
         declarations::follow_types(old, &mut edit)?;
         declarations::link(old, &mut edit);
+        crate::derived::keep_closed(old, &mut edit);
         declarations::check(old, &edit.state)?;
+        declarations::function_users::check(old, &edit.state)?;
         crate::graphql::check(old, &edit.state)?;
         views::check(old, &edit.state)?;
         partitions::check(old, &mut edit, self.needs_whole_log.load(Ordering::Relaxed))?;
@@ -320,7 +327,10 @@ impl Catalog {
             return pending.execute(self, command, author).map(|(old, new)| Done { old, new });
         }
         let change = |old: &State| Ok(partitions::adopt_sets(old, self.apply(old, command, author)?));
-        let done = self.store(author, false, change, |batch| Ok(self.engine.commit(batch)?))?;
+        let done = self.store(author, false, change, |mut batch| {
+            batch.expect_sync_before_all_reads();
+            Ok(self.engine.commit(batch)?)
+        })?;
         self.wait_for_homes(&done.old, &done.new);
         Ok(done)
     }

@@ -23,7 +23,7 @@ use crate::model::{
     CacheSetting, ClusterConfig, Database, DatabaseKind, Index, Server, ServerId, ShardConfig, Table, User,
     WriteAcks, WriteHookConfig,
 };
-use crate::permissions::{Grants, Permission, Permissions};
+use crate::permissions::{Grants, Permissions, Scope};
 use crate::profiles::UserProfile;
 use crate::record::{Fields, read_uuid, view};
 use crate::role::Role;
@@ -164,6 +164,8 @@ pub(crate) fn put_table(batch: &mut Batch, table: &Table) {
     let rules = table.rules.as_ref().map(|rules| ("rules", rules.record()));
     let long_keys = table.long_keys.then_some(("long_keys", Datum::Bool(true)));
     let graphql = table.graphql.as_ref().map(|settings| ("graphql", settings.describe()));
+    let named =
+        table.graphql.as_ref().map(|settings| ("graphql_named", Datum::array(settings.named_fields())));
     let declared = table.declared.as_ref().map(|declared| ("declared", declared.encode()));
     let proposal = table.proposal.as_ref().map(|proposal| ("proposal", proposal.record()));
     let cold = table.cold.as_ref().map(|policy| ("cold", policy.describe()));
@@ -172,7 +174,8 @@ pub(crate) fn put_table(batch: &mut Batch, table: &Table) {
     let sync = table.sync.record().map(|record| ("sync", record));
     let optional =
         [sync, cold, tiered, declared, long_keys, proposal, rollups, rules, view, dependents, partitioning];
-    let record = Datum::object(fields.into_iter().chain(graphql).chain(optional.into_iter().flatten()));
+    let record =
+        Datum::object(fields.into_iter().chain(graphql).chain(named).chain(optional.into_iter().flatten()));
     put(batch, id_key(TABLE, table.id.0), &record);
 }
 
@@ -188,14 +191,15 @@ pub(crate) fn put_user(batch: &mut Batch, user: &User) {
 
 pub(crate) fn user_record(user: &User) -> Datum {
     let credentials = &user.credentials;
-    let databases = user.grants.databases.iter().map(|(database, permissions)| {
-        Datum::object([("database", uuid(database.0)), ("permissions", permissions_record(permissions))])
+    let databases = user.grants.databases.keys().map(|database| {
+        let permissions = user.grants.record(Scope::Database(*database));
+        Datum::object([("database", uuid(database.0)), ("permissions", permissions)])
     });
-    let tables = user.grants.tables.iter().map(|((database, table), permissions)| {
+    let tables = user.grants.tables.keys().map(|(database, table)| {
         Datum::object([
             ("database", uuid(database.0)),
             ("table", uuid(table.0)),
-            ("permissions", permissions_record(permissions)),
+            ("permissions", user.grants.record(Scope::Table(*database, *table))),
         ])
     });
     let fields = [
@@ -205,7 +209,7 @@ pub(crate) fn user_record(user: &User) -> Datum {
         ("stored_key", binary(&credentials.stored_key)),
         ("server_key", binary(&credentials.server_key)),
         ("has_password", Datum::Bool(user.has_password)),
-        ("global", permissions_record(&user.grants.global)),
+        ("global", user.grants.record(Scope::Global)),
         ("databases", Datum::array(databases)),
         ("tables", Datum::array(tables)),
     ];
@@ -283,12 +287,6 @@ pub(crate) fn shard_record(shard: &ShardConfig) -> Datum {
     ])
 }
 
-fn permissions_record(permissions: &Permissions) -> Datum {
-    let granted =
-        |permission| permissions.get(permission).map(|value| (permission.name(), Datum::Bool(value)));
-    Datum::object(Permission::ALL.into_iter().filter_map(granted))
-}
-
 pub(crate) fn read_header(fields: &Fields<'_>) -> Result<State> {
     let found = fields.whole("format_version")?;
     if found > FORMAT_VERSION {
@@ -344,6 +342,14 @@ pub(crate) fn read_database(fields: &Fields<'_>) -> Result<Database> {
 }
 
 fn read_table(fields: &Fields<'_>) -> Result<Table> {
+    let mut table = read_table_without_graphql(fields)?;
+    if let Some(record) = fields.find("graphql") {
+        table.graphql = Some(crate::graphql::read(&table, record, fields.find("graphql_named"))?);
+    }
+    Ok(table)
+}
+
+fn read_table_without_graphql(fields: &Fields<'_>) -> Result<Table> {
     Ok(Table {
         cold: cold::read_policy(fields.find("cold"))?,
         data: fields.field("data")?.to_datum(),
@@ -376,7 +382,7 @@ fn read_table(fields: &Fields<'_>) -> Result<Table> {
         write_acks: if fields.bool("single_ack")? { WriteAcks::Single } else { WriteAcks::Majority },
         durability: if fields.bool("soft")? { Durability::Soft } else { Durability::Hard },
         tree: TreeId(fields.whole("tree")?),
-        graphql: fields.find("graphql").map(crate::graphql::read).transpose()?,
+        graphql: None,
         sync: fields.find("sync").map(SyncSettings::read).transpose()?.unwrap_or_default(),
         is_tiered: fields.find("tiered").is_some(),
         partitioning: fields
@@ -497,16 +503,16 @@ pub(crate) fn read_shard(fields: &Fields<'_>) -> Result<ShardConfig> {
 }
 
 pub(crate) fn read_user(fields: &Fields<'_>) -> Result<User> {
-    let mut grants = Grants { global: read_permissions(fields.field("global")?), ..Grants::default() };
+    let mut grants = Grants { global: Permissions::read(fields.field("global")?), ..Grants::default() };
     for item in fields.items("databases")? {
         let grant = Fields::of(item);
         let database = DatabaseId(grant.uuid("database")?);
-        grants.databases.insert(database, read_permissions(grant.field("permissions")?));
+        grants.databases.insert(database, Permissions::read(grant.field("permissions")?));
     }
     for item in fields.items("tables")? {
         let grant = Fields::of(item);
         let key = (DatabaseId(grant.uuid("database")?), TableId(grant.uuid("table")?));
-        grants.tables.insert(key, read_permissions(grant.field("permissions")?));
+        grants.tables.insert(key, Permissions::read(grant.field("permissions")?));
     }
     let credentials = ScramCredentials {
         salt: fields.exact("salt")?,
@@ -529,17 +535,6 @@ pub(crate) fn read_user(fields: &Fields<'_>) -> Result<User> {
 fn read_keys(record: DatumRef<'_>) -> Result<ScramKeys> {
     let fields = Fields::of(record);
     Ok(ScramKeys::new(fields.exact("stored_key")?, fields.exact("server_key")?))
-}
-
-fn read_permissions(record: DatumRef<'_>) -> Permissions {
-    let granted = |permission: Permission| record.get(permission.name()).and_then(|value| value.as_bool());
-    Permissions {
-        read: granted(Permission::Read),
-        write: granted(Permission::Write),
-        delete: granted(Permission::Delete),
-        config: granted(Permission::Config),
-        connect: granted(Permission::Connect),
-    }
 }
 
 pub(crate) fn put(batch: &mut Batch, key: impl AsRef<[u8]>, record: &Datum) {

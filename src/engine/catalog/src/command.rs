@@ -155,8 +155,6 @@ pub enum Command {
         rollup: IndexId,
         /// The id of the new table, which must not be in use.
         target: TableId,
-        /// Whether the rollup had another target before.
-        is_replacement: bool,
     },
     /// Gives all shards of a table equally many documents.
     RebalanceTable(TableId),
@@ -398,8 +396,8 @@ impl Command {
             Self::PublishTable { id, name, replaced } => staging::publish(edit, id, name, replaced),
             Self::StartView(view) => views::start(edit, &view),
             Self::Sequence(commands) => commands.into_iter().try_for_each(|command| command.apply(edit)),
-            Self::CreateRollupTarget { source, rollup, target, is_replacement } => {
-                rollup_targets::create(edit, source, rollup, target, is_replacement)
+            Self::CreateRollupTarget { source, rollup, target } => {
+                rollup_targets::create(edit, source, rollup, target)
             }
             Self::Partition(step) => crate::partitions::apply(edit, step),
             Self::RebalanceTable(id) => shard_maps::rebalance(edit, id),

@@ -44,9 +44,13 @@ impl KeyScope {
     pub(crate) fn includes(self, permission: Permission) -> bool {
         match permission {
             Permission::Read => true,
-            Permission::Write => self != Self::Readonly,
+            Permission::Write | Permission::Truncate => self != Self::Readonly,
             Permission::Delete => self == Self::ReadWriteDelete,
-            Permission::Config | Permission::Connect => false,
+            Permission::Config
+            | Permission::Connect
+            | Permission::Create
+            | Permission::Usage
+            | Permission::Owner => false,
         }
     }
 }

@@ -296,6 +296,11 @@ pub enum CatalogError {
     /// The user has a permission, but the key or token does not.
     #[error("The API key or token does not have the required `{0}` permission.")]
     BeyondScope(&'static str),
+    /// The client has asked to be kept from credentials.
+    #[error(
+        "This session hides credentials, so it has no permission for `photondb_auth`, `rethinkdb.secrets` or `r.http`."
+    )]
+    HiddenCredentials,
     /// A `dba` tries to change a user with more permissions, or to give a user those.
     #[error(
         "The role `dba` cannot make this change of user `{0}`: only `admin` and the role `system` manage users who \
@@ -305,6 +310,11 @@ pub enum CatalogError {
     /// The database of credentials is created, renamed or dropped without all permissions.
     #[error("Only `admin` and the role `system` may create, rename or drop the database `photondb_auth`.")]
     AuthDatabase,
+    /// The table of saved queries is created, renamed or dropped without all permissions.
+    #[error(
+        "Only `admin` and the role `system` may create, rename or drop the table `photondb.saved_queries`."
+    )]
+    SavedQueries,
     /// A connection with a former password tries to change credentials or permissions.
     #[error(
         "The password of this connection has been replaced. Connect again to manage credentials or permissions."
@@ -389,8 +399,10 @@ impl CatalogError {
             | Self::RollupIntoItself(_) => ErrorClass::Logic,
             Self::Denied { .. }
             | Self::BeyondScope(_)
+            | Self::HiddenCredentials
             | Self::PrivilegedUser(_)
             | Self::AuthDatabase
+            | Self::SavedQueries
             | Self::ReplacedPassword => ErrorClass::Permission,
             Self::NewerFormat { .. } | Self::Damaged(_) => ErrorClass::Internal,
             Self::Table(error) if !error.is_unavailable() => ErrorClass::Internal,

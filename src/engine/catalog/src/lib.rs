@@ -31,6 +31,7 @@ mod command;
 mod credential;
 mod databases;
 mod declarations;
+mod derived;
 mod describe;
 mod directory_record;
 mod error;
@@ -38,6 +39,7 @@ mod expiry;
 pub mod graphql;
 mod indexes;
 mod levels;
+mod listing;
 mod load;
 mod model;
 mod names;
@@ -71,6 +73,7 @@ mod view;
 mod views;
 
 pub use absent_documents::{IncompleteTable, incomplete_tables, table_names};
+pub use access::{SAVED_QUERIES_DATABASE, SAVED_QUERIES_TABLE};
 pub use branch::{BranchSavepoint, CatalogBranch};
 pub use catalog::{Applied, Catalog, CatalogEditor, CatalogOptions, StateObserver};
 pub use check::{CheckProgress, CheckReport, check};
@@ -79,10 +82,13 @@ pub use cold::stored_storage;
 pub use command::{Command, DatabaseChoice, NewPassword, TableChoice};
 pub use credential::{APP, AUTH_DATABASE, CredentialLimits, KeyScope, TREE_DATABASE, TREE_META_SUFFIX};
 pub use databases::{DatabaseChange, DatabaseDrop};
+pub use declarations::function_users::{FUNCTION_TABLE_PREFIX, users_of_functions, without_function_user};
 pub use declarations::identities::NEXT_IDENTITIES;
 pub use declarations::{
-    DELETED_ROWS_SUFFIX, Definition, Proposal, Revision, ShapeLock, UNFINISHED_RESTORE, describes_plain_view,
+    DELETED_ROWS_SUFFIX, Definition, FORMER_COLUMNS, Proposal, Revision, ShapeLock, UNFINISHED_RESTORE,
+    describes_plain_view,
 };
+pub use derived::CLOSED_TO;
 pub use error::{CatalogError, ErrorClass};
 pub use expiry::{Expiry, TimeToLive, TimeToLiveError};
 pub use indexes::{IndexOptions, WriteHookChange};
@@ -109,7 +115,7 @@ pub use rules::{
     WriteRule,
 };
 pub use server::ServerEdit;
-pub use server_record::{stored_server, stored_servers};
+pub use server_record::{servers_in_record, stored_server, stored_servers};
 pub use state::{ClusterMember, SYSTEM_DATABASE, SYSTEM_DATABASE_ID, State};
 pub use sync::{SyncEdit, SyncSettings};
 pub use tables::{TableChange, TableEdit, TableOptions};

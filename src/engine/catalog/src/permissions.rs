@@ -3,10 +3,13 @@
 use std::collections::BTreeMap;
 
 use photondb_base::{DatabaseId, TableId};
-use photondb_datum::Datum;
+use photondb_datum::{Datum, DatumRef};
 use thiserror::Error;
 
 use crate::state::SYSTEM_DATABASE_ID;
+
+/// The field of a stored level with its true permissions, if the others are [spelled out](Grants::spelled_out).
+const EXACT: &str = "exact";
 
 /// A kind of permission.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,11 +24,34 @@ pub enum Permission {
     Config,
     /// Access other servers by HTTP.
     Connect,
+    /// Empty a table with SQL's `TRUNCATE`, which also needs `Delete`, and set its sequences. Follows `Write` unless it
+    /// is set.
+    Truncate,
+    /// Create objects with SQL, and become their owner. No role implies it.
+    Create,
+    /// Only matters if it is denied: that suspends all other permissions for a database or a table.
+    Usage,
+    /// Own a table or a database, and grant permissions for it with SQL. It is not inherited.
+    Owner,
 }
 
 impl Permission {
     /// All permissions.
-    pub const ALL: [Self; 5] = [Self::Read, Self::Write, Self::Delete, Self::Config, Self::Connect];
+    pub const ALL: [Self; 9] = [
+        Self::Read,
+        Self::Write,
+        Self::Delete,
+        Self::Config,
+        Self::Connect,
+        Self::Truncate,
+        Self::Create,
+        Self::Usage,
+        Self::Owner,
+    ];
+
+    /// What the owner of a table has, unless that is denied for the table itself.
+    pub const OF_TABLE_OWNER: [Self; 5] =
+        [Self::Read, Self::Write, Self::Delete, Self::Config, Self::Truncate];
 
     /// The name in grants and messages.
     pub fn name(self) -> &'static str {
@@ -35,6 +61,10 @@ impl Permission {
             Self::Delete => "delete",
             Self::Config => "config",
             Self::Connect => "connect",
+            Self::Truncate => "truncate",
+            Self::Create => "create",
+            Self::Usage => "usage",
+            Self::Owner => "owner",
         }
     }
 }
@@ -52,12 +82,26 @@ pub struct Permissions {
     pub config: Option<bool>,
     /// Access other servers by HTTP. Only at the global level.
     pub connect: Option<bool>,
+    /// See [`Permission::Truncate`].
+    pub truncate: Option<bool>,
+    /// See [`Permission::Create`].
+    pub create: Option<bool>,
+    /// See [`Permission::Usage`]. Not at the global level.
+    pub usage: Option<bool>,
+    /// See [`Permission::Owner`]. Not at the global level.
+    pub owner: Option<bool>,
 }
 
 impl Permissions {
     /// All permissions, as for `admin`.
     pub fn all() -> Self {
-        Self { read: Some(true), write: Some(true), delete: None, config: Some(true), connect: Some(true) }
+        Self {
+            read: Some(true),
+            write: Some(true),
+            config: Some(true),
+            connect: Some(true),
+            ..Self::default()
+        }
     }
 
     /// Whether no permission is set.
@@ -73,7 +117,42 @@ impl Permissions {
             Permission::Delete => self.delete,
             Permission::Config => self.config,
             Permission::Connect => self.connect,
+            Permission::Truncate => self.truncate,
+            Permission::Create => self.create,
+            Permission::Usage => self.usage,
+            Permission::Owner => self.owner,
         }
+    }
+
+    /// The inverse of [`Grants::record`].
+    pub(crate) fn read(record: DatumRef<'_>) -> Self {
+        let record = record.get(EXACT).unwrap_or(record);
+        let mut permissions = Self::default();
+        for permission in Permission::ALL {
+            permissions.set(permission, record.get(permission.name()).and_then(|value| value.as_bool()));
+        }
+        permissions
+    }
+
+    fn set(&mut self, permission: Permission, value: Option<bool>) {
+        let field = match permission {
+            Permission::Read => &mut self.read,
+            Permission::Write => &mut self.write,
+            Permission::Delete => &mut self.delete,
+            Permission::Config => &mut self.config,
+            Permission::Connect => &mut self.connect,
+            Permission::Truncate => &mut self.truncate,
+            Permission::Create => &mut self.create,
+            Permission::Usage => &mut self.usage,
+            Permission::Owner => &mut self.owner,
+        };
+        *field = value;
+    }
+
+    /// The value of a permission if it is set, or if it is among those that an owner has at this level.
+    fn get_or_implied(&self, permission: Permission, of_owner: &[Permission]) -> Option<bool> {
+        let is_implied = self.owner == Some(true) && of_owner.contains(&permission);
+        self.get(permission).or(is_implied.then_some(true))
     }
 }
 
@@ -81,11 +160,8 @@ impl Permissions {
 /// this level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct PermissionsEdit {
-    read: Option<Option<bool>>,
-    write: Option<Option<bool>>,
-    delete: Option<Option<bool>>,
-    config: Option<Option<bool>>,
-    connect: Option<Option<bool>>,
+    /// In the order of the variants of [`Permission`].
+    values: [Option<Option<bool>>; Permission::ALL.len()],
 }
 
 /// Errors about the argument of `grant`, with RethinkDB's texts.
@@ -105,6 +181,9 @@ pub enum PermissionsError {
     /// `connect` was given for a database or table.
     #[error("The `connect` permission is only valid at the global scope.")]
     ConnectIsGlobal,
+    /// A permission for databases and tables was given for the whole server.
+    #[error("The `{0}` permission is only valid for a database or a table.")]
+    NotGlobal(&'static str),
     /// Unknown permissions.
     #[error("Unexpected key(s) `{}`.", .0.join("`, `"))]
     UnexpectedKeys(Vec<String>),
@@ -113,13 +192,14 @@ pub enum PermissionsError {
 impl PermissionsEdit {
     /// Unsets all permissions.
     pub fn unset_all() -> Self {
-        Self {
-            read: Some(None),
-            write: Some(None),
-            delete: Some(None),
-            config: Some(None),
-            connect: Some(None),
-        }
+        Self { values: [Some(None); Permission::ALL.len()] }
+    }
+
+    /// A copy that also sets or unsets one permission.
+    #[must_use]
+    pub fn with(mut self, permission: Permission, value: Option<bool>) -> Self {
+        self.values[permission as usize] = Some(value);
+        self
     }
 
     /// Parses the argument of `grant` for a scope.
@@ -129,21 +209,19 @@ impl PermissionsEdit {
             other => return Err(PermissionsError::NotAnObject(other.print())),
         };
         let mut edit = Self::default();
-        for (field, slot) in [
-            ("read", &mut edit.read),
-            ("write", &mut edit.write),
-            ("delete", &mut edit.delete),
-            ("config", &mut edit.config),
-            ("connect", &mut edit.connect),
-        ] {
-            *slot = match object.get(field) {
-                None => None,
-                Some(_) if field == "connect" && scope != Scope::Global => {
-                    return Err(PermissionsError::ConnectIsGlobal);
-                }
-                Some(Datum::Bool(value)) => Some(Some(value)),
-                Some(Datum::Null) => Some(None),
-                Some(other) => return Err(PermissionsError::NotABoolean { field, found: other.print() }),
+        for permission in Permission::ALL {
+            let field = permission.name();
+            let Some(value) = object.get(field) else { continue };
+            if permission == Permission::Connect && scope != Scope::Global {
+                return Err(PermissionsError::ConnectIsGlobal);
+            }
+            if matches!(permission, Permission::Usage | Permission::Owner) && scope == Scope::Global {
+                return Err(PermissionsError::NotGlobal(field));
+            }
+            edit = match value {
+                Datum::Bool(value) => edit.with(permission, Some(value)),
+                Datum::Null => edit.with(permission, None),
+                other => return Err(PermissionsError::NotABoolean { field, found: other.print() }),
             };
         }
         let known = Permission::ALL.map(Permission::name);
@@ -157,11 +235,11 @@ impl PermissionsEdit {
 
     /// Changes the given permissions and keeps all others.
     pub fn apply(&self, permissions: &mut Permissions) {
-        permissions.read = self.read.unwrap_or(permissions.read);
-        permissions.write = self.write.unwrap_or(permissions.write);
-        permissions.delete = self.delete.unwrap_or(permissions.delete);
-        permissions.config = self.config.unwrap_or(permissions.config);
-        permissions.connect = self.connect.unwrap_or(permissions.connect);
+        for permission in Permission::ALL {
+            if let Some(value) = self.values[permission as usize] {
+                permissions.set(permission, value);
+            }
+        }
     }
 }
 
@@ -200,28 +278,66 @@ impl Grants {
         let is_system =
             matches!(scope, Scope::Database(SYSTEM_DATABASE_ID) | Scope::Table(SYSTEM_DATABASE_ID, _));
         let global = if is_system { Permissions::default() } else { self.global };
-        decide(default, permission, |permission| self.granted(permission, scope).or(global.get(permission)))
+        let granted = |permission| self.granted(permission, scope).or(global.get(permission));
+        decide(default, permission, granted) && !self.lacks_usage(scope)
     }
 
     /// Like [`Grants::allows`], for a database that global permissions do not reach.
     pub(crate) fn allows_without_global(&self, permission: Permission, scope: Scope) -> bool {
-        decide(false, permission, |permission| self.granted(permission, scope))
+        decide(false, permission, |permission| self.granted(permission, scope)) && !self.lacks_usage(scope)
+    }
+
+    /// Whether `usage` is denied for a database or a table. No closer level overrides that.
+    pub fn lacks_usage(&self, scope: Scope) -> bool {
+        let is_denied = |scope| self.at(scope).usage == Some(false);
+        match scope {
+            Scope::Global => false,
+            Scope::Database(_) => is_denied(scope),
+            Scope::Table(database, _) => is_denied(Scope::Database(database)) || is_denied(scope),
+        }
     }
 
     /// The value of a permission for a database or table. The most specific level at which it is set decides.
     fn granted(&self, permission: Permission, scope: Scope) -> Option<bool> {
-        let (database, table) = match scope {
-            Scope::Global => (None, None),
-            Scope::Database(database) => (Some(database), None),
-            Scope::Table(database, table) => (Some(database), Some((database, table))),
+        let of_database = |database: DatabaseId| {
+            self.databases.get(&database)?.get_or_implied(permission, &[Permission::Create])
         };
-        table.and_then(|table| self.tables.get(&table)).and_then(|level| level.get(permission)).or_else(
-            || {
-                database
-                    .and_then(|database| self.databases.get(&database))
-                    .and_then(|level| level.get(permission))
-            },
-        )
+        match scope {
+            Scope::Global => None,
+            _ if permission == Permission::Owner => self.at(scope).owner,
+            Scope::Database(database) => of_database(database),
+            Scope::Table(database, table) => self
+                .tables
+                .get(&(database, table))
+                .and_then(|level| level.get_or_implied(permission, &Permission::OF_TABLE_OWNER))
+                .or_else(|| of_database(database)),
+        }
+    }
+
+    /// The stored form of a level.
+    pub(crate) fn record(&self, scope: Scope) -> Datum {
+        let exact = self.at(scope);
+        let spelled_out = self.spelled_out(scope);
+        match spelled_out.describe() {
+            Datum::Object(record) if spelled_out != exact => {
+                record.with(EXACT.into(), exact.describe()).into()
+            }
+            record => record,
+        }
+    }
+
+    /// The permissions at a level, with the effects of `usage` and `owner` spelled out for servers that know neither.
+    fn spelled_out(&self, scope: Scope) -> Permissions {
+        let mut permissions = self.at(scope);
+        for permission in [Permission::Read, Permission::Write, Permission::Config] {
+            if self.lacks_usage(scope) {
+                permissions.set(permission, Some(false));
+            } else if matches!(scope, Scope::Table(..)) {
+                permissions
+                    .set(permission, permissions.get_or_implied(permission, &Permission::OF_TABLE_OWNER));
+            }
+        }
+        permissions
     }
 
     /// The permissions set at exactly this level.
@@ -283,8 +399,9 @@ fn decide(default: bool, permission: Permission, granted: impl Fn(Permission) ->
     let may_write = || is_granted(Permission::Write) && is_granted(Permission::Read);
     match permission {
         Permission::Write => may_write(),
-        Permission::Delete => granted(permission) != Some(false) && may_write(),
-        _ => is_granted(permission),
+        Permission::Delete | Permission::Truncate => granted(permission) != Some(false) && may_write(),
+        Permission::Create | Permission::Usage | Permission::Owner => granted(permission) == Some(true),
+        Permission::Read | Permission::Config | Permission::Connect => is_granted(permission),
     }
 }
 
@@ -314,6 +431,25 @@ mod tests {
         assert!(grants.forget_database(SYSTEM_DATABASE_ID));
         assert!(grants.forget_database(database));
         assert!(grants.databases.is_empty() && grants.tables.is_empty());
+    }
+
+    #[test]
+    fn usage_suspends_the_rights_of_an_owner_also_for_earlier_versions() {
+        let (database, table) = (Scope::Database(DatabaseId(1)), Scope::Table(DatabaseId(1), TableId(2)));
+        let owner = Permissions { owner: Some(true), ..Permissions::default() };
+        let mut grants = Grants::default();
+        grants.set(database, owner);
+        assert!(grants.allows(Permission::Create, database));
+        assert!(!grants.allows(Permission::Owner, table) && !grants.allows(Permission::Read, table));
+
+        grants.set(table, owner);
+        assert!(Permission::OF_TABLE_OWNER.into_iter().all(|permission| grants.allows(permission, table)));
+        assert_eq!(grants.spelled_out(table).read, Some(true));
+
+        grants.set(database, Permissions { usage: Some(false), ..Permissions::default() });
+        assert!(Permission::ALL.into_iter().all(|permission| !grants.allows_or(true, permission, table)));
+        assert_eq!([database, table].map(|scope| grants.spelled_out(scope).read), [Some(false); 2]);
+        assert_eq!(Permissions::read(grants.record(table).view()), owner);
     }
 
     #[test]

@@ -23,6 +23,7 @@ struct Attributes {
     /// What row rules know about the principal, if that is more than the user's name.
     auth: Option<Datum>,
     is_acting: bool,
+    hides_credentials: bool,
     limits: Option<Arc<CredentialLimits>>,
     password: Option<Arc<KnownPassword>>,
     default_auth: DefaultAuth,
@@ -47,6 +48,7 @@ impl Attributes {
             client,
             auth: None,
             is_acting: false,
+            hides_credentials: false,
             limits: None,
             password: None,
             default_auth: DefaultAuth::default(),
@@ -70,7 +72,12 @@ impl Principal {
     #[must_use]
     pub fn switched_to(&self, user: impl Into<Text>) -> Self {
         let password = self.0.password.clone();
-        Self(Arc::new(Attributes { password, ..Attributes::new(user.into(), self.0.client) }))
+        let hides_credentials = self.0.hides_credentials;
+        Self(Arc::new(Attributes {
+            password,
+            hides_credentials,
+            ..Attributes::new(user.into(), self.0.client)
+        }))
     }
 
     #[inline]
@@ -101,7 +108,22 @@ impl Principal {
 
     /// Whether the principal has all permissions of `admin`, which cannot be revoked.
     pub fn is_admin(&self) -> bool {
-        self.0.user.as_str() == ADMIN && !self.0.is_acting && self.0.limits.is_none()
+        self.0.user.as_str() == ADMIN
+            && !self.0.is_acting
+            && self.0.limits.is_none()
+            && !self.0.hides_credentials
+    }
+
+    /// A copy for a client that passes its results on, and so must reach no credentials. That also holds for the users to
+    /// whom it switches.
+    #[must_use]
+    pub fn hiding_credentials(&self) -> Self {
+        Self(Arc::new(Attributes { hides_credentials: true, ..Attributes::clone(&self.0) }))
+    }
+
+    /// Whether credentials are closed to the principal, whatever its user may do.
+    pub fn hides_credentials(&self) -> bool {
+        self.0.hides_credentials
     }
 
     /// A copy that has logged in with a key or token, which may have an `auth` object.
@@ -124,7 +146,10 @@ impl Principal {
     /// transactions of this one.
     pub fn is_same_party(&self, other: &Self) -> bool {
         let (own, other) = (&self.0, &other.0);
-        own.user == other.user && own.auth == other.auth && own.limits == other.limits
+        own.user == other.user
+            && own.auth == other.auth
+            && own.limits == other.limits
+            && own.hides_credentials == other.hides_credentials
     }
 
     /// A copy with the `auth` object of a token or a key.

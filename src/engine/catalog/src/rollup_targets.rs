@@ -13,11 +13,9 @@ use crate::codec::FORMAT_VERSION_NAMED_KINDS;
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
 use crate::model::Table;
-use crate::permissions::Scope;
 use crate::rollup::Rollup;
 use crate::state::State;
 use crate::tables::{self, TableOptions};
-use crate::users::close_like_source;
 
 /// Finds the tables that rollups are written to, and creates missing ones.
 pub(crate) struct Targets(pub(crate) Weak<Catalog>);
@@ -54,13 +52,7 @@ impl Catalog {
             Some(table) => Err(CatalogError::ForeignRollupTarget(table.name.to_string())),
             None => {
                 let target = TableId(new_uuid(self.random.as_ref()));
-                let is_replacement = had_target;
-                self.edit().execute(Command::CreateRollupTarget {
-                    source: source.id,
-                    rollup: id,
-                    target,
-                    is_replacement,
-                })?;
+                self.edit().execute(Command::CreateRollupTarget { source: source.id, rollup: id, target })?;
                 Ok(target)
             }
         }
@@ -90,19 +82,14 @@ pub(crate) fn create(
     source: TableId,
     rollup: IndexId,
     target: TableId,
-    is_replacement: bool,
 ) -> Result<(), CatalogError> {
     let mut source = Table::clone(edit.state.table_by_id(source).ok_or(CatalogError::TableGone)?);
     let found = source.rollups.iter_mut().find(|known| known.id == rollup).ok_or(CatalogError::TableGone)?;
     found.target = Some(target);
     let (name, database) = (found.rule.into.clone(), edit.state.database_name(&source));
     let options = TableOptions { durability: source.durability, ..TableOptions::default() };
-    let scopes = [source.id, target].map(|table| Scope::Table(source.database, table));
     tables::store(edit, source);
     tables::create(edit, target, &database, name, options, rollup, &[])?;
-    if is_replacement {
-        close_like_source(edit, scopes);
-    }
     Ok(())
 }
 

@@ -30,6 +30,20 @@ pub fn stored_server(snapshot: &dyn Snapshot) -> Result<Option<Server>> {
     Ok(Some(Server::clone(&state.server)))
 }
 
+/// The servers that an entry of the metadata tree names as its own. Accepts the entries of all format versions.
+pub fn servers_in_record(key: &[u8], record: &[u8]) -> Result<Vec<ServerId>> {
+    if key == [HEADER] {
+        return Ok(vec![ServerId(Fields::of(view(record)?).uuid("server_id")?)]);
+    }
+    if key != SERVERS_KEY {
+        return Ok(Vec::new());
+    }
+    Fields::of(view(record)?)
+        .items("servers")?
+        .map(|item| Fields::of(item).uuid("id").map(ServerId))
+        .collect()
+}
+
 impl Server {
     /// The settings as bytes, for other servers.
     pub fn encode(&self) -> Bytes {

@@ -189,6 +189,11 @@ impl State {
         self.tables.unsettled().filter_map(|entry| entry.table())
     }
 
+    /// The tables whose rules have `with` or `references`. Fails if the record of any table cannot be read.
+    pub fn tables_with_dependent_rules(&self) -> Result<&[Arc<Table>], CatalogError> {
+        Ok(self.tables.with_dependent_rules()?)
+    }
+
     /// Number of tables.
     pub fn table_count(&self) -> usize {
         self.tables.count()

@@ -1,10 +1,11 @@
 //! The tables of a state, which can be found by name and by id.
 
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use photondb_base::{DatabaseId, TableId};
 use photondb_datum::Text;
+use photondb_storage::StorageError;
 
 use crate::chunked_map::{ChunkedMap, Difference};
 use crate::model::Table;
@@ -17,6 +18,10 @@ pub(crate) struct TableSet {
     /// The tables of the table directory, until one of them changes. Until then the maps are empty.
     stored: Option<Arc<StoredTables>>,
     maps: TableMaps,
+    /// The tables whose rules read tables, once they were needed.
+    with_dependent_rules: Arc<OnceLock<Vec<Arc<Table>>>>,
+    /// The source of each table that a rollup is written to, once that was needed.
+    rollup_sources: Arc<OnceLock<HashMap<TableId, TableId>>>,
 }
 
 /// Entries by name and by id.
@@ -29,12 +34,12 @@ pub(crate) struct TableMaps {
 impl TableSet {
     /// A set with the tables of a table directory.
     pub(crate) fn stored(stored: StoredTables) -> Self {
-        Self { stored: Some(Arc::new(stored)), maps: TableMaps::default() }
+        Self { stored: Some(Arc::new(stored)), ..Self::default() }
     }
 
     /// A set with tables that are sorted by id.
     pub(crate) fn from_sorted(entries: Vec<Arc<TableEntry>>) -> Self {
-        Self { stored: None, maps: TableMaps::from_sorted(entries) }
+        Self { maps: TableMaps::from_sorted(entries), ..Self::default() }
     }
 
     pub(crate) fn find(&self, database: DatabaseId, name: &str) -> Option<&Arc<TableEntry>> {
@@ -73,6 +78,35 @@ impl TableSet {
     pub(crate) fn unsettled(&self) -> impl Iterator<Item = &Arc<TableEntry>> {
         let stored = self.stored.iter().flat_map(|stored| stored.unsettled());
         stored.chain(self.maps.by_id.values().filter(|entry| !entry.is_settled))
+    }
+
+    /// The tables whose rules have `with` or `references`. The first call after a change examines all tables.
+    pub(crate) fn with_dependent_rules(&self) -> Result<&[Arc<Table>], StorageError> {
+        if let Some(known) = self.with_dependent_rules.get() {
+            return Ok(known);
+        }
+
+        let mut found = Vec::new();
+        for entry in self.all() {
+            let Some(table) = entry.try_table()? else { continue };
+            if table.rules.as_ref().is_some_and(|stored| stored.rules.reads_tables()) {
+                found.push(Arc::clone(table));
+            }
+        }
+        Ok(self.with_dependent_rules.get_or_init(|| found))
+    }
+
+    /// The table whose rollup has recorded this one as its target.
+    pub(crate) fn rollup_source(&self, target: TableId) -> Result<Option<TableId>, StorageError> {
+        if let Some(sources) = self.rollup_sources.get() {
+            return Ok(sources.get(&target).copied());
+        }
+        let mut sources = HashMap::new();
+        for entry in self.unsettled() {
+            let rollups = entry.try_table()?.into_iter().flat_map(|table| &table.rollups);
+            sources.extend(rollups.filter_map(|rollup| Some((rollup.target?, entry.id))));
+        }
+        Ok(self.rollup_sources.get_or_init(|| sources).get(&target).copied())
     }
 
     pub(crate) fn count(&self) -> usize {
@@ -126,6 +160,8 @@ impl TableSet {
         if let Some(stored) = self.stored.take() {
             self.maps = stored.maps().clone();
         }
+        self.with_dependent_rules = Arc::default();
+        self.rollup_sources = Arc::default();
         &mut self.maps
     }
 }

@@ -128,6 +128,8 @@ pub struct TableEdit {
     pub graphql: Option<Option<GraphqlSettings>>,
     /// What it declares about its documents.
     pub declarations: Option<Definition>,
+    /// Further names that its columns once had.
+    pub former_columns: Vec<Text>,
     /// How others follow it.
     pub sync: SyncEdit,
 }
@@ -328,6 +330,7 @@ pub(crate) fn create(
     declarations::set_initial(edit, &mut table, options.declarations)?;
     rules::set(edit, &mut table, options.rules, true)?;
     graphql::set(edit, &mut table, options.graphql)?;
+    graphql::forget_hidden_sample(&mut table);
     cold::set_policy(edit, &mut table, options.cold)?;
     sync::set(edit, &mut table, options.sync)?;
     rollup::set(edit, &mut table, options.rollups, rollups)?;
@@ -390,9 +393,11 @@ pub(crate) fn configure(
     if let Some(rules) = changes.rules {
         rules::set(edit, &mut table, rules, false)?;
     }
+    graphql::forget_hidden_sample(&mut table);
     if let Some(definition) = changes.declarations {
         declarations::confirm(edit, &mut table, definition, proposal)?;
     }
+    table.add_former_columns(&edit.state, &changes.former_columns);
     changes.partition.map_or(Ok(()), |by| crate::partitions::set(edit, &mut table, by))?;
     if let Some(shards) = changes.shards {
         check_shards(&shards)?;

@@ -2,16 +2,20 @@
 
 use std::sync::Arc;
 
+use photondb_base::DatabaseId;
 use photondb_datum::Text;
 use photondb_scram::ScramCredentials;
 use photondb_storage::{Batch, Operation};
 
-use crate::catalog::{Applied, CatalogEditor, new_credentials};
+use crate::catalog::{Applied, CatalogEditor, new_credentials, new_uuid};
 use crate::codec;
 use crate::command::{Command, Edit, NewPassword};
+use crate::credential::APP;
+use crate::declarations::function_users;
 use crate::error::CatalogError;
 use crate::model::User;
 use crate::permissions::{Grants, Permission, Permissions, PermissionsEdit, Scope};
+use crate::principal::Principal;
 use crate::profiles::{self, UserProfile};
 use crate::role::Role;
 use crate::state::State;
@@ -87,6 +91,13 @@ impl CatalogEditor<'_> {
         let UserSettings { password, role, deleted_at_ms } = settings;
         let password = password.map(|password| self.new_password(password));
         self.change_user(name, Command::PutUser { name: Text::from(name), password, role, deleted_at_ms })
+    }
+
+    /// Adds the user whom all accounts share. Its password is discarded, so only keys and tokens act as this user.
+    pub fn create_app_user(&self) -> Result<Applied<UserChange>, CatalogError> {
+        let text = format!("{:032x}", new_uuid(self.catalog.random.as_ref()));
+        let password = Some(Password { text: &text, iterations: None });
+        self.put_user(APP, UserSettings { password, role: Some(Role::User), deleted_at_ms: None })
     }
 
     /// Sets or removes the role of a user.
@@ -194,6 +205,7 @@ pub(crate) fn remove(edit: &mut Edit, name: &str) -> Result<(), CatalogError> {
     profiles::link(&mut edit.state, name, None);
     Arc::make_mut(&mut edit.state.users).remove(name);
     codec::delete_user(&mut edit.batch, name);
+    function_users::forget(edit, name);
     Ok(())
 }
 
@@ -211,6 +223,14 @@ pub(crate) fn grant(
     changes.apply(&mut permissions);
     if permissions.delete.is_some() {
         edit.require_access_level("Grants of `delete`")?;
+    }
+    if permissions.owner == Some(true) && user.grants.at(scope).owner != Some(true) {
+        // There is at most one owner.
+        edit_grants(edit, |grants| {
+            let former = grants.at(scope);
+            grants.set(scope, Permissions { owner: None, ..former });
+            former.owner.is_some()
+        });
     }
     user.grants.set(scope, permissions);
     store(edit, user);
@@ -242,17 +262,6 @@ pub(crate) fn edit_grants(edit: &mut Edit, change: impl Fn(&mut Grants) -> bool)
     }
 }
 
-/// Closes a target to the users who may not read its source. The permissions of the former target are gone, so dropping
-/// it would otherwise be a way to get at its contents.
-pub(crate) fn close_like_source(edit: &mut Edit, [source, target]: [Scope; 2]) {
-    let reads = |user: &User, scope| edit.state.grants(user, Permission::Read, scope);
-    let exposed = edit.state.users().filter(|user| reads(user, target) && !reads(user, source));
-    for mut user in exposed.map(|user| User::clone(user)).collect::<Vec<_>>() {
-        user.grants.set(target, Permissions { read: Some(false), ..Permissions::default() });
-        store(edit, user);
-    }
-}
-
 /// Whether a batch adds, changes or removes users.
 pub fn changes_users(batch: &Batch) -> bool {
     batch.operations().any(|operation| {
@@ -265,6 +274,19 @@ impl State {
     /// A user who can log in: one that exists and is not deleted.
     pub fn active_user(&self, name: &str) -> Option<&Arc<User>> {
         self.user(name).filter(|user| user.deleted_at_ms.is_none())
+    }
+
+    /// The user who owns a table or a database. Without one, it belongs to `admin`.
+    pub fn owner_of(&self, scope: Scope) -> Option<&Arc<User>> {
+        self.users().find(|user| user.grants.at(scope).owner == Some(true))
+    }
+
+    /// Whether a principal may create objects in a database by the permission `create`, so that it becomes their owner.
+    pub fn creates_as_owner(&self, principal: &Principal, database: DatabaseId) -> bool {
+        let scope = Scope::Database(database);
+        self.role(principal.user()) != Some(Role::System)
+            && self.temporary_owner(scope).is_none()
+            && self.check_access(principal, Permission::Create, scope).is_ok()
     }
 
     /// The users that differ in a newer state, before and after. The parts that both states share are skipped.
@@ -298,6 +320,10 @@ pub(crate) fn find(edit: &Edit, name: &str) -> Result<Arc<User>, CatalogError> {
 }
 
 pub(crate) fn store(edit: &mut Edit, user: User) {
+    // Earlier versions have left the names of dropped users in functions. `app` may have grants before its first login.
+    if edit.state.user(&user.name).is_none() && user.name.as_str() != APP {
+        function_users::forget(edit, &user.name);
+    }
     codec::put_user(&mut edit.batch, &user);
     Arc::make_mut(&mut edit.state.users).insert(user.name.clone(), Arc::new(user));
 }

@@ -16,11 +16,9 @@ use crate::command::Edit;
 use crate::error::CatalogError;
 use crate::levels::LEVEL_VIEWS;
 use crate::model::Table;
-use crate::permissions::Scope;
 use crate::rollup_targets::{named, writer_of};
 use crate::state::State;
 use crate::tables::{self, TableOptions};
-use crate::users::close_like_source;
 use crate::view::{DependentView, ViewDefinition, ViewRule, ViewRuleError};
 
 type Result<T> = std::result::Result<T, CatalogError>;
@@ -53,9 +51,6 @@ impl Table {
 /// Sets the views of a stored table. Those that do not change keep their state.
 pub(crate) fn set(edit: &mut Edit, source: TableId, views: Vec<ViewDefinition>) -> Result<()> {
     let former: Vec<DependentView> = find(edit, source)?.views().cloned().collect();
-    let inputs_of =
-        |view: &DependentView| Some((view.target, edit.state.table_by_id(view.target)?.view.clone()?.inputs));
-    let former_inputs: Vec<_> = former.iter().filter_map(inputs_of).collect();
     let is_same =
         |old: &DependentView, new: &ViewDefinition| old.rule == new.rule && old.target == new.target;
     for old in former.iter().filter(|old| !views.iter().any(|new| is_same(old, new))) {
@@ -66,14 +61,9 @@ pub(crate) fn set(edit: &mut Edit, source: TableId, views: Vec<ViewDefinition>) 
             return Err(ViewRuleError::NotUpgraded.into());
         }
         match edit.state.table_by_id(new.target).cloned() {
-            None => {
-                create_target(edit, source, new)?;
-                close_like_new_inputs(edit, new, &[])?;
-            }
+            None => create_target(edit, source, new)?,
             Some(target) => {
-                let replaced = former_inputs.iter().find(|(old, _)| *old == target.id);
-                check_target(edit, &target, new, replaced.is_some())?;
-                replaced.map_or(Ok(()), |(_, known)| close_like_new_inputs(edit, new, known))?;
+                check_target(edit, &target, new, former.iter().any(|old| old.target == target.id))?
             }
         }
         add(edit, new)?;
@@ -92,7 +82,6 @@ pub(crate) fn start(edit: &mut Edit, view: &ViewDefinition) -> Result<()> {
     // The setting must stay within its limits.
     let rules = source.views().map(|known| &known.rule).chain([&view.rule]);
     ViewRule::parse_all(&photondb_datum::Datum::array(rules.map(ViewRule::describe)))?;
-    close_like_new_inputs(edit, view, &[])?;
     add(edit, view)
 }
 
@@ -101,15 +90,6 @@ fn create_target(edit: &mut Edit, source: TableId, view: &ViewDefinition) -> Res
     let options = TableOptions { primary_key: view.primary_key.clone(), ..TableOptions::default() };
     let database = edit.state.database_name(&source);
     tables::create(edit, view.target, &database, view.rule.into.clone(), options, IndexId(0), &[])?;
-    Ok(())
-}
-
-/// Closes a view to the users who may not read one of its tables. The `known` ones have been considered before.
-fn close_like_new_inputs(edit: &mut Edit, view: &ViewDefinition, known: &[ViewInput]) -> Result<()> {
-    let database = find(edit, view.target)?.database;
-    for (input, _) in view.inputs.iter().filter(|(input, _)| known.iter().all(|old| old.table != *input)) {
-        close_like_source(edit, [*input, view.target].map(|table| Scope::Table(database, table)));
-    }
     Ok(())
 }
 

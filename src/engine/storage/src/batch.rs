@@ -32,8 +32,19 @@ pub struct Batch {
     operations: usize,
     key_bytes_max: usize,
     value_bytes_max: usize,
-    is_awaited: bool,
+    waiters: SyncWaiters,
     purpose: Purpose,
+}
+
+/// Who waits until a batch is durable.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum SyncWaiters {
+    #[default]
+    None,
+    /// Its writer, and the reads of the entries that it changes.
+    ItsReaders,
+    /// Its writer, and the reads of any entry.
+    AllReaders,
 }
 
 /// One operation of a [`Batch`].
@@ -134,14 +145,21 @@ impl Batch {
         self.operations += 1;
     }
 
-    /// Announces that the caller will wait until the batch is durable. If it is long, the log is synced while
-    /// the batch is applied.
+    /// Announces that the caller will wait until the batch is durable. So will [those who read](crate::Seen) its entries. If
+    /// it is long, the log is synced while the batch is applied.
     pub fn expect_sync(&mut self) {
-        self.is_awaited = true;
+        if self.waiters == SyncWaiters::None {
+            self.waiters = SyncWaiters::ItsReaders;
+        }
     }
 
-    pub(crate) fn is_awaited(&self) -> bool {
-        self.is_awaited
+    /// The same for a batch of definitions, on which the reads of all trees depend.
+    pub fn expect_sync_before_all_reads(&mut self) {
+        self.waiters = SyncWaiters::AllReaders;
+    }
+
+    pub(crate) fn waiters(&self) -> SyncWaiters {
+        self.waiters
     }
 
     /// Declares what the batch is for, which decides whether it may use the reserve of a full disk.

@@ -11,7 +11,9 @@ use crate::handle::Handle;
 use crate::node::{Root, Value};
 use crate::page::StoredValue;
 use crate::path::{Path, Reached};
+use crate::pending::Entries;
 use crate::range::{Direction, KeyRange};
+use crate::seen::Watcher;
 use crate::view::View;
 
 /// Iterates over a range of one tree. Holds its snapshot.
@@ -29,6 +31,8 @@ pub struct Cursor {
     fetched: Option<Bytes>,
     /// Only the cursors of forks have it.
     recording: Option<Box<Recording>>,
+    /// Notes each range when its first entry is read.
+    watcher: Option<Box<(TreeId, Watcher)>>,
 }
 
 /// What a cursor needs to record its reads.
@@ -91,7 +95,13 @@ impl Cursor {
             passed: None,
             fetched: None,
             recording,
+            watcher: None,
         }
+    }
+
+    pub(crate) fn watched_by(mut self, tree: TreeId, watcher: Watcher) -> Self {
+        self.watcher = Some(Box::new((tree, watcher)));
+        self
     }
 
     /// Returns the next entry, or `None` at the end. After an error the same entry is tried again.
@@ -243,6 +253,9 @@ impl Cursor {
 
     /// Moves to the first leaf.
     fn start(&mut self) -> Result<(), StorageError> {
+        if let Some((tree, watcher)) = self.watcher.as_deref() {
+            watcher.note(Entries::Range(*tree, &self.range))?;
+        }
         if let Source::Tree(tree) = &self.source {
             self.source = Source::Root(self.view.root(*tree)?);
         }

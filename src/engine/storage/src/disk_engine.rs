@@ -16,6 +16,7 @@ use crate::log_history::{LogHistory, LogMark};
 use crate::memory_loan::MemoryLoan;
 use crate::open;
 use crate::open_options::OpenOptions;
+use crate::pending::PendingWrites;
 use crate::poison::Poison;
 use crate::read_set::ReadSet;
 use crate::reserve::Headroom;
@@ -134,6 +135,11 @@ impl Engine for DiskEngine {
 
     fn durable(&self) -> LogPosition {
         self.shared.log.durable()
+    }
+
+    fn pending_writes(&self) -> Option<&PendingWrites> {
+        let pending = &self.shared.pending;
+        (pending.last() > self.shared.log.durable()).then_some(pending)
     }
 
     fn applied(&self) -> LogPosition {

@@ -13,6 +13,7 @@ use crate::health::Health;
 use crate::log_history::{LogHistory, LogMark};
 use crate::lookup::Lookup;
 use crate::memory_loan::MemoryLoan;
+use crate::pending::PendingWrites;
 use crate::poison::Poison;
 use crate::range::{Direction, KeyRange};
 use crate::read_set::ReadSet;
@@ -120,6 +121,12 @@ pub trait Engine: Send + Sync {
 
     /// The highest durable position.
     fn durable(&self) -> LogPosition;
+
+    /// The hard writes that are applied but not durable, if there are any. An engine that applies only what a majority of
+    /// servers has stored never has them.
+    fn pending_writes(&self) -> Option<&PendingWrites> {
+        None
+    }
 
     /// The highest position that new snapshots contain.
     fn applied(&self) -> LogPosition;

@@ -73,6 +73,7 @@ mod pacing;
 mod page;
 mod page_writer;
 mod path;
+mod pending;
 mod pointer;
 mod poison;
 mod pushes;
@@ -84,6 +85,7 @@ mod run;
 mod scrub;
 mod sealing;
 mod search;
+mod seen;
 mod shared;
 mod slab;
 mod slab_map;
@@ -104,8 +106,8 @@ pub use check::{CheckReport, check, check_disk};
 pub use convert::convert;
 pub use cursor::Cursor;
 pub use disk::{
-    Cut, Disk, DiskFile, DiskSpace, FileLock, RealDisk, SimulatedDisk, SimulatedEvent, Traffic,
-    create_directory, with_keys,
+    Cut, Disk, DiskFile, DiskSpace, FileLock, RealDisk, SET_ASIDE_FOLDER, SimulatedDisk, SimulatedEvent,
+    Traffic, create_directory, set_aside, with_keys,
 };
 pub use disk_engine::DiskEngine;
 pub use engine::{
@@ -126,6 +128,7 @@ pub use memory_loan::MemoryLoan;
 pub use open::accept_loss;
 pub use open_options::OpenOptions;
 pub use page::StoredValue;
+pub use pending::{Entries, PendingWrites};
 pub use photondb_base::{LogPosition, TreeId};
 pub use poison::Poison;
 pub use pushes::{last_pushed, pushed_number};
@@ -133,5 +136,6 @@ pub use range::{Direction, KeyRange};
 pub use read_set::ReadSet;
 pub use reserve::{Headroom, Purpose, ReservePolicy};
 pub use sealing::{check_encryption_keys, check_key_file, encryption_keys};
+pub use seen::Seen;
 pub use staged::StagedWrite;
 pub use view::shared;

@@ -8,6 +8,8 @@ use photondb_base::TreeId;
 use crate::error::StorageError;
 use crate::node::Root;
 use crate::path::{Path, Reached};
+use crate::pending::Entries;
+use crate::seen::Watcher;
 use crate::view::View;
 
 /// Finds values of one tree by their keys. Holds its snapshot. A key near the previous one, ideally
@@ -20,11 +22,16 @@ pub struct Lookup {
     path: Path,
     /// The index of the previous key in its leaf, or where it would be inserted.
     index: usize,
+    watcher: Option<Box<Watcher>>,
 }
 
 impl Lookup {
     pub(crate) fn new(view: Arc<View>, tree: TreeId) -> Self {
-        Self { view, tree, root: None, path: Path::default(), index: 0 }
+        Self { view, tree, root: None, path: Path::default(), index: 0, watcher: None }
+    }
+
+    pub(crate) fn watched_by(self, watcher: Watcher) -> Self {
+        Self { watcher: Some(Box::new(watcher)), ..self }
     }
 
     pub(crate) fn into_view(self) -> Arc<View> {
@@ -35,6 +42,9 @@ impl Lookup {
     pub fn get(&mut self, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
         if let Some(reads) = &self.view.reads {
             reads.add_key(self.tree, key);
+        }
+        if let Some(watcher) = &self.watcher {
+            watcher.note(Entries::Key(self.tree, key))?;
         }
         let root = match &self.root {
             Some(root) => root,

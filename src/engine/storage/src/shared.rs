@@ -10,7 +10,7 @@ use parking_lot::{Condvar, Mutex};
 use photondb_base::{BrokenInvariant, LogPosition, inline_budget, invariant};
 
 use crate::background::Control;
-use crate::batch::{Batch, OperationRef, OperationRefs, malformed_record};
+use crate::batch::{Batch, OperationRef, OperationRefs, SyncWaiters, malformed_record};
 use crate::cache_budget::CacheBudget;
 use crate::checkpoint::Checkpointer;
 use crate::compaction::Usage;
@@ -22,6 +22,7 @@ use crate::log::{Log, TimePrecision};
 use crate::memory_loan::MemoryLoan;
 use crate::memory_trees::stored_part;
 use crate::open_options::OpenOptions;
+use crate::pending::PendingWrites;
 use crate::poison::Poison;
 use crate::pushes;
 use crate::read_set::ReadSet;
@@ -48,6 +49,7 @@ pub(crate) struct Shared {
     pub poison: Poison,
     pub store: Arc<Store>,
     pub log: Log,
+    pub pending: PendingWrites,
     pub state: StateCell,
     /// The state before the batch that is being applied. Only set for long batches.
     before_apply: Mutex<Option<Arc<TreeSnapshot>>>,
@@ -118,6 +120,7 @@ impl Shared {
             poison,
             store,
             log,
+            pending: PendingWrites::default(),
             state: StateCell::new(state),
             before_apply: Mutex::new(None),
             appending: Mutex::new(()),
@@ -163,8 +166,10 @@ impl Shared {
         mut reads: Option<ReadSet>,
     ) -> Result<Option<LogPosition>, StorageError> {
         let is_empty = batch.is_empty();
-        let is_synced_early =
-            self.options.background && batch.is_awaited() && batch.len() >= EARLY_SYNC_OPERATIONS_MIN;
+        let waiters = batch.waiters();
+        let is_synced_early = self.options.background
+            && waiters != SyncWaiters::None
+            && batch.len() >= EARLY_SYNC_OPERATIONS_MIN;
         let demand = Demand::new(&batch);
         let pushes_start = batch.pushes_start();
         let record = batch.seal()?;
@@ -177,7 +182,7 @@ impl Shared {
             self.make_room()?;
             self.warm(&record)?;
             let admit = || self.reserve.admit(self, demand, is_relieved);
-            match self.log_and_apply(&record, pushes_start, is_synced_early, &mut reads, admit)? {
+            match self.log_and_apply(&record, pushes_start, waiters, is_synced_early, &mut reads, admit)? {
                 Attempt::Applied(position) => break position,
                 Attempt::Conflict => return Ok(None),
                 Attempt::NoMemory => {}
@@ -223,6 +228,7 @@ impl Shared {
         &self,
         record: &Bytes,
         pushes_start: Option<usize>,
+        waiters: SyncWaiters,
         is_synced_early: bool,
         reads: &mut Option<ReadSet>,
         admit: impl FnOnce() -> Result<bool, StorageError>,
@@ -261,6 +267,7 @@ impl Shared {
         let appended = self.log.append(stored, precision);
         self.failures.append.note(&appended);
         let position = LogPosition(appended?);
+        self.pending.add(position, stored, waiters, self.log.durable());
         if is_synced_early {
             // The caller will wait for the sync and receive its error.
             self.control.request_sync(position, Box::new(|_| ()));

@@ -12,6 +12,7 @@ use crate::error::{RowError, TableError};
 use crate::function::{IndexFunction, Program, Row, RowMachine};
 use crate::local::{Documents, FoundEntry, IndexUpkeep, first, malformed, payload_of};
 use crate::raised_limits::for_stored;
+use crate::visible_documents::VisibleDocuments;
 
 /// One kind of index: its entries, and how they are searched, built and checked.
 ///
@@ -59,9 +60,15 @@ pub trait IndexMethod: Send + Sync {
     }
 
     /// The fields of a query object of `getNearest` that this kind reads. `where` is not one of them:
-    /// it becomes the filter.
+    /// it becomes the filter. A query that is no object stands for the first.
     fn query_fields(&self) -> &'static [&'static str] {
         &[]
+    }
+
+    /// Whether the rank of a match depends on other documents. If so, it must depend only on those that
+    /// [`IndexReader::visible`] returns.
+    fn ranks_by_statistics(&self) -> bool {
+        false
     }
 
     /// Whether [`describe`](Self::describe) returns distances in a field `dist`, which `maxDist` can limit.
@@ -248,6 +255,7 @@ pub struct IndexReader<'a> {
     tree: TreeId,
     documents: TreeId,
     function: &'a dyn IndexFunction,
+    visible: Option<VisibleDocuments>,
 }
 
 impl<'a> IndexReader<'a> {
@@ -257,7 +265,16 @@ impl<'a> IndexReader<'a> {
         documents: TreeId,
         function: &'a dyn IndexFunction,
     ) -> Self {
-        Self { snapshot, tree, documents, function }
+        Self { snapshot, tree, documents, function, visible: None }
+    }
+
+    pub(crate) fn with_visible(self, visible: Option<VisibleDocuments>) -> Self {
+        Self { visible, ..self }
+    }
+
+    /// The documents on which a search may depend. `None` for all. The other methods also return the entries of others.
+    pub fn visible(&self) -> Option<&VisibleDocuments> {
+        self.visible.as_ref()
     }
 
     /// The payload of the entry with this key and encoded primary key, which is empty if the entry belongs to

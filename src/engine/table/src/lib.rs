@@ -106,6 +106,7 @@ mod triggers;
 mod types;
 mod view;
 mod violation;
+mod visible_documents;
 mod write;
 mod write_rules;
 
@@ -147,7 +148,7 @@ pub use partitions::{
     Arrival, Commit, GroupSubscription, JointCommit, Overlay, PartSummary, PartitionBy, PartitionLayout,
     PartitionView, PartitionedTable, Partitions, ReadScope, RivalScope, RootSnapshots, StoredRow, ViewKind,
 };
-pub use photondb_storage::{Acknowledgement, Direction, Durability, KeyRange, MemoryLoan};
+pub use photondb_storage::{Acknowledgement, Direction, Durability, KeyRange, MemoryLoan, Seen};
 pub use raised_limits::index_limit_factor;
 pub use read::{
     Budget, DatumRange, DocumentSet, IndexBounds, KeysOp, NarrowOp, Narrowed, NearestOp, ReadMode, ReadOp,
@@ -167,5 +168,6 @@ pub use view::{
     single_group,
 };
 pub use violation::{BrokenReference, DuplicateKey, FailedCheck, RefusedRow, Violation};
+pub use visible_documents::{VISIBLE_DOCUMENTS_MAX, Visibility, VisibleDocuments};
 pub use write::{ChangePair, Conflict, OwnChecks, ReturnChanges, Verb, WriteKind, WriteOp, WriteSummary};
 pub use write_rules::{Quota, WriteRules};

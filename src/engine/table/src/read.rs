@@ -276,12 +276,12 @@ impl DatumRange {
 /// How current and how durable the data of a read must be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum ReadMode {
-    /// The newest state.
+    /// The newest state, once the hard writes that were read are durable.
     #[default]
     Single,
-    /// Only durable data.
+    /// Only durable data, also where the writes were soft.
     Majority,
-    /// Any state. Local shards return the newest one.
+    /// Any state. Local shards return the newest one at once.
     Outdated,
 }
 

@@ -137,6 +137,12 @@ pub trait Shards: Send + Sync {
     /// view or the target of a rollup, first waits until it includes all earlier writes.
     fn sync(&self, table: TableId) -> Result<LogPosition, TableError>;
 
+    /// Notes that a result depends on changes of a table that a subscriber has received. Like that of a read, the result is
+    /// [held back](crate::Seen) until those of hard writes are durable.
+    fn note_changes(&self, _table: TableId) -> Result<(), TableError> {
+        Ok(())
+    }
+
     /// Whether tables can have indexes of this kind.
     fn has_index_kind(&self, kind: &IndexKind) -> bool;
 

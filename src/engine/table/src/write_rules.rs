@@ -5,7 +5,7 @@ use std::fmt;
 
 use photondb_datum::{Datum, Text};
 
-use crate::error::RowError;
+use crate::error::{RowError, TableError};
 use crate::read::Source;
 
 /// The rules for the rows of one write.
@@ -22,6 +22,11 @@ pub trait WriteRules: Send + Sync {
     /// Checks a change after the write hook. A row that does not exist is null. `old` is visible, and at most one of
     /// the rows is null.
     fn check(&self, old: &Datum, new: &Datum) -> Result<(), RowError>;
+
+    /// Whether the key of a new row counts as taken, although no row has it.
+    fn is_key_reserved(&self, _row: &Datum) -> Result<bool, TableError> {
+        Ok(false)
+    }
 
     /// The limit on the writer's rows, if there is one.
     fn quota(&self) -> Option<&dyn Quota>;

@@ -10,6 +10,8 @@
 //! * Texts and queries are divided into words by the same analyzer. If its results change, the entries need a new
 //!   version (`layout.rs`), and the previous analyzer serves existing indexes until they are converted.
 //! * A search holds only the best matches in memory, however many documents contain a word.
+//! * If a search is given the visible documents, the ranks of their matches depend on no others. With all of them, it reads
+//!   the index as if it had only their entries (`scope.rs`). With a sample, it counts in that, and assumes that every word occurs.
 //!
 //! Does not know about: the evaluator, and how entries are stored.
 
@@ -36,6 +38,7 @@ mod phrase_state;
 mod postings;
 mod query;
 mod ranking;
+mod scope;
 mod scoring;
 mod statistics;
 mod synonyms;

@@ -21,7 +21,7 @@ use crate::options::{
 use crate::payload::{Decoder, Weights};
 use crate::postings::Source;
 use crate::query::{Query, Rules};
-use crate::statistics::StatisticsCache;
+use crate::statistics::{Statistics, StatisticsCache};
 use crate::synonyms::Synonyms;
 use crate::{document, matching, ranking};
 
@@ -189,12 +189,20 @@ impl IndexMethod for TextMethod {
         filter: Option<&mut DocumentFilter<'_>>,
     ) -> Result<Vec<IndexMatch>, TableError> {
         let search = SearchOptions::parse(query).map_err(TableError::IndexQuery)?;
-        let statistics = self.statistics.get(index)?;
-        let query = self.ranked_query(&search, statistics.version)?;
-        let decoder =
-            Decoder { version: statistics.version, weights: search.weights.unwrap_or(self.weights) };
-        let analyzer = &mut self.analyzer(statistics.version);
-        ranking::nearest(&Source::new(index, decoder), statistics, &query, analyzer, matches_max, filter)
+        let of_all = self.statistics.get(index)?;
+        let version = of_all.version;
+        let query = self.ranked_query(&search, version)?;
+
+        let source = Source::new(index, Decoder { version, weights: search.weights.unwrap_or(self.weights) });
+        let statistics = match index.visible() {
+            None => of_all,
+            Some(_) => Statistics::of_scope(source.counted())?,
+        };
+        ranking::nearest(&source, statistics, &query, &mut self.analyzer(version), matches_max, filter)
+    }
+
+    fn ranks_by_statistics(&self) -> bool {
+        true
     }
 
     fn query_fields(&self) -> &'static [&'static str] {

@@ -1,14 +1,16 @@
 //! The documents that contain a word, a prefix, a phrase or one of several, in ascending order.
 
 use std::cell::Cell;
+use std::sync::Arc;
 
 use bytes::Bytes;
-use photondb_table::{IndexEntries, IndexReader, KeyRange, TableError};
+use photondb_table::{IndexEntries, IndexReader, KeyRange, TableError, VisibleDocuments};
 
 use crate::layout::Version;
 use crate::payload::{Decoder, Frequency};
 use crate::phrase::PhrasePostings;
 use crate::query::{Phrase, Word};
+use crate::scope::Scope;
 use crate::union::{TermSet, UnionPostings};
 
 /// Number of documents that a search skips one by one before it looks up a later one in the tree.
@@ -20,13 +22,34 @@ const ALTERNATIVES_MAX: usize = 4;
 pub(crate) struct Source<'a> {
     pub(crate) index: &'a IndexReader<'a>,
     pub(crate) decoder: Decoder,
+    pub(crate) scope: Scope,
+    /// The first visible documents, if they are too many for a scope. This source then has hidden documents, too.
+    pub(crate) sample: Option<Box<Source<'a>>>,
     /// The numbers of sets of terms that the search has opened, and of their terms. They limit its memory.
     pub(crate) opened: Cell<(usize, usize)>,
 }
 
 impl<'a> Source<'a> {
     pub(crate) fn new(index: &'a IndexReader<'a>, decoder: Decoder) -> Self {
-        Self { index, decoder, opened: Cell::default() }
+        let of_scope = |scope| Self { index, decoder, scope, sample: None, opened: Cell::default() };
+        match index.visible() {
+            None => of_scope(Scope::All),
+            Some(VisibleDocuments::All(keys)) => of_scope(Scope::Only(Arc::clone(keys))),
+            Some(VisibleDocuments::Sample(keys)) => {
+                let sample = of_scope(Scope::Only(Arc::clone(keys)));
+                Self { sample: Some(Box::new(sample)), ..of_scope(Scope::All) }
+            }
+        }
+    }
+
+    /// The source that the statistics of a ranking are taken from.
+    pub(crate) fn counted(&self) -> &Self {
+        self.sample.as_deref().unwrap_or(self)
+    }
+
+    /// Number of entries whose keys begin with a prefix.
+    pub(crate) fn count(&self, prefix: Vec<u8>) -> Result<u64, TableError> {
+        self.scope.count(self.index, prefix)
     }
 
     pub(crate) fn version(&self) -> Version {
@@ -39,7 +62,7 @@ impl<'a> Source<'a> {
         if let Some(terms) = self.prefix_terms(word) {
             return terms.count(self);
         }
-        let count = |stem: &String| self.index.count(&KeyRange::prefix(self.version().stem_key(stem)));
+        let count = |stem: &String| self.count(self.version().stem_key(stem));
         word.stems.iter().try_fold(0, |most, stem| Ok(count(stem)?.max(most)))
     }
 
@@ -74,7 +97,8 @@ impl<'a> Source<'a> {
 
     /// The documents that contain any of some terms.
     pub(crate) fn terms(&self, terms: &TermSet) -> Result<Postings, TableError> {
-        if terms.prefixes.is_empty() && terms.keys.len() <= ALTERNATIVES_MAX {
+        // The two ways give other frequencies, so the terms of hidden documents must not decide between them.
+        if self.sample.is_none() && terms.prefixes.is_empty() && terms.keys.len() <= ALTERNATIVES_MAX {
             return Postings::any(terms.keys.iter().map(|key| self.term(key.clone())));
         }
         Ok(Postings::Union(Box::new(UnionPostings::new(self, terms)?)))
@@ -82,8 +106,9 @@ impl<'a> Source<'a> {
 
     fn term(&self, key: Vec<u8>) -> Result<Postings, TableError> {
         let mut entries = self.index.entries(KeyRange::prefix(key.clone()));
-        let current = entries.next_document()?;
-        Ok(Postings::Term(Box::new(TermPostings { key, decoder: self.decoder, entries, current })))
+        let scope = self.scope.clone();
+        let current = scope.next(&mut entries, &key)?;
+        Ok(Postings::Term(Box::new(TermPostings { key, decoder: self.decoder, scope, entries, current })))
     }
 }
 
@@ -193,6 +218,7 @@ pub(crate) fn just_after(document: &[u8]) -> Vec<u8> {
 pub(crate) struct TermPostings {
     key: Vec<u8>,
     decoder: Decoder,
+    scope: Scope,
     entries: IndexEntries,
     /// The current document, and the payload of its entry.
     current: Option<(Bytes, Bytes)>,
@@ -200,7 +226,11 @@ pub(crate) struct TermPostings {
 
 impl TermPostings {
     fn advance(&mut self) -> Result<(), TableError> {
-        self.current = self.entries.next_document()?;
+        self.current = match &self.scope {
+            // The range of the entries has only this key.
+            Scope::All => self.entries.next_document()?,
+            scope => scope.next(&mut self.entries, &self.key)?,
+        };
         Ok(())
     }
 

@@ -27,7 +27,7 @@ pub(crate) fn nearest(
     matches_max: usize,
     mut filter: Option<&mut DocumentFilter<'_>>,
 ) -> Result<Vec<IndexMatch>, TableError> {
-    let is_restricted = filter.is_some() || !query.excluded.is_empty();
+    let is_restricted = filter.is_some() || source.sample.is_some() || !query.excluded.is_empty();
     let mut admits_any = |mut postings: Postings| {
         let mut excluded = source.phrases(&query.excluded)?;
         while let Some(document) = postings.document() {

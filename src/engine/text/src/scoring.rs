@@ -100,6 +100,11 @@ fn candidates<'a>(
     analyzer: &mut Analyzer,
     admits_any: &mut Admission<'_>,
 ) -> Result<Vec<Candidate<'a>>, TableError> {
+    // A word that a sample lacks may be in another visible document. Looking for it would also find hidden ones.
+    let is_sampled = source.sample.is_some();
+    let count_min = u64::from(is_sampled);
+    let counted = source.counted();
+
     let mut candidates = Vec::new();
     for (phrases, share) in [(clause.phrases.as_slice(), EXACT), (clause.completion.as_slice(), COMPLETED)] {
         let mut candidate =
@@ -107,7 +112,7 @@ fn candidates<'a>(
         for phrase in phrases {
             let (mut total, mut rarest) = (0.0, u64::MAX);
             for word in &phrase.0 {
-                let count = source.word_count(word)?;
+                let count = counted.word_count(word)?.max(count_min);
                 (total, rarest) = (total + importance(statistics, count), rarest.min(count));
             }
             if rarest > 0 {
@@ -123,17 +128,20 @@ fn candidates<'a>(
         // Unlikely corrections are only for words that find nothing else.
         while let Some(Candidate { way, .. }) = candidates.get(rejected).filter(|_| !misspelling.is_likely())
         {
-            if admits_any.as_mut().map_or(Ok(true), |admits_any| admits_any(way.postings(source)?))? {
+            if admits_any.as_mut().map_or(Ok(true), |admits_any| admits_any(way.postings(counted)?))? {
                 break 'misspellings;
             }
             rejected += 1;
         }
         let mut terms = misspelling.terms(source)?;
-        terms.replace_forms(source.version(), analyzer);
+        // Through its stem, a form in a hidden document would make visible ones match.
+        if !is_sampled {
+            terms.replace_forms(source.version(), analyzer);
+        }
         let typed = clause.phrases[0].0[0].stems.iter().map(|stem| source.version().stem_key(stem));
         typed.for_each(|typed| terms.keys.retain(|key| *key != typed));
-        if !terms.is_empty() {
-            let documents = terms.count(source)?;
+        if is_sampled || !terms.is_empty() {
+            let documents = terms.count(counted)?.max(count_min);
             let importance = importance(statistics, documents);
             candidates.push(Candidate {
                 way: Way::Corrections(terms),

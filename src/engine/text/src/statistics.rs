@@ -12,10 +12,13 @@ use photondb_base::{LogPosition, TreeId};
 use photondb_table::{IndexReader, KeyRange, TableError};
 
 use crate::layout::Version;
+use crate::postings::Source;
 
 /// Size of a digit. Smaller digits would need more entries per document, larger ones more counts per search.
 const DIGIT_BITS: u32 = 2;
 const DIGITS: u8 = 1 << DIGIT_BITS;
+/// Number of digits of the greatest length.
+const PLACES: u8 = u32::BITS.div_ceil(DIGIT_BITS) as u8;
 /// Length of a key in bytes.
 pub(crate) const KEY_BYTES: usize = 3;
 
@@ -54,7 +57,7 @@ impl Statistics {
         };
         let (first, end) = (before(&[mark])?, before(&[mark + 1])?);
         let (mut statistics, mut start) = (Self { version, documents: 0, words: 0 }, before(&[mark, 0, 1])?);
-        for place in 0..u32::BITS.div_ceil(DIGIT_BITS) as u8 {
+        for place in 0..PLACES {
             for digit in 1..DIGITS {
                 let next = if start == end { end } else { before(&[mark, place, digit + 1])? };
                 statistics.words += ((next - start) * u64::from(digit)) << (DIGIT_BITS * u32::from(place));
@@ -67,9 +70,25 @@ impl Statistics {
         Ok(statistics)
     }
 
-    /// The mean number of words in a document.
+    /// The figures about the documents in the scope of a source. Unlike those of all documents, they take a pass over them.
+    pub(crate) fn of_scope(source: &Source<'_>) -> Result<Self, TableError> {
+        let version = source.version();
+        let mut statistics = Self { version, documents: 0, words: 0 };
+        for place in 0..PLACES {
+            for digit in 0..DIGITS {
+                let count = source.count(vec![version.statistics_mark(), place, digit])?;
+                statistics.words += (count * u64::from(digit)) << (DIGIT_BITS * u32::from(place));
+                if place == 0 {
+                    statistics.documents += count;
+                }
+            }
+        }
+        Ok(statistics)
+    }
+
+    /// The mean number of words in a document. It is 1 for a sample without any.
     pub(crate) fn mean_length(&self) -> f64 {
-        self.words as f64 / self.documents.max(1) as f64
+        self.words.max(1) as f64 / self.documents.max(1) as f64
     }
 }
 

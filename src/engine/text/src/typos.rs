@@ -177,11 +177,18 @@ impl Misspelling {
             match state {
                 // Longer terms with this beginning may match, too.
                 Some(state) if is_open(&state) => {
-                    found.keys.extend(self.accepts(&state).then(|| key.to_vec()));
+                    if self.accepts(&state) && source.scope.has_any(source.index, key.to_vec())? {
+                        found.keys.push(key.to_vec());
+                    }
                     from = after_term(&key);
                     continue;
                 }
-                Some(_) => found.prefixes.push(path.iter().map(|(letter, _)| letter).collect()),
+                Some(_) => {
+                    let prefix: String = path.iter().map(|(letter, _)| letter).collect();
+                    if source.scope.has_any(source.index, version.prefix_key(&prefix))? {
+                        found.prefixes.push(prefix);
+                    }
+                }
                 None => {}
             }
             let Some(next) = self.next_match(&mut path) else { break };

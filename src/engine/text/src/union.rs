@@ -16,6 +16,7 @@ use crate::limits::{PREFIX_ENTRIES_MAX, PREFIX_WORDS_MAX, QUERY_TERMS_MAX, WORD_
 use crate::payload::{Decoder, Frequency};
 use crate::postings::{Source, just_after};
 use crate::query::refused;
+use crate::scope::Scope;
 use crate::tokens::Token;
 
 /// Number of entries that are read ahead for a word at least.
@@ -59,13 +60,14 @@ impl TermSet {
     /// Number of entries. A document counts once for each of its terms.
     pub(crate) fn count(&self, source: &Source<'_>) -> Result<u64, TableError> {
         let prefixes = self.prefixes.iter().map(|prefix| source.version().prefix_key(prefix));
-        self.keys.iter().cloned().chain(prefixes).map(|key| source.index.count(&KeyRange::prefix(key))).sum()
+        self.keys.iter().cloned().chain(prefixes).map(|key| source.count(key)).sum()
     }
 }
 
 /// The documents that contain any term of a set.
 pub(crate) struct UnionPostings {
     decoder: Decoder,
+    scope: Scope,
     entries: IndexEntries,
     words: Vec<WordAhead>,
     /// The next document of each word that is not in `current`, with the number of the word.
@@ -89,6 +91,7 @@ impl UnionPostings {
     pub(crate) fn new(source: &Source<'_>, terms: &TermSet) -> Result<Self, TableError> {
         let mut postings = Self {
             decoder: source.decoder,
+            scope: source.scope.clone(),
             entries: source.index.entries(KeyRange::all()),
             words: Vec::new(),
             next: BinaryHeap::new(),
@@ -116,6 +119,11 @@ impl UnionPostings {
         let (mut stems, mut forms) = (0, 0);
         while let Some(key) = self.entries.key_from(&after)?.filter(|key| key.starts_with(&start)) {
             TableError::check_cancelled()?;
+            after = after_term(&key);
+            if !self.add(Bytes::copy_from_slice(&key))? {
+                continue;
+            }
+
             *(if is_form(&key) { &mut forms } else { &mut stems }) += 1;
             if stems.max(forms) > PREFIX_WORDS_MAX {
                 let message = format!(
@@ -123,21 +131,21 @@ impl UnionPostings {
                 );
                 return Err(refused(message));
             }
-            if self.words.len() >= terms_max {
+            if self.words.len() > terms_max {
                 return Err(refused(
                     "The prefixes of the search stand for too many words.  Add letters to find fewer.",
                 ));
             }
-            after = after_term(&key);
-            self.add(Bytes::copy_from_slice(&key))?;
         }
         Ok(())
     }
 
-    fn add(&mut self, key: Bytes) -> Result<(), TableError> {
+    /// Adds a term, if it has any documents in the scope. Returns whether it has.
+    fn add(&mut self, key: Bytes) -> Result<bool, TableError> {
         let number = self.words.len();
         self.words.push(WordAhead { key, documents: VecDeque::new(), ahead: AHEAD_MIN, is_complete: false });
-        self.expect(number, &[])
+        self.expect(number, &[])?;
+        Ok(self.words.pop_if(|word| word.documents.is_empty()).is_none())
     }
 
     pub(crate) fn document(&self) -> Option<&Bytes> {
@@ -213,7 +221,7 @@ impl UnionPostings {
         if word.documents.is_empty() && !word.is_complete {
             self.entries.seek(&word.key, document);
             while word.documents.len() < word.ahead {
-                let Some((next, payload)) = self.entries.next_document_of(&word.key)? else {
+                let Some((next, payload)) = self.scope.next(&mut self.entries, &word.key)? else {
                     word.is_complete = true;
                     break;
                 };

@@ -36,6 +36,7 @@ pub struct Archive {
     open: Open,
     tables: Vec<ArchivedTable>,
     plugins: usize,
+    has_access: bool,
     empty_databases: Option<Object>,
 }
 
@@ -66,8 +67,14 @@ impl Archive {
         name: String,
         open: impl Fn() -> io::Result<Box<dyn Read>> + Send + Sync + 'static,
     ) -> Result<Self, ArchiveError> {
-        let mut archive =
-            Self { name, open: Box::new(open), tables: Vec::new(), plugins: 0, empty_databases: None };
+        let mut archive = Self {
+            name,
+            open: Box::new(open),
+            tables: Vec::new(),
+            plugins: 0,
+            has_access: false,
+            empty_databases: None,
+        };
         archive.look()?;
         Ok(archive)
     }
@@ -87,9 +94,11 @@ impl Archive {
         let mut tables: BTreeMap<(String, String), ArchivedTable> = BTreeMap::new();
         let mut with_documents = Vec::new();
         let mut plugins = 0;
+        let mut has_access = false;
         let mut empty_databases = None;
         self.files(|path, length, source| {
             plugins += usize::from(is_plugin(path));
+            has_access |= path.rsplit('/').next() == Some(ACCESS);
             if path.rsplit('/').next() == Some(EMPTY_DATABASES) {
                 empty_databases = Some(read_object(path, source)?);
             }
@@ -123,6 +132,7 @@ impl Archive {
 
         self.tables = tables.into_values().collect();
         self.plugins = plugins;
+        self.has_access = has_access;
         self.empty_databases = empty_databases;
         Ok(())
     }
@@ -169,7 +179,7 @@ impl Archive {
             if path.rsplit('/').next() == Some(ACCESS) {
                 access = Some(read_object(path, source)?);
             }
-            Ok::<_, ArchiveError>(access.is_none())
+            Ok::<_, ArchiveError>(self.has_access && access.is_none())
         })?;
         Ok(access)
     }

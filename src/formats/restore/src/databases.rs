@@ -4,8 +4,9 @@ use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_reql::TermType;
 
-use crate::denials::{DENIALS, Denials, grant};
+use crate::denials::{DENIALS, Denials, set_denial};
 use crate::description::{DATABASE_KINDS, database_kinds};
+use crate::owners::{DATABASE_OWNER, set_owner};
 use crate::report::{Report, Severity};
 use crate::server::{Cause, Server, configure, items, method, text};
 use crate::target::names;
@@ -29,8 +30,12 @@ impl EmptyDatabase {
     /// Asks a server about one.
     pub fn describe<S: Server>(server: &mut S, name: &str, denials: &Denials) -> Result<Self, S::Error> {
         let kinds = Datum::array(database_kinds(server, name)?);
+        let owner = denials.owners.of_database(name).map(|owner| (DATABASE_OWNER, owner));
         let denials = Datum::array(denials.within(name, None));
-        Ok(Self::new(name, Datum::object([(DATABASE_KINDS, kinds), (DENIALS, denials)])))
+        Ok(Self::new(
+            name,
+            Datum::object([(DATABASE_KINDS, kinds), (DENIALS, denials)].into_iter().chain(owner)),
+        ))
     }
 
     /// The database that has this one as a schema of SQL.
@@ -69,15 +74,17 @@ impl EmptyDatabase {
         set_kinds(server, name, items(description.get(DATABASE_KINDS)), None)?;
 
         for denial in items(description.get(DENIALS)) {
-            if let (Some(user), Some(permissions)) = (text(&denial, "user"), denial.get("permissions"))
-                && !grant(server, Term::db(name), &user, &permissions)?
-            {
-                let text = format!(
-                    "the denial for user `{user}` on database {name} was not set; repeat it if you create this user"
-                );
-                report.add(Severity::Warning, text);
+            if let (Some(user), Some(permissions)) = (text(&denial, "user"), denial.get("permissions")) {
+                set_denial(server, Term::db(name), &user, &permissions, report)?;
             }
         }
+        set_owner(
+            server,
+            Term::db(name),
+            description.get(DATABASE_OWNER),
+            &format!("database {name}"),
+            report,
+        )?;
         Ok(true)
     }
 }

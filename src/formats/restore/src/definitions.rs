@@ -1,7 +1,7 @@
 //! The settings that follow the documents of a table. Earlier, a write hook would process them a second time, and foreign
 //! keys would dictate their order.
 
-use photondb_catalog::NEXT_IDENTITIES;
+use photondb_catalog::{FORMER_COLUMNS, NEXT_IDENTITIES};
 use photondb_client::Term;
 use photondb_datum::{Datum, Text};
 use photondb_reql::TermType;
@@ -113,7 +113,7 @@ impl<D: Destination> Restorer<'_, D> {
         Ok(())
     }
 
-    /// Sets the write hook, the declarations but for foreign keys, and the counters of identities.
+    /// Sets the write hook, the declarations but for foreign keys, the former names of columns, and the counters of identities.
     pub(crate) fn declare(&mut self, target: &Target) -> Result<(), D::Error> {
         let hook = target.description.as_ref().and_then(|saved| saved.write_hook.as_ref());
         let has_hook = hook.map_or(Ok(()), |hook| {
@@ -124,11 +124,17 @@ impl<D: Destination> Restorer<'_, D> {
         });
         let has_hook = self.keep(target, "the write hook", has_hook)?.is_some();
         let is_declared = match self.declarations(target, &Declarations::OWN_SETTINGS, "declarations")? {
-            Some(settings) => self.set(target, "the declarations", &settings)?,
+            Some(settings) => {
+                let settings = self.without_missing_users(target, settings)?;
+                self.set(target, "the declarations", &settings)?
+            }
             None => true,
         };
         if !has_hook || !is_declared {
             self.unsafe_to_open.insert(self.label(target));
+        }
+        if let Some(names) = target.saved(FORMER_COLUMNS).filter(|_| target.is_new()) {
+            self.set(target, "the former columns", &Datum::object([(FORMER_COLUMNS, names)]))?;
         }
         if is_declared { self.set_identities(target) } else { Ok(()) }
     }
@@ -247,6 +253,8 @@ impl<D: Destination> Restorer<'_, D> {
             Some(rules) => drop(self.set(target, "the rules", &Datum::object([("rules", rules)]))?),
             None => {}
         }
+        let owned = self.set_owners(target);
+        self.keep(target, "the owner", owned)?;
         // Another run may complete other tables, or have more permissions.
         let needs_another_run = self.unsafe_to_open.contains(&name)
             || self.denied.contains(&name)
@@ -255,7 +263,7 @@ impl<D: Destination> Restorer<'_, D> {
         {
             self.set(target, "`data`", &Datum::object([("data", data.unwrap_or(Datum::Null))]))?;
         }
-        let denied = self.deny(target, true);
+        let denied = self.deny(target, true).and_then(|()| self.lift_source_denials(target));
         self.keep(target, "a denial", denied).map(drop)
     }
 

@@ -6,7 +6,9 @@ use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_reql::TermType;
 
-use crate::report::Severity;
+use crate::identities::reserve;
+use crate::owners::Owners;
+use crate::report::{Report, Severity};
 use crate::restorer::{Destination, Restorer};
 use crate::server::{Cause, Server, find, items, method, text, write};
 use crate::target::{TableName, Target};
@@ -14,9 +16,12 @@ use crate::target::{TableName, Target};
 /// The field of a description with the denials. They are rows of `permissions`, with only what is `false`.
 pub(crate) const DENIALS: &str = "denials";
 
-/// The denials of a server.
+/// The denials of a server, and the owners of its tables and databases.
 #[derive(Default)]
-pub struct Denials(Vec<Datum>);
+pub struct Denials {
+    rows: Vec<Datum>,
+    pub(crate) owners: Owners,
+}
 
 impl Denials {
     /// `None` if the user may not read them.
@@ -24,7 +29,8 @@ impl Denials {
         let denies =
             Term::function(|row| method(TermType::Values, &row.field("permissions")).contains(false));
         let rows = Term::db(SYSTEM_DATABASE).table_of("permissions").filter(denies).coerce_to("array");
-        Ok(find(server, &rows)?.map(|rows| Self(items(Some(rows)))))
+        let Some(rows) = find(server, &rows)? else { return Ok(None) };
+        Ok(Some(Self { rows: items(Some(rows)), owners: Owners::read(server)? }))
     }
 
     /// Those on a table and on its database.
@@ -48,7 +54,7 @@ impl Denials {
                 ("user", row.get("user")?),
             ]))
         };
-        self.0.iter().filter(applies).filter_map(denial).collect()
+        self.rows.iter().filter(applies).filter_map(denial).collect()
     }
 }
 
@@ -58,6 +64,7 @@ impl<D: Destination> Restorer<'_, D> {
     pub(crate) fn deny(&mut self, target: &Target, is_own: bool) -> Result<(), D::Error> {
         let mut denials = items(target.saved(DENIALS));
         denials.extend(target.original().iter().flat_map(|original| self.denials.of(original)));
+        denials.extend(self.source_denials(target)?);
         let present = self.denials.of(&target.name);
         for (position, denial) in denials.iter().enumerate() {
             let (Some(user), Some(permissions)) = (text(denial, "user"), denial.get("permissions")) else {
@@ -78,15 +85,8 @@ impl<D: Destination> Restorer<'_, D> {
                 true => Term::db(database),
                 false => target.term(),
             };
-            match grant(self.destination, scope, &user, &permissions) {
-                Ok(true) => {}
-                Ok(false) => {
-                    let name = self.label(target);
-                    let text = format!(
-                        "the denial for user `{user}` on table {name} was not set; repeat it if you create this user"
-                    );
-                    self.report.add(Severity::Warning, text);
-                }
+            match set_denial(self.destination, scope, &user, &permissions, &mut self.report) {
+                Ok(()) => {}
                 Err(error) if D::cause(&error) == Cause::Fatal => return Err(error),
                 Err(error) => {
                     return Err(D::refusal(format!(
@@ -97,6 +97,23 @@ impl<D: Destination> Restorer<'_, D> {
         }
         Ok(())
     }
+}
+
+/// Sets a denial. The name of a missing user is reserved, because that user could be created later without it.
+pub(crate) fn set_denial<S: Server>(
+    server: &mut S,
+    scope: Term,
+    user: &str,
+    permissions: &Datum,
+    report: &mut Report,
+) -> Result<(), S::Error> {
+    if user != APP && reserve(server, user)? {
+        let text = format!(
+            "`{user}` has a denial, but is no user here, so a deleted user holds this name; `photondb user restore` revives it"
+        );
+        report.add(Severity::Warning, text);
+    }
+    grant(server, scope, user, permissions).map(drop)
 }
 
 /// Returns `false` if the user does not exist.

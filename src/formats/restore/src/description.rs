@@ -8,6 +8,7 @@ use photondb_files::DeclaredColumns;
 use photondb_reql::TermType;
 
 use crate::denials::{DENIALS, Denials};
+use crate::owners::{DATABASE_OWNER, TABLE_OWNER};
 use crate::server::{Cause, Server, find, items, method, text};
 use crate::target::TableName;
 
@@ -53,6 +54,12 @@ pub fn describe<S: Server>(
     let kinds = database_kinds(server, &name.database)?;
     if !kinds.is_empty() {
         description = description.with(DATABASE_KINDS, Datum::array(kinds));
+    }
+    if let Some(owner) = denials.owners.of_table(name) {
+        description = description.with(TABLE_OWNER, owner);
+    }
+    if let Some(owner) = denials.owners.of_database(&name.database) {
+        description = description.with(DATABASE_OWNER, owner);
     }
     let denials = denials.of(name);
     if !denials.is_empty() {

@@ -2,6 +2,7 @@
 //!
 //! * [`describe`] asks a server for everything about a table except its documents.
 //! * [`look`] and [`check`] find what a restore would overwrite, before anything is written.
+//! * [`RowOwners`] keeps rows and keys from users who only have the names of the saved ones.
 //! * [`restore`] creates tables, lets its [`Destination`] load their documents, and then sets the rest.
 //!
 //! Invariants: a setting that is refused costs no documents, and is in the [`Report`]. Denials precede the documents, and
@@ -17,10 +18,15 @@ mod denials;
 mod derived;
 mod description;
 mod expiry;
+mod identities;
+mod json_texts;
+mod namesakes;
+mod owners;
 pub mod plugins;
 mod report;
 mod restorer;
 mod server;
+mod source_denials;
 mod target;
 
 pub use databases::EmptyDatabase;
@@ -30,6 +36,9 @@ pub use description::{
     saved_parent_database,
 };
 pub use expiry::pause_expiry;
+pub use identities::{IDENTITIES, Identities};
+pub use json_texts::JsonTexts;
+pub use namesakes::{Namesakes, RowOwners, UserReferences};
 pub use report::{Remark, Report, Severity};
 pub use restorer::{Destination, Load, RestoreOptions, restore};
 pub use server::{Cause, Server, configuration, items, method, text, write};

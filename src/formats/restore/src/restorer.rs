@@ -75,6 +75,8 @@ pub(crate) struct Restorer<'a, D> {
     pub(crate) denials: Denials,
     /// The databases that had no tables at the start.
     pub(crate) new_databases: BTreeSet<String>,
+    /// Those among them whose owners have been set.
+    pub(crate) owned_databases: BTreeSet<String>,
     /// The plugins that have other code here.
     pub(crate) different_plugins: BTreeSet<String>,
     pub(crate) marked: BTreeSet<TableName>,
@@ -139,6 +141,7 @@ impl<'a, D: Destination> Restorer<'a, D> {
             report: Report::default(),
             denials: Denials::default(),
             new_databases: BTreeSet::new(),
+            owned_databases: BTreeSet::new(),
             different_plugins: BTreeSet::new(),
             marked: BTreeSet::new(),
             abandoned: BTreeSet::new(),

@@ -7,7 +7,7 @@ use crate::error::SchemaError;
 use crate::model::Schema;
 use crate::plan::{Plan, Step};
 
-/// How often a plan is made and run. The second one undoes what the server adds by itself, such as the denials of a view.
+/// How often a plan is made and run. The second one undoes what the server adds by itself, such as the denials of a former view.
 const ROUNDS_MAX: usize = 2;
 
 /// What happens to a plan with a step that loses data.

@@ -294,7 +294,8 @@ pub struct ServeArguments {
     #[arg(long, env = "PHOTONDB_IN_MEMORY", value_parser = FalseyValueParser::new())]
     pub in_memory: bool,
 
-    /// Listen on this address in addition to the loopback addresses, or on `all`; may be repeated
+    /// Listen on this address in addition to the loopback addresses, or on `all`; may be repeated. Other machines
+    /// are accepted only if `admin` has a password
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',', env = "PHOTONDB_BIND")]
     pub bind: Vec<Bind>,
 
@@ -421,7 +422,7 @@ pub struct ServeArguments {
 
     /// Directory of the backups that are taken over HTTP and on the admin page; `backups` in the
     /// data directory by default
-    #[arg(long, value_name = "DIR", env = "PHOTONDB_BACKUP_DIR")]
+    #[arg(long, value_name = "DIR", env = "PHOTONDB_BACKUP_DIR", value_parser = admin::backup_store::local_folder())]
     pub backup_dir: Option<PathBuf>,
 
     /// Directory below which the cold tier may write files, shared by all servers of a cluster; by default
@@ -442,12 +443,11 @@ pub struct ServeArguments {
     #[arg(long, env = "PHOTONDB_NO_UPDATE_CHECK", value_parser = FalseyValueParser::new())]
     pub no_update_check: bool,
 
-    /// Password of `admin` in a new directory; `auto` generates one and prints it once
+    /// Password of `admin`, unless it has one already; `auto` generates one and prints it once
     #[arg(long, value_name = "PASSWORD", env = "PHOTONDB_INITIAL_PASSWORD", hide_env_values = true)]
     pub initial_password: Option<String>,
 
-    /// File with the password of `admin` in a new directory on its first line, such as a secret of
-    /// a container
+    /// Like --initial-password, from the first line of a file, such as a secret of a container
     #[arg(
         long,
         value_name = "FILE",
@@ -465,7 +465,7 @@ pub struct ServeArguments {
     pub no_http_admin: bool,
 
     /// Allow web pages of this origin, such as https://app.example.com, to send requests over HTTP;
-    /// `:*` at its end allows any port; `*` allows all origins, which must send a password; may be repeated
+    /// `:*` at its end allows any port; `*` allows all origins once `admin` has a password; may be repeated
     #[arg(long, value_name = "ORIGIN", value_delimiter = ',', env = "PHOTONDB_CORS")]
     pub cors: Vec<String>,
 

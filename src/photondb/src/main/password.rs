@@ -30,7 +30,9 @@ impl PasswordSource {
             Some(path) => from_file(path),
             None if self.new_password_stdin => from_input(),
             None => {
-                let password = ask(&format!("New password of {owner}: "))?;
+                let password = ask(&format!("New password of {owner}: ")).map_err(|error| {
+                    CommandError::Usage(format!("{error}. Without a terminal, pass --new-password-file"))
+                })?;
                 match ask("Repeat the password: ")? == password {
                     true => Ok(password),
                     false => Err(CommandError::Refused("the two passwords differ".to_owned())),

@@ -27,6 +27,10 @@ pub enum SecretError {
         "the value of {flag} looks like a path, but {path} cannot be read: {source}. Name the file with {flag}-file. If this is the secret itself, write it into a file"
     )]
     PathAsText { flag: &'static str, path: String, source: io::Error },
+    #[error(
+        "the secret of this cluster is the path {path} itself, so anyone who guesses it can read all data. Create a new one with `openssl rand -hex 32 > cluster-secret`, and start each server in turn with `--cluster-secret-file cluster-secret` instead of --cluster-secret"
+    )]
+    GuessableClusterSecret { path: String },
     #[error("{flag} and {flag}-file are both set; use only one of them")]
     Both { flag: &'static str },
 }

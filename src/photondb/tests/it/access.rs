@@ -1,10 +1,18 @@
 //! Limits of connections and queries, and the audit log.
 
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
 use std::thread::sleep;
 use std::time::Duration;
 
 use crate::support::Fixture;
-use photondb::{AccessOptions, DatabaseOptions, Datum, Limit};
+use photondb::{AccessOptions, Database, DatabaseOptions, Datum, Limit, ServerError, ServerOptions};
+use photondb_driver::{EmbeddedSocket, serve_embedded};
+use photondb_server::Context;
+use photondb_server::protocol::{LoginError, Password};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::UnixStream;
+use tokio::sync::watch;
 
 fn with_limits(options: AccessOptions) -> Fixture {
     Fixture::start_prepared(&DatabaseOptions::in_memory(), |database| database.set_access(options))
@@ -24,6 +32,60 @@ fn clients_of_other_networks_receive_the_reason() {
     // Silent clients do not occupy a connection for long.
     assert!(server.connect_silently().read_to_end().is_empty());
     assert!(server.stop());
+}
+
+/// The answer to the handshake of a driver that seems to come from an address, and has a password of `admin`.
+async fn handshake(context: &Arc<Context>, client: SocketAddr, password: &str) -> String {
+    const VERSION_0_4: u32 = 0x400c_2d20;
+    const JSON: u32 = 0x7e69_70c7;
+
+    let (mut near, far) = UnixStream::pair().expect("sockets");
+    let (_stop, stopping) = watch::channel(false);
+    tokio::spawn(serve_embedded(Arc::clone(context), EmbeddedSocket::Unix(far), client, None, stopping));
+
+    let length = (password.len() as u32).to_le_bytes();
+    let request =
+        [&VERSION_0_4.to_le_bytes()[..], &length, password.as_bytes(), &JSON.to_le_bytes()].concat();
+    near.write_all(&request).await.expect("sent");
+    let mut answer = Vec::new();
+    BufReader::new(near).read_until(0, &mut answer).await.expect("an answer");
+    String::from_utf8_lossy(&answer).into_owned()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn other_machines_are_refused_while_admin_has_no_password() {
+    let database = Database::open(&DatabaseOptions::in_memory()).expect("opens");
+    let context = || Arc::clone(database.admin_session().expect("admin").context());
+    let set_password = |value: &str| {
+        let users = "r.db('rethinkdb').table('users')";
+        database.run(&format!("{users}.get('admin').update({{password: {value}}})")).expect("set");
+    };
+    let [local, remote] = ["127.0.0.1:1", "192.0.2.1:1"].map(|text| text.parse().expect("an address"));
+    let admin = |password| Password { user: "admin", password };
+
+    let running = context();
+    set_password("'secret'");
+    assert!(running.logins.log_in(admin("secret"), remote).await.is_ok());
+    assert!(handshake(&running, remote, "secret").await.starts_with("SUCCESS"));
+
+    set_password("false");
+    for login in [
+        running.logins.without_password(remote).await,
+        running.logins.log_in(admin(""), remote).await,
+        running.logins.log_in_bearer("any key", remote).await,
+    ] {
+        assert!(matches!(login, Err(LoginError::Refused(_))));
+    }
+    assert!(handshake(&running, remote, "").await.contains("photondb user passwd admin"));
+    assert!(handshake(&running, local, "").await.starts_with("SUCCESS"));
+
+    let public = ServerOptions { addresses: vec![Ipv4Addr::UNSPECIFIED.into()], ..ServerOptions::default() };
+    assert!(matches!(database.serve(&public).await, Err(ServerError::NoPassword(_))));
+
+    database
+        .set_access(AccessOptions { allows_remote_admin_without_password: true, ..AccessOptions::default() });
+    assert!(context().logins.without_password(remote).await.is_ok());
+    assert!(handshake(&context(), remote, "").await.starts_with("SUCCESS"));
 }
 
 #[test]

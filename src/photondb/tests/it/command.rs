@@ -12,6 +12,8 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 const LOGS: &str = r#"r.db("rethinkdb").table("logs")"#;
 /// The query for the types of the current issues.
 const ISSUES: &str = r#"r.db("rethinkdb").table("current_issues")("type")"#;
+/// Makes a server listen on all addresses, without admitting other machines during the test.
+const PUBLIC: [&str; 2] = ["--bind=all", "--allow-from=127.0.0.1,::1"];
 
 /// A server process, which is killed when dropped.
 struct Process {
@@ -219,6 +221,64 @@ fn generated_password_is_printed_once() {
 }
 
 #[test]
+fn other_addresses_need_a_password() {
+    let place = tempfile::tempdir().expect("a place");
+    let directory = place.path().join("data");
+    let assert_refused = |flags: &[&str], reason: &str| {
+        let (code, _, errors) = run(&directory, &[&["serve"][..], &PUBLIC, flags].concat());
+        assert!(code == Some(1) && errors.contains(reason), "{flags:?}: {errors}");
+    };
+
+    let advice = "hint: add --initial-password-file";
+    for flags in [&[][..], &["--in-memory"], &["--cluster-port=0", "--canonical-address=localhost"]] {
+        assert_refused(flags, advice);
+    }
+    assert_refused(&["--initial-password="], "is empty");
+    assert!(!directory.exists());
+
+    assert_eq!(Process::start(&directory, &["serve"]).signal("TERM"), Some(0));
+    assert_refused(&[], advice);
+    assert_refused(&["--initial-password="], "is empty");
+
+    // The password stays, so later starts need no flag.
+    for flags in [&["--initial-password=first"][..], &[]] {
+        let server = Process::start(&directory, &[&["serve"][..], &PUBLIC, flags].concat());
+        assert_eq!(server.signal("TERM"), Some(0));
+    }
+}
+
+#[test]
+fn an_admin_without_a_password_gets_the_initial_one() {
+    let place = tempfile::tempdir().expect("a place");
+    let (directory, file) = (place.path().join("data"), place.path().join("password"));
+    std::fs::write(&file, "of a file\n").expect("writes");
+    let accepts = |server: &Process, text: &str, password: &str| {
+        let login = place.path().join("login");
+        std::fs::write(&login, password).expect("writes");
+        server.query(text).env("PHOTONDB_PASSWORD_FILE", login).output().expect("runs").status.success()
+    };
+    assert_eq!(Process::start(&directory, &["serve"]).signal("TERM"), Some(0));
+
+    let removal = "r.db('rethinkdb').table('users').get('admin').update({password: false})";
+    for (flag, given) in [
+        ("--initial-password=given".to_owned(), Some("given")),
+        ("--initial-password=auto".to_owned(), None),
+        (format!("--initial-password-file={}", file.display()), Some("of a file")),
+        (format!("--admin-password-file={}", file.display()), Some("of a file")),
+    ] {
+        let server = Process::start(&directory, &["serve", &flag]);
+        let printed = || server.line("Password of user").rsplit(' ').next().expect("a password");
+        let password = given.unwrap_or_else(printed).to_owned();
+        assert!(!accepts(&server, "1", "") && accepts(&server, "1", &password), "{flag}");
+        server.signal("KILL");
+
+        let server = Process::start(&directory, &["serve", "--initial-password=another"]);
+        assert!(accepts(&server, removal, &password), "{flag}");
+        assert_eq!(server.signal("TERM"), Some(0));
+    }
+}
+
+#[test]
 fn mistakes_are_explained() {
     let place = tempfile::tempdir().expect("a place");
     for (arguments, code, words) in [
@@ -345,8 +405,9 @@ fn issues_disappear_when_they_are_solved() {
     let healthy = Process::start(&place.path().join("healthy"), &["serve"]);
     assert_eq!(healthy.answer(ISSUES), "", "local servers need no password");
 
-    let server =
-        Process::start(&place.path().join("data"), &["serve", "--bind", "all", "--cache-size", "8TB"]);
+    let arguments =
+        [&["serve", "--allow-remote-admin-without-password", "--cache-size=8TB"][..], &PUBLIC].concat();
+    let server = Process::start(&place.path().join("data"), &arguments);
     assert_eq!(server.answer(ISSUES), "\"admin_without_password\"\n\"too_little_memory\"");
     let fields =
         server.answer(r#"r.db("rethinkdb").table("current_issues").map(issue => issue.keys()).distinct()"#);

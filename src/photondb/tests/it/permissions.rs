@@ -266,34 +266,102 @@ fn views_need_the_permissions_for_their_queries() {
     expect(&view("open", "copy", ".eqJoin('other', r.table('t'))"), "required `read` permission");
     ask(&mut admin, "r.table('copy').grant('ann', {read: true})");
     expect("r.table('copy').count()", "[0]");
-    // A new query closes the view again only if it adds a closed table.
+    // The grant on the view holds for any query.
     ask(&mut admin, &view("open", "copy", ".eqJoin('other', r.table('t'))"));
     expect("r.table('copy').count()", "[0]");
-    ask(&mut admin, &view("open", "copy", ".eqJoin('id', r.table('empty'))"));
-    expect("r.table('copy').count()", "[0]");
-    ask(&mut admin, &view("open", "copy", ".eqJoin('id', r.table('t'))"));
-    expect("r.table('copy').count()", "required `read` permission");
+}
+
+/// The tables of [`with_derived_tables`] that have values of `test.t`.
+const DERIVED: [&str; 4] = ["sums", "days", "total", "copy"];
+
+/// A server on which `ann` may do anything with the database `test`. The table `t` has a rollup and a view, and each of
+/// these has another.
+fn with_derived_tables() -> (Fixture, Connection, Connection) {
+    let (fixture, mut admin, ann) = with_closed_table();
+    for text in [
+        "r.db('test').grant('ann', {read: true, write: true})",
+        "r.table('t').config().update({rollups: [{into: 'sums', time: 'ts', every: 1}]})",
+        "r.table('t').config().update({views: [{into: 'total', query: `r.table('t').count()`}]})",
+        "r.table('total').config().update({views: [{into: 'copy', query: `r.table('total').count()`}]})",
+    ] {
+        assert!(!ask(&mut admin, text).contains("first_error"), "{text}");
+    }
+    wait_for_rows(&mut admin, "sums", 1);
+    ask(&mut admin, "r.table('sums').config().update({rollups: [{into: 'days', time: 'ts', every: 86400}]})");
+    wait_for_rows(&mut admin, "days", 1);
+    (fixture, admin, ann)
+}
+
+fn wait_for_rows(admin: &mut Connection, table: &str, rows: usize) {
+    let end = Instant::now() + Duration::from_secs(60);
+    while ask(admin, &format!("r.table('{table}').count()")) != format!("[{rows}]") {
+        assert!(Instant::now() < end, "`{table}` is not filled");
+        std::thread::sleep(Duration::from_millis(20));
+    }
+}
+
+/// Those of [`DERIVED`] that a user is refused.
+fn closed_tables(user: &mut Connection) -> Vec<&'static str> {
+    let is_closed = |table: &&str| {
+        ask(user, &format!("r.table('{table}').count()")).contains("required `read` permission")
+    };
+    DERIVED.into_iter().filter(is_closed).collect()
+}
+
+#[test]
+fn rollups_and_views_follow_the_permissions_of_their_sources() {
+    let (fixture, mut admin, mut ann) = with_derived_tables();
+    assert!(closed_tables(&mut ann).is_empty());
+    let mut follower = connect(&fixture, "ann");
+    let mut feed = follower.cursor(&Term::db("test").table_of("days").changes().start()).expect("a feed");
+
+    ask(&mut admin, "r.table('t').grant('ann', {read: false})");
+    assert_eq!(closed_tables(&mut ann), DERIVED);
+    assert!(feed.fetch().expect_err("it ends").to_string().contains("`read` permission"));
+    let write = "r.table('sums').delete({returnChanges: true})";
+    assert!(ask(&mut ann, write).contains("permission"));
+    assert_eq!(ask(&mut admin, "r.table('days').info()('closed_to')"), r#"[["ann"]]"#);
+
+    // A grant opens its table and what is derived from that.
+    ask(&mut admin, "r.table('sums').grant('ann', {read: true})");
+    assert_eq!(closed_tables(&mut ann), ["total", "copy"]);
+    ask(&mut admin, "r.table('t').grant('ann', {read: null})");
+    assert!(closed_tables(&mut ann).is_empty());
+}
+
+#[test]
+fn rollups_and_views_stay_closed_without_their_source() {
+    for change in ["r.table('t').config().update({rollups: null, views: null})", "r.tableDrop('t')"] {
+        let (_fixture, mut admin, mut ann) = with_derived_tables();
+        ask(&mut admin, "r.table('t').grant('ann', {read: false})");
+        let changed = ask(&mut ann, change);
+        assert!(changed.contains("\"replaced\":1") || changed.contains("tables_dropped"), "{changed}");
+        assert_eq!(closed_tables(&mut ann), DERIVED, "{change}");
+    }
 }
 
 #[test]
 fn dropping_a_target_does_not_open_a_rollup() {
-    let (_fixture, mut admin, mut ann) = with_closed_table();
-    let wait_for_target = |admin: &mut Connection, rows: &str| {
-        let end = Instant::now() + Duration::from_secs(60);
-        while ask(admin, "r.table('sums').count()") != rows {
-            assert!(Instant::now() < end, "the target is not filled");
-            std::thread::sleep(Duration::from_millis(20));
-        }
-    };
-    ask(&mut admin, "[r.db('test').grant('ann', {read: true}), r.table('t').grant('ann', {read: false})]");
-    ask(&mut admin, "r.table('t').config().update({rollups: [{into: 'sums', time: 'ts', every: 1}]})");
-    wait_for_target(&mut admin, "[1]");
-    assert_eq!(ask(&mut ann, "r.table('sums').count()"), "[1]");
-    ask(&mut admin, "r.table('sums').grant('ann', {read: false})");
+    let (_fixture, mut admin, mut ann) = with_derived_tables();
+    ask(&mut admin, "r.table('t').grant('ann', {read: false})");
     assert!(ask(&mut ann, "r.tableDrop('sums')").contains("tables_dropped"));
     ask(&mut admin, "r.table('t').insert({ts: r.epochTime(1)})");
-    wait_for_target(&mut admin, "[2]");
-    assert!(ask(&mut ann, "r.table('sums').count()").contains("required `read` permission"));
+    wait_for_rows(&mut admin, "sums", 2);
+    assert_eq!(closed_tables(&mut ann), DERIVED);
+}
+
+#[test]
+fn the_function_of_an_index_needs_a_permission() {
+    for (granted, is_shown) in [(&[][..], false), (&["read"], true), (&["config"], true)] {
+        let fixture = Fixture::start();
+        prepare(&mut connect(&fixture, "admin"), granted);
+        let status = ask(&mut connect(&fixture, "ann"), "r.table('t').indexStatus()");
+        assert_eq!(
+            ["\"function\"", "\"query\""].map(|field| status.contains(field)),
+            [is_shown; 2],
+            "{status}"
+        );
+    }
 }
 
 fn connect(fixture: &Fixture, user: &str) -> Connection {

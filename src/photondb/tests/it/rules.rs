@@ -22,13 +22,14 @@ fn as_ann(database: &Database, text: &str) -> String {
 }
 
 #[test]
-fn rules_are_merged_replaced_and_removed() {
+fn rules_are_replaced_as_a_whole_and_removed() {
     let database = open(&DatabaseOptions::in_memory());
     let stored = || answer(&database, "r.table('t').config()('rules').default('none')");
     for (update, expected) in [
         ("{owner: 'by'}", r#"{"owner":"by"}"#),
-        ("{read: true, rows_max: 5}", r#"{"owner":"by","read":true,"rows_max":5}"#),
-        ("{read: null}", r#"{"owner":"by","rows_max":5}"#),
+        ("{read: true, with: {a: 'auth => 1'}}", r#"{"read":true,"with":{"a":"auth => 1"}}"#),
+        ("{with: {b: 'auth => 2'}}", r#"{"with":{"b":"auth => 2"}}"#),
+        ("{owner: 'by', read: null, insert: r.literal()}", r#"{"owner":"by"}"#),
         ("r.literal({insert: true})", r#"{"insert":true}"#),
         ("null", r#""none""#),
         ("{}", "{}"),
@@ -42,6 +43,27 @@ fn rules_are_merged_replaced_and_removed() {
         update_config(&database, "t", "{rules: {read: [{where: 'row => true'}]}, durability: 'soft'}");
     assert!(error.starts_with("In `rules.read[0].where`: Expected a function"), "{error}");
     assert_eq!(answer(&database, "r.table('t').config()('durability')"), r#""hard""#);
+}
+
+#[test]
+fn no_write_to_the_configuration_keeps_old_rules() {
+    let database = open(&DatabaseOptions::in_memory());
+    for write in [
+        "r.table('t').config().update(old => ({rules: {owner: 'by'}}))",
+        "r.table('t').config().update({rules: {owner: r.table('t').count().do(_ => 'by')}}, {nonAtomic: true})",
+        "CONFIG.filter({name: 't'}).update({rules: {owner: 'by'}})",
+        "CONFIG.insert({id: r.table('t').config()('id'), rules: {owner: 'by'}}, {conflict: 'update'})",
+    ] {
+        assert_eq!(update_config(&database, "t", "{rules: {read: true, delete: true}}"), "");
+        answer(&database, &write.replace("CONFIG", "r.db('rethinkdb').table('table_config')"));
+        assert_eq!(answer(&database, "r.table('t').config()('rules')"), r#"{"owner":"by"}"#, "{write}");
+    }
+
+    // Documents have no such field.
+    let update =
+        "r.table('t').insert([{id: 'x', rules: {a: 1}}, {id: 'x', rules: {b: 2}}], {conflict: 'update'})";
+    answer(&database, update);
+    assert_eq!(answer(&database, "r.table('t').get('x')('rules')"), r#"{"a":1,"b":2}"#);
 }
 
 #[test]

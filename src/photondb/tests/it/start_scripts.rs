@@ -107,7 +107,7 @@ fn a_directory_of_rethinkdb_is_refused_unless_photondb_has_data_there() {
         "db list --data-dir",
     ];
     let refusals = commands.map(|command| run(folder, &format!("{command} rethinkdb_data")));
-    for refused in refusals.into_iter().chain([ran(renamed, "")]) {
+    for refused in refusals.into_iter().chain([ran(renamed, ""), run(folder, &format!("serve {PORTS}"))]) {
         assert!(refused.code == Some(1) && refused.errors.contains("photondb migrate"), "{refused:?}");
     }
     assert_eq!(fs::read_dir(folder.join("rethinkdb_data")).expect("lists").count(), 1);

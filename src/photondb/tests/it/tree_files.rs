@@ -1,14 +1,15 @@
 //! `photondb tree import`, `export` and `check`.
 
 use std::fs;
-use std::io::Write;
+use std::io::{Read, Write};
+use std::process::Stdio;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use serde_json::{Map, Value, json};
 use tempfile::TempDir;
 
-use crate::support::{Fixture, Ran};
+use crate::support::{Fixture, Ran, binary};
 
 const RULES: &str =
     "{\n  // Open to all.\n  \"rules\": {\".read\": true, \"users\": {\".indexOn\": \"age\"}}\n}\n";
@@ -216,4 +217,27 @@ fn check_repairs_the_order_after_writes_with_reql() {
     desk.did("check --dry-run", "");
     desk.server.did("query r.db('tree').table('default').insert({id:['users','eve'],value:[]})");
     desk.assert_fails("check", "", 1, "has 1 row without a place");
+}
+
+#[test]
+fn an_export_fails_if_clients_write_meanwhile() {
+    let desk = Desk::new();
+    // These need two pages, and the first one fills the pipe.
+    let values: Map<_, _> = (0..5).map(|index| (format!("k{index}"), json!("x".repeat(1 << 20)))).collect();
+    desk.save("data.json", Value::from(values).to_string());
+    desk.did("import data.json", "");
+
+    let address = format!("127.0.0.1:{}", desk.server.port);
+    for (number, flags, code) in [("1", &[][..], 1), ("2", &["--allow-inconsistent"], 0)] {
+        let mut export = binary(desk.folder.path(), &["tree", "export", "-", "-c", &address]);
+        let mut export =
+            export.args(flags).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
+        export.stdout.as_mut().expect("a pipe").read_exact(&mut [0]).expect("the first page");
+
+        desk.save("number.json", number);
+        desk.did("import number.json --path number --force", "");
+        let ended = export.wait_with_output().expect("it ends");
+        let errors = String::from_utf8_lossy(&ended.stderr);
+        assert!(ended.status.code() == Some(code) && errors.contains("different moments"), "{errors}");
+    }
 }

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use photondb_catalog::State;
 use photondb_server::Context;
-use photondb_server::access::AccessError;
+use photondb_server::access::{AccessError, ClientPlace};
 use photondb_server::protocol::{Identity, LoginError, Ticket, loggable_name};
 use photondb_wire::gateway::Notice;
 use photondb_wire::{Credentials, Event, HandshakeError, ScramCredentials, ServerProtocol};
@@ -104,6 +104,10 @@ impl Credentials for Users<'_> {
         }
         self.name.get_or_init(|| user.to_owned());
         let Context { logins, access, .. } = self.client.context.as_ref();
+        // The password is looked up in the same state, so none can be removed in between.
+        if let Err(error) = access.check_place(ClientPlace::of(self.client.address.ip()), &self.state) {
+            return Some(HandshakeError::NotAllowed(error.to_string()));
+        }
         let too_many = |user| {
             access.check_connections(user).err().map(|error| HandshakeError::NotAllowed(error.to_string()))
         };

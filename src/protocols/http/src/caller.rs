@@ -10,7 +10,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use photondb_datum::Text;
 use photondb_server::access::ConnectionCount;
-use photondb_server::protocol::{ClientQuery, ClientSession, Identity, Password, Principal};
+use photondb_server::protocol::{ClientQuery, ClientSession, Identity, Logins, Password, Principal};
 use photondb_web::{bearer, text};
 
 use crate::connection::Peer;
@@ -97,6 +97,9 @@ impl Caller {
                 true => Box::pin(logins.log_in_account(&shared.context.accounts, password, client)).await?,
                 false => logins.log_in(password, client).await?,
             };
+            if identity.is_password() {
+                check_sender(parts, shared)?;
+            }
             return Ok(caller(identity, None));
         }
         check_origin(parts, options)?;
@@ -115,7 +118,7 @@ impl Caller {
                 "Log in with POST /api/login, or send user and password with each request (HTTP Basic).",
             ));
         };
-        check_name(parts, options)?;
+        check_sender(parts, shared)?;
         Ok(caller(identity, None))
     }
 }
@@ -131,6 +134,19 @@ impl FromRequestParts<Arc<Shared>> for Caller {
         }
         Ok(Self { transaction: RequestTransaction::of(parts)?, ..caller })
     }
+}
+
+/// Follows a login with a password, or with none. While `admin` has none, any web page and any client of a reverse proxy could
+/// have sent it.
+pub(crate) fn check_sender(parts: &Parts, shared: &Shared) -> Result<(), HttpError> {
+    if Logins::required(&shared.metadata()) {
+        return Ok(());
+    }
+
+    // A follower may have learnt only during the login that the password was removed.
+    shared.context.logins.check_place(Peer::of_request(&parts.extensions)?.place(&parts.headers))?;
+    check_origin(parts, &shared.endpoint.options)?;
+    check_name(parts, &shared.endpoint.options)
 }
 
 /// Whether the name in a login is the e-mail address of an account. The names of database users take precedence.

@@ -7,17 +7,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use axum::Router;
 use axum::body::Body;
-use axum::http::{Extensions, Request};
+use axum::http::{Extensions, HeaderMap, Request};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::service::TowerToHyperService;
 use parking_lot::Mutex;
 use photondb_server::Listener;
+use photondb_server::access::ClientPlace;
 use photondb_server::protocol::{
     Accepted, ClientSession, Connection, ConnectionPermit, Identity, ProtocolListener, ProtocolState,
 };
 use photondb_server::tls::{TlsEndpoint, TlsError, TlsFiles, TlsProtocol};
-use photondb_web::forwarded_client;
+use photondb_web::{forwarded_client, is_forwarded};
 use tokio::task::JoinSet;
 use tokio::time::{interval, sleep, timeout};
 use tower::{ServiceExt, service_fn};
@@ -62,6 +63,11 @@ impl Peer {
             .get::<Self>()
             .cloned()
             .ok_or_else(|| HttpError::forbidden("The connection has no address."))
+    }
+
+    /// Where the client of a request with these headers is.
+    pub(crate) fn place(&self, headers: &HeaderMap) -> ClientPlace {
+        if is_forwarded(headers) { ClientPlace::Elsewhere } else { ClientPlace::of(self.client.ip()) }
     }
 
     /// The session in which an authenticated user runs queries on this connection.

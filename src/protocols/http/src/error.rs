@@ -250,7 +250,7 @@ impl From<QueryError> for HttpError {
 impl From<&AccessError> for HttpError {
     fn from(error: &AccessError) -> Self {
         match error {
-            AccessError::Network(_) => Self::forbidden(error.to_string()),
+            AccessError::Network(_) | AccessError::NoPassword => Self::forbidden(error.to_string()),
             AccessError::Connections { .. } | AccessError::Queries { .. } => {
                 Self::new(StatusCode::TOO_MANY_REQUESTS, "TooManyRequests", error.to_string()).retry_after(1)
             }

@@ -17,7 +17,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::body;
-use crate::caller::Caller;
+use crate::caller::{Caller, check_sender};
 use crate::connection::Peer;
 use crate::cookies::set_cookies;
 use crate::endpoint::Shared;
@@ -58,6 +58,7 @@ pub(crate) async fn log_in(
             "An API key or token gets no cookie. Send it with each request (Bearer).",
         ));
     }
+    check_sender(&parts, &shared)?;
     let session = shared.endpoint.sessions.begin(identity).await?;
     let answer =
         describe(&shared, Some(&session.identity.principal(peer.client)), Some(&session.cookie.csrf()));

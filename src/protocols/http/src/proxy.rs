@@ -104,7 +104,7 @@ async fn own_metrics(State(shared): State<Arc<Shared>>, request: Request) -> Res
         Ok(SessionAnswer { role: Some(role), .. }) if role == Role::User.name() => {
             Err(HttpError::forbidden("GET /_metrics is closed to restricted users."))
         }
-        Ok(SessionAnswer { user: Some(_), .. }) => metrics::respond(shared).await,
+        Ok(SessionAnswer { user: Some(_), .. }) => metrics::respond(shared, None).await,
         _ => Err(HttpError::unauthorized("Send user and password with each request (HTTP Basic).")),
     }
 }

@@ -69,9 +69,11 @@ pub(crate) fn router(shared: Arc<Shared>, mounts: &[Mount]) -> Router {
         .route("/_admin", get(bundle::redirect))
         .route("/_admin/", get(bundle::index))
         .route("/_admin/{*path}", get(bundle::file))
-        .merge(sql::socket_routes())
-        .merge(health::routes());
+        .merge(sql::socket_routes());
     api.merge(open)
+        .route_layer(from_fn_with_state(Arc::clone(&shared), check_place))
+        // Probes come from other machines, and learn nothing about the data.
+        .merge(health::routes())
         .fallback(unknown)
         .method_not_allowed_fallback(wrong_method)
         .with_state(Arc::clone(&shared))
@@ -94,6 +96,17 @@ async fn check_access(request: Request, next: Next) -> Response {
         response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     }
     response
+}
+
+/// Rejects the requests of other machines while `admin` has no password, also those that need no login.
+async fn check_place(
+    State(shared): State<Arc<Shared>>,
+    request: Request,
+    next: Next,
+) -> Result<Response, HttpError> {
+    let place = Peer::of_request(request.extensions())?.place(request.headers());
+    shared.context.logins.admit(place).await?;
+    Ok(next.run(request).await)
 }
 
 /// Limits the number of concurrent requests.

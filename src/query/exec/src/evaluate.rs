@@ -314,6 +314,13 @@ impl<'a> Invocation<'a> {
         Ok(Value::datum(self.env.memory.charge_new(datum)?, self.site))
     }
 
+    /// Returns a text of which so many bytes are new. Within a call that owns its arguments, it can go on growing in place.
+    pub(crate) fn answer_built_text(&self, text: Text, new_bytes: usize) -> Result<Value> {
+        let Some(own) = self.frame.accumulator() else { return self.answer_new(Datum::String(text)) };
+        own.count_built_text(&self.env.memory, new_bytes)?;
+        self.answer(Datum::String(text))
+    }
+
     /// Returns a sequence as the result of the term. It becomes an array if it is based on arrays,
     /// and a stream otherwise.
     pub(crate) fn answer_sequence(&self, sequence: Sequence) -> Result<Value> {

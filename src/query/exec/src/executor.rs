@@ -158,6 +158,7 @@ impl Executor {
 
     /// Starts a query.
     pub fn run(&self, mut request: Request) -> std::result::Result<Answer, Failure> {
+        acting::hide_credentials(&mut request.query, &mut request.principal);
         acting::apply(&mut request.query, &mut request.principal, &self.services.catalog)
             .map_err(|error| Failure::new(error, Acknowledgement::default()))?;
         let timeout = requested_timeout(&request.query)

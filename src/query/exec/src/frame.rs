@@ -7,7 +7,9 @@ use std::sync::Arc;
 use photondb_datum::{Datum, Object, Text};
 use photondb_plan::{FunctionTemplate, Input, Slot};
 
+use crate::error::Result;
 use crate::kept::KeptValues;
+use crate::memory::{MemoryBudget, Purpose, Reservation};
 
 /// The variables that a closure has captured, and the values that only depend on them.
 pub(crate) struct Captures {
@@ -37,11 +39,27 @@ pub(crate) struct OwnVariable {
     releases_fields: bool,
     /// The field that the result of the call replaces, if its name is computed.
     replaced: OnceCell<Text>,
+    /// In the first argument: the texts that the call has built. A guard would keep them from growing in place.
+    built_texts: RefCell<Reservation>,
 }
 
 impl OwnVariable {
     pub(crate) fn new(value: Datum) -> Self {
-        Self { value: RefCell::new(Some(value)), releases_fields: false, replaced: OnceCell::new() }
+        Self {
+            value: RefCell::new(Some(value)),
+            releases_fields: false,
+            replaced: OnceCell::new(),
+            built_texts: RefCell::new(Reservation::new(Purpose::Values)),
+        }
+    }
+
+    /// Counts new bytes of a text until the call ends.
+    pub(crate) fn count_built_text(&self, budget: &Arc<MemoryBudget>, bytes: usize) -> Result<()> {
+        self.built_texts.borrow_mut().grow(budget, bytes)
+    }
+
+    pub(crate) fn built_text_bytes(&self) -> usize {
+        self.built_texts.borrow().used_bytes()
     }
 
     /// The first argument of a function of `fold` or `reduce`.
@@ -177,11 +195,6 @@ impl<'a> Frame<'a> {
     /// Whether this frame is outside of all functions.
     pub(crate) fn is_query(&self) -> bool {
         self.parameters.is_empty() && self.captures.is_empty()
-    }
-
-    /// Whether the call owns its arguments. Then the caller counts the memory of the result.
-    pub(crate) fn is_own(&self) -> bool {
-        matches!(self.parameters, Variables::Own(_))
     }
 
     /// The first argument, if the call owns it.

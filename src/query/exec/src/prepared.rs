@@ -78,8 +78,10 @@ impl PreparedQuery {
     /// function, and invalid queries.
     pub fn new(query: &StartQuery, placeholders: &[TermId]) -> Option<(Self, Bindings)> {
         let StartQuery { ast, optargs, explain } = query;
-        let is_consulted =
-            optargs.iter().any(|(name, _)| executor::is_consulted(name) || name.as_str() == acting::OPTION);
+        let is_consulted = optargs.iter().any(|(name, _)| {
+            executor::is_consulted(name)
+                || [acting::OPTION, acting::HIDE_CREDENTIALS].contains(&name.as_str())
+        });
         let is_unusual = *explain || is_consulted || query.has_exact_times();
         if is_unusual || ast.has(TermType::Changes) || ast.has(TermType::Info) {
             return None;

@@ -59,6 +59,18 @@ const HOSTILE: &[&str] = &[
      s.downcase()], [s.upcase(), s.downcase(), s.upcase(), s.downcase()], [s.upcase(), s.downcase(), \
      s.upcase(), s.downcase()], [s.upcase(), s.downcase(), s.upcase(), s.downcase()]])",
     "r.range(17).fold('abcdefgh', (a, x) => a.add(a)).do(s => r.range(1000).map(x => s.split('')).coerceTo('array'))",
+    // Texts that could grow in place, as arguments.
+    "r.range(18).fold('abcdefgh', (a, x) => a.add(a)).do(s => \
+     r.expr([]).contains(s.add('a'), s.add('b'), s.add('c'), s.add('d'), s.add('e'), s.add('f'), s.add('g'), s.add('h')))",
+    "r.range(18).fold('abcdefgh', (a, x) => a.add(a)).do(s => \
+     r.expr([]).contains(s.do(t => t.add('a')), s.do(t => t.add('b')), s.do(t => t.add('c')), s.do(t => t.add('d')), \
+     s.do(t => t.add('e')), s.do(t => t.add('f')), s.do(t => t.add('g')), s.do(t => t.add('h'))))",
+    "r.range(18).fold('abcdefgh', (a, x) => a.add(a)).do(s => \
+     r.expr([]).contains(r.expr([s, 'a']).reduce((a, b) => a.add(b)), \
+     r.expr([s, 'b']).reduce((a, b) => a.add(b)), r.expr([s, 'c']).reduce((a, b) => a.add(b)), \
+     r.expr([s, 'd']).reduce((a, b) => a.add(b)), r.expr([s, 'e']).reduce((a, b) => a.add(b)), \
+     r.expr([s, 'f']).reduce((a, b) => a.add(b)), r.expr([s, 'g']).reduce((a, b) => a.add(b)), \
+     r.expr([s, 'h']).reduce((a, b) => a.add(b))))",
 ];
 
 /// Similar queries that need little memory.

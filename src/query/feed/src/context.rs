@@ -3,10 +3,12 @@
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 
-use photondb_base::Clock;
+use photondb_base::{Clock, TableId};
+use photondb_reql::ReqlError;
 use photondb_table::Shards;
 
 use crate::background::Background;
+use crate::error::failed;
 use crate::gauge::Gauge;
 use crate::limits::TOTAL_BYTES_DEFAULT;
 use crate::spill::Spill;
@@ -38,5 +40,13 @@ impl FeedContext {
             background: Background::default(),
             dropped_changes: AtomicU64::new(0),
         }
+    }
+
+    /// Notes that rows depend on the changes that some tables have had so far.
+    pub(crate) fn note_changes(&self, tables: impl IntoIterator<Item = TableId>) -> Result<(), ReqlError> {
+        tables
+            .into_iter()
+            .try_for_each(|table| self.shards.note_changes(table))
+            .map_err(|error| failed(&error))
     }
 }

@@ -28,7 +28,7 @@ use crate::rows::{RowTables, RowsFeed};
 use crate::selection::Selection;
 use crate::shapes::FollowedShapes;
 use crate::spill::{DiskLimit, Spill};
-use crate::stream::Feed;
+use crate::stream::{Feed, Sources};
 use crate::top::Order;
 
 /// Opens feeds on tables.
@@ -174,28 +174,34 @@ impl FeedOpener for Feeds {
         let options = plans.first().map(|plan| plan.options.clone()).unwrap_or_default();
         let delivery = plans.first().and_then(|plan| plan.delivery.clone());
         let format = self.formats.get(options.include_types, options.include_offsets);
+        let sources = Sources::new(&self.context, plans.iter().map(|plan| plan.table));
         let members =
             plans.into_iter().map(|plan| self.member(plan, format)).collect::<Result<_, ReqlError>>()?;
         let (initial, states) = (options.include_initial, options.include_states);
-        Ok(Box::new(Feed::new(members, kind, Arc::clone(format), delivery, initial, states)))
+        Ok(Box::new(Feed::new(sources, members, kind, Arc::clone(format), delivery, initial, states)))
     }
 
     fn open_with_snapshot(&self, plan: FeedPlan) -> Result<(Box<dyn FeedStream>, ReadSnapshot), ReqlError> {
         let (kind, delivery) = (plan.kind(), plan.delivery.clone());
         let format = self.formats.get(plan.options.include_types, false);
+        let sources = Sources::new(&self.context, [plan.table]);
         let member = self.member(plan, format)?;
         let snapshot = member.start()?;
         let members = std::iter::once(member).collect();
-        Ok((Box::new(Feed::new(members, kind, Arc::clone(format), delivery, false, false)), snapshot))
+        Ok((
+            Box::new(Feed::new(sources, members, kind, Arc::clone(format), delivery, false, false)),
+            snapshot,
+        ))
     }
 
     fn open_live(&self, plan: LivePlan) -> Result<Box<dyn FeedStream>, ReqlError> {
         let (kind, delivery) = (plan.kind, plan.delivery.clone());
         let (initial, states) = (plan.options.include_initial, plan.options.include_states);
         let format = self.formats.get(plan.options.include_types, false);
+        let sources = Sources::new(&self.context, plan.inputs.iter().map(|input| input.table));
         let member: Box<dyn Member> = Box::new(self.results.open(&self.hubs, &self.context, format, plan)?);
         let members = std::iter::once(member).collect();
-        Ok(Box::new(Feed::new(members, kind, Arc::clone(format), delivery, initial, states)))
+        Ok(Box::new(Feed::new(sources, members, kind, Arc::clone(format), delivery, initial, states)))
     }
 
     fn open_shapes(&self, plans: Vec<ShapePlan>) -> Result<Box<dyn Shapes>, ReqlError> {

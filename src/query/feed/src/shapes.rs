@@ -111,6 +111,12 @@ impl Shape {
         self.ancestors().map(|parent| parent.keys.borrow().bytes()).sum()
     }
 
+    /// Holds back the result of a step until the hard writes of its tables are durable.
+    fn note_changes(&self) -> Result<(), ReqlError> {
+        let shapes = std::iter::once(self).chain(self.ancestors().map(|parent| &parent.shape));
+        self.selection.expression.context.note_changes(shapes.map(|shape| shape.selection.expression.table))
+    }
+
     fn forget_keys(&self) {
         self.ancestors().for_each(|parent| parent.keys.borrow_mut().clear());
     }
@@ -239,6 +245,8 @@ impl Shapes for FollowedShapes {
         let Progress { snapshot, changes } = self.inputs.advance()?;
         let snapshot = &*self.snapshot.insert(snapshot);
         let Ok(changes) = changes else { return Ok(None) };
+
+        self.shapes.iter().try_for_each(Shape::note_changes)?;
 
         let mut inputs = changes.into_iter();
         let differences = self.shapes.iter().map(|shape| shape.differences(&mut inputs, snapshot));

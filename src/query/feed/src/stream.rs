@@ -3,12 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use photondb_base::TableId;
 use photondb_datum::Datum;
 use photondb_plan::feed::{FeedDelivery, FeedKind, FeedRow, FeedStream, Wake};
 use photondb_reql::ReqlError;
 use photondb_table::Budget;
 use smallvec::SmallVec;
 
+use crate::context::FeedContext;
 use crate::member::Member;
 use crate::row::RowFormat;
 
@@ -25,8 +27,21 @@ enum Phase {
 /// The parts of a feed.
 pub(crate) type Members = SmallVec<[Box<dyn Member>; 1]>;
 
+/// The tables whose changes a feed reveals.
+pub(crate) struct Sources {
+    context: Arc<FeedContext>,
+    tables: SmallVec<[TableId; 1]>,
+}
+
+impl Sources {
+    pub(crate) fn new(context: &Arc<FeedContext>, tables: impl IntoIterator<Item = TableId>) -> Self {
+        Self { context: Arc::clone(context), tables: tables.into_iter().collect() }
+    }
+}
+
 /// A feed with one member, or several for a union.
 pub(crate) struct Feed {
+    sources: Sources,
     members: Members,
     kind: FeedKind,
     format: Arc<RowFormat>,
@@ -41,6 +56,7 @@ pub(crate) struct Feed {
 
 impl Feed {
     pub(crate) fn new(
+        sources: Sources,
         members: Members,
         kind: FeedKind,
         format: Arc<RowFormat>,
@@ -49,7 +65,7 @@ impl Feed {
         include_states: bool,
     ) -> Self {
         let phase = Phase::Opening;
-        Self { members, kind, format, delivery, include_initial, include_states, phase, turn: 0 }
+        Self { sources, members, kind, format, delivery, include_initial, include_states, phase, turn: 0 }
     }
 
     fn push(&self, row: Datum, out: &mut Vec<FeedRow>) -> Result<(), ReqlError> {
@@ -114,10 +130,8 @@ impl Feed {
         self.turn = (self.turn + 1) % count.max(1);
         Ok(())
     }
-}
 
-impl FeedStream for Feed {
-    fn first_batch(&mut self, budget: &Budget, out: &mut Vec<FeedRow>) -> Result<bool, ReqlError> {
+    fn first_rows(&mut self, budget: &Budget, out: &mut Vec<FeedRow>) -> Result<bool, ReqlError> {
         let start = out.len();
         while out.len() - start < budget.rows_max {
             match self.phase {
@@ -129,7 +143,7 @@ impl FeedStream for Feed {
         Ok(true)
     }
 
-    fn next_batch(&mut self, budget: &Budget, out: &mut Vec<FeedRow>) -> Result<bool, ReqlError> {
+    fn next_rows(&mut self, budget: &Budget, out: &mut Vec<FeedRow>) -> Result<bool, ReqlError> {
         let start = out.len();
         loop {
             match self.phase {
@@ -147,6 +161,32 @@ impl FeedStream for Feed {
                 return Ok(true);
             }
         }
+    }
+
+    /// Reads rows. Changes arrive when they are applied, so the rows are [held back](photondb_table::Seen) until the hard
+    /// writes of their tables are durable.
+    fn reveal(
+        &mut self,
+        out: &mut Vec<FeedRow>,
+        read: impl FnOnce(&mut Self, &mut Vec<FeedRow>) -> Result<bool, ReqlError>,
+    ) -> Result<bool, ReqlError> {
+        let start = out.len();
+        let more = read(self, out);
+        if out.len() > start || more.is_err() {
+            let Sources { context, tables } = &self.sources;
+            context.note_changes(tables.iter().copied()).inspect_err(|_| out.truncate(start))?;
+        }
+        more
+    }
+}
+
+impl FeedStream for Feed {
+    fn first_batch(&mut self, budget: &Budget, out: &mut Vec<FeedRow>) -> Result<bool, ReqlError> {
+        self.reveal(out, |feed, out| feed.first_rows(budget, out))
+    }
+
+    fn next_batch(&mut self, budget: &Budget, out: &mut Vec<FeedRow>) -> Result<bool, ReqlError> {
+        self.reveal(out, |feed, out| feed.next_rows(budget, out))
     }
 
     fn on_ready(&mut self, wake: Wake) {

@@ -426,6 +426,7 @@ pub static GLOBAL_OPTARGS: &[&str] = &[
     "geo_system",
     "group_format",
     "header",
+    "hide_credentials",
     "identifier_format",
     "ignore_write_hook",
     "include_initial",

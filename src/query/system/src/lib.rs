@@ -33,7 +33,6 @@ use photondb_table::Shards;
 pub use db_config::DbConfig;
 pub use debug_scratch::DebugScratch;
 pub use shards::connected;
-pub use sql_views::tables_read_by;
 pub use table_config::TableConfig;
 pub use table_status::{Availability, TableStatus, skipped_documents};
 pub use table_views::ViewStatus;

@@ -1,9 +1,6 @@
 //! Views of SQL store their queries as text, which only SQL can rewrite. So ReQL cannot rename what they read.
 
-use std::sync::Arc;
-
 use photondb_catalog::{Database, State, Table};
-use photondb_datum::Text;
 use photondb_reql::ReqlError;
 
 /// Fails if a table that a view reads would get another name or database.
@@ -23,7 +20,7 @@ pub(super) fn check_table_rename(
             table.name
         )));
     }
-    let Some(view) = find_reader(state, &old, |read| read == table.name.as_str()) else { return Ok(()) };
+    let Some(view) = find_reader(state, |read| read.id == table.id) else { return Ok(()) };
     let kind = match table.sql_view_query() {
         None => "TABLE",
         Some(_) if table.is_plain_view() => "VIEW",
@@ -45,7 +42,7 @@ pub(super) fn check_database_rename(state: &State, database: &Database, name: &s
     if old.as_str() == name {
         return Ok(());
     }
-    let Some(view) = find_reader(state, old, |read| state.table_in(database, read).is_ok()) else {
+    let Some(view) = find_reader(state, |read| read.database == database.id) else {
         return Ok(());
     };
     let statement = format!("ALTER SCHEMA \"{old}\" RENAME TO \"{name}\"");
@@ -58,31 +55,9 @@ fn refusal(view: &str, renamed: &str, statement: &str) -> ReqlError {
     ))
 }
 
-/// The name of a view that reads one of some tables of a database.
-fn find_reader(state: &State, database: &Text, is_wanted: impl Fn(&str) -> bool) -> Option<String> {
-    let reads = |query: Text| named_tables(&query, database).any(|name| is_wanted(&name));
-    let view = state.tables().find(|view| view.sql_view_query().is_some_and(reads))?;
+/// The name of a view that reads one of some tables.
+fn find_reader(state: &State, is_wanted: impl Fn(&Table) -> bool) -> Option<String> {
+    let view =
+        state.tables().find(|view| state.tables_read_by(view).into_iter().any(|read| is_wanted(read)))?;
     Some(format!("{}.{}", state.database_name(view), view.name))
-}
-
-/// The tables that a view of SQL names.
-pub fn tables_read_by<'a>(state: &'a State, view: &Table) -> Vec<&'a Arc<Table>> {
-    let Some(query) = view.sql_view_query() else { return Vec::new() };
-    let mut tables = Vec::new();
-    for database in state.databases() {
-        tables.extend(
-            named_tables(&query, &database.name).filter_map(|name| state.table_in(database, &name).ok()),
-        );
-    }
-    tables
-}
-
-/// The names after `"database".` in a stored query. Such a text within a string counts too, which errs on the safe side.
-fn named_tables<'a>(query: &'a str, database: &str) -> impl Iterator<Item = String> + use<'a> {
-    let is_in_word = |character: char| character.is_alphanumeric() || matches!(character, '_' | '$');
-    let rests: Vec<&str> = query.split(&format!("\"{database}\".")).skip(1).collect();
-    rests.into_iter().filter_map(move |rest| match rest.strip_prefix('"') {
-        Some(quoted) => quoted.split('"').next().map(str::to_owned),
-        None => rest.split(|character| !is_in_word(character)).next().map(str::to_ascii_lowercase),
-    })
 }

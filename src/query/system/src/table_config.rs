@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use photondb_base::{Clock, DatabaseId, IdentifierFormat, SystemClock, TableId};
 use photondb_catalog::{
-    Database, Definition, NEXT_IDENTITIES, Permission, Scope, ShardConfig, State, SyncEdit, Table, TableEdit,
-    TableOptions, TimeToLive, ViewRule, WriteAcks, implied_partition,
+    Database, Definition, FORMER_COLUMNS, NEXT_IDENTITIES, Permission, Scope, ShardConfig, State, SyncEdit,
+    Table, TableEdit, TableOptions, TimeToLive, ViewRule, WriteAcks, implied_partition,
 };
 use photondb_datum::{Datum, Text};
 use photondb_exec::{DeclarationTarget, SystemWrite};
@@ -193,6 +193,7 @@ impl TableConfig {
             rules: (rules.as_ref() != stored_rules(table)).then_some(rules),
             graphql: (graphql.as_ref() != table.graphql.as_deref()).then_some(graphql),
             declarations,
+            former_columns: former_columns(write.new).map_err(within(FORMER_COLUMNS))?,
             sync: row.sync,
         };
         self.0
@@ -273,6 +274,7 @@ impl Row {
         Declarations::SETTINGS.into_iter().for_each(|setting| drop(fields.take(setting)));
         if !is_new {
             fields.take(NEXT_IDENTITIES);
+            fields.take(FORMER_COLUMNS);
         }
         fields.finish()?;
         Ok(Self {
@@ -306,6 +308,14 @@ fn sync_changes(fields: &mut Fields<'_>, table: Option<&Table>) -> Result<SyncEd
         merge: (merge != current.merge).then_some(merge),
         replica_key: None,
     })
+}
+
+fn former_columns(row: &Datum) -> Result<Vec<Text>, ReqlError> {
+    match row.get(FORMER_COLUMNS) {
+        None => Ok(Vec::new()),
+        Some(Datum::Array(names)) => names.iter().map(|name| fields::text(&name)).collect(),
+        Some(other) => Err(ReqlError::op_failed(format!("Expected an array, got {}", other.print()))),
+    }
 }
 
 fn long_keys(specified: Option<Datum>) -> Result<bool, ReqlError> {

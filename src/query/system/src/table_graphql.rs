@@ -28,6 +28,10 @@ pub(super) fn define_graphql(
     let Some(mut settings) = parsed.map_err(|error| refused(&error))? else { return Ok(None) };
     let former = table.and_then(|table| table.graphql.as_deref());
     settings.check_relations(state, database, former).map_err(|error| refused(&error))?;
+    if let Some(former) = former {
+        settings.inherit_sample(former);
+    }
+
     let has_columns =
         write.new.get("columns").is_some_and(|it| it.as_array().is_some_and(|it| !it.is_empty()));
     if settings.fields.is_none() && !has_columns {

@@ -5,6 +5,7 @@
 
 mod network;
 mod options;
+mod place;
 mod restricted;
 
 use std::collections::HashMap;
@@ -21,6 +22,7 @@ use thiserror::Error;
 
 pub use network::Network;
 pub use options::{AccessOptions, Limit};
+pub use place::ClientPlace;
 pub use restricted::{message_bytes_max, request_too_large};
 
 use crate::auth::INTERNAL_CLIENT;
@@ -39,6 +41,11 @@ pub enum AccessError {
     /// The address does not belong to an allowed network.
     #[error("This server does not accept connections from {0}.")]
     Network(IpAddr),
+    /// The client is not on this machine, and `admin` has no password.
+    #[error(
+        "The user `admin` has no password, so this server accepts only clients on its own machine, and none behind a reverse proxy. Run `photondb user passwd admin` there, or start the server with --initial-password-file FILE."
+    )]
+    NoPassword,
     /// The client or the user has too many connections.
     #[error("Too many connections: {subject} may have {max}. Close some, or share them.")]
     Connections {

@@ -7,13 +7,15 @@ use std::str::FromStr;
 use super::network::Network;
 
 /// Who may connect, and how many connections and queries a client or a user may have. By default,
-/// there are no limits.
+/// there are no limits, but other machines may only connect while `admin` has a password.
 #[derive(Clone, Debug, Default)]
 pub struct AccessOptions {
     /// The networks from which drivers may connect; empty for all.
     pub driver_networks: Vec<Network>,
     /// The networks from which clients of other protocols may connect; empty for all.
     pub http_networks: Vec<Network>,
+    /// Whether other machines may connect while `admin` has no password. Everyone who reaches a port is then `admin`.
+    pub allows_remote_admin_without_password: bool,
     /// Maximum number of open connections of an address, for all protocols together.
     pub connections_per_address: Vec<Limit<Network>>,
     /// Maximum number of open driver connections of a user.

@@ -7,7 +7,6 @@ use std::time::Duration;
 use photondb_base::{Cancel, TableId};
 use photondb_catalog::{ADMIN, State, Table};
 use photondb_reql::ReqlError;
-use photondb_system::tables_read_by;
 use photondb_table::TableError;
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
@@ -40,7 +39,7 @@ pub(super) fn erase_copies(database: &Arc<OpenDatabase>, cancel: &Cancel) -> Res
         })?;
     }
     let mut search = ViewSearch { state: &state, visited: HashMap::new(), views: Vec::new() };
-    for view in state.tables().filter(|table| needs_refresh(table)) {
+    for view in state.tables().filter(|table| table.is_snapshot_view()) {
         search.visit(view);
     }
     for view in search.views {
@@ -62,10 +61,6 @@ pub(super) fn erase_copies(database: &Arc<OpenDatabase>, cancel: &Cancel) -> Res
     Ok(())
 }
 
-fn needs_refresh(table: &Table) -> bool {
-    table.view.is_none() && table.sql_view_query().is_some() && !table.is_plain_view()
-}
-
 /// Finds the stored views that depend on rows with an owner.
 struct ViewSearch<'a> {
     state: &'a State,
@@ -83,9 +78,8 @@ impl<'a> ViewSearch<'a> {
         self.visited.insert(table.id, false);
         let state = self.state;
         let live_inputs = table.view.iter().flat_map(|view| &view.inputs);
-        let inputs = live_inputs
-            .filter_map(|input| state.table_by_id(input.table))
-            .chain(tables_read_by(state, table));
+        let inputs =
+            live_inputs.filter_map(|input| state.table_by_id(input.table)).chain(state.tables_read_by(table));
         let mut depends = false;
         for input in inputs {
             depends |= self.visit(input);

@@ -16,8 +16,10 @@ use subtle::ConstantTimeEq;
 
 use super::hex;
 use super::store::KEYS;
+use crate::access::ClientPlace;
 use crate::context::Context;
 use crate::procedures::Call;
+use crate::protocol::LoginError;
 
 /// The name of the call that manages port keys at the leader. Without a request, it only confirms the caller's login.
 pub(crate) const PORT_KEYS: &str = "port_keys";
@@ -112,6 +114,8 @@ pub(crate) async fn answer_call(
         // A proxy has no settings for access.
         if let Some(client) = principal.client() {
             let allowed = context.access.check_network(|options| &options.http_networks, client.ip());
+            let allowed = allowed.map_err(|error| LoginError::Refused(error.to_string()));
+            let allowed = allowed.and_then(|()| context.logins.check_place(ClientPlace::of(client.ip())));
             return Ok(allowed.err().map(|error| error.to_string().into()).unwrap_or_default());
         }
         return Ok(Bytes::new());

@@ -33,9 +33,9 @@ const LOSS_REPORTED_FOR: Duration = Duration::from_secs(3600);
 /// A lag that exceeds the interval by more than this is an issue.
 const DELAY_MS_MAX: u64 = 9000;
 /// The tree in which replication keeps the id of the cluster. Backups contain it.
-const IDS: TreeId = TreeId(1);
-const CLUSTER_ID: &[u8] = b"cluster";
-const DATABASE_ID: &[u8] = b"database";
+pub(super) const IDS: TreeId = TreeId(1);
+pub(super) const CLUSTER_ID: &[u8] = b"cluster";
+pub(super) const DATABASE_ID: &[u8] = b"database";
 
 /// The state of a continuous backup.
 #[derive(Clone, Debug, PartialEq, Eq)]

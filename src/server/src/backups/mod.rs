@@ -6,6 +6,7 @@
 
 mod continuous;
 mod error;
+mod identity;
 mod report;
 mod table;
 mod task;
@@ -29,6 +30,7 @@ use photondb_storage::{Engine, encryption_keys};
 pub use crate::system::restore_point_name;
 pub use continuous::{ContinuousStatus, back_up_continuously};
 pub use error::BackupsError;
+pub use identity::{GuardedSource, check_single_database};
 pub use photondb_backup::BackupMode;
 pub use report::{FileReport, SetReport, Verification};
 pub use table::{RestoredTable, TablePlace, TableRestore, TableRestorer};
@@ -415,7 +417,7 @@ impl Backups {
     }
 }
 
-/// Refuses the backup of an engine that cannot reach the rows of its partitioned tables, such as that of a stopped member.
+/// Refuses the backup of an engine that cannot reach the rows of its partitioned tables, such as a member's data outside its cluster.
 pub fn check_has_all_rows(engine: &dyn Engine) -> Result<(), BackupError> {
     let snapshot = engine.snapshot();
     if engine.external_trees().is_some() || !may_have_partitions(snapshot.as_ref()) {

@@ -17,6 +17,8 @@ pub struct TableRestore {
     pub target: TablePlace,
     /// Whether the new table gets no `ttl`.
     pub pauses_expiry: bool,
+    /// Whether its rows may go to other users with the names of their owners.
+    pub allows_namesakes: bool,
     /// Who has requested it. The table is created and filled on behalf of this principal.
     pub principal: Principal,
 }

@@ -38,6 +38,8 @@ pub(crate) struct Worker {
 /// What the thread remembers about a table.
 #[derive(Default)]
 struct Schedule {
+    /// Whether the table's files are to be encrypted, and all of them are.
+    is_sealed: bool,
     /// When the last flush began, even if it wrote nothing, and how many documents it left out.
     flushed_ms: u64,
     skipped: u64,
@@ -91,6 +93,12 @@ impl StateObserver for Worker {
 }
 
 impl Schedule {
+    /// Encrypts the files from before the server or the storage became encrypted.
+    fn seal_if_due(&mut self, mover: &Mover<'_>, target: &Target<'_>) -> Result<(), TableError> {
+        self.is_sealed = target.seals && (self.is_sealed || mover.seal_plain_files(target)?);
+        Ok(())
+    }
+
     fn flush_if_due(
         &mut self,
         policy: &FlushPolicy,
@@ -207,7 +215,9 @@ impl ColdTier {
         };
         // Each part runs even if another one fails.
         let moved = self.with_target(state, table, |target| {
-            Ok(schedule.flush_if_due(policy, &mover, target).and(mover.review(target))?)
+            let flushed = schedule.flush_if_due(policy, &mover, target);
+            let sealed = schedule.seal_if_due(&mover, target);
+            Ok(flushed.and(sealed).and(mover.review(target))?)
         });
         let deleted = self.delete_retired(files);
         moved.and(deleted.map_err(Into::into))

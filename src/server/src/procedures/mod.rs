@@ -34,11 +34,13 @@ pub(crate) use queue::CallQueues;
 pub use reports::Report;
 pub(crate) use reports::{ALL_REPORTS, AllReports};
 
+use photondb_storage::Seen;
+
 use crate::auth::{PORT_KEYS, answer_call};
 use crate::box_future::BoxFuture;
 use crate::context::Context;
 use crate::database::OpenDatabase;
-use crate::durability::wait_for_log;
+use crate::durability::{wait_for_log, wait_for_seen};
 use crate::limits::{INLINE_BUDGET, INLINE_QUERY_BYTES_MAX};
 use crate::protocol::Principal;
 use crate::workers::guarded;
@@ -131,9 +133,9 @@ pub async fn run_call(
     }
     let is_short = request.len() <= INLINE_QUERY_BYTES_MAX;
     let read = || database.executor.read_documents(principal, |documents| procedure.run(documents, &request));
-    let inline = is_short.then(|| run_inline(INLINE_BUDGET, || guarded(read)));
+    let inline = is_short.then(|| Seen::collect(|| run_inline(INLINE_BUDGET, || guarded(read))));
     let reply = match inline {
-        Some(Ok(reply)) => reply,
+        Some((Ok(reply), seen)) => wait_for_seen(seen).await.and(reply),
         _ => {
             let (database, principal) = (Arc::clone(database), principal.clone());
             let read = move || {

@@ -15,13 +15,14 @@ use photondb_base::inline_budget::run_inline;
 use photondb_datum::Text;
 use photondb_exec::{Documents, GroupCall, GroupOutcome, JournalState};
 use photondb_reql::ReqlError;
+use photondb_storage::Seen;
 use tokio::sync::{Notify, oneshot};
 use tokio::task::yield_now;
 use tokio::time::timeout;
 
 use super::{Procedure, run_listed};
 use crate::database::OpenDatabase;
-use crate::durability::wait_for_log;
+use crate::durability::{wait_for_log, wait_for_seen};
 use crate::jobs::{JobGuard, Jobs};
 use crate::limits::{INLINE_BUDGET, INLINE_QUERY_BYTES_MAX};
 use crate::protocol::Principal;
@@ -198,9 +199,11 @@ impl Writer {
         // In a cluster, a commit waits for other servers.
         if is_short
             && !self.database.engine.is_replicated()
-            && let Ok(outcome) =
+            && let (Ok(outcome), seen) = Seen::collect(|| {
                 run_inline(INLINE_BUDGET, || guarded(|| self.database.executor.write_group(work)))
+            })
         {
+            wait_for_seen(seen).await?;
             return outcome?;
         }
         let (executor, work) = (Arc::clone(&self.database.executor), Arc::clone(work));

@@ -10,6 +10,7 @@ use subtle::ConstantTimeEq;
 use super::identity::{Identity, Proof};
 use super::login::{LoginError, Logins, Password};
 use super::port_login::refused;
+use crate::access::ClientPlace;
 use crate::auth::{
     SessionLease, Subject, TOKEN_BYTES_MAX, TokenRefusal, USER_DELETED, is_token, key_id, random_bytes,
 };
@@ -21,6 +22,7 @@ impl Logins {
             return Err(TokenRefusal::Invalid.into());
         }
         self.backend.catch_up_credentials().await;
+        self.check_place(ClientPlace::of(client.ip()))?;
         self.check_bearer(text, client.ip()).await
     }
 

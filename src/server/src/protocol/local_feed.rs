@@ -7,7 +7,7 @@ use std::sync::Arc;
 use photondb_base::limits::BATCH_BYTES_MAX;
 use photondb_plan::feed::{FeedRow, FeedStream};
 use photondb_reql::{ReqlError, final_error};
-use photondb_table::Budget;
+use photondb_table::{Budget, Seen};
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
@@ -15,6 +15,7 @@ use tokio::time::sleep;
 use super::feed::FeedBatch;
 use super::local_query::CancelOnDrop;
 use crate::auth::SessionLease;
+use crate::durability::wait_for_seen;
 use crate::limits::FEED_BATCH_ROWS_MAX;
 use crate::query_runner::QueryRunner;
 use crate::workers::guarded;
@@ -24,7 +25,7 @@ pub(super) struct LocalFeed {
     follows_writes: bool,
     /// `None` while a worker reads the feed, and after its end.
     stream: Option<Box<dyn FeedStream>>,
-    /// The worker's current read.
+    /// The current read, if it runs on a worker or its rows wait for the log.
     reading: Option<JoinHandle<Result<ReadResult, ReqlError>>>,
     notify: Arc<Notify>,
     budget: Budget,
@@ -124,11 +125,15 @@ impl LocalFeed {
                 let more = stream.next_batch(&budget, &mut rows);
                 (stream, rows, more)
             };
-            if !may_block {
-                return guarded(look).map(Some);
-            }
-            let runner = self.runner.clone();
-            self.reading = Some(tokio::spawn(async move { runner.on_worker(look).await }));
+            self.reading = Some(if may_block {
+                let runner = self.runner.clone();
+                tokio::spawn(async move { runner.on_worker(look).await })
+            } else {
+                match Seen::collect(|| guarded(look)) {
+                    (looked, None) => return looked.map(Some),
+                    (looked, seen) => tokio::spawn(async move { wait_for_seen(seen).await.and(looked) }),
+                }
+            });
         }
         let Some(reading) = &mut self.reading else { return Ok(None) };
         let looked = reading.await;

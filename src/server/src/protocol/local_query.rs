@@ -13,7 +13,7 @@ use super::feed::{FeedBatch, FeedReader, FeedSource};
 use super::local_feed::LocalFeed;
 use super::query::ClientQuery;
 use super::session::{QueryAnswer, QueryReply};
-use crate::durability::{apply, wait_for_log};
+use crate::durability::{apply, wait_for_log, wait_for_seen};
 use crate::query_runner::{LongQuery, QueryRunner, ReadyQuery, Staging, Start, failure};
 
 /// Cancels a query when its client disconnects.
@@ -104,7 +104,7 @@ async fn start(
     let respond = |answer| read_first(answer, limits, cancel);
     let query = match ready.start(database) {
         Start::Inline => match runner.run_short(ready, &wire, cancel, respond) {
-            Some(started) => return started,
+            Some((started, seen)) => return wait_for_seen(seen).await.or_else(failure).and(started),
             None => LongQuery::unfinished(None, &wire).or_else(failure)?,
         },
         Start::Staged => match runner.run_staged(ready, &wire, cancel, respond) {

@@ -23,6 +23,7 @@ use uuid::Uuid;
 use super::bearer_login::loggable_name;
 use super::identity::Identity;
 use super::throttle::Throttle;
+use crate::access::{Access, ClientPlace};
 use crate::audit::AuditLog;
 use crate::auth::{BearerLogins, MasterKeys, Revocations, TOKEN_BYTES_MAX, key_id};
 use crate::backend::Backend;
@@ -55,7 +56,7 @@ pub enum LoginError {
     /// This server is a proxy, and reaches no leader that could check the password.
     #[error("The cluster has no leader. More than half of its servers must be running and reach each other.")]
     Unavailable,
-    /// The cluster does not accept the address of a proxy's client.
+    /// No client at this address is accepted, for this reason.
     #[error("{0}")]
     Refused(String),
     /// A key, token or ticket is not accepted, for this reason.
@@ -89,6 +90,7 @@ pub struct Logins {
     throttle: Throttle,
     turns: Semaphore,
     audit: Arc<AuditLog>,
+    access: Arc<Access>,
 }
 
 impl Logins {
@@ -96,6 +98,7 @@ impl Logins {
         context: Weak<Context>,
         backend: Arc<dyn Backend>,
         workers: Workers,
+        access: &Arc<Access>,
         process: &ProcessState,
     ) -> Self {
         let bearers = BearerLogins::new(context);
@@ -117,6 +120,7 @@ impl Logins {
             throttle,
             turns,
             audit,
+            access: Arc::clone(access),
         }
     }
 
@@ -130,11 +134,37 @@ impl Logins {
         state.user(ADMIN).is_none_or(|admin| admin.has_password)
     }
 
+    /// Fails for a client elsewhere while `admin` has no password, as far as this server knows now. At a proxy, the members
+    /// check that.
+    pub fn check_place(&self, place: ClientPlace) -> Result<(), LoginError> {
+        if place == ClientPlace::ThisMachine {
+            return Ok(());
+        }
+        let Some(state) = self.state() else { return Ok(()) };
+        self.access.check_place(place, &state).map_err(|error| LoginError::Refused(error.to_string()))
+    }
+
+    /// The same for a request that may need no login, and so has not brought the users up to date.
+    pub async fn admit(&self, place: ClientPlace) -> Result<(), LoginError> {
+        if self.state().is_none_or(|state| !self.access.is_closed_to(place, &state)) {
+            return Ok(());
+        }
+
+        // A follower may not have heard of the password yet.
+        self.backend.catch_up_credentials().await;
+        self.check_place(place)
+    }
+
     /// Returns `admin` for clients without credentials, if that is allowed.
     pub async fn without_password(&self, client: SocketAddr) -> Result<Identity, LoginError> {
         self.backend.catch_up_credentials().await;
         let Some(state) = self.state() else { return self.backend.log_in_at_peer(None, client).await };
-        Identity::current(&state, ADMIN).filter(|_| !Self::required(&state)).ok_or(LoginError::Wrong)
+        if Self::required(&state) {
+            return Err(LoginError::Wrong);
+        }
+        let admitted = self.access.check_place(ClientPlace::of(client.ip()), &state);
+        admitted.map_err(|error| LoginError::Refused(error.to_string()))?;
+        Identity::current(&state, ADMIN).ok_or(LoginError::Wrong)
     }
 
     /// Whether an identity is still valid, as far as this server knows: the user exists and has the same password, or
@@ -150,7 +180,9 @@ impl Logins {
         }
         // The user may be new, or have a new password.
         self.backend.catch_up_credentials().await;
-        match self.state() {
+        let state = self.state();
+        self.check_place(ClientPlace::of(client.ip()))?;
+        match state {
             Some(state) => match password.bearer(&state) {
                 Some(bearer) => self.check_bearer(bearer, client.ip()).await,
                 None if password.user.len() > LOGIN_TEXT_BYTES_MAX => Err(LoginError::Wrong),
@@ -181,6 +213,8 @@ impl Logins {
         self.check_allowed(client, user)?;
         let known =
             self.state().and_then(|state| state.active_user(user).map(|user| user.credentials.clone()));
+        // The password may have been removed during the wait.
+        self.check_place(ClientPlace::of(client))?;
         let (credentials, exists) = match known {
             Some(credentials) => (credentials, true),
             None => (ScramCredentials::derive("", self.secret, 1), false),
@@ -211,6 +245,7 @@ impl Logins {
         password: Password<'_>,
         client: SocketAddr,
     ) -> Result<Identity, LoginError> {
+        self.check_place(ClientPlace::of(client.ip()))?;
         let email = password.user.to_lowercase();
         self.check_allowed(client.ip(), &email)?;
         let print = self.print(&email, password.password);

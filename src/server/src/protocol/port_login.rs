@@ -11,6 +11,7 @@ use super::identity::{Identity, Proof};
 use super::listener::ProtocolState;
 use super::login::{LOGIN_TEXT_BYTES_MAX, LoginError, Password};
 use super::session::ClientSession;
+use crate::access::ClientPlace;
 use crate::auth::{PORT_KEYS, PortKey, PortKeyAction, TokenRefusal, key_id};
 use crate::procedures::Call;
 
@@ -26,6 +27,7 @@ impl ProtocolState {
     /// Starts a session for a client that presents a port key of this protocol, or an API key.
     pub async fn log_in_with_key(&self, key: &str, client: SocketAddr) -> Result<ClientSession, LoginError> {
         let logins = &self.context.logins;
+        logins.admit(ClientPlace::of(client.ip())).await?;
         if key.is_empty() || key.len() > LOGIN_TEXT_BYTES_MAX {
             return Err(LoginError::Credential(UNKNOWN.to_owned()));
         }

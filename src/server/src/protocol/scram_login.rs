@@ -7,6 +7,7 @@ use photondb_scram::{ClientFirst, ITERATIONS_DEFAULT, ScramCredentials, ServerEx
 use super::bearer_login::loggable_name;
 use super::identity::Identity;
 use super::login::{LOGIN_TEXT_BYTES_MAX, LoginError, Logins, Password};
+use crate::access::ClientPlace;
 use crate::auth::{key_id, random_bytes};
 use crate::box_future::BoxFuture;
 
@@ -39,6 +40,7 @@ impl Logins {
         let Some(state) = self.state() else {
             return self.backend.scram_at_peer(user, address, client).await;
         };
+        self.check_place(ClientPlace::of(address.ip()))?;
         self.check_allowed(address.ip(), user)?;
         let known = match state.active_user(user) {
             Some(known) if !known.has_password => {

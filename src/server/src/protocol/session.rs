@@ -76,17 +76,18 @@ impl ClientSession {
         client: SocketAddr,
     ) -> Self {
         let lease = context.logins.lease(&identity);
-        Self::with_lease(context, metrics, identity, client, lease)
+        let principal = identity.principal(client);
+        Self::with_lease(context, metrics, identity, principal, client, lease)
     }
 
     fn with_lease(
         context: Arc<Context>,
         metrics: Arc<ProtocolMetrics>,
         identity: Identity,
+        principal: Principal,
         client: SocketAddr,
         lease: SessionLease,
     ) -> Self {
-        let principal = identity.principal(client);
         let idle_connections = Mutex::default();
         Self(Arc::new(SessionState {
             context,
@@ -106,7 +107,40 @@ impl ClientSession {
         let SessionState { context, metrics, principal, lease, client, .. } = self.0.as_ref();
         let newer = identity.lease().filter(|_| identity.principal(*client).is_same_party(principal))?;
         lease.renew(Arc::clone(newer));
-        Some(Self::with_lease(Arc::clone(context), Arc::clone(metrics), identity, *client, lease.clone()))
+        let principal = identity.principal(*client);
+        Some(Self::with_lease(
+            Arc::clone(context),
+            Arc::clone(metrics),
+            identity,
+            principal,
+            *client,
+            lease.clone(),
+        ))
+    }
+
+    /// A session of the same login that reaches no credentials. It runs requests only on this server.
+    #[must_use]
+    pub fn hiding_credentials(&self) -> Self {
+        let SessionState { context, metrics, identity, principal, lease, client, .. } = self.0.as_ref();
+        let (context, metrics) = (Arc::clone(context), Arc::clone(metrics));
+        Self::with_lease(
+            context,
+            metrics,
+            identity.clone(),
+            principal.hiding_credentials(),
+            *client,
+            lease.clone(),
+        )
+    }
+
+    /// A ticket names only the user, so another server would show the credentials that this session hides.
+    fn check_may_forward(&self) -> Result<(), ReqlError> {
+        if self.0.principal.hides_credentials() {
+            return Err(ReqlError::op_failed(
+                "This server does not lead its cluster, so the request was not run.",
+            ));
+        }
+        Ok(())
     }
 
     /// For how long the login is valid. Protocols close the connection when it ends.
@@ -204,6 +238,7 @@ impl ClientSession {
     ) -> Result<QueryReply, QueryError> {
         let SessionState { metrics, client, idle_connections, .. } = self.0.as_ref();
         self.0.lease.check()?;
+        self.check_may_forward()?;
         let counted = metrics.queries.enter();
         let idle = idle_connections.lock().pop();
         let mut connection = match idle {
@@ -266,6 +301,7 @@ impl ClientSession {
         form: CallForm,
         connect: impl FnOnce(SocketAddr, Ticket) -> Box<dyn Stream>,
     ) -> Result<Bytes, QueryError> {
+        self.check_may_forward()?;
         let mut idle = self.0.idle_connections.lock().pop();
         // A write into a closed connection would be reported as indeterminate.
         idle.take_if(GatewayConnection::is_closed);

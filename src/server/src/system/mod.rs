@@ -189,14 +189,22 @@ impl Watched {
     }
 
     fn rows_for_query(&self, format: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
-        if self.asks_leader() { self.rows_for_feed(format) } else { self.table.rows(format) }
+        if self.asks_leader() { self.rows_for_feed(format) } else { self.noted(self.table.rows(format)) }
+    }
+
+    /// Holds back stored rows until they are durable. Reports must also answer while the disk hangs.
+    fn noted<T>(&self, rows: Result<T, ReqlError>) -> Result<T, ReqlError> {
+        if !self.table.changes_without_writes() {
+            self.sources.catalog.note_described().map_err(|error| ReqlError::op_failed(error.to_string()))?;
+        }
+        rows
     }
 
     fn rows_for_feed(&self, format: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
         if self.asks_leader() {
             return self.leader.read(&self.sources, self.table.name(), format);
         }
-        let rows = self.table.rows(format)?;
+        let rows = self.noted(self.table.rows(format))?;
         if self.sources.is_read_replica {
             self.leader.replace(format, rows.clone());
         }
@@ -206,7 +214,7 @@ impl Watched {
     fn row(&self, key: &Datum, format: IdentifierFormat) -> Result<Datum, ReqlError> {
         match self.asks_leader() {
             true => Ok(find_row(self.rows_for_feed(format)?, key)),
-            false => self.table.row(key, format),
+            false => self.noted(self.table.row(key, format)),
         }
     }
 }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use photondb_base::IdentifierFormat;
-use photondb_catalog::{Principal, User};
+use photondb_catalog::{CatalogError, Principal, User};
 use photondb_datum::{Datum, Text};
 use photondb_exec::SystemWrite;
 use photondb_reql::{ErrorKind, ReqlError};
@@ -23,6 +23,9 @@ pub(super) fn check_reader(
     table: &str,
     reader: Option<&Principal>,
 ) -> Result<(), ReqlError> {
+    if table == NAME && reader.is_some_and(Principal::hides_credentials) {
+        return Err(ReqlError::permission(CatalogError::HiddenCredentials.to_string()));
+    }
     if table != NAME || reader.is_some_and(|reader| sources.catalog.state().has_all_permissions(reader)) {
         return Ok(());
     }

@@ -10,7 +10,9 @@ use photondb_exec::SystemWrite;
 use photondb_reql::ReqlError;
 
 use super::{Sources, SystemTable};
-use crate::auth::{delete_keys_of, erase_user_table_rows, is_uid_of_account, now_ms};
+use crate::auth::{
+    delete_keys_of, delete_private_queries_of, erase_user_table_rows, is_uid_of_account, now_ms,
+};
 
 /// The end of the year 9999.
 const DELETED_AT_SECONDS_MAX: f64 = 253_402_300_799.0;
@@ -91,7 +93,8 @@ impl Users {
             erase_user_table_rows(&self.0, &user.name)?;
         }
         self.0.wait_until_durable(editor.drop_user(name))?;
-        delete_keys_of(&self.0, name)
+        delete_keys_of(&self.0, name)?;
+        delete_private_queries_of(&self.0, name)
     }
 }
 

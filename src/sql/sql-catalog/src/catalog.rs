@@ -8,7 +8,7 @@ use photondb_sql_value::{Error, Result, SqlState, Value};
 
 use crate::objects::{Objects, Part, Relation};
 use crate::oids::{self, OidAllocator};
-use crate::source::Source;
+use crate::source::{Owners, Source};
 use crate::{functions, tables};
 
 pub(crate) const PG_CATALOG: &str = "pg_catalog";
@@ -23,6 +23,7 @@ pub struct Catalog {
     schemas: OnceLock<Box<Directory>>,
     roles: OnceLock<Box<Directory>>,
     superusers: OnceLock<BTreeSet<String>>,
+    owners: OnceLock<Box<Owners>>,
     objects: OnceLock<Result<Box<Objects>>>,
     /// The same without inferred columns, which is quicker.
     declared_objects: OnceLock<Result<Box<Objects>>>,
@@ -142,6 +143,28 @@ impl<'a> Context<'a> {
     pub(crate) fn roles(self) -> &'a Directory {
         let names = || self.source.roles().into_iter().map(|role| role.name).collect();
         self.catalog.roles.get_or_init(|| Directory::new(&[(OWNER, oids::OWNER)], names()))
+    }
+
+    fn owners(self) -> &'a Owners {
+        self.catalog.owners.get_or_init(|| Box::new(self.source.owners()))
+    }
+
+    /// The owner of the table with an id, and of its indexes and sequences.
+    pub(crate) fn table_owner(self, id: u128) -> &'a str {
+        self.owners().tables.get(&id).map_or(OWNER, String::as_str)
+    }
+
+    pub(crate) fn database_owner(self, name: &str) -> &'a str {
+        self.owners().databases.get(name).map_or(OWNER, String::as_str)
+    }
+
+    pub(crate) fn schema_owner(self, name: &str) -> &'a str {
+        self.database_owner(&self.database_of(name))
+    }
+
+    /// The OID of an owner. Clients join objects with their owners, so one whom the user cannot see counts as `admin`.
+    pub(crate) fn owner_oid(self, name: &str) -> u32 {
+        if name == OWNER { oids::OWNER } else { self.roles().oid(name).unwrap_or(oids::OWNER) }
     }
 
     pub(crate) fn is_superuser(self, user: &str) -> bool {

@@ -28,5 +28,5 @@ mod tables;
 pub use catalog::Catalog;
 pub use cell::Cell;
 pub use oids::database_oid;
-pub use source::{Permission, Role, Scope, Setting, Source};
+pub use source::{Owners, Permission, Role, Scope, Setting, Source};
 pub use tables::{check_supported, system_table};

@@ -123,6 +123,8 @@ pub(crate) struct EnumType {
     pub facts: Arc<Enumeration>,
     pub schema_oid: u32,
     pub comment: Option<String>,
+    /// The id of the table that stands for it, if the user sees that.
+    pub table: Option<u128>,
 }
 
 /// A stored function.
@@ -186,7 +188,12 @@ impl Objects {
                 TableKind::Enum(facts) => {
                     objects.enums.insert(
                         facts.oid,
-                        EnumType { facts: Arc::clone(facts), schema_oid, comment: table.comment.clone() },
+                        EnumType {
+                            facts: Arc::clone(facts),
+                            schema_oid,
+                            comment: table.comment.clone(),
+                            table: Some(table.id),
+                        },
                     );
                     continue;
                 }
@@ -240,6 +247,7 @@ impl Objects {
                     facts: Arc::clone(facts),
                     schema_oid,
                     comment: None,
+                    table: None,
                 });
             }
         }

@@ -1,5 +1,6 @@
 //! The facts from which the system catalogs are computed.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use photondb_sql_plan::Table;
@@ -38,6 +39,12 @@ pub trait Source {
     /// Whether one of those users has a permission.
     fn is_permitted(&self, user: &str, permission: Permission, scope: Scope<'_>) -> bool;
 
+    /// Whether one of those users may use the schema that a database is.
+    fn has_usage(&self, user: &str, database: &str) -> bool;
+
+    /// What those users own.
+    fn owners(&self) -> Owners;
+
     /// Whether rules restrict the rows of a table.
     fn has_row_rules(&self, table: &Table) -> bool;
 
@@ -75,6 +82,15 @@ pub struct Role {
     pub is_superuser: bool,
 }
 
+/// The names of the users who own objects. All other objects appear as those of `admin`.
+#[derive(Clone, Debug, Default)]
+pub struct Owners {
+    /// By the ids of tables, which may stand for views, sequences or types.
+    pub tables: BTreeMap<u128, String>,
+    /// By the names of databases.
+    pub databases: BTreeMap<String, String>,
+}
+
 /// A setting of a session.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Setting {
@@ -91,10 +107,18 @@ pub struct Setting {
 pub enum Permission {
     /// Reading rows.
     Read,
-    /// Inserting, changing and deleting rows.
+    /// Inserting and changing rows.
     Write,
+    /// Deleting rows.
+    Delete,
+    /// Setting sequences, and together with `Delete` truncating.
+    Truncate,
     /// Creating, altering and dropping.
     Config,
+    /// Creating objects of one's own.
+    Create,
+    /// Granting privileges as the owner.
+    Owner,
 }
 
 /// Where a permission applies.

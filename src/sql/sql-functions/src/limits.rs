@@ -1,7 +1,9 @@
 //! The size limit of results.
 
-use photondb_sql_value::budget::check_room;
+use photondb_sql_value::budget::{Reservation, check_room, hold};
 use photondb_sql_value::{Error, Result, SqlState, Value};
+
+use crate::function::{Rows, single_column};
 
 /// The largest string, array or JSON value that a function builds.
 pub const MAX_RESULT_BYTES: usize = 64 << 20;
@@ -40,4 +42,20 @@ pub(crate) fn collect(values: impl IntoIterator<Item = Result<Value>>) -> Result
 /// An array of the values, unless it is too large.
 pub(crate) fn collect_array(values: impl IntoIterator<Item = Value>) -> Result<Value> {
     collect(values.into_iter().map(Ok)).map(Value::from)
+}
+
+/// The rows of a set function that has computed all its values. They count for as long as the rows exist.
+pub(crate) fn held_rows(values: Vec<Value>) -> Result<Rows> {
+    let memory = hold(values.iter().map(Value::size_bytes).sum())?;
+    holding(memory, values.into_iter())
+}
+
+/// Rows that give some memory back when they are dropped.
+pub(crate) fn holding(
+    memory: Option<Reservation>,
+    values: impl Iterator<Item = Value> + Send + 'static,
+) -> Result<Rows> {
+    single_column(values.inspect(move |_| {
+        let _kept = &memory;
+    }))
 }

@@ -6,7 +6,8 @@
 use photondb_sql_value::{Error, Result, RoutineCall, Value};
 
 use crate::call::Call;
-use crate::function::{Class, Function, Rows, Volatility, scalar, set, single_column};
+use crate::function::{Class, Function, Rows, Volatility, scalar, set};
+use crate::limits::held_rows;
 use crate::types::TypePattern;
 
 const NAME: &str = "stored function";
@@ -52,5 +53,5 @@ fn value(call: &Call<'_>) -> Result<Value> {
 }
 
 fn rows(call: &Call<'_>) -> Result<Rows> {
-    single_column(results(call)?.into_iter())
+    held_rows(results(call)?)
 }

@@ -165,7 +165,7 @@ pub enum BackupStatement {
         /// Whether a missing database is skipped.
         if_exists: bool,
     },
-    /// `RESTORE DATABASE name FROM 'path' [PAUSE EXPIRY]`
+    /// `RESTORE DATABASE name FROM 'path' [PAUSE EXPIRY] [ALLOW NAMESAKES]`
     Restore {
         /// The database to create.
         database: String,
@@ -175,6 +175,8 @@ pub enum BackupStatement {
         if_not_exists: bool,
         /// Whether the tables get no `ttl`.
         pauses_expiry: bool,
+        /// Whether rows may go to other users with the names of their owners.
+        allows_namesakes: bool,
     },
     /// `SHOW BACKUP 'path'`
     Show(String),

@@ -29,13 +29,13 @@ pub struct Routine {
     pub stability: Stability,
     /// Whether a null argument gives null without a call.
     pub is_strict: bool,
-    /// The user who has defined it.
+    /// The user who has defined it. Empty if that user was dropped.
     pub owner: String,
     /// Whether it runs with the rights of that user.
     pub is_definer: bool,
     /// The settings that hold while it runs, each with the elements of its value.
     pub settings: Vec<(String, Vec<String>)>,
-    /// The users with `EXECUTE`. Only [`PUBLIC_ROLE`] can have `false`.
+    /// The users with `EXECUTE`. Only [`PUBLIC_ROLE`] and the owner can have `false`.
     pub grants: BTreeMap<String, bool>,
     /// `PARALLEL`, `COST`, `ROWS` and `LEAKPROOF`, by their names in lower case. Only the catalog reads them.
     pub hints: BTreeMap<String, String>,

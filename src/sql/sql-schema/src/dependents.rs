@@ -65,7 +65,12 @@ pub fn notes_in_schema(notes: Datum, old: &str, new: &str) -> Result<Datum> {
         );
         ControlFlow::<Infallible>::Continue(())
     });
-    let mut note = ViewNote { query: query.to_string(), is_materialized: false, columns: Vec::new() };
+    let mut note = ViewNote {
+        query: query.to_string(),
+        is_materialized: false,
+        columns: Vec::new(),
+        calls_functions: false,
+    };
     names.iter().try_for_each(|name| note.rename_table([old, name], [new, name]))?;
     let view = Datum::Object(view.with("query".into(), note.query.into()));
     Ok(Datum::Object(fields.clone().with("view".into(), view)))

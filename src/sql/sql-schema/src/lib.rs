@@ -3,7 +3,8 @@
 //! Invariants:
 //!
 //! Constraints and defaults become declarations, which hold for every protocol. An expression is compiled to a ReQL
-//! function with the same results, or else left to SQL, which then has to see each write. A statement needs the permissions that the same change needs in ReQL, and
+//! function with the same results, or else left to SQL, which then has to see each write. A statement needs the permissions
+//! that the same change needs in ReQL, except that `create` suffices for a new object. It
 //! changes tables with one command of the catalog, so it takes effect completely or not at all.
 //!
 //! Does not know about: connections, or how queries and transactions are run.

@@ -2,16 +2,19 @@
 
 use std::sync::Arc;
 
+use photondb_base::DatabaseId;
 use photondb_catalog::{Database, Permission, SYSTEM_DATABASE, Scope, State, Table, is_temporary_database};
-use photondb_sql_plan::TableName;
+use photondb_sql_plan::{Routine, TableName};
 use photondb_sql_value::{Error, Result, SqlState};
 
 use crate::dependents::view_note;
 use crate::describe::key_columns;
 use crate::described_indexes::{index_name, primary_key_name};
+use crate::errors::conflict;
 use crate::host::Host;
 use crate::namespaces::schema_database;
 use crate::notes::Notes;
+use crate::routines::{function_name, holds_functions};
 use crate::sequence::Sequence;
 
 /// The name by which each session knows the schema of its temporary tables.
@@ -35,7 +38,7 @@ impl RelationKind {
             Some(view) if !view.is_materialized => Self::View,
             None if Notes::field(table, "sequence").is_some() => Self::Sequence,
             None if Notes::field(table, "enumeration").is_some() => Self::Type,
-            None if crate::holds_functions(table) => Self::Function,
+            None if holds_functions(table) => Self::Function,
             None if table.view.is_none() => Self::Table,
             _ => Self::MaterializedView,
         }
@@ -115,12 +118,9 @@ impl<'a> Lookup<'a> {
     pub fn any_relation(self, name: &TableName) -> Result<Arc<Table>> {
         let found =
             self.databases(name)?.iter().find_map(|database| self.state.table_in(database, &name.name).ok());
-        found
-            .filter(|table| !table.holds_deleted_rows() && !crate::holds_functions(table))
-            .cloned()
-            .ok_or_else(|| {
-                Error::new(SqlState::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist"))
-            })
+        found.filter(|table| !table.holds_deleted_rows() && !holds_functions(table)).cloned().ok_or_else(
+            || Error::new(SqlState::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist")),
+        )
     }
 
     pub fn relation(self, name: &TableName, kind: RelationKind) -> Result<Arc<Table>> {
@@ -180,8 +180,69 @@ impl<'a> Lookup<'a> {
             .try_for_each(|permission| self.require_in(scope, *permission, "table", &table.name))
     }
 
-    pub fn require_schema(self, database: &Database) -> Result<()> {
+    /// Whether the principal owns what it creates in a database.
+    pub fn creates_as_owner(self, database: DatabaseId) -> bool {
+        self.state.creates_as_owner(self.host.principal(), database)
+    }
+
+    pub fn may(self, permission: Permission, scope: Scope) -> bool {
+        self.state.check_access(self.host.principal(), permission, scope).is_ok()
+    }
+
+    /// Fails unless the principal may add objects to a database.
+    pub fn require_create(self, database: &Database) -> Result<()> {
+        if self.creates_as_owner(database.id) {
+            return Ok(());
+        }
         self.require_in(Scope::Database(database.id), Permission::Config, "schema", &database.name)
+    }
+
+    /// As in PostgreSQL, an owner only adds a name to the schema of a table with the right to create there.
+    pub fn require_new_name(self, table: &Table) -> Result<()> {
+        let scope = Scope::Table(table.database, table.id);
+        let user = self.state.user(self.host.principal().user());
+        let granted = user.map(|user| user.grants.at(scope)).unwrap_or_default();
+        if granted.owner != Some(true) || granted.config == Some(true) {
+            return Ok(());
+        }
+        self.require_create(self.state.database_by_id(table.database).ok_or_else(conflict)?)
+    }
+
+    /// Fails unless the principal may give a new table of a database its first rows.
+    pub fn require_first_rows(self, database: DatabaseId, schema: &str) -> Result<()> {
+        if self.creates_as_owner(database) {
+            return Ok(());
+        }
+        self.require_in(Scope::Database(database), Permission::Write, "schema", schema)
+    }
+
+    /// Fails unless the principal may change or drop a database itself.
+    pub fn require_schema(self, database: &Database) -> Result<()> {
+        let scope = Scope::Database(database.id);
+        if self.may(Permission::Owner, scope) {
+            return Ok(());
+        }
+        self.require_in(scope, Permission::Config, "schema", &database.name)
+    }
+
+    /// Fails unless the principal may change or drop one of the overloads that a table stands for.
+    pub fn require_function(self, holder: &Table, routine: &Routine) -> Result<()> {
+        let is_own =
+            *self.host.principal().user() == *routine.owner && self.creates_as_owner(holder.database);
+        if is_own {
+            return Ok(());
+        }
+        let scope = Scope::Table(holder.database, holder.id);
+        self.require_in(scope, Permission::Config, "function", &function_name(holder))
+    }
+
+    /// Fails unless the principal may drop a table, or all that it stands for.
+    pub fn require_drop(self, table: &Table) -> Result<()> {
+        let functions = if holds_functions(table) { Notes::read(table).functions } else { Vec::new() };
+        if functions.is_empty() {
+            return self.require(table, &[Permission::Config]);
+        }
+        functions.iter().try_for_each(|routine| self.require_function(table, routine))
     }
 
     pub fn require_in(self, scope: Scope, permission: Permission, kind: &str, name: &str) -> Result<()> {

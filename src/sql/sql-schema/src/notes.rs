@@ -196,6 +196,9 @@ pub(crate) struct ViewNote {
     pub query: String,
     pub is_materialized: bool,
     pub columns: Vec<(String, TypeNote)>,
+    /// Whether a materialized one calls stored functions that may read tables. The catalog needs it for permissions.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub calls_functions: bool,
 }
 
 impl TypeNote {

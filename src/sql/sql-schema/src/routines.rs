@@ -7,7 +7,7 @@ use std::fmt::Write;
 use std::sync::Arc;
 
 use photondb_base::TableId;
-use photondb_catalog::{Permission, Principal, Scope, State, Table};
+use photondb_catalog::{FUNCTION_TABLE_PREFIX, Permission, Principal, Scope, State, Table};
 use photondb_sql_plan::{
     Expr, ExprKind, ObjectName, PUBLIC_ROLE, Routine, RoutinePlace, RoutineType, Trigger,
 };
@@ -16,11 +16,9 @@ use photondb_sql_value::{Error, Result, SqlState, Value};
 use crate::namespaces::{root_database, schema_database, schema_name};
 use crate::notes::Notes;
 
-const TABLE_PREFIX: &str = "function-";
-
 /// The name of the table for the functions of a name. It has `-` and two digits for each byte that a table's name cannot have.
 pub fn function_table(name: &str) -> String {
-    let mut table = TABLE_PREFIX.to_owned();
+    let mut table = FUNCTION_TABLE_PREFIX.to_owned();
     for byte in name.bytes() {
         match byte {
             _ if byte.is_ascii_alphanumeric() || byte == b'_' => table.push(byte.into()),
@@ -32,7 +30,7 @@ pub fn function_table(name: &str) -> String {
 
 /// The name of the functions that a table stands for.
 pub(crate) fn function_name(table: &Table) -> String {
-    let mut parts = table.name.strip_prefix(TABLE_PREFIX).unwrap_or(&table.name).split('-');
+    let mut parts = table.name.strip_prefix(FUNCTION_TABLE_PREFIX).unwrap_or(&table.name).split('-');
     let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
     for part in parts {
         let (digits, rest) = part.split_at_checked(2).unwrap_or(("", part));
@@ -43,7 +41,7 @@ pub(crate) fn function_name(table: &Table) -> String {
 
 /// Whether a table stands for stored functions.
 pub fn holds_functions(table: &Table) -> bool {
-    table.name.starts_with(TABLE_PREFIX) && Notes::field(table, "functions").is_some()
+    table.name.starts_with(FUNCTION_TABLE_PREFIX) && Notes::field(table, "functions").is_some()
 }
 
 /// The id of the table and the position in it of the stored function that an expression itself calls.
@@ -122,14 +120,24 @@ pub fn is_granted(principal: &Principal, routine: &Routine) -> bool {
 pub fn check_execute(state: &State, principal: &Principal, routine: &Routine) -> Result<()> {
     let Some(holder) = state.table_by_id(TableId(routine.place.table)) else { return Ok(()) };
     let scope = Scope::Table(holder.database, holder.id);
-    let is_owner =
-        !state.is_restricted(principal) && !principal.is_acting() && *principal.user() == *routine.owner;
+    if routine.is_definer && routine.owner.is_empty() {
+        let message =
+            format!("function {} has SECURITY DEFINER, but its owner was dropped", routine.place.name);
+        return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
+            .with_hint("Review its body, and then use ALTER FUNCTION … OWNER TO."));
+    }
+
+    let has_usage = state.user(principal.user()).is_none_or(|user| !user.grants.lacks_usage(scope));
+    let is_owner = !state.is_restricted(principal)
+        && !principal.is_acting()
+        && *principal.user() == *routine.owner
+        && routine.grants.get(&routine.owner) != Some(&false);
     let is_open = routine.grants.get(PUBLIC_ROLE) != Some(&false)
         && (!routine.is_definer || state.check_access(principal, Permission::Read, scope).is_ok());
     // A key for other databases must not reach this one with the rights of an owner.
     let is_covered = !routine.is_definer || state.check_limits(principal, Permission::Read, scope).is_ok();
     if state.has_all_permissions(principal)
-        || is_covered && (is_owner || is_open || is_granted(principal, routine))
+        || has_usage && is_covered && (is_owner || is_open || is_granted(principal, routine))
     {
         return Ok(());
     }

@@ -51,7 +51,6 @@ pub(crate) fn unsupported_by_leader() -> Error {
         .with_hint("All servers need the same version, built with `--features sql`.")
 }
 
-/// A leader before version 0.1.4 also answers definitions with this.
 pub(crate) fn outside_transactions() -> Error {
     Error::internal("this request cannot be a part of a transaction").because(Reason::NotTransactional)
 }

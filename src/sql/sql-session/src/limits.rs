@@ -35,6 +35,11 @@ impl MemoryBudget for Budget {
     }
 }
 
+/// The memory of a statement at its host.
+pub(crate) fn memory_of(caller: &StatementCaller) -> Arc<dyn MemoryBudget> {
+    Arc::new(Budget(caller.memory_budget()))
+}
+
 /// The time, the rows and the memory that a statement has left at its host.
 pub(crate) struct Allowance {
     time_and_rows: StatementAllowance,
@@ -44,11 +49,7 @@ pub(crate) struct Allowance {
 
 impl Allowance {
     pub(crate) fn new(caller: &StatementCaller) -> Self {
-        Self {
-            time_and_rows: caller.allowance(),
-            memory: Arc::new(Budget(caller.memory_budget())),
-            cancel: caller.cancel().clone(),
-        }
+        Self { time_and_rows: caller.allowance(), memory: memory_of(caller), cancel: caller.cancel().clone() }
     }
 
     /// Runs a part of the statement. Fails if that exceeds the time or the rows.
@@ -59,7 +60,7 @@ impl Allowance {
 
 /// The memory and the time for parsing a text, reading parameters or writing a result.
 pub struct ConversionLimits {
-    memory: Arc<dyn MemoryBudget>,
+    pub(crate) memory: Arc<dyn MemoryBudget>,
     pub(crate) restricted: Option<RestrictedLimits>,
     pub(crate) cancel: Cancel,
     spent: Duration,

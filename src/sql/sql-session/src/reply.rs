@@ -11,6 +11,11 @@ use crate::request::Description;
 use crate::session::Rows;
 use crate::statement::Statement;
 
+/// A longer notice is cut off.
+const NOTICE_BYTES_MAX: usize = 1 << 20;
+/// Maximum size of the notices that wait for a client.
+const NOTICES_BYTES_MAX: usize = 4 << 20;
+
 /// A statement with the types of its parameters and its result. Clones are cheap.
 #[derive(Clone, Debug)]
 pub struct Prepared {
@@ -114,11 +119,51 @@ pub struct Notice {
 
 impl Notice {
     pub(crate) fn plain(message: impl Into<String>) -> Self {
-        Self { is_warning: false, code: SqlState::SUCCESSFUL_COMPLETION, message: message.into() }
+        Self { is_warning: false, code: SqlState::SUCCESSFUL_COMPLETION, message: shortened(message.into()) }
     }
 
     pub(crate) fn warning(code: SqlState, message: impl Into<String>) -> Self {
-        Self { is_warning: true, code, message: message.into() }
+        Self { is_warning: true, code, message: shortened(message.into()) }
+    }
+
+    pub(crate) fn size_bytes(&self) -> usize {
+        size_of::<Self>() + self.message.len()
+    }
+}
+
+fn shortened(message: String) -> String {
+    if message.len() <= NOTICE_BYTES_MAX {
+        return message;
+    }
+    format!("{} (cut off)", &message[..message.floor_char_boundary(NOTICE_BYTES_MAX)])
+}
+
+/// The notices that wait for a client. Their size is limited, so that a loop cannot fill the memory with them.
+#[derive(Default)]
+pub(crate) struct Notices {
+    waiting: Vec<Notice>,
+    size_bytes: usize,
+}
+
+impl Notices {
+    /// Whether further ones are dropped.
+    pub(crate) fn is_full(&self) -> bool {
+        self.size_bytes > NOTICES_BYTES_MAX
+    }
+
+    pub(crate) fn add(&mut self, mut notice: Notice) {
+        if self.is_full() {
+            return;
+        }
+        self.size_bytes += notice.size_bytes();
+        if self.is_full() {
+            notice.message = format!("further notices are left out after {} MiB", NOTICES_BYTES_MAX >> 20);
+        }
+        self.waiting.push(notice);
+    }
+
+    pub(crate) fn take(&mut self) -> Vec<Notice> {
+        std::mem::take(self).waiting
     }
 }
 

@@ -146,7 +146,7 @@ pub(crate) struct Description {
 #[derive(Default)]
 pub(crate) struct Response {
     pub(crate) description: Option<Arc<Description>>,
-    /// The number of rows that were changed, or the [`EarlierWork`] of a definition within a transaction.
+    /// The number of rows that were changed.
     pub(crate) count: u64,
     /// The name of the database, the command tag of a definition, or the `RowAccess` of rows.
     pub(crate) text: String,
@@ -159,15 +159,6 @@ pub(crate) struct Response {
     pub(crate) setting_changes: Vec<SettingChange>,
     /// The new numbers for `currval`.
     pub(crate) sequence_values: Vec<SequenceValue>,
-}
-
-/// What a rollback would undo after a definition.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum EarlierWork {
-    /// At most the creation of tables.
-    Empty = 0,
-    /// Changes of rows, or of existing tables.
-    Pending = 1,
 }
 
 /// The result of an output function, such as `regclassout`.

@@ -1,6 +1,6 @@
 //! The settings of a session, which clients change with `SET` or at startup.
 //!
-//! A value that would change results is either honoured or refused. Hints for PostgreSQL's planner and storage are only
+//! A value that would change results, or that protects data, is either honoured or refused. Hints for PostgreSQL's planner and storage are only
 //! remembered.
 
 mod definitions;
@@ -55,6 +55,9 @@ struct ParsedSettings {
     is_read_only: bool,
     is_read_committed: bool,
     is_serializable: bool,
+    has_row_security: bool,
+    is_pg_dump: bool,
+    demands_hard_commits: bool,
 }
 
 impl ParsedSettings {
@@ -62,6 +65,10 @@ impl ParsedSettings {
         let text = |name| look_up(values, name).unwrap_or_default();
         let positive = |name, units| parse_quantity(text(name), units).filter(|amount| *amount > 0);
         let duration = |name| positive(name, TIME_UNITS).map(|ms| Duration::from_millis(ms.unsigned_abs()));
+        // `PGAPPNAME` replaces its name, but not these settings.
+        let acts_like_pg_dump = text("row_security") == "off"
+            && text("search_path").is_empty()
+            && text("synchronize_seqscans") == "off";
         Self {
             time_zone: TimeZone::parse(text("TimeZone")).unwrap_or_default(),
             search_path: parse_names(text("search_path")).unwrap_or_default(),
@@ -78,6 +85,9 @@ impl ParsedSettings {
             is_read_only: text("transaction_read_only") == "on",
             is_read_committed: text("transaction_isolation").starts_with("read "),
             is_serializable: text("transaction_isolation") == "serializable",
+            has_row_security: text("row_security") == "on",
+            is_pg_dump: text("application_name") == "pg_dump" || acts_like_pg_dump,
+            demands_hard_commits: values.get("synchronous_commit").is_some_and(|mode| mode != "off"),
         }
     }
 }
@@ -190,6 +200,11 @@ impl Settings {
             }
         };
         self.set(name, Some(&value))
+    }
+
+    /// The size of the names and values that are set.
+    pub(crate) fn size_bytes(&self) -> usize {
+        self.values.iter().map(|(name, value)| name.len() + value.len()).sum()
     }
 
     fn replace(&mut self, values: Values) {
@@ -346,6 +361,21 @@ impl Settings {
     /// Whether it asks for `SERIALIZABLE`.
     pub fn is_serializable(&self) -> bool {
         self.parsed.is_serializable
+    }
+
+    /// Whether rows may be hidden from a statement. Otherwise it fails.
+    pub(crate) fn has_row_security(&self) -> bool {
+        self.parsed.has_row_security
+    }
+
+    /// Whether the client takes the columns of the catalog for all that a table has.
+    pub(crate) fn is_pg_dump(&self) -> bool {
+        self.parsed.is_pg_dump
+    }
+
+    /// Whether commits wait for the disk even if their tables have soft durability.
+    pub(crate) fn demands_hard_commits(&self) -> bool {
+        self.parsed.demands_hard_commits
     }
 
     /// Whether `client_min_messages` lets a warning, or else a notice, reach the client.

@@ -36,6 +36,12 @@ fn manual() {
 
 #[test]
 #[ignore = "needs Chromium"]
+fn logins() {
+    run("logins.spec.ts");
+}
+
+#[test]
+#[ignore = "needs Chromium"]
 fn graphql() {
     run("graphql.spec.ts");
 }

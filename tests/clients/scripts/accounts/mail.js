@@ -53,7 +53,7 @@ const receive = (address) =>
 
 const signUp = (status, email) => call(status, "POST", "signup", { body: { email, password, redirect_uri: PAGE } });
 const logIn = (status, email, secret = password) => grant(status, { grant_type: "password", email, password: secret });
-const verify = (status, code) => call(status, "POST", "verify", { body: { code } });
+const verify = (status, code) => call(status, "POST", "verify", { body: { code, password } });
 const askForReset = (email) => call(202, "POST", "password-reset", { body: { email, redirect_uri: PAGE } });
 const own = (status, tokens, method, path, body) =>
   call(status, method, `me/${path}`, { body, as: bearer(tokens.access_token) });
@@ -67,7 +67,7 @@ async function anAnonymousRequestCreatesNothing() {
 
 async function anOutageLosesNothingAndIsReported() {
   await manage(200, "PATCH", "settings", { signup: true, guests: true, redirect_urls: [PAGE] });
-  const tokens = await signUp(201, "ann@example.com");
+  await signUp(202, "ann@example.com");
   await eventually(async () => assert.equal((await mailIssues()).length, 1));
   const { mode, waiting, error, items } = await manage(200, "GET", "mail");
   assert.deepEqual([mode, waiting, items], ["smtp", 1, []]);
@@ -79,8 +79,9 @@ async function anOutageLosesNothingAndIsReported() {
   assert.equal(mail.subject, "Müller, Söhne & <Co>: Confirm your address");
   assert.equal(mail.greeting, "shop.example");
   assert.ok(mail.date && mail.messageId.endsWith("@shop.example>") && !mail.html);
+  await call(403, "POST", "verify", { body: { code: mail.code } });
   assert.deepEqual(await verify(200, mail.code), { email: "ann@example.com" });
-  assert.equal((await me(200, tokens.access_token)).email_verified, true);
+  assert.equal((await logIn(200, "ann@example.com")).user.email_verified, true);
   await eventually(async () => assert.deepEqual(await mailIssues(), []));
   const metrics = await fetch(`${leader}/_metrics`, { headers: { authorization: ADMIN } });
   assert.match(await metrics.text(), /photondb_mail_attempts_total{outcome="sent"} 1\n/);
@@ -90,7 +91,9 @@ async function rulesInviteByVerifiedAddress() {
   await query("r.tableCreate('invitations')");
   await query("r.table('invitations').config().update({rules: {read: [{field: 'id', auth: 'email'}]}})");
   await query("r.table('invitations').insert({id: 'bob@example.com'})");
-  const tokens = await signUp(201, "Bob@example.com");
+  await manage(201, "POST", "accounts", { email: "Bob@example.com", password });
+  const tokens = await logIn(200, "Bob@example.com");
+  await own(202, tokens, "POST", "verification", { redirect_uri: PAGE });
   const invitations = () => query("r.table('invitations').count()", bearer(tokens.access_token));
   assert.equal(await invitations(), 0);
   await verify(200, (await receive("Bob@example.com")).code);
@@ -108,17 +111,17 @@ async function aResetRevealsNoAccount() {
 
 async function addressesStayText() {
   for (const address of ["o'neil+a&b=c@example.com", "zoë@example.com", "ann@bücher.example"]) {
-    await signUp(201, address);
+    await signUp(202, address);
     const { recipients, to, cc, bcc } = await receive(address);
     assert.deepEqual([recipients, to.value.length, cc, bcc], [[address], 1, undefined, undefined]);
   }
   await signUp(400, "a@example.com\r\nBcc: b@example.com");
-  await signUp(201, "a@example.com>,<b@example.com");
+  await signUp(400, "a@example.com>,<b@example.com");
   assert.equal((await eventually(() => manage(200, "GET", "mail"))).error, null);
 }
 
 async function oneRecipientHoldsUpNoOther() {
-  for (const address of ["gone@example.com", "grey@example.com", "next@example.com"]) await signUp(201, address);
+  for (const address of ["gone@example.com", "grey@example.com", "next@example.com"]) await signUp(202, address);
   await receive("next@example.com");
   await receive("grey@example.com");
   assert.deepEqual(await mailIssues(), []);
@@ -129,7 +132,6 @@ async function oneRecipientHoldsUpNoOther() {
 }
 
 async function eightPeopleSignUpAtOnce() {
-  await manage(200, "PATCH", "settings", { verify_email: true });
   assert.deepEqual(await signUp(202, "ann@example.com"), {});
   assert.equal((await receive("ann@example.com")).photondb_action, "reset");
   const join = async (address) => {

@@ -184,7 +184,7 @@ test("pages have each row once, although values or keys are below -2^53", async 
   }
 });
 
-test("sampled fields follow a change of columns, and rules warn that their names are public", async () => {
+test("sampled fields follow a change of columns", async () => {
   await reql('r.tableCreate("shops")');
   await reql('r.table("shops").insert({id: 1, city: "Oslo", fax: "none", size: "3"})');
   await expose("shops");
@@ -194,6 +194,26 @@ test("sampled fields follow a change of columns, and rules warn that their names
   assert.deepEqual(await value("{ shops { nodes { town size } } }"), { nodes: [{ town: "Oslo", size: 3 }] });
   await refused(/city/, "{ shops { nodes { city } } }");
   await refused(/fax/, "{ shops { nodes { fax } } }");
+});
 
-  assert.match((await configure("shops", { rules: { owner: "town" } })).warnings[0], /GraphQL shows every user.*"town"/);
+test("the schema has no names from rows that rules hide", async () => {
+  const ann = await keyOf("ann");
+  const rules = { owner: "author" };
+  const orders = {
+    together: [{ graphql: {}, rules }],
+    before: [{ rules }, { graphql: {} }],
+    after: [{ graphql: {} }, { graphql: { name: "after" } }, { rules }],
+    tightened: [{ graphql: {}, rules: { read: true } }, { rules: { ...rules, read: null } }],
+  };
+  for (const [table, steps] of Object.entries(orders)) {
+    await reql(`r.tableCreate("${table}").do(_ => r.table("${table}").insert({id: 1, author: "bob", diagnosis: "x"}))`);
+    let result;
+    for (const step of steps) result = await configure(table, step);
+    assert.match(result.warnings[0], /GraphQL leaves out/, table);
+
+    const type = table[0].toUpperCase() + table.slice(1);
+    assert.deepEqual(await fieldsOf(type, ann), ["id", "_doc"], table);
+    await configure(table, { graphql: { fields: { author: "String" } } });
+    assert.deepEqual(await fieldsOf(type, ann), ["author", "id", "_doc"], table);
+  }
 });

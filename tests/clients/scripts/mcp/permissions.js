@@ -63,7 +63,7 @@ test("a key has its scope and its databases, until it is revoked", async (t) => 
   // Like every reader that is not restricted, it sees the rules of its tables and the names in other databases.
   photondb(["rules", "set", "other.plans", "-"], '{owner: "author"}');
   assert.match((await answer("describe_table", { table: "plans" })).text, /"rules":\{"owner":"author"\}/);
-  assert.match((await answer("list_tables", {})).text, /"database":"test"/);
+  assert.doesNotMatch((await answer("list_tables", {})).text, /"database":"test"/);
 
   await refused("run_reql", "r.table('plans').delete()", /permission/);
   await refused("run_sql", "DELETE FROM plans", /42501/);

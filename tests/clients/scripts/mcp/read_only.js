@@ -137,10 +137,10 @@ test("r.http sends nothing", async (t) => {
   const { refused, call } = await connect(t);
   await refused("run_reql", text, /`http` cannot run/);
   await call("explain_reql", `r.table(${text})`);
-  assert.equal(requests, 0);
 
   const writer = await connect(t, ["--allow-writes"]);
-  assert.deepEqual(await writer.rows("run_reql", text), ["1"]);
+  await writer.refused("run_reql", text, /hides credentials/);
+  assert.equal(requests, 0);
 });
 
 test("reads of every kind work", async (t) => {

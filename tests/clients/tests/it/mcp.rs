@@ -28,6 +28,11 @@ fn permissions_and_row_rules_apply() {
 }
 
 #[test]
+fn no_tool_reaches_credentials() {
+    run("credentials.js");
+}
+
+#[test]
 fn results_are_limited_in_size_and_time() {
     run("limits.js");
 }

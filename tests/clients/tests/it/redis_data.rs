@@ -101,6 +101,15 @@ fn a_redis_is_imported_dumped_and_restored() {
     run(&format!("{import} --force")).expect("imported again");
     assert_same(&mut ours, &mut theirs);
 
+    let refusal = thread::scope(|scope| {
+        let importer = scope.spawn(|| run(&format!("{import} --force")));
+        while !importer.is_finished() {
+            theirs.check(&[("EXPIREAT list 9000000000", ":1")]);
+        }
+        importer.join().expect("no panic").expect_err("Redis has changed")
+    });
+    assert!(refusal.contains("Stop its writers"), "{refusal}");
+
     run("dump -f keys.tar.gz").expect("dumped");
     assert!(run("restore keys.tar.gz --force").expect_err("members exist").contains("cannot be mixed"));
     run("query r.dbDrop('keys')").expect("dropped");

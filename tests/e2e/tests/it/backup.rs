@@ -224,11 +224,8 @@ fn directories_without_a_server_are_backed_up_and_damage_is_reported() {
     let server = Server::start(&elsewhere.path().join("data")).expect("another server starts");
     let report = backed_up(&server, &backups, &["--data-dir", &data_text]);
     assert_eq!((&report["kind"], &report["discontinued"]), (&json!("increment"), &Value::Null), "{report}");
-    // The log of another server cannot continue the backups, so a full backup is taken, with an
-    // explanation.
-    let report = backed_up(&server, &backups, &[]);
+    let report = backed_up(&server, &backups, &["--data-dir", &data_text, "--full"]);
     assert_eq!(report["kind"], json!("base"));
-    assert!(report["discontinued"].as_str().is_some_and(|reason| reason.contains("another")), "{report}");
     let listed: Value =
         serde_json::from_str(&did(&server, &["backup", "list", &into, "-o", "json"])).expect("JSON");
     let files: Vec<String> = listed
@@ -250,7 +247,7 @@ fn directories_without_a_server_are_backed_up_and_damage_is_reported() {
     let errors = text(&verified.stderr);
     assert!(errors.contains(&files[0]) && errors.contains("1 damaged file"), "{errors}");
     // With `--keep 1`, everything older than the newest full backup is deleted.
-    let report = backed_up(&server, &backups, &["--keep", "1"]);
+    let report = backed_up(&server, &backups, &["--data-dir", &data_text, "--keep", "1"]);
     assert_eq!((&report["files_removed"], &report["file"]), (&json!(2), &Value::Null), "{report}");
     assert!(did(&server, &["backup", "verify", &into]).contains("1 backup "));
     let new = folder.path().join("new");
@@ -333,21 +330,115 @@ fn offline(folder: &Path, words: &str) -> Output {
         .expect("the binary runs")
 }
 
+/// Runs the binary without a server. The command must fail with an explanation.
+#[track_caller]
+fn assert_refused(folder: &Path, words: &str, expected: &str) {
+    let output = offline(folder, words);
+    assert!(!output.status.success() && text(&output.stderr).contains(expected), "{words}: {output:?}");
+}
+
+#[track_caller]
+fn assert_done(folder: &Path, words: &str) -> String {
+    let output = offline(folder, words);
+    assert!(output.status.success(), "{words}: {output:?}");
+    text(&output.stdout)
+}
+
 #[test]
-fn a_stopped_member_is_not_backed_up_without_its_partitions() {
+fn a_member_is_only_backed_up_while_it_runs() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let (server, _) =
         Server::found_cluster(&folder.path().join("data"), &ServerOptions::default()).expect("starts");
-    asked(&server, r#"r.tableCreate("people", {partition: "key", shards: 2, replicas: 1})"#);
-    asked(&server, r#"r.table("people").wait()"#);
+    asked(&server, r#"r.tableCreate("people")"#);
     asked(&server, r#"r.table("people").insert([{id: 1}, {id: 2}])"#);
     backed_up(&server, &folder.path().join("backups"), &[]);
-    server.stop("TERM").expect("the server stops");
+    server.kill().expect("the server is killed");
 
-    let refused = offline(folder.path(), "backup --data-dir data --into backups");
-    assert!(!refused.status.success() && text(&refused.stderr).contains("partitioned tables"), "{refused:?}");
-    let verified = offline(folder.path(), "backup verify backups -o table");
-    assert!(text(&verified.stdout).contains("has 2 documents"), "{verified:?}");
+    assert_refused(folder.path(), "backup --data-dir data --into backups", "--connect");
+    assert!(assert_done(folder.path(), "backup verify backups -o table").contains("has 2 documents"));
+}
+
+#[test]
+fn another_database_neither_hides_nor_deletes_backups() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = folder.path();
+    for name in ["lost", "empty"] {
+        std::fs::create_dir(folder.join(name)).expect("a folder");
+        assert_done(folder, &format!("query --data-dir {name} r.tableCreate('of_{name}')"));
+    }
+    assert_done(folder, "backup --data-dir lost --into backups");
+
+    let empty = Server::start(&folder.join("empty")).expect("the server starts");
+    for flags in ["", " --full --keep 1", " --full-after 0 --keep 1"] {
+        let words = format!("backup --connect 127.0.0.1:{} --into backups{flags}", empty.port());
+        assert_refused(folder, &words, "another database");
+    }
+    assert_done(folder, "restore backups --data-dir restored");
+    assert!(assert_done(folder, "query --data-dir restored r.tableList()").contains("of_lost"));
+
+    // A copy into the same bucket gets past that refusal.
+    backed_up(&empty, &folder.join("volume"), &[]);
+    upload(&folder.join("volume"), &folder.join("backups"));
+    assert_refused(folder, "restore backups --data-dir unclear", "several databases");
+    assert_refused(folder, "backup verify backups", "several databases");
+    let words = format!("backup --connect 127.0.0.1:{} --into backups --keep 1", empty.port());
+    assert_refused(folder, &words, "another database");
+
+    let listed: Value =
+        serde_json::from_str(&assert_done(folder, "backup list backups -o json")).expect("JSON");
+    let time = listed[0]["time"].as_str().expect("a time");
+    assert_done(folder, &format!("restore backups --data-dir chosen --to {time}"));
+    assert!(assert_done(folder, "query --data-dir chosen r.tableList()").contains("of_lost"));
+}
+
+#[test]
+fn backups_with_an_unknown_key_are_not_replaced() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = folder.path();
+    for (name, digit) in [("lost", "1"), ("empty", "2")] {
+        std::fs::create_dir(folder.join(name)).expect("a folder");
+        std::fs::write(folder.join(format!("{name}.key")), digit.repeat(64)).expect("written");
+        assert_done(folder, &format!("query --data-dir {name} --encryption-key-file {name}.key r.dbList()"));
+    }
+
+    let backup = |name: &str| {
+        format!("backup --data-dir {name} --encryption-key-file {name}.key --into backups --keep 1")
+    };
+    assert_done(folder, &backup("lost"));
+    assert_refused(folder, &backup("empty"), "may have backups of another database");
+}
+
+#[test]
+fn a_recovered_cluster_continues_in_the_directory_of_the_lost_one() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let backups = folder.path().join("backups");
+    let found = |name: &str| {
+        Server::found_cluster(&folder.path().join(name), &ServerOptions::default()).expect("starts").0
+    };
+    let lost = found("lost");
+    asked(&lost, r#"r.tableCreate("people")"#);
+    backed_up(&lost, &backups, &[]);
+    restored(&lost, &backups, &folder.path().join("recovered"), &[]);
+
+    let recovered = found("recovered");
+    asked(&recovered, r#"r.table("people").insert({id: 1})"#);
+    let report = backed_up(&recovered, &backups, &["--full-after=7", "--keep=4"]);
+    assert_eq!(report["kind"], json!("base"), "{report}");
+    assert!(assert_done(folder.path(), "backup verify backups -o table").contains("has 1 document"));
+}
+
+#[test]
+fn backups_that_would_protect_nothing_are_refused() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = folder.path();
+    let server = with_people(&folder.join("data"));
+    let backup = format!("backup --connect 127.0.0.1:{} --into", server.port());
+    assert_refused(folder, &format!("{backup} s3://bucket/shop"), "a folder of this machine");
+    assert_refused(folder, &format!("{backup} data/mine"), "inside the data directory");
+
+    std::fs::create_dir(folder.join("unmounted")).expect("a folder");
+    assert_refused(folder, "backup --data-dir unmounted --into backups", "is not a data directory");
+    assert_eq!(std::fs::read_dir(folder).expect("lists").count(), 2, "no backup was begun");
 }
 
 /// Changes the stored bytes of the document with the field `planted`, behind the back of its table.
@@ -392,7 +483,7 @@ fn verify_finds_wrong_documents_and_indexes_in_intact_files() {
 }
 
 #[test]
-fn verify_without_a_temporary_folder_says_what_it_left_out() {
+fn verify_fails_without_a_temporary_folder() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let server = with_people(&folder.path().join("data"));
     backed_up(&server, &folder.path().join("backups"), &[]);
@@ -403,8 +494,8 @@ fn verify_without_a_temporary_folder_says_what_it_left_out() {
         .args(["backup", "verify", "backups"])
         .output()
         .expect("the binary runs");
-    assert!(verified.status.success(), "{verified:?}");
-    assert!(text(&verified.stderr).contains("documents and indexes were not checked"), "{verified:?}");
+    assert_eq!(verified.status.code(), Some(1), "{verified:?}");
+    assert!(text(&verified.stderr).contains("--checksums-only"), "{verified:?}");
 
     assert!(!offline(folder.path(), "backup verify backups --temp-dir absent").status.success());
 }

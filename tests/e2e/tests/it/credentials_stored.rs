@@ -46,13 +46,20 @@ fn keys_work_after_a_dump_or_backup_is_restored() {
         !partial.status.success() && String::from_utf8_lossy(&partial.stderr).contains("has credentials"),
         "{partial:?}"
     );
-    succeed(&first, &["dump", "--user", "reader", "-e", "test", "-f", "partial.tar.gz"]);
+    succeed(
+        &first,
+        &["dump", "--user", "reader", "-e", "test", "-f", "partial.tar.gz", "--allow-incomplete"],
+    );
 
     let second = start("second");
     succeed(&second, &["restore", "all.tar.gz"]);
-    assert_eq!([status(&second, &visitor), status(&second, &worker)], [200, 401]);
-    run(&second, &format!("{USERS}.insert({{id: 'worker', password: 'new'}})"));
-    assert_eq!(status(&second, &worker), 200);
+    assert_eq!([status(&second, &visitor), status(&second, &worker)], [200, 200]);
+
+    let without = start("without");
+    succeed(&without, &["restore", "all.tar.gz", "--without-users"]);
+    run(&without, &format!("{USERS}.insert({{id: 'worker', password: 'new'}})('errors')"));
+    assert_eq!([status(&without, &visitor), status(&without, &worker)], [200, 401]);
+
     run(&second, &worker.deletion());
     let revival = tool(folder.path(), &second, &["restore", "all.tar.gz", "--force"]);
     assert!(

@@ -38,6 +38,12 @@ fn at_one_server() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
+fn no_protocol_reveals_a_write_before_it_is_durable() {
+    run("pending_writes.py", 0);
+}
+
+#[test]
 fn at_a_follower() {
     run("table.py", 2);
 }

@@ -163,6 +163,15 @@ fn a_missing_group_is_an_error_until_it_returns_or_is_given_up() {
     assert_eq!(ask(&mut connect(site.server(1)), &repair("unsafe_rollback_or_erase")), 1);
     let left = ask(&mut connect(site.server(1)), "r.table('t').count()");
     assert!((150..250).contains(&left.as_u64().expect("a count")), "{left}");
+
+    // The server that returns has the only copy of the rows that were given up.
+    site.cluster.members[2].start().expect("it starts");
+    let kept = site.cluster.members[2].directory.join("groups/set-aside");
+    eventually(|| {
+        let mut folders = kept.read_dir().into_iter().flatten().flatten();
+        let is_kept = folders.any(|folder| folder.path().join("data/data").exists());
+        if is_kept { Ok(()) } else { Err("its replica is not set aside".to_owned()) }
+    });
 }
 
 #[test]

@@ -35,7 +35,7 @@ fn a_sign_up_outlives_an_outage_a_failover_and_a_restore() {
     let leader = cluster.leader().expect("a leader");
     let lost = cluster.members[leader].server.take().expect("it runs");
     let follower = cluster.members[(leader + 1) % 3].server.as_ref().expect("it runs");
-    let settings = json!({"signup": true, "guests": true, "verify_email": true});
+    let settings = json!({"signup": true, "guests": true});
     assert_eq!(request(follower, "PATCH /api/auth/settings", None, &settings).0, 200);
     let ann = json!({"email": "ann@example.com", "password": "correct horse"});
     assert_eq!(request(follower, "POST /api/auth/signup", None, &ann).0, 202);
@@ -84,7 +84,8 @@ fn a_sign_up_outlives_an_outage_a_failover_and_a_restore() {
     let code = mail_to("ann@example.com")["text"]
         .as_str()
         .and_then(|text| text.lines().find_map(|line| line.strip_prefix("Code: ")));
-    assert_eq!(request(&copy, "POST /api/auth/verify", None, &json!({ "code": code })).0, 200);
+    let confirmation = json!({"code": code, "password": ann["password"]});
+    assert_eq!(request(&copy, "POST /api/auth/verify", None, &confirmation).0, 200);
     let grant = json!({"grant_type": "password", "email": ann["email"], "password": ann["password"]});
     assert_eq!(request(&copy, "POST /api/auth/token", None, &grant).1["user"]["email_verified"], true);
 

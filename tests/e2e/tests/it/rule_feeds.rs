@@ -66,10 +66,12 @@ fn check_endings(writer: &Server, reader: &Server) {
     let mut admin = writer.connect().expect("a connection");
     let (secret, leave) =
         ("r.table('messages').insert({room: 'a'})", "r.table('members').get('ann').delete()");
+    let allow_inserts =
+        "r.table('messages').config().update(old => ({rules: old('rules').merge({insert: true})}))";
     let cases = [
         ("ann", leave, "", RULES_CHANGED),
         ("ann", leave, r#""read_mode":"serializable""#, RULES_CHANGED),
-        ("ann", "r.table('messages').config().update({rules: {insert: true}})", "", RULES_CHANGED),
+        ("ann", allow_inserts, "", RULES_CHANGED),
         ("ida", "r.table('messages').grant('ida', {read: false})", "", "User `ida` does not have"),
     ];
     for (user, change, options, message) in cases {

@@ -166,7 +166,7 @@ fn work_with_a_silent_server(program: Option<PathBuf>) {
     let folder = tempfile::tempdir().expect("a folder");
     let collector = Collector::start(None);
     let options = exporting(&collector.endpoint(), &[]);
-    let silent = ServerOptions { environment: Vec::new(), program: program.clone(), ..options.clone() };
+    let silent = ServerOptions { environment: Vec::new(), program, ..options.clone() };
     let (leader, address) = member(folder.path(), "ann", silent.clone(), None);
     create_orders(&leader);
 
@@ -189,8 +189,7 @@ fn work_with_a_silent_server(program: Option<PathBuf>) {
     let proxy = Server::start_proxy_with(&[address], silent).expect("a proxy");
     assert_eq!(reql(&proxy, &insert(5), &json!({})).rows[0]["inserted"], 1);
 
-    // The last release cannot tell that this is a write, which it must not repeat. So the leader refuses it.
     let response = reql(&proxy, &insert(6), &json!({ "traceparent": parent(6) }));
-    assert_eq!(response.is_error(), program.is_some(), "{response:?}");
+    assert!(!response.is_error(), "{response:?}");
     collector.assert_no_values();
 }

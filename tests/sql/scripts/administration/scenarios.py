@@ -98,7 +98,7 @@ class Users(Case):
 
     def test_erasure_includes_deleted_rows_of_shared_tables(self) -> None:
         create_users("otto", "otis")
-        sql("CREATE SHARED TABLE drafts (id serial PRIMARY KEY, author text)")
+        sql("CREATE SHARED TABLE drafts (id serial PRIMARY KEY, author text) ACCESS LEVEL public")
         command("query", "r.table('drafts').config().update({rules: r.literal({owner: 'author'})})")
         for user in ("otto", "otis"):
             sql("INSERT INTO drafts (author) VALUES (CURRENT_USER()); DELETE FROM drafts", user)

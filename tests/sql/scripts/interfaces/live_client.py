@@ -43,7 +43,8 @@ def new_name():
 
 def new_table(kind="", columns="id int primary key, room text, n int"):
     name = new_name()
-    sql(f"create {kind} table {name} ({columns})")
+    access = "access level public" if kind == "shared" else ""
+    sql(f"create {kind} table {name} ({columns}) {access}")
     return name
 
 

@@ -14,7 +14,8 @@ sockets = [Socket(headers=user.headers, port=port) for port in ports]
 for opened in sockets:
     assert opened.subscribe(f"select id from {table}") == [{"id": 1}]
 stream = new_name()
-sql(f"create stream table {stream} (id int primary key) ttl 1h volatile; insert into {stream} values (1)")
+sql(f"create stream table {stream} (id int primary key) ttl 1h volatile access level public")
+sql(f"insert into {stream} values (1)")
 watcher = Socket(headers=user.headers, port=ports[0])
 assert watcher.subscribe(f"subscribe to {stream}") == [{"id": 1}]
 os.kill(leader, signal.SIGKILL)

@@ -429,8 +429,7 @@ class Endings(Case):
         self.assertLess(len(opened.receive()["rows"]), 10)
 
     def test_rows_outside_of_the_bounds_are_not_queued(self):
-        table = new_name()
-        sql(f"create shared table {table} (id int primary key, big bigint, day date, done boolean, body text)")
+        table = new_table("shared", "id int primary key, big bigint, day date, done boolean, body text")
         wanted = "-9007199254740993, date '2020-01-01', false"
         sql(f"insert into {table} values (1, {wanted}), (2, {wanted})")
         sockets = []

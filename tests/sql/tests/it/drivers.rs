@@ -200,6 +200,35 @@ fn pg_dump_copies_a_database() {
 
 #[test]
 #[ignore = "needs PostgreSQL"]
+fn pg_dump_loses_no_rows_and_no_fields() {
+    let site = Site::start(false, &[]);
+    let mut client = site.connect().expect("it connects");
+    let tables =
+        "CREATE USER TABLE notes (id int PRIMARY KEY); CREATE SHARED TABLE news (id int PRIMARY KEY);
+        CREATE STREAM TABLE ticks (id int) TTL 3600; CREATE TABLE t (id int PRIMARY KEY);
+        INSERT INTO news VALUES (1); INSERT INTO ticks VALUES (2)";
+    client.batch_execute(tables).expect("tables");
+    reql(&site.server, "r.table('t').insert({id: 1, note: 'kept'})");
+    let run = |script: &str| {
+        let mut shell = Command::new("sh");
+        shell.arg("-c").arg(script);
+        site.run(shell)
+    };
+
+    assert!(run("! pg_dump -t notes -f dump.sql 2>&1").contains("row-level security"));
+    for dump in ["pg_dump", "pg_dump --inserts", "PGAPPNAME=other pg_dump"] {
+        assert!(run(&format!("! {dump} -t t -f dump.sql 2>&1")).contains("no columns"), "{dump}");
+    }
+
+    client.batch_execute("ALTER TABLE t ADD note text").expect("a column");
+    run(
+        "createdb copy && pg_dump --exclude-table-data notes -f dump.sql && psql -Xq -v ON_ERROR_STOP=1 -d copy -f dump.sql",
+    );
+    assert_eq!(run("psql -XAt -d copy -c 'SELECT * FROM news, ticks, t'").trim(), "1|2|1|kept");
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
 fn pg_dump_saves_a_view_of_reql_as_a_table() {
     let site = Site::start(false, &[]);
     let mut client = site.connect().expect("it connects");

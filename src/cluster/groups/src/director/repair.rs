@@ -12,6 +12,7 @@ use crate::calls::Target;
 use crate::directory::{Directory, GroupConfig};
 use crate::gossip::GroupReport;
 use crate::groups::Groups;
+use crate::host::keeper::Keeper;
 use crate::message::Request;
 
 use super::Director;
@@ -20,6 +21,8 @@ use super::moves::failure;
 /// A group counts as lost when it has had no leader for so long. Elections and first reports take less.
 const OUTAGE_MIN: Duration = Duration::from_secs(6);
 const POLL: Duration = Duration::from_millis(50);
+
+const NO_REPLICA: &str = "One or more shards of this table have no available replicas. To continue without their documents, and those of other tables in the same groups, repeat the repair with `unsafe_rollback_or_erase`. They are lost for good then, even if their servers return.";
 
 /// Whether a server can be removed from its cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,13 +40,33 @@ impl Director {
         groups.gossip.read().outage(group).min(self.begun.elapsed()) > OUTAGE_MIN
     }
 
-    /// Lets a group continue with the newest replica that is connected, or else without rows.
+    /// Lets a group continue with the newest replica that is connected, with one that has lost its log, or else without rows.
     fn repair(&self, groups: &Arc<Groups>, group: u64, config: &GroupConfig, may_erase: bool) -> Result<()> {
         let newest = groups.replicas(group).pop();
         let epoch = newest.as_ref().map_or(config.epoch, |(_, report)| report.epoch) + 1;
-        let wanted = || config.shard.voting().find(|server| groups.gossip.read().is_connected(*server));
-        let server = newest.as_ref().map(|(server, _)| *server).or_else(wanted).unwrap_or(groups.own);
-        groups.call::<()>(group, Target::Server(server), &Request::Found((epoch, may_erase)))?;
+        let found = |server, may_be_empty| {
+            groups
+                .call::<()>(group, Target::Server(server), &Request::Found((epoch, may_be_empty)))
+                .map(|()| server)
+        };
+
+        let server = if let Some((server, _)) = newest {
+            found(server, may_erase)?
+        } else {
+            // A replica that does not run sends no report, but may still have its data.
+            let candidates = connected_voters(groups, config);
+            let founder = candidates.first().copied().unwrap_or(groups.own);
+            let mut attempts = candidates.into_iter().chain([groups.own]).map(|server| found(server, false));
+
+            // A server that has not answered may have founded the group, and no second one must do that.
+            let is_refusal =
+                |error: &TableError| !matches!(error, TableError::Conflict) && !error.is_outcome_unknown();
+            match attempts.find(|attempt| !attempt.as_ref().is_err_and(is_refusal)) {
+                Some(attempt) => attempt?,
+                None if may_erase => found(founder, true)?,
+                None => return Err(TableError::unavailable(NO_REPLICA)),
+            }
+        };
         self.root.catalog.partition_step(PartitionStep::SetEpoch(group, epoch)).map_err(failure)?;
         tracing::warn!(group, %server, "a partition without a quorum was repaired");
         let begun = Instant::now();
@@ -53,12 +76,15 @@ impl Director {
         Ok(())
     }
 
-    fn is_orphan(&self, groups: &Groups, group: u64) -> bool {
+    fn is_orphan(&self, groups: &Arc<Groups>, group: u64) -> bool {
         let members = groups.members();
         // A removal waits for the groups, so only a repair leaves a single server with an orphan.
         let is_repaired = members.len() == 1;
         let Some((server, report)) = groups.replicas(group).pop() else {
-            return is_repaired && self.is_lost(groups, group) && Groups::is_stored(&groups.folder, group);
+            let is_gathered =
+                is_repaired && self.is_lost(groups, group) && Groups::is_stored(&groups.folder, group);
+            // A cluster of one looks the same if its replica has lost the log, and then a repair loses writes.
+            return is_gathered && !Keeper::of(groups, group).is_damaged(groups);
         };
         let voters: Vec<_> = report
             .members
@@ -141,17 +167,31 @@ impl Groups {
             TableError::check_cancelled()?;
             sleep(POLL);
         }
-        let lost: Vec<_> = all().filter(|group| director.is_lost(self, *group)).collect();
-        if !may_erase && lost.iter().any(|group| self.replicas(*group).is_empty()) {
-            return Err(TableError::unavailable(
-                "One or more shards of this table have no available replicas. To continue without their documents, and those of other tables in the same groups, repeat the repair with `unsafe_rollback_or_erase`. They are lost for good then, even if their servers return.",
-            ));
+        let directory = self.directory();
+        let is_lost = |group: &u64| all().any(|own| own == *group) && director.is_lost(self, *group);
+        let mut lost: Vec<_> = directory.groups.iter().filter(|(group, _)| is_lost(group)).collect();
+
+        let has_replica = |group: u64| !self.replicas(group).is_empty();
+        let is_gone = |(group, config): &(&u64, &GroupConfig)| {
+            !has_replica(**group) && connected_voters(self, config).is_empty()
+        };
+        if !may_erase && lost.iter().any(is_gone) {
+            return Err(TableError::unavailable(NO_REPLICA));
         }
-        for (group, config) in
-            self.directory().groups.iter().filter(|(group, _)| lost.contains(group) && !is_dry_run)
-        {
-            director.repair(self, *group, config, may_erase)?;
+
+        // First those that may still be refused, so that no running replica is rolled back in vain.
+        lost.sort_by_cached_key(|(group, _)| has_replica(**group));
+        if !is_dry_run {
+            for (group, config) in &lost {
+                director.repair(self, **group, config, may_erase)?;
+            }
         }
         Ok(!lost.is_empty())
     }
+}
+
+fn connected_voters(groups: &Groups, config: &GroupConfig) -> Vec<ServerId> {
+    let is_connected =
+        |server: &ServerId| *server == groups.own || groups.gossip.read().is_connected(*server);
+    config.shard.voting().filter(is_connected).collect()
 }

@@ -77,15 +77,28 @@ impl GroupFiles {
         self.0.join(LOST_LOG).exists()
     }
 
+    fn logs(&self) -> impl Iterator<Item = PathBuf> {
+        let entries = std::fs::read_dir(&self.0).into_iter().flatten().flatten();
+        entries
+            .filter(|entry| entry.file_name().to_string_lossy().starts_with(LOG_PREFIX))
+            .map(|entry| entry.path())
+    }
+
+    /// The engines with logs in this folder.
+    pub(super) fn log_engines(&self) -> Vec<PathBuf> {
+        self.logs().filter(|path| !path.ends_with(LOST_LOG)).collect()
+    }
+
     pub(super) fn remove_logs(&self, kept: Option<&Path>) -> Result<()> {
-        let logs = std::fs::read_dir(&self.0)
-            .into_iter()
-            .flatten()
-            .flatten()
-            .filter(|entry| entry.file_name().to_string_lossy().starts_with(LOG_PREFIX));
-        logs.map(|entry| entry.path())
-            .filter(|path| Some(path.as_path()) != kept)
-            .try_for_each(|path| self.remove(&path))
+        self.logs().filter(|path| Some(path.as_path()) != kept).try_for_each(|path| self.remove(&path))
+    }
+
+    /// Moves the data and the logs to where only people remove them. They must be closed.
+    pub(super) fn set_aside(&self) -> Result<()> {
+        let paths: Vec<_> = self.data().into_iter().chain(self.log_engines()).collect();
+        let parent = self.0.parent().unwrap_or(&self.0);
+        let label = self.0.file_name().unwrap_or_default().to_string_lossy();
+        self.checked(photondb_storage::set_aside(&paths, parent, &label))
     }
 
     /// An empty folder for new trees.

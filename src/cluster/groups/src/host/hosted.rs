@@ -27,7 +27,7 @@ use crate::environment::Lane;
 use crate::gossip::{Figures, GroupReport, MemberReport};
 use crate::groups::Groups;
 use crate::host::files::GroupFiles;
-use crate::host::logs::{Membership, OpenLog};
+use crate::host::logs::{Membership, OpenLog, lost_log};
 use crate::host::store::Store;
 use crate::host::term::Term;
 use crate::message::Frame;
@@ -100,6 +100,7 @@ impl Links for GroupLinks {
 pub(super) fn failure(error: ReplicaError) -> TableError {
     match error {
         ReplicaError::Storage(error) => error.into(),
+        ReplicaError::LogLost => lost_log(),
         other => TableError::unavailable(other.to_string()),
     }
 }
@@ -152,7 +153,15 @@ impl Hosted {
         };
         // Feeds and current reads use the leader, so no client waits until a follower applies an entry.
         let upkeep = Upkeep { kept_bytes_max: LOG_BYTES, announcement_delay: None };
-        let replica = Arc::new(Replica::start_with(options, upkeep).map_err(failure)?);
+        let replica = match Replica::start_with(options, upkeep) {
+            Ok(replica) => Arc::new(replica),
+            Err(error) => {
+                // A repair opens the data again.
+                store.reader.shut_down();
+                store.disk.shut_down()?;
+                return Err(failure(error));
+            }
+        };
         Ok(Some(Self {
             epoch,
             number,

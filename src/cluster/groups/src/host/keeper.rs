@@ -8,7 +8,7 @@ use parking_lot::{Mutex, RwLock};
 use photondb_catalog::ServerId;
 use photondb_protocol::records::{EPOCH, PROGRESS};
 use photondb_protocol::{Answer, Declined, encoded};
-use photondb_replica::{Repair, Replica};
+use photondb_replica::{Repair, Replica, begin_log};
 use photondb_storage::{Batch, Engine, KeyRange};
 use photondb_table::TableError;
 
@@ -47,8 +47,10 @@ struct Progress {
     is_void: bool,
     /// Whether the log is void, too.
     is_damaged: bool,
-    /// Whether only the shared log was damaged. A repair then continues with the data.
+    /// Whether only the log was lost. A repair then continues with the data.
     is_data_intact: bool,
+    /// Whether the data may have writes that the leader lacks.
+    may_have_own_writes: bool,
     has_ended: bool,
 }
 
@@ -128,9 +130,10 @@ impl Keeper {
         let has_failed =
             hosted.links.has_failed.load(Ordering::Acquire) || hosted.log.engine().poison().check().is_err();
         progress.is_damaged = has_failed && hosted.replica.status().has_diverged;
-        progress.is_void = progress.is_damaged
-            || hosted.epoch < config.epoch
-            || elected.as_ref().is_some_and(|(_, report)| has_removed(report));
+        // A repair has continued without this replica, if the group has a later epoch.
+        progress.may_have_own_writes = progress.is_damaged || hosted.epoch < config.epoch;
+        progress.is_void =
+            progress.may_have_own_writes || elected.as_ref().is_some_and(|(_, report)| has_removed(report));
         if progress.is_void || has_failed {
             progress.failed_at = has_failed.then(Instant::now);
             self.close(groups);
@@ -165,8 +168,25 @@ impl Keeper {
             is_data_intact: opened.as_ref().is_err_and(is_lost_log),
             ..Progress::default()
         };
+        if progress.is_data_intact {
+            tracing::error!(
+                group = self.id,
+                "the replica of a partition has lost its Raft log, and may lack acknowledged writes. It waits for a copy from a leader. Without other replicas, put the folder `groups/shared` back, or give up these writes with `reconfigure({{emergencyRepair: 'unsafe_rollback'}})`"
+            );
+        }
         *self.hosted.write() = opened?.map(Arc::new);
         Ok(())
+    }
+
+    /// Whether the replica cannot start with its files. Only a person may then decide to continue with them.
+    pub(crate) fn is_damaged(&self, groups: &Arc<Groups>) -> bool {
+        let progress = &mut *self.progress.lock();
+        if progress.has_ended || groups.is_stopped() {
+            return true;
+        }
+
+        let is_untried = self.hosted().is_none() && !progress.is_void;
+        is_untried && self.open(groups, progress).is_err() || progress.is_damaged
     }
 
     fn close(&self, groups: &Groups) {
@@ -187,6 +207,9 @@ impl Keeper {
 
     fn remove(&self, groups: &Groups, progress: &mut Progress) -> Result<()> {
         self.close(groups);
+        if progress.may_have_own_writes {
+            self.files.set_aside()?;
+        }
         self.files.remove_all()?;
         OpenLog::remove(groups, &self.files, self.id)?;
         progress.has_ended = true;
@@ -206,6 +229,9 @@ impl Keeper {
             return self.files.new_copy().map(drop);
         }
         self.close(groups);
+        if progress.may_have_own_writes {
+            self.files.set_aside()?;
+        }
         if progress.is_damaged {
             OpenLog::remove(groups, &self.files, self.id)?;
         }
@@ -223,6 +249,8 @@ impl Keeper {
         if self.hosted().is_none() && !progress.is_void {
             self.open(groups, progress)?;
         }
+        let has_usable_data =
+            self.files.data().is_some() && (!progress.is_damaged || progress.is_data_intact);
         let mut batch = Batch::new();
         batch.put(PROGRESS, EPOCH, encoded(&epoch));
         match self.hosted() {
@@ -232,16 +260,18 @@ impl Keeper {
                 hosted.replica.shut_down();
                 let repaired = repair(&hosted, batch);
                 self.close(groups);
-                repaired?;
+                self.begin_log(groups, Membership { group: self.id, epoch, number: repaired? })?;
             }
-            None if !may_be_empty && (progress.is_damaged || self.files.data().is_none()) => {
+            None if !may_be_empty && !has_usable_data => {
                 return Err(TableError::unavailable("The last replica of the partition is damaged.").into());
             }
             None => {
-                OpenLog::remove(groups, &self.files, self.id)?;
                 // The trees of another member, which were gathered before a repair of the root, or own ones without a log.
-                let is_usable = !progress.is_damaged || progress.is_data_intact;
-                let gathered = self.files.data().filter(|_| epoch > 0 && is_usable);
+                let gathered = self.files.data().filter(|_| epoch > 0 && has_usable_data);
+                if gathered.is_none() && self.files.data().is_some() {
+                    self.files.set_aside()?;
+                }
+                OpenLog::remove(groups, &self.files, self.id)?;
                 let disk =
                     groups.env.open_engine(&gathered.clone().map_or_else(|| self.files.new_copy(), Ok)?)?;
                 let log =
@@ -259,6 +289,16 @@ impl Keeper {
         self.open(groups, progress)?;
         groups.wake();
         Ok(())
+    }
+
+    /// Gives a repaired replica the log of its new membership. The only voter does not start without one.
+    fn begin_log(&self, groups: &Groups, membership: Membership) -> Result<()> {
+        let Some(path) = self.files.data() else { return Ok(()) };
+        let disk = groups.env.open_engine(&path)?;
+        let log = OpenLog::open(groups, &self.files, membership)?;
+        begin_log(disk.as_ref(), log.engine(), log.store.trees()).map_err(failure)?;
+        disk.shut_down()?;
+        log.close()
     }
 }
 
@@ -284,14 +324,15 @@ impl Groups {
     }
 }
 
-/// Stores the next epoch, and removes the other members of a stopped replica.
-fn repair(hosted: &Hosted, epoch: Batch) -> Result<()> {
+/// Stores the next epoch, and removes the other members of a stopped replica. Returns its new number.
+fn repair(hosted: &Hosted, epoch: Batch) -> Result<u64> {
     let disk = &hosted.store.disk;
     disk.append(epoch)?;
     let new_number = Replica::members_in(disk.as_ref()).map_err(failure)?.last_number + 1;
     Repair { old_number: hosted.number, new_number, address: String::new() }
         .run(disk, hosted.log.engine(), hosted.log.store.trees())
-        .map_err(failure)
+        .map_err(failure)?;
+    Ok(new_number)
 }
 
 /// Returns the index of the last entry in the copy.

@@ -56,9 +56,15 @@ pub(super) fn is_damage(error: &TableError) -> bool {
     matches!(error, TableError::Storage(StorageError::Corrupt { .. } | StorageError::LogMissing { .. }))
 }
 
-/// Whether a replica with intact data cannot be opened, because the shared log was damaged.
+/// Whether a replica with intact data cannot be opened, because its log is damaged or missing.
 pub(super) fn is_lost_log(error: &TableError) -> bool {
     matches!(error, TableError::Storage(StorageError::Corrupt { file, .. }) if file == LOST_FILE)
+}
+
+/// The error that [`is_lost_log`] recognises.
+pub(super) fn lost_log() -> TableError {
+    let detail = "the Raft log of this replica is damaged, missing or older than its data";
+    StorageError::corrupt(LOST_FILE, 0, detail).into()
 }
 
 impl OpenLog {
@@ -75,8 +81,7 @@ impl OpenLog {
         let state = log.store.trees().state;
         let is_moving_in = files.has_log(member.epoch, member.number);
         if files.has_lost_log() && !is_moving_in {
-            let detail = "the shared Raft log of the partitions was damaged";
-            return Err(StorageError::Corrupt { file: LOST_FILE.to_owned(), offset: 0, detail }.into());
+            return Err(lost_log());
         }
 
         // A log that is in place is not written to, so that its replica also starts on a full disk.
@@ -210,16 +215,16 @@ fn groups_in(engine: &dyn Engine) -> Result<Vec<u64>> {
     Ok(groups)
 }
 
-/// Opens the shared engine. A damaged one is replaced, and then each replica is treated as if its own log were damaged.
+/// Opens the shared engine. A damaged one is set aside, and then each replica is treated as if its own log were damaged.
 fn open_or_replace(groups: &Groups) -> Result<Arc<dyn Engine>> {
     match open_engine(groups) {
         Err(error) if is_damage(&error) => {
-            tracing::error!(%error, "the Raft log of the partitions is damaged, so this server copies them again");
+            tracing::error!(%error, "the Raft log of the partitions is damaged. Those with other replicas are copied again");
             // First, because a replica must never take a new log for the one that it has written.
             for group in GroupFiles::list(&groups.folder) {
                 GroupFiles::new(&groups.folder, group).note_lost_log()?;
             }
-            GroupFiles::shared(&groups.folder).remove_logs(None)?;
+            GroupFiles::shared(&groups.folder).set_aside()?;
             open_engine(groups)
         }
         opened => opened,
@@ -230,10 +235,12 @@ fn open_engine(groups: &Groups) -> Result<Arc<dyn Engine>> {
     let engine = groups.env.open_engine(&GroupFiles::shared(&groups.folder).shared_log()?)?;
     upgrade_log(engine.as_ref()).map_err(failure)?;
 
-    // A crash can leave the log of a group that was removed.
+    // A crash can leave the log of a group that was removed. A missing folder alone does not prove that: it may be put back.
     let stored = GroupFiles::list(&groups.folder);
+    let directory = groups.directory();
+    let is_removed = |group: &u64| directory.is_gone(*group) && !stored.contains(group);
     let mut batch = Batch::new();
-    for group in groups_in(engine.as_ref())?.into_iter().filter(|group| !stored.contains(group)) {
+    for group in groups_in(engine.as_ref())?.into_iter().filter(is_removed) {
         batch.drop_tree(LogTrees::numbered(group).entries);
         batch.drop_tree(LogTrees::numbered(group).state);
     }

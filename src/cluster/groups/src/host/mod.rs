@@ -11,6 +11,7 @@ mod reads;
 mod recent;
 pub(crate) mod short_write;
 mod store;
+pub(crate) mod stored;
 mod term;
 
 use std::sync::Arc;

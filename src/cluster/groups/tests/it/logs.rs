@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
+use photondb_groups::StoredGroups;
 use photondb_replica::LogTrees;
 use photondb_storage::{Batch, Direction, DiskEngine, Engine, KeyRange, OpenOptions, RealDisk};
 use photondb_table::PartitionedTable;
@@ -102,6 +103,8 @@ fn a_damaged_log_is_not_taken_for_an_empty_one_and_a_repair_keeps_the_data() {
     });
     let is_noted = |group: u64| server.groups_folder().join(format!("{group}/log-lost")).exists();
     wait("all groups know of the loss", || table.layout.groups().all(is_noted));
+    let kept = server.groups_folder().join("set-aside/shared-1/log/data");
+    wait("the damaged log is kept", || fs::read(&kept).is_ok_and(|bytes| bytes.starts_with(&[0x55; 8])));
 
     // These groups have no other replicas, so they wait for a repair, also after the next start.
     let server = server.restart();
@@ -110,4 +113,21 @@ fn a_damaged_log_is_not_taken_for_an_empty_one_and_a_repair_keeps_the_data() {
 
     wait("the groups are repaired", || server.repair(table.id));
     wait("their rows are back", || server.try_count(table.id).is_ok_and(|count| count == ROWS as u64));
+}
+
+#[test]
+fn the_only_replica_does_not_start_without_its_log() {
+    let elsewhere = TempDir::new().expect("a folder");
+    let (server, table) = with_rows_only_in_logs(|folder, table| {
+        let without_log = || StoredGroups::new(folder.to_owned()).without_log().expect("it is checked");
+        assert_eq!(without_log(), [0; 0]);
+        replace_files(&folder.join("shared/log"), elsewhere.path());
+        fs::remove_dir_all(folder.join("shared")).expect("removed");
+        assert_eq!(without_log(), table.layout.groups().collect::<Vec<_>>());
+    });
+    let error = server.try_count(table.id).expect_err("rows are missing");
+    assert!(error.to_string().contains("not available"), "{error}");
+
+    let server = server.restart_after(|folder| replace_files(elsewhere.path(), &folder.join("shared/log")));
+    assert_eq!(server.count(table.id), ROWS as u64);
 }

@@ -394,10 +394,12 @@ impl Server {
         wait("the background work ends", || self.root.running_work.load(Ordering::SeqCst) == 0);
     }
 
-    /// As `unsafe_rollback_or_erase` does. Returns whether a group has needed it.
+    /// As `unsafe_rollback` does. Returns whether a group has needed it.
     pub fn repair(&self, table: TableId) -> bool {
         let state = self.catalog.state();
-        self.groups.repair(state.table_by_id(table).expect("it exists"), true, false).expect("it is repaired")
+        self.groups
+            .repair(state.table_by_id(table).expect("it exists"), false, false)
+            .expect("it is repaired")
     }
 
     pub fn count(&self, table: TableId) -> u64 {

@@ -2,4 +2,5 @@
 
 mod manifest;
 mod simulation;
+mod volumes;
 mod world;

@@ -124,6 +124,17 @@ fn the_only_server_refuses_data_that_is_older_than_its_log() {
 }
 
 #[test]
+fn the_only_server_refuses_a_log_that_is_missing_or_older_than_its_data() {
+    let mut cluster = Cluster::founded();
+    let old = cluster.snapshot(1).log;
+    cluster.write(30);
+    for log in [empty(), old] {
+        let opened = Node::open(NodeOptions::new(1, 1), cluster.disks[&1].data.as_ref(), log.as_ref());
+        assert!(matches!(opened, Err(ReplicaError::LogLost)));
+    }
+}
+
+#[test]
 fn one_copy_is_enough_and_the_log_is_only_long_until_then() {
     let mut cluster = Cluster::new();
     cluster.write(100);

@@ -11,7 +11,7 @@ use super::wording::MailText;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum MailKind {
-    /// Finishes a sign-up under `verify_email`.
+    /// Finishes a sign-up.
     Signup,
     /// Verifies the present address of an account.
     Verify,

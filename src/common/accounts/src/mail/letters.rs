@@ -151,7 +151,7 @@ impl Accounts {
             Letter::Login if self.settings().await?.signup => {
                 Some(Draft::new(MailKind::Login, to, None, Some(Code::for_login(None, to, now_ms))))
             }
-            // So the owner of a contested address gets an account, even in an application that sends no proof.
+            // The owner of a contested address may not know which code belongs to which password.
             Letter::Reset if self.host.has_extended_accounts() && self.is_contested(to).await? => {
                 let code = Code::for_password(None, to, Time(now_ms + RESET_CODE_MS));
                 self.settings().await?.signup.then(|| Draft::new(MailKind::Reset, to, None, Some(code)))

@@ -35,7 +35,7 @@ const ENCODED_WORD_CHARACTERS: usize = 9;
 pub enum MailerError {
     /// The URL is malformed.
     #[error(
-        "--smtp-url needs a URL such as smtp://user:password@host:587 or smtps://user:password@host, with %-escapes in the password, and no parameter but tls=required, tls=opportunistic or tls=off"
+        "--smtp-url needs a URL such as smtp://user:password@host:587 or smtps://user:password@host, with %-escapes in the password, and no parameter but tls=required or tls=off"
     )]
     Url,
     /// The sender is malformed.
@@ -62,11 +62,11 @@ impl Smtp {
         let is_local =
             host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
         let parameters = || TlsParameters::new(host.to_owned()).ok();
-        let (tls, usual_port) = match (url.scheme(), url.query()) {
-            ("smtp", Some("tls=off" | "")) => (Tls::None, SMTP_PORT),
+        let options = url.query().filter(|query| !query.is_empty());
+        let (tls, usual_port) = match (url.scheme(), options) {
+            ("smtp", Some("tls=off")) => (Tls::None, SMTP_PORT),
             ("smtp", None) if is_local => (Tls::None, SMTP_PORT),
             ("smtp", None | Some("tls=required")) => (Tls::Required(parameters()?), SUBMISSION_PORT),
-            ("smtp", Some("tls=opportunistic")) => (Tls::Opportunistic(parameters()?), SUBMISSION_PORT),
             ("smtps", None) => (Tls::Wrapper(parameters()?), SUBMISSIONS_PORT),
             _ => return None,
         };
@@ -109,12 +109,7 @@ impl Smtp {
             AsyncSmtpConnection::connect_tokio1(address, Some(CONNECT_TIMEOUT), &self.name, wrapper, None);
         let mut connection = Step::Greeting.run(Box::pin(connecting)).await?;
 
-        let upgrade = match &self.tls {
-            Tls::Required(parameters) => Some(parameters),
-            Tls::Opportunistic(parameters) if connection.can_starttls() => Some(parameters),
-            _ => None,
-        };
-        if let Some(parameters) = upgrade {
+        if let Tls::Required(parameters) = &self.tls {
             Step::StartTls.run(Box::pin(connection.starttls(parameters.clone(), &self.name))).await?;
         }
 

@@ -1,6 +1,6 @@
 //! A code gives an address only to the account for which its owner has wanted it.
 
-use photondb_accounts::Tokens;
+use photondb_accounts::{Table, Tokens};
 use serde_json::json;
 
 use crate::support::{CLIENT, PASSWORD, World, assert_fails, from, session};
@@ -45,7 +45,6 @@ async fn a_new_request_ends_the_code_and_the_queued_mail_for_a_mistyped_address(
     world.confirm(&right).await.expect("the new address");
     world.mails().await;
 
-    world.set(json!({"verify_email": true})).await;
     let guest = world.guest().await;
     let mistyped = sign_up(&world, Some(&guest), "bpb@example.com", PASSWORD).await;
     let right = sign_up(&world, Some(&guest), "bob@example.com", PASSWORD).await;
@@ -74,7 +73,6 @@ async fn a_contested_address_goes_only_to_the_applicant_who_confirms_it() {
         let world = World::with_mail().await;
         let member = world.member("eve@example.com").await;
         world.mails().await;
-        world.set(json!({"verify_email": true})).await;
         let ann = world.guest().await;
         let own = sign_up(&world, Some(&ann), ANN, OWN_PASSWORD).await;
         let other = match rival {
@@ -83,8 +81,7 @@ async fn a_contested_address_goes_only_to_the_applicant_who_confirms_it() {
             _ => code_to_move(&world, &member, ANN).await,
         };
 
-        // The server cannot know which of the two is Ann's.
-        assert_fails(world.confirm(&own).await, "needs the `password`");
+        assert_fails(world.confirm_with(&own, None, None).await, "needs the `password`");
         assert_fails(world.confirm_with(&other, None, Some(&ann)).await, "needs the `password`");
         assert_fails(world.confirm_with(&other, Some(OWN_PASSWORD), None).await, "password is wrong");
         world.confirm_with(&own, None, Some(&ann)).await.expect(rival);
@@ -95,7 +92,6 @@ async fn a_contested_address_goes_only_to_the_applicant_who_confirms_it() {
 #[tokio::test]
 async fn a_reset_settles_a_contest_without_a_proof() {
     let world = World::with_mail().await;
-    world.set(json!({"verify_email": true})).await;
     for password in [PASSWORD, "one that she has forgotten"] {
         sign_up(&world, None, ANN, password).await;
     }
@@ -106,20 +102,58 @@ async fn a_reset_settles_a_contest_without_a_proof() {
 }
 
 #[tokio::test]
-async fn with_strict_verification_a_code_alone_does_nothing() {
+async fn the_recipient_of_a_mistyped_address_gets_no_account() {
+    const TYPO: &str = "anm@example.org";
+    for applicant in ["visitor", "guest", "member"] {
+        let world = World::with_mail().await;
+        let code = match applicant {
+            "visitor" => sign_up(&world, None, TYPO, PASSWORD).await,
+            "guest" => sign_up(&world, Some(&world.guest().await), TYPO, PASSWORD).await,
+            _ => code_to_move(&world, &world.member(ANN).await, TYPO).await,
+        };
+
+        let stranger = world.guest().await;
+        assert_fails(world.confirm_with(&code, None, None).await, "needs the `password`");
+        assert_fails(world.confirm_with(&code, None, Some(&stranger)).await, "needs the `password`");
+        assert_fails(world.confirm_with(&code, Some("a guess"), None).await, "password is wrong");
+        assert_fails(world.reset(&code, OWN_PASSWORD).await, "The code is wrong");
+
+        let sent = world.mails().await.len();
+        world.accounts.request_reset(from(json!({"email": TYPO})), CLIENT).await.expect("accepted");
+        assert_eq!(world.mails().await.len(), sent, "{applicant}");
+        world.confirm(&code).await.expect(applicant);
+    }
+}
+
+#[tokio::test]
+async fn no_setting_switches_verification_off() {
     let world = World::with_mail().await;
-    world.set(json!({"strict_verification": true})).await;
-    let code = code_to_move(&world, &world.member(ANN).await, "anm@example.org").await;
-    assert_fails(world.confirm(&code).await, "needs the `password`");
-    world.confirm_with(&code, Some(PASSWORD), None).await.expect("confirmed");
+    let key = (Table::Settings, "accounts".to_owned());
+    let stored = json!({"signup": true, "verify_email": false, "strict_verification": true});
+    world.host.rows.lock().insert(key.clone(), json!({"id": "accounts", "settings": stored}));
+    assert!(world.accounts.settings().await.expect("settings").verify_email);
+    for setting in ["verify_email", "strict_verification"] {
+        assert_fails(world.accounts.change_settings(&from(json!({setting: false}))).await, "always");
+    }
+
+    // Servers of the earlier version, and those without mail, go by the row.
+    world.set(json!({"guests": true})).await;
+    let row = world.host.rows.lock()[&key].clone();
+    assert_eq!([&row["settings"]["verify_email"], &row["settings"]["strict_verification"]], [true, true]);
+
+    let without_mail = World::new().await;
+    without_mail.host.rows.lock().insert(key, row);
+    let signup = from(json!({"email": ANN, "password": PASSWORD}));
+    assert_fails(without_mail.accounts.sign_up(signup, CLIENT).await, "`verify_email`");
+    without_mail.set(json!({"verify_email": false})).await;
+    without_mail.member(ANN).await;
 }
 
 #[tokio::test]
 async fn of_simultaneous_posts_of_a_code_one_succeeds() {
-    for verify_email in [false, true] {
-        let world = World::with_mail().await;
-        world.set(json!({"verify_email": verify_email})).await;
-        let code = sign_up(&world, None, ANN, PASSWORD).await;
+    let world = World::with_mail().await;
+    world.member("bob@example.com").await;
+    for code in [world.code_for("bob@example.com").await, sign_up(&world, None, ANN, PASSWORD).await] {
         let (first, second) = tokio::join!(world.confirm(&code), world.confirm(&code));
         assert_ne!(first.is_ok(), second.is_ok());
     }

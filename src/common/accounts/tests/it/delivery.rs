@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use parking_lot::Mutex;
+use photondb_accounts::{AccountError, Mailer};
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -30,8 +31,13 @@ struct MailServer {
 
 impl MailServer {
     async fn start(step: &'static str, reply: &'static str) -> (Arc<Self>, World) {
+        let (server, port) = Self::listen(step, reply).await;
+        (server, World::with_mail_server(Some(&format!("smtp://shop:secret@127.0.0.1:{port}"))).await)
+    }
+
+    async fn listen(step: &'static str, reply: &'static str) -> (Arc<Self>, u16) {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let url = format!("smtp://shop:secret@{}", listener.local_addr().expect("an address"));
+        let port = listener.local_addr().expect("an address").port();
         let server = Arc::new(Self { fault: Mutex::new(Some((step, reply))), ..Self::default() });
         let serving = Arc::clone(&server);
         tokio::spawn(async move {
@@ -39,7 +45,7 @@ impl MailServer {
                 tokio::spawn(Arc::clone(&serving).converse(socket));
             }
         });
-        (server, World::with_mail_server(Some(&url)).await)
+        (server, port)
     }
 
     async fn converse(self: Arc<Self>, mut socket: TcpStream) -> Option<()> {
@@ -161,7 +167,6 @@ async fn a_refused_recipient_or_text_is_dropped_with_its_code() {
 async fn each_copy_of_an_unconfirmed_mail_has_a_working_code() {
     for copy in 0..2 {
         let (server, world) = MailServer::start("end", CLOSE).await;
-        world.set(json!({"verify_email": true})).await;
         world
             .accounts
             .sign_up(from(json!({"email": ANN, "password": PASSWORD})), CLIENT)
@@ -208,4 +213,15 @@ async fn a_test_mail_reports_the_reply_and_its_step() {
     server.mend();
     send().await.expect("accepted");
     assert!(server.texts.lock()[0].1.contains("Subject: Test mail"));
+}
+
+#[tokio::test]
+async fn only_tls_off_sends_the_password_to_another_machine_without_tls() {
+    let (_server, port) = MailServer::listen("AUTH", "535 the password has arrived").await;
+    for (query, step) in [("", "STARTTLS"), ("?", "STARTTLS"), ("?tls=off", "has arrived")] {
+        // The mailer does not know this name of the loopback address.
+        let url = format!("smtp://shop:secret@127.1:{port}{query}");
+        let mailer = Mailer::new(Some(&url), Some("shop@example.com"), false).expect("a mailer");
+        assert_fails(mailer.send_test(ANN).await.map_err(AccountError::Invalid), step);
+    }
 }

@@ -48,11 +48,11 @@ async fn a_reset_goes_to_the_stored_address_and_takes_it_from_a_squatter() {
 }
 
 #[tokio::test]
-async fn with_verify_email_a_sign_up_tells_nothing_and_takes_no_address() {
+async fn a_sign_up_tells_nothing_and_takes_no_address() {
     let world = World::with_mail().await;
     world.member("ann@example.com").await;
     world.mails().await;
-    world.set(json!({"verify_email": true, "redirect_urls": [PAGE]})).await;
+    world.set(json!({"redirect_urls": [PAGE]})).await;
     let sign_up = |email: &str, password: &str| {
         world
             .accounts
@@ -149,6 +149,7 @@ fn the_settings_of_a_mailer_are_checked() {
         "smtp://[::1]",
         "smtp://u:p%40@mail.example?tls=off",
         "smtps://mail.example",
+        "smtps://mail.example?",
     ] {
         assert_eq!(error(url, Some("Läden <a@example.com>")), None, "{url}");
     }
@@ -157,6 +158,8 @@ fn the_settings_of_a_mailer_are_checked() {
         "http://localhost",
         "smtp://",
         "smtp://localhost?tls=no",
+        "smtp://mail.example?tls=",
+        "smtp://mail.example?tls=opportunistic",
         "smtps://localhost?tls=off",
     ] {
         assert_eq!(error(url, Some("a@example.com")), Some(MailerError::Url), "{url}");

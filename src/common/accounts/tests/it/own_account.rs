@@ -74,13 +74,16 @@ async fn without_mail_an_address_changes_only_if_that_reveals_nothing_new() {
 #[tokio::test]
 async fn a_guest_keeps_its_uid_and_session() {
     let world = World::with_mail().await;
-    for (email, verify_email) in [("ann@example.com", false), ("bob@example.com", true)] {
-        world.set(json!({"verify_email": verify_email})).await;
+    let without_mail = World::new().await;
+    let email = "ann@example.com";
+    for (world, has_mail) in [(&world, true), (&without_mail, false)] {
         let guest = world.guest().await;
         let id = session(&guest);
         let sign_up = || world.accounts.sign_up_guest(&id, from(address(email, PASSWORD)), CLIENT);
-        assert_eq!(sign_up().await.expect("accepted").is_none(), verify_email);
-        world.confirm(&world.code_for(email).await).await.expect("confirmed");
+        assert_eq!(sign_up().await.expect("accepted").is_none(), has_mail);
+        if has_mail {
+            world.confirm(&world.code_for(email).await).await.expect("confirmed");
+        }
         assert_eq!(world.refresh(&guest).await.expect("the session goes on").user.provider, "password");
         assert_eq!(world.log_in(email, PASSWORD).await.expect("a member").user.uid, guest.user.uid);
         assert_fails(sign_up().await, "no guest");

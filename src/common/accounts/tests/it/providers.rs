@@ -176,10 +176,10 @@ async fn azure_marks_unverified_addresses() {
     let world = World::new().await;
     world.provider("idp", json!({"kind": "azure", "claims": ["email"]})).await.expect("a provider");
     let sent = |flag: Value| json!({"tid": "one", "oid": "ann", "email": "a@example.com", "xms_edov": flag});
-    for flag in [json!(true), json!("1"), json!("True"), json!(1), Value::Null] {
+    for flag in [json!(true), json!("1"), json!("True"), json!(1)] {
         assert_eq!(copied(&world, sent(flag)).await, json!({"email": "a@example.com"}));
     }
-    for flag in [json!(false), json!("0"), json!("false"), json!(0)] {
+    for flag in [json!(false), json!("0"), json!("false"), json!(0), Value::Null] {
         assert_eq!(copied(&world, with(sent(flag), json!({"email_verified": true}))).await, json!({}));
     }
 }

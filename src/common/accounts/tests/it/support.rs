@@ -233,8 +233,9 @@ impl World {
         code_in(&mail.text)
     }
 
+    /// Posts a code together with [`PASSWORD`].
     pub async fn confirm(&self, code: &str) -> Result<String, AccountError> {
-        self.confirm_with(code, None, None).await
+        self.confirm_with(code, Some(PASSWORD), None).await
     }
 
     pub async fn confirm_with(
@@ -253,9 +254,17 @@ impl World {
         json!(self.accounts.import(Manager::Service, from(import)).await.expect("a report"))
     }
 
+    /// Logs in to a new account whose address is not verified. With mail, the code for that is queued.
     pub async fn member(&self, email: &str) -> Tokens {
-        let signup = from(json!({"email": email, "password": PASSWORD}));
-        self.accounts.sign_up(signup, CLIENT).await.expect("a member").expect("tokens")
+        let fields = json!({"email": email, "password": PASSWORD});
+        if self.host.mailer().is_none() || !self.host.is_upgraded() {
+            return self.accounts.sign_up(from(fields), CLIENT).await.expect("a member").expect("tokens");
+        }
+
+        self.accounts.create(Manager::System, from(fields)).await.expect("a member");
+        let tokens = self.log_in(email, PASSWORD).await.expect("tokens");
+        self.accounts.request_verification(&session(&tokens), None, CLIENT).await.expect("queued");
+        tokens
     }
 
     pub async fn log_in(&self, email: &str, password: &str) -> Result<Tokens, AccountError> {

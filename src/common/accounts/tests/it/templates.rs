@@ -52,14 +52,12 @@ async fn a_mail_has_the_best_language_that_the_application_offers() {
 
 #[tokio::test]
 async fn an_account_keeps_the_language_of_its_sign_up() {
-    for verify_email in [false, true] {
-        let world = World::with_mail().await;
-        world.set(json!({"mail_languages": ["en", "es"], "verify_email": verify_email})).await;
-        let signup = from(json!({"email": ANN, "password": PASSWORD}));
-        world.accounts.sign_up(signup, Client::from(CLIENT).accepting("es-MX")).await.expect("accepted");
-        world.confirm(&world.code_for(ANN).await).await.expect("confirmed");
-        assert_eq!(subject_for(&world, "en").await, "Shop: Restablece tu contraseña");
-    }
+    let world = World::with_mail().await;
+    world.set(json!({"mail_languages": ["en", "es"]})).await;
+    let signup = from(json!({"email": ANN, "password": PASSWORD}));
+    world.accounts.sign_up(signup, Client::from(CLIENT).accepting("es-MX")).await.expect("accepted");
+    world.confirm(&world.code_for(ANN).await).await.expect("confirmed");
+    assert_eq!(subject_for(&world, "en").await, "Shop: Restablece tu contraseña");
 }
 
 #[tokio::test]
@@ -107,7 +105,7 @@ async fn what_older_servers_cannot_read_waits_for_the_upgrade() {
     world.host.has_servers_of_level_3.store(true, Ordering::Relaxed);
     assert_fails(store(&world, "en", "a", "{{code}}").await, "finish-upgrade");
     assert_fails(world.accounts.invite(Manager::System, from(json!({"email": ANN}))).await, "finish-upgrade");
-    for setting in ["login_links", "invitations", "strict_verification"] {
+    for setting in ["login_links", "invitations"] {
         assert_fails(world.accounts.change_settings(&from(json!({setting: true}))).await, "finish-upgrade");
     }
     let account = json!({"email": ANN, "password_hash": format!("pbkdf2_sha256$1$salt${}", "A".repeat(43))});

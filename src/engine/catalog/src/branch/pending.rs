@@ -284,7 +284,8 @@ impl Pending {
         let log = &mut *self.log.lock();
         let mut acknowledgement = Acknowledgement::default();
         let mut is_stored = false;
-        let append = |batch| {
+        let append = |mut batch: Batch| {
+            batch.expect_sync_before_all_reads();
             let stored = rows.commit_with(batch);
             is_stored = !matches!(stored, Err(TableError::Conflict));
             acknowledgement = stored?;

@@ -3,6 +3,7 @@
 //! New declarations are first *proposed*: from then on, writes must meet them as well as the current ones. If the existing
 //! documents meet them too, they replace the current ones. Otherwise, and after a crash, the proposal is withdrawn.
 
+pub(crate) mod function_users;
 pub(crate) mod identities;
 mod links;
 mod reshaping;
@@ -15,8 +16,8 @@ use photondb_datum::{Datum, DatumRef, Text};
 use photondb_table::{DeclarationLayout, Declarations, Durability, TableError, TableName, TableType};
 
 pub(crate) use self::links::{check, link};
+pub use self::reshaping::{FORMER_COLUMNS, Revision, ShapeLock};
 pub(crate) use self::reshaping::{LockedTables, revise, set_leftovers};
-pub use self::reshaping::{Revision, ShapeLock};
 pub(crate) use self::table_types::follow_types;
 pub use self::table_types::{DELETED_ROWS_SUFFIX, describes_plain_view};
 use crate::catalog::{Catalog, CatalogEditor};

@@ -27,6 +27,9 @@ const WAIT_INTERVAL: Duration = Duration::from_millis(2);
 /// Maximum number of former names of columns that a table remembers.
 const FORMER_COLUMNS_MAX: usize = 256;
 
+/// The field of `info`, and of an update of `table_config`, with the former names of a table's columns.
+pub const FORMER_COLUMNS: &str = "former_columns";
+
 /// What changes together with the declarations of a reshaped table.
 #[derive(Clone, Debug)]
 pub struct Revision {
@@ -76,8 +79,8 @@ impl Table {
         self.add_former_columns(state, &lost);
     }
 
-    fn add_former_columns(&mut self, state: &State, names: &[Text]) {
-        if !state.allows_former_columns() {
+    pub(crate) fn add_former_columns(&mut self, state: &State, names: &[Text]) {
+        if names.is_empty() || !state.allows_former_columns() {
             return;
         }
         self.change_declared(|layout| {

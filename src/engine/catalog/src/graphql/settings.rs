@@ -26,6 +26,8 @@ pub struct GraphqlSettings {
     pub fields: Option<BTreeMap<Text, ColumnType>>,
     /// The relations besides those of foreign keys, by their names.
     pub relations: BTreeMap<Text, RelationSetting>,
+    /// Those of `fields` that a sample has found, and no user has named. Their names are data of the rows.
+    pub(super) sampled: BTreeSet<Text>,
 }
 
 /// Finds rows of a table in the same database by the value of a field.
@@ -73,7 +75,7 @@ impl GraphqlSettings {
         Ok(Some(settings))
     }
 
-    /// The setting, which is also its stored form.
+    /// The setting. It is stored in this form, beside the names of the fields that are not sampled.
     pub fn describe(&self) -> Datum {
         let type_name = |column_type: &ColumnType| {
             let name = scalar_name(column_type.scalar);
@@ -122,7 +124,22 @@ impl GraphqlSettings {
                 ColumnType { scalar: scalar.unwrap_or(ScalarType::Json), is_array: false },
             )
         };
-        self.fields = Some(found.into_iter().map(typed).collect());
+        let fields: BTreeMap<Text, ColumnType> = found.into_iter().map(typed).collect();
+        self.sampled = fields.keys().cloned().collect();
+        self.fields = Some(fields);
+    }
+
+    /// Lets the sampled fields of `former` stay sampled if they are unchanged. `update` repeats them unasked.
+    pub fn inherit_sample(&mut self, former: &Self) {
+        let (Some(fields), Some(known)) = (&self.fields, &former.fields) else { return };
+        self.sampled =
+            former.sampled.iter().filter(|name| fields.get(*name) == known.get(*name)).cloned().collect();
+    }
+
+    /// The names of the fields that are not sampled.
+    pub(crate) fn named_fields(&self) -> Vec<Datum> {
+        let names = self.fields.iter().flat_map(BTreeMap::keys);
+        names.filter(|name| !self.sampled.contains(*name)).cloned().map(Datum::String).collect()
     }
 
     /// Fails if a relation that `former` lacks names no table or index.

@@ -95,6 +95,11 @@ impl Rules {
         })
     }
 
+    /// Whether they have `with` or `references`.
+    pub(crate) fn reads_tables(&self) -> bool {
+        !self.with.is_empty() || self.referenced_tables().next().is_some()
+    }
+
     /// The value of `rules`, without the keys that were null.
     pub fn describe(&self) -> Datum {
         self.described.clone()

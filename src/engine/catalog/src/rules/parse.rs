@@ -81,7 +81,7 @@ fn object<'a>(place: &str, datum: &'a Datum, known: &[&str]) -> Result<&'a Objec
     }
 }
 
-/// `update` merges objects, so null is how it removes a key.
+/// A key that is null counts as missing.
 fn without_nulls(object: &Object) -> Object {
     let nulls = object.iter().filter(|(_, value)| value.is_null());
     nulls.fold(object.clone(), |rest, (key, _)| rest.without(&key))

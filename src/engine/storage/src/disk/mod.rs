@@ -8,6 +8,7 @@ mod keyed;
 mod lock;
 mod real;
 mod scratch;
+mod set_aside;
 mod simulated;
 
 use std::io;
@@ -19,6 +20,7 @@ pub use keyed::with_keys;
 pub use lock::FileLock;
 pub use real::{RealDisk, create_directory};
 pub(crate) use scratch::ScratchDisk;
+pub use set_aside::{SET_ASIDE_FOLDER, set_aside};
 pub use simulated::{Cut, SimulatedDisk, SimulatedEvent};
 
 /// A directory of files.

@@ -15,6 +15,7 @@ use super::within::Subset;
 use crate::error::TableError;
 use crate::index_method::IndexReader;
 use crate::limits::{INDEX_MATCHES_AT_ONCE_MAX, INDEX_MATCHES_AT_ONCE_MIN};
+use crate::visible_documents::VisibleDocuments;
 
 /// Number of keys that can be collected in the time needed to read a document.
 const KEYS_PER_DOCUMENT: u64 = 16;
@@ -35,6 +36,8 @@ pub(crate) struct Matches {
     subset: Option<Subset>,
     /// The sorted keys of the subset, once they were worth collecting.
     needed: Option<Vec<Bytes>>,
+    /// The same, once the search has failed with all documents.
+    visible: Option<VisibleDocuments>,
 }
 
 impl Matches {
@@ -49,6 +52,7 @@ impl Matches {
             is_complete: false,
             subset: None,
             needed: None,
+            visible: None,
         }
     }
 
@@ -91,14 +95,7 @@ impl Matches {
     /// Finds the next matches if there are none left. Returns `false` at the end.
     fn search(&mut self, snapshot: &Arc<dyn Snapshot>) -> Result<bool, TableError> {
         while self.found.is_empty() && !self.is_complete {
-            let definition = self.index.usable_definition()?;
-            let reader = IndexReader::new(
-                snapshot,
-                self.index.tree,
-                self.documents.tree(),
-                definition.function.as_ref(),
-            );
-            let found = definition.method.search(&self.query, &reader, self.last.as_deref(), self.at_once)?;
+            let found = self.next_matches(snapshot)?;
             self.is_complete = found.len() < self.at_once;
             self.at_once = (self.at_once * 4).min(INDEX_MATCHES_AT_ONCE_MAX);
             self.last = found.last().cloned().or(self.last.take());
@@ -106,6 +103,29 @@ impl Matches {
             self.omit_others(snapshot)?;
         }
         Ok(!self.found.is_empty())
+    }
+
+    /// Asks the index. The words of documents outside of the subset must not make a search exceed its limits.
+    fn next_matches(&mut self, snapshot: &Arc<dyn Snapshot>) -> Result<Vec<Bytes>, TableError> {
+        let refusal = match self.search_index(snapshot) {
+            Err(refusal @ TableError::IndexQuery(_)) if self.visible.is_none() => refusal,
+            done => return done,
+        };
+        let keys = match &self.subset {
+            Some(subset) if subset.check_present().is_ok() => subset.keys(snapshot, u64::MAX)?,
+            _ => None,
+        };
+
+        self.visible = Some(VisibleDocuments::All(keys.ok_or(refusal)?.into()));
+        self.search_index(snapshot)
+    }
+
+    fn search_index(&self, snapshot: &Arc<dyn Snapshot>) -> Result<Vec<Bytes>, TableError> {
+        let definition = self.index.usable_definition()?;
+        let reader =
+            IndexReader::new(snapshot, self.index.tree, self.documents.tree(), definition.function.as_ref())
+                .with_visible(self.visible.clone());
+        definition.method.search(&self.query, &reader, self.last.as_deref(), self.at_once)
     }
 
     /// Removes the matches outside of the subset, if that is cheaper than reading their documents.

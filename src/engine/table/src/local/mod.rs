@@ -39,6 +39,7 @@ mod replicated;
 mod rollup;
 mod row;
 mod scan;
+mod seen;
 mod served;
 mod size_estimate;
 mod snapshots;
@@ -80,11 +81,11 @@ use self::outdated::{Versions, is_current, is_previous};
 use self::position::Sweeper;
 pub use self::remote_scan::answer_scan;
 pub use self::row::{check_replacement, duplicate_key, primary_key_of};
-use self::scan::Scan;
+use self::scan::{Scan, cheapest};
 use self::served::Served;
 use self::snapshots::{of_read_snapshot, to_read_snapshot};
 use self::stream::{LocalStream, StreamContext};
-use self::table::{OpenIndex, OpenTable, TableState};
+use self::table::{OpenIndex, OpenTable};
 pub use self::transaction::{
     CommitHook, Deferrals, NestedStatement, RebaseError, RowLock, RowModes, Savepoint, StatementWrites,
     Transaction,
@@ -98,9 +99,7 @@ use crate::function::Evaluator;
 use crate::index_method::IndexMethod;
 use crate::index_method::IndexReader;
 use crate::limits::CURSOR_SNAPSHOT_MS_MAX;
-use crate::read::{
-    DatumRange, KeysOp, NarrowOp, Narrowed, ReadMode, ReadOp, ReadSnapshot, ShardStream, Source,
-};
+use crate::read::{KeysOp, NarrowOp, Narrowed, ReadMode, ReadOp, ReadSnapshot, ShardStream, Source};
 use crate::shards::{IndexProgress, KeyVisitor, Shards, TableSizes, TableStatistics};
 use crate::types::{SurveyOp, Types};
 use crate::write::{WriteOp, WriteSummary};
@@ -246,12 +245,16 @@ impl LocalShards {
     #[inline]
     fn count_or_estimate(&self, op: &ReadOp, is_exact: bool) -> Result<u64, TableError> {
         let table = self.table(op.table)?;
-        let scan = Scan::new(&table.state(), op)?;
+        let mut scan = Scan::new(&table.state(), op)?;
         let Some(snapshot) = self.snapshot_for(&table, op.mode, op.snapshot.as_ref())? else {
             return self.count_partitions(&table, op, is_exact);
         };
         scan.check_present()?;
-        if is_exact { scan.count(&snapshot) } else { scan.estimate(&snapshot) }
+        if !is_exact {
+            return scan.estimate(&snapshot);
+        }
+        let snapshot = self.context.watch_scan(op.mode, snapshot, &mut scan)?;
+        scan.count(&snapshot)
     }
 
     /// Number of documents that an index omits because of a mistake.
@@ -262,19 +265,6 @@ impl LocalShards {
         let (snapshot, function) = (self.engine().snapshot(), definition.function.as_ref());
         definition.method.skipped(&IndexReader::new(&snapshot, index.tree, state.layout.tree, function))
     }
-}
-
-/// Replaces the scan of a read if reading the whole table is cheaper. Returns the values that the documents must
-/// have then.
-fn cheapest(
-    state: &TableState,
-    op: &ReadOp,
-    snapshot: &Arc<dyn Snapshot>,
-    scan: Scan,
-) -> Result<(Scan, Option<ValueRange>), TableError> {
-    let Some(values) = ValueRange::of_read(state, op, snapshot)? else { return Ok((scan, None)) };
-    let whole = ReadOp { source: Source::Primary(DatumRange::all()), ..op.clone() };
-    Ok((Scan::new(state, &whole)?, Some(values)))
 }
 
 /// The document with an encoded primary key.
@@ -305,7 +295,7 @@ impl Shards for LocalShards {
         let table = self.table(table)?;
         let encoded = table.key(key)?;
         match self.snapshot_for(&table, mode, snapshot)? {
-            Some(snapshot) => read_document(&table, snapshot.as_ref(), &encoded),
+            Some(snapshot) => self.context.get(&table, mode, snapshot.as_ref(), &encoded),
             None => self.get_in_partitions(&table, key, mode, snapshot),
         }
     }
@@ -322,7 +312,7 @@ impl Shards for LocalShards {
         };
         scan.check_present()?;
         let scan = cheapest(&state, &op, &snapshot, scan)?;
-        Ok(LocalStream::open(&self.context, &table, &snapshot, &op, scan))
+        LocalStream::open(&self.context, &table, &snapshot, &op, scan)
     }
 
     fn read_split(&self, op: ReadOp, parts: usize) -> Result<Vec<Box<dyn ShardStream>>, TableError> {
@@ -350,7 +340,7 @@ impl Shards for LocalShards {
         let Some(snapshot) = self.snapshot_for(&table, op.mode, None)? else {
             return partitioned::look_up(self, &table.state(), op, visit);
         };
-        let rows = key_lookup::look_up(&table.state(), op, &snapshot, visit)?;
+        let rows = key_lookup::look_up(&table.state(), op, &self.context.watch(op.mode, snapshot), visit)?;
         table.rows_read.fetch_add(rows, Ordering::Relaxed);
         Ok(())
     }
@@ -360,7 +350,8 @@ impl Shards for LocalShards {
         let Some(snapshot) = self.snapshot_for(&table, op.mode, op.snapshot.as_ref())? else {
             return self.narrow_partitions(&table, op);
         };
-        narrow::narrow(&table.state(), op, &snapshot)
+        let watched = self.context.watch(op.mode, Arc::clone(&snapshot));
+        narrow::narrow_among(&table.state(), op, &snapshot, &watched, |_, _| true)
     }
 
     fn survey(&self, op: &SurveyOp) -> Result<Option<Types>, TableError> {
@@ -384,7 +375,11 @@ impl Shards for LocalShards {
         self.builder.record_stale(&table).map_err(|error| (error, Acknowledgement::default()))?;
         let summary = write::write(self.engine(), Some(self), &table, &op);
         self.builder_of(&table).keep_up_table(&table);
-        summary
+
+        let noted = self.context.note_outcome(&table, summary.as_ref().ok());
+        let summary = summary?;
+        noted.map_err(|error| (error.into(), summary.acknowledgement))?;
+        Ok(summary)
     }
 
     fn subscribe(&self, table: TableId, subscriber: Arc<dyn Subscriber>) -> Result<Subscription, TableError> {
@@ -456,6 +451,10 @@ impl Shards for LocalShards {
             self.materializer.sync(&table)?;
         }
         Ok(self.engine().applied())
+    }
+
+    fn note_changes(&self, table: TableId) -> Result<(), TableError> {
+        Ok(self.note_delivered(table)?)
     }
 
     fn has_index_kind(&self, kind: &IndexKind) -> bool {

@@ -30,18 +30,9 @@ struct Counted {
     entries: u64,
 }
 
-/// Collects the keys of the best candidate, if there are few enough. Counting and reading use the
-/// same snapshot, so that no document can be missing from both an index and its count.
-pub(crate) fn narrow(
-    state: &TableState,
-    op: &NarrowOp,
-    snapshot: &Arc<dyn Snapshot>,
-) -> Result<Option<Narrowed>, TableError> {
-    narrow_among(state, op, snapshot, snapshot, |_, _| true)
-}
-
-/// Like [`narrow`], but counts in one snapshot and reads another. `is_usable` chooses among the indexes, given whether
-/// their range is covered.
+/// Collects the keys of the best candidate, if there are few enough. It counts in one snapshot and reads another.
+/// `is_usable` chooses among the indexes, given whether their range is covered. An index that is not covered needs the same
+/// entries in both, so that no document can be missing from both the index and its count.
 pub(crate) fn narrow_among(
     state: &TableState,
     op: &NarrowOp,

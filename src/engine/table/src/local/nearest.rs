@@ -15,6 +15,7 @@ use crate::error::TableError;
 use crate::index_method::{DocumentFilter, IndexMatch, IndexReader};
 use crate::raised_limits::for_stored;
 use crate::read::NearestOp;
+use crate::visible_documents::{VISIBLE_DOCUMENTS_MAX, Visibility, VisibleDocuments};
 
 /// The keys of a subset are collected if it has at most one of so many documents.
 const ROWS_PER_CANDIDATE_MIN: u64 = 4;
@@ -24,6 +25,8 @@ pub(crate) struct Nearest {
     index: Arc<OpenIndex>,
     documents: Documents,
     op: NearestOp,
+    /// `None` if the reader sees all documents.
+    visibility: Option<Visibility>,
     /// Only its documents are needed.
     subset: Option<Subset>,
     /// `None` until the search has run.
@@ -31,8 +34,9 @@ pub(crate) struct Nearest {
 }
 
 impl Nearest {
-    pub(crate) fn new(index: Arc<OpenIndex>, documents: TreeId, op: NearestOp) -> Self {
-        Self { index, documents: Documents::new(documents), op, subset: None, found: None }
+    pub(crate) fn new(index: Arc<OpenIndex>, documents: TreeId, mut op: NearestOp) -> Self {
+        let visibility = op.take_visibility();
+        Self { index, documents: Documents::new(documents), op, visibility, subset: None, found: None }
     }
 
     /// Lets the search omit documents outside of a subset.
@@ -70,7 +74,8 @@ impl Nearest {
     fn search(&self, snapshot: &Arc<dyn Snapshot>) -> Result<Vec<IndexMatch>, TableError> {
         let definition = self.index.usable_definition()?;
         let reader =
-            IndexReader::new(snapshot, self.index.tree, self.documents.tree(), definition.function.as_ref());
+            IndexReader::new(snapshot, self.index.tree, self.documents.tree(), definition.function.as_ref())
+                .with_visible(self.visible_documents(snapshot)?);
         let op = &self.op;
         let subset = self.keys_of_subset(snapshot)?;
         let candidates = op.candidates.as_deref().or(subset.as_deref());
@@ -78,6 +83,21 @@ impl Nearest {
             DocumentFilter::new(snapshot, self.documents.tree(), program.as_ref(), candidates)
         });
         definition.method.nearest(&op.query, &reader, op.matches_max, filter.as_mut())
+    }
+
+    fn visible_documents(
+        &self,
+        snapshot: &Arc<dyn Snapshot>,
+    ) -> Result<Option<VisibleDocuments>, TableError> {
+        Ok(Some(match (&self.visibility, &self.subset) {
+            (None, _) => return Ok(None),
+            (Some(Visibility::Keys(keys)), _) => VisibleDocuments::new(keys.clone()),
+            (Some(Visibility::Sets), Some(subset)) if subset.check_present().is_ok() => {
+                VisibleDocuments::new(subset.first_keys(snapshot, VISIBLE_DOCUMENTS_MAX + 1)?)
+            }
+            // The index of the sets has just been dropped. No statistics are better than those of hidden documents.
+            (Some(Visibility::Sets), _) => VisibleDocuments::Sample(Arc::default()),
+        }))
     }
 
     /// The keys of the subset, if they are few enough to be the candidates.

@@ -15,11 +15,12 @@ use super::keys;
 use super::matches::Matches;
 use super::nearest::Nearest;
 use super::table::TableState;
+use super::value_range::ValueRange;
 use super::walk::{RangeWalk, nothing, split};
 use super::within::{Subset, SubsetByIndex, SubsetWalk};
 use crate::error::TableError;
 use crate::function::Row;
-use crate::read::{ReadOp, Source, WithinOp};
+use crate::read::{DatumRange, ReadOp, Source, WithinOp};
 
 /// A document that was found.
 pub(crate) struct Found {
@@ -100,13 +101,18 @@ impl Scan {
         Ok(Some(Row { document, storage, index_value: None }))
     }
 
+    /// Its walk, if it reads a range of primary keys.
+    pub(crate) fn primary_walk(&mut self) -> Option<&mut RangeWalk> {
+        match &mut self.path {
+            Path::Primary(walk) => Some(walk),
+            _ => None,
+        }
+    }
+
     /// Its walk, if it reads the documents of this server in ascending order of their primary keys.
     #[inline]
     pub(crate) fn ascending_walk(&mut self) -> Option<&mut RangeWalk> {
-        match &mut self.path {
-            Path::Primary(walk) if walk.direction() == Direction::Forward => Some(walk),
-            _ => None,
-        }
+        self.primary_walk().filter(|walk| walk.direction() == Direction::Forward)
     }
 
     /// If the scan has failed at a stub, makes that its next entry again. Returns the walk and the key.
@@ -216,6 +222,19 @@ impl Scan {
         let paths = self.path.split(snapshot, parts, direction)?;
         Ok(paths.into_iter().map(Self::along).collect())
     }
+}
+
+/// Replaces the scan of a read if reading the whole table is cheaper. Returns the values that the documents must
+/// have then.
+pub(super) fn cheapest(
+    state: &TableState,
+    op: &ReadOp,
+    snapshot: &Arc<dyn Snapshot>,
+    scan: Scan,
+) -> Result<(Scan, Option<ValueRange>), TableError> {
+    let Some(values) = ValueRange::of_read(state, op, snapshot)? else { return Ok((scan, None)) };
+    let whole = ReadOp { source: Source::Primary(DatumRange::all()), ..op.clone() };
+    Ok((Scan::new(state, &whole)?, Some(values)))
 }
 
 /// The next existing document of the given keys.

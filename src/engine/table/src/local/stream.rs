@@ -8,7 +8,7 @@ use photondb_base::Clock;
 use photondb_base::LogPosition;
 use photondb_datum::Datum;
 use photondb_storage::cold::has_cold_stubs;
-use photondb_storage::{Engine, Snapshot};
+use photondb_storage::{Engine, Entries, Snapshot};
 
 use super::position::{Position, Sweeper};
 use super::remote_scan::RemoteScan;
@@ -20,7 +20,7 @@ use crate::columns::{ColumnCache, ColumnRead, ColumnScan, Progress};
 use crate::error::TableError;
 use crate::function::{Evaluator, Flow, Program, RowMachine};
 use crate::limits::{READ_PARTS_MAX, SCAN_BYTES_MAX, SCAN_ROWS_MAX};
-use crate::read::{Budget, ReadOp, ShardStream};
+use crate::read::{Budget, ReadMode, ReadOp, ShardStream};
 
 /// State shared by all streams of a server.
 pub(crate) struct StreamContext {
@@ -84,6 +84,7 @@ pub(crate) struct LocalStream {
     watched: bool,
     /// The position of its first snapshot.
     begun_at: LogPosition,
+    mode: ReadMode,
 }
 
 impl LocalStream {
@@ -94,9 +95,10 @@ impl LocalStream {
         snapshot: &Arc<dyn Snapshot>,
         op: &ReadOp,
         (mut scan, values): (Scan, Option<ValueRange>),
-    ) -> Box<dyn ShardStream> {
+    ) -> Result<Box<dyn ShardStream>, TableError> {
+        let snapshot = context.watch_scan(op.mode, snapshot.clone(), &mut scan)?;
         let columns = context.column_read(snapshot.as_ref(), op, &mut scan, values.as_ref());
-        Box::new(Self::new(context.clone(), table.clone(), snapshot.clone(), op, scan, values, columns))
+        Ok(Box::new(Self::new(context.clone(), table.clone(), snapshot, op, scan, values, columns)))
     }
 
     /// Opens a stream for each of at most `parts` consecutive parts of a scan.
@@ -108,6 +110,7 @@ impl LocalStream {
         (mut scan, values): (Scan, Option<ValueRange>),
         parts: usize,
     ) -> Result<Vec<Box<dyn ShardStream>>, TableError> {
+        let snapshot = &context.watch_scan(op.mode, snapshot.clone(), &mut scan)?;
         let columns = context.column_read(snapshot.as_ref(), op, &mut scan, values.as_ref());
         let open = |scan| -> Box<dyn ShardStream> {
             let snapshot = snapshot.clone();
@@ -157,6 +160,7 @@ impl LocalStream {
             columns,
             watched: false,
             begun_at,
+            mode: op.mode,
         }
     }
 
@@ -166,8 +170,12 @@ impl LocalStream {
         // In a newer snapshot, what was dropped meanwhile would look empty.
         self.table.check_open()?;
         position.scan.check_present()?;
-        if snapshot.position() != self.begun_at && !self.table.has_rows_in(snapshot.as_ref())? {
-            return Err(TableError::Moved);
+        if snapshot.position() != self.begun_at {
+            if !self.table.has_rows_in(snapshot.as_ref())? {
+                return Err(TableError::Moved);
+            }
+            let documents = Entries::Tree(self.table.state().layout.tree);
+            self.context.note(self.mode, snapshot.as_ref(), documents)?;
         }
         Ok(snapshot)
     }

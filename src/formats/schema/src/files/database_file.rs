@@ -7,7 +7,7 @@ use super::toml_text;
 use crate::error::Mistake;
 use crate::model::{Database, Grants};
 
-const PERMISSIONS: [&str; 4] = ["read", "write", "delete", "config"];
+const PERMISSIONS: [&str; 8] = ["read", "write", "delete", "config", "truncate", "create", "usage", "owner"];
 
 pub(super) fn read(document: &Document) -> Result<Database, Mistake> {
     document.check_keys("", &document.root, &["name", "grants", "sql"])?;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use photondb_catalog::APP;
+use photondb_catalog::{APP, users_of_functions};
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_reql::TermType;
@@ -45,6 +45,17 @@ impl Planner {
                     return Err(source.mistake(&format!("grants.{user}"), message));
                 }
                 needs_app = true;
+            }
+        }
+
+        for table in self.wanted.tables.values() {
+            let named = table.get("sql").map(|notes| users_of_functions(&notes)).unwrap_or_default();
+            let is_unknown = |user: &&str| *user != APP && !self.present.users.contains(*user);
+            if let Some(user) = named.iter().map(|user| user.as_str()).find(is_unknown) {
+                let message = format!(
+                    "The server has no user `{user}`, who owns or may call a function. Create it first."
+                );
+                return Err(table.source.mistake("sql.functions", message));
             }
         }
 

@@ -12,7 +12,7 @@ use crate::output::OutputArguments;
 
 const FIELDS: [&str; 5] = ["signup", "guests", "redirect_urls", "public_url", "token_lifetime_sec"];
 /// These are printed only if they differ from their defaults.
-const MAIL_FIELDS: [&str; 4] = ["login_links", "invitations", "strict_verification", "mail_languages"];
+const MAIL_FIELDS: [&str; 3] = ["login_links", "invitations", "mail_languages"];
 
 /// The settings to change. The others keep their values.
 #[derive(Debug, Args)]
@@ -29,9 +29,6 @@ pub struct Settings {
     /// Whether users with a verified address can invite others
     #[arg(long, value_name = "yes|no", value_parser = BoolishValueParser::new())]
     invitations: Option<bool>,
-    /// Whether confirming an address always needs the password or the session that asked for it
-    #[arg(long, value_name = "yes|no", value_parser = BoolishValueParser::new())]
-    strict_verification: Option<bool>,
     /// The languages of mails, such as de,en; the first is the default
     #[arg(long, value_name = "TAGS", value_delimiter = ',')]
     mail_languages: Vec<String>,
@@ -59,7 +56,6 @@ impl Settings {
             ("guests", self.guests.map(Datum::Bool)),
             ("login_links", self.login_links.map(Datum::Bool)),
             ("invitations", self.invitations.map(Datum::Bool)),
-            ("strict_verification", self.strict_verification.map(Datum::Bool)),
             ("mail_languages", texts(&self.mail_languages)),
             ("redirect_urls", texts(&self.redirect_url).or(no_urls)),
             ("public_url", self.public_url.as_deref().map(public_url)),

@@ -1,9 +1,11 @@
 //! The directory or object store with backups that a command names.
 
-use std::path::{Path, PathBuf};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use clap::Args;
+use clap::builder::{PathBufValueParser, TypedValueParser};
 use photondb_backup::{BackupError, BackupSet, BackupStore, DirectoryStore};
 use photondb_seal::KeyRing;
 use photondb_storage::check_key_file;
@@ -34,7 +36,60 @@ pub fn is_url(argument: &Path) -> bool {
     argument.to_string_lossy().contains("://")
 }
 
+/// Whether a path begins like a URL or the place on another machine, as in `s3:/bucket` and `host:/backups`.
+pub fn looks_remote(path: &Path) -> bool {
+    let text = path.to_string_lossy();
+    let first_part = text.split('/').next().unwrap_or_default();
+    let Some((scheme, _)) = first_part.split_once(':') else { return false };
+    let is_word = scheme.starts_with(char::is_alphabetic) && scheme.chars().all(char::is_alphanumeric);
+    is_word || first_part.ends_with(':')
+}
+
+/// Parses a flag that only takes a folder of this machine.
+pub fn local_folder() -> impl TypedValueParser<Value = PathBuf> {
+    PathBufValueParser::new().try_map(|path| {
+        if looks_remote(&path) {
+            return Err("expected a folder of this machine; if it really has this name, begin with `./`");
+        }
+        Ok(path)
+    })
+}
+
+/// Whether a folder would be lost together with a data directory. Another disk that is mounted in there would not.
+pub fn is_lost_with(folder: &Path, data: &Path) -> bool {
+    let folder = resolved(folder);
+    let data = resolved(data);
+    let device = |path: &Path| path.ancestors().find_map(|start| Some(start.metadata().ok()?.dev()));
+    folder.starts_with(&data) && device(&folder) == device(&data)
+}
+
+/// The data directory with which a folder would be lost.
+pub fn enclosing_data_directory(folder: &Path) -> Option<PathBuf> {
+    let is_data_directory = |path: &&Path| path.join("data").is_file() && path.join("lock").is_file();
+    let folder = resolved(folder);
+    folder.ancestors().filter(is_data_directory).find(|data| is_lost_with(&folder, data)).map(Path::to_owned)
+}
+
+/// An absolute path without links. Its parts need not exist.
+fn resolved(path: &Path) -> PathBuf {
+    let mut resolved = PathBuf::new();
+    for part in std::path::absolute(path).unwrap_or_else(|_| path.to_owned()).components() {
+        if part == Component::ParentDir {
+            resolved.pop();
+        } else {
+            resolved.push(part);
+            resolved = resolved.canonicalize().unwrap_or(resolved);
+        }
+    }
+    resolved
+}
+
 impl StoreArguments {
+    /// Whether credentials were given.
+    pub fn has_credentials(&self) -> bool {
+        self.backup_credentials.is_some() || self.backup_credentials_file.is_some()
+    }
+
     /// Checks a destination and its credentials, without using it.
     pub fn open(&self, destination: &Path) -> Result<Arc<dyn BackupStore>, CommandError> {
         if is_url(destination) {

@@ -2,7 +2,7 @@
 //! in them.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -14,7 +14,7 @@ use photondb_catalog::{
 };
 use photondb_exec::StoredFunctions;
 use photondb_exec::plugin::Registry;
-use photondb_member::{GROUPS_FOLDER, lacking_tables};
+use photondb_member::{lacking_tables, lost_logs, member_engines};
 use photondb_mesh::MemberFiles;
 use photondb_server::cold::TierError;
 use photondb_server::database::open_plugins;
@@ -63,7 +63,7 @@ pub fn run(directory: &Path, accepts_loss: bool) -> ExitCode {
         }
     };
     print_files(directory, &report);
-    let problem_count = report.problem_count + check_groups(directory);
+    let problem_count = report.problem_count + check_member(directory, &report);
     if problem_count > 0 {
         let problems = counted(problem_count, "problem");
         println!("{problems} found; documents and indexes were not compared.");
@@ -104,16 +104,16 @@ fn print_files(directory: &Path, report: &photondb_storage::CheckReport) {
     }
 }
 
-/// Checks the files of this server's replicas of Raft groups. Returns the number of problems.
-fn check_groups(directory: &Path) -> u64 {
-    let folder = directory.join(GROUPS_FOLDER);
-    let engines = match group_engines(&folder) {
+/// Checks what only the server of a cluster has: its Raft logs, and its replicas of groups. Returns the number of problems.
+fn check_member(directory: &Path, root: &photondb_storage::CheckReport) -> u64 {
+    let engines = match member_engines(directory) {
         Ok(engines) => engines,
         Err(error) => {
-            println!("{}: {error}", folder.display());
+            println!("{}: {error}", directory.display());
             return 1;
         }
     };
+
     let mut problem_count = 0;
     for engine in &engines {
         match check(engine) {
@@ -127,29 +127,23 @@ fn check_groups(directory: &Path) -> u64 {
             }
         }
     }
-    if !engines.is_empty() {
-        let groups = counted(engines.len() as u64, "group");
+    let group_count = engines.iter().filter(|engine| engine.ends_with("data")).count();
+    if group_count > 0 {
+        let groups = counted(group_count as u64, "group");
         println!(
             "{groups}: only the files were checked, so the documents of partitioned tables are not counted."
         );
     }
-    problem_count
-}
-
-/// The folders with the trees of groups. A replica that is still being copied has none.
-fn group_engines(folder: &Path) -> io::Result<Vec<PathBuf>> {
-    let mut engines = Vec::new();
-    if folder.try_exists()? {
-        for entry in std::fs::read_dir(folder)? {
-            let group = entry?.path();
-            let engine = group.join("data");
-            if group.is_dir() && engine.try_exists()? {
-                engines.push(engine);
-            }
-        }
+    // The next step opens the engines, which must not touch damaged files.
+    if problem_count + root.problem_count > 0 {
+        return problem_count;
     }
-    engines.sort();
-    Ok(engines)
+
+    let problems = lost_logs(directory).unwrap_or_else(|error| vec![error.to_string()]);
+    for problem in &problems {
+        println!("  {problem}");
+    }
+    problems.len() as u64
 }
 
 /// Accepts the loss of data whose log files are missing.

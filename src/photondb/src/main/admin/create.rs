@@ -7,8 +7,7 @@ use clap::Args;
 use photondb::{Database, DatabaseOptions, RunError, refuse_rethinkdb_directory};
 
 use crate::command_error::{self, CommandError};
-use crate::password;
-use crate::serve::GENERATED;
+use crate::serve::initial_password::InitialPassword;
 use crate::serve::process_arguments::AccountArguments;
 
 pub const EXAMPLES: &str = "\
@@ -77,14 +76,14 @@ pub fn run(arguments: &CreateArguments) -> ExitCode {
             );
         }
 
-        let given = arguments.initial_password.as_deref();
-        let from_file = arguments.initial_password_file.as_deref().map(password::initial).transpose()?;
-        let generated =
-            (from_file.is_none() && given == Some(GENERATED)).then(|| uuid::Uuid::new_v4().to_string());
+        let password = InitialPassword::new(
+            arguments.initial_password.as_deref(),
+            arguments.initial_password_file.as_ref(),
+        );
         let options = DatabaseOptions {
             server_name: arguments.server_name.clone(),
             server_tags: arguments.server_tag.clone(),
-            initial_password: from_file.or(generated.clone()).or(given.map(str::to_owned)),
+            initial_password: password.as_ref().map(InitialPassword::read).transpose()?,
             ..DatabaseOptions::directory(directory)
         };
         let fail = |source| CommandError::Open { directory: directory.clone(), source };
@@ -92,8 +91,8 @@ pub fn run(arguments: &CreateArguments) -> ExitCode {
         let name = database.state().server().name.clone();
         database.close().map_err(RunError::NotDurable)?;
         println!("Created {} for server \"{name}\"", directory.display());
-        if let Some(password) = generated {
-            println!("Password of user \"admin\": {password}");
+        if let Some(password) = password {
+            password.print();
         }
         Ok(())
     })

@@ -12,7 +12,7 @@ use clap::{ArgMatches, Args, Subcommand};
 use photondb_mesh::{ClusterError, MemberFiles, is_copying, reseal_secrets, use_copy};
 use photondb_seal::{KeyRing, SealedReader, is_sealed};
 use photondb_storage::{
-    Disk, DiskEngine, OpenOptions, RealDisk, StorageError, check_encryption_keys, with_keys,
+    Disk, DiskEngine, OpenOptions, RealDisk, SET_ASIDE_FOLDER, StorageError, check_encryption_keys, with_keys,
 };
 
 use crate::command_error::{self, CommandError};
@@ -212,11 +212,11 @@ fn convert(
         return write_all(&format!("Decrypted {name}\n"));
     }
     eprintln!(
-        "warning: plain data can remain in earlier backups and dumps, in freed blocks of the disk, and in cold files until `STORAGE COMPACT ALL` has rewritten them"
+        "warning: plain data can remain in earlier backups and dumps, in freed blocks of the disk, and in cold files until the running server has rewritten them"
     );
-    for path in
-        ["backups", "other-versions"].map(|name| directory.join(name)).iter().filter(|path| path.exists())
-    {
+    let kept = ["backups", "other-versions", SET_ASIDE_FOLDER].map(|name| directory.join(name));
+    let kept_of_groups = directory.join(photondb_member::GROUPS_FOLDER).join(SET_ASIDE_FOLDER);
+    for path in kept.iter().chain([&kept_of_groups]).filter(|path| path.exists()) {
         eprintln!("warning: {} was not converted", path.display());
     }
     write_all(&format!("Encrypted {name}\n"))
@@ -227,7 +227,8 @@ fn engines(directory: &Path) -> Result<Vec<PathBuf>, CommandError> {
     let mut folders = vec![directory.to_owned()];
     let mut unvisited = vec![directory.join(photondb_member::GROUPS_FOLDER), MemberFiles::folder(directory)];
     while let Some(folder) = unvisited.pop() {
-        if !folder.is_dir() {
+        // What was set aside may be damaged, and no server opens it.
+        if !folder.is_dir() || folder.ends_with(SET_ASIDE_FOLDER) {
             continue;
         }
         for entry in fs::read_dir(&folder).map_err(CommandError::file("list", &folder))? {

@@ -174,6 +174,10 @@ enum RightKind {
     Delete,
     Connect,
     Config,
+    Truncate,
+    Create,
+    Usage,
+    Owner,
 }
 
 impl std::str::FromStr for Right {
@@ -188,7 +192,10 @@ impl std::str::FromStr for Right {
             _ => return Err(format!("`{text}` should end with =yes, =no or =unset")),
         };
         let kind = RightKind::from_str(kind, true).map_err(|_| {
-            format!("`{kind}` is not a permission; permissions are read, write, delete, connect and config")
+            format!(
+                "`{kind}` is not a permission; permissions are read, write, delete, connect and config, and for SQL \
+                 truncate, create, usage and owner"
+            )
         })?;
         Ok(Self { kind, is_given })
     }
@@ -202,6 +209,10 @@ impl Right {
             RightKind::Delete => "delete",
             RightKind::Connect => "connect",
             RightKind::Config => "config",
+            RightKind::Truncate => "truncate",
+            RightKind::Create => "create",
+            RightKind::Usage => "usage",
+            RightKind::Owner => "owner",
         };
         (name, self.is_given.map_or(Datum::Null, Datum::Bool).into())
     }

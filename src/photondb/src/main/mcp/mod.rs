@@ -32,7 +32,7 @@ pub struct McpArguments {
     #[arg(short, long, visible_alias = "db", value_name = "NAME", default_value = "test")]
     database: String,
 
-    /// Let queries do all that the user or key may; without this, they only read
+    /// Let queries change all that the user or key may, except credentials; without this, they only read
     #[arg(long)]
     allow_writes: bool,
 

@@ -24,6 +24,11 @@ pub struct AccessArguments {
     #[arg(long, value_name = "NETWORK", value_delimiter = ',', env = "PHOTONDB_HTTP_ALLOW_FROM")]
     http_allow_from: Vec<Network>,
 
+    /// Accept other machines although `admin` has no password. Everyone who reaches a port can then read, change and delete
+    /// all data
+    #[arg(long, env = "PHOTONDB_ALLOW_REMOTE_ADMIN_WITHOUT_PASSWORD", value_parser = FalseyValueParser::new())]
+    pub allow_remote_admin_without_password: bool,
+
     /// For HTTP requests from this address or network, such as that of a load balancer, take the client's address from
     /// the header X-Forwarded-For; may be repeated
     #[arg(long, value_name = "NETWORK", value_delimiter = ',', env = "PHOTONDB_TRUSTED_PROXY")]
@@ -91,6 +96,7 @@ impl AccessArguments {
         AccessOptions {
             driver_networks: networks(&self.driver_allow_from),
             http_networks: networks(&self.http_allow_from),
+            allows_remote_admin_without_password: self.allow_remote_admin_without_password,
             connections_per_address: self.connections_per_address.clone(),
             connections_per_user: self.connections_per_user.clone(),
             queries_per_address: self.queries_per_address.clone(),

@@ -8,10 +8,13 @@ use photondb::Database;
 use photondb_backup::ContinuousOptions;
 
 use crate::admin::backup::trial_process::{TrialProcess, remove_folder};
-use crate::admin::backup_store::{StoreArguments, is_url};
+use crate::admin::backup_store::{StoreArguments, is_lost_with, is_url, local_folder, looks_remote};
 use crate::command_error::CommandError;
 
 const DAY_MS: f64 = 86_400_000.0;
+const INTERVAL_SECONDS: u64 = 1;
+const FULL_AFTER_DAYS: f64 = 1.0;
+const RETENTION_DAYS: f64 = 7.0;
 /// The shipped alerts take a lag of five minutes for a missing backup.
 const INTERVAL_SECONDS_MAX: u64 = 240;
 
@@ -24,17 +27,18 @@ pub struct ContinuousBackupArguments {
     #[arg(long, value_name = "DIR_OR_URL", env = "PHOTONDB_BACKUP_TO")]
     pub backup_to: Option<PathBuf>,
 
-    /// Seconds between two uploads; a longer time needs fewer requests, and loses more writes with the server
-    #[arg(long, value_name = "SECONDS", default_value = "1", env = "PHOTONDB_BACKUP_INTERVAL", value_parser = clap::value_parser!(u64).range(1..=INTERVAL_SECONDS_MAX))]
-    backup_interval: u64,
+    /// Seconds between two uploads; a longer time needs fewer requests, and loses more writes with the server;
+    /// 1 by default
+    #[arg(long, value_name = "SECONDS", env = "PHOTONDB_BACKUP_INTERVAL", value_parser = clap::value_parser!(u64).range(1..=INTERVAL_SECONDS_MAX))]
+    backup_interval: Option<u64>,
 
-    /// Days after which the continuous backup takes another full backup
-    #[arg(long, value_name = "DAYS", default_value = "1", env = "PHOTONDB_BACKUP_FULL_AFTER", value_parser = days)]
-    backup_full_after: f64,
+    /// Days after which the continuous backup takes another full backup; 1 by default
+    #[arg(long, value_name = "DAYS", env = "PHOTONDB_BACKUP_FULL_AFTER", value_parser = days)]
+    backup_full_after: Option<f64>,
 
-    /// Days for which every moment can be restored; older files are removed
-    #[arg(long, value_name = "DAYS", default_value = "7", env = "PHOTONDB_BACKUP_RETENTION", value_parser = days)]
-    backup_retention: f64,
+    /// Days for which every moment can be restored; older files are removed; 7 by default
+    #[arg(long, value_name = "DAYS", env = "PHOTONDB_BACKUP_RETENTION", value_parser = days)]
+    backup_retention: Option<f64>,
 
     /// Remove a timeline that has ended, for example with a recovery, this many days after its newest file; never by default
     #[arg(long, value_name = "DAYS", env = "PHOTONDB_BACKUP_ENDED_RETENTION", value_parser = days)]
@@ -45,7 +49,7 @@ pub struct ContinuousBackupArguments {
     backup_verify_after: Option<f64>,
 
     /// Folder for the copy of the data that --backup-verify-after restores; the data directory by default
-    #[arg(long, value_name = "DIR", env = "PHOTONDB_BACKUP_VERIFY_DIR")]
+    #[arg(long, value_name = "DIR", env = "PHOTONDB_BACKUP_VERIFY_DIR", value_parser = local_folder())]
     backup_verify_dir: Option<PathBuf>,
 
     #[command(flatten)]
@@ -83,20 +87,17 @@ impl ContinuousBackup {
 impl ContinuousBackupArguments {
     /// The backup of a data directory, if there is a destination.
     pub fn backup(&self, data: &Path) -> Result<Option<ContinuousBackup>, CommandError> {
-        let Some(destination) = &self.backup_to else {
-            if self.backup_verify_after.is_some() {
-                tracing::warn!("--backup-verify-after has no effect without --backup-to");
-            }
-            return Ok(None);
-        };
+        self.check_all_have_effect()?;
+        self.check_destination(data)?;
+        let Some(destination) = &self.backup_to else { return Ok(None) };
 
         let store = if is_url(destination) { self.store.loaded()? } else { self.store.clone() };
         let options = ContinuousOptions {
             store: store.open(destination)?,
-            full_after_ms: (self.backup_full_after * DAY_MS) as u64,
-            retention_ms: (self.backup_retention * DAY_MS) as u64,
+            full_after_ms: (self.backup_full_after.unwrap_or(FULL_AFTER_DAYS) * DAY_MS) as u64,
+            retention_ms: (self.backup_retention.unwrap_or(RETENTION_DAYS) * DAY_MS) as u64,
             ended_retention_ms: self.backup_ended_retention.map(|days| (days * DAY_MS) as u64),
-            interval_ms: self.backup_interval * 1000,
+            interval_ms: self.backup_interval.unwrap_or(INTERVAL_SECONDS) * 1000,
         };
         Ok(Some(ContinuousBackup {
             options,
@@ -108,30 +109,45 @@ impl ContinuousBackupArguments {
         }))
     }
 
-    /// Warns of a destination that would be lost together with a data directory.
-    pub fn warn_if_unsafe(&self, data: &Path) {
-        let Some(destination) = self.backup_to.as_deref().filter(|destination| !is_url(destination)) else {
-            return;
+    /// Refuses settings that describe a backup, or trials, which would not run. The parser cannot do that, because it takes
+    /// the values of a configuration file for defaults.
+    fn check_all_have_effect(&self) -> Result<(), CommandError> {
+        let dependent = [
+            ("--backup-interval", self.backup_interval.is_some()),
+            ("--backup-full-after", self.backup_full_after.is_some()),
+            ("--backup-retention", self.backup_retention.is_some()),
+            ("--backup-ended-retention", self.backup_ended_retention.is_some()),
+            ("--backup-verify-after", self.backup_verify_after.is_some()),
+        ];
+        let (flag, needed) = match dependent.into_iter().find(|(_, is_set)| *is_set) {
+            Some((flag, _)) if self.backup_to.is_none() => (flag, "--backup-to"),
+            _ if self.backup_verify_dir.is_some() && self.backup_verify_after.is_none() => {
+                ("--backup-verify-dir", "--backup-verify-after")
+            }
+            _ => return Ok(()),
         };
-        let text = destination.to_string_lossy();
-        if text.split('/').next().is_some_and(|start| start.contains(':')) {
-            tracing::warn!(
-                "--backup-to names a local folder; the URL of a bucket has two slashes, as in s3://BUCKET"
-            );
-        }
-        if resolved(destination).starts_with(resolved(data)) {
-            tracing::warn!(
-                "--backup-to is inside the data directory, so the backup would be lost together with the data"
-            );
-        }
+        Err(CommandError::Usage(format!(
+            "{flag} has no effect without {needed}. Add {needed}, or leave out {flag}"
+        )))
     }
-}
 
-/// An absolute path without links. Its last parts need not exist.
-fn resolved(path: &Path) -> PathBuf {
-    let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-    let resolve = |start: &Path| Some(start.canonicalize().ok()?.join(path.strip_prefix(start).ok()?));
-    path.ancestors().find_map(resolve).unwrap_or_else(|| path.clone())
+    /// Refuses a destination that would protect nothing.
+    fn check_destination(&self, data: &Path) -> Result<(), CommandError> {
+        let problem = match self.backup_to.as_deref() {
+            Some(url) if is_url(url) => return Ok(()),
+            Some(folder) if looks_remote(folder) => {
+                "--backup-to: the URL of a bucket has two slashes, as in s3://BUCKET. If you mean a local folder, begin with `./`"
+            }
+            Some(folder) if is_lost_with(folder, data) => {
+                "--backup-to is inside the data directory, so the backup would be lost together with the data. Move it to another disk, and name it there"
+            }
+            _ if self.store.has_credentials() => {
+                "credentials for backups are set, but no bucket. Name one with --backup-to, as in s3://BUCKET, or leave out --backup-credentials and --backup-credentials-file"
+            }
+            _ => return Ok(()),
+        };
+        Err(CommandError::Usage(problem.to_owned()))
+    }
 }
 
 fn days(text: &str) -> Result<f64, &'static str> {

@@ -21,10 +21,11 @@ use crate::secret::{self, CLUSTER_SECRET, JOIN_TOKEN, SecretError};
 use crate::serve::address::{HostAndPort, LastStart, announced, listening_host};
 use crate::serve::certificate_files::CertificateFiles;
 use crate::serve::entry;
+use crate::serve::initial_password::InitialPassword;
 use crate::serve::join_addresses::KUBERNETES;
 use crate::serve::service_manager::{self, READY};
 use crate::serve::stop_signal::{EarlyStop, StopSignal};
-use crate::serve::{Notices, ServeError, daemon, moved, print_password, protocol_arguments, stateful_set};
+use crate::serve::{Notices, ServeError, daemon, moved, protocol_arguments, stateful_set};
 
 /// The port for other servers, as in RethinkDB.
 pub const CLUSTER_PORT: u16 = 29015;
@@ -107,15 +108,15 @@ fn is_local(arguments: &ServeArguments, server: &ServerOptions) -> bool {
 }
 
 /// Reads the secret of the cluster. A member has its certificate already, so it also starts if `--cluster-secret` names a
-/// missing file.
+/// missing file, unless that name has become the secret.
 fn cluster_secret(arguments: &ServeArguments, is_member: bool) -> Result<Option<String>, SecretError> {
     let text = arguments.cluster_secret.as_deref();
-    if is_member && text.is_some_and(|text| is_founded_with_path(&arguments.directory, text)) {
-        tracing::warn!(
-            "the secret of this cluster is the path in --cluster-secret, not the content of a file. Anyone who guesses it can read all data: give all servers a new secret with --cluster-secret-file"
-        );
-    }
     match secret::read(CLUSTER_SECRET, text, arguments.cluster_secret_file.as_deref()) {
+        Err(SecretError::PathAsText { path, .. })
+            if is_member && is_founded_with_path(&arguments.directory, &path) =>
+        {
+            Err(SecretError::GuessableClusterSecret { path })
+        }
         Err(error @ SecretError::PathAsText { .. }) if is_member => {
             tracing::warn!(%error, "this server continues with its stored certificate");
             Ok(None)
@@ -135,7 +136,7 @@ fn is_founded_with_path(directory: &Path, text: &str) -> bool {
 /// Serves until a signal stops the server.
 pub fn serve(
     arguments: &ServeArguments,
-    database: &DatabaseOptions,
+    (database, password): (&DatabaseOptions, Option<&InitialPassword>),
     server: &ServerOptions,
     (rpc, ports): (Option<RpcOptions>, Vec<ProtocolPort>),
     cluster: &ClusterOptions,
@@ -154,7 +155,17 @@ pub fn serve(
         runtime.block_on(ClusterMember::check_protocol_ports(server, &ports))?;
     }
     let member = entry::open(arguments, database, server, cluster)?.with_rpc(rpc).with_ports(ports.clone());
-    print_password(arguments, database.initial_password.as_deref(), member.is_new());
+    if let Some(password) = password
+        && member.is_new()
+    {
+        password.print();
+    }
+    let configure = |database: &Database| {
+        configure(database);
+        if let Some(password) = password {
+            password.set_in_cluster(database.process());
+        }
+    };
     let ready = |open: OpenPorts| announce(notices, open, &ports, "Server ready, as a member of a cluster");
     daemon::detach_eventually()?;
     let stop = StopSignal::listen()?;

@@ -10,6 +10,7 @@ pub mod daemon;
 pub mod dev_mode;
 pub mod entry;
 pub mod freed_memory;
+pub mod initial_password;
 pub mod join_addresses;
 pub mod log_file;
 pub mod logging;
@@ -51,19 +52,16 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::command_error::{self, CommandError};
 use crate::command_line::{Bind, ServeArguments};
-use crate::password;
 use crate::printable::printable;
 use crate::secret::SecretError;
 use crate::serve::access_arguments::allows_this_machine;
 use crate::serve::certificate_files::CertificateFiles;
 use crate::serve::continuous_backup::ContinuousBackup;
+use crate::serve::initial_password::InitialPassword;
 use crate::serve::rethinkdb_arguments::OtherPorts;
 use crate::serve::service_manager::{READY, STOPPING};
 use crate::serve::tls_arguments::{ClusterTlsError, IncompleteTls};
 use crate::version;
-
-/// The value of `--initial-password` that generates a password.
-pub const GENERATED: &str = "auto";
 
 /// Why the server cannot run.
 #[derive(Debug, Error)]
@@ -119,7 +117,7 @@ pub enum ServeError {
     Secret(#[from] SecretError),
     #[error(transparent)]
     Name(#[from] CatalogError),
-    #[error("the password of a new directory: {0}")]
+    #[error("the initial password of `admin`: {0}")]
     Password(#[source] Box<CommandError>),
     #[error("--alert-webhook needs a valid URL that begins with http:// or https://")]
     WebhookUrl,
@@ -129,7 +127,7 @@ pub enum ServeError {
     Mailer(#[from] MailerError),
     #[error("--mail-from needs --smtp-url")]
     SenderWithoutServer,
-    #[error("--backup-to: {0}")]
+    #[error("continuous backup: {0}")]
     BackupStore(#[source] Box<CommandError>),
     #[error("the final checkpoint failed: {0}; all acknowledged writes are safe in the log")]
     Close(#[from] photondb_storage::StorageError),
@@ -184,6 +182,9 @@ fn hint(error: &ServeError) -> Option<&'static str> {
         {
             Some("the port is in use: change all ports with --port-offset, or use port 0 for any free one")
         }
+        ServeError::Server(ServerError::NoPassword(_)) => Some(
+            "add --initial-password-file FILE or `--initial-password auto`; a container or a service takes the variable PHOTONDB_INITIAL_PASSWORD. To let everyone who reaches the server be `admin`, add --allow-remote-admin-without-password",
+        ),
         _ => None,
     }
 }
@@ -254,27 +255,10 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
     for directory in [&arguments.storage_root, &arguments.backup_dir].into_iter().flatten() {
         service_manager::warn_if_read_only(directory);
     }
-    arguments.continuous_backup.warn_if_unsafe(&arguments.directory);
-    let password = initial_password(arguments)?;
+    let password = InitialPassword::of_server(arguments)?;
+    check_password_of_new_server(arguments, &server_options, password.as_ref())?;
     admin_password::prepare(arguments)?;
-    let options = DatabaseOptions {
-        cache_size: arguments.cache_size,
-        query_memory: QueryMemory {
-            query_max: arguments.query_memory_max,
-            total_max: arguments.total_query_memory_max,
-        },
-        log_keep: arguments.log_keep,
-        server_name: arguments.server_name.clone(),
-        server_tags: arguments.server_tag.clone(),
-        backup_directory: arguments.backup_dir.clone(),
-        initial_password: password.clone(),
-        logs,
-        ..if arguments.in_memory {
-            DatabaseOptions::in_memory()
-        } else {
-            DatabaseOptions::directory(&arguments.directory)
-        }
-    };
+    let options = database_options(arguments, password.as_ref(), logs)?;
     stateful_set::accept_retirement(arguments)?;
     let cluster = if arguments.in_memory { None } else { member::options(arguments, &server_options)? };
     freed_memory::watch(arguments.cache_size.bytes(), cluster.is_some())?;
@@ -284,7 +268,7 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
     if let Some(cluster) = cluster {
         return member::serve(
             arguments,
-            &options,
+            (&options, password.as_ref()),
             &server_options,
             (rpc, ports),
             &cluster,
@@ -299,7 +283,9 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
             "programs on this machine cannot connect as drivers, because 127.0.0.1 is not in --allow-from"
         );
     }
-    print_password(arguments, password.as_deref(), database.is_new());
+    if let Some(password) = &password {
+        password.set_in(&database)?;
+    }
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .thread_stack_size(THREAD_STACK_BYTES)
         .enable_all()
@@ -308,6 +294,36 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
     runtime.shutdown_background();
     database.close()?;
     Ok(())
+}
+
+fn database_options(
+    arguments: &ServeArguments,
+    password: Option<&InitialPassword>,
+    logs: Arc<LogBook>,
+) -> Result<DatabaseOptions, ServeError> {
+    let initial_password = match password {
+        Some(InitialPassword::File(_)) | None => None,
+        Some(InitialPassword::Given(text)) if text.is_empty() && !arguments.is_new() => None,
+        Some(known) => Some(known.read_for_server()?),
+    };
+    Ok(DatabaseOptions {
+        cache_size: arguments.cache_size,
+        query_memory: QueryMemory {
+            query_max: arguments.query_memory_max,
+            total_max: arguments.total_query_memory_max,
+        },
+        log_keep: arguments.log_keep,
+        server_name: arguments.server_name.clone(),
+        server_tags: arguments.server_tag.clone(),
+        backup_directory: arguments.backup_dir.clone(),
+        initial_password,
+        logs,
+        ..if arguments.in_memory {
+            DatabaseOptions::in_memory()
+        } else {
+            DatabaseOptions::directory(&arguments.directory)
+        }
+    })
 }
 
 /// Opens the database of a single server.
@@ -452,33 +468,24 @@ fn check_before_the_disk_is_touched(
     Ok(())
 }
 
-fn initial_password(arguments: &ServeArguments) -> Result<Option<String>, ServeError> {
-    if arguments.initial_password.is_none()
-        && let Some(file) =
-            arguments.initial_password_file.as_ref().or(arguments.admin_password_file.as_ref())
-    {
-        // Later starts need no password, so the file may no longer exist.
-        let is_new = arguments.in_memory || !arguments.directory.join("data").exists();
-        return is_new
-            .then(|| password::initial(file))
-            .transpose()
-            .map_err(|error| ServeError::Password(Box::new(error)));
-    }
-    Ok(arguments.initial_password.as_deref().map(|given| match given {
-        GENERATED => uuid::Uuid::new_v4().to_string(),
-        password => password.to_owned(),
-    }))
-}
-
-/// Prints a generated password, or warns that a password was ignored.
-pub fn print_password(arguments: &ServeArguments, password: Option<&str>, is_new: bool) {
-    match (arguments.initial_password.as_deref(), password) {
-        // Only printed, not logged, because others may be able to read the log.
-        (Some(GENERATED), Some(password)) if is_new => println!("Password of user \"admin\": {password}"),
-        (Some(given), _) if given != GENERATED && !is_new => {
-            tracing::info!("--initial-password only applies to new directories; the password is unchanged");
+/// Refuses to create a database without a password where other machines could reach it. A server that joins a cluster gets
+/// the password from there, and a member needs the others to learn whether it has one, so those only refuse such clients.
+fn check_password_of_new_server(
+    arguments: &ServeArguments,
+    server: &ServerOptions,
+    password: Option<&InitialPassword>,
+) -> Result<(), ServerError> {
+    let creates_database =
+        arguments.is_new() && arguments.join.is_empty() && !MemberFiles::is_member(&arguments.directory);
+    match server.public_address() {
+        Some(address)
+            if creates_database
+                && password.is_none()
+                && !arguments.access.allow_remote_admin_without_password =>
+        {
+            Err(ServerError::NoPassword(address))
         }
-        _ => {}
+        _ => Ok(()),
     }
 }
 

@@ -20,12 +20,8 @@ pub fn refuse(directory: &Path) -> Result<(), CommandError> {
     // A script without `--directory` relies on the other default.
     let is_new_default = directory == Path::new(OWN_DIRECTORY) && !directory.exists();
     if is_new_default && let Err(error) = check(Path::new(RETHINKDB_DIRECTORY)) {
-        if std::env::args_os().next().is_some_and(|program| Path::new(&program).ends_with("rethinkdb")) {
-            return Err(error);
-        }
-        eprintln!(
-            "warning: this server starts empty, without the tables in {RETHINKDB_DIRECTORY}; see `photondb migrate`"
-        );
+        let remedy = format!("To start an empty server beside it, run `mkdir {OWN_DIRECTORY}` first");
+        return Err(CommandError::Refused(format!("{}. {remedy}", error.to_string().trim_end_matches('.'))));
     }
     Ok(())
 }

@@ -1,12 +1,14 @@
-//! The users, grants and storages in a dump.
+//! Restores the users, grants and storages in a dump.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use photondb_catalog::{ADMIN, SYSTEM_DATABASE};
+use photondb_catalog::{ADMIN, APP, AUTH_DATABASE, SYSTEM_DATABASE, TREE_DATABASE};
 use photondb_client::Term;
 use photondb_datum::{Datum, Object};
 use photondb_reql::TermType;
-use photondb_restore::{Cause, Server, TableName, Target};
+use photondb_restore::{
+    BUCKETS_DATABASE, Cause, Identities, Server, TableName, Target, UNFINISHED, items, text,
+};
 
 use crate::command_error::CommandError;
 use crate::output::plain_text;
@@ -14,19 +16,69 @@ use crate::progress::Progress;
 use crate::session::Session;
 
 /// The system tables whose rows the dump has, under their names.
-const SECRETS: &str = "secrets";
-const PERMISSIONS: &str = "permissions";
+pub const SECRETS: &str = "secrets";
+pub const PERMISSIONS: &str = "permissions";
+/// The field with the result of [`database_ids`].
+pub const DATABASE_IDS: &str = "database_ids";
+/// The databases in which a server creates tables by itself.
+const SERVER_DATABASES: [&str; 5] = [AUTH_DATABASE, BUCKETS_DATABASE, TREE_DATABASE, "fluxion", "photondb"];
 
-fn system(table: &str) -> Term {
+/// The term for a system table.
+pub fn system(table: &str) -> Term {
     Term::db(SYSTEM_DATABASE).table_of(table)
 }
 
-/// Reads them from a server.
-pub fn read(session: &mut Session) -> Result<Datum, CommandError> {
-    let secrets = session.run(&system(SECRETS)).map_err(|error| {
-        error.unfinished("--users needs `admin` or the role `system`, at a server of this version")
-    })?;
-    Ok(Datum::object([(SECRETS, secrets), (PERMISSIONS, session.run(&system(PERMISSIONS))?)]))
+/// Whether a server is new, so that the users of a dump cannot open anything but what the dump brings. That also holds after
+/// an interrupted restore.
+pub fn is_new_server(
+    session: &mut Session,
+    saved: &Object,
+    present: &Identities,
+) -> Result<bool, CommandError> {
+    let known = Identities::saved(Some(saved));
+    let has_no_others =
+        present.names().all(|name| [ADMIN, APP].contains(&name) || known.agree(present, name));
+    if !has_no_others || read_secrets(session)?.is_none() {
+        return Ok(false);
+    }
+
+    // The users that the source lacks now have been dropped on purpose.
+    let saved_ids = items(saved.get(DATABASE_IDS));
+    let is_source = items(Some(database_ids(session)?)).iter().any(|id| saved_ids.contains(id));
+
+    let is_finished = |table: &Datum| {
+        text(table, "db").is_some_and(|database| !SERVER_DATABASES.contains(&database.as_str()))
+            && table.get("data").and_then(|data| data.get(UNFINISHED)).is_none()
+    };
+    let tables = session.run(&system("table_config").pluck(vec!["db", "data"]).coerce_to("array"))?;
+    Ok(!is_source && !items(Some(tables)).iter().any(is_finished))
+}
+
+/// The rows of `secrets`. `None` if the server has no such table, or the user may not read it.
+pub fn read_secrets(session: &mut Session) -> Result<Option<Datum>, CommandError> {
+    match session.run(&system(SECRETS).coerce_to("array")) {
+        Err(error) if matches!(Session::cause(&error), Cause::Missing | Cause::Denied) => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+/// The ids of all databases, by which a server is recognized.
+pub fn database_ids(session: &mut Session) -> Result<Datum, CommandError> {
+    session.run(&system("db_config").field("id").coerce_to("array"))
+}
+
+/// The name of the user that a row of `secrets` describes. `None` for a storage.
+pub fn user_in(secret: &Datum) -> Option<String> {
+    match &items(secret.get("id"))[..] {
+        [kind, name] if kind.as_str() == Some("user") => Some(plain_text(name)),
+        _ => None,
+    }
+}
+
+/// The same content of a dump without its storages.
+pub fn without_storages(saved: Object) -> Object {
+    let users = items(saved.get(SECRETS)).into_iter().filter(|row| user_in(row).is_some());
+    saved.with(SECRETS.into(), Datum::array(users.collect::<Vec<_>>()))
 }
 
 /// A running restore of them. What the server already has stays as it is.

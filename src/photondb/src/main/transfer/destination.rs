@@ -4,7 +4,7 @@ use clap::Args;
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_restore::{
-    Cause, Destination, Load, Report, RestoreOptions, Server, Severity, TableName, Target,
+    Cause, Destination, Load, Namesakes, Report, RestoreOptions, Server, Severity, TableName, Target,
 };
 
 use crate::command_error::CommandError;
@@ -36,6 +36,21 @@ impl Placement {
             omits_indexes,
             ..RestoreOptions::default()
         }
+    }
+}
+
+/// The option of commands that write rows with owners.
+#[derive(Debug, Args)]
+pub struct NamesakeOption {
+    /// Give rows, keys and functions to users who have the names of their owners, but may be other persons
+    #[arg(long)]
+    allow_namesakes: bool,
+}
+
+impl NamesakeOption {
+    /// What it means for a restore.
+    pub fn policy(&self) -> Namesakes {
+        if self.allow_namesakes { Namesakes::Allowed } else { Namesakes::Refused("--allow-namesakes") }
     }
 }
 

@@ -1,8 +1,9 @@
 //! `photondb dump`: writes tables to an archive.
 
 use std::io::{self, BufWriter, Write};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::time::Duration;
 
 use clap::Args;
 use photondb_archive::{ArchiveWriter, TableDescription};
@@ -16,8 +17,9 @@ use crate::command_error::{self, CommandError};
 use crate::output::{counted, number};
 use crate::progress::Progress;
 use crate::session::Session;
-use crate::transfer::access;
+use crate::transfer::completeness::Completeness;
 use crate::transfer::nameless_file::{NamelessFile, exists_already, folder_of};
+use crate::transfer::saved_access::{self, Contents, UserChoice};
 use crate::transfer::snapshot::Reading;
 use crate::transfer::table_choice::{
     DATABASE_DEFAULT, DatabaseOption, NO_TABLE, TableChoice, TableName, add_schema, is_chosen, unmatched,
@@ -33,7 +35,10 @@ Examples:
   photondb dump --data-dir photondb_data -f - | ssh backup.example 'cat > shop.tar.gz'
       Dump a directory that no server uses to the standard output.
 
-All tables show one moment. The archive has RethinkDB's format: its tools can restore it, and
+All tables show one moment. A dump that would lack anything fails. It has the users that its tables
+concern, with the hashes of their passwords and their grants.
+
+The archive has RethinkDB's format: its tools can restore it, and
 `photondb restore` reads theirs. Only you can read the file. It gets its name when it is complete.";
 
 /// The database that contains no documents of users.
@@ -57,9 +62,17 @@ pub struct DumpArguments {
     #[command(flatten)]
     db: DatabaseOption,
 
-    /// Also dump users with the hashes of their passwords, grants, and storages with their credentials
+    /// Dump all users even with --export, and also the storages with their credentials
     #[arg(long)]
     users: bool,
+
+    /// Leave out the passwords and grants of users; a restore then only keeps their names taken
+    #[arg(long, conflicts_with = "users")]
+    without_users: bool,
+
+    /// Succeed although the dump lacks denials, hooks, settings, users or tables, or shows several moments
+    #[arg(long)]
+    allow_incomplete: bool,
 
     /// Overwrite the file if it exists
     #[arg(long)]
@@ -79,6 +92,20 @@ pub struct DumpArguments {
 
     #[command(flatten)]
     tool: ToolArguments,
+}
+
+impl DumpArguments {
+    fn completeness(&self) -> Completeness {
+        if self.allow_incomplete { Completeness::Waived } else { Completeness::Required }
+    }
+
+    fn user_choice(&self) -> UserChoice {
+        match (self.users, self.without_users) {
+            (true, _) => UserChoice::AllWithStorages,
+            (_, true) => UserChoice::OnlyNames,
+            _ => UserChoice::Concerned,
+        }
+    }
 }
 
 /// The results of a dump.
@@ -106,16 +133,17 @@ fn dump(arguments: &DumpArguments) -> Result<(), CommandError> {
     let pool = arguments.tool.session.pool()?;
     let mut session = pool.open()?;
     let choices = arguments.db.choices(&arguments.export)?;
-    let denials = read_denials(&mut session)?;
-    let chosen = Chosen::find(&mut session, &choices, "--export", &denials)?;
-    let mut tables = describe_all(&mut session, chosen.tables, "--export", &denials)?;
-    add_deleted_rows(&mut session, &mut tables, &denials)?;
-    let access = arguments.users.then(|| access::read(&mut session)).transpose()?;
+    let completeness = arguments.completeness();
+    let (empty_databases, tables) = describe_chosen(&mut session, &choices, completeness)?;
+    let contents =
+        Contents { tables: &tables, empty_databases: &empty_databases, is_whole: choices.is_empty() };
+    let access = saved_access::read(&mut session, &contents, arguments.user_choice(), completeness)?;
     let estimate = tables.iter().filter_map(TableDescription::documents_estimate).sum();
     let progress = Progress::start(estimate, arguments.tool.quiet);
     let reading = Reading {
         pool: &pool,
-        denials: &denials,
+        choices: &choices,
+        completeness,
         folder: arguments.temp_dir.as_deref().unwrap_or_else(|| folder_of(&path)),
         read_outdated: arguments.read_outdated,
         clients: usize::from(arguments.clients),
@@ -125,8 +153,8 @@ fn dump(arguments: &DumpArguments) -> Result<(), CommandError> {
         let out = BufWriter::with_capacity(BUFFER_BYTES, out);
         let mut archive = ArchiveWriter::new(out, &top, begun_ms / 1000);
         access.iter().try_for_each(|access| archive.add_access(access))?;
-        add_empty_databases(&chosen.empty_databases, &mut archive)?;
-        add_plugins(session, &tables, choices.is_empty(), &mut archive)?;
+        add_empty_databases(&empty_databases, &mut archive)?;
+        add_plugins(session, &tables, choices.is_empty(), completeness, &mut archive)?;
         let mut totals = Totals::default();
         reading.all(tables, |table, spool| {
             totals.tables += 1;
@@ -148,7 +176,16 @@ fn dump(arguments: &DumpArguments) -> Result<(), CommandError> {
     if arguments.tool.quiet || to_output {
         return Ok(());
     }
-    let Totals { tables, documents: rows, .. } = totals;
+    report(arguments, &path, &totals, elapsed)
+}
+
+fn report(
+    arguments: &DumpArguments,
+    path: &Path,
+    totals: &Totals,
+    elapsed: Duration,
+) -> Result<(), CommandError> {
+    let Totals { tables, documents: rows, .. } = *totals;
     let seconds = elapsed.as_secs_f64();
     let sentence = format!(
         "Dumped {} with {} and {} to {} ({}) in {seconds:.1} s",
@@ -182,11 +219,12 @@ fn add_empty_databases<W: Write>(
     Ok(archive.add_empty_databases(&Datum::object(described))?)
 }
 
-/// Adds the plugins that the tables use, or all if the dump `is_whole`. Warns about those that the user cannot read.
+/// Adds the plugins that the tables use, or all if the dump `is_whole`.
 fn add_plugins<W: Write>(
     mut session: Session,
     tables: &[TableDescription],
     is_whole: bool,
+    completeness: Completeness,
     archive: &mut ArchiveWriter<W>,
 ) -> Result<(), CommandError> {
     let mut labels = plugins::used_by(tables);
@@ -196,16 +234,16 @@ fn add_plugins<W: Write>(
     for label in labels {
         match plugins::source(&mut session, &label)? {
             Some(source) => archive.add_plugin(&label, &Datum::Object(source))?,
-            None => eprintln!(
-                "photondb: plugin {label} is not included, because it cannot be read from rethinkdb.plugin_code"
-            ),
+            None => completeness.excuse(format!(
+                "plugin {label} is not included, because it cannot be read from rethinkdb.plugin_code"
+            ))?,
         }
     }
     Ok(())
 }
 
 /// Adds the tables with the rows that SQL has deleted from some tables.
-fn add_deleted_rows(
+pub fn add_deleted_rows(
     session: &mut Session,
     tables: &mut Vec<TableDescription>,
     denials: &Denials,
@@ -220,12 +258,24 @@ fn add_deleted_rows(
     Ok(())
 }
 
-/// Warns if the user may not read them.
-fn read_denials(session: &mut Session) -> Result<Denials, CommandError> {
-    Ok(Denials::read(session)?.unwrap_or_else(|| {
-        eprintln!("photondb: denials are not included, because rethinkdb.permissions cannot be read");
-        Denials::default()
-    }))
+/// Reads all that a dump has besides documents, plugins and users.
+fn describe_chosen(
+    session: &mut Session,
+    choices: &[TableChoice],
+    completeness: Completeness,
+) -> Result<(Vec<EmptyDatabase>, Vec<TableDescription>), CommandError> {
+    let denials = Denials::read(session)?;
+    let has_denials = denials.is_some();
+    let denials = denials.unwrap_or_default();
+
+    let chosen = Chosen::find(session, choices, "--export", &denials)?;
+    let mut tables = describe_all(session, chosen.tables, "--export", &denials, completeness)?;
+    add_deleted_rows(session, &mut tables, &denials)?;
+    if !has_denials {
+        completeness
+            .excuse("denials are not included, because rethinkdb.permissions cannot be read".to_owned())?;
+    }
+    Ok((chosen.empty_databases, tables))
 }
 
 /// What a dump or a migration copies.
@@ -318,7 +368,7 @@ pub fn describe_tables(
     denials: &Denials,
 ) -> Result<Vec<TableDescription>, CommandError> {
     let names = chosen_tables(session, choices, flag)?;
-    describe_all(session, names, flag, denials)
+    describe_all(session, names, flag, denials, Completeness::Waived)
 }
 
 fn describe_all(
@@ -326,8 +376,10 @@ fn describe_all(
     names: Vec<TableName>,
     flag: &str,
     denials: &Denials,
+    completeness: Completeness,
 ) -> Result<Vec<TableDescription>, CommandError> {
     let mut tables = Vec::with_capacity(names.len());
+    let mut omissions = Vec::new();
     for name in names {
         let described = describe(session, &name, denials).map_err(|error| match name.database == AUTH_DATABASE {
             true => CommandError::Refused(format!(
@@ -338,8 +390,11 @@ fn describe_all(
             }
             false => error,
         })?;
-        described.omissions.iter().for_each(|omission| eprintln!("photondb: {omission}"));
+        omissions.extend(described.omissions);
         tables.push(described.description);
     }
+
+    // A table that cannot be read at all is the more useful error.
+    omissions.into_iter().try_for_each(|omission| completeness.excuse(omission))?;
     Ok(tables)
 }

@@ -6,6 +6,7 @@ use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_files::DeclaredColumns;
 use photondb_reql::{Constraint, EXACT_TIMES, Reason, legacy};
+use photondb_restore::JsonTexts;
 
 use crate::command_error::CommandError;
 use crate::session::{Session, Ticket};
@@ -87,6 +88,7 @@ pub struct Loader<'a> {
     refused: Option<Refused>,
     not_inserted: NotInserted,
     postponed: Option<Postponed>,
+    json_texts: Option<JsonTexts>,
     /// The position of the first row that was postponed.
     first_postponed: Option<u64>,
 }
@@ -123,6 +125,7 @@ impl<'a> Loader<'a> {
             refused: None,
             not_inserted: NotInserted::default(),
             postponed: None,
+            json_texts: None,
             first_postponed: None,
         }
     }
@@ -132,6 +135,12 @@ impl<'a> Loader<'a> {
     pub fn counting_refused(mut self) -> Self {
         self.refused = Some(Refused::default());
         self
+    }
+
+    /// Gives `json` columns the texts that the documents of a dump carry.
+    #[must_use]
+    pub fn with_json_texts(self, json_texts: Option<JsonTexts>) -> Self {
+        Self { json_texts, ..self }
     }
 
     /// Lets rows refer to later ones, if the table with this `info` refers to itself.
@@ -150,10 +159,10 @@ impl<'a> Loader<'a> {
 
     /// Adds a document. `place` is its line or row number in error messages.
     pub fn push(&mut self, document: Datum, place: u64) -> Result<(), CommandError> {
-        let mut term = Term::from(&document);
-        if term.wire().len() > LITERAL_BYTES_MAX {
-            term = compact(&document, COMPACT_DEPTH_MAX);
-        }
+        let term = match &self.json_texts {
+            Some(texts) => texts.term(&document, literal),
+            None => literal(&document),
+        };
         self.batch.bytes += term.wire().len();
         self.batch.terms.push(term);
         self.batch.rows.push((document, place));
@@ -305,6 +314,12 @@ impl<'a> Loader<'a> {
         }
         None
     }
+}
+
+/// A term for a value that fits into a query if it can.
+fn literal(value: &Datum) -> Term {
+    let term = Term::from(value);
+    if term.wire().len() > LITERAL_BYTES_MAX { compact(value, COMPACT_DEPTH_MAX) } else { term }
 }
 
 /// A term for a value, with strings as binary data where that is shorter. JSON takes six bytes for a control character.

@@ -1,6 +1,7 @@
 //! The commands that move documents into and out of a server.
 
 mod access;
+mod completeness;
 mod destination;
 mod documents;
 pub mod dump;
@@ -12,6 +13,7 @@ pub mod migrate;
 pub mod nameless_file;
 mod postponed;
 pub mod restore;
+mod saved_access;
 mod snapshot;
 pub mod table_choice;
 pub mod table_reader;

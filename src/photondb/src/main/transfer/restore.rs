@@ -10,7 +10,9 @@ use clap::Args;
 use photondb::{Database, DatabaseOptions};
 use photondb_archive::{Archive, ArchivedTable, Documents};
 use photondb_datum::{Datum, Object};
-use photondb_restore::{Cause, EmptyDatabase, Load, RestoreOptions, Server, Target, plugins};
+use photondb_restore::{
+    Cause, EmptyDatabase, Identities, JsonTexts, Load, RestoreOptions, RowOwners, Server, Target, plugins,
+};
 
 use crate::admin::restore_backup::{self, RestoreBackupArguments};
 use crate::command_error::{self, CommandError};
@@ -18,8 +20,8 @@ use crate::output::{counted, number};
 use crate::printable::printable;
 use crate::progress::Progress;
 use crate::session::Session;
-use crate::transfer::access::Access;
-use crate::transfer::destination::{self, Incomplete, Placement};
+use crate::transfer::access::{self, Access};
+use crate::transfer::destination::{self, Incomplete, NamesakeOption, Placement};
 use crate::transfer::loader::{Conflict, LoadOptions, Loader, Refused};
 use crate::transfer::table_choice::{
     DatabaseOption, NO_TABLE, TableChoice, TableName, add_schema, is_chosen, unmatched, with_saved_schemas,
@@ -42,7 +44,9 @@ Examples:
 
 Missing databases and tables are created. If a table already exists, nothing is restored, unless
 --force is set. That also completes a restore that was interrupted. Archives can be created by
-`photondb dump` or RethinkDB's tools.";
+`photondb dump` or RethinkDB's tools.
+
+A new server also gets the users of the dump. Elsewhere, the names of missing owners are kept taken.";
 
 /// Maximum number of times that documents are offered to existing tables, whose foreign keys may need other ones first.
 const PASSES_MAX: usize = 50;
@@ -67,9 +71,16 @@ pub struct RestoreArguments {
     #[arg(long)]
     force: bool,
 
-    /// Also create the missing users, grants and storages of a dump that was made with --users
+    /// Create the missing users and their grants also on a server that is in use, and the storages
     #[arg(long)]
     users: bool,
+
+    /// Create no users even on a new server; the names of owners are kept taken instead
+    #[arg(long, conflicts_with = "users")]
+    without_users: bool,
+
+    #[command(flatten)]
+    namesakes: NamesakeOption,
 
     /// Create tables without their `ttl`, so that documents stay which have expired since they were saved
     #[arg(long)]
@@ -142,8 +153,7 @@ fn restore(arguments: &RestoreArguments) -> Result<(), CommandError> {
     let is_chosen = |archived: &&ArchivedTable| is_chosen(&choices, &archived.database, &archived.table);
     let bytes = archive.tables().iter().filter(is_chosen).map(|archived| archived.documents_bytes).sum();
     let progress = Progress::start(bytes, arguments.tool.quiet);
-    let access =
-        arguments.users.then(|| Access::begin(&mut session, &access_of(&archive)?, &progress)).transpose()?;
+    let access = restore_users(&mut session, arguments, &archive, &choices, &progress)?;
     let source = Source { archive: &archive, arguments, progress: &progress };
     let restored =
         destination::restore(&mut session, &mut targets, &options, access, &progress, |session, tables| {
@@ -217,11 +227,35 @@ fn plugins_of(archive: &Archive, targets: &[Target], is_whole: bool) -> Result<V
     Ok(archive.plugins(|source| is_whole || used.contains(&plugins::label(source)))?)
 }
 
-fn access_of(archive: &Archive) -> Result<Object, CommandError> {
-    let missing = || {
-        CommandError::Refused("the archive has no users; `photondb dump --users` includes them".to_owned())
+/// Creates the users that the server is to get, and reserves the names of all other owners. Nothing is written before it is
+/// certain that no namesake gets anything.
+fn restore_users(
+    session: &mut Session,
+    arguments: &RestoreArguments,
+    archive: &Archive,
+    choices: &[TableChoice],
+    progress: &Progress,
+) -> Result<Option<Access>, CommandError> {
+    let saved = archive.access()?;
+    let present = Identities::read(session)?;
+    let mut owners =
+        RowOwners::new(Identities::saved(saved.as_ref()), present.clone(), arguments.namesakes.policy());
+    owners.add_archive(archive, |table| is_chosen(choices, &table.database, &table.table))?;
+    owners.check().map_err(CommandError::Refused)?;
+
+    let access = match saved.filter(|saved| saved.contains_key(access::SECRETS)) {
+        Some(saved) if arguments.users => Some(Access::begin(session, &saved, progress)?),
+        Some(saved) if !arguments.without_users && access::is_new_server(session, &saved, &present)? => {
+            Some(Access::begin(session, &access::without_storages(saved), progress)?)
+        }
+        None if arguments.users => return Err(CommandError::Refused("the archive has no users".to_owned())),
+        _ => None,
     };
-    archive.access()?.ok_or_else(missing)
+
+    for warning in owners.protect(session)? {
+        progress.warn(&format!("warning: {warning}"));
+    }
+    Ok(access)
 }
 
 /// The documents of an archive.
@@ -289,6 +323,7 @@ impl Source<'_> {
         progress.set_message(target.name.to_string());
         let name = format!("{} of {}, line", target.name, arguments.file.display());
         let mut loader = Loader::new(session, target.term(), name, options);
+        loader = loader.with_json_texts(target.description.as_ref().and_then(JsonTexts::saved));
         if target.existed {
             loader = loader.counting_refused();
         }

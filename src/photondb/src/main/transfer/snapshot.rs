@@ -1,6 +1,6 @@
 //! Reads the documents of all tables of a dump as of one moment, with descriptions that fit them.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::path::Path;
 use std::sync::mpsc::sync_channel;
 use std::thread;
@@ -11,13 +11,16 @@ use photondb_catalog::describes_plain_view;
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_datum::pseudo::keeping_microseconds;
-use photondb_reql::{READ_MODE, Reason, SNAPSHOT, TermType};
-use photondb_restore::{Denials, TableName, describe};
+use photondb_reql::{ErrorKind, READ_MODE, Reason, SNAPSHOT, TermType};
+use photondb_restore::{Cause, Denials, JsonTexts, Server, TableName, describe};
 
 use crate::command_error::CommandError;
 use crate::progress::Progress;
 use crate::session::{Rows, Session, SessionPool};
+use crate::transfer::completeness::Completeness;
 use crate::transfer::documents::in_order;
+use crate::transfer::dump::{add_deleted_rows, chosen_tables};
+use crate::transfer::table_choice::TableChoice;
 use crate::transfer::table_reader::read_tables;
 
 /// The parts of a table's description that its documents must agree with.
@@ -27,10 +30,36 @@ const SNAPSHOTS_MAX: usize = 20;
 
 type Finished = (TableDescription, TableSpool);
 
+/// What has happened to some tables since they were described.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Change {
+    None,
+    Reshaped,
+    /// One was dropped or renamed.
+    Gone,
+}
+
+/// Whether the documents are read with the texts of their `json` columns.
+#[derive(Clone, Copy)]
+enum Texts {
+    Kept,
+    Lost,
+}
+
+impl Texts {
+    fn of(self, table: &TableDescription) -> Option<JsonTexts> {
+        match self {
+            Self::Kept => JsonTexts::for_table(table),
+            Self::Lost => None,
+        }
+    }
+}
+
 /// What all tables of a dump are read with.
 pub struct Reading<'a> {
     pub pool: &'a SessionPool,
-    pub denials: &'a Denials,
+    pub choices: &'a [TableChoice],
+    pub completeness: Completeness,
     /// For temporary files.
     pub folder: &'a Path,
     pub read_outdated: bool,
@@ -46,12 +75,18 @@ impl Reading<'_> {
         tables: Vec<TableDescription>,
         mut done: impl FnMut(&TableDescription, TableSpool) -> Result<(), CommandError>,
     ) -> Result<(), CommandError> {
+        let texts = self.texts(&tables)?;
+        let mut done = |table: &TableDescription, spool| match texts.of(table) {
+            Some(texts) => done(&texts.announce(table.clone()), spool),
+            None => done(table, spool),
+        };
+
         if self.read_outdated || !self.has_snapshots(&tables)? {
             if tables.len() > 1 {
                 self.progress
                     .note("note: the tables are read one by one, so they may show different moments");
             }
-            let queries: Vec<_> = tables.iter().map(|table| self.documents(table).start()).collect();
+            let queries: Vec<_> = tables.iter().map(|table| self.documents(table, texts).start()).collect();
             let take = |position, mut rows: Rows<'_>| self.spool(&tables[position], &mut rows);
             return read_tables(self.pool, self.clients, &queries, take, |position, spool| {
                 done(&tables[position], spool)
@@ -59,8 +94,9 @@ impl Reading<'_> {
         }
         let (sender, receiver) = sync_channel(1);
         thread::scope(|scope| {
-            let read =
-                move || keeping_microseconds(|| self.read(tables.into(), |table| sender.send(table).is_ok()));
+            let read = move || {
+                keeping_microseconds(|| self.read(tables.into(), texts, |table| sender.send(table).is_ok()))
+            };
             // Documents may be deeply nested.
             let reader = thread::Builder::new().stack_size(THREAD_STACK_BYTES).spawn_scoped(scope, read);
             let reader = reader.map_err(CommandError::Thread)?;
@@ -69,12 +105,34 @@ impl Reading<'_> {
         })
     }
 
+    fn texts(&self, tables: &[TableDescription]) -> Result<Texts, CommandError> {
+        let Some(table) = tables.iter().find(|table| JsonTexts::for_table(table).is_some()) else {
+            return Ok(Texts::Kept);
+        };
+        match self.pool.open()?.run(&JsonTexts::probe()) {
+            Err(error) if is_unknown_feature(&error) => {
+                self.completeness.excuse(format!(
+                    "the json columns of table {} lose their original texts, because the server is of an earlier version",
+                    name_of(table)
+                ))?;
+                Ok(Texts::Lost)
+            }
+            result => result.map(|_| Texts::Kept),
+        }
+    }
+
     /// RethinkDB and earlier versions have none.
     fn has_snapshots(&self, tables: &[TableDescription]) -> Result<bool, CommandError> {
         let Some(first) = tables.first() else { return Ok(true) };
         let probe = name_of(first).term().type_of().start_with(&[(READ_MODE, SNAPSHOT.into())]);
         match self.pool.open()?.value(&probe) {
-            Err(error) if error.query().is_some() => Ok(false),
+            Err(error) if is_unknown_feature(&error) => Ok(false),
+            Err(error) if Session::cause(&error) == Cause::Denied => self
+                .completeness
+                .excuse(format!("the tables cannot be read at one moment: {error}"))
+                .map(|()| false),
+            // The table has been dropped since, which the first snapshot notices.
+            Err(error) if matches!(error.reason(), Reason::Missing(_)) => Ok(true),
             result => result.map(|_| true),
         }
     }
@@ -83,85 +141,119 @@ impl Reading<'_> {
     fn read(
         &self,
         mut rest: VecDeque<TableDescription>,
+        texts: Texts,
         finish: impl Fn(Finished) -> bool,
     ) -> Result<(), CommandError> {
         let (mut reader, mut describer) = (self.pool.open()?, self.pool.open()?);
-        let count = rest.len();
+        let mut has_finished_any = false;
         for _ in 0..SNAPSHOTS_MAX {
             if rest.is_empty() {
                 return Ok(());
             }
-            let rows = reader.rows(&self.query(&rest));
+            let rows = reader.rows(&self.query(&rest, texts));
+
             // The snapshot lies between both descriptions, and the identities of the second continue beyond its rows.
-            if self.describe_again(&mut describer, &mut rest, |table| table.field("columns").is_some())? {
-                continue;
-            }
-            let read = rows.and_then(|mut rows| {
-                while let Some(table) = rest.front() {
-                    let spool = self.spool(table, &mut rows)?;
-                    if !rest.pop_front().is_some_and(|table| finish((table, spool))) {
-                        break;
+            let mut change =
+                self.describe_again(&mut describer, &mut rest, |table| table.field("columns").is_some())?;
+            if change == Change::None {
+                let read = rows.and_then(|mut rows| {
+                    while let Some(table) = rest.front() {
+                        let spool = self.spool(table, &mut rows)?;
+                        has_finished_any = true;
+                        if !rest.pop_front().is_some_and(|table| finish((table, spool))) {
+                            break;
+                        }
                     }
+                    Ok(())
+                });
+                let Err(error) = read else { return Ok(()) };
+                if error.query().is_some() {
+                    change = self.describe_again(&mut describer, &mut rest, |_| true)?;
                 }
-                Ok(())
-            });
-            let Err(error) = read else { return Ok(()) };
-            let has_finished_any = rest.len() < count;
-            if error.query().is_none() || !self.describe_again(&mut describer, &mut rest, |_| true)? {
-                return Err(error);
+                if change == Change::None {
+                    return Err(error);
+                }
             }
-            if let Some(next) = rest.front().filter(|_| has_finished_any) {
-                self.progress.warn(&format!(
-                    "warning: a table was replaced or dropped, so {} and those after it show a later moment",
-                    name_of(next)
-                ));
+
+            if has_finished_any {
+                let text = "a table was replaced, renamed or dropped during the dump, so its tables show different moments";
+                self.progress.suspend(|| self.completeness.excuse(text.to_owned()))?;
+            } else if change == Change::Gone {
+                self.add_renamed(&mut describer, &mut rest)?;
             }
         }
         Err(CommandError::Refused("the tables keep changing; dump them after the migration".to_owned()))
     }
 
-    /// Replaces some descriptions by current ones. Returns whether one has another shape, or is gone.
+    /// Replaces some descriptions by current ones, and removes those of tables that are gone.
     fn describe_again(
         &self,
         session: &mut Session,
         tables: &mut VecDeque<TableDescription>,
         is_wanted: impl Fn(&TableDescription) -> bool,
-    ) -> Result<bool, CommandError> {
-        let mut has_changed = false;
+    ) -> Result<Change, CommandError> {
+        let denials = Denials::read(session)?.unwrap_or_default();
+        let mut change = Change::None;
         for table in std::mem::take(tables) {
             if !is_wanted(&table) {
                 tables.push_back(table);
                 continue;
             }
-            let name = name_of(&table);
-            match describe(session, &name, self.denials) {
+            match describe(session, &name_of(&table), &denials) {
                 Ok(current) => {
-                    has_changed |= current.description.settings(&SHAPE) != table.settings(&SHAPE);
+                    if current.description.settings(&SHAPE) != table.settings(&SHAPE) {
+                        change = change.max(Change::Reshaped);
+                    }
                     tables.push_back(current.description);
                 }
-                Err(error) if matches!(error.reason(), Reason::Missing(_)) => {
-                    self.progress
-                        .warn(&format!("warning: table {name} is left out: it was dropped or renamed"));
-                    has_changed = true;
-                }
+                Err(error) if matches!(error.reason(), Reason::Missing(_)) => change = Change::Gone,
                 Err(error) => return Err(error),
             }
         }
-        Ok(has_changed)
+        Ok(change)
+    }
+
+    /// Adds the chosen tables that are not among these. A table that is gone may be one of them.
+    fn add_renamed(
+        &self,
+        session: &mut Session,
+        tables: &mut VecDeque<TableDescription>,
+    ) -> Result<(), CommandError> {
+        let known: BTreeSet<_> = tables.iter().map(name_of).collect();
+        let denials = Denials::read(session)?.unwrap_or_default();
+
+        let mut added = Vec::new();
+        for name in chosen_tables(session, self.choices, "--export")? {
+            if !known.contains(&name) {
+                let described = describe(session, &name, &denials)?;
+                described
+                    .omissions
+                    .into_iter()
+                    .try_for_each(|omission| self.completeness.excuse(omission))?;
+                added.push(described.description);
+            }
+        }
+        add_deleted_rows(session, &mut added, &denials)?;
+        tables.extend(added);
+        Ok(())
     }
 
     /// The documents of one table after the other, each followed by a number.
-    fn query(&self, tables: &VecDeque<TableDescription>) -> Vec<u8> {
+    fn query(&self, tables: &VecDeque<TableDescription>, texts: Texts) -> Vec<u8> {
         let end = Term::call(TermType::Range, &[1.into()], &[]);
-        let parts: Vec<_> = tables.iter().flat_map(|table| [self.documents(table), end.clone()]).collect();
+        let parts: Vec<_> =
+            tables.iter().flat_map(|table| [self.documents(table, texts), end.clone()]).collect();
         Term::call(TermType::Union, &parts, &[("interleave", false.into())])
             .start_with(&[(READ_MODE, SNAPSHOT.into())])
     }
 
-    fn documents(&self, table: &TableDescription) -> Term {
+    fn documents(&self, table: &TableDescription, texts: Texts) -> Term {
         match table.is_in_memory() || table.settings(&["sql"]).as_ref().is_some_and(describes_plain_view) {
             true => Term::call(TermType::Range, &[0.into()], &[]),
-            false => in_order(table, self.read_outdated),
+            false => {
+                let documents = in_order(table, self.read_outdated);
+                texts.of(table).map(|texts| texts.select(&documents)).unwrap_or(documents)
+            }
         }
     }
 
@@ -175,6 +267,11 @@ impl Reading<'_> {
         }
         Ok(spool)
     }
+}
+
+/// Whether a server has not understood a query, as opposed to being unable to answer it now.
+fn is_unknown_feature(error: &CommandError) -> bool {
+    error.query().is_some_and(|error| matches!(error.kind, ErrorKind::Compile | ErrorKind::QueryLogic))
 }
 
 fn name_of(table: &TableDescription) -> TableName {

@@ -28,6 +28,9 @@ pub struct ExportArguments {
     /// Write each value on a line of its own
     #[arg(long)]
     pretty: bool,
+    /// Succeed although clients write meanwhile, so that the parts of the file show different moments
+    #[arg(long)]
+    allow_inconsistent: bool,
     /// Replace files that exist
     #[arg(long)]
     overwrite_file: bool,
@@ -86,6 +89,13 @@ fn write_data(
     loop {
         let page = namespace.leaves(&arguments.path, after.as_ref())?;
         is_consistent &= *sequence.get_or_insert_with(|| page.sequence.clone()) == page.sequence;
+        if !is_consistent && !arguments.allow_inconsistent {
+            let text =
+                "clients wrote to the tree during the export, so its parts would show different moments";
+            return Err(CommandError::Refused(text.to_owned()).unfinished(
+                "`photondb dump -e tree` saves one moment; --allow-inconsistent exports anyway",
+            ));
+        }
         if page.has_more && page.leaves.is_empty() {
             let text = "the server has found only rows that are no values; `photondb tree check` counts them";
             return Err(CommandError::Refused(text.to_owned()));

@@ -55,7 +55,7 @@ fn a_missing_file_does_not_become_the_secret() {
 
 #[test]
 #[ignore = "needs a cluster"]
-fn members_warn_if_their_secret_is_a_path() {
+fn a_member_whose_secret_is_a_path_only_starts_with_a_new_one() {
     let folder = tempfile::tempdir().expect("a folder");
     let missing = folder.path().join("photondb_cluster_secret_file").display().to_string();
     let file = folder.path().join("secret");
@@ -63,8 +63,12 @@ fn members_warn_if_their_secret_is_a_path() {
     let mut server = Server::new(folder.path(), "first");
     started(&mut server, &["--cluster-secret-file", file.to_str().expect("a path")]);
     server.stop();
-    started(&mut server, &["--cluster-secret", &missing]);
-    assert!(log(&server).contains("the secret of this cluster is the path"));
+    server.start(&["--cluster-secret", &missing]);
+    let error = server.failure();
+    assert!(error.contains("is the path") && error.contains("--cluster-secret-file"), "{error}");
+
+    fs::write(&file, SECRET).expect("written");
+    started(&mut server, &["--cluster-secret-file", file.to_str().expect("a path")]);
 }
 
 /// What a server answers first to a proxy that continues a session with a ticket.

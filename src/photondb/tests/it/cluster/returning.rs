@@ -77,6 +77,30 @@ fn servers_recover_from_older_snapshots() {
 }
 
 #[test]
+fn the_only_server_needs_its_log_or_a_repair() {
+    let folder = TempDir::new().expect("a folder");
+    let mut ann = Server::new(folder.path(), "ann");
+    ann.start(&[]);
+    run(&ann, "r.tableCreate('t')");
+    ann.stop();
+    let directory = ann.directory.clone();
+    let offline =
+        |words: &[&str]| Command::new(PROGRAM).args(words).arg(&directory).output().expect("it runs");
+    let checked = offline(&["check"]);
+    assert!(checked.status.success() && String::from_utf8_lossy(&checked.stdout).contains("cluster/log"));
+
+    fs::remove_dir_all(directory.join("cluster/log")).expect("removed");
+    assert!(!offline(&["check"]).status.success());
+    let refused = offline(&["serve", "--driver-port=0", "--no-http-admin", "-d"]);
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("photondb cluster repair"), "{refused:?}");
+    assert!(!offline(&["check"]).status.success(), "the new, empty log is no better");
+
+    succeed(&ann, &["repair", "--yes"]);
+    ann.start(&[]);
+    assert_eq!(run(&ann, "r.table('t').count()"), "0");
+}
+
+#[test]
 #[ignore = "needs a cluster"]
 fn servers_are_only_ready_after_they_have_caught_up() {
     let folder = TempDir::new().expect("a folder");

@@ -220,6 +220,14 @@ fn wiped_first_server_is_no_healthy_database() {
     let health = try_request(port, "GET /health/ready", "Accept: text/plain", "");
     assert!(health.starts_with("HTTP/1.1 503") && health.contains("another cluster"), "{health}");
 
+    let mut connection = guide.servers[0].connect().expect("a login");
+    for query in ["r.tableCreate('t')", "r.table('ticks')", "r.table('ticks').changes()"] {
+        let refusal = super::ask(&mut connection, query).expect_err(query);
+        assert!(refusal.contains("lost its directory"), "{refusal}");
+    }
+    let answer = try_request(port, "POST /api/query", "Content-Type: text/plain", "r.tableCreate('t')");
+    assert!(answer.contains("lost its directory"), "{answer}");
+
     // Its peers start with their usual command, but it cannot join them with this directory.
     let [one, two, _] = &mut guide.servers;
     two.stop();

@@ -53,6 +53,20 @@ fn a_new_secret_replaces_the_old_one_when_all_servers_have_it() {
     assert!(!old.directory.join("data").exists());
 }
 
+#[test]
+#[ignore = "needs a cluster"]
+fn a_member_sets_the_initial_password_before_it_has_clients() {
+    let folder = TempDir::new().expect("a folder");
+    let [ann, mut bob, _eve] = super::cluster(folder.path());
+    bob.stop();
+    bob.start(&["--initial-password=first"]);
+    wait("the password", || {
+        assert!(log_in(&bob, "").is_none());
+        log_in(&bob, "first")
+    });
+    assert!(log_in(&ann, "").is_none() && log_in(&ann, "first").is_some());
+}
+
 /// Waits for a number of changes. Trying a password again and again would make the server refuse logins for a while.
 fn wait_for_changes(server: &Server, count: usize) {
     let log = || fs::read_to_string(server.directory.with_extension("log")).expect("a log");

@@ -340,9 +340,10 @@ fn transfers_across_groups_continue_through_an_upgrade() {
     (0..3).for_each(|number| under_load(number, upgrade));
     under_load(0, |server| {
         let finish = || Some(tool(server, &["finish-upgrade"])).filter(|output| output.status.success());
-        assert_eq!(wait("the end of the upgrade", finish).stdout.trim_ascii(), br#"{"upgraded":true}"#);
+        // The last release has the same cluster level, so nothing is left to raise.
+        assert_eq!(wait("the end of the upgrade", finish).stdout.trim_ascii(), br#"{"upgraded":false}"#);
     });
-    // A restart reads what both levels have stored.
+    // A restart reads what both versions have stored.
     under_load(1, upgrade);
 
     assert_documents(&servers, transfers);

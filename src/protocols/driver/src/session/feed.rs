@@ -16,12 +16,13 @@ use photondb_base::Cancel;
 use photondb_base::limits::BATCH_BYTES_MAX;
 use photondb_plan::feed::{FeedRow, FeedStream};
 use photondb_reql::{ReqlError, final_error};
-use photondb_table::Budget;
+use photondb_table::{Budget, Seen};
 use photondb_wire::{ResponseNote, ResponseType, ResponseWriter, Token};
 use tokio::sync::Notify;
 use tokio::task::yield_now;
 use tokio::time::{sleep_until, timeout};
 
+use super::held_rows::HeldRows;
 use super::start::notes;
 use super::{Session, not_in_cache};
 use crate::fence::{Fence, FenceGuard};
@@ -88,6 +89,8 @@ struct FeedState {
     ended: bool,
     /// An error that occurred after rows, reported by the next response.
     failed: Option<Box<ReqlError>>,
+    /// The next response, while it waits for the log.
+    held: Option<Box<HeldRows>>,
     /// When the dispatcher reads the feed even if it is not woken.
     due: Option<Instant>,
 }
@@ -105,7 +108,7 @@ enum Next {
 
 /// The result of reading a feed once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Pulled {
+pub(super) enum Pulled {
     Nothing,
     Rows,
     /// The feed has ended; there may be last rows.
@@ -133,6 +136,7 @@ impl FeedDispatcher {
         let stream = state.stream.take();
         let requests = std::mem::take(&mut state.requests);
         state.ended = true;
+        state.held = None;
         drop(state);
         drop(stream);
         Some(requests)
@@ -211,7 +215,14 @@ impl OpenFeed {
         counted: Counted,
     ) -> Self {
         let (rows_max, notes) = (rows_max.min(FEED_BATCH_ROWS_MAX), notes(stream.as_ref()));
-        let state = FeedState { stream: Some(stream), requests: 0, ended: false, failed: None, due: None };
+        let state = FeedState {
+            stream: Some(stream),
+            requests: 0,
+            ended: false,
+            failed: None,
+            held: None,
+            due: None,
+        };
         Self { token, rows_max, notes, state: Mutex::new(state), cancel, _counted: counted }
     }
 
@@ -361,7 +372,19 @@ impl Session {
         let mut state = feed.state.lock();
         let state = &mut *state;
         loop {
+            if let Some(held) = state.held.take_if(|held| held.settle())
+                && held.pulled != Ok(Pulled::Nothing)
+            {
+                self.respond_with(feed, state, held.pulled, &held.rows);
+            }
             let Some(stream) = state.stream.as_deref_mut() else { return Next::Wait };
+            if state.held.is_some() {
+                // Other feeds may wait for the evaluation of later changes.
+                if !stream.prepares_by_reading() {
+                    stream.prepare();
+                }
+                return Next::Wait;
+            }
             if state.requests == 0 {
                 if stream.prepares_by_reading() {
                     return Next::Block;
@@ -378,7 +401,16 @@ impl Session {
                 return Next::Room;
             }
             rows.clear();
-            let pulled = pull(stream, &feed.budget(), rows, &mut state.failed);
+            let (pulled, seen) = Seen::collect(|| pull(stream, &feed.budget(), rows, &mut state.failed));
+            if let Some(seen) = seen {
+                let ready = Arc::clone(&self.dispatcher.ready);
+                let token = feed.token;
+                let reading = self.dispatcher.reading.enter();
+                let held =
+                    HeldRows::new(pulled, std::mem::take(rows), seen, reading, move || ready.add(token));
+                state.held = Some(Box::new(held));
+                return Next::Wait;
+            }
             if pulled == Ok(Pulled::Nothing) {
                 self.dispatcher.note_due(feed.token, state);
                 return Next::Wait;
@@ -396,6 +428,10 @@ impl Session {
             session.outbox.wait_for_room().await;
             let (stream, mut failed, is_wanted) = {
                 let mut state = feed.state.lock();
+                // The feed continues when its held rows have been sent.
+                if state.held.is_some() {
+                    return;
+                }
                 (state.stream.take(), state.failed.take(), state.requests > 0)
             };
             // Another task is reading the feed and will handle the request afterwards.
@@ -452,6 +488,7 @@ impl Session {
         }
         state.ended = true;
         state.stream = None;
+        state.held = None;
         self.dispatcher.feeds.lock().remove(&feed.token);
         for _ in 0..std::mem::take(&mut state.requests) {
             self.send_error(feed.token, &not_in_cache(feed.token));

@@ -6,6 +6,7 @@ mod call;
 mod compaction;
 mod feed;
 mod held;
+mod held_rows;
 mod open_query;
 mod sql;
 mod staged;

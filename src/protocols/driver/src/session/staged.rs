@@ -11,7 +11,7 @@ use photondb_base::Cancel;
 use photondb_wire::Token;
 
 use super::Session;
-use super::start::{figures, first_answer, send_first_response};
+use super::start::{Reply, figures, first_answer, send_first_response};
 use photondb_server::durability::not_applied;
 use photondb_server::metrics::QueryKind;
 use photondb_server::query_runner::{ForwardedQuery, ReadyQuery, Staging};
@@ -36,7 +36,7 @@ impl Session {
             Staging::Unfinished(forwarded) => return ControlFlow::Continue(forwarded),
         };
         let Some(write) = write else {
-            self.answer_inline(token, began, noreply, limits, started);
+            self.answer_inline(token, began, Reply { noreply, limits }, started, None);
             return ControlFlow::Break(());
         };
         let (kind, rows) = figures(&started);

@@ -9,7 +9,7 @@ use photondb_datum::Datum;
 use photondb_exec::{Answer, BatchLimits, Failure, Outcome, ResultStream, has_written};
 use photondb_plan::feed::{FeedKind, FeedStream};
 use photondb_reql::{ReqlError, final_error};
-use photondb_storage::Acknowledgement;
+use photondb_storage::{Acknowledgement, Seen};
 use photondb_wire::{ResponseNote, ResponseType, ResponseWriter, Token, write_atom, write_error};
 
 use super::Session;
@@ -18,9 +18,9 @@ use super::open_query::{OpenQuery, RowsGuard};
 use crate::fence::FenceGuard;
 use crate::outbox::Outbox;
 use photondb_server::admission::Admitted;
-use photondb_server::durability::wait_for_log;
+use photondb_server::durability::{wait_for_log, wait_for_seen};
 use photondb_server::metrics::QueryKind;
-use photondb_server::query_runner::{LongQuery, ReadyQuery};
+use photondb_server::query_runner::{LongQuery, ReadyQuery, failure};
 
 /// Estimated number of bytes that a row needs in a response in addition to its packed size.
 const ROW_BYTES: usize = 16;
@@ -75,20 +75,21 @@ impl Session {
         let (noreply, limits) = (query.noreply(), query.limits());
         let cancel = Cancel::default();
         let respond = |answer| first_answer(token, answer, limits, &cancel);
-        let started = self.runner.run_short(query, body, &cancel, respond)?;
-        self.answer_inline(token, began, noreply, limits, started);
+        let (started, seen) = self.runner.run_short(query, body, &cancel, respond)?;
+        self.answer_inline(token, began, Reply { noreply, limits }, started, seen);
         Some(())
     }
 
-    /// Sends the response of a query that has run on this thread, now or as soon as its writes are logged.
+    /// Sends the response of a query that has run on this thread, now or as soon as its writes are logged and those
+    /// that it has seen are durable.
     #[inline]
     pub(super) fn answer_inline(
         self: &Arc<Self>,
         token: Token,
         began: Instant,
-        noreply: bool,
-        limits: BatchLimits,
+        Reply { noreply, limits }: Reply,
         started: Result<Started, Failure>,
+        seen: Option<Seen>,
     ) {
         let (rest, acknowledgement) = match &started {
             Ok(started) => (&started.rest, started.acknowledgement),
@@ -97,7 +98,11 @@ impl Session {
         let engine = self.runner.database.engine.as_ref();
         let has_written = has_written(acknowledgement);
         let waits_for_feeds = has_written && self.dispatcher.len() > 0;
-        if !matches!(rest, Rest::Stream(_)) && !waits_for_feeds && acknowledgement.is_due(engine) {
+        if seen.is_none()
+            && !matches!(rest, Rest::Stream(_))
+            && !waits_for_feeds
+            && acknowledgement.is_due(engine)
+        {
             self.count(began, &started);
             if noreply {
                 self.finish_noreply(started.as_ref().err().map(|failure| &failure.error));
@@ -113,7 +118,7 @@ impl Session {
             }
             return;
         }
-        if matches!(rest, Rest::Nothing) && engine.durable() >= acknowledgement.durable {
+        if seen.is_none() && matches!(rest, Rest::Nothing) && engine.durable() >= acknowledgement.durable {
             let (kind, rows) = figures(&started);
             let answer = started.map(|started| started.answer).map_err(|failure| failure.error);
             let answer = HeldAnswer { token, began, kind, rows, answer, noreply, has_written };
@@ -127,6 +132,7 @@ impl Session {
         }
         let session = Arc::clone(self);
         tokio::spawn(async move {
+            let started = wait_for_seen(seen).await.or_else(failure).and(started);
             session.finish_start(&open, rows, started, guard).await;
         });
     }

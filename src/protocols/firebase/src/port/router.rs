@@ -11,8 +11,8 @@ use axum::http::header::{
 use axum::http::request::Parts;
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
-use photondb_server::access::AccessError;
-use photondb_web::{called, check_host};
+use photondb_server::access::{AccessError, ClientPlace};
+use photondb_web::{called, check_host, is_forwarded};
 
 use super::{Client, Port, emulator, namespace};
 use crate::TreeError;
@@ -30,7 +30,7 @@ const HEADERS: [(HeaderName, &str); 4] = [
 
 pub(super) async fn respond(port: Arc<Port>, mut client: Client, request: Request) -> Response {
     let (head, body) = request.into_parts();
-    if let Some(mut response) = check_sender(&port, &client, &head) {
+    if let Some(mut response) = check_sender(&port, &client, &head).await {
         response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         return response;
     }
@@ -53,11 +53,19 @@ pub(super) async fn respond(port: Arc<Port>, mut client: Client, request: Reques
 }
 
 /// The response for a client that may not use the port.
-fn check_sender(port: &Port, client: &Client, head: &Parts) -> Option<Response> {
+async fn check_sender(port: &Port, client: &Client, head: &Parts) -> Option<Response> {
     if let Some(error) = client.permit.refusal() {
         let is_closed = matches!(error, AccessError::Network(_));
         let status = if is_closed { StatusCode::FORBIDDEN } else { StatusCode::TOO_MANY_REQUESTS };
         return Some(refusal(status, &error.to_string()));
+    }
+    let place = if is_forwarded(&head.headers) {
+        ClientPlace::Elsewhere
+    } else {
+        ClientPlace::of(client.address.ip())
+    };
+    if let Err(error) = port.server.context.logins.admit(place).await {
+        return Some(refusal(StatusCode::FORBIDDEN, &error.to_string()));
     }
     if let Err(error) = check_host(head.version, &head.headers) {
         return Some(refusal(StatusCode::BAD_REQUEST, &error.to_string()));

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use photondb_catalog::Principal;
 use photondb_datum::Datum;
 use photondb_reql::ReqlError;
+use photondb_server::access::ClientPlace;
 use photondb_server::auth::{SessionLease, TOKEN_BYTES_MAX};
 use photondb_server::procedures::{Call, LeaderCall};
 use photondb_server::protocol::{LoginError, is_internal};
@@ -162,6 +163,7 @@ impl LeaderLogins {
         // A proxy has no settings for access.
         let allowed = context.access.check_network(|options| &options.http_networks, client.ip());
         allowed.map_err(|error| LoginError::Refused(error.to_string()))?;
+        context.logins.check_place(ClientPlace::of(client.ip()))?;
         let login = Login::check_here(context, &self.0, &namespace, credential.as_deref(), client).await?;
         Ok(Answer {
             user: login.principal.user().as_str().to_owned(),

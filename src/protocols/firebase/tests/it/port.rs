@@ -158,12 +158,19 @@ async fn the_networks_of_http_apply() {
 }
 
 #[tokio::test]
+async fn clients_of_a_reverse_proxy_are_refused_while_admin_has_no_password() {
+    let site = Site::emulator().await;
+    send(site.request(Method::GET, "/.json").header("x-forwarded-for", "127.0.0.1")).await.error(403);
+}
+
+#[tokio::test]
 async fn visitors_behind_a_trusted_proxy_have_their_own_limits() {
     for is_trusted in [true, false] {
         let site = Site::start_with(TreeOptions::default(), None, |process| {
             let proxies = is_trusted.then(|| "127.0.0.0/8".parse().expect("a network"));
             *process.trusted_proxies.write() = proxies.into_iter().collect();
             process.restricted_limits.write().feeds_max = 1;
+            process.access.write().allows_remote_admin_without_password = true;
         })
         .await;
         site.set_rules("default", json!({".read": true})).await;

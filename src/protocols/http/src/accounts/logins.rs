@@ -50,7 +50,7 @@ pub(super) async fn verify(
     mut parts: Parts,
     JsonBody(Confirmation { code, password }): JsonBody<Confirmation>,
 ) -> Result<Json<Value>, HttpError> {
-    // Most codes need no session, so a token that has expired is no reason to refuse one.
+    // A password does as well as a session, so a token that has expired is no reason to refuse one.
     let mut session = None;
     if parts.headers.contains_key(AUTHORIZATION)
         && let Ok(caller) = Caller::from_request_parts(&mut parts, &shared).await

@@ -63,6 +63,9 @@ struct NewRestore {
     /// Whether the new table gets no `ttl`.
     #[serde(default)]
     pause_expiry: bool,
+    /// Whether its rows may go to other users with the names of their owners.
+    #[serde(default)]
+    allow_namesakes: bool,
 }
 
 /// The path parameter with the name of a set.
@@ -161,7 +164,7 @@ async fn restore(
     headers: HeaderMap,
     body: Body,
 ) -> Answer {
-    let NewRestore { table, into, time_ms, pause_expiry } =
+    let NewRestore { table, into, time_ms, pause_expiry, allow_namesakes } =
         body::json(&headers, &body::read(&headers, body).await?)?;
     let target = table_place(into.as_deref().unwrap_or(&table))?;
     let source = table_place(&table)?;
@@ -171,6 +174,7 @@ async fn restore(
         source,
         target,
         pauses_expiry: pause_expiry,
+        allows_namesakes: allow_namesakes,
         principal: caller.principal(),
     };
     begin(&shared, backups, TaskKind::Restore(restore)).await

@@ -5,11 +5,12 @@ use photondb_datum::Datum;
 use photondb_server::database::OpenDatabase;
 
 use super::families::Families;
+use super::reader::Reader;
 
 const STATES: [&str; 5] = ["ready", "degraded", "unavailable", "moving", "filling"];
 
 /// Adds the groups and the moves. There are none outside of a cluster.
-pub(super) fn collect(database: &OpenDatabase, families: &mut Families) {
+pub(super) fn collect(database: &OpenDatabase, reader: &Reader<'_>, families: &mut Families) {
     let Some(peers) = database.sources.process.peers() else { return };
     let rows = database.sources.groups(IdentifierFormat::Name);
     for state in STATES {
@@ -29,7 +30,12 @@ pub(super) fn collect(database: &OpenDatabase, families: &mut Families) {
     );
     let own_name = Datum::from(database.catalog.state().server().name.as_str());
     for row in &rows {
-        group(row, &own_name, families);
+        if row
+            .get("db")
+            .is_some_and(|name| name.as_str().is_some_and(|name| reader.sees_whole_database(name)))
+        {
+            group(row, &own_name, families);
+        }
     }
 }
 

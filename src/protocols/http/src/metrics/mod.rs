@@ -4,6 +4,7 @@ mod cluster;
 mod families;
 mod groups;
 mod process;
+mod reader;
 mod storage;
 
 use std::sync::Arc;
@@ -12,6 +13,7 @@ use std::sync::atomic::Ordering;
 use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
+use photondb_catalog::Principal;
 use photondb_server::Context;
 use photondb_server::access::Access;
 use photondb_server::metrics::{LATENCY_BOUNDS_US, QueryKind};
@@ -21,20 +23,24 @@ use crate::caller::Caller;
 use crate::endpoint::{HttpEndpoint, Shared};
 use crate::error::HttpError;
 use families::Families;
+use reader::Reader;
 
-/// Returns all metrics of this server.
+/// Returns the metrics of this server, and of the tables that the caller may read.
 pub(crate) async fn metrics(
     State(shared): State<Arc<Shared>>,
-    _caller: Caller,
+    caller: Caller,
 ) -> Result<Response, HttpError> {
-    respond(shared).await
+    respond(shared, Some(caller.principal())).await
 }
 
-/// Returns the metrics to a request that has been authenticated.
-pub(crate) async fn respond(shared: Arc<Shared>) -> Result<Response, HttpError> {
+/// Returns the metrics to a request that has been authenticated. A proxy knows no principal, and has no tables.
+pub(crate) async fn respond(
+    shared: Arc<Shared>,
+    principal: Option<Principal>,
+) -> Result<Response, HttpError> {
     let workers = shared.context.workers.clone();
     // Runs on a worker because the numbers of tables are read from their trees.
-    let text = workers.run(move || collect(&shared)).await??;
+    let text = workers.run(move || collect(&shared, principal.as_ref())).await??;
     Ok(([(CONTENT_TYPE, TEXT_FORMAT)], text).into_response())
 }
 
@@ -47,7 +53,7 @@ fn mail(context: &Context, families: &mut Families) {
     }
 }
 
-fn collect(shared: &Shared) -> Result<String, HttpError> {
+fn collect(shared: &Shared, principal: Option<&Principal>) -> Result<String, HttpError> {
     let context = &shared.context;
     let mut families = Families::default();
     protocols(context, &mut families);
@@ -63,17 +69,18 @@ fn collect(shared: &Shared) -> Result<String, HttpError> {
     );
     mail(context, &mut families);
     process::collect(context, &mut families);
-    if let Some(database) = context.backend.database() {
+    if let (Some(database), Some(principal)) = (context.backend.database(), principal) {
+        let reader = Reader::new(database.catalog.state(), principal);
         storage::engine(&context.process.storage_statistics(database.engine.as_ref()), &mut families);
         storage::column_cache(&database, &mut families);
         storage::encryption(&database, &mut families);
         storage::log(&database, &mut families);
-        storage::tables(&database, &mut families);
+        storage::tables(&database, &reader, &mut families);
         storage::backups(&database, &mut families);
         storage::issues(&database, &mut families);
         storage::issue_types(&database, &mut families);
         cluster::collect(&database, &mut families);
-        groups::collect(&database, &mut families);
+        groups::collect(&database, &reader, &mut families);
     }
     families.encode().map_err(|error| {
         HttpError::new(

@@ -10,6 +10,7 @@ use photondb_server::database::OpenDatabase;
 use photondb_server::issues;
 
 use super::families::Families;
+use super::reader::Reader;
 use crate::limits::METRICS_TABLES_MAX;
 
 /// Adds the metrics of the storage engine.
@@ -227,11 +228,11 @@ fn cold_files(statistics: ColdStatistics, labels: &[(&str, &str)], families: &mu
 }
 
 /// Adds the sizes and operations of tables, up to a maximum number of tables.
-pub(super) fn tables(database: &OpenDatabase, families: &mut Families) {
-    let state = database.catalog.state();
-    families.gauge("photondb_databases", "Databases.", &[], state.databases().len() as f64);
-    families.gauge("photondb_tables", "Tables.", &[], state.table_count() as f64);
-    for table in state.tables().take(METRICS_TABLES_MAX) {
+pub(super) fn tables(database: &OpenDatabase, reader: &Reader<'_>, families: &mut Families) {
+    let state = &reader.state;
+    families.gauge("photondb_databases", "Databases.", &[], reader.database_count() as f64);
+    families.gauge("photondb_tables", "Tables.", &[], reader.table_count() as f64);
+    for table in state.tables().filter(|table| reader.sees_table(table)).take(METRICS_TABLES_MAX) {
         // The table has just been dropped.
         let Ok(statistics) = database.sources.table_statistics(table.id) else { continue };
         let database_name = state.database_name(table);

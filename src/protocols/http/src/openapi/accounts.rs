@@ -229,7 +229,6 @@ fn settings() -> Value {
         ("verify_email", boolean()),
         ("self_service", boolean()),
         ("allow_common_passwords", boolean()),
-        ("strict_verification", boolean()),
         ("login_links", boolean()),
         ("invitations", boolean()),
         ("mail_languages", list(string())),

@@ -211,8 +211,8 @@ operations! {
     "get" "/api/auth/keys" "keys" "keys" "A page of API keys, without their secrets." [&["after", "limit"]] [] &[("200", "The keys, ordered by id.", &[Payload::Json("Keys")])];
     "post" "/api/auth/keys" "createKey" "keys" "Creates an API key. Its secret is returned only once." [] [Payload::Json("NewKey")] &[("201", "The new key.", &[Payload::Json("Key")])];
     "delete" "/api/auth/keys/{id}" "revokeKey" "keys" "Revokes an API key, and closes its connections." [] [] NOTHING;
-    "post" "/api/auth/signup" "signUp" "accounts" "Creates an account and logs it in, if the settings allow that." [] [Payload::Json("Signup")] &[("201", "The tokens.", &[Payload::Json("Tokens")]), MAIL_QUEUED];
-    "post" "/api/auth/verify" "verifyAddress" "accounts" "Confirms an address with the code of its mail. A contested one also needs the password or a session of the applicant." [] [Payload::Json("Confirmation")] &[("200", "The address.", &[Payload::Json("Address")])];
+    "post" "/api/auth/signup" "signUp" "accounts" "Mails the code that creates an account. A guest, and anyone at a server without mail, is logged in at once." [] [Payload::Json("Signup")] &[("201", "The tokens.", &[Payload::Json("Tokens")]), MAIL_QUEUED];
+    "post" "/api/auth/verify" "verifyAddress" "accounts" "Confirms an address with the code of its mail. It needs the password or a session of the applicant." [] [Payload::Json("Confirmation")] &[("200", "The address.", &[Payload::Json("Address")])];
     "post" "/api/auth/password-reset" "requestReset" "accounts" "Mails a reset code, if the address has an account." [] [Payload::Json("ResetRequest")] &[MAIL_QUEUED];
     "post" "/api/auth/login-link" "requestLoginLink" "accounts" "Mails a code for the grant `login_code`, if the settings allow that." [] [Payload::Json("ResetRequest")] &[MAIL_QUEUED];
     "post" "/api/auth/token" "token" "accounts" "Exchanges a password, a token or a code for tokens." [] [Payload::Json("Grant")] &[("200", "The tokens.", &[Payload::Json("Tokens")])];
@@ -280,7 +280,7 @@ operations! {
     "put" "/api/tables/{table}/documents/{id}" "putDefaultDocument" "resources" "Creates or replaces a document." [WRITE_PARAMETERS] [Payload::Json("Document")] PUT;
     "patch" "/api/tables/{table}/documents/{id}" "updateDefaultDocument" "resources" "Merges fields into a document." [WRITE_PARAMETERS] [Payload::Json("Document")] SUMMARY;
     "delete" "/api/tables/{table}/documents/{id}" "deleteDefaultDocument" "resources" "Deletes a document." [WRITE_PARAMETERS] [] NOTHING;
-    "get" "/api/saved-queries" "savedQueries" "queries" "The user's saved queries, and those that others share." [] [] &[("200", "The queries, ordered by name.", &[Payload::Json("SavedQueries")])];
+    "get" "/api/saved-queries" "savedQueries" "queries" "The user's saved queries, and those that others share with the user." [] [] &[("200", "The queries, ordered by name.", &[Payload::Json("SavedQueries")])];
     "put" "/api/saved-queries/{name}" "saveQuery" "queries" "Saves a query. Replaces the user's query of this name." [] [Payload::Json("NewSavedQuery")] &[("200", "The saved query.", &[Payload::Json("SavedQuery")])];
     "delete" "/api/saved-queries/{name}" "deleteSavedQuery" "queries" "Deletes a saved query." [&["owner"]] [] NOTHING;
     "get" "/api/backups" "backups" "backups" "The server's own backups." [] [] &[("200", "The backups, the newest first.", &[Payload::Json("Backups")])];

@@ -39,6 +39,7 @@ pub(super) fn all() -> Vec<(&'static str, Value)> {
                     ("into", string()),
                     ("time_ms", number()),
                     ("pause_expiry", boolean()),
+                    ("allow_namesakes", boolean()),
                 ],
                 &["table"],
             )),

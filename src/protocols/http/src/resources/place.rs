@@ -89,10 +89,12 @@ impl TablePath {
         DeclaredColumns::from_info(&Datum::object(info))
     }
 
-    /// Returns the name of the table's primary key. To a restricted principal, a closed table looks like a missing one.
+    /// Returns the name of the table's primary key. To a restricted principal, a key or a token, a closed table looks like a
+    /// missing one.
     pub(super) fn primary_key(&self, state: &State, principal: &Principal) -> Text {
         let is_known = |table: &&Arc<Table>| {
-            !state.is_restricted(principal) || allows(state, principal, Permission::Read, table)
+            let lists_all = !state.is_restricted(principal) && principal.limits().is_none();
+            lists_all || allows(state, principal, Permission::Read, table)
         };
         let table = state.table(&self.db, &self.table).ok().filter(is_known);
         table.map_or(Text::from_static(PRIMARY_KEY_DEFAULT), |table| table.primary_key.clone())

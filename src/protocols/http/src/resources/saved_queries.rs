@@ -1,6 +1,7 @@
-//! `/api/saved-queries`: queries that users keep for themselves or share with all others. They are
-//! documents of an ordinary table, so dumps and backups contain them. Every user may use this
-//! resource, with or without a permission for the table.
+//! `/api/saved-queries`: queries that users keep for themselves, or share with those who have `read` on their table.
+//!
+//! They are documents, so dumps and backups contain them. The catalog opens the table itself only to those with all
+//! permissions, because it has the private queries too. Every user may save queries through this resource.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,6 +10,7 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
+use photondb_catalog::{SAVED_QUERIES_DATABASE as DATABASE, SAVED_QUERIES_TABLE as TABLE};
 use photondb_datum::Datum;
 use photondb_datum::key::encode_primary;
 use photondb_reql::{ReqlError, TermId, TermType};
@@ -26,8 +28,9 @@ use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::extract::{PathParameters, QueryParameters};
 
-const DATABASE: &str = "photondb";
-const TABLE: &str = "saved_queries";
+/// The stored `shared` of a query that those with `read` on the table see. Earlier versions have stored `true` for one that
+/// every user sees. They do not list this value, so it is safe during an upgrade.
+const SHARED_WITH_READERS: &str = "readers";
 /// The user as whom the table is read and written, and who may delete the queries of others.
 const ADMIN: &str = "admin";
 /// Maximum number of queries of one user. There is no common limit, which others could use up.
@@ -38,8 +41,8 @@ const SHARED_LISTED_MAX: usize = 2000;
 const NAME_LENGTH_MAX: usize = 100;
 /// Maximum size of a query in bytes.
 const TEXT_BYTES_MAX: usize = 20_000;
-/// The fields of a document that responses contain.
-const FIELDS: [&str; 5] = ["name", "owner", "saved_ms", "shared", "text"];
+/// The fields of a document that responses contain as they are.
+const FIELDS: [&str; 4] = ["name", "owner", "saved_ms", "text"];
 
 /// The request body that saves a query.
 #[derive(Deserialize)]
@@ -57,12 +60,21 @@ pub(super) struct Owner {
     owner: Option<String>,
 }
 
-/// Returns the user's own queries and those that others share, ordered by name.
+/// Returns the user's own queries and those that others share with the user, ordered by name.
 pub(super) async fn list(State(shared): State<Arc<Shared>>, caller: Caller) -> Result<Response, HttpError> {
     let (mut visible, mut omitted) = (Vec::new(), 0);
     if has_table(&shared.metadata(), DATABASE, TABLE) {
         let own = Datum::String(caller.user().clone());
-        let mut keys = keys_by_owner(&shared, &caller, ("shared", Datum::Bool(true))).await?;
+        let mut audiences = vec![Datum::Bool(true)];
+        if shared.metadata().grants_shared_queries(caller.user()) {
+            audiences.push(Datum::from(SHARED_WITH_READERS));
+        }
+        let mut keys: BTreeMap<Datum, Vec<Datum>> = BTreeMap::new();
+        for audience in &audiences {
+            for (owner, found) in keys_by_owner(&shared, &caller, ("shared", audience.clone())).await? {
+                keys.entry(owner).or_default().extend(found);
+            }
+        }
         keys.remove(&own);
         let mut keys = in_turns(keys.into_values());
         omitted = keys.len().saturating_sub(SHARED_LISTED_MAX);
@@ -71,7 +83,8 @@ pub(super) async fn list(State(shared): State<Arc<Shared>>, caller: Caller) -> R
         visible = with_keys(&shared, &caller, keys).await?;
         // A query may have become private in the meantime.
         visible.retain(|query| {
-            query.get("shared") == Some(Datum::Bool(true)) || query.get("owner").as_ref() == Some(&own)
+            query.get("shared").is_some_and(|audience| audiences.contains(&audience))
+                || query.get("owner").as_ref() == Some(&own)
         });
     }
     visible.sort_by_key(|query| (query.get("name"), query.get("owner")));
@@ -120,7 +133,7 @@ pub(super) async fn save(
         ("name", Datum::string(name)),
         ("owner", Datum::String(caller.user().clone())),
         ("saved_ms", Datum::Number(now_ms() as f64)),
-        ("shared", Datum::Bool(is_shared)),
+        ("shared", if is_shared { Datum::from(SHARED_WITH_READERS) } else { Datum::Bool(false) }),
         ("text", Datum::string(text)),
     ]);
     let mut query = QueryBuilder::new();
@@ -176,7 +189,8 @@ fn hash(text: &str) -> Datum {
 /// Returns a saved query without its key. `None` for documents of another form.
 fn describe(document: &Datum) -> Option<Datum> {
     let fields: Option<Vec<_>> = FIELDS.iter().map(|name| Some((*name, document.get(name)?))).collect();
-    Some(Datum::object(fields?))
+    let is_shared = document.get("shared")? != Datum::Bool(false);
+    Some(Datum::object(fields?.into_iter().chain([("shared", Datum::Bool(is_shared))])))
 }
 
 /// Returns the keys of the queries in which a field has a value.

@@ -131,8 +131,56 @@ async fn allowing_any_origin_requires_a_password() {
         || fixture.request(Method::POST, "/api/query").header("origin", "https://evil.example");
     let anonymous = send(from_other_origin().json(&json!({ "query": "r.expr(1)" }))).await;
     assert_eq!(anonymous.status, StatusCode::FORBIDDEN);
-    let known = from_other_origin().basic_auth("admin", Some("")).json(&json!({ "query": "r.expr(1)" }));
-    assert_eq!(send(known).await.status, StatusCode::OK);
+    let with_password = |password| {
+        send(from_other_origin().basic_auth("admin", Some(password)).json(&json!({ "query": "r.expr(1)" })))
+    };
+    assert_eq!(with_password("").await.status, StatusCode::FORBIDDEN);
+    fixture.result("r.db('rethinkdb').table('users').get('admin').update({password: 'secret'})").await;
+    assert_eq!(with_password("secret").await.status, StatusCode::OK);
+    fixture.stop().await;
+}
+
+#[tokio::test]
+async fn the_empty_password_opens_no_foreign_host_name() {
+    let fixture = Fixture::start().await;
+    let request = |method, path| fixture.request(method, path).header("host", "evil.example");
+    let basic = request(Method::GET, "/api/tables").basic_auth("admin", Some(""));
+    let login = request(Method::POST, "/api/login").json(&json!({ "user": "admin" }));
+    for request in [basic, login] {
+        assert_eq!(send(request).await.status, StatusCode::FORBIDDEN);
+    }
+    fixture.stop().await;
+}
+
+#[tokio::test]
+async fn clients_of_a_reverse_proxy_need_an_admin_with_a_password() {
+    let fixture = Fixture::start().await;
+    fixture.database.set_trusted_proxies(&["127.0.0.1".parse().expect("a network")]);
+    let get = |path, (name, value): (&'static str, &'static str), password: &str| {
+        send(fixture.request(Method::GET, path).header(name, value).basic_auth("admin", Some(password)))
+    };
+    let headers = [
+        ("x-forwarded-for", "192.0.2.1"),
+        ("x-forwarded-for", "127.0.0.1"),
+        ("forwarded", "for=192.0.2.1"),
+        ("x-real-ip", "192.0.2.1"),
+    ];
+
+    for header in headers {
+        for path in ["/api/tables", "/api/auth/jwks", "/api/ws"] {
+            let refused = get(path, header, "").await;
+            assert!(
+                refused.status == StatusCode::FORBIDDEN && refused.text.contains("user passwd"),
+                "{refused:?}"
+            );
+        }
+        assert_eq!(get("/health/ready", header, "").await.status, StatusCode::OK);
+    }
+
+    fixture.result("r.db('rethinkdb').table('users').get('admin').update({password: 'secret'})").await;
+    for header in headers {
+        assert_eq!(get("/api/tables", header, "secret").await.status, StatusCode::OK);
+    }
     fixture.stop().await;
 }
 

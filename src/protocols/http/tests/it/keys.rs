@@ -163,6 +163,57 @@ async fn a_scope_and_databases_narrow_the_permissions_of_the_user() {
 }
 
 #[tokio::test]
+async fn a_key_knows_only_of_what_it_may_read() {
+    let fixture = start().await;
+    fixture.result("[r.tableCreate('denied'), r.db('other').table('t').indexCreate('a')]").await;
+    fixture.result("r.table('denied').grant('worker', {read: false})").await;
+    let key =
+        fixture.create_key(&json!({ "user": "worker", "scope": "readonly", "databases": ["test"] })).await;
+    let known = ask(&fixture, &key, "[r.dbList(), r.tableList(), r.db('test').wait()]").await;
+    assert_eq!(known.json()["result"], json!([["test"], ["t"], { "ready": 1 }]));
+
+    for table in ["r.table('denied')", "r.db('other').table('t')"] {
+        for term in ["indexList", "indexStatus", "indexWait", "status", "wait", "info"] {
+            assert!(!succeeds(&fixture, &key, &format!("{table}.{term}()")).await, "{table}.{term}");
+        }
+    }
+    assert!(!succeeds(&fixture, &key, "r.db('rethinkdb').table('users').info()").await);
+    for path in ["other/tables", "none/tables", "other/tables/t", "other/tables/none"] {
+        let reply =
+            send(fixture.request(Method::GET, &format!("/api/databases/{path}")).bearer_auth(&key)).await;
+        assert_eq!(reply.status, StatusCode::FORBIDDEN, "{path}");
+    }
+    fixture.stop().await;
+}
+
+#[tokio::test]
+async fn metrics_cover_the_tables_that_the_caller_may_read() {
+    let fixture = start().await;
+    fixture
+        .result(&format!(
+            "{USERS}.insert([{{id: 'nobody', password: 'p'}}, {{id: 'monitor', password: 'p'}}])"
+        ))
+        .await;
+    fixture.result("r.db('rethinkdb').grant('monitor', {read: true})").await;
+    let narrow =
+        fixture.create_key(&json!({ "user": "admin", "scope": "readonly", "databases": ["test"] })).await;
+    let wide = reader(&fixture).await;
+
+    let request = || fixture.request(Method::GET, "/_metrics");
+    for (request, expected) in [
+        (request().bearer_auth(&narrow), [true, false]),
+        (request().bearer_auth(&wide), [true, true]),
+        (request().basic_auth("nobody", Some("p")), [false, false]),
+        (request().basic_auth("monitor", Some("p")), [true, true]),
+    ] {
+        let text = send(request).await.text;
+        assert!(text.contains("photondb_queries_total"), "{text}");
+        assert_eq!(["test", "other"].map(|name| text.contains(&format!("db=\"{name}\""))), expected);
+    }
+    fixture.stop().await;
+}
+
+#[tokio::test]
 async fn even_a_key_of_admin_reaches_only_documents() {
     let fixture = start().await;
     let key = fixture.create_key(&json!({ "user": "admin", "scope": "read_write_delete" })).await;

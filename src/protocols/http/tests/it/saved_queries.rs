@@ -54,6 +54,11 @@ async fn queries_are_shared_by_choice() {
     assert_eq!((&saved.json()["name"], &saved.json()["owner"]), (&json!("by city/year"), &json!("ann")));
     ann.save("mine", "r.table('b')", false).await;
     bob.save("mine", "r.table('c')", true).await;
+    assert_eq!(ann.names().await, ["ann/by city/year", "ann/mine"]);
+
+    // Shared queries need `read` on their table.
+    let grant = "r.expr(['ann', 'bob']).forEach(user => r.db('photondb').table('saved_queries').grant(user, {read: true}))";
+    admin.send(Method::POST, "/api/query", Some(&json!({ "query": grant }))).await;
     assert_eq!(ann.names().await, ["ann/by city/year", "ann/mine", "bob/mine"]);
     assert_eq!(bob.names().await, ["ann/by city/year", "bob/mine"]);
 
@@ -98,6 +103,47 @@ async fn store(fixture: &Fixture, owner: &str, count: usize) {
 }
 
 #[tokio::test]
+async fn no_grant_or_key_reaches_private_queries() {
+    let fixture = start_with_users(&["ann", "bob"]).await;
+    let [ann, bob] = ["ann", "bob"].map(|name| User(&fixture, name));
+    let saved = ann.send(Method::PUT, &format!("{QUERIES}/mine"), Some(&json!({ "text": "1" }))).await;
+    assert_eq!(saved.json()["shared"], false);
+    let table = "r.db('photondb').table('saved_queries')";
+    let all = "'bob', {read: true, write: true, config: true}";
+    fixture.result(&format!("[r.grant({all}), {table}.grant({all})]")).await;
+
+    assert!(bob.names().await.is_empty());
+    for query in [
+        table,
+        &format!("{table}.changes()"),
+        &format!("{table}.config().update({{name: 'open'}})"),
+        "r.db('photondb').config().update({name: 'open'})",
+    ] {
+        let reply = bob.send(Method::POST, "/api/query", Some(&json!({ "query": query }))).await;
+        assert!(
+            reply.status == StatusCode::FORBIDDEN || reply.text.contains("Only `admin`"),
+            "{query}: {reply:?}"
+        );
+    }
+    let key = fixture.create_key(&json!({ "user": "admin", "scope": "readonly" })).await;
+    assert_eq!(crate::keys::ask(&fixture, &key, table).await.status, StatusCode::FORBIDDEN);
+    assert_eq!(fixture.result(&format!("{table}.count()")).await, 1);
+    fixture.stop().await;
+}
+
+#[tokio::test]
+async fn a_namesake_inherits_no_private_query() {
+    let fixture = start_with_users(&["ann"]).await;
+    let ann = User(&fixture, "ann");
+    ann.save("private", "1", false).await;
+    ann.save("shared", "2", true).await;
+
+    fixture.result("r.db('rethinkdb').table('users').get('ann').delete()").await;
+    fixture.result("r.db('rethinkdb').table('users').insert({id: 'ann', password: 'ann'})").await;
+    assert_eq!(ann.names().await, ["ann/shared"]);
+}
+
+#[tokio::test]
 async fn each_user_has_a_limit() {
     let fixture = start_with_users(&["ann", "anna", "bob"]).await;
     let [ann, anna, bob] = ["ann", "anna", "bob"].map(|name| User(&fixture, name));
@@ -121,7 +167,7 @@ async fn each_user_has_a_limit() {
     let names = anna.names().await;
     let owned_by = |owner| names.iter().filter(|name| name.starts_with(owner)).count();
     assert_eq!(["ann/", "anna/", "bob/"].map(owned_by), [496, 1, 1504]);
-    assert_eq!(anna.send(Method::GET, QUERIES, None).await.json()["omitted"], 496);
+    assert_eq!(anna.send(Method::GET, QUERIES, None).await.json()["omitted"], 495);
     fixture.stop().await;
 }
 

@@ -131,6 +131,9 @@ impl DeclarationTarget<'_> {
                 require(Permission::Read, scope_of(referenced))?;
                 require(Permission::Config, scope_of(referenced))?;
             }
+            if self.table().is_none() && self.state.creates_as_owner(self.principal, self.database) {
+                continue;
+            }
             if [key.on_delete, key.on_update] != [ReferentialAction::Restrict; 2] {
                 require(Permission::Write, own)?;
             }

@@ -1,4 +1,4 @@
-//! The run option `auth`, with which a privileged user runs a query as a restricted one.
+//! The run options with which a query gives up rights. With `auth`, a privileged user runs it as a restricted one.
 
 use photondb_catalog::{Catalog, Principal};
 use photondb_datum::{Datum, Object};
@@ -6,8 +6,19 @@ use photondb_reql::{ErrorKind, ReqlError, StartQuery, TermType};
 
 /// The name of the run option.
 pub(crate) const OPTION: &str = "auth";
+/// The run option that closes credentials to a query.
+pub(crate) const HIDE_CREDENTIALS: &str = "hide_credentials";
 /// The fields of the option of `r.http` that has the same name.
 const HTTP_FIELDS: [&str; 3] = ["type", "user", "pass"];
+
+/// If the query has [`HIDE_CREDENTIALS`], removes it from the query. Every value but `false` closes them to the principal.
+pub(crate) fn hide_credentials(query: &mut StartQuery, principal: &mut Principal) {
+    let Some(option) = query.optarg(HIDE_CREDENTIALS) else { return };
+    if !matches!(query.ast.constant(option), Some(Datum::Bool(false))) {
+        *principal = principal.hiding_credentials();
+    }
+    query.optargs.retain(|(name, _)| name.as_str() != HIDE_CREDENTIALS);
+}
 
 /// If the query asks for it, removes the option from the query and makes the principal act as that user.
 ///

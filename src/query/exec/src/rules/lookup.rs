@@ -8,6 +8,7 @@ use photondb_plan::FunctionTemplate;
 use photondb_reql::{Ast, ErrorKind, TermId, TermType};
 
 use super::function::{Uses, parse};
+use super::listed_fields::{ListedField, listed_fields};
 use crate::environment::{Environment, EvaluationOptions};
 use crate::error::{EvalError, Result};
 use crate::function::Function;
@@ -25,6 +26,8 @@ pub(super) struct Lookup {
     pub(super) name: Text,
     pub(super) template: Arc<FunctionTemplate>,
     pub(super) tables: Vec<LookedUpTable>,
+    /// The fields whose values it returns.
+    pub(super) listed: Vec<ListedField>,
 }
 
 impl Lookup {
@@ -42,7 +45,8 @@ impl Lookup {
         {
             return Err(RulesError::new(&place, format!("Rules cannot read the database `{database}`.")));
         }
-        Ok(Self { name: name.clone(), template, tables })
+        let listed = listed_fields(ast, template.body.site);
+        Ok(Self { name: name.clone(), template, tables, listed })
     }
 
     /// The result for a principal. `None` if the function fails for its `auth` or for the documents, which denies
@@ -89,7 +93,7 @@ impl Lookup {
 }
 
 /// The table that a term names, unless that depends on the evaluation.
-fn named_table(ast: &Ast, id: TermId) -> Option<LookedUpTable> {
+pub(super) fn named_table(ast: &Ast, id: TermId) -> Option<LookedUpTable> {
     let text = |id: &TermId| ast.constant(*id)?.as_text().cloned();
     let (database, name) = match (ast.args(id), ast.optargs(id)) {
         ([name], []) => (None, name),

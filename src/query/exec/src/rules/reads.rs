@@ -7,14 +7,16 @@ use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use photondb_catalog::{FieldKind, RuleField};
+use photondb_catalog::{ClauseTest, FieldKind, RuleField};
 use photondb_datum::{Datum, DatumRef, key};
 use photondb_table::limits::INDEX_ENTRIES_PER_ROW_MAX;
 use photondb_table::{
     Budget, DatumRange, DocumentSet, Flow, KeyVisitor, KeysOp, NarrowOp, Narrowed, Program, ProgramError,
-    ReadOp, Row, RowMachine, RowOrder, ShardStream, Shards, Source, TableError, WithinOp,
+    ReadOp, Row, RowMachine, RowOrder, ShardStream, Shards, Source, TableError, VISIBLE_DOCUMENTS_MAX,
+    Visibility, WithinOp,
 };
 
+use super::compiled::Clause;
 use super::report::SCANNED_ROWS_MAX;
 use super::{Reference, RowView, ViewClause};
 use crate::error::EvalError;
@@ -31,15 +33,19 @@ const REMOTE_LISTING_ROWS_MIN: u64 = 16;
 
 type Result<T> = std::result::Result<T, TableError>;
 
-impl ViewClause {
+impl Clause {
+    pub(super) fn is_reference(&self) -> bool {
+        matches!(self.stored.test, ClauseTest::Reference(..))
+    }
+
     /// Appends sets that contain all rows with some values in its field. `None` if only the whole table does.
     fn add_sets(&self, values: &[Datum], sets: &mut Vec<DocumentSet>) -> Option<()> {
         let values = values.iter().cloned();
         // No document has a key that cannot be encoded.
         let is_key = |key: &Datum| key::encode_long_primary(key).is_ok();
-        match self.field()?.kind() {
-            FieldKind::Ordinary if self.reference.is_some() => {
-                let index = self.index()?;
+        match self.stored.field()?.kind() {
+            FieldKind::Ordinary if self.is_reference() => {
+                let index = self.index?;
                 // The index lists a key that is an array under each of its elements.
                 let listed = |key: Datum| match &key {
                     Datum::Array(parts) => {
@@ -51,7 +57,7 @@ impl ViewClause {
                 sets.extend(values.into_iter().map(|value| DocumentSet::IndexValue { index, value }));
             }
             FieldKind::Ordinary => {
-                let index = self.index()?;
+                let index = self.index?;
                 sets.extend(values.map(|value| DocumentSet::IndexValue { index, value }));
             }
             FieldKind::PrimaryKey => {
@@ -68,13 +74,20 @@ impl ViewClause {
     }
 
     /// A source with the rows that have a value in its field, and perhaps others. `None` while its index is built.
-    pub(crate) fn rows_with(&self, value: &Datum) -> Option<Source> {
+    pub(super) fn rows_with(&self, value: &Datum) -> Option<Source> {
         let mut sets = Vec::new();
         self.add_sets(std::slice::from_ref(value), &mut sets)?;
         Some(Source::Within(Box::new(WithinOp {
             source: Source::Primary(DatumRange::all()),
             sets: sets.into(),
         })))
+    }
+}
+
+impl ViewClause {
+    /// See [`Clause::rows_with`].
+    pub(crate) fn rows_with(&self, value: &Datum) -> Option<Source> {
+        self.clause.rows_with(value)
     }
 
     /// Whether its sets contain no other rows.
@@ -99,9 +112,10 @@ fn within(shards: &dyn Shards, op: &ReadOp, clauses: &[ViewClause]) -> Result<Op
     }
 
     let mut sets = Vec::new();
-    for clause in clauses {
-        let added = match &clause.reference {
-            None => clause.add_sets(clause.values(), &mut sets),
+    for bound in clauses {
+        let clause = &bound.clause;
+        let added = match &bound.reference {
+            None => clause.add_sets(bound.values(), &mut sets),
             Some(reference) => {
                 keys_worth_listing(shards, op, reference)?.and_then(|keys| clause.add_sets(&keys, &mut sets))
             }
@@ -198,7 +212,7 @@ impl RowView {
         self.restricted(shards, self.guard(op), |op, _| shards.read_split(op, parts))
     }
 
-    /// Visits the primary keys of the visible rows for a rule of another table, so they do not count as read.
+    /// Visits the primary keys of the visible rows for the rules themselves, so they do not count as read.
     pub(super) fn visit_keys(
         self: &Arc<Self>,
         shards: &dyn Shards,
@@ -224,6 +238,36 @@ impl RowView {
                 return Ok(Flow::Continue);
             }
         }
+    }
+
+    /// Makes a search rank its matches by the statistics of the visible rows, if it uses any.
+    pub(crate) fn confine_search(
+        self: &Arc<Self>,
+        shards: &dyn Shards,
+        op: &mut ReadOp,
+        primary_key: &str,
+    ) -> Result<()> {
+        let Source::Nearest(search) = &mut op.source else { return Ok(()) };
+        let method = shards.index_method(op.table, search.index)?;
+        if self.sees_all() || !method.ranks_by_statistics() {
+            return Ok(());
+        }
+
+        // Exact sets have the keys, so no document has to be read.
+        let all = ReadOp { mode: op.mode, snapshot: op.snapshot.clone(), ..ReadOp::all(op.table) };
+        let is_exact = self.report.is_none() && self.clauses().iter().all(ViewClause::is_exact);
+        if is_exact && within(shards, &all, self.clauses())?.is_some() {
+            search.confine(method.as_ref(), Visibility::Sets);
+            return Ok(());
+        }
+
+        let mut keys = Vec::new();
+        self.visit_keys(shards, all, primary_key, |key| {
+            keys.extend(key::encode_long_primary(&key).ok());
+            Ok(if keys.len() > VISIBLE_DOCUMENTS_MAX { Flow::Stop } else { Flow::Continue })
+        })?;
+        search.confine(method.as_ref(), Visibility::Keys(keys));
+        Ok(())
     }
 
     /// Number of visible rows of a read. Ignores its program.

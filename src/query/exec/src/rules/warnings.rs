@@ -21,26 +21,25 @@ const SAMPLE_PLACE_ROWS: usize = 25;
 /// The warnings for a row of `table_config` that has been written.
 pub(crate) fn warnings(query: &QueryContext, old: &Datum, new: &Datum) -> Vec<String> {
     let mut warnings = of_new_rules(query, old, new);
-    warnings.extend(published_fields(&query.catalog(), old, new));
+    warnings.extend(left_out_fields(&query.catalog(), new));
     warnings
 }
 
-/// GraphQL has one schema for all users, but its fields may be sampled from rows that the rules hide.
-fn published_fields(state: &State, old: &Datum, new: &Datum) -> Option<String> {
-    let table = state.table_by_id(TableId::parse(new.get("id")?.as_str()?)?)?;
-    let fields = table.graphql.as_ref()?.fields.as_ref()?;
-    let is_sampled = new.get("graphql")?.get("fields").is_none_or(|fields| fields.is_null());
-    let was_closed = old.get("rules").is_none_or(|rules| rules.is_null());
-    if table.rules.is_none() || fields.is_empty() || !(is_sampled || was_closed) {
-        return None;
-    }
+/// Says why GraphQL lacks fields that the row had, or that a sample would have given it.
+fn left_out_fields(state: &State, new: &Datum) -> Option<String> {
+    let table =
+        state.table_by_id(TableId::parse(new.get("id")?.as_str()?)?).filter(|table| table.hides_rows())?;
+    let kept = table.graphql.as_ref()?.fields.as_ref()?;
+    let mut warning = "The rules hide rows, so GraphQL leaves out the fields that a sample has found. Name those that every \
+                       user may know in `graphql.fields`, or declare columns."
+        .to_owned();
 
-    let names = Datum::array(fields.keys().cloned().map(Datum::String)).print_truncated();
-    Some(format!(
-        "GraphQL shows every user the names in `graphql.fields`, also if they come from hidden rows. Remove those that are \
-         private: {}",
-        names.split_whitespace().collect::<Vec<_>>().join(" ")
-    ))
+    let written = new.get("graphql")?.get("fields");
+    let Some(written) = written.as_ref().and_then(Datum::as_object) else { return Some(warning) };
+    let left_out = written.iter().filter(|(name, value)| !value.is_null() && !kept.contains_key(name));
+    let names: Vec<String> = left_out.map(|(name, _)| format!("`{name}`")).collect();
+    warning += &format!(" Left out: {}.", names.join(", "));
+    (!names.is_empty()).then_some(warning)
 }
 
 fn of_new_rules(query: &QueryContext, old: &Datum, new: &Datum) -> Vec<String> {

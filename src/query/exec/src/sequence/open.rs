@@ -203,7 +203,11 @@ impl Sequence {
         let drained = parallel::drain_all(parts, |part| drain(env, part))?;
         env.check_cancelled()?;
         let answer = finish_single(env, &terminal, drained)?;
-        Ok(TerminalAnswer::Single(env.memory.charge(answer)?))
+        Ok(TerminalAnswer::Single(match (&terminal, answer) {
+            // It has grown in place, without a guard.
+            (Terminal::Reduce(_), text @ Datum::String(_)) => env.memory.charge_new(text)?,
+            (_, answer) => env.memory.charge(answer)?,
+        }))
     }
 
     /// Opens a sequence with a `concatMap`, which may return many more rows than a batch.

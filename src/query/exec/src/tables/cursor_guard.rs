@@ -1,4 +1,4 @@
-//! Ends a cursor whose principal may no longer read its tables.
+//! Ends a cursor whose principal may no longer read its tables, or reads them under rules that have been replaced.
 
 use std::sync::Arc;
 
@@ -12,19 +12,27 @@ use crate::environment::QueryContext;
 use crate::error::EvalError;
 use crate::value::TableRef;
 
-/// The tables that a query has read, and whether each is a system table.
+/// The tables that a query has read.
 #[derive(Default)]
-pub(crate) struct ReadTables(Mutex<SmallVec<[(TableId, bool); 2]>>);
+pub(crate) struct ReadTables(Mutex<SmallVec<[ReadTable; 2]>>);
+
+struct ReadTable {
+    id: TableId,
+    is_system: bool,
+    /// The version of the rules under which it was read.
+    rules_version: Option<u64>,
+}
 
 impl ReadTables {
     pub(crate) fn ids(&self) -> Vec<TableId> {
-        self.0.lock().iter().map(|(id, _)| *id).collect()
+        self.0.lock().iter().map(|read| read.id).collect()
     }
 
     pub(super) fn add(&self, table: &TableRef) {
         let mut tables = self.0.lock();
-        if !tables.contains(&(table.id, table.system)) {
-            tables.push((table.id, table.system));
+        if tables.iter().all(|read| (read.id, read.is_system) != (table.id, table.system)) {
+            let rules_version = table.view.as_ref().map(|view| view.rules().version());
+            tables.push(ReadTable { id: table.id, is_system: table.system, rules_version });
         }
     }
 }
@@ -52,8 +60,9 @@ impl CursorGuard {
 
     pub(crate) fn check(&self) -> Result<(), ReqlError> {
         let state = self.catalog.state();
-        for (id, is_system) in self.tables.0.lock().iter() {
-            let database = match state.table_by_id(*id) {
+        for ReadTable { id, is_system, rules_version } in self.tables.0.lock().iter() {
+            let table = state.table_by_id(*id);
+            let database = match table {
                 Some(table) => table.database,
                 None if *is_system => SYSTEM_DATABASE_ID,
                 None => continue,
@@ -62,6 +71,11 @@ impl CursorGuard {
                 state.check_earlier_read(&self.principal, self.is_restricted, Scope::Table(database, *id))
             {
                 return Err(EvalError::from(error).without_location());
+            }
+
+            let current = table.and_then(|table| table.rules.as_ref()).map(|rules| rules.version);
+            if rules_version.is_some() && current != *rules_version {
+                return Err(ReqlError::op_failed("The rules have changed.  Run the query again."));
             }
         }
         Ok(())

@@ -75,7 +75,10 @@ impl TableHandle<'_, Read> {
         let shards = self.shards_for(op.table);
         match self.view_for(&mut op)? {
             None => shards.read(op),
-            Some(view) => view.read(shards, op),
+            Some(view) => {
+                view.confine_search(shards, &mut op, &self.table.primary_key)?;
+                view.read(shards, op)
+            }
         }
     }
 

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use photondb_base::IndexId;
 use photondb_catalog::{FieldKind, RuleField};
 use photondb_datum::{Datum, ObjectBuilder, Text};
-use photondb_table::{DatumRange, Quota, RowError, Source, WriteRules};
+use photondb_table::{DatumRange, Quota, RowError, Source, TableError, WriteRules};
 
 use crate::restricted::LIMIT_REACHED;
-use crate::rules::{Denial, RowView, ViewClause, WriteKind};
+use crate::rules::{Denial, Referrers, RowView, ViewClause, WriteKind};
 
 /// Maximum nesting of a row that is written under rules. Other users read it, with clients that convert values recursively.
 const ROW_DEPTH_MAX: usize = 500;
@@ -21,6 +21,8 @@ pub(super) struct PrincipalRules {
     deletion_refusal: Option<RowError>,
     owner: Option<Owner>,
     caller: Option<Text>,
+    /// Only if the write can insert rows.
+    referrers: Option<Referrers>,
 }
 
 /// The principal as the owner of rows.
@@ -32,11 +34,15 @@ struct Owner {
 impl PrincipalRules {
     pub(super) fn new(view: Option<&Arc<RowView>>, deletion_refusal: Option<RowError>) -> Self {
         let owner = view.and_then(|view| Some(Owner { uid: view.owner()?.1, view: Arc::clone(view) }));
-        Self { view: view.cloned(), deletion_refusal, owner, caller: None }
+        Self { view: view.cloned(), deletion_refusal, owner, caller: None, referrers: None }
     }
 
     pub(super) fn with_caller(self, caller: Option<Text>) -> Self {
         Self { caller, ..self }
+    }
+
+    pub(super) fn with_referrers(self, referrers: Option<Referrers>) -> Self {
+        Self { referrers, ..self }
     }
 }
 
@@ -90,6 +96,19 @@ impl WriteRules for PrincipalRules {
             _ => WriteKind::Update,
         };
         view.allows_write(kind, old, new).map_err(|denial| RowError::new(denial.to_string()))
+    }
+
+    fn is_key_reserved(&self, row: &Datum) -> Result<bool, TableError> {
+        let (Some(view), Some(referrers)) = (&self.view, &self.referrers) else { return Ok(false) };
+
+        // A key that names the writer as the owner has never belonged to another user.
+        let is_owner_in_key = view.rules().owner().is_some_and(|field| field.kind() != FieldKind::Ordinary);
+        if is_owner_in_key && view.owner_clause().is_some_and(|owner| owner.matches(row.view())) {
+            return Ok(false);
+        }
+
+        let uid = view.auth().get("uid").filter(RuleField::is_comparable);
+        referrers.reserve(row, uid.as_ref())
     }
 
     fn quota(&self) -> Option<&dyn Quota> {

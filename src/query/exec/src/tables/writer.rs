@@ -6,13 +6,14 @@ use photondb_base::inline_budget;
 use photondb_catalog::{AUTH_DATABASE, TREE_DATABASE, TREE_META_SUFFIX};
 use photondb_datum::Datum;
 use photondb_reql::ReqlError;
-use photondb_table::{Conflict, ProgramError, RowError, TableError, WriteKind, WriteOp, WriteSummary};
+use photondb_table::{Conflict, ProgramError, RowError, TableError, Verb, WriteKind, WriteOp, WriteSummary};
 
 use super::write_rules::PrincipalRules;
 use super::{Delete, TableHandle, Write};
 use crate::error::EvalError;
 use crate::request::SystemWrite;
 use crate::restricted::allowance;
+use crate::rules::Referrers;
 
 impl TableHandle<'_, Write> {
     /// Fails unless the principal may also delete rows.
@@ -35,7 +36,8 @@ impl TableHandle<'_, Write> {
             _ => self.check_delete().err().map(|error| RowError::new(error.message())),
         };
         let view = self.view_at(None);
-        if view.as_ref().is_some_and(|view| view.has_references()) {
+        let referrers = self.referrers(&op).map_err(ProgramError::from)?;
+        if referrers.is_some() || view.as_ref().is_some_and(|view| view.has_references()) {
             // A lookup may have to wait, and by then the query could not be repeated on another thread.
             inline_budget::before_waiting().map_err(|error| ProgramError::from(EvalError::from(error)))?;
         }
@@ -45,8 +47,8 @@ impl TableHandle<'_, Write> {
             || self.may_reach_hidden_rows(&op)
         {
             let caller = self.table.needs_caller.then(|| self.query.principal.uid()).flatten();
-            op.rules =
-                Some(Arc::new(PrincipalRules::new(view.as_deref(), deletion_refusal).with_caller(caller)));
+            let rules = PrincipalRules::new(view.as_deref(), deletion_refusal);
+            op.rules = Some(Arc::new(rules.with_caller(caller).with_referrers(referrers)));
         }
         if let (Some(view), Some(transaction)) = (self.view(), &self.query.services.transaction) {
             transaction.note_rules(self.table.id, view.rules().version());
@@ -68,6 +70,15 @@ impl TableHandle<'_, Write> {
                 .note_access_write(&self.query.principal, &self.table.full_name());
         }
         Ok(summary)
+    }
+
+    /// The clauses that would show rows to a restricted principal because of the keys that a write inserts.
+    fn referrers(&self, op: &WriteOp) -> Result<Option<Referrers>, EvalError> {
+        let may_insert = !matches!(op.kind, WriteKind::Replace { verb: Verb::Update | Verb::Delete, .. });
+        if !may_insert || !self.query.is_restricted() {
+            return Ok(None);
+        }
+        Referrers::of(&self.query.catalog(), op.table, &self.query.services.tables.shards)
     }
 
     /// Whether the table has credentials, or the rules of a tree.

@@ -1,6 +1,7 @@
 //! Arithmetic operators, for numbers, strings, arrays and times.
 
 use std::borrow::Cow;
+use std::cell::OnceCell;
 
 use photondb_datum::{Array, Datum, Object, PseudoType, Text, pseudo};
 
@@ -33,10 +34,22 @@ fn fold_into(
 }
 
 pub(crate) fn add(call: &Invocation<'_>) -> Result<Value> {
-    match fold_into(call, |left, right| sum(call, left, right))? {
-        // With a guard, nothing could be appended to the text in place.
-        text @ Datum::String(_) if call.count() > 1 && !call.frame.is_own() => call.answer_new(text),
-        sum => call.answer(sum),
+    // The address and the length of the first argument, if it is a text.
+    let first_text = OnceCell::new();
+    let total = fold_into(call, |left, right| {
+        if let Datum::String(text) = &*left {
+            first_text.get_or_init(|| (text.as_ptr(), text.len()));
+        }
+        sum(call, left, right)
+    })?;
+
+    match (total, first_text.get()) {
+        (Datum::String(text), Some(&(address, first_bytes))) => {
+            let has_grown_in_place = text.as_ptr() == address;
+            let new_bytes = if has_grown_in_place { text.len() - first_bytes } else { text.len() };
+            call.answer_built_text(text, new_bytes)
+        }
+        (total, _) => call.answer(total),
     }
 }
 

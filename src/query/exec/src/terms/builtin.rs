@@ -1,5 +1,6 @@
 //! Built-in functions, which queries name as `r.js('builtin:trim')`. All of them are deterministic.
 
+mod json_texts;
 mod numbers;
 mod strings;
 mod times;
@@ -45,12 +46,17 @@ const ON_TIMES: &[Builtin] = &[
     Builtin { name: "parseTime", arity: Arity::between(2, 3), body: times::parse },
 ];
 
+const ON_JSON_COLUMNS: &[Builtin] = &[
+    Builtin { name: "jsonText", arity: Arity::exactly(1), body: json_texts::read },
+    Builtin { name: "withJsonText", arity: Arity::exactly(2), body: json_texts::attach },
+];
+
 pub(super) fn function(name: &str, site: TermId) -> Result<Arc<Function>> {
     Ok(Arc::new(Function::native(Arc::new(find(name)?), site)))
 }
 
 fn find(name: &str) -> Result<Builtin> {
-    let all = || ON_NUMBERS.iter().chain(ON_STRINGS).chain(ON_TIMES);
+    let all = || ON_NUMBERS.iter().chain(ON_STRINGS).chain(ON_TIMES).chain(ON_JSON_COLUMNS);
     all().find(|builtin| builtin.name == name).copied().ok_or_else(|| {
         let names = all().map(|builtin| builtin.name).collect::<Vec<_>>().join(", ");
         EvalError::logic(format!("There is no built-in function `{name:.60}`.  There are: {names}."))
@@ -73,6 +79,11 @@ pub(super) fn check_stored(query: &QueryContext, function: &Ast) -> Result<()> {
         let Some(name) = function.builtin_call(id) else { continue };
         let builtin = find(name)?;
         query.catalog().check_builtins_level()?;
+
+        // Equal values can have different texts, and an index or a view would not notice that change.
+        if ON_JSON_COLUMNS.iter().any(|other| other.name == name) {
+            return Err(EvalError::logic(format!("A table cannot store a function that calls `{name}`.")));
+        }
 
         if let Some(call) = function.parent(id)
             && let (TermType::Funcall, [_, arguments @ ..]) = (function.term_type(call), function.args(call))

@@ -95,7 +95,18 @@ fn call_at_once(call: &Invocation<'_>, template: &FunctionTemplate) -> Result<Va
     check_arity(template, arguments.len())?;
     let capture = |capture: &Capture| OwnVariable::new(call.frame.read(capture.slot, capture.is_last_use));
     let captures: SmallVec<[OwnVariable; 4]> = template.captures.iter().map(capture).collect();
-    evaluate::value(call.env, &template.body, Frame::own(&captures, &arguments))
+    let result = evaluate::value(call.env, &template.body, Frame::own(&captures, &arguments))?;
+
+    // The call has counted its texts only until here.
+    let built_bytes = arguments.first().map_or(0, OwnVariable::built_text_bytes);
+    drop(arguments);
+    match result.kind {
+        Kind::Datum(Datum::String(text)) if built_bytes > 0 => {
+            let new_bytes = built_bytes.min(text.len());
+            Ok(Value { site: result.site, ..call.answer_built_text(text, new_bytes)? })
+        }
+        _ => Ok(result),
+    }
 }
 
 pub(crate) fn error(call: &Invocation<'_>) -> Result<Value> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use photondb_base::{IndexFlags, IndexKind, Scheduler};
-use photondb_catalog::{CatalogError, Index, IndexOptions, Table, WriteHookConfig};
+use photondb_catalog::{CatalogError, Index, IndexOptions, Permission, Scope, Table, WriteHookConfig};
 use photondb_datum::{Datum, ObjectBuilder, Text};
 use photondb_reql::index_function::IndexFunction;
 use photondb_reql::{Ast, Determinism, print_index_create, print_write_hook};
@@ -257,11 +257,18 @@ fn describe(call: &Invocation<'_>, table: &TableRef, index: &Index) -> Result<Da
     row.insert(Text::from("outdated"), Datum::Bool(progress.outdated));
     row.insert(Text::from("multi"), Datum::Bool(flags.multi));
     row.insert(Text::from("geo"), Datum::Bool(flags.geo));
-    row.insert(Text::from("function"), Datum::Binary(index.function.clone()));
-    // Create the text now, because the index may have been renamed.
-    let query = IndexFunction::decode(&index.function)
-        .map_or_else(|_| index.query.clone(), |stored| Text::from(print_index_create(&index.name, &stored)));
-    row.insert(Text::from("query"), Datum::String(query));
+    // A function can contain values.
+    let scope = Scope::Table(table.database.id, table.id);
+    let context = call.env.query()?;
+    if context.check_permission(Permission::Read, scope).is_ok() || context.check_config(table).is_ok() {
+        row.insert(Text::from("function"), Datum::Binary(index.function.clone()));
+        // Create the text now, because the index may have been renamed.
+        let query = IndexFunction::decode(&index.function).map_or_else(
+            |_| index.query.clone(),
+            |stored| Text::from(print_index_create(&index.name, &stored)),
+        );
+        row.insert(Text::from("query"), Datum::String(query));
+    }
     // Fields that RethinkDB does not have are only included for indexes that use them.
     if flags.unique {
         row.insert(Text::from("unique"), Datum::Bool(true));

@@ -2,7 +2,7 @@
 
 use std::ops::Bound;
 
-use photondb_catalog::NEXT_IDENTITIES;
+use photondb_catalog::{CLOSED_TO, FORMER_COLUMNS, NEXT_IDENTITIES, SYSTEM_DATABASE_ID, Scope};
 use photondb_datum::{Datum, ObjectBuilder, Text};
 use photondb_reql::{Variable, print_term};
 use photondb_table::Direction;
@@ -10,6 +10,7 @@ use photondb_table::Direction;
 use crate::error::Result;
 use crate::evaluate::Invocation;
 use crate::function::Function;
+use crate::request::system_table_id;
 use crate::sequence::{TableRead, TableSource};
 use crate::terms::meta::document_estimates;
 use crate::value::{DatabaseRef, Kind, TableRef, Value};
@@ -113,6 +114,16 @@ fn describe_table(call: &Invocation<'_>, table: &TableRef, set: &mut dyn FnMut(&
         let next = query.services.catalog.next_identities(config)?;
         if !next.is_empty() {
             set(NEXT_IDENTITIES, Datum::Object(next));
+        }
+        if config.former_columns().next().is_some() {
+            set(FORMER_COLUMNS, Datum::array(config.former_columns().cloned().map(Datum::String)));
+        }
+    }
+    let permissions = Scope::Table(SYSTEM_DATABASE_ID, system_table_id("permissions"));
+    if let Some(config) = config.filter(|_| state.may_read(&query.principal, permissions)) {
+        let users = state.users_closed_by_sources(config);
+        if !users.is_empty() {
+            set(CLOSED_TO, Datum::array(users.into_iter().map(Datum::String)));
         }
     }
     set("doc_count_estimates", document_estimates(call, table)?);

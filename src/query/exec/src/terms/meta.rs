@@ -71,7 +71,7 @@ pub(crate) fn db_drop(call: &Invocation<'_>) -> Result<Value> {
         return Err(special("delete it"));
     }
     let state = call.env.query()?.catalog();
-    let database = state.database(&name)?;
+    let database = state.database_for(&call.env.query()?.principal, &name)?;
     check_whole_database(call, database.id, state.tables_of(database.id))?;
     let applied = call.env.query()?.edit_catalog().drop_database(&name)?;
     call.env.query()?.wrote(applied.position);
@@ -93,7 +93,8 @@ fn check_whole_database<'a>(
 }
 
 pub(crate) fn db_list(call: &Invocation<'_>) -> Result<Value> {
-    let names = call.env.query()?.catalog().database_names();
+    let query = call.env.query()?;
+    let names = query.catalog().listed_databases(&query.principal);
     call.answer(Datum::array(names.into_iter().map(Datum::String)))
 }
 
@@ -117,9 +118,15 @@ pub(crate) fn table_list(call: &Invocation<'_>) -> Result<Value> {
         return call.answer(Datum::array(names.iter().map(|name| Datum::from(*name))));
     }
     let state = call.env.query()?.catalog();
+    let principal = &call.env.query()?.principal;
+    // Without limits, no table has to be loaded.
+    let is_listed = |name: &Text| {
+        principal.limits().is_none()
+            || state.table(&database.name, name).is_ok_and(|table| state.lists_table(principal, table))
+    };
     let names: Vec<Datum> = state
         .table_names(database.id)
-        .filter(|name| !state.is_hidden_table(&database.name, name))
+        .filter(|name| !state.is_hidden_table(&database.name, name) && is_listed(name))
         .map(Datum::String)
         .collect();
     call.answer(Datum::array(names))
@@ -213,7 +220,7 @@ pub(crate) fn table_drop(call: &Invocation<'_>) -> Result<Value> {
         return Err(special("drop tables in it"));
     }
     let state = call.env.query()?.catalog();
-    let table = state.table(&database.name, &name)?;
+    let table = state.table_for(&call.env.query()?.principal, &database.name, &name)?;
     call.env.query()?.check_permission(Permission::Config, Scope::Table(database.id, table.id))?;
     let applied = call.env.query()?.edit_catalog().drop_table(&database.name, &name)?;
     call.env.query()?.wrote(applied.position);
@@ -334,6 +341,11 @@ pub(crate) fn status(call: &Invocation<'_>) -> Result<Value> {
 pub(crate) fn document_estimates(call: &Invocation<'_>, table: &TableRef) -> Result<Datum> {
     if table.system {
         let query = call.env.query()?;
+        query.catalog().check_limits(
+            &query.principal,
+            Permission::Read,
+            Scope::Database(SYSTEM_DATABASE_ID),
+        )?;
         let rows = query.services.system_tables.rows(&table.name, IdentifierFormat::Uuid, &query.principal);
         let count = rows.transpose()?.map_or(0, |rows| rows.len());
         return Ok(Datum::array([Datum::Number(count as f64)]));

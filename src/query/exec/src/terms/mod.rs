@@ -199,19 +199,19 @@ pub(crate) fn dispatch(call: &Invocation<'_>) -> Result<Value> {
 
         T::IndexCreate => index::index_create(call),
         T::IndexDrop => index::index_drop(call),
-        T::IndexList => index::index_list(call),
+        T::IndexList => describing(call, index::index_list),
         T::IndexRename => index::index_rename(call),
-        T::IndexStatus => index::index_status(call),
+        T::IndexStatus => describing(call, index::index_status),
         T::IndexWait => index::index_wait(call),
         T::SetWriteHook => index::set_write_hook(call),
-        T::GetWriteHook => index::get_write_hook(call),
+        T::GetWriteHook => describing(call, index::get_write_hook),
 
         T::DbCreate => meta::db_create(call),
         T::DbDrop => meta::db_drop(call),
-        T::DbList => meta::db_list(call),
+        T::DbList => describing(call, meta::db_list),
         T::TableCreate => meta::table_create(call),
         T::TableDrop => meta::table_drop(call),
-        T::TableList => meta::table_list(call),
+        T::TableList => describing(call, meta::table_list),
         T::Config => meta::config(call),
         T::Status => meta::status(call),
         T::Wait => meta::wait(call),
@@ -282,4 +282,11 @@ fn dispatch_calendar(call: &Invocation<'_>, term: T) -> Result<Value> {
             Err(EvalError::logic(format!("The term {} is not available in this version.", other.name())))
         }
     }
+}
+
+/// Evaluates a term that describes definitions. Like a read of documents, it reveals none that a crash could take back.
+fn describing(call: &Invocation<'_>, term: fn(&Invocation<'_>) -> Result<Value>) -> Result<Value> {
+    let described = term(call);
+    call.env.query()?.services.catalog.note_described()?;
+    described
 }

@@ -90,8 +90,8 @@ impl<'a> Ranking<'a> {
         Ok(())
     }
 
-    /// The results of a search in this index alone. Scores depend on all documents, so a principal who does not see all
-    /// gets ranks instead.
+    /// The results of a search in this index alone. Under row rules they have ranks instead of scores, which a
+    /// partition on a server of an earlier version computes from hidden rows, too.
     pub(super) fn into_results(self, hides_scores: bool) -> Vec<Datum> {
         let result =
             |(position, Match { row, .. }): (usize, Match)| match hides_scores && row.contains_key(SCORE) {

@@ -47,9 +47,9 @@ pub(crate) fn table_name(call: &Invocation<'_>, database: &DatabaseRef, value: V
     let name = value.into_text()?;
     let Err(error) = check_name(NameKind::Table, &name) else { return Ok(name) };
 
-    // Restricted principals must not learn which tables exist.
+    // Restricted principals, keys and tokens must not learn which tables exist.
     let query = call.env.query()?;
-    let may_exist = if query.is_restricted() {
+    let may_exist = if query.is_restricted() || query.principal.limits().is_some() {
         photondb_catalog::check_sql_table_name(&name).is_ok()
     } else {
         query.catalog().table(&database.name, &name).is_ok()
@@ -59,7 +59,10 @@ pub(crate) fn table_name(call: &Invocation<'_>, database: &DatabaseRef, value: V
 
 pub(crate) fn database(call: &Invocation<'_>, name: &Text) -> Result<DatabaseRef> {
     let query = call.env.query()?;
-    match query.catalog().database(name) {
+    let state = query.catalog();
+    let found =
+        if query.is_restricted() { state.database(name) } else { state.database_for(&query.principal, name) };
+    match found {
         Ok(database) => Ok(DatabaseRef { id: database.id, name: name.clone() }),
         // Restricted principals must not learn which databases exist. For them, no table of this one can be opened.
         Err(_) if name.as_str() == SYSTEM_DATABASE || query.is_restricted() => {
@@ -166,7 +169,7 @@ fn resolve(call: &Invocation<'_>, database: DatabaseRef, name: Text) -> Result<T
         });
     }
     let (table, view) = match query.views() {
-        None => (state.table(&database.name, &name)?.as_ref(), None),
+        None => (state.table_for(&query.principal, &database.name, &name)?.as_ref(), None),
         Some(views) => {
             views.open(call.env, &state, &database, &name).map(|(table, view)| (table, Some(view)))?
         }

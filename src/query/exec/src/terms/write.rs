@@ -21,7 +21,6 @@ use crate::evaluate::Invocation;
 use crate::memory::{Purpose, Reservation};
 use crate::restricted::allow_list;
 use crate::tables::Write;
-use crate::terms::document::check_mergeable;
 use crate::terms::table;
 use crate::transaction::triggered;
 use crate::value::{TableRef, Value};
@@ -35,6 +34,11 @@ pub(crate) use selection::SelectionConditions;
 /// Maximum number of rows of a `WriteOp`: enough to share the cost of a log record, and few enough
 /// for a fast cancellation.
 const WRITE_ROWS_MAX: usize = 1000;
+
+/// The system table with the settings of tables.
+const TABLE_CONFIG: &str = "table_config";
+/// Its field with the row rules.
+const RULES: &str = "rules";
 
 /// The warning for changes that are left out because of the memory limit.
 const CHANGES_TRUNCATED: &str = "Changes over the memory limit of the query, array truncated.";
@@ -181,10 +185,28 @@ fn check_hook_permission(call: &Invocation<'_>, table: &TableRef, options: &Writ
     }
 }
 
-/// Merges changes into a row.
-fn merged(row: &Datum, changes: &Datum) -> std::result::Result<Datum, RowError> {
-    check_mergeable(changes).map_err(row_error)?;
-    Ok(merge(row, changes)?)
+/// How changes are merged into the rows of a table.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Merging {
+    /// At all levels.
+    Nested,
+    /// The same, but new `rules` replace the old ones, of which any key could keep a table open.
+    TableConfig,
+}
+
+impl Merging {
+    fn of(table: &TableRef) -> Self {
+        if table.system && table.name.as_str() == TABLE_CONFIG { Self::TableConfig } else { Self::Nested }
+    }
+
+    fn apply(self, row: &Datum, changes: &Datum) -> std::result::Result<Datum, RowError> {
+        match (self, row) {
+            (Self::TableConfig, Datum::Object(fields)) if changes.get(RULES).is_some() => {
+                Ok(merge(&Datum::Object(fields.clone().without(RULES)), changes)?)
+            }
+            _ => Ok(merge(row, changes)?),
+        }
+    }
 }
 
 fn row_error(error: EvalError) -> RowError {

@@ -24,6 +24,13 @@ fn results() {
         ("replaceMatches", "'a=1 b=', '(.)=([0-9])?', '$2$$$1'", "'1$a $b'"),
         ("replaceMatches", "'aaa', '^a', '[$0]'", "'[a]aa'"),
         ("replaceMatches", "'éxb', 'x*', '-'", "'-é--b-'"),
+        ("jsonText", "{a: 1}", "null"),
+        (
+            "jsonText",
+            r#"r.do({a: 2}, '{"a": 1, "a": 2.0}', r.js('builtin:withJsonText'))"#,
+            r#"'{"a": 1, "a": 2.0}'"#,
+        ),
+        ("jsonText", "r.do([[1], 2], ['[ 1 ]', null], r.js('builtin:withJsonText'))", "['[ 1 ]', null]"),
         ("pow", "10, 15", "1e15"),
         ("pow", "-2, -1", "-0.5"),
         ("sqrt", "6.25", "2.5"),
@@ -177,4 +184,18 @@ fn the_examples_of_the_guide() {
         lines.windows(2).filter_map(|pair| Some((pair[0], pair[1].strip_prefix("// ")?))).collect();
     assert!(!examples.is_empty());
     texts(&executor, &examples);
+}
+
+#[test]
+fn a_json_text_must_denote_its_value() {
+    let executor = executor(Arc::new(Absent));
+    for arguments in [
+        r#"{a: 1}, '{"a": 1, "a": 2}'"#,
+        "[1, 2], '[1]'",
+        "[1], '[1] x'",
+        "[{'$json': '9007199254740993'}], '[9007199254740992]'",
+    ] {
+        let text = call("jsonText", &call("withJsonText", arguments));
+        assert_eq!(answer_of(&executor, &text), answer_of(&executor, "null"), "{text}");
+    }
 }

@@ -3,20 +3,20 @@
 use photondb_sql_value::{Error, Result, SqlState};
 
 use super::{Arguments, entry};
-use crate::catalog::{Context, INFORMATION_SCHEMA, OWNER, PG_CATALOG, PUBLIC};
+use crate::catalog::{Context, INFORMATION_SCHEMA, OWNER, PG_CATALOG};
 use crate::names::missing;
 use crate::objects::column_position;
 use crate::source::{Permission, Scope};
 
 /// The privileges on tables, with the permissions that they need.
-pub(crate) const TABLE_PRIVILEGES: [(&str, Permission); 7] = [
-    ("SELECT", Permission::Read),
-    ("INSERT", Permission::Write),
-    ("UPDATE", Permission::Write),
-    ("DELETE", Permission::Write),
-    ("TRUNCATE", Permission::Config),
-    ("REFERENCES", Permission::Config),
-    ("TRIGGER", Permission::Config),
+pub(crate) const TABLE_PRIVILEGES: [(&str, &[Permission]); 7] = [
+    ("SELECT", &[Permission::Read]),
+    ("INSERT", &[Permission::Write]),
+    ("UPDATE", &[Permission::Write]),
+    ("DELETE", &[Permission::Delete]),
+    ("TRUNCATE", &[Permission::Delete, Permission::Truncate]),
+    ("REFERENCES", &[Permission::Config]),
+    ("TRIGGER", &[Permission::Config]),
 ];
 
 /// Whether a user has one of a list of privileges. `None` for an unknown OID.
@@ -39,12 +39,18 @@ pub(super) fn call(context: Context<'_>, name: &str, mut arguments: Arguments<'_
             "has_database_privilege" => request.on_database()?,
             "has_column_privilege" => request.on_column()?,
             "has_sequence_privilege" if request.privilege == "USAGE" => {
-                Request { privilege: "INSERT", ..request }.on_table()?
+                request.has_all(&[Permission::Write])?
+            }
+            "has_sequence_privilege" if request.privilege == "UPDATE" => {
+                request.has_all(&[Permission::Truncate])?
             }
             _ => request.on_table()?,
         };
         let Some(has) = has else { return Ok(None) };
-        has_any |= has && (grantable.is_none() || request.is_superuser());
+        let owns_table = || {
+            name == "has_table_privilege" && matches!(request.has_all(&[Permission::Owner]), Ok(Some(true)))
+        };
+        has_any |= has && (grantable.is_none() || request.is_superuser() || owns_table());
     }
     Ok(Some(has_any))
 }
@@ -92,7 +98,7 @@ impl Request<'_> {
         let has = match self.privilege {
             "CONNECT" => true,
             "TEMP" | "TEMPORARY" => database.is_some_and(|name| {
-                [Permission::Write, Permission::Config]
+                [Permission::Write, Permission::Config, Permission::Create]
                     .into_iter()
                     .any(|permission| self.is_permitted(permission, Scope::Database(name)))
             }),
@@ -106,15 +112,13 @@ impl Request<'_> {
         let Self { context, arguments, .. } = self;
         let oid = arguments.text(0).map_or(Ok(arguments.oid(0)), |name| context.existing_schema(name))?;
         let Some(schema) = context.schemas().name(oid) else { return Ok(None) };
+        let database = context.database_of(schema);
         Ok(Some(match (self.privilege, schema) {
-            ("USAGE", _) => true,
+            ("USAGE", _) => context.source.has_usage(self.user, &database),
             ("CREATE", PG_CATALOG | INFORMATION_SCHEMA) => false,
-            ("CREATE", PUBLIC) => {
-                self.is_permitted(Permission::Config, Scope::Database(&context.source.database()))
-            }
-            ("CREATE", schema) => {
-                self.is_permitted(Permission::Config, Scope::Database(&context.database_of(schema)))
-            }
+            ("CREATE", _) => [Permission::Config, Permission::Create]
+                .into_iter()
+                .any(|permission| self.is_permitted(permission, Scope::Database(&database))),
             _ => return Err(self.unknown_privilege()),
         }))
     }
@@ -133,10 +137,17 @@ impl Request<'_> {
 
     fn on_table(self) -> Result<Option<bool>> {
         let known = TABLE_PRIVILEGES.into_iter().find(|(name, _)| *name == self.privilege);
-        let (_, permission) = known.ok_or_else(|| self.unknown_privilege())?;
+        let (_, permissions) = known.ok_or_else(|| self.unknown_privilege())?;
+        self.has_all(permissions)
+    }
+
+    /// Whether the user has some permissions on the table or the sequence.
+    fn has_all(self, permissions: &[Permission]) -> Result<Option<bool>> {
         Ok(self.arguments.relation(self.context)?.map(|relation| match relation.is_system() {
-            true => permission == Permission::Read,
-            false => self.is_permitted(permission, Scope::Table(&relation.table)),
+            true => permissions == [Permission::Read],
+            false => permissions
+                .iter()
+                .all(|permission| self.is_permitted(*permission, Scope::Table(&relation.table))),
         }))
     }
 }

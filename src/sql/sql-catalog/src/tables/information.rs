@@ -8,7 +8,7 @@ use crate::catalog::Context;
 use crate::definitions::{column_default, view_definition};
 use crate::functions::TABLE_PRIVILEGES;
 use crate::objects::Part;
-use crate::source::Scope;
+use crate::source::{Permission, Scope};
 
 const CHARACTER_BYTES_MAX: usize = 4;
 /// The length in bytes that stands for no limit.
@@ -20,7 +20,7 @@ pub(super) static TABLES: &[Definition] = &[
     Definition {
         oid: 13001,
         name: "schemata",
-        columns: "catalog_name schema_name schema_owner=admin default_character_set_catalog \
+        columns: "catalog_name schema_name schema_owner default_character_set_catalog \
             default_character_set_schema default_character_set_name sql_path:varchar",
         rows: schemas,
     },
@@ -85,7 +85,7 @@ pub(super) fn yes_or_no(is_true: bool) -> &'static str {
 
 fn schemas(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
     for (name, _) in context.schemas().iter() {
-        add_row! { rows, catalog_name: context.source.database(), schema_name: name }
+        add_row! { rows, catalog_name: context.source.database(), schema_name: name, schema_owner: context.schema_owner(name) }
     }
     Ok(())
 }
@@ -215,8 +215,11 @@ fn privileges(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
     let user = context.source.user();
     let database = context.source.database();
     for relation in context.objects()?.with_kinds("rv").filter(|relation| !relation.is_system()) {
-        for (privilege, permission) in TABLE_PRIVILEGES {
-            if context.source.is_permitted(&user, permission, Scope::Table(&relation.table)) {
+        let has = |permission: &Permission| {
+            context.source.is_permitted(&user, *permission, Scope::Table(&relation.table))
+        };
+        for (privilege, permissions) in TABLE_PRIVILEGES {
+            if permissions.iter().all(has) {
                 add_row! { rows,
                     grantee: &user, table_catalog: &database, table_schema: &relation.schema,
                     table_name: &relation.name, privilege_type: privilege,

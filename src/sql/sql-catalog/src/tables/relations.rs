@@ -19,7 +19,7 @@ pub(super) static TABLES: &[Definition] = &[
     Definition {
         oid: 1259,
         name: "pg_class",
-        columns: "oid:oid relname relnamespace:oid reltype:oid reloftype:oid=0 relowner:oid=10 relam:oid \
+        columns: "oid:oid relname relnamespace:oid reltype:oid reloftype:oid=0 relowner:oid relam:oid \
             relfilenode:oid=0 reltablespace:oid=0 relpages:int4=0 reltuples:float4 \
             relallvisible:int4=0 reltoastrelid:oid=0 relhasindex:bool relisshared:bool=f \
             relpersistence:char relkind:char relnatts:int2 relchecks:int2 relhasrules:bool \
@@ -71,20 +71,20 @@ pub(super) static TABLES: &[Definition] = &[
     Definition {
         oid: 12010,
         name: "pg_tables",
-        columns: "schemaname tablename tableowner=admin tablespace hasindexes:bool hasrules:bool=f \
+        columns: "schemaname tablename tableowner tablespace hasindexes:bool hasrules:bool=f \
             hastriggers:bool rowsecurity:bool",
         rows: table_list,
     },
     Definition {
         oid: 12011,
         name: "pg_views",
-        columns: "schemaname viewname viewowner=admin definition:text",
+        columns: "schemaname viewname viewowner definition:text",
         rows: view_list,
     },
     Definition {
         oid: 12012,
         name: "pg_matviews",
-        columns: "schemaname matviewname matviewowner=admin tablespace hasindexes:bool ispopulated:bool=t \
+        columns: "schemaname matviewname matviewowner tablespace hasindexes:bool ispopulated:bool=t \
             definition:text",
         rows: materialized_view_list,
     },
@@ -97,7 +97,7 @@ pub(super) static TABLES: &[Definition] = &[
     Definition {
         oid: 12014,
         name: "pg_sequences",
-        columns: "schemaname sequencename sequenceowner=admin data_type:regtype start_value:int8=1 \
+        columns: "schemaname sequencename sequenceowner data_type:regtype start_value:int8=1 \
             min_value:int8=1 max_value:int8 increment_by:int8=1 cycle:bool=f cache_size:int8=1 \
             last_value:int8",
         rows: sequence_list,
@@ -149,7 +149,7 @@ fn classes(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
         let estimate = is_stored.then(|| context.source.estimated_rows(table)).flatten();
         add_row! { rows,
             oid: relation.oid, relname: &relation.name, relnamespace: relation.schema_oid,
-            reltype: relation.row_type(), relam: method,
+            reltype: relation.row_type(), relowner: context.owner_oid(context.table_owner(table.id)), relam: method,
             reltuples: f64::from(estimate.map_or(-1.0, |count| count as f32)),
             relhasindex: has_indexes(relation),
             relpersistence: if context.temporary_schema() == Some(relation.schema_oid) { 't' } else { 'p' },
@@ -278,7 +278,8 @@ fn table_list(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
     let objects = context.objects()?;
     for relation in objects.with_kinds("r") {
         add_row! { rows,
-            schemaname: &relation.schema, tablename: &relation.name, hasindexes: has_indexes(relation),
+            schemaname: &relation.schema, tablename: &relation.name, tableowner: context.table_owner(relation.table.id),
+            hasindexes: has_indexes(relation),
             hastriggers: objects.has_triggers(relation),
             rowsecurity: is_stored(relation) && context.source.has_row_rules(&relation.table),
         }
@@ -288,7 +289,10 @@ fn table_list(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
 
 fn view_list(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
     for view in context.objects()?.with_kinds("v") {
-        add_row! { rows, schemaname: &view.schema, viewname: &view.name, definition: view_definition(context, view) }
+        add_row! { rows,
+            schemaname: &view.schema, viewname: &view.name, viewowner: context.table_owner(view.table.id),
+            definition: view_definition(context, view),
+        }
     }
     Ok(())
 }
@@ -296,8 +300,8 @@ fn view_list(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
 fn materialized_view_list(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
     for view in context.objects()?.with_kinds("m") {
         add_row! { rows,
-            schemaname: &view.schema, matviewname: &view.name, hasindexes: has_indexes(view),
-            definition: view_definition(context, view),
+            schemaname: &view.schema, matviewname: &view.name, matviewowner: context.table_owner(view.table.id),
+            hasindexes: has_indexes(view), definition: view_definition(context, view),
         }
     }
     Ok(())
@@ -317,7 +321,8 @@ fn sequence_list(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
     for (relation, facts) in context.declared_objects()?.sequences() {
         add_row! {
             rows,
-            schemaname: &relation.schema, sequencename: &relation.name, data_type: facts.ty.oid(), start_value: facts.start,
+            schemaname: &relation.schema, sequencename: &relation.name, sequenceowner: context.table_owner(relation.table.id),
+            data_type: facts.ty.oid(), start_value: facts.start,
             min_value: facts.minimum, max_value: facts.maximum, increment_by: facts.increment,
             last_value: context.source.last_value(&relation.table, &relation.name),
         }

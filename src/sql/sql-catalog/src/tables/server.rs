@@ -12,13 +12,13 @@ pub(super) static TABLES: &[Definition] = &[
     Definition {
         oid: 2615,
         name: "pg_namespace",
-        columns: "oid:oid nspname nspowner:oid=10 nspacl:_text",
+        columns: "oid:oid nspname nspowner:oid nspacl:_text",
         rows: schemas,
     },
     Definition {
         oid: 1262,
         name: "pg_database",
-        columns: "oid:oid datname datdba:oid=10 encoding:int4=6 datlocprovider:char=c datistemplate:bool=f \
+        columns: "oid:oid datname datdba:oid encoding:int4=6 datlocprovider:char=c datistemplate:bool=f \
             datallowconn:bool=t datconnlimit:int4=-1 datfrozenxid:oid=0 datminmxid:oid=0 \
             dattablespace:oid=1663 datcollate:text=C datctype:text=C daticulocale:text \
             datcollversion:text datacl:_text",
@@ -138,15 +138,18 @@ fn one_row(_: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
 fn schemas(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
     for (name, oid) in context.schemas().iter() {
         // pg_dump takes anything else for a change of the usual privileges.
-        let privileges = (oid == oids::PUBLIC_SCHEMA).then(|| vec!["admin=UC/admin", "=U/admin"]);
-        add_row! { rows, oid: oid, nspname: name, nspacl: privileges }
+        let owner = context.schema_owner(name);
+        let quoted = crate::names::quoted(owner);
+        let privileges = (oid == oids::PUBLIC_SCHEMA)
+            .then(|| vec![format!("{quoted}=UC/{quoted}"), format!("=U/{quoted}")]);
+        add_row! { rows, oid: oid, nspname: name, nspowner: context.owner_oid(owner), nspacl: privileges }
     }
     Ok(())
 }
 
 fn databases(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
     for (name, oid) in context.databases().iter() {
-        add_row! { rows, oid: oid, datname: name }
+        add_row! { rows, oid: oid, datname: name, datdba: context.owner_oid(context.database_owner(name)) }
     }
     Ok(())
 }

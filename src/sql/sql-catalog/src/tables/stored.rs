@@ -10,7 +10,6 @@ use super::information::yes_or_no;
 use super::{Definition, Rows};
 use crate::catalog::{Context, OWNER};
 use crate::objects::{StoredFunction, column_position};
-use crate::oids;
 
 const SQL: u32 = 14;
 pub(super) const PLPGSQL: u32 = 13_501;
@@ -71,7 +70,8 @@ fn languages(_: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
 fn privileges(routine: &Routine) -> Option<Vec<String>> {
     let owner = quote_identifier(&routine.owner);
     let everyone = (routine.grants.get(PUBLIC_ROLE) != Some(&false)).then(String::new);
-    let users = routine.grants.keys().filter(|user| **user != PUBLIC_ROLE && **user != routine.owner);
+    let granted = routine.grants.iter().filter(|(_, is_granted)| **is_granted).map(|(user, _)| user);
+    let users = granted.filter(|user| **user != PUBLIC_ROLE && **user != routine.owner);
     let all = everyone
         .into_iter()
         .chain([owner.to_string()])
@@ -103,13 +103,16 @@ pub(super) fn add_functions(context: Context<'_>, rows: &mut Rows<'_>) -> Result
             };
             format!("{name}={}", values.iter().map(element).collect::<Vec<_>>().join(", "))
         };
+        // It appears as one of `admin`, whose rights pg_dump must not give to the code of a dropped user.
+        let is_orphan = routine.owner.is_empty()
+            || context.roles().oid(&routine.owner).is_none() && context.is_superuser(&context.source.user());
         add_row! { rows,
             oid: *oid, proname: &routine.place.name, pronamespace: *schema_oid,
-            proowner: context.roles().oid(&routine.owner).unwrap_or(oids::OWNER),
+            proowner: context.owner_oid(&routine.owner),
             prolang: if routine.language == Language::Sql { SQL } else { PLPGSQL },
             procost: number("cost", 100.0), prorows: if routine.is_set { number("rows", 1000.0) } else { 0.0 },
             provariadic: variadic.map_or(0, |parameter| parameter.ty.value_type(Type::default()).element().oid()),
-            prosecdef: routine.is_definer, proleakproof: hint("leakproof") == Some("true"),
+            prosecdef: routine.is_definer && !is_orphan, proleakproof: hint("leakproof") == Some("true"),
             proisstrict: routine.is_strict, proretset: routine.is_set,
             provolatile: match routine.stability {
                 Stability::Immutable => 'i',

@@ -109,9 +109,11 @@ fn types(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
         let [input, output, receive, send] =
             CONVERSIONS.map(|ending| ROUTINES.named(&conversion_name(ty, ending)).first().copied());
         let is_pseudo = matches!(ty.kind.category(), Category::Pseudo | Category::Unknown);
+        let table = objects.enums.get(&ty.element().oid()).and_then(|enumeration| enumeration.table);
+        let owner = table.map_or(oids::OWNER, |table| context.owner_oid(context.table_owner(table)));
         add_row! { rows,
             oid: ty.oid(), typname: name,
-            typnamespace: schema, typlen: ty.size(), typbyval: is_by_value(ty),
+            typnamespace: schema, typowner: owner, typlen: ty.size(), typbyval: is_by_value(ty),
             typtype: if is_pseudo || ty == Kind::Enum.into() { 'p' } else if ty.is(Kind::Enum) { 'e' } else { 'b' }, typcategory: char::from(ty.category() as u8),
             typispreferred: !ty.is_array && ty.kind.is_preferred(),
             typelem: if ty.element() == ty { 0 } else { ty.element().oid() },
@@ -126,7 +128,8 @@ fn types(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
     for table in objects.relations.iter().filter(|relation| relation.row_type() != 0) {
         add_row! {
             rows,
-            oid: table.row_type(), typname: &table.name, typnamespace: table.schema_oid, typtype: 'c', typcategory: 'C',
+            oid: table.row_type(), typname: &table.name, typnamespace: table.schema_oid,
+            typowner: context.owner_oid(context.table_owner(table.table.id)), typtype: 'c', typcategory: 'C',
             typrelid: table.oid, typalign: 'd', typstorage: 'x',
         }
     }

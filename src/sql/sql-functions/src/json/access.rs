@@ -1,5 +1,6 @@
 //! Reading parts of `json` and `jsonb`.
 
+use photondb_sql_value::budget::collect;
 use photondb_sql_value::json::{raw_elements, raw_fields};
 use photondb_sql_value::{Error, Json, Result, Value};
 
@@ -142,9 +143,11 @@ fn follow_path(call: &Call<'_>) -> Result<Value> {
 fn elements(call: &Call<'_>) -> Result<Vec<Value>> {
     let node = Node::new(call)?;
     let elements = match node {
-        Node::Text(text) => {
-            raw_elements(text)?.map(|elements| elements.into_iter().map(Value::text).collect())
-        }
+        Node::Text(text) => raw_elements(text)?
+            .map(|elements| {
+                collect(elements.into_iter().map(|text| Ok(Value::text(text))), Value::size_bytes)
+            })
+            .transpose()?,
         Node::Tree(Json::Array(elements)) => Some(elements.iter().cloned().map(Value::Jsonb).collect()),
         Node::Tree(_) => None,
     };

@@ -25,7 +25,7 @@ pub(crate) static FUNCTIONS: &[Function] = &[
         .called_on_null(),
     scalar("jsonb_insert", &[JSONB, TEXT_ARRAY, JSONB, BOOL], JSONB, insert).optional(1),
     scalar("jsonb_strip_nulls", &[JSONB], JSONB, |call| Ok(strip_nulls(call.jsonb(0)?).into())),
-    scalar("json_strip_nulls", &[JSON], JSON, |call| Ok(strip_nulls_in_text(call.text(0)?.trim())?.into())),
+    scalar("json_strip_nulls", &[JSON], JSON, strip_nulls_in_text),
     scalar("jsonb_pretty", &[JSONB], TEXT, pretty),
 ];
 
@@ -177,21 +177,33 @@ fn strip_nulls(json: &Json) -> Json {
     }
 }
 
-fn strip_nulls_in_text(text: &str) -> Result<String> {
+fn strip_nulls_in_text(call: &Call<'_>) -> Result<Value> {
+    let mut result = String::new();
+    write_without_nulls(call.text(0)?.trim(), &mut result)?;
+    Ok(result.into())
+}
+
+fn write_without_nulls(text: &str, result: &mut String) -> Result<()> {
     if let Some(fields) = raw_fields(text)? {
-        let kept = fields.into_iter().filter(|(_, value)| *value != "null");
-        let members = kept
-            .map(|(key, value)| Ok(format!("{}:{}", Json::String(key.into()), strip_nulls_in_text(value)?)));
-        Ok(format!("{{{}}}", members.collect::<Result<Vec<_>>>()?.join(",")))
+        result.push('{');
+        for (index, (key, value)) in fields.into_iter().filter(|(_, value)| *value != "null").enumerate() {
+            result.push_str(if index == 0 { "" } else { "," });
+            write_string(&key, result);
+            result.push(':');
+            write_without_nulls(value, result)?;
+        }
+        append(result, "}")
     } else if let Some(elements) = raw_elements(text)? {
-        Ok(format!(
-            "[{}]",
-            elements.into_iter().map(strip_nulls_in_text).collect::<Result<Vec<_>>>()?.join(",")
-        ))
+        result.push('[');
+        for (index, element) in elements.into_iter().enumerate() {
+            result.push_str(if index == 0 { "" } else { "," });
+            write_without_nulls(element, result)?;
+        }
+        append(result, "]")
     } else if text.starts_with('"') {
-        Ok(Json::parse(text)?.to_string())
+        append(result, &Json::parse(text)?.to_string())
     } else {
-        Ok(text.into())
+        append(result, text)
     }
 }
 

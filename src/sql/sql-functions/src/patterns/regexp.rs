@@ -10,8 +10,8 @@ use super::similar::to_regular_expression;
 use super::translation::Flags;
 use crate::arrays::elements_as_rows;
 use crate::call::{Call, count_value, to_count};
-use crate::function::{Function, Rows, scalar, set, single_column};
-use crate::limits::{append, check_size, collect, collect_array, limited};
+use crate::function::{Function, Rows, scalar, set};
+use crate::limits::{append, check_size, collect, collect_array, held_rows, limited};
 use crate::types::{BOOL, BPCHAR, INT4, TEXT, TEXT_ARRAY};
 
 pub(crate) static FUNCTIONS: &[Function] = &[
@@ -102,7 +102,7 @@ fn all_matches(call: &Call<'_>) -> Result<Rows> {
     let matcher = compile(call, &letters.replace('g', ""))?;
     let limit = if letters.contains('g') { usize::MAX } else { 1 };
     let matches = matcher.matches(text, 0, true, call.environment).take(limit);
-    single_column(collect(matches.map(|found| collect_array(groups(text, &found?))))?.into_iter())
+    held_rows(collect(matches.map(|found| collect_array(groups(text, &found?))))?)
 }
 
 fn count(call: &Call<'_>) -> Result<Value> {

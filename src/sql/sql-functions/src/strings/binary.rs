@@ -9,7 +9,7 @@ use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
 use super::slicing::{overlay_range, substring_range};
 use crate::call::{Call, count_value};
 use crate::function::{Function, scalar};
-use crate::limits::{check_size, limited};
+use crate::limits::{append, check_size};
 use crate::types::{BYTEA, INT4, INT8, NAME, TEXT};
 
 const BASE64: GeneralPurpose =
@@ -114,12 +114,19 @@ fn encode(call: &Call<'_>) -> Result<Value> {
         b'\\' => "\\\\".to_owned(),
         _ => char::from(*byte).to_string(),
     };
-    limited(match call.text(1)?.to_ascii_lowercase().as_str() {
-        "hex" => hexadecimal(bytes),
-        "base64" => bytes.chunks(BASE64_LINE_BYTES).map(line).collect(),
-        "escape" => bytes.iter().map(escape).collect(),
+    let mut result = String::new();
+    match call.text(1)?.to_ascii_lowercase().as_str() {
+        "hex" => {
+            check_size(2 * bytes.len())?;
+            result = hexadecimal(bytes);
+        }
+        "base64" => {
+            bytes.chunks(BASE64_LINE_BYTES).try_for_each(|chunk| append(&mut result, &line(chunk)))?
+        }
+        "escape" => bytes.iter().try_for_each(|byte| append(&mut result, &escape(byte)))?,
         other => return Err(unknown_encoding(other)),
-    })
+    }
+    Ok(result.into())
 }
 
 fn decode(call: &Call<'_>) -> Result<Value> {

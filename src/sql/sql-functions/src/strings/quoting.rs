@@ -22,6 +22,9 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     scalar("format", &[TEXT, ANY], TEXT, format).optional(1).variadic().called_on_null().stable(),
 ];
 
+/// A name with more parts counts as malformed. Each part takes many times the memory of its text.
+const NAME_PARTS_MAX: usize = 1000;
+
 /// The keywords that cannot be a name everywhere.
 pub(crate) const KEYWORDS: &str = "\
     all analyse analyze and any array as asc asymmetric authorization between bigint binary bit boolean \
@@ -150,7 +153,7 @@ impl Template<'_> {
 /// Splits a name such as `shop."Order"` at its dots, and returns the text that follows it. `None` if it is malformed.
 pub fn name_parts(mut text: &str) -> Option<(Vec<String>, &str)> {
     let mut parts = Vec::new();
-    loop {
+    while parts.len() < NAME_PARTS_MAX {
         text = text.trim_start();
         let mut part = String::new();
         if text.starts_with('"') {
@@ -171,6 +174,7 @@ pub fn name_parts(mut text: &str) -> Option<(Vec<String>, &str)> {
         let Some(rest) = text.strip_prefix('.') else { return Some((parts, text)) };
         text = rest;
     }
+    None
 }
 
 fn parse_ident(call: &Call<'_>) -> Result<Value> {

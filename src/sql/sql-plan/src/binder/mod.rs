@@ -34,7 +34,7 @@ mod writes;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use photondb_sql_value::budget::checkpoint;
+use photondb_sql_value::budget::{checkpoint, measure};
 use photondb_sql_value::{Error, Kind, Result, SqlState, Type};
 use sqlparser::ast;
 use sqlparser::tokenizer::Span;
@@ -87,7 +87,7 @@ pub fn bind(statement: &ast::Statement, schema: &dyn Schema, parameters: &[Type]
 /// Binds a query without parameters.
 pub fn bind_query(query: &ast::Query, schema: &dyn Schema) -> Result<BoundStatement> {
     let mut binder = Binder::new(Some(schema), None);
-    let result = binder.result_query(query)?;
+    let (result, _) = measure(|| binder.result_query(query))?;
     Ok(binder.finish(result))
 }
 
@@ -137,7 +137,7 @@ fn row_expression(
         table.columns.iter().map(|column| NamedValue::new(&column.name, binder.column(column.ty).into()));
     let namespace = Namespace::of_relation(table.name.clone(), columns.collect());
     binder.scopes.push(Scope::new(namespace, Clause::Scalar("the definition of a table")));
-    let expr = binder.expr(expr)?;
+    let (expr, _) = measure(|| binder.expr(expr))?;
     match target {
         Some(ty) => {
             let context = writes::assignment_context(&expr, ty);

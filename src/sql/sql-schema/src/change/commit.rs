@@ -10,10 +10,10 @@ use std::time::Duration;
 
 use photondb_base::{Cancel, IndexId, TableId};
 use photondb_catalog::{
-    AUTH_DATABASE, CatalogEditor, CatalogError, Command, Definition, IndexOptions, Permission,
-    PermissionsEdit, Scope, Table, TableChoice, TableOptions, User, is_temporary_database,
+    AUTH_DATABASE, CatalogEditor, CatalogError, Command, Definition, IndexOptions, Permission, Table,
+    TableChoice, TableOptions, is_temporary_database,
 };
-use photondb_datum::{Datum, Text};
+use photondb_datum::Text;
 use photondb_exec::DeclarationTarget;
 use photondb_reql::ErrorKind;
 use photondb_sql_value::{Error, Result};
@@ -266,7 +266,6 @@ impl Change<'_> {
                         name,
                         replaced: old.as_ref().map(|old| old.id),
                     });
-                    commands.extend(draft.denials()?);
                     // The copy was divided while it was empty.
                     if old.as_ref().is_some_and(|old| old.shards.len() > 1) {
                         commands.push(Command::RebalanceTable(id));
@@ -294,6 +293,7 @@ impl Change<'_> {
             }
         }
         commands.extend(self.drafts.values().filter_map(Draft::settings_command));
+        commands.extend(self.first_owners());
         commands.extend(self.commands.iter().cloned());
         Ok(commands)
     }
@@ -330,31 +330,6 @@ impl Draft<'_> {
             declarations: self.definition()?,
             ..self.initial_settings()?
         })
-    }
-
-    /// Closes a materialized view to the users who may not read its tables, unless it has been granted to them. Its rows
-    /// are read with the permissions of the user who refreshes it.
-    pub(super) fn denials(&self) -> Result<Vec<Command>> {
-        let (Content::Query(query), Some(_)) = (&self.content, &self.notes.view) else {
-            return Ok(Vec::new());
-        };
-        let former = Scope::Table(self.database, self.old.as_ref().map_or(self.id, |old| old.id));
-        let is_exposed = |user: &&Arc<User>| {
-            let reads = |scope| self.state.allows(&user.name, Permission::Read, scope);
-            let mut sources =
-                query.tables.iter().filter_map(|table| self.state.table_by_id(TableId(table.id)));
-            reads(former)
-                && user.grants.at(former).get(Permission::Read).is_none()
-                && !sources.all(|table| reads(Scope::Table(table.database, table.id)))
-        };
-        let edit = PermissionsEdit::parse(&Datum::object([("read", Datum::Bool(false))]), former)
-            .map_err(|error| Error::internal(error.to_string()))?;
-        let denial = |user: &Arc<User>| Command::Grant {
-            name: user.name.clone(),
-            scope: Scope::Table(self.database, self.id),
-            edit,
-        };
-        Ok(self.state.users().filter(is_exposed).map(denial).collect())
     }
 
     /// Applies the checks that ReQL's declarations get.

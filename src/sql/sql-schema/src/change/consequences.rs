@@ -41,7 +41,7 @@ impl Change<'_> {
         }
         while let Some(table) = self.dropped.get(next).cloned() {
             next += 1;
-            self.lookup().require(&table, &[Permission::Config])?;
+            self.lookup().require_drop(&table)?;
             self.drafts.remove(&table.id);
             let live =
                 table.dependents.iter().filter_map(|view| self.state.table_by_id(view.target).cloned());

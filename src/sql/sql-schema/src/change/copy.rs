@@ -187,7 +187,7 @@ fn copy(draft: &Draft<'_>, old: &Table, writer: &mut Writer<'_>) -> Result<()> {
             match steps.try_for_each(|(step, computation)| {
                 apply(draft.host, step, computation.as_mut(), original, &mut document)
             }) {
-                Err(_) if draft.holds_deleted_rows() => {
+                Err(error) if draft.holds_deleted_rows() && error.state() != SqlState::OUT_OF_MEMORY => {
                     draft.host.environment().check_cancelled()?;
                     writer.misfits += 1;
                     continue;

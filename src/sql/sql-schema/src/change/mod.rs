@@ -7,6 +7,7 @@ mod deleted_rows;
 mod enums;
 mod in_place;
 mod locking;
+mod owners;
 mod routines;
 mod rules;
 mod sequences;
@@ -77,7 +78,7 @@ impl<'a> Change<'a> {
         name: &str,
         if_not_exists: bool,
     ) -> Result<Option<&mut Draft<'a>>> {
-        self.lookup().require_schema(database)?;
+        self.lookup().require_create(database)?;
         check_sql_table_name(name).map_err(catalog_error)?;
         let is_unused = skippable(self.host, if_not_exists, self.lookup().check_unused(database, name))?;
         if is_unused.is_some() {
@@ -90,6 +91,11 @@ impl<'a> Change<'a> {
     /// The draft of a table that the principal wants to change.
     pub fn alter(&mut self, table: &Arc<Table>) -> Result<&mut Draft<'a>> {
         self.lookup().require(table, &[Permission::Config])?;
+        self.request(table)
+    }
+
+    /// The same after another check of the permissions.
+    pub fn request(&mut self, table: &Arc<Table>) -> Result<&mut Draft<'a>> {
         let draft = self.adapt(table);
         if !std::mem::replace(&mut draft.is_requested, true) {
             draft.infer_columns()?;

@@ -168,7 +168,8 @@ impl<'a> Change<'a> {
     fn remove_overload(&mut self, holder: &Arc<Table>, routine: &Routine) -> Result<()> {
         let (state, database) = (self.state, &routine.place.database);
         let stored = with_row_types(routine.clone(), |name| relative(state, database, name.clone()));
-        let functions = &mut self.alter(holder)?.notes.functions;
+        self.lookup().require_function(holder, routine)?;
+        let functions = &mut self.request(holder)?.notes.functions;
         functions.retain(|other| !other.has_same_inputs(&stored));
         if functions.is_empty() {
             self.drafts.remove(&holder.id);

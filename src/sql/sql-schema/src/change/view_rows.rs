@@ -78,12 +78,9 @@ impl Change<'_> {
             result => result?,
         };
 
-        // The denials and the scales of decimals precede the rows.
-        let mut commands = draft.denials()?;
+        // The scales of decimals precede the rows.
         draft.content = Content::Unchanged;
-        if !self.changes_nothing()? {
-            commands.extend(self.commands()?);
-        }
+        let commands = if self.changes_nothing()? { Vec::new() } else { self.commands()? };
         if !commands.is_empty() {
             super::locking::lock_affected(self.host, &commands)?;
             self.host

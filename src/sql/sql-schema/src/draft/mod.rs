@@ -24,6 +24,7 @@ use photondb_table::Declarations;
 
 pub(crate) use self::constraints::check_reference_types;
 use self::settings::Settings;
+pub(crate) use self::settings::stream_access;
 use crate::describe::{HIDDEN_KEY, describe, key_columns, needs_sample};
 use crate::hidden_columns::{is_hidden_index, visible_declarations};
 use crate::host::Host;

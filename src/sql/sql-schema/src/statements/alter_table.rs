@@ -11,7 +11,7 @@ use photondb_sql_plan::{TableName, identifier, resolve_type_in, sequence_call, t
 use photondb_sql_value::{Error, Result, SqlState};
 
 use super::triggers;
-use super::{indexes, options, plain_name};
+use super::{indexes, options, owners, plain_name};
 use crate::change::Change;
 use crate::draft::Draft;
 use crate::errors::catalog_error;
@@ -37,7 +37,9 @@ pub(super) fn alter(change: &mut Change<'_>, alter: &ast::AlterTable) -> Result<
         (Err(_), Ok(_), [Operation::RenameTable { table_name: ast::RenameTableNameKind::To(new) }]) => {
             return super::sequences::rename(change, &name, &table_name(new)?);
         }
-        (Err(_), Ok((table, _)), [Operation::OwnerTo { .. }]) => Ok(Arc::clone(table)),
+        (Err(_), Ok(_), [Operation::OwnerTo { new_owner }]) => {
+            return owners::set_of_sequence(change, &name, owners::name(new_owner).as_deref());
+        }
         (found, ..) => found,
     };
     let Some(table) = &skippable(change.host, alter.if_exists, found)? else { return Ok(()) };
@@ -51,10 +53,7 @@ pub(super) fn alter(change: &mut Change<'_>, alter: &ast::AlterTable) -> Result<
             return switches.try_for_each(|(name, state)| triggers::switch(change, table, name, state));
         }
         [Operation::OwnerTo { new_owner }] => {
-            change.lookup().require(table, &[Permission::Config])?;
-            let owner = if let ast::Owner::Ident(name) = new_owner { Some(identifier(name)) } else { None };
-            super::grants::check_owner(change, owner.as_deref());
-            return Ok(());
+            return owners::set_of_table(change, table, owners::name(new_owner).as_deref());
         }
         _ => {}
     }
@@ -334,9 +333,11 @@ pub(super) fn rename(change: &mut Change<'_>, table: &Arc<Table>, new: &TableNam
             return Err(Error::unsupported("moving a table into or out of the temporary schema"));
         }
         change.check_movable(table)?;
-        lookup.require_schema(&database)?;
+        lookup.require_create(&database)?;
         // Otherwise, the permissions on the new schema could open it.
         lookup.require(table, &[Permission::Read, Permission::Write])?;
+    } else {
+        lookup.require_new_name(table)?;
     }
     if new.schema.is_some() && database.id == table.database && table.name == *new.name {
         return Ok(());

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use photondb_base::TableId;
-use photondb_catalog::{Database, Permission, Table, is_temporary_database};
+use photondb_catalog::{ADMIN, Database, Permission, Scope, Table, is_temporary_database};
 use photondb_sql_plan::{
     FunctionChange, FunctionOption, NewFunction, ObjectName, PUBLIC_ROLE, Routine, RoutinePlace, Signature,
 };
 use photondb_sql_value::{Error, Result, SqlState};
 
 use super::function_types;
+use super::grants::no_role;
 use crate::change::Change;
 use crate::errors::conflict;
 use crate::host::Host;
@@ -88,17 +89,20 @@ fn take_over(change: &Change<'_>, routine: &mut Routine) -> Result<()> {
         let message = "permission denied: a key or a token cannot define a function with SECURITY DEFINER";
         return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
     }
-    if routine.owner.is_empty() || !change.state.has_all_permissions(principal) {
+    if !change.state.has_all_permissions(principal) {
         routine.owner = principal.user().to_string();
     }
     Ok(())
 }
 
-/// Adds a function to a database, in the place of the overload with the same inputs.
+/// Adds a function to a database, in the place of the overload with the same inputs. The caller checks the right to that one.
 fn store(change: &mut Change<'_>, database: &Database, name: &str, routine: Routine) -> Result<()> {
     let state = change.state;
     let table = function_table(name);
     let draft = match state.table_in(database, &table) {
+        Ok(holder) if holds_functions(holder) && change.lookup().creates_as_owner(database.id) => {
+            change.request(holder)?
+        }
         Ok(holder) if holds_functions(holder) => change.alter(holder)?,
         _ => {
             let draft = change.create_in(database, &table, false)?.ok_or_else(conflict)?;
@@ -130,7 +134,7 @@ fn already_exists(name: &str) -> Error {
 pub(super) fn create(change: &mut Change<'_>, function: &NewFunction) -> Result<()> {
     let host = change.host;
     let database = change.lookup().target_schema(&function.name)?;
-    change.lookup().require_schema(&database)?;
+    change.lookup().require_create(&database)?;
     if is_temporary_database(&database.name) {
         return Err(Error::unsupported("a stored function in the temporary schema"));
     }
@@ -148,6 +152,7 @@ pub(super) fn create(change: &mut Change<'_>, function: &NewFunction) -> Result<
         if !function.replaces {
             return Err(already_exists(name));
         }
+        change.lookup().require_function(holder(change, &old)?, &old)?;
         function_types::check_replacement(&old, &routine)?;
         routine = Routine {
             owner: old.owner.clone(),
@@ -157,6 +162,9 @@ pub(super) fn create(change: &mut Change<'_>, function: &NewFunction) -> Result<
         };
     }
 
+    if routine.owner.is_empty() {
+        routine.owner = host.principal().user().to_string();
+    }
     take_over(change, &mut routine)?;
     host.check_body(&routine)?;
     store(change, &database, name, routine)
@@ -181,11 +189,11 @@ pub(super) fn alter(change: &mut Change<'_>, signature: &Signature, edit: &Funct
     let mut routine = Routine::clone(&*find(change, signature)?);
     let table = holder(change, &routine)?;
     let database = change.state.database_by_id(table.database).ok_or_else(conflict)?;
-    change.lookup().require(table, &[Permission::Config])?;
+    change.lookup().require_function(table, &routine)?;
 
     match edit {
         FunctionChange::Comment(text) => routine.comment.clone_from(text),
-        FunctionChange::SetOwner(owner) => set_owner(change, &mut routine, owner.as_deref())?,
+        FunctionChange::SetOwner(owner) => set_owner(change, database, &mut routine, owner.as_deref())?,
         FunctionChange::Options(options) => {
             apply_options(change.host, &mut routine, options)?;
             take_over(change, &mut routine)?;
@@ -217,32 +225,36 @@ pub(super) fn alter(change: &mut Change<'_>, signature: &Signature, edit: &Funct
     store(change, database, &routine.place.name.clone(), routine)
 }
 
-/// The owner only matters for `SECURITY DEFINER`. Dumps of PostgreSQL name owners that do not exist here.
-fn set_owner(change: &Change<'_>, routine: &mut Routine, owner: Option<&str>) -> Result<()> {
+/// Dumps of PostgreSQL name owners that do not exist here. That is accepted where the owner makes no difference.
+fn set_owner(
+    change: &Change<'_>,
+    database: &Database,
+    routine: &mut Routine,
+    owner: Option<&str>,
+) -> Result<()> {
     let principal = change.host.principal();
     let owner = owner.unwrap_or(principal.user());
     let exists = change.state.active_user(owner).is_some();
+    let owner_matters = routine.is_definer
+        || routine.owner != ADMIN
+            && change.state.allows(&routine.owner, Permission::Create, Scope::Database(database.id));
     if owner == principal.user().as_str() {
-        routine.owner.clear();
+        owner.clone_into(&mut routine.owner);
         take_over(change, routine)
     } else if exists && change.state.has_all_permissions(principal) {
         owner.clone_into(&mut routine.owner);
         Ok(())
-    } else if !routine.is_definer {
+    } else if !owner_matters {
         change.host.notice(format!("the function stays with its owner \"{}\"", routine.owner));
         Ok(())
     } else if exists {
         Err(Error::new(
             SqlState::INSUFFICIENT_PRIVILEGE,
-            format!("permission denied to give a function the rights of \"{owner}\""),
+            format!("permission denied to give a function to \"{owner}\""),
         ))
     } else {
         Err(no_role(owner))
     }
-}
-
-fn no_role(name: &str) -> Error {
-    Error::new(SqlState::UNDEFINED_OBJECT, format!("role \"{name}\" does not exist"))
 }
 
 pub(super) fn grant(
@@ -253,17 +265,20 @@ pub(super) fn grant(
     is_granted: bool,
 ) -> Result<()> {
     let (state, principal) = (change.state, change.host.principal());
-    if let Some(unknown) =
-        users.iter().find(|user| is_granted && *user != PUBLIC_ROLE && state.active_user(user).is_none())
-    {
-        return Err(no_role(unknown));
-    }
     let mut routines: Vec<_> =
         functions.iter().map(|signature| find(change, signature)).collect::<Result<_>>()?;
     for schema in schemas {
         let holders =
             state.tables_of(change.lookup().schema(schema)?.id).filter(|table| holds_functions(table));
         routines.extend(holders.flat_map(|holder| described_functions(state, holder, &Notes::read(holder))));
+    }
+
+    // A grant of a user who is gone can still be revoked.
+    let is_revocable = |user: &String| !is_granted && routines.iter().any(|it| it.grants.contains_key(user));
+    let is_known =
+        |user: &String| user == PUBLIC_ROLE || state.active_user(user).is_some() || is_revocable(user);
+    if let Some(unknown) = users.iter().find(|user| !is_known(user)) {
+        return Err(no_role(unknown));
     }
 
     for routine in routines {
@@ -277,9 +292,10 @@ pub(super) fn grant(
             ));
         }
         let table = holder(change, &routine)?;
-        let grants = &mut change.alter(table)?.notes.functions[routine.place.position].grants;
+        change.lookup().require_function(table, &routine)?;
+        let grants = &mut change.request(table)?.notes.functions[routine.place.position].grants;
         for user in users {
-            if is_granted || user == PUBLIC_ROLE {
+            if is_granted || user == PUBLIC_ROLE || *user == routine.owner {
                 grants.insert(user.clone(), is_granted);
             } else {
                 grants.remove(user);

@@ -1,11 +1,13 @@
 //! `GRANT` and `REVOKE`, as far as privileges correspond to permissions.
+//!
+//! A `GRANT` gives no more than in PostgreSQL, and a `REVOKE` takes no less. What cannot be done so is refused.
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use photondb_catalog::{
-    ADMIN, Permission, PermissionsEdit, Role, SYSTEM_DATABASE_ID, Scope, State, is_temporary_database,
+    ADMIN, APP, Database, Permission, PermissionsEdit, Role, SYSTEM_DATABASE_ID, Scope, State, Table, User,
+    is_temporary_database,
 };
-use photondb_datum::Datum;
 use photondb_exec::system_table_id;
 use photondb_sql_plan::ast::{self, Action, GrantObjects, Privileges};
 use photondb_sql_plan::table_name;
@@ -14,8 +16,32 @@ use photondb_table::{AccessLevel, TableType};
 
 use super::plain_name;
 use crate::change::Change;
-
 use crate::errors::catalog_error;
+use crate::lookup::{Lookup, RelationKind};
+use crate::sequence::Sequence;
+
+#[derive(Clone, Copy, PartialEq)]
+enum Direction {
+    Grant,
+    Revoke,
+}
+
+/// What a statement is about.
+#[derive(Clone, Copy, PartialEq)]
+enum Subject {
+    Tables,
+    Sequences,
+    Schemas,
+    Databases,
+}
+
+/// The objects that a statement names.
+struct Objects {
+    subject: Subject,
+    scopes: Vec<Scope>,
+    /// The tables of the named sequences that belong to columns. These have no permissions of their own.
+    numbered_tables: Vec<Arc<Table>>,
+}
 
 pub(super) fn grant(change: &Change<'_>, grant: &ast::Grant) -> Result<()> {
     if grant.with_grant_option
@@ -25,76 +51,184 @@ pub(super) fn grant(change: &Change<'_>, grant: &ast::Grant) -> Result<()> {
     {
         return Err(Error::unsupported("GRANT with a grant option or a grantor"));
     }
-    set(change, &grant.privileges, grant.objects.as_ref(), &grant.grantees, true)
+    set(change.lookup(), &grant.privileges, grant.objects.as_ref(), &grant.grantees, Direction::Grant)
 }
 
 pub(super) fn revoke(change: &Change<'_>, revoke: &ast::Revoke) -> Result<()> {
     if revoke.grant_option_for || revoke.granted_by.is_some() {
         return Err(Error::unsupported("REVOKE with a grant option or a grantor"));
     }
-    set(change, &revoke.privileges, revoke.objects.as_ref(), &revoke.grantees, false)
+    set(change.lookup(), &revoke.privileges, revoke.objects.as_ref(), &revoke.grantees, Direction::Revoke)
 }
 
-/// Checks everything first, with the permissions that ReQL's `grant` needs.
+/// Whether the principal may grant anything, with the permissions that ReQL's `grant` needs.
+pub(super) fn manages_permissions(lookup: Lookup<'_>) -> bool {
+    lookup.may(Permission::Write, Scope::Table(SYSTEM_DATABASE_ID, system_table_id("permissions")))
+}
+
+fn may_grant(lookup: Lookup<'_>, scope: Scope) -> bool {
+    manages_permissions(lookup) || lookup.may(Permission::Owner, scope)
+}
+
+/// A grant on a materialized view replaces the check of its tables, so its owner must still be able to read these.
+fn check_sources(lookup: Lookup<'_>, scope: Scope) -> Result<()> {
+    let grantor = lookup.state.user(lookup.host.principal().user());
+    if manages_permissions(lookup) || grantor.is_some_and(|user| lookup.state.grants_sources(user, scope)) {
+        return Ok(());
+    }
+    Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, "permission denied for a table that the view reads"))
+}
+
+/// Creates `app` if it is a grantee, because a migration usually runs before the first account exists. Returns the new state.
+fn with_app_user(
+    lookup: Lookup<'_>,
+    grantees: &[ast::Grantee],
+    scopes: &[Scope],
+) -> Result<Option<Arc<State>>> {
+    let is_app = |grantee: &ast::Grantee| match &grantee.name {
+        Some(ast::GranteeName::ObjectName(name)) => plain_name(name).is_ok_and(|name| name == APP),
+        _ => false,
+    };
+    let is_needed = lookup.state.user(APP).is_none() && grantees.iter().any(is_app);
+    if !is_needed || !scopes.iter().any(|scope| may_grant(lookup, *scope)) {
+        return Ok(None);
+    }
+
+    // The first sign-up of anyone would create the same user, so an owner may do that, too.
+    let catalog = lookup.host.catalog();
+    catalog.edit().create_app_user().map(drop).map_err(catalog_error)?;
+    Ok(Some(catalog.state()))
+}
+
+/// Checks everything before the first grant.
 fn set(
-    change: &Change<'_>,
+    lookup: Lookup<'_>,
     privileges: &Privileges,
     objects: Option<&GrantObjects>,
     grantees: &[ast::Grantee],
-    is_granted: bool,
+    direction: Direction,
 ) -> Result<()> {
-    let is_about_rows =
-        matches!(objects, Some(GrantObjects::Tables(_) | GrantObjects::AllTablesInSchema { .. }));
-    let permissions = match (objects, privileges) {
-        (Some(GrantObjects::Sequences(_) | GrantObjects::AllSequencesInSchema { .. }), _) => {
-            change.host.notice("the sequence of a column has the permissions of its table".to_owned());
-            match privileges {
-                Privileges::Actions(actions) if *actions == [Action::Select { columns: None }] => {
-                    vec![Permission::Read]
-                }
-                _ => vec![Permission::Read, Permission::Write],
-            }
-        }
-        _ => permissions(privileges, is_about_rows, is_granted)?,
-    };
-    let mut scopes = scopes(change, objects)?;
+    let mut objects = find_objects(lookup, objects, direction)?;
     // No grant opens or closes a temporary table.
-    scopes.retain(|scope| !is_temporary(change.state, *scope));
-    let mut grants = Vec::new();
-    for user in grantees.iter().map(|grantee| user(change, grantee)) {
-        let user = user?;
-        for scope in scopes.iter().filter(|_| !permissions.is_empty()) {
-            let mut values: BTreeMap<_, _> =
-                permissions.iter().map(|permission| (permission.name(), is_granted)).collect();
-            // Otherwise, `write` would include it.
-            if is_granted
-                && permissions.contains(&Permission::Write)
-                && !change.state.allows(&user, Permission::Delete, *scope)
+    objects.scopes.retain(|scope| !is_temporary(lookup.state, *scope));
+    let permissions = permissions(privileges, objects.subject, direction)?;
+
+    let state = with_app_user(lookup, grantees, &objects.scopes)?;
+    let lookup = Lookup { state: state.as_deref().unwrap_or(lookup.state), ..lookup };
+
+    let mut edits = Vec::new();
+    for grantee in grantees {
+        let user = user(lookup, grantee)?;
+        for scope in objects.scopes.iter().copied() {
+            let edit = match direction {
+                Direction::Grant => granting(lookup.state, user, scope, &permissions),
+                Direction::Revoke => permissions
+                    .iter()
+                    .fold(PermissionsEdit::default(), |edit, it| edit.with(*it, Some(false))),
+            };
+            if edit == PermissionsEdit::default() {
+                continue;
+            }
+            if !may_grant(lookup, scope) {
+                return Err(not_owner(lookup.state, scope));
+            }
+            if direction == Direction::Grant {
+                check_sources(lookup, scope)?;
+            }
+            if direction == Direction::Grant
+                && let Some(reason) = why_ineffective(lookup, user, scope, edit)
             {
-                let was_granted =
-                    change.state.user(&user).and_then(|user| user.grants.at(*scope).get(Permission::Delete));
-                values.entry(Permission::Delete.name()).or_insert(was_granted.unwrap_or_default());
+                lookup.host.notice(format!("the grant has no effect while \"{}\" {reason}", user.name));
             }
-            if is_granted && let Some(reason) = why_ineffective(change, &user, *scope) {
-                change
-                    .host
-                    .notice(format!("the grant has no effect while \"{user}\" has the role user: {reason}"));
-            }
-            let values = Datum::object(values.iter().map(|(name, value)| (*name, Datum::Bool(*value))));
-            let edit = PermissionsEdit::parse(&values, *scope)
-                .map_err(|error| Error::internal(error.to_string()))?;
-            grants.push((user.clone(), *scope, edit));
+            edits.push((user, scope, edit));
+        }
+        if direction == Direction::Revoke {
+            check_revocable(lookup, user, &objects, &permissions)?;
         }
     }
-    let principal = change.host.principal();
-    for permission in [Permission::Read, Permission::Write].into_iter().filter(|_| !grants.is_empty()) {
-        let table = Scope::Table(SYSTEM_DATABASE_ID, system_table_id("permissions"));
-        change.state.check_access(principal, permission, table).map_err(catalog_error)?;
+
+    match (objects.subject, direction) {
+        (Subject::Sequences, _) => {
+            lookup.host.notice("the sequence of a column has the permissions of its table".to_owned())
+        }
+        (Subject::Databases, Direction::Grant) if matches!(privileges, Privileges::All { .. }) => lookup
+            .host
+            .notice("this only allows connections; for tables, use GRANT CREATE ON SCHEMA".to_owned()),
+        _ => {}
     }
-    let editor = change.host.catalog().edit_as(principal);
-    grants
-        .into_iter()
-        .try_for_each(|(user, scope, edit)| editor.grant(&user, scope, edit).map(drop).map_err(catalog_error))
+    let editor = lookup.host.catalog().edit_as(lookup.host.principal());
+    for (user, scope, edit) in edits {
+        editor.grant(&user.name, scope, edit).map(drop).map_err(catalog_error)?;
+    }
+    Ok(())
+}
+
+/// Gives some permissions, and denies those that would otherwise come with them.
+fn granting(state: &State, user: &User, scope: Scope, permissions: &[Permission]) -> PermissionsEdit {
+    let present = user.grants.at(scope);
+    let has = |permission| state.allows(&user.name, permission, scope);
+    let deny_unless_set =
+        |edit: PermissionsEdit, permission| edit.with(permission, present.get(permission).or(Some(false)));
+
+    let mut edit = PermissionsEdit::default();
+    let gives_writes = permissions.contains(&Permission::Write);
+    // An owner has both, unless they were revoked.
+    if present.owner != Some(true) {
+        if gives_writes && !has(Permission::Delete) {
+            edit = deny_unless_set(edit, Permission::Delete);
+        }
+        let truncates = has(Permission::Delete) && has(Permission::Truncate);
+        if (gives_writes || permissions.contains(&Permission::Delete)) && !truncates {
+            edit = deny_unless_set(edit, Permission::Truncate);
+        }
+    }
+
+    for permission in permissions {
+        edit = match permission {
+            // Every user has it until it is revoked.
+            Permission::Usage if present.usage.is_none() => edit,
+            Permission::Usage => edit.with(Permission::Usage, None),
+            _ => edit.with(*permission, Some(true)),
+        };
+    }
+    edit
+}
+
+/// Refuses a `REVOKE` after which the user could go on as before, because of a permission on something else.
+fn check_revocable(
+    lookup: Lookup<'_>,
+    user: &User,
+    objects: &Objects,
+    permissions: &[Permission],
+) -> Result<()> {
+    // As in PostgreSQL, nothing can be revoked from a superuser.
+    if user.role == Some(Role::System) {
+        return Ok(());
+    }
+
+    let has = |permission, scope| lookup.state.allows(&user.name, permission, scope);
+    if objects.subject == Subject::Databases && has(Permission::Config, Scope::Global) {
+        return Err(Error::unsupported(
+            "revoking CREATE on one database from a user who may create schemas in all",
+        )
+        .with_hint("Remove the user's role or global permission config, or revoke CREATE on a schema."));
+    }
+    for table in &objects.numbered_tables {
+        if permissions.iter().any(|permission| has(*permission, Scope::Table(table.database, table.id))) {
+            return Err(Error::unsupported("revoking a privilege on the sequence of a column alone")
+                .with_hint(format!("Revoke the privileges on table \"{}\" first.", table.name)));
+        }
+    }
+    Ok(())
+}
+
+fn not_owner(state: &State, scope: Scope) -> Error {
+    let object = match scope {
+        Scope::Table(_, id) => state.table_by_id(id).map(|table| format!("table {}", table.name)),
+        Scope::Database(id) => state.database_by_id(id).map(|database| format!("schema {}", database.name)),
+        Scope::Global => None,
+    };
+    Error::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("must be owner of {}", object.unwrap_or_default()))
 }
 
 fn is_temporary(state: &State, scope: Scope) -> bool {
@@ -102,88 +236,113 @@ fn is_temporary(state: &State, scope: Scope) -> bool {
     state.database_by_id(id).is_some_and(|database| is_temporary_database(&database.name))
 }
 
-/// Why a user with the role `user` cannot use an object despite a grant.
-fn why_ineffective(change: &Change<'_>, user: &str, scope: Scope) -> Option<String> {
-    // Only those who manage users may learn their roles.
-    if change.state.role(user) != Some(Role::User)
-        || !change.state.manages_credentials(change.host.principal())
-    {
+/// Why a user cannot use an object despite a grant.
+fn why_ineffective(lookup: Lookup<'_>, user: &User, scope: Scope, edit: PermissionsEdit) -> Option<String> {
+    // Only those who manage users may learn their roles and permissions.
+    if !lookup.state.manages_credentials(lookup.host.principal()) {
         return None;
     }
-    let Scope::Table(_, id) = scope else { return Some("that role cannot define tables".to_owned()) };
-    let table = change.state.table_by_id(id)?;
+
+    let mut granted = user.grants.at(scope);
+    edit.apply(&mut granted);
+    let is_closed = match scope {
+        Scope::Table(..) => user.grants.lacks_usage(scope),
+        Scope::Database(_) | Scope::Global => granted.usage == Some(false),
+    };
+    if is_closed {
+        return Some("lacks USAGE on the schema".to_owned());
+    }
+    if user.role != Some(Role::User) {
+        return None;
+    }
+
+    let Scope::Table(_, id) = scope else {
+        let reason = "has the role user: that role cannot define tables";
+        return (granted.create == Some(true)).then(|| reason.to_owned());
+    };
+    let table = lookup.state.table_by_id(id)?;
     let reason = match table.declarations().table_type {
         Some(TableType::Shared(AccessLevel::Private)) => "is PRIVATE; set its ACCESS LEVEL to RESTRICTED",
         _ if table.rules.is_none() => "has no row rules; add some, or use a SHARED table",
         _ => return None,
     };
-    Some(format!("\"{}\" {reason}", table.name))
+    Some(format!("has the role user: \"{}\" {reason}", table.name))
 }
 
-fn permissions(privileges: &Privileges, is_about_rows: bool, is_granted: bool) -> Result<Vec<Permission>> {
-    let actions = match privileges {
-        Privileges::All { .. } if is_about_rows => {
-            return Ok(vec![Permission::Read, Permission::Write, Permission::Delete]);
-        }
-        Privileges::All { .. } => return Ok(vec![Permission::Config]),
-        Privileges::Actions(actions) => actions,
+fn permissions(privileges: &Privileges, subject: Subject, direction: Direction) -> Result<Vec<Permission>> {
+    use Permission::{Config, Create, Delete, Read, Truncate, Usage, Write};
+
+    // `config` includes the right to create, so it goes with `CREATE`. No `GRANT` gives it.
+    let actions = match (privileges, subject, direction) {
+        (Privileges::Actions(actions), ..) => actions,
+        (_, Subject::Tables, _) => return Ok(vec![Read, Write, Delete, Truncate]),
+        (_, Subject::Sequences, _) => return Ok(vec![Read, Write, Truncate]),
+        (_, Subject::Schemas, Direction::Grant) => return Ok(vec![Usage, Create]),
+        (_, Subject::Schemas, Direction::Revoke) => return Ok(vec![Usage, Create, Config]),
+        (_, Subject::Databases, Direction::Grant) => return Ok(Vec::new()),
+        (_, Subject::Databases, Direction::Revoke) => return Ok(vec![Config]),
     };
+
     let writes = [Action::Insert { columns: None }, Action::Update { columns: None }];
+    let has_both_writes = writes.iter().all(|write| actions.contains(write));
     let mut permissions = Vec::new();
     for action in actions {
-        permissions.push(match (action, is_about_rows) {
-            (Action::Select { columns: None }, true) => Permission::Read,
-            (Action::Delete, true) => Permission::Delete,
-            (Action::Truncate, true) if actions.contains(&Action::Delete) => continue,
-            (_, true) if writes.contains(action) && writes.iter().all(|write| actions.contains(write)) => {
-                Permission::Write
-            }
-            (Action::Create { obj_type: None }, false) => Permission::Config,
-            // Every user has these.
-            (Action::Usage | Action::Connect, false) if is_granted => continue,
+        let corresponding: &[Permission] = match (subject, action, direction) {
+            (Subject::Tables | Subject::Sequences, Action::Select { columns: None }, _) => &[Read],
+            (Subject::Tables, Action::Delete, _) => &[Delete],
+            (Subject::Tables, Action::Truncate, _) => &[Truncate],
+            (Subject::Tables, ..) if writes.contains(action) && has_both_writes => &[Write],
+            (Subject::Sequences, Action::Usage, _) => &[Read, Write],
+            (Subject::Sequences, Action::Update { columns: None }, _) => &[Read, Write, Truncate],
+            (Subject::Schemas, Action::Usage, _) => &[Usage],
+            (Subject::Schemas, Action::Create { obj_type: None }, Direction::Grant) => &[Create],
+            (Subject::Schemas, Action::Create { obj_type: None }, Direction::Revoke) => &[Create, Config],
+            (Subject::Databases, Action::Create { obj_type: None }, Direction::Revoke) => &[Config],
+            // Every user has it.
+            (Subject::Databases, Action::Connect, Direction::Grant) => &[],
             _ => {
-                let hint =
-                    "Tables have SELECT, DELETE, and INSERT together with UPDATE. Schemas have CREATE.";
+                let hint = "Tables have SELECT, DELETE, TRUNCATE, and INSERT together with UPDATE. Sequences have \
+                            USAGE, SELECT and UPDATE. Schemas, such as public, have USAGE and CREATE.";
                 return Err(Error::unsupported(format!("this use of the privilege {action}")).with_hint(hint));
             }
-        });
+        };
+        permissions.extend_from_slice(corresponding);
     }
     Ok(permissions)
 }
 
-/// The objects of a statement, with their terms in ReQL.
-fn scopes(change: &Change<'_>, objects: Option<&GrantObjects>) -> Result<Vec<Scope>> {
-    let lookup = change.lookup();
-    let databases = |names: &[ast::ObjectName]| {
-        names.iter().map(|name| lookup.schema(&plain_name(name)?)).collect::<Result<Vec<_>>>()
+fn find_objects(lookup: Lookup<'_>, objects: Option<&GrantObjects>, direction: Direction) -> Result<Objects> {
+    let databases = |names: &[ast::ObjectName]| -> Result<Vec<Arc<Database>>> {
+        names.iter().map(|name| lookup.schema(&plain_name(name)?)).collect()
     };
-    let tables: Vec<_> = match objects {
+    let tables_in = |schemas: &[ast::ObjectName]| -> Result<Vec<Arc<Table>>> {
+        Ok(databases(schemas)?.iter().flat_map(|schema| lookup.state.tables_of(schema.id)).cloned().collect())
+    };
+    let containers = |subject, names: &[ast::ObjectName]| -> Result<Objects> {
+        let scopes = databases(names)?.iter().map(|database| Scope::Database(database.id)).collect();
+        Ok(Objects { subject, scopes, numbered_tables: Vec::new() })
+    };
+
+    let (subject, mut tables): (_, Vec<Arc<Table>>) = match objects {
+        Some(GrantObjects::Schemas(names)) => return containers(Subject::Schemas, names),
+        Some(GrantObjects::Databases(names)) => return containers(Subject::Databases, names),
         Some(GrantObjects::Tables(names)) => {
-            names.iter().map(|name| lookup.any_relation(&table_name(name)?)).collect::<Result<_>>()?
+            let find = |name| lookup.any_relation(&table_name(name)?);
+            (Subject::Tables, names.iter().map(find).collect::<Result<_>>()?)
         }
-        Some(GrantObjects::AllTablesInSchema { schemas }) => databases(schemas)?
-            .iter()
-            .flat_map(|database| change.state.tables_of(database.id))
-            .cloned()
-            .collect(),
+        Some(GrantObjects::AllTablesInSchema { schemas }) => {
+            let mut tables = tables_in(schemas)?;
+            tables.retain(|table| is_among_all_tables(lookup, table, direction));
+            (Subject::Tables, tables)
+        }
         Some(GrantObjects::Sequences(names)) => {
-            let found =
-                names.iter().map(|name| lookup.sequence(&table_name(name)?)).collect::<Result<Vec<_>>>()?;
-            found
-                .into_iter()
-                .filter(|(_, sequence)| sequence.is_free())
-                .map(|(table, _)| table.clone())
-                .collect()
+            let find = |name| lookup.sequence(&table_name(name)?).map(|(table, _)| Arc::clone(table));
+            (Subject::Sequences, names.iter().map(find).collect::<Result<_>>()?)
         }
-        Some(GrantObjects::AllSequencesInSchema { schemas }) => databases(schemas)?
-            .iter()
-            .flat_map(|database| change.state.tables_of(database.id))
-            .filter(|table| crate::lookup::RelationKind::Sequence.check(table).is_ok())
-            .cloned()
-            .collect(),
-        Some(GrantObjects::Schemas(names) | GrantObjects::Databases(names)) => {
-            let databases = databases(names)?.into_iter();
-            return Ok(databases.map(|database| Scope::Database(database.id)).collect());
+        Some(GrantObjects::AllSequencesInSchema { schemas }) => {
+            let mut tables = tables_in(schemas)?;
+            tables.retain(|table| Sequence::all(table).next().is_some());
+            (Subject::Sequences, tables)
         }
         _ => {
             return Err(Error::unsupported(
@@ -191,29 +350,42 @@ fn scopes(change: &Change<'_>, objects: Option<&GrantObjects>) -> Result<Vec<Sco
             ));
         }
     };
-    Ok(tables.iter().map(|table| Scope::Table(table.database, table.id)).collect())
+
+    let is_numbered = |table: &mut Arc<Table>| {
+        subject == Subject::Sequences && RelationKind::from_table(table) != RelationKind::Sequence
+    };
+    let numbered_tables = tables.extract_if(.., is_numbered).collect();
+    let scopes = tables.iter().map(|table| Scope::Table(table.database, table.id)).collect();
+    Ok(Objects { subject, scopes, numbered_tables })
 }
 
-fn user(change: &Change<'_>, grantee: &ast::Grantee) -> Result<String> {
+/// Whether `ALL TABLES` includes a table of ReQL, which may stand for something else.
+fn is_among_all_tables(lookup: Lookup<'_>, table: &Table, direction: Direction) -> bool {
+    let may_grant = may_grant(lookup, Scope::Table(table.database, table.id));
+    match RelationKind::from_table(table) {
+        _ if table.holds_deleted_rows() => false,
+        RelationKind::Table | RelationKind::View | RelationKind::MaterializedView => true,
+        // PostgreSQL opens types to everyone.
+        RelationKind::Type => may_grant,
+        // The grants of earlier versions have included these.
+        RelationKind::Sequence | RelationKind::Function => may_grant && direction == Direction::Revoke,
+    }
+}
+
+fn user<'a>(lookup: Lookup<'a>, grantee: &ast::Grantee) -> Result<&'a User> {
     let Some(ast::GranteeName::ObjectName(name)) = &grantee.name else {
         return Err(Error::unsupported("a privilege of PUBLIC"));
     };
-    match plain_name(name)? {
-        name if name == ADMIN => {
-            Err(Error::new(SqlState::INVALID_GRANT_OPERATION, "the privileges of admin cannot be changed"))
-        }
-        name if change.state.user(&name).is_some() => Ok(name),
-        name => Err(Error::new(SqlState::UNDEFINED_OBJECT, format!("role \"{name}\" does not exist"))),
+    let name = plain_name(name)?;
+    if name == ADMIN {
+        return Err(Error::new(
+            SqlState::INVALID_GRANT_OPERATION,
+            "the privileges of admin cannot be changed",
+        ));
     }
+    lookup.state.user(&name).map(Arc::as_ref).ok_or_else(|| no_role(&name))
 }
 
-/// Objects have no owners, so `OWNER TO` changes nothing. It says so if that leaves the user without rights.
-pub(super) fn check_owner(change: &Change<'_>, owner: Option<&str>) {
-    let Some(name) = owner else { return };
-    let has_all = [Permission::Read, Permission::Write, Permission::Config]
-        .into_iter()
-        .all(|permission| change.state.allows(name, permission, Scope::Global));
-    if name != change.host.principal().user().as_str() && !has_all {
-        change.host.notice(format!("objects have no owners; use GRANT to give \"{name}\" permissions"));
-    }
+pub(super) fn no_role(name: &str) -> Error {
+    Error::new(SqlState::UNDEFINED_OBJECT, format!("role \"{name}\" does not exist"))
 }

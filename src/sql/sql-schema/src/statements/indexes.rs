@@ -21,6 +21,7 @@ pub(super) fn create(change: &mut Change<'_>, create: &ast::CreateIndex) -> Resu
     if RelationKind::from_table(&table) == RelationKind::View {
         return RelationKind::Table.check(&table);
     }
+    change.lookup().require_new_name(&table)?;
     change.is_concurrent = create.concurrently;
     let draft = change.alter(&table)?;
     let included = draft.columns(&create.include)?;

@@ -8,6 +8,7 @@ mod grants;
 mod indexes;
 mod objects;
 mod options;
+mod owners;
 mod schemas;
 mod sequences;
 mod tables;

@@ -1,12 +1,10 @@
 //! Passing the statements about types, sequences, schemas, owners and comments to their modules.
 
-use photondb_catalog::Permission;
 use photondb_sql_plan::{ObjectAction, ObjectKind, ObjectStatement, TableName};
 use photondb_sql_value::{Error, Result, SqlState};
 
-use super::grants::check_owner;
 use super::schemas::Container;
-use super::{alter_table, enums, sequences, unqualified};
+use super::{alter_table, enums, owners, sequences, unqualified};
 use crate::change::Change;
 use crate::lookup::{RelationKind, skippable};
 
@@ -38,11 +36,13 @@ pub(super) fn run(mut change: Change<'_>, statement: &ObjectStatement) -> Result
         }
         (ObjectAction::AlterSequence(options), _) => return sequences::alter(change, name, options),
         (ObjectAction::CreateDatabase(owner) | ObjectAction::CreateSchema(owner), _) => {
-            container.create(&mut change, unqualified(name)?, *may_skip)?;
-            check_owner(&change, owner.as_deref());
+            let created = container.create(&mut change, unqualified(name)?, *may_skip)?;
+            if let (Some(database), Some(owner)) = (created, owner) {
+                owners::set_of_database(&mut change, database, Some(owner))?;
+            }
         }
         (ObjectAction::CreateNamespace, _) => {
-            Container::Namespace.create(&mut change, unqualified(name)?, *may_skip)?
+            Container::Namespace.create(&mut change, unqualified(name)?, *may_skip)?;
         }
         (ObjectAction::Rename(new), ObjectKind::Type) => {
             alter_table::rename(&mut change, &lookup.enum_type(name)?, new)
@@ -52,13 +52,16 @@ pub(super) fn run(mut change: Change<'_>, statement: &ObjectStatement) -> Result
         (ObjectAction::Rename(new), _) => {
             container.rename(&mut change, unqualified(name)?, unqualified(new)?)?
         }
+        (ObjectAction::SetOwner(owner), ObjectKind::Type) => {
+            owners::set_of_table(&mut change, &*lookup.enum_type(name)?, owner.as_deref())?
+        }
+        (ObjectAction::SetOwner(owner), ObjectKind::Sequence) => {
+            owners::set_of_sequence(&mut change, name, owner.as_deref())?
+        }
         (ObjectAction::SetOwner(owner), _) => {
-            match kind {
-                ObjectKind::Type => lookup.require(&*lookup.enum_type(name)?, &[Permission::Config])?,
-                ObjectKind::Sequence => lookup.require(lookup.sequence(name)?.0, &[Permission::Config])?,
-                _ => lookup.require_schema(&*container.find(lookup, unqualified(name)?)?)?,
-            }
-            check_owner(&change, owner.as_deref());
+            let database = container.find(lookup, unqualified(name)?)?;
+            lookup.require_schema(&database)?;
+            owners::set_of_database(&mut change, database.id, owner.as_deref())?
         }
         (ObjectAction::Comment(text), _) => {
             comment(&mut change, kind, name, text.clone().filter(|text| !text.is_empty()))?

@@ -9,7 +9,7 @@ use photondb_table::cold::{FlushPolicy, LOCAL_STORAGE};
 use photondb_table::{AccessLevel, PartitionBy, STREAM_MEMORY_MB_MAX, TableType};
 
 use super::check_storage_parameter;
-use crate::draft::Draft;
+use crate::draft::{Draft, stream_access};
 use crate::lookup::Lookup;
 
 const HOUR_SECONDS: u64 = 3600;
@@ -29,11 +29,13 @@ const PARAMETERS: [(&str, Option<&str>); 14] = [
     ("volatile", Some("false")),
     ("max_buffer", Some(NONE)),
     ("memory_mb", None),
-    ("access_level", Some("public")),
+    ("access_level", Some(DEFAULT)),
     ("deleted_retention_hours", Some(DEFAULT_RETENTION_HOURS)),
 ];
 const DEFAULT_RETENTION_HOURS: &str = "168";
 const NONE: &str = "none";
+/// Stands for a default that depends on the type of the table.
+const DEFAULT: &str = "default";
 
 type Parameters = BTreeMap<&'static str, String>;
 
@@ -54,7 +56,11 @@ pub fn table_options(state: &State, table: &Table) -> Vec<(&'static str, String)
         options.push(("shards", table.shards.len().to_string()));
         options.extend(table.shards.first().map(|shard| ("replicas", shard.replicas.len().to_string())));
     }
-    if let Some(TableType::Shared(level)) = table_type {
+    let access_level = match table_type {
+        Some(TableType::Stream { .. }) => stream_access(table),
+        _ => table.access_level(),
+    };
+    if let Some(level) = access_level {
         options.push(("access_level", level.name().to_ascii_uppercase()));
     }
     if let Some(TableType::Stream { is_ephemeral, is_volatile, rows_max, memory_mb }) = table_type {
@@ -105,7 +111,7 @@ pub(super) fn create(draft: &mut Draft<'_>, options: &ast::CreateTableOptions) -
     let table_type = match parameters.get("type").map(String::as_str).or(implied) {
         None => None,
         Some("user") => Some(TableType::User),
-        Some("shared") => Some(TableType::Shared(AccessLevel::Public)),
+        Some("shared") => Some(TableType::Shared(AccessLevel::Restricted)),
         Some("stream") if parameters.contains_key("ttl_seconds") => Some(TableType::Stream {
             is_ephemeral: false,
             is_volatile: false,
@@ -242,7 +248,7 @@ fn apply(draft: &mut Draft<'_>, name: &str, value: &str) -> Result<()> {
             "ttl_seconds" | "ephemeral" | "volatile" | "max_buffer" | "deleted_retention_hours" => {
                 &[Permission::Write, Permission::Delete]
             }
-            "access_level" => &[Permission::Read, Permission::Write],
+            "access_level" => &[Permission::Read, Permission::Write, Permission::Delete],
             _ => &[],
         };
         Lookup { host: draft.host, state: &draft.state }.require(old, implied)?;
@@ -258,7 +264,10 @@ fn apply(draft: &mut Draft<'_>, name: &str, value: &str) -> Result<()> {
         }
         ("use_user_storage", _) => {}
         ("access_level", Some(TableType::Shared(level))) => {
-            *level = AccessLevel::parse(value).ok_or_else(|| expected("PUBLIC, RESTRICTED or PRIVATE"))?;
+            *level = access_level(value, AccessLevel::Restricted)?;
+        }
+        ("access_level", Some(TableType::Stream { .. })) => {
+            draft.set_stream_access(access_level(value, AccessLevel::Private)?)?;
         }
         ("ttl_seconds", Some(TableType::Stream { .. })) => {
             draft.settings.lifetime_seconds =
@@ -307,6 +316,13 @@ fn apply(draft: &mut Draft<'_>, name: &str, value: &str) -> Result<()> {
         }
     }
     Ok(())
+}
+
+fn access_level(value: &str, default: AccessLevel) -> Result<AccessLevel> {
+    if value == DEFAULT {
+        return Ok(default);
+    }
+    AccessLevel::parse(value).ok_or_else(|| invalid("access_level", value, "PUBLIC, RESTRICTED or PRIVATE"))
 }
 
 fn flush_policy<'a>(draft: &'a mut Draft<'_>) -> &'a mut FlushPolicy {

@@ -64,17 +64,23 @@ impl Container {
         }
     }
 
-    pub fn create(self, change: &mut Change<'_>, name: &str, if_not_exists: bool) -> Result<()> {
+    /// Returns the id of the database, if it is new.
+    pub fn create(
+        self,
+        change: &mut Change<'_>,
+        name: &str,
+        if_not_exists: bool,
+    ) -> Result<Option<DatabaseId>> {
         let own = change.state.database(&change.host.database()).ok();
         // Dropping `public` has only emptied it.
         if self == Self::Schema
             && name == "public"
             && own.is_some_and(|own| change.state.tables_of(own.id).next().is_none())
         {
-            return Ok(());
+            return Ok(None);
         }
         if skippable(change.host, if_not_exists, self.check_unused(change, name))?.is_none() {
-            return Ok(());
+            return Ok(None);
         }
         let name = new_name(change, name)?;
         let kind = match (self, own) {
@@ -88,7 +94,7 @@ impl Container {
         let name = if matches!(kind, DatabaseKind::Schema { .. }) { free_name(change, &name)? } else { name };
         change.commands.push(Command::CreateDatabase { id, name: name.into() });
         change.commands.extend((kind != DatabaseKind::Shared).then_some(Command::SetDatabaseKind(id, kind)));
-        Ok(())
+        Ok(Some(id))
     }
 
     pub fn drop(

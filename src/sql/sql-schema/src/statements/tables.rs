@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use photondb_catalog::{Permission, Scope, Table, is_temporary_database};
+use photondb_catalog::{Permission, Table, is_temporary_database};
 use photondb_sql_plan::ast::helpers::stmt_create_table::CreateTableBuilder;
 use photondb_sql_plan::ast::{self, CommentObject};
 use photondb_sql_plan::{BoundStatement, TableLockMode, bind_query, identifier, table_name};
@@ -110,7 +110,7 @@ pub(super) fn create_from_query(mut change: Change<'_>, create: &ast::CreateTabl
 /// Lets a new table begin with the rows of a query.
 pub(super) fn fill_new_table(draft: &mut Draft<'_>, query: BoundStatement) -> Result<()> {
     let lookup = Lookup { host: draft.host, state: &draft.state };
-    lookup.require_in(Scope::Database(draft.database), Permission::Write, "schema", &draft.table.schema)?;
+    lookup.require_first_rows(draft.database, &draft.table.schema)?;
     draft.content = Content::Query(Box::new(query));
     Ok(())
 }
@@ -161,7 +161,7 @@ fn empty<'a>(
     let mut next = 0;
     while let Some(table) = tables.get(next).cloned() {
         next += 1;
-        lookup.require(&table, &[Permission::Write, Permission::Delete])?;
+        lookup.require(&table, &[Permission::Write, Permission::Delete, Permission::Truncate])?;
         // The hook does not see these deletions.
         if table.write_hook.is_some() {
             lookup.require(&table, &[Permission::Config])?;

@@ -7,18 +7,18 @@ use std::sync::Arc;
 
 use photondb_base::TableId;
 use photondb_catalog::{
-    CatalogError, Command, Permission, Scope, Table, ViewDefinition, ViewRule, is_temporary_database,
+    CatalogError, Command, Permission, Table, ViewDefinition, ViewRule, is_temporary_database,
 };
 use photondb_exec::ViewQuery;
 use photondb_sql_plan::{
-    Action, BoundStatement, DELETED_COLUMN, ExprKind, Field, Plan, Scan, TableLockMode, TableName, ast,
-    bind_query, identifier, qualified_text, renaming_subquery, table_name,
+    Action, BoundStatement, DELETED_COLUMN, ExprKind, Field, Plan, Scan, Stability, TableLockMode, TableName,
+    ast, bind_query, identifier, qualified_text, renaming_subquery, table_name,
 };
 use photondb_sql_value::{Error, Result, SqlState, parse_bool};
 use photondb_table::{AccessLevel, Shards, TableType, ViewLayout};
 
 use super::tables::{add_result_columns, fill_new_table};
-use super::{check_storage_parameter, check_storage_parameters};
+use super::{check_storage_parameter, check_storage_parameters, owners};
 use crate::change::Change;
 use crate::compile::LiveView;
 use crate::dependents::{parse_query, view_note};
@@ -117,14 +117,22 @@ fn view_name(create: &ast::CreateView, query: &BoundStatement) -> Result<TableNa
 fn set_note(draft: &mut Draft<'_>, query: String, is_materialized: bool) {
     let columns =
         draft.table.columns.iter().map(|column| (column.name.clone(), TypeNote::new(column.ty))).collect();
-    draft.notes.view = Some(ViewNote { query, is_materialized, columns });
+    draft.notes.view = Some(ViewNote { query, is_materialized, columns, calls_functions: false });
+}
+
+/// Notes whether the rows of a snapshot may come from tables that its query does not name.
+fn note_functions(draft: &mut Draft<'_>, query: &BoundStatement) {
+    if let Some(note) = &mut draft.notes.view {
+        note.calls_functions = query.routines.is_some_and(|stability| stability != Stability::Immutable);
+    }
 }
 
 /// Whether a query reads tables, and only those whose type opens them to every user. The reader of a plain view still needs
 /// the right to read its tables.
 fn reads_open_tables(change: &Change<'_>, query: &BoundStatement) -> bool {
     let is_open = |table: &Table| match table.declarations().table_type {
-        Some(TableType::User | TableType::Shared(AccessLevel::Public) | TableType::Stream { .. }) => true,
+        Some(TableType::User | TableType::Shared(AccessLevel::Public)) => true,
+        Some(TableType::Stream { .. }) => table.rules.is_some(),
         Some(_) => false,
         None => RelationKind::View.check(table).is_ok() && table.rules.is_some(),
     };
@@ -179,6 +187,7 @@ pub(super) fn create_materialized(mut change: Change<'_>, create: &ast::CreateVi
         .tables
         .iter()
         .any(|table| change.state.table_by_id(TableId(table.id)).is_some_and(is_partitioned));
+    let lookup = change.lookup();
     let Some(draft) = change.create(&name, create.if_not_exists)? else {
         return Ok("CREATE MATERIALIZED VIEW".to_owned());
     };
@@ -191,6 +200,7 @@ pub(super) fn create_materialized(mut change: Change<'_>, create: &ast::CreateVi
         if reads_partitions {
             return Err(Error::unsupported("a live view of a partitioned table"));
         }
+        owners::check_live_view(lookup, draft.database, &query)?;
         check_stored_columns(plan).and_then(|()| LiveView::compile(host, &draft.table.schema, plan, &names))
     };
     let live = match may_be_live(create)?.then(compile) {
@@ -202,6 +212,7 @@ pub(super) fn create_materialized(mut change: Change<'_>, create: &ast::CreateVi
     };
     let Some(live) = live else {
         set_note(draft, text, true);
+        note_functions(draft, &query);
         fill_new_table(draft, query)?;
         return Ok(format!("SELECT {}", change.commit()?));
     };
@@ -253,7 +264,7 @@ fn check_stored_columns(plan: &Plan) -> Result<()> {
 fn start(draft: &Draft<'_>, live: &LiveView) -> Result<Command> {
     let state = &draft.state;
     let lookup = Lookup { host: draft.host, state };
-    lookup.require_in(Scope::Database(draft.database), Permission::Write, "schema", &draft.table.schema)?;
+    lookup.require_first_rows(draft.database, &draft.table.schema)?;
     let query = ViewQuery::parse(&live.query)
         .map_err(|error| Error::unsupported("this view").with_detail(error.message))?;
     let mut inputs = Vec::new();
@@ -334,6 +345,7 @@ fn refresh_live(change: &Change<'_>, view: &Table) -> Result<()> {
 fn with_new_rows<'a>(mut change: Change<'a>, table: &Arc<Table>, note: &ViewNote) -> Result<Change<'a>> {
     let name = &table.name;
     let query = bind_query(&parse_query(&note.query)?, change.host.schema())?;
+    owners::check_refresh(change.lookup(), table, &query)?;
     let draft = change.alter(table)?;
     let types = query.columns.iter().flatten().map(|column| column.ty.without_modifier());
     if !types.eq(draft.table.columns.iter().map(|column| column.ty.without_modifier())) {
@@ -344,6 +356,7 @@ fn with_new_rows<'a>(mut change: Change<'a>, table: &Arc<Table>, note: &ViewNote
     }
     // A live view that was restored from a dump has the key of its groups.
     draft.primary_key = crate::HIDDEN_KEY.into();
+    note_functions(draft, &query);
     draft.content = Content::Query(Box::new(query));
     Ok(change)
 }

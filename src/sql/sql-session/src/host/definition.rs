@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::hash::RandomState;
 use std::sync::Arc;
 
-use photondb_base::{DatabaseId, TableId};
+use photondb_base::{Cancel, DatabaseId, TableId};
 use photondb_catalog::{Catalog, Principal, State, Table as StoredTable};
 use photondb_datum::Datum;
 use photondb_exec::{Outcome, Request, StatementTables};
@@ -19,6 +19,7 @@ use photondb_sql_schema::{
     refresh,
 };
 use photondb_sql_tables::Coverage;
+use photondb_sql_value::budget::{self, measure, unmeasured};
 use photondb_sql_value::{Environment, Error, Result, Value};
 use photondb_table::{Acknowledgement, Durability, Shards};
 
@@ -30,6 +31,7 @@ use super::routines::Writes;
 use super::transaction::Enclosing;
 use super::truncation::Truncation;
 use crate::errors::{conflict, is_too_large, require_worker};
+use crate::limits::memory_of;
 use crate::reply::Notice;
 use crate::request::Response;
 use crate::settings::{DISABLED_TRIGGERS, parse_oids};
@@ -54,6 +56,13 @@ impl<'a> Definer<'a> {
     }
 }
 
+/// Lets the plans and the values that a definition computes count towards the memory limit of its statement.
+fn within_limits<T>(runner: Runner<'_>, work: impl FnOnce() -> T) -> T {
+    // A definition chooses where it can be cancelled, because some of its steps must not stop halfway.
+    let never_cancelled = Cancel::default();
+    runner.caller.cancel().scope(|| budget::scope(&memory_of(runner.caller), &never_cancelled, None, work))
+}
+
 pub(super) fn run(
     runner: Runner<'_>,
     enclosing: Option<&Enclosing<'_>>,
@@ -63,7 +72,7 @@ pub(super) fn run(
     require_worker()?;
     runner.check_may_define()?;
     let definer = Definer::new(runner, enclosing);
-    let tag = runner.caller.cancel().scope(|| match statement.syntax() {
+    let tag = within_limits(runner, || match statement.syntax() {
         Syntax::Definition(tree) => define(&definer, tree),
         Syntax::Command(Command::Refresh(view)) => {
             refresh(&definer, view).map(|()| "REFRESH MATERIALIZED VIEW".to_owned())
@@ -90,7 +99,7 @@ pub(super) fn replace_for_load(
     loaded: &Arc<[Datum]>,
 ) -> Result<Served> {
     let definer = Definer::new(runner, Some(enclosing));
-    runner.caller.cancel().scope(|| photondb_sql_schema::replace_for_load(&definer, table, loaded))?;
+    within_limits(runner, || photondb_sql_schema::replace_for_load(&definer, table, loaded))?;
     Ok((Response::default(), None))
 }
 
@@ -132,8 +141,11 @@ impl Schema for Definer<'_> {
         let found = names.lookup(Sampling::EXACT).table(schema, name)?;
         let stored = found.as_ref().and_then(|table| names.state.table_by_id(TableId(table.id)));
         match self.enclosing.zip(stored.filter(|stored| needs_sample(stored))) {
-            Some((enclosing, stored)) if enclosing.fork().has_written(stored.id) => enclosing
-                .read(|handle| names.lookup(Sampling::Own(&handle, Coverage::Complete)).table(schema, name)),
+            Some((enclosing, stored)) if enclosing.fork().has_written(stored.id) => unmeasured(|| {
+                enclosing.read(|handle| {
+                    names.lookup(Sampling::Own(&handle, Coverage::Complete)).table(schema, name)
+                })
+            }),
             _ => Ok(found),
         }
     }
@@ -206,6 +218,10 @@ impl Host for Definer<'_> {
         if !query.parameters.is_empty() {
             return Err(Error::unsupported("a parameter in a definition"));
         }
+        query
+            .tables
+            .iter()
+            .try_for_each(|table| self.resources.environment.names.check_row_security(table))?;
         let state = self.state();
         let tables: Vec<_> =
             query.tables.iter().filter_map(|table| state.table_by_id(TableId(table.id))).collect();
@@ -214,8 +230,8 @@ impl Host for Definer<'_> {
             let resources = self.runner.resources(handle, RandomState::new());
             resources.tables.refuse_misfits();
             resources.environment.allow_routines(&resources.handle, Writes::Refused);
-            let mut rows = PreparedQuery::new(plan, resources.tables.as_ref())?
-                .run(&self.runner.context(&resources, Arc::default()))?;
+            let (prepared, _) = measure(|| PreparedQuery::new(plan, resources.tables.as_ref()))?;
+            let mut rows = prepared.run(&self.runner.context(&resources, Arc::default()))?;
             while let Some(batch) = rows.next_batch()? {
                 batch.into_iter().try_for_each(&mut *visit)?;
             }
@@ -274,8 +290,8 @@ impl Host for Definer<'_> {
     }
 
     fn row_function(&self, expression: &Expr, columns: &[Column]) -> Result<RowFunction<'_>> {
-        let prepared =
-            PreparedExpressions::new(vec![expression.clone()], columns, self.resources.tables.as_ref())?;
+        let tables = self.resources.tables.as_ref();
+        let (prepared, _) = measure(|| PreparedExpressions::new(vec![expression.clone()], columns, tables))?;
         // The default of a new column may draw from a sequence.
         self.resources.environment.sequences.lock().effects.changes_sequences = true;
         let evaluator = prepared.start(&self.runner.context(&self.resources, Arc::default()));

@@ -11,6 +11,7 @@ use photondb_catalog::{
     AUTH_DATABASE, Database, DatabaseKind, Permission, SYSTEM_DATABASE_ID, Scope, Table as StoredTable,
     is_temporary_database,
 };
+use photondb_exec::HeldMemory;
 use photondb_sql_catalog::{self as catalogs, Catalog, Role, Setting, Source};
 use photondb_sql_exec::Row;
 use photondb_sql_plan::Table;
@@ -24,13 +25,15 @@ use super::names::{Names, Sampling};
 use super::routines::Nesting;
 use super::sequences::SequenceCalls;
 use super::system::{self, SYSTEM_NAMESPACE};
-use crate::errors::{cancelled, denied_to_restricted, require_worker};
-use crate::reply::{Notice, Notification};
+use crate::errors::{cancelled, denied_to_restricted, require_worker, too_many};
+use crate::reply::{Notice, Notices, Notification};
 use crate::request::{CURSORS_SETTING, ObjectName, Response, SettingChange};
 use crate::settings::Settings;
 
 /// A statement that computes for longer moves to a worker, at its next check for cancellation.
 const INLINE_TIME_MAX: Duration = Duration::from_millis(5);
+/// Maximum size of the settings that one statement changes.
+const SETTING_CHANGES_BYTES_MAX: usize = 1 << 20;
 
 pub(super) struct StatementEnvironment {
     pub(super) names: Names,
@@ -53,10 +56,23 @@ pub(super) struct Changes {
     /// The settings after calls of `set_config`.
     pub(super) settings: Option<Settings>,
     pub(super) setting_changes: Vec<SettingChange>,
-    pub(super) notices: Vec<Notice>,
+    notices: Notices,
+    notice_memory: Option<HeldMemory>,
     pub(super) notifications: Vec<Arc<Notification>>,
     /// Whether a statement within this one has locked rows or keys before it went on.
     pub(super) has_nested_locks: bool,
+}
+
+impl Changes {
+    pub(super) fn take_notices(&mut self) -> Vec<Notice> {
+        self.notice_memory = None;
+        self.notices.take()
+    }
+
+    fn setting_changes_bytes(&self) -> usize {
+        let size = |change: &SettingChange| change.name.len() + change.value.as_ref().map_or(0, String::len);
+        self.setting_changes.iter().map(size).sum()
+    }
 }
 
 impl StatementEnvironment {
@@ -99,7 +115,7 @@ impl StatementEnvironment {
     pub(super) fn report_changes(&self, response: &mut Response) {
         let mut changes = self.changes.lock();
         response.setting_changes.append(&mut changes.setting_changes);
-        response.notices.append(&mut changes.notices);
+        response.notices.extend(changes.take_notices());
         drop(changes);
         response.sequence_values = std::mem::take(&mut self.sequences.lock().values);
     }
@@ -113,8 +129,20 @@ impl StatementEnvironment {
         locks.ok_or_else(|| Error::unsupported(format!("using {purpose} in a view or a definition")))
     }
 
+    /// Drops the notice if the statement has no memory for it.
     pub(super) fn add_notice(&self, notice: Notice) {
-        self.changes.lock().notices.push(notice);
+        let Changes { notices, notice_memory, .. } = &mut *self.changes.lock();
+        let memory = notice_memory.get_or_insert_with(|| self.names.caller.hold_rows());
+        if !notices.is_full() && memory.grow(notice.size_bytes()).is_ok() {
+            notices.add(notice);
+        }
+    }
+
+    /// The memory of a copy of its settings and their changes.
+    pub(super) fn settings_bytes(&self) -> usize {
+        let changes = self.changes.lock();
+        let settings = changes.settings.as_ref().unwrap_or(&self.names.facts.settings);
+        settings.size_bytes() + changes.setting_changes_bytes()
     }
 
     /// The calls of `pg_notify`.
@@ -154,12 +182,10 @@ impl StatementEnvironment {
     }
 
     fn sees(&self, database: &Database) -> bool {
-        let Names { state, caller, facts, .. } = &self.names;
-        database.name.as_str() == &*facts.database
+        database.name.as_str() == &*self.names.facts.database
             || database.name.as_str() != AUTH_DATABASE
                 && !is_temporary_database(&database.name)
-                && (caller.restricted_limits().is_none()
-                    || state.tables_of(database.id).any(|table| self.names.is_visible(table)))
+                && self.names.lists(database.id)
     }
 
     fn sees_all_users(&self) -> bool {
@@ -311,17 +337,19 @@ impl Source for StatementEnvironment {
         let mut tables = Vec::new();
         let others = self.schemas().into_iter().map(|(_, database)| database);
         let schemas = others.chain([self.database()]).chain(self.temporary_schema().map(str::to_owned));
-        let is_open_type = |table| {
+        let is_open_type = |table: &StoredTable| {
             self.names.caller.restricted_limits().is_none()
+                && self.names.lists(table.database)
                 && (enumeration(table).is_some() || holds_functions(table))
         };
+        let sampling =
+            if self.names.facts.settings.is_pg_dump() { Sampling::EXACT } else { Sampling::QUERIES };
         for database in schemas.filter_map(|name| state.database(&name).ok()) {
             for stored in state
                 .tables_of(database.id)
                 .filter(|table| self.names.is_visible(table) || is_open_type(table))
             {
-                let described =
-                    infers_columns.then(|| self.names.describe(stored, Sampling::QUERIES).ok()).flatten();
+                let described = infers_columns.then(|| self.names.describe(stored, sampling).ok()).flatten();
                 self.check_cancelled()?;
                 // A table that cannot be read now must not hide the others.
                 tables.push(described.unwrap_or_else(|| self.names.descriptions.declared(state, stored)));
@@ -352,7 +380,11 @@ impl Source for StatementEnvironment {
         let permission = match permission {
             catalogs::Permission::Read => Permission::Read,
             catalogs::Permission::Write => Permission::Write,
+            catalogs::Permission::Delete => Permission::Delete,
+            catalogs::Permission::Truncate => Permission::Truncate,
             catalogs::Permission::Config => Permission::Config,
+            catalogs::Permission::Create => Permission::Create,
+            catalogs::Permission::Owner => Permission::Owner,
         };
         let scope = match scope {
             catalogs::Scope::Global => Some(Scope::Global),
@@ -371,8 +403,35 @@ impl Source for StatementEnvironment {
         })
     }
 
+    fn has_usage(&self, user: &str, database: &str) -> bool {
+        let state = &self.names.state;
+        let (Some(user), Ok(database)) = (state.user(user), state.database(database)) else { return true };
+        user.role == Some(photondb_catalog::Role::System)
+            || !user.grants.lacks_usage(Scope::Database(database.id))
+    }
+
+    fn owners(&self) -> catalogs::Owners {
+        let state = &self.names.state;
+        let mut owners = catalogs::Owners::default();
+        for role in self.roles() {
+            let Some(user) = state.user(&role.name) else { continue };
+            for ((_, table), _) in
+                user.grants.tables.iter().filter(|(_, granted)| granted.owner == Some(true))
+            {
+                owners.tables.insert(table.0, role.name.clone());
+            }
+            let owned = user.grants.databases.iter().filter(|(_, granted)| granted.owner == Some(true));
+            for database in owned.filter_map(|(id, _)| state.database_by_id(*id)) {
+                owners.databases.insert(database.name.to_string(), role.name.clone());
+            }
+        }
+        owners
+    }
+
     fn has_row_rules(&self, table: &Table) -> bool {
-        self.stored(table).is_some_and(|stored| stored.rules.is_some())
+        // It would write `ENABLE ROW LEVEL SECURITY` without policies. A copy without rules is closed to restricted users.
+        !self.names.facts.settings.is_pg_dump()
+            && self.stored(table).is_some_and(|stored| stored.rules.is_some())
     }
 
     fn estimated_rows(&self, table: &Table) -> Option<u64> {
@@ -413,6 +472,9 @@ impl Source for StatementEnvironment {
         settings.set(name, value)?;
         let (name, shown) = settings.show(name)?;
         let mut changes = self.changes.lock();
+        if changes.setting_changes_bytes() > SETTING_CHANGES_BYTES_MAX {
+            return Err(too_many("MiB of changed settings in a statement", SETTING_CHANGES_BYTES_MAX >> 20));
+        }
         changes.settings = Some(settings);
         changes.setting_changes.retain(|earlier| earlier.name != name || earlier.is_local != is_local);
         changes.setting_changes.push(SettingChange { name, value: value.map(str::to_owned), is_local });

@@ -227,6 +227,7 @@ impl Runner<'_> {
             ready.plan.used.iter().try_for_each(|used| locks.pass_seal(used.stored.id))?;
         }
         ready.plan.used.iter().try_for_each(|used| self.check_complete(&used.stored))?;
+        resources.check_sees_everything(&ready.plan)?;
         if ready.plan.needs_worker() || !self.facts.settings.uses_fast_path() {
             require_worker()?;
         }

@@ -3,6 +3,7 @@
 mod acting;
 mod administration;
 mod advisory;
+mod completeness;
 mod copy;
 mod definition;
 mod descriptions;

@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::sync::Arc;
 
+use photondb_base::DatabaseId;
 use photondb_catalog::{
     Permission, SYSTEM_DATABASE, Scope, State, Table as StoredTable, is_temporary_database,
 };
@@ -110,6 +111,14 @@ impl Names {
             && [Permission::Read, Permission::Write, Permission::Config]
                 .into_iter()
                 .any(|permission| self.may(permission, table))
+    }
+
+    /// Whether lists show a database to the principal.
+    pub(super) fn lists(&self, database: DatabaseId) -> bool {
+        match self.caller.restricted_limits() {
+            None => self.state.lists_database(self.caller.principal(), database),
+            Some(_) => self.state.tables_of(database).any(|table| self.is_visible(table)),
+        }
     }
 
     /// Describes a table that is visible.

@@ -263,7 +263,9 @@ impl<'a> Planner<'a> {
         let mut coverage = match statement.syntax() {
             // A write refuses the values that do not fit. `COPY` reads what queries write.
             Syntax::Data(_) if statement.effects().write.is_some() => Coverage::AffordableNames,
-            Syntax::Data(tree) if returns_whole_tables(tree) => Coverage::Complete,
+            Syntax::Data(tree) if self.names.facts.settings.is_pg_dump() || returns_whole_tables(tree) => {
+                Coverage::Complete
+            }
             _ => Coverage::Affordable,
         };
         loop {

@@ -1,9 +1,9 @@
 //! The permissions that the rows of a result need. A session has them checked again while it delivers those.
 
 use photondb_base::{DatabaseId, TableId};
-use photondb_catalog::{Principal, Scope, State};
+use photondb_catalog::{Principal, Scope, State, Table};
 use photondb_sql_schema::catalog_error;
-use photondb_sql_value::{Error, Result};
+use photondb_sql_value::{Error, Result, SqlState};
 use serde::{Deserialize, Serialize};
 
 use super::Served;
@@ -26,6 +26,13 @@ struct ReadTable {
     id: u128,
     database: u128,
     name: String,
+    /// The version of its rules when it was read.
+    #[serde(default)]
+    rules_version: Option<u64>,
+}
+
+fn rules_version(table: &Table) -> Option<u64> {
+    table.rules.as_ref().map(|rules| rules.version)
 }
 
 impl RowAccess {
@@ -36,14 +43,18 @@ impl RowAccess {
             return Ok(String::new());
         }
         let stored = plan.used.iter().map(|used| &used.stored);
+        let under_rules = names.caller.restricted_limits().is_some();
+        // A cached plan may be older than the rules.
+        let current = names.descriptions.catalog.state();
         let access = Self {
-            version: names.state.version().min(names.descriptions.catalog.state().version()),
-            under_rules: names.caller.restricted_limits().is_some(),
+            version: names.state.version().min(current.version()),
+            under_rules,
             tables: stored
                 .map(|table| ReadTable {
                     id: table.id.0,
                     database: table.database.0,
                     name: table.name.to_string(),
+                    rules_version: current.table_by_id(table.id).and_then(|table| rules_version(table)),
                 })
                 .collect(),
         };
@@ -66,6 +77,14 @@ impl RowAccess {
             if let Some(table) = state.table_by_id(TableId(read.id)).or_else(by_name) {
                 let scope = Scope::Table(table.database, table.id);
                 state.check_earlier_read(principal, self.under_rules, scope).map_err(catalog_error)?;
+                if self.under_rules
+                    && read.rules_version.is_some()
+                    && read.rules_version != rules_version(table)
+                {
+                    let message = format!("the rules of table \"{}\" have changed", table.name);
+                    return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
+                        .with_hint("Run the query again."));
+                }
             }
         }
         Ok(())

@@ -138,11 +138,12 @@ impl SequenceCalls {
         require_worker()?;
         let column = table.columns[position].name.clone();
         let transaction = self.transaction.upgrade();
-        let sequence = changeable(names, &table, &column)?.within(transaction.as_deref());
         let setting = match arguments {
             [Value::Int(number), rest @ ..] => Some((*number, rest != [Value::Bool(false)])),
             _ => None,
         };
+        let permission = if setting.is_some() { Permission::Truncate } else { Permission::Write };
+        let sequence = changeable(names, &table, &column, permission)?.within(transaction.as_deref());
         if self.values.iter().any(|value| value.table_oid == table.oid && value.column == column) {
             self.changed_in_batches.extend([None, Some(table.oid)]);
             self.check_order()?;
@@ -201,11 +202,16 @@ fn check_expected(is_expected: bool) -> Result<()> {
 }
 
 /// The sequence of a column, if the session may change it. That affects all rows, so row rules cannot allow it.
-fn changeable<'a>(names: &'a Names, table: &Table, column: &str) -> Result<Sequence<'a>> {
+fn changeable<'a>(
+    names: &'a Names,
+    table: &Table,
+    column: &str,
+    permission: Permission,
+) -> Result<Sequence<'a>> {
     if names.facts.settings.is_read_only() {
         return Err(read_only("nextval() or setval()"));
     }
-    permitted(names, table, column, Permission::Write)
+    permitted(names, table, column, permission)
 }
 
 fn permitted<'a>(

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use photondb_base::inline_budget::run_inline;
 use photondb_exec::StatementCaller;
 use photondb_reql::ReqlError;
+use photondb_server::durability::wait_for_seen;
 use photondb_server::limits::INLINE_BUDGET;
 use photondb_server::{Context, RecordedQuery, guarded};
 use photondb_server::{JobGuard, Jobs};
 use photondb_sql_value::{Error, Result, SqlState};
-use photondb_table::{Acknowledgement, Durability};
+use photondb_table::{Acknowledgement, Durability, Seen};
 
 use super::execution::Runner;
 use super::locks::{Obstacle, RequestLocks};
@@ -126,23 +127,42 @@ impl Task {
     /// Runs it until no lock stops it. Returns itself if it needs a transaction.
     async fn repeat(mut self, context: &Context, is_short: bool) -> Result<Result<Done, Self>> {
         loop {
-            let done = match is_short.then(|| run_inline(INLINE_BUDGET, || guarded(|| self.run()))) {
-                Some(Ok(done)) => done.map_err(from_reql)?,
+            let run = || guarded(|| Seen::collect(|| self.run()));
+            let (done, seen) = match is_short.then(|| run_inline(INLINE_BUDGET, run)) {
+                Some(Ok(ran)) => ran.map_err(from_reql)?,
                 _ => {
-                    let done;
-                    (self, done) = Box::pin(self.run_on_worker(context)).await.map_err(from_reql)?;
-                    done
+                    let ran;
+                    (self, ran) = Box::pin(self.run_on_worker(context)).await.map_err(from_reql)?;
+                    ran
                 }
             };
             match self.locks.as_ref().and_then(|locks| locks.take_obstacle()).filter(|_| done.0.is_err()) {
                 None => {
+                    let seen = seen.filter(|seen| self.must_wait_for(seen, &done));
                     self.finish();
+                    wait_for_seen(seen).await.map_err(from_reql)?;
                     return Ok(Ok(done));
                 }
                 Some(Obstacle::NoTransaction) => return Ok(Err(self)),
                 Some(obstacle) => Box::pin(self.wait(context, obstacle)).await?,
             }
         }
+    }
+
+    /// Whether the result has to wait for a pending write that it has seen.
+    fn must_wait_for(&self, seen: &Seen, (result, acknowledgement): &Done) -> bool {
+        let is_outdated_read = self.request.facts.settings.accepts_old_data()
+            && self.transaction.is_none()
+            && !self.request.commits();
+        if is_outdated_read || acknowledgement.durable >= seen.position() {
+            return false;
+        }
+
+        // The number of changed rows only holds if the commit succeeds, and that comes later in the log. So writers of the
+        // same row follow each other without a sync in between.
+        let is_only_count =
+            matches!(result, Ok((response, None)) if response.count > 0 && response.rows.is_empty());
+        !(is_only_count && self.transaction.is_some())
     }
 
     async fn wait(&self, context: &Context, obstacle: Obstacle) -> Result<()> {
@@ -186,10 +206,17 @@ impl Task {
             }
             (None, Work::Commit | Work::ApplyMarkers) => Err(transaction_lost()),
         };
+        if request.facts.settings.demands_hard_commits() {
+            acknowledgement.durable = acknowledgement.durable.max(acknowledgement.written);
+        }
         if request.work.changes_sequences() && result.is_ok() {
             acknowledgement = Acknowledgement::of(host.descriptions.position(), Durability::Hard);
         }
-        (result.map_err(|error| final_error(error, caller.cancel())), acknowledgement)
+
+        // Any statement depends on definitions, if only through its errors.
+        let noted =
+            host.descriptions.catalog.note_described().map_err(|error| Error::internal(error.to_string()));
+        (noted.and(result).map_err(|error| final_error(error, caller.cancel())), acknowledgement)
     }
 
     /// Ends a committed transaction. Those that wait for its locks need not wait for the log.
@@ -208,7 +235,7 @@ impl Task {
         jobs.begin(caller.principal().clone(), text, caller.cancel().clone(), Arc::clone(caller.memory()))
     }
 
-    async fn run_on_worker(self, context: &Context) -> Result<(Self, Done), ReqlError> {
+    async fn run_on_worker(self, context: &Context) -> Result<(Self, (Done, Option<Seen>)), ReqlError> {
         let jobs = Arc::clone(&context.process.jobs);
         let host = Arc::clone(&self.host);
         let principal = self.caller.principal().clone();
@@ -216,8 +243,8 @@ impl Task {
         let holds_tables = self.transaction.as_ref().is_some_and(|transaction| transaction.holds_tables());
         let work = move || {
             let _job = self.begin_job(&jobs);
-            let done = self.run();
-            (self, done)
+            let ran = Seen::collect(|| self.run());
+            (self, ran)
         };
         if holds_tables {
             host.reserved_workers.run(work).await

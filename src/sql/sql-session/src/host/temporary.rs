@@ -48,7 +48,7 @@ impl Host {
         let state = catalog.state();
         let scope = state.database(database).map_or(Scope::Global, |database| Scope::Database(database.id));
         let may = |permission| state.check_access(&principal, permission, scope).is_ok();
-        if !may(Permission::Write) && !may(Permission::Config) {
+        if ![Permission::Write, Permission::Config, Permission::Create].into_iter().any(may) {
             let message = format!("permission denied for temporary tables in database \"{database}\"");
             return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
         }

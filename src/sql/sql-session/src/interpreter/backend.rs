@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
+use photondb_base::Cancel;
 use photondb_sql_exec::Row;
 use photondb_sql_plan::OutputColumn;
+use photondb_sql_value::budget::MemoryBudget;
 use photondb_sql_value::{Environment, Error, Result, Type};
 
 use crate::reply::Notice;
@@ -62,6 +64,6 @@ pub(crate) trait Backend: Send {
 
     fn notify(&mut self, notice: Notice);
 
-    /// Counts further memory of variables and results.
-    fn hold(&mut self, bytes: usize) -> Result<()>;
+    /// The memory for all that a body keeps or builds between its statements, and the flag that cancels that work.
+    fn limits(&self) -> (Arc<dyn MemoryBudget>, Cancel);
 }

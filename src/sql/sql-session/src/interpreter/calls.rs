@@ -258,7 +258,7 @@ impl<B: Backend> Interpreter<'_, B> {
     }
 
     fn add_result(&mut self, result: Value) -> Result<()> {
-        self.count_memory(result.size_bytes())?;
+        self.memory.grow(result.size_bytes())?;
         self.progress()?.results.push(result);
         Ok(())
     }

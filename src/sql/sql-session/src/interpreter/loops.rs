@@ -2,6 +2,7 @@
 
 use photondb_sql_plan::OutputColumn;
 use photondb_sql_plan::procedural::{Instruction, Repetition};
+use photondb_sql_value::budget::Reservation;
 use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value};
 
 use super::{Backend, Content, Flow, Interpreter, Slot, Started};
@@ -18,7 +19,11 @@ enum Remaining<R> {
         step: i64,
     },
     Rows(R, Vec<OutputColumn>),
-    Elements(std::vec::IntoIter<Value>, Type),
+    Elements {
+        elements: std::vec::IntoIter<Value>,
+        ty: Type,
+        _memory: Reservation,
+    },
 }
 
 impl<B: Backend> Interpreter<'_, B> {
@@ -90,7 +95,9 @@ impl<B: Backend> Interpreter<'_, B> {
                     if elements.iter().any(|element| matches!(element, Value::Array(_))) {
                         return Err(Error::unsupported("FOREACH over an array of several dimensions"));
                     }
-                    Remaining::Elements(Vec::from(&*elements).into_iter(), ty.element())
+                    let memory = self.reserve(elements.iter().map(Value::size_bytes).sum())?;
+                    let elements = Vec::from(&*elements).into_iter();
+                    Remaining::Elements { elements, ty: ty.element(), _memory: memory }
                 }
                 (Value::Null, _) => {
                     return Err(Error::new(
@@ -125,7 +132,7 @@ impl<B: Backend> Interpreter<'_, B> {
                 let Some(row) = self.backend.next_rows(rows, 1).await?.pop() else { return Ok(false) };
                 self.assign_row(targets, columns, Some(row)).map(|()| true)
             }
-            (Repetition::Elements(targets, _), Remaining::Elements(elements, ty)) => {
+            (Repetition::Elements(targets, _), Remaining::Elements { elements, ty, .. }) => {
                 let Some(element) = elements.next() else { return Ok(false) };
                 let [target] = &targets[..] else {
                     return Err(Error::unsupported("FOREACH with several variables"));

@@ -1,5 +1,8 @@
 //! Runs the bodies of `DO` and of functions. Each expression and each statement of SQL goes to a [`Backend`], with its
 //! variables as parameters. A block with handlers has a savepoint.
+//!
+//! Whatever stays in memory while further SQL runs is reserved first, because that SQL may call the same body again, and a
+//! handler may go on after a refusal.
 
 mod backend;
 mod calls;
@@ -11,7 +14,9 @@ mod variables;
 use std::pin::Pin;
 use std::sync::Arc;
 
+use photondb_base::Cancel;
 use photondb_sql_plan::procedural::{Block, Instruction, NameConflict, Query};
+use photondb_sql_value::budget::{self, MemoryBudget, Reservation};
 use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value};
 
 pub(crate) use self::backend::{Backend, Started};
@@ -42,9 +47,10 @@ pub(crate) struct Interpreter<'a, B> {
     column_names: Arc<ColumnNames>,
     /// Set for a stored function.
     call: Option<calls::Progress>,
-    /// The memory of the variables and the results, and the most that they have had.
-    used_bytes: usize,
-    held_bytes: usize,
+    budget: Arc<dyn MemoryBudget>,
+    cancel: Cancel,
+    /// The memory of the variables and the results.
+    memory: Reservation,
 }
 
 pub(crate) fn text(value: &str) -> Typed {
@@ -60,8 +66,16 @@ fn catches(conditions: &[SqlState], state: SqlState) -> bool {
         || conditions.is_empty() && ![SqlState::QUERY_CANCELED, SqlState::ASSERT_FAILURE].contains(&state)
 }
 
+/// The size of the texts that `RAISE` can give an error.
+fn error_bytes(error: &Error) -> usize {
+    let fields =
+        [error.detail(), error.hint(), error.constraint(), error.table(), error.schema(), error.column()];
+    error.message().len() + fields.into_iter().flatten().map(str::len).sum::<usize>()
+}
+
 impl<'a, B: Backend> Interpreter<'a, B> {
     pub(crate) fn new(backend: &'a mut B) -> Self {
+        let (budget, cancel) = backend.limits();
         Self {
             backend,
             variables: vec![Slot::new("found", Content::Value((Value::Bool(false), Kind::Bool.into())))],
@@ -70,8 +84,9 @@ impl<'a, B: Backend> Interpreter<'a, B> {
             conflicts: NameConflict::Error,
             column_names: Arc::default(),
             call: None,
-            used_bytes: 0,
-            held_bytes: 0,
+            memory: Reservation::new(&budget),
+            budget,
+            cancel,
         }
     }
 
@@ -122,6 +137,7 @@ impl<'a, B: Backend> Interpreter<'a, B> {
             return Err(error);
         };
         self.keep_variables(own);
+        let _error_memory = self.reserve(error_bytes(&error))?;
         for (name, value) in [("sqlstate", error.state().code()), ("sqlerrm", error.message())] {
             self.push(Slot::new(name, Content::Value(text(value))))?;
         }
@@ -157,6 +173,7 @@ impl<'a, B: Backend> Interpreter<'a, B> {
             }
             Instruction::AssignElement(target, position, query) => {
                 let position = self.evaluate(position).await?;
+                let _position_memory = self.reserve(position.0.size_bytes())?;
                 let value = self.evaluate(query).await?;
                 self.assign_element(target, position, value)?;
             }
@@ -199,13 +216,16 @@ impl<'a, B: Backend> Interpreter<'a, B> {
         Ok(self.convert(value, Kind::Bool.into())? == Value::Bool(true))
     }
 
-    /// Notes that variables or results have grown.
-    fn count_memory(&mut self, bytes: usize) -> Result<()> {
-        self.used_bytes += bytes;
-        if self.used_bytes > self.held_bytes {
-            self.backend.hold(self.used_bytes - self.held_bytes)?;
-            self.held_bytes = self.used_bytes;
-        }
-        Ok(())
+    /// Takes memory until the result is dropped.
+    fn reserve(&self, bytes: usize) -> Result<Reservation> {
+        let mut memory = Reservation::new(&self.budget);
+        memory.grow(bytes)?;
+        Ok(memory)
+    }
+
+    /// Converts values or writes a text, within the limits of the body.
+    fn limited<T>(&self, work: impl FnOnce() -> Result<T>) -> Result<T> {
+        // The checkpoints of an enclosing measurement must not unwind through the interpreter.
+        budget::unmeasured(|| budget::scope(&self.budget, &self.cancel, None, work))
     }
 }

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use photondb_sql_functions::quote_literal;
 use photondb_sql_plan::procedural::{Name, NameConflict, Query, ROW_FUNCTION, Source, Target, Usage};
 use photondb_sql_plan::{OutputColumn, Syntax, ast};
-use photondb_sql_value::budget::unlimited;
+use photondb_sql_value::budget::check_room;
 use photondb_sql_value::{Error, ErrorFields, Result, SqlState, Type, Value, to_text};
 
 use super::variables::{Place, fields_of};
@@ -85,18 +85,24 @@ fn is_in_select_list(before: &str) -> bool {
 impl<B: Backend> Interpreter<'_, B> {
     /// The text of a query with parameters for its variables, except for the names at some positions, and their values.
     fn with_parameters(&self, query: &Query, kept: &[usize]) -> Result<(String, Vec<Typed>)> {
-        let mut text = String::new();
-        let mut parameters = Parameters::default();
-        let mut end = 0;
-        for (_, name) in query.names.iter().enumerate().filter(|(position, _)| !kept.contains(position)) {
-            let Some(place) = self.place(&name.path) else { continue };
-            let before = &query.text[..name.start];
-            if let Some((replacement, name_end)) = self.replacement(name, place, before, &mut parameters)? {
-                text.extend([&before[end..], &replacement]);
-                end = name_end;
+        self.limited(|| {
+            let mut text = String::new();
+            let mut parameters = Parameters::default();
+            let mut end = 0;
+            for (_, name) in query.names.iter().enumerate().filter(|(position, _)| !kept.contains(position)) {
+                let Some(place) = self.place(&name.path) else { continue };
+                let before = &query.text[..name.start];
+                if let Some((replacement, name_end)) =
+                    self.replacement(name, place, before, &mut parameters)?
+                {
+                    // Each mention of a row spells out all its fields.
+                    check_room(text.len() + replacement.len() + size_of_val(&parameters.values[..]))?;
+                    text.extend([&before[end..], &replacement]);
+                    end = name_end;
+                }
             }
-        }
-        Ok((text + &query.text[end..], parameters.values))
+            Ok((text + &query.text[end..], parameters.values))
+        })
     }
 
     /// What stands for a name, and where the replaced text ends.
@@ -240,6 +246,7 @@ impl<B: Backend> Interpreter<'_, B> {
         source: &Source,
         rows_max: Option<usize>,
     ) -> Result<(Started<B::Rows>, bool)> {
+        let mut memory = self.reserve(0)?;
         let (text, values) = match source {
             Source::Static(query) => self.prepare(query).await?,
             Source::Dynamic(text, arguments) => {
@@ -247,11 +254,15 @@ impl<B: Backend> Interpreter<'_, B> {
                     Error::new(SqlState::NULL_VALUE_NOT_ALLOWED, "query string argument of EXECUTE is null")
                 };
                 let text = self.evaluate_text(text).await?.ok_or_else(null)?;
+                memory.grow(text.len())?;
+
                 let mut values = Vec::new();
                 for argument in arguments {
-                    values.push(self.evaluate(argument).await?);
+                    let (value, ty) = self.evaluate(argument).await?;
+                    memory.grow(value.size_bytes())?;
+                    values.push((value, ty));
                 }
-                with_known_rows(&text, values)
+                self.limited(|| with_known_rows(&text, values))?
             }
         };
         self.open_text(text, values, rows_max).await
@@ -315,7 +326,10 @@ impl<B: Backend> Interpreter<'_, B> {
     /// `None` for null.
     pub(super) async fn evaluate_text(&mut self, query: &Query) -> Result<Option<String>> {
         let (value, ty) = self.evaluate(query).await?;
-        (!value.is_null()).then(|| unlimited(|| to_text(&value, ty, self.backend.environment()))).transpose()
+        if value.is_null() {
+            return Ok(None);
+        }
+        self.limited(|| to_text(&value, ty, self.backend.environment())).map(Some)
     }
 
     pub(super) async fn run(
@@ -361,14 +375,17 @@ impl<B: Backend> Interpreter<'_, B> {
 }
 
 /// The text of `EXECUTE`, in which each argument that is a row has the form from which the binder knows its fields.
-fn with_known_rows(text: &str, arguments: Vec<Typed>) -> (String, Vec<Typed>) {
+fn with_known_rows(text: &str, arguments: Vec<Typed>) -> Result<(String, Vec<Typed>)> {
     let mut parameters = Parameters { values: arguments.clone(), known: Vec::new() };
     let mut text = text.to_owned();
     for (number, argument) in (1..).zip(arguments).filter(|(_, (value, _))| matches!(value, Value::Record(_)))
     {
         let row = parameters.add(argument);
         text = text.replace(&format!("${number}.*"), &format!("(${number}).*"));
-        text = text.replace(&format!("(${number})"), &format!("({row})"));
+
+        let mention = format!("(${number})");
+        check_room(text.matches(&mention).count().saturating_mul(row.len()))?;
+        text = text.replace(&mention, &format!("({row})"));
     }
-    (text, parameters.values)
+    Ok((text, parameters.values))
 }

@@ -42,21 +42,27 @@ impl<B: Backend> Interpreter<'_, B> {
             };
             return Err(self.error.clone().unwrap_or_else(outside));
         }
+
+        let mut memory = self.reserve(0)?;
         let mut message = raise.pieces.first().cloned();
         for (argument, piece) in raise.arguments.iter().zip(raise.pieces.iter().skip(1)) {
             let shown = self.evaluate_text(argument).await?;
-            message.get_or_insert_default().extend([shown.as_deref().unwrap_or("<NULL>"), piece]);
+            let shown = shown.as_deref().unwrap_or("<NULL>");
+            memory.grow(shown.len() + piece.len())?;
+            message.get_or_insert_default().extend([shown, piece]);
         }
+
         let mut state = raise.state;
         let mut fields = Vec::new();
         for (name, query) in &raise.options {
             let null =
                 || Error::new(SqlState::NULL_VALUE_NOT_ALLOWED, "RAISE statement option cannot be null");
             let value = self.evaluate_text(query).await?.ok_or_else(null)?;
+            memory.grow(value.len())?;
             let unknown = || {
                 Error::new(
                     SqlState::UNDEFINED_OBJECT,
-                    format!("unrecognized exception condition \"{value}\""),
+                    format!("unrecognized exception condition \"{value:.200}\""),
                 )
             };
             match *name {
@@ -69,7 +75,10 @@ impl<B: Backend> Interpreter<'_, B> {
                 other => fields.push((other, value)),
             }
         }
+
         let message = message.unwrap_or_else(|| state.unwrap_or(SqlState::RAISE_EXCEPTION).to_string());
+        // A notice has its own account.
+        drop(memory);
         match raise.level {
             Some("debug" | "log") => {}
             Some("warning") => {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use photondb_sql_plan::OutputColumn;
 use photondb_sql_plan::procedural::{Shape, Target, Variable};
-use photondb_sql_value::budget::unlimited;
+use photondb_sql_value::budget::Reservation;
 use photondb_sql_value::{
     CastContext, Error, Kind, Record, Result, SqlState, Type, Value, cast, cast_context, parse_text, to_text,
 };
@@ -135,15 +135,17 @@ pub(super) fn fields_of(record: &Record) -> Vec<(String, Typed)> {
 impl<B: Backend> Interpreter<'_, B> {
     pub(crate) fn push(&mut self, mut slot: Slot) -> Result<()> {
         slot.bytes = size_of::<Slot>() + slot.content.size_bytes();
-        let bytes = slot.bytes;
+        self.memory.grow(slot.bytes)?;
         self.variables.push(slot);
-        self.count_memory(bytes)
+        Ok(())
     }
 
     /// Ends the variables after the first ones.
     pub(super) fn keep_variables(&mut self, count: usize) {
         let first = count.min(self.variables.len());
-        self.used_bytes -= self.variables.drain(first..).map(|slot| slot.bytes).sum::<usize>();
+        let ended_bytes: usize = self.variables.drain(first..).map(|slot| slot.bytes).sum();
+        // Shrinking cannot fail.
+        drop(self.memory.resize(self.memory.used_bytes() - ended_bytes));
     }
 
     pub(super) async fn declare(&mut self, variable: &Variable, label: Option<&str>) -> Result<()> {
@@ -251,9 +253,11 @@ impl<B: Backend> Interpreter<'_, B> {
 
     /// Converts a value as an assignment does, or else by its text.
     pub(super) fn convert(&self, (value, from): Typed, to: Type) -> Result<Value> {
+        if value.is_null() || from == to {
+            return Ok(value);
+        }
         let environment = self.backend.environment();
-        unlimited(|| match cast_context(from, to) {
-            _ if value.is_null() || from == to => Ok(value),
+        self.limited(|| match cast_context(from, to) {
             Some(CastContext::Implicit | CastContext::Assignment) => {
                 cast(value, from, to, CastContext::Assignment, environment)
             }
@@ -297,9 +301,10 @@ impl<B: Backend> Interpreter<'_, B> {
 
         let bytes = size_of::<Slot>() + content.size_bytes();
         let variable = &mut self.variables[slot];
+        self.memory.resize(self.memory.used_bytes() - variable.bytes + bytes)?;
         variable.content = content;
-        self.used_bytes -= std::mem::replace(&mut variable.bytes, bytes);
-        self.count_memory(bytes)
+        variable.bytes = bytes;
+        Ok(())
     }
 
     fn with_field(&self, slot: usize, mut row: RowValue, field: &str, value: Typed) -> Result<RowValue> {
@@ -323,8 +328,13 @@ impl<B: Backend> Interpreter<'_, B> {
             RowKind::Declared => {
                 let values =
                     given.into_iter().map(|(_, value)| value).chain(std::iter::repeat_with(Typed::default));
+                // A conversion can make a value much larger, as the padding of `character(n)` does.
+                let mut memory = Reservation::new(&self.budget);
                 let convert = |((name, (_, ty)), value): (&(String, Typed), Typed)| {
-                    Ok((name.clone(), (self.convert(value, *ty)?, *ty)))
+                    let bytes_before = value.0.size_bytes();
+                    let converted = self.convert(value, *ty)?;
+                    memory.grow(converted.size_bytes().saturating_sub(bytes_before))?;
+                    Ok((name.clone(), (converted, *ty)))
                 };
                 row.fields.iter().zip(values).map(convert).collect::<Result<_>>()?
             }
@@ -352,8 +362,7 @@ impl<B: Backend> Interpreter<'_, B> {
         }
         let length = elements.len().max(position as usize);
         let added_bytes = (length - elements.len()) * size_of::<Value>();
-        self.count_memory(added_bytes)?;
-        self.used_bytes -= added_bytes;
+        drop(self.reserve(added_bytes)?);
 
         elements.resize(length, Value::Null);
         elements[position as usize - 1] = self.convert(value, ty.element())?;

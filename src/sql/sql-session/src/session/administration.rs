@@ -6,13 +6,26 @@ use photondb_sql_plan::{Administration, BackupStatement, Command, StorageStateme
 use photondb_sql_value::{Error, Result, SqlState, Type};
 
 use super::SqlSession;
-use super::definition::REASON;
 use super::rows::{Completion, Rows};
 use crate::errors::no_namespace;
 use crate::host::SYSTEM_NAMESPACE;
 use crate::reply::{Reply, Tag};
 use crate::request::{Description, Execution, Inputs, Request, Response, SessionFacts, Work};
 use crate::statement::Statement;
+
+fn ends_sessions_or_jobs(statement: &Administration) -> bool {
+    matches!(
+        statement,
+        Administration::KillJob(_)
+            | Administration::KillLiveQuery(_)
+            | Administration::User(UserStatement::Disconnect(_))
+    )
+}
+
+/// Whether a rollback undoes it.
+fn is_transactional(statement: &Administration) -> bool {
+    matches!(statement, Administration::User(user) if !matches!(user, UserStatement::Drop { purges: true, .. }))
+}
 
 impl SqlSession {
     pub(super) async fn administer(
@@ -25,15 +38,11 @@ impl SqlSession {
         let work = Work::Administer(statement.clone());
         let Response { description, text, rows, .. } = match syntax {
             _ if syntax.is_read_only() => self.send_beside_transaction(facts, work).await?,
-            Administration::KillJob(_)
-            | Administration::KillLiveQuery(_)
-            | Administration::User(UserStatement::Disconnect(_)) => {
+            _ if ends_sessions_or_jobs(syntax) => {
                 self.check_not_acting()?;
                 self.send_beside_transaction(facts, work).await?
             }
-            Administration::User(statement)
-                if !matches!(statement, UserStatement::Drop { purges: true, .. }) =>
-            {
+            _ if is_transactional(syntax) => {
                 self.check_may_define()?;
                 self.send_definition(work, is_last).await?
             }
@@ -50,11 +59,25 @@ impl SqlSession {
         })
     }
 
-    /// Precedes a statement that cannot be a part of a transaction. Within `BEGIN`, it must leave nothing to roll back.
+    /// Precedes a statement that cannot be a part of a transaction. Outside of `BEGIN`, it ends the implicit one.
     async fn leave_transaction(&mut self, statement: &Administration) -> Result<()> {
         if !self.block().is_explicit || !self.settings().is_atomic() {
-            return self.commit_early(REASON).await;
+            return self.commit_early("this statement cannot be rolled back").await;
         }
+        self.check_leaves_nothing_to_undo(statement)
+    }
+
+    /// Precedes a statement within `DO`, which is stored as a whole, like the statements within `BEGIN`.
+    pub(super) fn check_within_do(&mut self, statement: &Administration) -> Result<()> {
+        let is_harmless =
+            statement.is_read_only() || ends_sessions_or_jobs(statement) || is_transactional(statement);
+        if is_harmless || !self.settings().is_atomic() {
+            return Ok(());
+        }
+        self.check_leaves_nothing_to_undo(statement)
+    }
+
+    fn check_leaves_nothing_to_undo(&mut self, statement: &Administration) -> Result<()> {
         let keeps_contents = matches!(
             statement,
             Administration::Backup(BackupStatement::Take { .. })

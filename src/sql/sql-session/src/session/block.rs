@@ -2,13 +2,15 @@
 //!
 //! The transaction at a host only begins with the first statement that needs one.
 
+use std::sync::Arc;
+
 use photondb_exec::Marker;
 use photondb_reql::Reason;
 use photondb_server::handles::Handle;
 use photondb_sql_value::{Error, Result, SqlState};
 
 use super::SqlSession;
-use super::functions::Functions;
+use super::functions::{Functions, functions_bytes};
 use super::requests::Rest;
 use super::temporary::TemporaryTables;
 use crate::errors::{too_many, transaction_lost};
@@ -19,7 +21,7 @@ use crate::wire::settings_bytes;
 
 /// Maximum number of savepoints that have not been released.
 const SAVEPOINTS_MAX: usize = 100_000;
-/// Maximum size of their names and settings, in bytes.
+/// Maximum size of their names, settings and temporary functions, in bytes.
 const SAVEPOINTS_BYTES_MAX: usize = 8 << 20;
 
 /// Whether a session is within `BEGIN`.
@@ -38,8 +40,8 @@ pub(super) struct Block {
     is_failed: bool,
     /// Whether a query or a write has run, after which the isolation level is fixed.
     pub(super) has_run: bool,
-    /// Whether a definition has run, and a rollback would undo no more than the creation of tables.
-    pub(super) has_defined: bool,
+    /// Whether a part of its work is stored already.
+    has_committed_early: bool,
     settings_before: Settings,
     functions_before: Functions,
     /// The settings without those of `SET LOCAL`.
@@ -144,6 +146,16 @@ impl SqlSession {
         }
     }
 
+    /// Adds to an error that it has not undone all of its transaction.
+    pub(super) fn mention_early_commit(&self, error: Error) -> Error {
+        const STAYS: &str = "An earlier part of this transaction has been committed, and stays.";
+        if !self.block.as_ref().is_some_and(|block| block.has_committed_early) {
+            return error;
+        }
+        let detail = error.detail().map_or_else(|| STAYS.to_owned(), |detail| format!("{detail} {STAYS}"));
+        error.with_detail(detail)
+    }
+
     pub(super) fn check_not_failed(&self) -> Result<()> {
         if self.status() != TransactionStatus::Failed {
             return Ok(());
@@ -161,7 +173,7 @@ impl SqlSession {
                 is_explicit: false,
                 is_failed: false,
                 has_run: false,
-                has_defined: false,
+                has_committed_early: false,
                 settings_before: facts.settings.clone(),
                 functions_before: self.functions.clone(),
                 lasting_settings: facts.settings.clone(),
@@ -200,7 +212,7 @@ impl SqlSession {
 
     /// Ends the block, whether or not its changes can be stored.
     pub(super) async fn commit(&mut self) -> Result<()> {
-        let committed = self.commit_hosted().await;
+        let committed = self.commit_hosted().await.map_err(|error| self.mention_early_commit(error));
         self.end_block(committed.is_ok());
         committed
     }
@@ -231,6 +243,7 @@ impl SqlSession {
 
         let block = self.block();
         block.savepoints.iter_mut().for_each(|savepoint| savepoint.is_hosted = false);
+        block.has_committed_early |= block.is_hosted();
         if block.hosted.take().is_some() || block.is_explicit {
             self.notify(Notice::plain(format!("{reason}, so the transaction has been committed up to here")));
         }
@@ -359,7 +372,11 @@ impl SqlSession {
             + block.savepoints.last().map_or(0, |last| {
                 let pairs = [(&last.settings, &settings), (&last.lasting_settings, &block.lasting_settings)];
                 let changed = pairs.into_iter().filter(|(old, new)| old != new);
-                last.total_bytes + changed.map(|(_, new)| settings_bytes(new).len()).sum::<usize>()
+                let changed_bytes: usize = changed.map(|(_, new)| settings_bytes(new).len()).sum();
+                let shares_functions =
+                    last.functions.as_ref().map(Arc::as_ptr) == functions.as_ref().map(Arc::as_ptr);
+                let own_functions_bytes = if shares_functions { 0 } else { functions_bytes(&functions) };
+                last.total_bytes + changed_bytes + own_functions_bytes
             });
         if total_bytes > SAVEPOINTS_BYTES_MAX {
             return Err(too_many("MiB of savepoints", SAVEPOINTS_BYTES_MAX >> 20));

@@ -78,18 +78,14 @@ impl SqlSession {
             Box::pin(self.prepare_registration(effects.locks_for_session, effects.may_leave_no_locks))
                 .await?;
         }
-        // After the creation of tables, or the truncation of empty ones, parts lose nothing.
-        let may_split = writes
-            && (!self.settings().is_atomic()
-                || self.block().has_defined && execution.statement.is_frozen_copy());
+        let may_split = writes && !self.settings().is_atomic();
         // Only a transaction knows which actions of foreign keys are off. An insert may still commit in parts.
         let may_cascade = writes
             && self.settings().defers_foreign_keys()
             && (self.settings().is_atomic() || matches!(effects.write, Some("UPDATE" | "DELETE")));
         let block = self.block();
         block.has_run = true;
-        let is_alone =
-            !block.is_explicit && !may_cascade && (is_last || writes && !self.settings().is_atomic());
+        let is_alone = !block.is_explicit && !may_cascade && (is_last || may_split);
         if !is_alone
             && (needs_fork
                 || effects.calls_leader

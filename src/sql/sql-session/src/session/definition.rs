@@ -1,24 +1,20 @@
 //! Definitions, and the commands that a host runs within a transaction.
 
-use photondb_reql::Reason;
 use photondb_sql_plan::Command;
 use photondb_sql_value::Result;
 
 use super::SqlSession;
 use crate::errors::read_only;
 use crate::reply::{Reply, Tag};
-use crate::request::{EarlierWork, Response, Work};
+use crate::request::{Response, Work};
 use crate::statement::Statement;
-
-pub(super) const REASON: &str = "this statement cannot be rolled back";
 
 impl SqlSession {
     pub(super) async fn define(&mut self, statement: &Statement, is_last: bool) -> Result<Reply> {
         self.check_may_define()?;
         self.prepare_temporary_schema(statement).await?;
-        let Response { text: tag, count, .. } =
+        let Response { text: tag, .. } =
             self.send_definition(Work::Define(statement.clone()), is_last).await?;
-        self.block().has_defined = count != EarlierWork::Pending as u64;
         Ok(Reply::Done(match tag.strip_prefix("SELECT ").and_then(|rows| rows.parse().ok()) {
             Some(rows) => Tag::counted("SELECT", rows),
             None => Tag { command: tag.into(), rows: None },
@@ -70,13 +66,6 @@ impl SqlSession {
             self.block().has_run = true;
             self.host_block();
         }
-        match self.send(work.clone()).await {
-            // The leader has an earlier version.
-            Err(error) if error.reason() == Reason::NotTransactional => {
-                self.commit_early(REASON).await?;
-                Ok(self.send(work).await?.0)
-            }
-            result => Ok(result?.0),
-        }
+        Ok(self.send(work).await?.0)
     }
 }

@@ -22,6 +22,11 @@ const FUNCTIONS_BYTES_MAX: usize = 4 << 20;
 /// The functions by their names. Savepoints share them.
 pub(super) type Functions = Option<Arc<BTreeMap<String, Arc<Function>>>>;
 
+/// The size of the texts of some functions.
+pub(super) fn functions_bytes(functions: &Functions) -> usize {
+    functions.iter().flat_map(|functions| functions.values()).map(|function| function.text_bytes).sum()
+}
+
 fn no_function(name: impl std::fmt::Display) -> Error {
     Error::new(SqlState::UNDEFINED_FUNCTION, format!("function {name} does not exist"))
 }
@@ -54,7 +59,7 @@ impl SqlSession {
             ));
         }
         functions.insert(function.name.clone(), Arc::clone(function));
-        if functions.values().map(|function| function.text_bytes).sum::<usize>() > FUNCTIONS_BYTES_MAX {
+        if functions_bytes(&self.functions) > FUNCTIONS_BYTES_MAX {
             return Err(too_many("MiB of functions", FUNCTIONS_BYTES_MAX >> 20));
         }
         Ok(())

@@ -4,8 +4,10 @@
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 
+use photondb_base::Cancel;
 use photondb_sql_exec::Row;
 use photondb_sql_plan::{Command, OutputColumn, Syntax};
+use photondb_sql_value::budget::MemoryBudget;
 use photondb_sql_value::{Environment, Error, Result, Type};
 
 use super::{Rows, SqlSession};
@@ -30,11 +32,14 @@ impl SqlSession {
                     self.run_data(statement.clone(), inputs, false).await
                 }
                 Syntax::Definition(_) => self.define(statement, false).await,
+                Syntax::Command(command @ Command::Administer(syntax)) => {
+                    self.check_within_do(syntax)?;
+                    self.run_command(statement, command, inputs, false).await
+                }
                 Syntax::Command(
                     command @ (Command::Object(_)
                     | Command::Routine(_)
                     | Command::Refresh(_)
-                    | Command::Administer(_)
                     | Command::Set { .. }
                     | Command::Reset(_)
                     | Command::Show(_)
@@ -111,8 +116,7 @@ impl Backend for SqlSession {
         Self::notify(self, notice);
     }
 
-    /// Each value has passed the limit of its own statement.
-    fn hold(&mut self, _: usize) -> Result<()> {
-        Ok(())
+    fn limits(&self) -> (Arc<dyn MemoryBudget>, Cancel) {
+        (self.conversion_limits().memory, self.cancellation.flag())
     }
 }

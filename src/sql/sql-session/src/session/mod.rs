@@ -41,7 +41,7 @@ pub use self::rows::Rows;
 use self::temporary::TemporaryTables;
 use crate::errors::{from_reql, too_many};
 use crate::limits::ConversionLimits;
-use crate::reply::{Notice, Prepared, Reply};
+use crate::reply::{Notice, Notices, Prepared, Reply};
 use crate::request::{Inputs, Response, SequenceValue, SessionFacts, Work};
 use crate::settings::Settings;
 use crate::statement::{INLINE_TEXT_BYTES_MAX, Statement};
@@ -51,8 +51,6 @@ use crate::wire::HANDLE_CALLS;
 const STATEMENTS_BYTES_MAX: usize = 256 << 20;
 /// The same for a restricted user.
 const RESTRICTED_STATEMENTS_BYTES_MAX: usize = 8 << 20;
-/// Further notices are dropped until the protocol has taken these.
-const NOTICES_MAX: usize = 1000;
 
 static NEXT_PROCESS_ID: AtomicI32 = AtomicI32::new(1);
 
@@ -69,7 +67,7 @@ pub struct SqlSession {
     statements: HashMap<String, Prepared>,
     statements_bytes: usize,
     cursors: HashMap<String, Cursor>,
-    notices: Vec<Notice>,
+    notices: Notices,
     temporary: Option<TemporaryTables>,
     registration: Option<registration::Registration>,
     sequence_values: Vec<SequenceValue>,
@@ -92,7 +90,7 @@ impl SqlSession {
             statements: HashMap::new(),
             statements_bytes: 0,
             cursors: HashMap::new(),
-            notices: Vec::new(),
+            notices: Notices::default(),
             temporary: None,
             registration: None,
             sequence_values: Vec::new(),
@@ -218,7 +216,11 @@ impl SqlSession {
 
     /// Aborts the transaction after an error.
     fn checked<T>(&mut self, result: Result<T>) -> Result<T> {
-        result.inspect_err(|_| self.fail())
+        result.map_err(|error| {
+            let error = self.mention_early_commit(error);
+            self.fail();
+            error
+        })
     }
 
     /// Applies the parts of a response that concern the session.
@@ -236,14 +238,14 @@ impl SqlSession {
     }
 
     fn notify(&mut self, notice: Notice) {
-        if self.notices.len() < NOTICES_MAX && self.settings().wants_notice(notice.is_warning) {
-            self.notices.push(notice);
+        if self.settings().wants_notice(notice.is_warning) {
+            self.notices.add(notice);
         }
     }
 
     /// Takes the notices that the client should get.
     pub fn take_notices(&mut self) -> Vec<Notice> {
-        std::mem::take(&mut self.notices)
+        self.notices.take()
     }
 
     /// The current settings.

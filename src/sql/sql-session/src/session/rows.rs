@@ -4,14 +4,17 @@ use std::sync::Arc;
 
 use photondb_sql_exec::Row;
 use photondb_sql_plan::OutputColumn;
+use photondb_sql_value::budget::Reservation;
 use photondb_sql_value::{Error, Kind, Result, SqlState, Value};
 
 use super::SqlSession;
+use super::block::Block;
 use super::requests::Rest;
 use crate::errors::{rows_lost, too_many};
 use crate::host::RowAccess;
+use crate::limits::ConversionLimits;
 use crate::reply::{Reply, Tag};
-use crate::request::{Description, Execution, Inputs, Output, SessionFacts, Work};
+use crate::request::{Description, Execution, Inputs, Output, SessionFacts, Work, row_bytes};
 use crate::statement::Statement;
 
 /// Maximum number of cursors of a session.
@@ -41,6 +44,8 @@ enum Source {
 /// Rows that have arrived, and the way to the others.
 struct Buffer {
     rows: std::vec::IntoIter<Row>,
+    /// Set while some of these rows wait for a later fetch.
+    memory: Option<Reservation>,
     rest: Option<Rest>,
     guard: Option<Box<AccessGuard>>,
 }
@@ -84,7 +89,7 @@ impl Rows {
         Self {
             description,
             completion,
-            source: Source::Own(Buffer { rows: rows.into_iter(), rest, guard: None }),
+            source: Source::Own(Buffer { rows: rows.into_iter(), memory: None, rest, guard: None }),
             fetched: 0,
         }
     }
@@ -127,8 +132,15 @@ impl SqlSession {
 
     /// The same without aborting the transaction after an error.
     pub(super) async fn next_rows(&mut self, rows: &mut Rows, rows_max: usize) -> Result<Vec<Row>> {
+        let is_committed_write = matches!(rows.completion, Completion::Fixed(_))
+            && !self.block.as_ref().is_some_and(Block::is_hosted);
         let batch = match &mut rows.source {
-            Source::Own(buffer) => self.take(buffer, rows_max).await,
+            // It must not be reported as failed.
+            Source::Own(buffer) if is_committed_write => self.take(buffer, rows_max).await,
+            Source::Own(buffer) => {
+                let batch = self.take(buffer, rows_max).await?;
+                self.count_waiting_rows(buffer).map(|()| batch)
+            }
             Source::Cursor(name, count) => {
                 let wanted = (*count - rows.fetched).min(rows_max as u64);
                 self.take_from_cursor(name, wanted as usize).await
@@ -195,15 +207,33 @@ impl SqlSession {
             let (mut response, rest) = Box::pin(self.fetch_batch(rest, timeout)).await?;
             self.absorb(&mut response)?;
             buffer.rows = response.rows.into_iter();
+            buffer.memory = None;
             buffer.rest = rest;
         }
         Ok(buffer.rows.by_ref().take(rows_max).collect())
+    }
+
+    /// Takes memory for the unread rows of a batch, because a session can have many cursors, portals and loops.
+    fn count_waiting_rows(&self, buffer: &mut Buffer) -> Result<()> {
+        let waiting = buffer.rows.as_slice();
+        if waiting.is_empty() {
+            buffer.memory = None;
+        } else if buffer.memory.is_none() {
+            // The batch has passed the limit that the session has set.
+            let limits =
+                ConversionLimits::within(self.client.context(), self.client.restricted_limits(), None);
+            let mut memory = Reservation::new(&limits.memory);
+            memory.grow(waiting.iter().map(|row| row_bytes(row)).sum())?;
+            buffer.memory = Some(memory);
+        }
+        Ok(())
     }
 
     /// An error closes the cursor.
     async fn take_from_cursor(&mut self, name: &str, rows_max: usize) -> Result<Vec<Row>> {
         let (name, mut cursor) = self.cursors.remove_entry(name).ok_or_else(|| no_cursor(name))?;
         let rows = self.take(&mut cursor.buffer, rows_max).await?;
+        self.count_waiting_rows(&mut cursor.buffer)?;
         self.cursors.insert(name, cursor);
         Ok(rows)
     }
@@ -236,11 +266,15 @@ impl SqlSession {
             return Err(too_many("cursors", cursors_max));
         }
         let (response, rest) = self.send_execution(Execution { statement, inputs }, is_last).await?;
+        let guard = self.access_guard(response.text);
+        let mut buffer = Buffer { rows: response.rows.into_iter(), memory: None, rest, guard };
+        self.count_waiting_rows(&mut buffer)?;
+
         let cursor = Cursor {
             description: response.description.unwrap_or_default(),
             is_held,
             depth: Some(self.block().depth()),
-            buffer: Buffer { rows: response.rows.into_iter(), rest, guard: self.access_guard(response.text) },
+            buffer,
         };
         self.cursors.insert(name.to_owned(), cursor);
         Ok(())

@@ -8,7 +8,6 @@ use photondb_sql_schema::TEMPORARY_SCHEMA;
 use photondb_sql_value::{Error, Result};
 
 use super::SqlSession;
-use super::definition::REASON;
 use crate::request::{Request, Work};
 use crate::statement::Statement;
 
@@ -78,8 +77,6 @@ impl SqlSession {
             let was_hosted = self.block().is_hosted();
             self.host_block();
             match self.send(work).await {
-                // The leader has an earlier version.
-                Err(error) if error.reason() == Reason::NotTransactional => self.commit_early(REASON).await?,
                 Err(error) if error.reason() == Reason::TemporaryTablesLost && !was_hosted => {}
                 result => return result.map(drop),
             }

@@ -8,7 +8,8 @@ use self::Rule::{
 pub(super) const MESSAGE_LEVELS: &[&str] =
     &["debug5", "debug4", "debug3", "debug2", "debug1", "debug", "log", "info", "notice", "warning", "error"];
 const ISOLATION: Rule = Choice(&["serializable", "repeatable read", "read committed", "read uncommitted"]);
-const COMMIT_MODE: Rule = Choice(&["on", "off", "local", "remote_write", "remote_apply"]);
+/// No commit waits until all servers have applied it, as `remote_apply` would demand.
+const COMMIT_MODE: Rule = Only(&["on", "off", "local", "remote_write"]);
 const PLAN_MODE: Rule = Choice(&["auto", "force_generic_plan", "force_custom_plan"]);
 const LOCALE: Rule = Only(&["C", "POSIX", "C.UTF-8", "C.utf8"]);
 const VERSION: &str = concat!("15.0 (PhotonDB ", env!("CARGO_PKG_VERSION"), ")");
@@ -144,7 +145,7 @@ pub(super) static DEFINITIONS: &[Definition] = &[
     ),
     plain("plan_cache_mode", "auto", PLAN_MODE, NO_EFFECT),
     plain("role", "none", OwnUser, "The user whose permissions apply."),
-    plain("row_security", "on", Boolean, "Without effect: row rules always apply."),
+    plain("row_security", "on", Boolean, "If off, a statement fails if rows are hidden from it."),
     plain("search_path", "\"$user\", public", Names, "The schemas in which names are looked up."),
     reported("server_encoding", "UTF8", Fixed, "The encoding of stored text."),
     reported("server_version", VERSION, Fixed, "The version of PostgreSQL whose rules apply."),
@@ -159,7 +160,7 @@ pub(super) static DEFINITIONS: &[Definition] = &[
     reported("standard_conforming_strings", "on", Only(&["on"]), "A backslash in a string is no escape."),
     plain("statement_timeout", "0", Time, "How long a statement may run."),
     plain("synchronize_seqscans", "on", Boolean, NO_EFFECT),
-    plain("synchronous_commit", "on", COMMIT_MODE, "Without effect: each table has its durability."),
+    plain("synchronous_commit", "on", COMMIT_MODE, "If set, and not to off, soft tables commit hard."),
     reported("TimeZone", "UTC", Zone, "The zone in which times are read and shown."),
     plain("transaction_deferrable", "off", Boolean, NO_EFFECT),
     plain("transaction_isolation", "read committed", ISOLATION, "The level of this transaction."),

@@ -26,6 +26,8 @@ pub(super) struct Request {
     pub as_text: bool,
     /// Whether its statements may only read. They cannot lift that.
     pub read_only: bool,
+    /// Whether credentials are closed to the session that it begins. No later request can lift that.
+    pub hide_credentials: bool,
     /// Whether the client relies on the session of its earlier requests.
     pub has_session: bool,
     /// Whether it asks for the rest of its last request.

@@ -90,6 +90,7 @@ impl SqlChannel for Channel {
             if let Some(session) = self.session.as_ref().filter(|_| self.lifetime == SqlLifetime::Connection)
             {
                 fields["has_session"] = json!(true);
+                fields["hides_credentials"] = json!(self.client.principal().hides_credentials());
                 fields["has_more"] = json!(self.script.is_some() || self.subscription.is_some());
                 fields["in_transaction"] = json!(session.status() != TransactionStatus::Idle);
             }
@@ -114,6 +115,14 @@ impl Channel {
                 .await
                 .map_err(from_reql)??,
         };
+        if request.hide_credentials && self.session.is_none() {
+            self.client = client.hiding_credentials();
+        }
+        let client = &self.client;
+        if request.hide_credentials && !client.principal().hides_credentials() {
+            let message = "`hide_credentials` must be in the first request of a session";
+            return Err(Error::new(SqlState::PROTOCOL_VIOLATION, message).into());
+        }
         if let Some(subscription) = self.subscription.take().filter(|_| request.next) {
             return self.subscription.insert(subscription).next_part().await;
         }

@@ -125,7 +125,7 @@ impl Cursor for ScoredCursor {
         let (matches, _) = results.as_chunks::<2>();
         for [document, score] in matches {
             self.rank += 1;
-            // A score depends on hidden rows, too.
+            // As in ReQL, a reader under row rules learns only the rank.
             let is_hidden = self.projection.stored.has_row_rules();
             let score = if is_hidden { Some(f64::from(self.rank).recip()) } else { score.as_number() };
             self.projection.push(document, score, sink);

@@ -51,15 +51,14 @@ fn a_trial_with_the_same_destination_is_reported_and_not_restored_by_default() {
 }
 
 #[test]
-fn a_long_interval_collects_writes_and_an_unsafe_destination_gets_a_warning() {
+fn a_long_interval_collects_writes() {
     let folder = tempdir().expect("a folder");
     let data = folder.path().join("data");
-    let store = Store::Directory(data.join("inside"));
+    let store = Store::Directory(folder.path().join("backups"));
     let arguments = [serve_arguments(&store), vec!["--backup-interval=240".to_owned()]].concat();
     let server =
         Server::start_with(&data, &ServerOptions { arguments, http: true, ..ServerOptions::default() })
             .expect("starts");
-    wait("the warning", || server.output().contains("inside the data directory").then_some(()));
     wait("the base", || metric(&server, "timestamp_seconds").filter(|seconds| *seconds > 0.0));
 
     create_tables(&server);

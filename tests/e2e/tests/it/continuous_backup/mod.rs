@@ -378,12 +378,20 @@ fn unusable_destinations_are_refused_at_the_start() {
         r#"--backup-credentials={{"key": "a", "secret": "{SECRET}", "endpoint": "http://127.0.0.1:1"}}"#
     );
     let with_password = format!("--backup-to=s3://a:{SECRET}@files");
+    let inside = format!("--backup-to={}/absent/../data/backups", folder.path().display());
     for (arguments, expected) in [
         (["--backup-to=s3://files", "--no-http-admin"], "needs --backup-credentials"),
         (["--backup-to=ftp://files", keys.as_str()], "must begin with `s3://`"),
         ([with_password.as_str(), keys.as_str()], "must have the form"),
         (["--backup-to=s3://files", "--backup-credentials={}"], "neither keys nor `instance`"),
         (["--backup-to=store", "--backup-retention=0"], "above 0"),
+        (["--backup-to=s3:/files/shop", "--no-http-admin"], "two slashes"),
+        ([inside.as_str(), "--no-http-admin"], "inside the data directory"),
+        (["--backup-to=files/shop", keys.as_str()], "but no bucket"),
+        (["--backup-verify-after=1", "--no-http-admin"], "no effect without --backup-to"),
+        (["--backup-retention=7", "--no-http-admin"], "no effect without --backup-to"),
+        (["--backup-to=store", "--backup-verify-dir=trials"], "no effect without --backup-verify-after"),
+        (["--backup-dir=s3://files", "--no-http-admin"], "a folder of this machine"),
     ] {
         let output = photondb(&["serve", "-d", &data], &arguments.map(str::to_owned));
         let error = String::from_utf8_lossy(&output.stderr);

@@ -32,8 +32,8 @@ const READ_PAUSE: Duration = Duration::from_millis(100);
 const READ: &str = "r.table('notes').get(1)('body')";
 
 const SCHEMA: &str = "
-    CREATE SHARED TABLE notes (id int PRIMARY KEY, body text);
-    CREATE SHARED TABLE news (id int PRIMARY KEY, body text);
+    CREATE SHARED TABLE notes (id int PRIMARY KEY, body text) ACCESS LEVEL public;
+    CREATE SHARED TABLE news (id int PRIMARY KEY, body text) ACCESS LEVEL public;
     CREATE USER TABLE drafts (id int PRIMARY KEY, body text);
     CREATE USER TABLE documents (body jsonb);
     CREATE USER 'ann' WITH PASSWORD 'first' ROLE user;

@@ -180,7 +180,7 @@ fn alerts_select_their_release() {
 fn images_have_tags_or_digests() {
     let digest = format!("sha256:{}", "0".repeat(64));
     for (setting, image) in [
-        ("repository=host:5000/db", "host:5000/db:0.1.5"),
+        ("repository=host:5000/db", "host:5000/db:0.2.0"),
         ("repository=host:5000/db:v7", "host:5000/db:v7"),
         ("repository=db:7,image.tag=v8", "db:v8"),
         ("repository=db@DIGEST", "db@DIGEST"),
@@ -288,6 +288,10 @@ fn continuous_backup_goes_to_a_bucket_or_a_claim() {
     }
     let both = error(render(&["backup.continuous.bucket=files,backup.continuous.existingClaim=shared"]));
     assert!(both.contains("only one of"), "{both}");
+    for useless in ["verifyAfterDays=1", "bucket=files,backup.continuous.verifyDirectory=/tmp"] {
+        let refusal = error(render(&[&format!("backup.continuous.{useless}")]));
+        assert!(refusal.contains("has no effect without"), "{refusal}");
+    }
 }
 
 #[test]

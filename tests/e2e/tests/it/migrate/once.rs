@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{Proxy, Role, Run, SHOP, Site, assert_equal, assert_says};
+use crate::reql::Ask;
 
 #[test]
 fn everything_moves_there_and_back() {
@@ -28,6 +29,19 @@ fn everything_moves_there_and_back() {
     let back = Site::start(Role::RethinkDb);
     new.migrate(&back, "--users", 0);
     assert_equal(&old.server, &back.server);
+}
+
+#[test]
+fn a_single_copy_of_a_source_in_use_fails() {
+    let [old, new] = Site::old_and_new();
+    old.ask("r.tableCreate('t')\n r.table('t').insert({id: 1, n: 0})");
+    let mut writer = super::connect(&old.server);
+    let mut run = Run::start(&old.proxy, &new.proxy, "");
+
+    while run.process.status().is_none() {
+        writer.ask("r.table('t').update(row => ({n: row('n').add(1)}))").expect("it is written");
+    }
+    assert_says(&run.wait(1), &["the source is being written"]);
 }
 
 #[test]
@@ -110,7 +124,8 @@ fn rows_that_a_restricted_user_cannot_see_are_not_deleted() {
         r.tableCreate('hidden')
         r.db('rethinkdb').table('users').insert({id: 'ann', password: 'secret', role: 'user'})",
     );
-    source.migrate(&destination, "", 0);
+    assert_says(&source.migrate(&destination, "", 1), &["without --users, the rows of table test.t"]);
+    source.migrate(&destination, "--users", 0);
 
     let password = source.folder.path().join("password");
     std::fs::write(&password, "secret").expect("a file");

@@ -1,8 +1,10 @@
 //! Definitions, beyond what can be compared with PostgreSQL.
 
 mod checks;
+mod owners;
 mod permissions;
 mod recovery;
+mod view_permissions;
 mod violations;
 mod with_reql;
 

@@ -32,12 +32,13 @@ fn each_statement_needs_its_permissions() {
             "CREATE INDEX ON t (a)",
         ],
     );
-    run(admin, "GRANT USAGE, CREATE ON SCHEMA public TO ann");
+    reql(server, "r.db('test').grant('ann', {config: true})");
     expect("", &["CREATE TABLE u (a int)", "CREATE INDEX ON t (a)"]);
     expect(
         "42501",
         &[
             "CREATE SCHEMA s",
+            "TABLE u",
             "GRANT SELECT ON t TO ann",
             "ALTER TABLE t ADD CHECK (a > 0)",
             "CREATE UNIQUE INDEX ON t ((a > 0))",

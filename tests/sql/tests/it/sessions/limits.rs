@@ -36,10 +36,18 @@ fn large_results_stream_and_large_writes_fail_or_commit_in_parts() {
     assert_eq!(run(&mut client, count), "0");
 
     run(&mut client, "BEGIN; TRUNCATE pages");
+    assert_eq!(
+        state(&copy(&mut client, "COPY pages FROM STDIN (FREEZE)").expect_err("too many rows")),
+        "53200"
+    );
+    assert_eq!(run(&mut client, &format!("ROLLBACK; {count}")), "0");
+
+    run(&mut client, "SET photondb.atomic = off");
+    run(&mut client, "BEGIN; TRUNCATE pages");
     assert_eq!(copy(&mut client, "COPY pages FROM STDIN (FREEZE)").expect("parts are committed"), 1000);
     assert_eq!(run(&mut client, &format!("COMMIT; {count}")), "1000");
 
-    run(&mut client, "SET photondb.atomic = off; TRUNCATE pages");
+    run(&mut client, "TRUNCATE pages");
     run(&mut client, "BEGIN; INSERT INTO pages VALUES (0, 'small'); ROLLBACK");
     run(&mut client, &format!("BEGIN; INSERT INTO pages {pages}; ROLLBACK"));
     assert_eq!(run(&mut client, count), "1000");

@@ -13,6 +13,7 @@ mod interleavings;
 mod large_loads;
 mod limits;
 mod locks;
+mod memory;
 mod migrations;
 mod objects;
 mod plans;

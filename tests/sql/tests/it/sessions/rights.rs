@@ -67,7 +67,7 @@ fn a_cascade_quotes_no_hidden_row() {
     let (_database, mut admin, mut ann, mut bob) = start();
     run(
         &mut admin,
-        "CREATE SHARED TABLE rooms (id int PRIMARY KEY); INSERT INTO rooms VALUES (1);
+        "CREATE SHARED TABLE rooms (id int PRIMARY KEY) ACCESS LEVEL public; INSERT INTO rooms VALUES (1);
         CREATE USER TABLE invites (code text PRIMARY KEY, room int REFERENCES rooms ON DELETE CASCADE);
         CREATE USER TABLE uses (code text REFERENCES invites)",
     );
@@ -84,7 +84,7 @@ fn deleted_rows_have_a_quota_and_stay_with_their_owner() {
     let (database, mut admin, mut ann, mut bob) = start();
     run(
         &mut admin,
-        "CREATE SHARED TABLE common (id int PRIMARY KEY, who text); CREATE USER TABLE own (id int PRIMARY KEY)",
+        "CREATE SHARED TABLE common (id int PRIMARY KEY, who text) ACCESS LEVEL public; CREATE USER TABLE own (id int PRIMARY KEY)",
     );
     for (table, owner) in [("common", "who"), ("own", "_key[0]")] {
         set_rules(&database, table, &format!("{{owner: '{owner}', rows_max: 2}}"));
@@ -102,7 +102,10 @@ fn deleted_rows_have_a_quota_and_stay_with_their_owner() {
 #[test]
 fn cursors_and_portals_end_with_their_permission() {
     let (database, mut admin, mut ann, mut bob) = start();
-    run(&mut admin, "CREATE SHARED TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 9)");
+    run(
+        &mut admin,
+        "CREATE SHARED TABLE t (id int PRIMARY KEY) ACCESS LEVEL public; INSERT INTO t SELECT generate_series(1, 9)",
+    );
     run(&mut admin, "ALTER USER bob SET ROLE service");
     run(&mut ann, "DECLARE c CURSOR WITH HOLD FOR SELECT id FROM t ORDER BY id");
     let mut transaction = bob.transaction().expect("a transaction");
@@ -123,6 +126,33 @@ fn cursors_and_portals_end_with_their_permission() {
     driver.send_continue(token).expect("a request");
     let refusal = driver.receive(token, timeout).expect("an answer").rows[0].to_string();
     assert!(refusal.contains("permission"), "{refusal}");
+}
+
+#[test]
+fn cursors_end_with_their_rules() {
+    let (database, mut admin, mut ann, _) = start();
+    run(
+        &mut admin,
+        "CREATE TABLE t (id int PRIMARY KEY, who text); INSERT INTO t SELECT generate_series(1, 9)",
+    );
+    let timeout = Duration::from_secs(120);
+    let mut driver = database.server.connect().expect("a connection");
+    for rules in ["{owner: 'who'}", "null"] {
+        set_rules(&database, "t", "{read: true}");
+        run(&mut ann, "CLOSE ALL; DECLARE c CURSOR WITH HOLD FOR SELECT id FROM t ORDER BY id");
+        let token = driver
+            .send(r#"[1,[15,["t"]],{"max_batch_rows":1,"min_batch_rows":1,"auth":{"uid":"eve"}}]"#)
+            .expect("a query");
+        assert_eq!(driver.receive(token, timeout).expect("a batch").rows.len(), 1);
+        run(&mut admin, "CREATE TABLE unrelated (id int); DROP TABLE unrelated");
+        assert_eq!(run(&mut ann, "FETCH c"), "1");
+
+        set_rules(&database, "t", rules);
+        assert_fails(&mut ann, "FETCH c", "42501");
+        driver.send_continue(token).expect("a request");
+        let refusal = driver.receive(token, timeout).expect("an answer").rows[0].to_string();
+        assert!(refusal.contains("The rules have changed"), "{refusal}");
+    }
 }
 
 #[test]

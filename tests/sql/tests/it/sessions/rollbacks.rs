@@ -129,6 +129,20 @@ fn truncate_rolls_back_however_large_its_table_is() {
 }
 
 #[test]
+fn administration_does_not_split_a_block_of_do() {
+    let (_database, mut client) = start();
+    assert_fails(&mut client, "DO $$ BEGIN DELETE FROM t; EXECUTE 'FLUSH ALL'; END $$", "25001");
+    assert_eq!(run(&mut client, ROWS), "1 1 2 2");
+
+    // Between the statements of a text, it commits. A later error says so.
+    let error =
+        client.batch_execute("DELETE FROM t WHERE id = 1; FLUSH ALL; SELECT 1 / 0").expect_err("it fails");
+    let detail = error.as_db_error().and_then(|error| error.detail()).unwrap_or_default();
+    assert!(detail.contains("has been committed"), "{error:?}");
+    assert_eq!(run(&mut client, ROWS), "2 2");
+}
+
+#[test]
 fn refresh_belongs_to_its_transaction() {
     let (database, mut client) = start();
     let other = &mut database.connect();

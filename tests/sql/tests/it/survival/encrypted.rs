@@ -197,8 +197,6 @@ fn a_directory_and_its_cold_files_are_converted() {
     let server = site.start();
     assert_eq!(reql(&server, STATUS), "[true]");
     let plain_files = || site.revealing_files("data").len().to_string();
-    assert_eq!(plain_files(), "1");
-    sql(&server, "STORAGE COMPACT ALL");
     assert_eq!(wait_for(plain_files, |count| count == "0"), "0");
     assert_eq!(sql(&server, "ALTER STORAGE local SET ENCRYPTED false"), "");
     sql(&server, "STORAGE COMPACT ALL");

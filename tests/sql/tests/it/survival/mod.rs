@@ -1,6 +1,8 @@
 //! Every kind of stored thing in `things.txt` survives restarts, each kind of backup, a join and a failover.
 
+mod completeness;
 mod encrypted;
+mod namesakes;
 mod restores;
 
 use std::io::{Read, Write};
@@ -131,10 +133,7 @@ fn run_lines(server: &Server, checks: bool, moment: &str) {
             .strip_suffix(" =>")
             .map(|text| (text, ""))
             .or_else(|| rest.rsplit_once(" => ").filter(is_result));
-        // These restores create their tables anew, from today's columns.
-        let is_forgotten =
-            who == "outdated" && matches!(moment, "from a dump" | "after --force" | "after RESTORE DATABASE");
-        if check.is_some() != checks || is_forgotten {
+        if check.is_some() != checks {
             continue;
         }
         let is_accepted = |found: &str| match check {
@@ -245,7 +244,7 @@ fn restart_and_back_up(folder: &Path, flags: &[String]) {
     succeed(folder, &logical, "restore dump.tar.gz --force -i test");
     check_copy(&logical, "after --force");
 
-    assert!(sql(&server, "BACKUP DATABASE test TO 'b'").starts_with("test|b|"));
+    assert!(sql(&server, "BACKUP DATABASE public TO 'b'").starts_with("test|b|"));
     reql(&server, "[r.dbDrop('test'), r.db('rethinkdb').table('plugins').delete()]");
     assert!(
         answer(&mut connect(&server, "admin", "keys"), "RESTORE DATABASE test FROM 'b'")

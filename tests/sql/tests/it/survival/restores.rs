@@ -14,35 +14,35 @@ const WORKER: &str = "CREATE USER 'worker' WITH PASSWORD 'a long password' ROLE 
 const UNFINISHED: &str =
     "r.tableCreate('t', {data: {unfinished_restore: true}}).do(_ => r.table('t').insert({id: 1}))";
 
-struct Site {
-    folder: TempDir,
-    server: Server,
+pub(super) struct Site {
+    pub(super) folder: TempDir,
+    pub(super) server: Server,
 }
 
 impl Site {
-    fn start(statements: &str) -> Self {
+    pub(super) fn start(statements: &str) -> Self {
         let folder = TempDir::new().unwrap();
         let site = Self { server: start(&folder.path().join("data")), folder };
         site.notices(statements);
         site
     }
 
-    fn other(&self) -> Server {
+    pub(super) fn other(&self) -> Server {
         start(&self.folder.path().join("other"))
     }
 
     #[track_caller]
-    fn run(&self, server: &Server, words: &str) -> String {
+    pub(super) fn run(&self, server: &Server, words: &str) -> String {
         succeed(self.folder.path(), server, words)
     }
 
     #[track_caller]
-    fn fail(&self, server: &Server, words: &str) -> String {
+    pub(super) fn fail(&self, server: &Server, words: &str) -> String {
         command(self.folder.path(), server, words).unwrap_err()
     }
 
     /// Runs statements that must succeed.
-    fn notices(&self, statements: &str) -> String {
+    pub(super) fn notices(&self, statements: &str) -> String {
         let notices = Arc::new(Mutex::new(String::new()));
         let noted = Arc::clone(&notices);
         let mut config = Config::new();
@@ -61,7 +61,7 @@ impl Site {
     }
 
     /// Runs a task of the page Backups to its end, and returns the state of all backups.
-    fn backup_task(&self, request: &str) -> serde_json::Value {
+    pub(super) fn backup_task(&self, request: &str) -> serde_json::Value {
         let port = self.server.http_port().unwrap();
         let begun = http(port, request);
         assert!(!begun.contains("error"), "{begun}");
@@ -75,10 +75,12 @@ fn a_refused_foreign_key_costs_neither_rows_nor_other_keys() {
     let site = Site::start(
         "CREATE SCHEMA crm; CREATE TABLE crm.users (id int PRIMARY KEY); INSERT INTO crm.users VALUES (1), (2);
         CREATE TABLE t (id int PRIMARY KEY, buyer int REFERENCES crm.users ON DELETE CASCADE, parent int REFERENCES t);
-        INSERT INTO t VALUES (1, 1, NULL), (2, 2, 2); BACKUP DATABASE test TO 'b'; DELETE FROM crm.users WHERE id = 1",
+        INSERT INTO t VALUES (1, 1, NULL), (2, 2, 2); BACKUP DATABASE public TO 'b'; DELETE FROM crm.users WHERE id = 1",
     );
-    let notices = site.notices("RESTORE DATABASE saved FROM 'b'");
-    assert!(notices.contains("foreign key `t_buyer_fkey` of table saved.t could not be set"), "{notices}");
+    let restored =
+        super::connect(&site.server, "admin", "test").batch_execute("RESTORE DATABASE saved FROM 'b'");
+    let error = format!("{:?}", restored.unwrap_err());
+    assert!(error.contains("foreign key `t_buyer_fkey` of table saved.t could not be set"), "{error}");
     assert_eq!(sql(&site.server, "SELECT count(*) FROM saved.t"), "2");
     assert_eq!(sql(&site.server, "INSERT INTO saved.t VALUES (3, 2, 9)"), "23503");
 }
@@ -161,7 +163,7 @@ fn denials_close_every_copy() {
     reql(&site.server, "r.db('hr').grant('worker', {read: false})");
     site.run(&site.server, "dump -f d.tar.gz");
     let set = site.backup_task("POST /api/backups {}")["sets"][0]["name"].as_str().unwrap().to_owned();
-    site.notices("BACKUP DATABASE test TO 'b'; REVOKE ALL ON late FROM worker; RESTORE DATABASE copy FROM 'b'; DROP SCHEMA hr CASCADE");
+    site.notices("BACKUP DATABASE public TO 'b'; REVOKE ALL ON late FROM worker; RESTORE DATABASE copy FROM 'b'; DROP SCHEMA hr CASCADE");
     site.backup_task(&format!(
         r#"POST /api/backups/sets/{set}/restore {{"table": "hr.t", "into": "test.beside"}}"#
     ));
@@ -178,14 +180,62 @@ fn denials_close_every_copy() {
     let count = |table| ask(&site.server, "worker", &format!("SELECT count(*) FROM empty.{table}"));
     assert!(count("t") != "0" && count("open") == "0");
     let other = site.other();
-    assert!(
-        site.run(&other, "restore d.tar.gz -q")
-            .contains("denial for user `worker` on table hr.t was not set")
-    );
+    assert!(site.run(&other, "restore d.tar.gz -q --without-users").contains("`worker` has a denial"));
+    assert_eq!(sql(&other, WORKER), "42710");
+    assert_eq!(sql(&other, "DROP USER 'worker' PURGE"), "");
     assert_eq!(sql(&other, &format!("DROP SCHEMA hr CASCADE; {WORKER}")), "");
     site.run(&other, "restore d.tar.gz -i hr");
     assert_eq!(sql(&other, "CREATE TABLE hr.new (id int)"), "");
     assert_ne!(ask(&other, "worker", "SELECT count(*) FROM hr.new"), "0");
+}
+
+#[test]
+fn a_copy_of_a_view_stays_closed_like_its_source() {
+    let site = Site::start(&format!(
+        "{WORKER}; CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); CREATE MATERIALIZED VIEW m AS SELECT id FROM t"
+    ));
+    site.notices("REVOKE ALL ON t FROM worker; BACKUP DATABASE test TO 'b'; RESTORE DATABASE copy FROM 'b'");
+    let set = site.backup_task("POST /api/backups {}")["sets"][0]["name"].as_str().unwrap().to_owned();
+    site.backup_task(&format!(
+        r#"POST /api/backups/sets/{set}/restore {{"table": "test.m", "into": "test.beside"}}"#
+    ));
+    let count = |table| ask(&site.server, "worker", &format!("SELECT count(*) FROM {table}"));
+    for table in ["m", "copy.m", "beside"] {
+        assert_eq!(sql(&site.server, &format!("SELECT count(*) FROM {table}")), "1");
+        assert_ne!(count(table), "1", "{table}");
+    }
+
+    // With its source, a view has no denial of its own.
+    site.notices("GRANT SELECT ON copy.t TO worker");
+    assert_eq!(count("copy.m"), "1");
+}
+
+#[test]
+fn owners_come_back_unless_their_users_are_missing() {
+    let site = Site::start(
+        "CREATE USER dev PASSWORD 'a long password'; CREATE TABLE kept (id int); CREATE TABLE taken (id int);
+        ALTER TABLE kept OWNER TO dev; ALTER TABLE taken OWNER TO dev;
+        CREATE FUNCTION f() RETURNS int LANGUAGE sql SECURITY DEFINER AS 'SELECT 1'; GRANT EXECUTE ON FUNCTION f TO dev",
+    );
+    site.run(&site.server, "schema pull");
+    site.notices(
+        "BACKUP DATABASE test TO 'b'; ALTER TABLE taken OWNER TO admin; RESTORE DATABASE copy FROM 'b'",
+    );
+    let owners = "SELECT tableowner FROM pg_tables WHERE schemaname = 'copy' ORDER BY tablename";
+    assert_eq!(sql(&site.server, owners), "dev admin");
+
+    let notices =
+        site.notices("DROP SCHEMA copy CASCADE; DROP USER dev PURGE; RESTORE DATABASE copy FROM 'b'");
+    assert!(notices.contains("the server lacks user `dev`"), "{notices}");
+    site.notices("CREATE USER dev PASSWORD 'a long password'");
+    assert_eq!(sql(&site.server, &format!("{owners}; SELECT copy.f()")), "admin admin 1");
+    assert_eq!(ask(&site.server, "dev", "SELECT copy.f()"), "42501");
+
+    for table in ["kept", "taken"] {
+        std::fs::remove_file(site.folder.path().join(format!("schema/test/{table}.toml"))).unwrap();
+    }
+    let said = site.fail(&site.other(), "schema apply");
+    assert!(said.contains("no user `dev`, who owns or may call a function"), "{said}");
 }
 
 #[test]

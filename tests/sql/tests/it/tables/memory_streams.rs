@@ -91,7 +91,7 @@ fn their_size_is_limited() {
     let database = start_with(&[]);
     check(
         &mut database.connect(),
-        "CREATE STREAM TABLE s (id int PRIMARY KEY, body text) TTL 1h MEMORY_MB 1",
+        "CREATE STREAM TABLE s (id int PRIMARY KEY, body text) TTL 1h MEMORY_MB 1 ACCESS LEVEL public",
     );
     check(
         &mut restricted_user(&database.server, "ann"),

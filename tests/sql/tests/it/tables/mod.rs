@@ -57,7 +57,7 @@ fn new_user(server: &Server, name: &str, fields: &str) -> Client {
     reql(
         server,
         &format!(
-            "r.db('rethinkdb').table('users').insert({{{fields} id: '{name}', password: '{PASSWORD}'}})"
+            "r.db('rethinkdb').table('users').insert({{{fields} id: '{name}', password: '{PASSWORD}'}}, {{conflict: 'update'}})"
         ),
     );
     config(server, name, PASSWORD).connect(NoTls).expect("the user connects")

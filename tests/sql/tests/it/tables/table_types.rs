@@ -90,6 +90,16 @@ fn users_are_isolated_at_a_follower() {
 }
 
 #[test]
+fn shared_tables_and_streams_are_closed_unless_their_definition_opens_them() {
+    run_with_restore(&script("access"));
+}
+
+#[test]
+fn the_key_of_a_deleted_row_reveals_no_rows_that_referred_to_it() {
+    run(&start_with(&[]).server, &script("referred_keys"));
+}
+
+#[test]
 fn rows_of_streams_expire() {
     run(&start_with(&[]).server, &script("streams"));
 }
@@ -164,7 +174,7 @@ fn feeds_copy_and_errors_only_have_own_rows() {
     check(
         &mut database.connect(),
         "CREATE USER TABLE notes (id int PRIMARY KEY, body text)
-        CREATE STREAM TABLE pings (body text) TTL 1h EPHEMERAL
+        CREATE STREAM TABLE pings (body text) TTL 1h EPHEMERAL ACCESS LEVEL public
         INSERT INTO pings VALUES ('unheard') => count 1",
     );
     let mut watcher =

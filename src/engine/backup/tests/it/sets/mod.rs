@@ -391,6 +391,25 @@ fn old_backups_can_be_removed() {
 }
 
 #[test]
+fn the_last_intact_backup_is_not_removed() {
+    let directory = tempfile::tempdir().unwrap();
+    let server = Server::new();
+    for round in 0..2u64 {
+        server.put_all(round * 10 + 1..=round * 10 + 10);
+        server.take(directory.path(), BackupMode::Full).unwrap();
+    }
+    let mut set = BackupSet::open(directory.path()).unwrap();
+    let newest = &set.files()[1].path;
+    let mut bytes = std::fs::read(newest).unwrap();
+    let middle = bytes.len() / 2;
+    bytes[middle] ^= 1;
+    std::fs::write(newest, bytes).unwrap();
+
+    assert!(matches!(set.retain(1), Err(BackupError::Damaged { .. })));
+    assert!(restored(directory.path(), Moment::Position(10)).unwrap().1 == expected(10));
+}
+
+#[test]
 fn interrupted_backups_leave_no_files() {
     let directory = tempfile::tempdir().unwrap();
     let server = Server::new();

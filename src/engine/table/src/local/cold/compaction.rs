@@ -15,6 +15,8 @@ use crate::limits::WRITE_CHUNK_BYTES_MAX;
 
 /// Files with fewer bytes of documents are merged without a request. It is the lower bound of a class.
 const SMALL_FILE_BYTES: u64 = 16 * 1024 * 1024;
+/// After so many files, other tables and flushes get their turn.
+const SEALED_FILES_PER_STEP: usize = 16;
 
 impl Mover<'_> {
     /// Looks at the files that are new or have lost rows. Retires the empty ones, which includes those of interrupted
@@ -67,6 +69,20 @@ impl Mover<'_> {
             live_rows if live_rows < record.rows && record.number < end => self.rewrite(target, &[record]),
             _ => Ok(()),
         })
+    }
+
+    /// Rewrites some of the plain files, for a target that encrypts. Returns whether there were none.
+    pub fn seal_plain_files(&self, target: &Target<'_>) -> Result<bool, TableError> {
+        let mut plain = Vec::new();
+        self.files.for_each(Kind::Class, |record| {
+            if record.file.key.is_none() && record.live_rows > 0 && plain.len() < SEALED_FILES_PER_STEP {
+                plain.push(record);
+            }
+            Ok(())
+        })?;
+
+        plain.chunks(1).try_for_each(|file| self.rewrite(target, file))?;
+        Ok(plain.is_empty())
     }
 
     /// Moves the live rows of some files of one user into a new one.

@@ -32,6 +32,7 @@ use self::touched::{merges, put_entry};
 use super::entry::{FoundEntry, payload_of};
 use super::keys;
 use super::materializer::{Materializer, TURN};
+use super::seen::wait_for_hard_writes;
 use super::table::{OpenIndex, OpenTable};
 use super::watch::Watcher;
 use super::write;
@@ -124,6 +125,7 @@ impl Materializer {
             own_checks: None,
         };
         self.builder.record_stale(target)?;
+        wait_for_hard_writes(self.engine.as_ref())?;
         let summary = write::write(self.engine.as_ref(), None, target, &op).map_err(|(error, _)| error)?;
         self.builder.keep_up_table(target);
         if let Some(error) = summary.first_error {

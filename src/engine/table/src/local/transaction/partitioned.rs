@@ -142,7 +142,7 @@ impl Overlay for TableOverlay {
     fn read(&self, op: ReadOp) -> Result<Box<dyn ShardStream>> {
         let op = ReadOp { snapshot: Some(to_read_snapshot(Arc::clone(&self.trees))), ..op };
         let scan = Scan::new(&self.table.state(), &op)?;
-        Ok(LocalStream::open(&self.context, &self.table, &self.trees, &op, (scan, None)))
+        LocalStream::open(&self.context, &self.table, &self.trees, &op, (scan, None))
     }
 }
 

@@ -15,7 +15,7 @@ use crate::local::scan::Scan;
 use crate::local::snapshots::of_read_snapshot;
 use crate::local::stream::LocalStream;
 use crate::local::table::{OpenIndex, OpenTable};
-use crate::local::{key_lookup, narrow, read_document, write};
+use crate::local::{key_lookup, narrow, write};
 use crate::read::{
     DocumentSet, KeysOp, NarrowOp, Narrowed, ReadMode, ReadOp, ReadSnapshot, ShardStream, Source,
 };
@@ -85,14 +85,15 @@ impl Shards for Transaction {
         &self,
         table: TableId,
         key: &Datum,
-        _mode: ReadMode,
+        mode: ReadMode,
         snapshot: Option<&ReadSnapshot>,
     ) -> Result<Option<Datum>, TableError> {
         let table = self.table(table)?;
         if !self.has_rows(&table)? {
             return self.get_in_partitions(&table, key, snapshot);
         }
-        read_document(&table, self.trees_of(snapshot)?.as_ref(), &table.key(key)?)
+        let trees = self.trees_of(snapshot)?;
+        self.shards.context.get(&table, mode, trees.as_ref(), &table.key(key)?)
     }
 
     fn look_up(&self, op: &KeysOp, visit: KeyVisitor<'_>) -> Result<(), TableError> {
@@ -100,7 +101,8 @@ impl Shards for Transaction {
         if !self.has_rows(&table)? {
             return crate::local::partitioned::look_up(self, &table.state(), op, visit);
         }
-        let rows = key_lookup::look_up(&table.state(), op, &self.trees(), visit)?;
+        let trees = self.shards.context.watch(op.mode, self.trees());
+        let rows = key_lookup::look_up(&table.state(), op, &trees, visit)?;
         table.rows_read.fetch_add(rows, Ordering::Relaxed);
         Ok(())
     }
@@ -113,7 +115,8 @@ impl Shards for Transaction {
         let state = table.state();
         // Another index is only complete as long as every document has an entry, which any insert can change.
         let is_usable = |index: &OpenIndex, is_covered| is_covered && self.has_entries(index);
-        narrow::narrow_among(&state, op, &self.base(), &self.trees(), is_usable)
+        let trees = self.shards.context.watch(op.mode, self.trees());
+        narrow::narrow_among(&state, op, &self.base(), &trees, is_usable)
     }
 
     fn may_choose_index(&self, table: TableId, index: Option<IndexId>) -> bool {
@@ -129,7 +132,7 @@ impl Shards for Transaction {
             return self.read_partitions(&table, op);
         }
         let trees = self.trees_of(op.snapshot.as_ref())?;
-        Ok(LocalStream::open(&self.shards.context, &table, &trees, &op, (scan, None)))
+        LocalStream::open(&self.shards.context, &table, &trees, &op, (scan, None))
     }
 
     fn read_split(&self, op: ReadOp, parts: usize) -> Result<Vec<Box<dyn ShardStream>>, TableError> {
@@ -142,11 +145,13 @@ impl Shards for Transaction {
     }
 
     fn count(&self, op: &ReadOp) -> Result<u64, TableError> {
-        let (table, op, scan) = self.scan(op.clone())?;
+        let (table, op, mut scan) = self.scan(op.clone())?;
         if !self.has_rows(&table)? {
             return self.count_partitions(&table, op);
         }
-        scan.count(&self.trees_of(op.snapshot.as_ref())?)
+        let trees = self.trees_of(op.snapshot.as_ref())?;
+        let trees = self.shards.context.watch_scan(op.mode, trees, &mut scan)?;
+        scan.count(&trees)
     }
 
     fn estimate(&self, op: &ReadOp) -> Result<u64, TableError> {
@@ -162,7 +167,12 @@ impl Shards for Transaction {
     }
 
     fn write(&self, op: WriteOp) -> Result<WriteSummary, TableError> {
-        write::write_on_fork(self.shards.engine(), self, &self.table(op.table)?, &op)
+        let table = self.table(op.table)?;
+        let summary = write::write_on_fork(self.shards.engine(), self, &table, &op);
+        let noted = self.shards.context.note_outcome(&table, summary.as_ref().ok());
+        let summary = summary?;
+        noted?;
+        Ok(summary)
     }
 
     fn subscribe(&self, _: TableId, _: Arc<dyn Subscriber>) -> Result<Subscription, TableError> {

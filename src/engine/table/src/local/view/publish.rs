@@ -18,6 +18,7 @@ use crate::local::effect::{Effect, Scratch};
 use crate::local::entry::payload_of;
 use crate::local::index_walk::malformed;
 use crate::local::rollup::Touched;
+use crate::local::seen::wait_for_hard_writes;
 use crate::view::{Aggregate, GroupValue};
 
 /// Publishes the state of a view, which must be that of the snapshot of its inputs.
@@ -75,6 +76,7 @@ impl<'a> Publisher<'a> {
         drop((pending, rows, self.state));
         if !self.batch.is_empty() {
             let count = effects.len() as u64;
+            wait_for_hard_writes(engine)?;
             table.listeners.append(engine, &state, self.batch, effects)?;
             table.has_changed_windows.store(true, Ordering::Release);
             table.rows_written.fetch_add(count, Ordering::Relaxed);

@@ -92,13 +92,24 @@ impl Subset {
         if self.estimate(snapshot, &KeyRange::all())? > keys_max.min(NARROWED_KEYS_MAX) {
             return Ok(None);
         }
+        self.first_keys(snapshot, usize::MAX).map(Some)
+    }
+
+    /// The first encoded primary keys in ascending order.
+    pub(crate) fn first_keys(
+        &self,
+        snapshot: &Arc<dyn Snapshot>,
+        count: usize,
+    ) -> Result<Vec<Bytes>, TableError> {
         let (mut merge, mut keys) =
             (KeyMerge::new(self.clone(), KeyRange::all(), Direction::Forward), Vec::new());
-        while let Some(key) = merge.next(snapshot)? {
+        while keys.len() < count
+            && let Some(key) = merge.next(snapshot)?
+        {
             inline_budget::before_row(0).map_err(StorageError::from)?;
             keys.push(key);
         }
-        Ok(Some(keys))
+        Ok(keys)
     }
 
     /// The entries of a set whose documents have primary keys in a range.

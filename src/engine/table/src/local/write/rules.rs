@@ -45,7 +45,12 @@ impl<'a> Writer<'a> {
                 rules.check(&old, &new).map_err(denied)?;
             }
             // Follows the rule, so that only those who may insert the row learn that its key is taken.
-            if is_hidden && !new.is_null() { Err(key_taken(pending.state).into()) } else { Ok(new) }
+            let is_insert = old.is_null() && !new.is_null();
+            if is_insert && (is_hidden || rules.is_key_reserved(&new)?) {
+                Err(key_taken(pending.state).into())
+            } else {
+                Ok(new)
+            }
         });
         let new = match checked {
             Ok(new) => new,

@@ -15,11 +15,13 @@ use std::sync::Arc;
 use clap::{Args, Subcommand};
 use photondb::OpenError;
 use photondb_backup::{
-    BackupFile, BackupKind, BackupMode, BackupProgress, BackupSet, BackupSource, EngineSource, Taken,
-    take_with_keys, time_text,
+    BackupError, BackupFile, BackupKind, BackupMode, BackupProgress, BackupSet, BackupSource, EngineSource,
+    Taken, take_with_keys, time_text,
 };
 use photondb_base::{Clock, SystemClock};
 use photondb_datum::Datum;
+use photondb_mesh::MemberFiles;
+use photondb_server::backups::GuardedSource;
 use photondb_storage::{DiskEngine, OpenOptions, RealDisk, StorageError};
 
 use self::commits::LogArguments;
@@ -27,7 +29,7 @@ use self::remote::RemoteSource;
 pub use self::report::described_stretches;
 use self::serve::ServeBackupsArguments;
 use self::trial::TrialArguments;
-use crate::admin::backup_store::StoreArguments;
+use crate::admin::backup_store::{StoreArguments, enclosing_data_directory, local_folder};
 use crate::command_error::{self, CommandError};
 use crate::output::{counted, number};
 use crate::progress::Progress;
@@ -69,8 +71,8 @@ pub struct BackupArguments {
     #[command(subcommand)]
     verb: Option<BackupVerb>,
 
-    /// Directory of the backups, created if it does not exist
-    #[arg(long, value_name = "DIR", required = true)]
+    /// Directory for the backups of this database only, created if it does not exist
+    #[arg(long, value_name = "DIR", required = true, value_parser = local_folder())]
     into: Option<PathBuf>,
 
     /// Take a full backup even if an incremental one is possible
@@ -149,6 +151,13 @@ pub fn run(arguments: &BackupArguments) -> ExitCode {
 fn back_up(arguments: &BackupArguments) -> Result<(), CommandError> {
     let missing = || CommandError::Usage("set the destination of the backup with --into DIR".to_owned());
     let directory = arguments.into.as_deref().ok_or_else(missing)?;
+    if let Some(data) = enclosing_data_directory(directory) {
+        return Err(CommandError::Refused(format!(
+            "--into is inside the data directory {}, so the backups would be lost together with its data. Move them to another disk",
+            data.display()
+        )));
+    }
+
     let progress = Progress::start(BAR_PARTS, arguments.tool.quiet);
     let taken = match &arguments.tool.session.data_dir {
         Some(data) => take_of_directory(arguments, directory, data, &progress)?,
@@ -179,6 +188,19 @@ fn take_of_directory(
     data: &Path,
     progress: &Progress,
 ) -> Result<Taken, CommandError> {
+    // The last acknowledged writes of a member are only in its Raft logs, or only on other servers.
+    if MemberFiles::folder(data).exists() {
+        return Err(CommandError::Refused(format!(
+            "{} belongs to a cluster, so its backup could lack acknowledged writes. Start the servers, and run `photondb backup --connect HOST:PORT --into {}`",
+            data.display(),
+            directory.display()
+        )));
+    }
+    // Opening it would create an empty database, for example in the place of a disk that is not mounted.
+    if data.is_dir() && !data.join("data").exists() {
+        return Err(CommandError::Refused(format!("{} is not a data directory", data.display())));
+    }
+
     let fail = |source: StorageError| CommandError::Open {
         directory: data.to_owned(),
         source: OpenError::Storage(source),
@@ -227,12 +249,13 @@ fn take_into(
         true
     };
     let keys = source.keys().filter(|_| !arguments.plaintext);
+    let source = &mut GuardedSource::new(source, directory);
     if is_due {
         // Otherwise, no file would have the moments since the last run. The full backup does not depend on it.
-        if let Err(error) =
-            take_with_keys(directory, source, BackupMode::IncrementalOnly, keys.as_ref(), &mut |_| true)
-        {
-            eprintln!("warning: the moments since the last backup cannot be restored: {error}");
+        match take_with_keys(directory, source, BackupMode::IncrementalOnly, keys.as_ref(), &mut |_| true) {
+            Ok(_) => {}
+            Err(error @ BackupError::OtherDatabase { .. }) => return Err(error.into()),
+            Err(error) => eprintln!("warning: the moments since the last backup cannot be restored: {error}"),
         }
     }
     Ok(take_with_keys(directory, source, mode, keys.as_ref(), on_progress)?)

@@ -122,6 +122,7 @@ pub fn verify(
     }
     // All files can be intact while one between them is missing.
     let latest = set.plan(Moment::Latest)?;
+    photondb_server::backups::check_single_database(set, Moment::Latest)?;
     let documents = trial.check(&stretches, is_quiet)?;
     if is_quiet {
         return Ok(());

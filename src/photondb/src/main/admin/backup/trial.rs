@@ -46,17 +46,17 @@ impl TrialArguments {
         let parent = self.temp_dir.clone().unwrap_or_else(std::env::temp_dir);
         let mut documents = None;
         let mut wrong = Vec::new();
+        let mut uncompared = 0;
         for stretch in stretches {
             let stretch = until_next_base(stretch, stretches);
-            let trial = match Trial::run(&stretch, &parent, is_quiet) {
-                Ok(trial) => trial,
-                Err(error) => {
-                    self.report_failure(&error, &parent)?;
-                    documents = None;
-                    break;
-                }
-            };
+            let trial = Trial::run(&stretch, &parent, is_quiet).map_err(|error| {
+                CommandError::Refused(format!(
+                    "the trial restore into {} has failed: {error}\n--temp-dir chooses another folder, and --checksums-only needs none",
+                    parent.display()
+                ))
+            })?;
 
+            uncompared += trial.uncompared;
             documents = Some(trial.documents);
             if trial.problems > 0 {
                 let problems = counted(trial.problems, "problem");
@@ -64,26 +64,17 @@ impl TrialArguments {
             }
         }
 
-        if wrong.is_empty() {
-            return Ok(documents);
+        if !wrong.is_empty() {
+            return Err(CommandError::Refused(format!(
+                "the files are intact, but their content is not: {}. Take a full backup, and verify that",
+                wrong.join(", ")
+            )));
         }
-        Err(CommandError::Refused(format!(
-            "the files are intact, but their content is not: {}. Take a full backup, and verify that",
-            wrong.join(", ")
-        )))
-    }
-
-    /// Only warns if the system's folder has no room: jobs that were written for version 0.1.4 provide none.
-    fn report_failure(&self, error: &TrialError, parent: &Path) -> Result<(), CommandError> {
-        let message = format!(
-            "the trial restore into {} has failed: {error}\n--temp-dir chooses another folder, and --checksums-only needs none",
-            parent.display()
-        );
-        if self.temp_dir.is_some() || !error.is_lack_of_room() {
-            return Err(CommandError::Refused(message));
+        if uncompared > 0 {
+            let text = "the files are intact, but this program cannot compare all indexes; --checksums-only verifies only the files";
+            return Err(CommandError::Refused(text.to_owned()));
         }
-        eprintln!("warning: documents and indexes were not checked, because {message}");
-        Ok(())
+        Ok(documents)
     }
 }
 
@@ -96,19 +87,6 @@ enum TrialError {
     Restore(#[from] BackupError),
 }
 
-impl TrialError {
-    fn is_lack_of_room(&self) -> bool {
-        match self {
-            Self::Folder(_) => true,
-            Self::Restore(BackupError::Storage(error)) => error.is_full(),
-            Self::Restore(BackupError::Io { source, .. }) => {
-                matches!(source.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
-            }
-            Self::Restore(_) => false,
-        }
-    }
-}
-
 /// What the check of a restored directory has found.
 #[derive(Default)]
 pub(super) struct Trial {
@@ -116,6 +94,8 @@ pub(super) struct Trial {
     pub position: u64,
     pub documents: u64,
     pub problems: u64,
+    /// How often the function of an index could not be evaluated.
+    uncompared: u64,
 }
 
 impl Trial {
@@ -181,7 +161,10 @@ impl Trial {
                 let text = format!("{name}: {problem}");
                 match problem {
                     // The index may need an extension of the program that has embedded the database.
-                    TableProblem::Function { .. } => eprintln!("warning: not compared: {}", printable(&text)),
+                    TableProblem::Function { .. } => {
+                        self.uncompared += 1;
+                        eprintln!("photondb: not compared: {}", printable(&text));
+                    }
                     // The server has the same row, so another backup would be no better.
                     TableProblem::Orphan { .. } => eprintln!("warning: {}", printable(&text)),
                     _ => self.add_problem(&text),

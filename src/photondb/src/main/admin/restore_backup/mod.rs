@@ -81,6 +81,8 @@ pub fn restore(
     }
 
     let bytes = set.plan(moment)?.files.iter().map(|file| file.bytes).sum();
+    photondb_server::backups::check_single_database(&set, moment)?;
+
     let progress = Progress::start(bytes, is_quiet);
     let mut bytes_before = 0;
     let on_progress = &mut |now: RestoreProgress| {

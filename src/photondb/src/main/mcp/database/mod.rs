@@ -2,6 +2,9 @@
 //!
 //! Each call has a connection of its own. So it leaves no cursor, setting or transaction behind, and neither a
 //! restart of the server nor a revoked key goes unnoticed.
+//!
+//! Results go to a model, so every query asks the server to hide credentials. The server checks the tables that a query opens,
+//! however it has named them.
 
 mod reql;
 mod schema;
@@ -9,6 +12,7 @@ mod sql;
 
 use std::sync::Arc;
 
+use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_mcp::{Database, Deadline, Failure, Output, Query};
 
@@ -71,6 +75,11 @@ impl From<CommandError> for Failure {
         let hint = error.hint().map(|hint| format!("\nhint: {hint}")).unwrap_or_default();
         Self::Message(format!("{error}{hint}"))
     }
+}
+
+/// The run option that every ReQL query has. An earlier server refuses it.
+fn hide_credentials() -> (&'static str, Term) {
+    ("hide_credentials", true.into())
 }
 
 /// A value as one line.

@@ -5,7 +5,7 @@ use photondb_datum::Datum;
 use photondb_mcp::{Access, Deadline, Failure, Output, Query};
 use photondb_reql::text::{Definitions, TextQuery};
 
-use super::json;
+use super::{hide_credentials, json};
 use crate::command_error::CommandError;
 use crate::session::{Rows, Session, SessionPool};
 use crate::shell::query::{explained, wire_form};
@@ -49,7 +49,7 @@ pub(super) fn answer(
             return Err(Failure::Stopped);
         }
 
-        let mut options = vec![("db", Term::db(query.database))];
+        let mut options = vec![("db", Term::db(query.database)), hide_credentials()];
         if mode == Mode::Explain {
             options.push(("explain", true.into()));
         }

@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use photondb_catalog::describes_plain_view;
+use photondb_catalog::{AUTH_DATABASE, describes_plain_view};
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_mcp::{Deadline, Failure, Output};
 use photondb_reql::{ErrorKind, TermType};
 
-use super::{PooledDatabase, json, sql};
+use super::{PooledDatabase, hide_credentials, json, sql};
 use crate::command_error::CommandError;
 use crate::session::{Session, SessionPool};
 use crate::suggestion::with_suggestion;
@@ -42,6 +42,10 @@ pub(super) fn list_tables(
     };
 
     for database in only.map_or(all, |name| vec![name.to_owned()]) {
+        // No tool can use its tables.
+        if database == AUTH_DATABASE {
+            continue;
+        }
         let tables = match session.run(&Term::db(&database).table_list()) {
             Err(error) if only.is_none() && is_denied(&error) => continue,
             tables => tables.map_err(|error| with_suggestion(&mut session, error))?,
@@ -65,7 +69,7 @@ pub(super) fn describe_table(
         sql::read(pool, database, &format!("DESCRIBE \"{}\"", name.replace('"', "\"\"")), deadline, output)
     };
 
-    let info = match session.run(&table.info()) {
+    let info = match run(&mut session, &table.info()) {
         // As above. SQL refuses too, unless the user is a restricted one to whom the table is open.
         Err(error) if is_denied(&error) => return describe_in_sql(output),
         info => info.map_err(|error| with_suggestion(&mut session, error))?,
@@ -81,9 +85,10 @@ pub(super) fn describe_table(
 
     // The field `function` is binary, and `query` has the same as text.
     let indexes = Term::call(TermType::Without, &[table.index_status(), "function".into()], &[]);
-    parts.extend(if_permitted(session.run(&indexes))?.map(|indexes| ("indexes", indexes)));
+    parts.extend(if_permitted(run(&mut session, &indexes))?.map(|indexes| ("indexes", indexes)));
 
-    let config = if_permitted(session.run(&Term::call(TermType::Config, std::slice::from_ref(&table), &[])))?;
+    let config =
+        if_permitted(run(&mut session, &Term::call(TermType::Config, std::slice::from_ref(&table), &[])))?;
     parts.extend(config.and_then(|config| config.get("rules")).map(|rules| ("rules", rules)));
 
     let fields = if_permitted(sample_fields(&mut session, &table))?;
@@ -101,6 +106,10 @@ fn open(pool: &SessionPool, deadline: &Deadline) -> Result<Session, CommandError
     Ok(session)
 }
 
+fn run(session: &mut Session, term: &Term) -> Result<Datum, CommandError> {
+    session.value(&term.start_with(&[hide_credentials()]))
+}
+
 fn is_denied(error: &CommandError) -> bool {
     error.query().is_some_and(|error| error.kind == ErrorKind::Permission)
 }
@@ -115,7 +124,7 @@ fn if_permitted(part: Result<Datum, CommandError>) -> Result<Option<Datum>, Comm
 
 fn sample_fields(session: &mut Session, table: &Term) -> Result<Datum, CommandError> {
     let mut fields = Fields::new();
-    for document in session.rows(&table.limit(SAMPLE_DOCUMENTS).start())? {
+    for document in session.rows(&table.limit(SAMPLE_DOCUMENTS).start_with(&[hide_credentials()]))? {
         add_contents(&mut fields, "", &document?, 0);
     }
 

@@ -6,7 +6,7 @@ use photondb_mcp::{Access, Deadline, Failure, Output, Query};
 use serde_json::json;
 
 use crate::session::SessionPool;
-use crate::shell::sql::answer::{SqlResult, text_of};
+use crate::shell::sql::answer::SqlResult;
 use crate::shell::sql::syntax::outer_words;
 use crate::shell::sql::{Request, SqlClient};
 
@@ -16,7 +16,14 @@ struct SqlCall<'a> {
     deadline: &'a Deadline,
 }
 
-impl SqlCall<'_> {
+impl<'a> SqlCall<'a> {
+    /// Begins a session to which credentials are closed. No text of the assistant is sent before the server has confirmed that.
+    fn begin(pool: &Arc<SessionPool>, database: &str, deadline: &'a Deadline) -> Result<Self, Failure> {
+        let mut call = Self { client: SqlClient::new(Arc::clone(pool)), deadline };
+        call.run(&Request { hide_credentials: true, ..Request::new("SELECT 1", database) }, drop)?;
+        Ok(call)
+    }
+
     fn run(&mut self, request: &Request<'_>, mut receive: impl FnMut(SqlResult)) -> Result<(), Failure> {
         if self.deadline.has_passed() {
             return Err(Failure::Stopped);
@@ -45,7 +52,7 @@ pub(super) fn answer(
         return read(pool, query.database, query.text, deadline, output);
     }
 
-    let mut call = SqlCall { client: SqlClient::new(Arc::clone(pool)), deadline };
+    let mut call = SqlCall::begin(pool, query.database, deadline)?;
     let mut writer = ResultWriter::new(output);
     let request =
         Request { max_rows: Some(writer.output.rows_max()), ..Request::new(query.text, query.database) };
@@ -67,25 +74,14 @@ pub(super) fn read(
     deadline: &Deadline,
     output: &mut Output,
 ) -> Result<(), Failure> {
-    let mut call = SqlCall { client: SqlClient::new(Arc::clone(pool)), deadline };
-    let reading = |sql| Request { read_only: true, ..Request::new(sql, database) };
-
-    // An earlier server ignores the option, and would let a statement end the read-only transaction.
-    let mut mode = None;
-    call.run(&reading("SHOW transaction_read_only"), |result| {
-        mode = result.rows.iter().flatten().find_map(|value| text_of(value));
-    })?;
-    if mode.as_deref() != Some("on") {
-        return Err(Failure::Message(
-            "This server is too old to keep SQL from writing. Use ReQL.".to_owned(),
-        ));
-    }
+    let mut call = SqlCall::begin(pool, database, deadline)?;
 
     // This is never committed, which also holds back the messages of `pg_notify`.
     call.run(&Request::new("BEGIN READ ONLY", database), drop)?;
 
     let mut writer = ResultWriter::new(output);
-    let request = Request { max_rows: Some(writer.output.rows_max()), ..reading(text) };
+    let max_rows = Some(writer.output.rows_max());
+    let request = Request { max_rows, read_only: true, ..Request::new(text, database) };
     call.run(&request, |result| writer.write(&result))
 }
 

@@ -15,6 +15,8 @@ pub struct Answer {
     /// Whether the server keeps a session for the next request.
     pub has_session: bool,
     pub in_transaction: bool,
+    /// Whether credentials are closed to that session.
+    pub hides_credentials: bool,
 }
 
 #[derive(Default, Deserialize)]

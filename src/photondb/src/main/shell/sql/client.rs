@@ -24,12 +24,21 @@ pub struct Request<'a> {
     pub as_text: bool,
     /// Whether the server refuses all statements that could change something.
     pub read_only: bool,
+    /// Whether the server closes credentials to the session, which must begin with this request.
+    pub hide_credentials: bool,
 }
 
 impl<'a> Request<'a> {
     /// A request for all rows, with their values as JSON.
     pub fn new(sql: &'a str, database: &'a str) -> Self {
-        Self { sql, namespace_id: database, max_rows: None, as_text: false, read_only: false }
+        Self {
+            sql,
+            namespace_id: database,
+            max_rows: None,
+            as_text: false,
+            read_only: false,
+            hide_credentials: false,
+        }
     }
 }
 
@@ -92,6 +101,12 @@ impl SqlClient {
         while let Some(answer) = self.exchange(&message, should_continue).inspect_err(|_| self.close())? {
             self.has_session = answer.has_session;
             self.in_transaction = answer.in_transaction;
+            // An earlier server ignores the option.
+            if request.hide_credentials && !answer.hides_credentials && answer.error.is_none() {
+                self.close();
+                let text = "this server is too old to hide credentials: upgrade it";
+                return Err(CommandError::Refused(text.to_owned()));
+            }
             answer.results.into_iter().try_for_each(&mut receive)?;
             match answer.error {
                 Some(error) => return Err(CommandError::Query(error.render(request.sql))),

@@ -72,6 +72,9 @@ pub struct ImportArguments {
     #[arg(long)]
     pub(super) no_secondary_indexes: bool,
 
+    #[command(flatten)]
+    pub(super) namesakes: crate::transfer::destination::NamesakeOption,
+
     /// One or more files; `-` is the standard input
     #[arg(short, long, value_name = "FILE", num_args = 1.., conflicts_with = "directory")]
     pub(super) file: Vec<PathBuf>,

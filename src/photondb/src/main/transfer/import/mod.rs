@@ -18,7 +18,7 @@ use std::sync::Arc;
 use photondb_datum::Datum;
 use photondb_files::{DeclaredColumns, Destination, ExportedCells, Format, ReadOptions, Source};
 use photondb_reql::{Constraint, Reason};
-use photondb_restore::{RestoreOptions, Target};
+use photondb_restore::{Identities, JsonTexts, RestoreOptions, RowOwners, Target, UserReferences};
 
 use crate::command_error::{self, CommandError};
 use crate::output::{counted, number};
@@ -174,6 +174,9 @@ fn import(arguments: &ImportArguments) -> Result<(), CommandError> {
         adopt_primary_key(&mut session, &mut targets)?;
     }
     photondb_restore::check(&mut session, &targets, arguments.may_exist())?;
+    if arguments.directory.is_some() {
+        protect_owners(&mut session, arguments, &mut jobs, &targets, &progress)?;
+    }
     examination::examine(&mut session, &mut jobs, &mut targets, &progress)?;
     let names: Vec<_> = targets.iter().map(|target| target.name.clone()).collect();
     let options = RestoreOptions {
@@ -218,6 +221,32 @@ fn import(arguments: &ImportArguments) -> Result<(), CommandError> {
             ("seconds", Datum::Number(seconds)),
         ],
     )
+}
+
+/// An export has no users, so nobody at the server is known to be one of its owners.
+fn protect_owners(
+    session: &mut Session,
+    arguments: &ImportArguments,
+    jobs: &mut [Job<'_>],
+    targets: &[Target],
+    progress: &Progress,
+) -> Result<(), CommandError> {
+    let mut owners =
+        RowOwners::new(Identities::default(), Identities::read(session)?, arguments.namesakes.policy());
+    for job in jobs {
+        let target = &targets[job.target];
+        let Some(references) = target.description.as_ref().map(UserReferences::of) else { continue };
+        owners.add_table(&references);
+        if references.needs_rows() {
+            let mut rows = job.open(session, target, progress)?;
+            while let Some(row) = rows.next_row()? {
+                owners.add_row(&references, &row.document);
+            }
+        }
+    }
+
+    owners.protect(session)?.iter().for_each(|warning| progress.warn(&format!("warning: {warning}")));
+    Ok(())
 }
 
 /// Says that the table has gained fewer documents than were imported.
@@ -309,7 +338,8 @@ fn load(
     let info = session.run(&target.term().info()).unwrap_or(Datum::Null);
     let mut defaults = SequenceDefaults::new(&info, pool);
     let mut loader = Loader::new(session, target.term(), format!("{}: line", file.path.display()), options)
-        .allowing_later_parents(&info);
+        .allowing_later_parents(&info)
+        .with_json_texts(target.description.as_ref().and_then(JsonTexts::saved));
     let mut bytes_before = rows.bytes_read();
     let loaded = loop {
         let row = match defaults.next_row(&mut rows) {

@@ -1,9 +1,9 @@
 //! `migrate --check`: what will differ, what cannot be moved, and how much space the copy needs.
 
-use photondb_catalog::{ADMIN, AUTH_DATABASE};
+use photondb_catalog::{ADMIN, APP, AUTH_DATABASE};
 use photondb_datum::Datum;
 use photondb_reql::index_function::{IndexFunction, decode_write_hook};
-use photondb_restore::{Denials, TableName};
+use photondb_restore::{Denials, TableName, UserReferences};
 
 use super::catalog::{Catalog, Table, items};
 use super::endpoint::{Endpoint, Servers, if_visible, unless_fatal};
@@ -106,6 +106,15 @@ impl Findings {
             if wanted.has_password(ADMIN) && !present.has_password(ADMIN) {
                 self.notes
                     .push("`admin` has a password at the source, but none at the destination".to_owned());
+            }
+            let has_owners = |table: &Table| UserReferences::of(&table.description).may_name_anyone();
+            if !arguments.users
+                && wanted.users.keys().any(|user| ![ADMIN, APP].contains(&user.as_str()))
+                && let Some((name, _)) = source.tables.iter().find(|(_, table)| has_owners(table))
+            {
+                self.obstacles.push(format!(
+                    "without --users, the rows of table {name} would go to whoever gets the names of their owners"
+                ));
             }
             if arguments.follow && !arguments.users && wanted.users.len() > 1 {
                 self.notes.push("users and permissions are only followed with --users".to_owned());

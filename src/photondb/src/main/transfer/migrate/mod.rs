@@ -93,10 +93,10 @@ fn run_once(migration: &mut Migration<'_>) -> Result<(), CommandError> {
             migration.finish_comparisons()?;
         }
     }
-    if migration.has_source_changed && !migration.wait_for_silence()? {
-        eprintln!(
-            "warning: the source is being written, and its later writes are not in the copy; see --follow"
-        );
+    // `--verify` may run beside `--follow`, while the source is in use.
+    if migration.has_source_changed && !migration.wait_for_silence()? && !migration.arguments.verify {
+        let message = "the source is being written, and its later writes are not in the copy. Stop its writers, or use --follow";
+        return Err(CommandError::Refused(message.to_owned()));
     }
     Ok(())
 }

@@ -32,7 +32,10 @@ pub(crate) fn wait(call: &Invocation<'_>) -> Result<Value> {
     }
     let end = timeout.map(|timeout| Instant::now() + timeout);
     loop {
-        let tables = target.tables(&call.env.query()?.catalog())?;
+        let query = call.env.query()?;
+        let state = query.catalog();
+        let mut tables = target.tables(&state)?;
+        tables.retain(|table| state.lists_table(&query.principal, table));
         // Without any time, RethinkDB does not look at the tables.
         if timeout != Some(Duration::ZERO) && all_are(call, &tables, condition)? {
             return call.answer(Datum::object([("ready", Datum::Number(tables.len() as f64))]));

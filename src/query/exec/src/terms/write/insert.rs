@@ -5,14 +5,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 use photondb_catalog::FieldKind;
 use photondb_datum::packed::Writer;
-use photondb_datum::{Datum, FieldLookup, Text, merge};
+use photondb_datum::{Datum, FieldLookup, Text};
 use photondb_table::{Budget, ByteReader, Conflict, ConflictFunction, Evaluator, RowError, WriteKind};
 use uuid::Uuid;
 
 use super::generated_key::KeyGenerator;
 use super::system::SystemRows;
 use super::{
-    CONDITIONAL, WITHOUT_ENVIRONMENT, WRITE_ROWS_MAX, WriteOptions, Written, check_hook_permission,
+    CONDITIONAL, Merging, WITHOUT_ENVIRONMENT, WRITE_ROWS_MAX, WriteOptions, Written, check_hook_permission,
     durability_option, function_error, return_changes,
 };
 use crate::encoding::{self, Decoded, Encode, Loaded};
@@ -78,7 +78,7 @@ fn conflict(call: &Invocation<'_>, table: &TableRef) -> Result<Conflict> {
             return match Value::new(kind, site).into_text()?.as_str() {
                 "error" => Ok(Conflict::Error),
                 "replace" => Ok(Conflict::Replace),
-                "update" => Ok(Conflict::Function(Arc::new(Merge))),
+                "update" => Ok(Conflict::Function(Arc::new(Merge(Merging::of(table))))),
                 "ignore" => {
                     let has_byte_form = call.env.query()?.catalog().allows_conditional_writes();
                     Ok(Conflict::Function(Arc::new(Ignore { has_byte_form })))
@@ -102,11 +102,11 @@ fn conflict(call: &Invocation<'_>, table: &TableRef) -> Result<Conflict> {
 }
 
 /// `conflict: "update"`
-struct Merge;
+struct Merge(Merging);
 
 impl ConflictFunction for Merge {
     fn resolve(&self, old: &Datum, new: &Datum) -> std::result::Result<Datum, RowError> {
-        Ok(merge(old, new)?)
+        self.0.apply(old, new)
     }
 
     fn encode(&self) -> Option<Vec<u8>> {
@@ -140,7 +140,7 @@ pub(crate) fn decode_conflict_function(
     evaluator: &dyn Evaluator,
 ) -> Decoded<Arc<dyn ConflictFunction>> {
     if encoded.as_ref() == [WITHOUT_ENVIRONMENT] {
-        return Ok(Arc::new(Merge));
+        return Ok(Arc::new(Merge(Merging::Nested)));
     }
     if encoded.as_ref() == [CONDITIONAL] {
         return Ok(Arc::new(Ignore { has_byte_form: true }));

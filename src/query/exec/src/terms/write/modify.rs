@@ -12,8 +12,8 @@ use photondb_table::{
 
 use super::system::SystemRows;
 use super::{
-    WITHOUT_ENVIRONMENT, WRITE_ROWS_MAX, WriteOptions, Written, check_hook_permission, durability_option,
-    function_error, merged, return_changes,
+    Merging, WITHOUT_ENVIRONMENT, WRITE_ROWS_MAX, WriteOptions, Written, check_hook_permission,
+    durability_option, function_error, return_changes, row_error,
 };
 use crate::encoding::{self, Decoded, Encode, Loaded};
 use crate::environment::Environment;
@@ -23,6 +23,7 @@ use crate::frame::Frame;
 use crate::function::{Function, Shortcut};
 use crate::restricted::allowance::{self, RowsMark};
 use crate::sequence::Sequence;
+use crate::terms::document::check_mergeable;
 use crate::terms::table;
 use crate::value::{Kind, TableRef, Value};
 
@@ -73,7 +74,8 @@ fn modify(call: &Invocation<'_>, verb: Verb) -> Result<Value> {
         _ => {
             let function =
                 if verb == Verb::Update { changes(call)? } else { call.function(1, Shortcut::Constant)? };
-            Arc::new(Modify { env: Arc::clone(call.env), function, verb, is_atomic })
+            let merging = table_of(&target).map_or(Merging::Nested, Merging::of);
+            Arc::new(Modify { env: Arc::clone(call.env), function, verb, merging, is_atomic })
         }
     };
     // Only an atomic `update` may skip a missing row without calling the function.
@@ -280,7 +282,8 @@ pub(super) fn decode_unconditional(
             Ok((input.function()?, input.flag()?, input.flag()?))
         })?;
     let verb = if is_update { Verb::Update } else { Verb::Replace };
-    Ok(Arc::new(Modify { env, function, verb, is_atomic }))
+    // Writes to system tables are never encoded.
+    Ok(Arc::new(Modify { env, function, verb, merging: Merging::Nested, is_atomic }))
 }
 
 /// `update` and `replace`
@@ -288,6 +291,7 @@ struct Modify {
     env: Arc<Environment>,
     function: Arc<Function>,
     verb: Verb,
+    merging: Merging,
     /// Whether the function is deterministic and reads no other documents. Other functions must not
     /// return null.
     is_atomic: bool,
@@ -328,7 +332,10 @@ impl Modify {
     fn updated(&self, old: &Datum) -> std::result::Result<Datum, RowError> {
         match self.result(old)? {
             Datum::Null => Ok(old.clone()),
-            changes => merged(old, &changes),
+            changes => {
+                check_mergeable(&changes).map_err(row_error)?;
+                self.merging.apply(old, &changes)
+            }
         }
     }
 }

@@ -10,7 +10,7 @@ use photondb_table::{
     check_replacement, duplicate_key, primary_key_of,
 };
 
-use super::row_error;
+use super::{TABLE_CONFIG, row_error};
 use crate::environment::Environment;
 use crate::error::{EvalError, Result};
 use crate::rules;
@@ -18,8 +18,6 @@ use crate::tables::{TableHandle, Write};
 use crate::transaction::system_table as transactions;
 use crate::value::TableRef;
 
-/// The system table with the rules of tables.
-const TABLE_CONFIG: &str = "table_config";
 /// The field of `storages` that can be written, but is only shown as `true`.
 const CREDENTIALS: &str = "credentials";
 

@@ -159,7 +159,7 @@ fn a_plan_serves_all_principals_and_follows_the_rules() {
 }
 
 #[test]
-fn a_query_keeps_its_rules_when_their_index_is_dropped() {
+fn a_cursor_ends_when_its_rules_are_replaced() {
     let site = Site::with(NOTES, "{owner: 'by'}");
     let answer = site.run(user(ANN), "r.range(2).map(_ => r.table('t').count())", "{}").ok().unwrap();
     let photondb_exec::Outcome::Stream(mut stream) = answer.outcome else { panic!("no stream") };
@@ -167,8 +167,9 @@ fn a_query_keeps_its_rules_when_their_index_is_dropped() {
     stream.next_batch(&one, &mut counts).unwrap();
     assert_eq!(counts.len(), 1);
     site.set_rules("t", "{read: true}");
-    while stream.next_batch(&one, &mut counts).unwrap() {}
-    assert_eq!(counts, [Datum::from(2), Datum::from(2)]);
+    let error = stream.next_batch(&one, &mut counts).unwrap_err();
+    assert!(error.message.starts_with("The rules have changed"), "{error:?}");
+    assert_eq!(counts, [Datum::from(2)]);
 }
 
 #[test]

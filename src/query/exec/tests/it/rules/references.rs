@@ -131,3 +131,67 @@ fn a_circle_fails_the_query() {
     site.set_rules("projects", "{read: [{field: 'id', references: 't'}]}");
     assert!(site.ask(ANN, "r.table('t').get(1)").contains("lead in a circle"));
 }
+
+/// Ann has written a row of `t` about her list `gifts`, and has then deleted the list.
+fn with_deleted_list(rules: &str) -> Site {
+    let site = Site::with("[{id: 1, list: 'gifts', author: 'ann'}]", rules);
+    site.admin("r.tableCreate('lists')");
+    site.set_rules("lists", "{owner: 'owner'}");
+    site
+}
+
+#[test]
+fn a_key_stays_taken_while_rows_of_others_refer_to_it() {
+    let by_keys = |keys: &str| {
+        format!(r#"with: {{lists: "auth => {keys}"}}, read: [{{field: 'list', auth: 'lists'}}]"#)
+    };
+    let own = "r.table('lists').filter({owner: auth('uid')})";
+    for read in [
+        "read: [{field: 'list', references: 'lists'}]".to_owned(),
+        "read: [{field: 'list', references: 'test.lists', where: '(auth, row) => false'}]".to_owned(),
+        by_keys(&format!("{own}('id')")),
+        by_keys(&format!("{own}.map(list => list('id')).coerceTo('array')")),
+        by_keys(&format!(
+            "r.table('t').limit(0).eqJoin('list', r.table('lists'))('right').union({own})('id')"
+        )),
+        by_keys("r.table('t').limit(0).eqJoin('list', r.table('lists'))('right')('id')"),
+    ] {
+        let site = with_deleted_list(&format!("{{owner: 'author', {read}}}"));
+        for write in [
+            "insert({id: 'gifts'})",
+            "insert({id: 'gifts'}, {conflict: 'update'})",
+            "get('gifts').replace({id: 'gifts'})",
+        ] {
+            for options in ["{}", r#"{"read_mode": "serializable"}"#] {
+                let query = format!("r.table('lists').{write}");
+                let answer = answer_text(site.run(user("{uid: 'bob'}"), &query, options));
+                assert!(answer.contains("the key is taken"), "{read} {write}: {answer}");
+            }
+        }
+        assert_eq!(site.ask("{uid: 'bob'}", "r.table('lists').insert({id: 'own'})('inserted')"), "1");
+        assert_eq!(site.visible("{uid: 'bob'}"), "[]");
+        assert_eq!(site.ask(ANN, "r.table('lists').insert({id: 'gifts'})('inserted')"), "1", "{read}");
+    }
+}
+
+#[test]
+fn a_key_is_free_if_it_reveals_nothing() {
+    let insert = "r.table('lists').insert({id: 'gifts'})('inserted')";
+    let referring = "{read: [{field: 'list', references: 'lists'}]}";
+
+    let site = with_deleted_list(referring);
+    assert_eq!(site.ask(ANN, insert), "0");
+    site.admin("r.table('t').delete()");
+    assert_eq!(site.ask(ANN, insert), "1");
+
+    assert_eq!(with_deleted_list(referring).admin(insert), "1");
+
+    let by_title =
+        r#"{with: {titles: "auth => r.table('lists')('title')"}, read: [{field: 'list', auth: 'titles'}]}"#;
+    assert_eq!(with_deleted_list(by_title).ask(ANN, insert), "1");
+
+    // The key is the uid of its owner.
+    let site = with_deleted_list(referring);
+    site.set_rules("lists", "{owner: 'id'}");
+    assert_eq!(site.ask("{uid: 'gifts'}", insert), "1");
+}

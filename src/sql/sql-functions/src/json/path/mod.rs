@@ -6,12 +6,14 @@ mod syntax;
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use photondb_sql_value::budget::hold;
 use photondb_sql_value::{Error, Json, Kind, Result, SqlState, Value};
 
 use self::evaluation::{Evaluation, is_about_data};
 use self::syntax::Path;
 use crate::call::Call;
-use crate::function::{Function, scalar, set, single_column};
+use crate::function::{Function, scalar, set};
+use crate::limits::holding;
 use crate::types::{BOOL, JSONB, TypePattern, exact};
 
 const OPERANDS: &[TypePattern] = &[JSONB, exact(Kind::Jsonpath)];
@@ -24,7 +26,10 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     scalar("jsonb_path_exists", PARAMETERS, BOOL, |call| exists(call, is_silent(call)?)).optional(2),
     scalar("jsonb_path_match", PARAMETERS, BOOL, |call| matches(call, is_silent(call)?)).optional(2),
     set("jsonb_path_query", PARAMETERS, JSONB, |call| {
-        single_column(query(call)?.into_iter().map(Value::Jsonb))
+        // The items share their parts with the document, so only their number counts.
+        let items = query(call)?;
+        let memory = hold(size_of_val(&items[..]))?;
+        holding(memory, items.into_iter().map(Value::Jsonb))
     })
     .optional(2),
     scalar("jsonb_path_query_array", PARAMETERS, JSONB, |call| {

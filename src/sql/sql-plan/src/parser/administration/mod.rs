@@ -156,6 +156,7 @@ fn backup(cursor: &mut Cursor<'_>) -> Result<Option<Administration>> {
             path,
             if_not_exists,
             pauses_expiry: cursor.words("pause expiry"),
+            allows_namesakes: cursor.words("allow namesakes"),
         }
     } else if cursor.words("show backup") && *cursor.peek() != Token::Period {
         BackupStatement::Show(cursor.string()?)

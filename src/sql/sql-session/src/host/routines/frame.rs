@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicBool;
 use std::task::{Context, Poll, Waker};
 
 use parking_lot::ReentrantMutex;
+use photondb_base::Cancel;
 use photondb_catalog::KeyScope;
 use photondb_exec::{HeldMemory, StatementCaller};
 use photondb_sql_catalog::Source;
@@ -14,6 +15,7 @@ use photondb_sql_functions::quote_identifier;
 use photondb_sql_plan::{Command, OutputColumn, Routine, RoutineType, Stability, Syntax};
 use photondb_sql_schema::{root_database, schema_name};
 use photondb_sql_tables::access_error;
+use photondb_sql_value::budget::{MemoryBudget, Reservation};
 use photondb_sql_value::{Environment, Error, Reason, Result, SqlState, Type, Value};
 use photondb_table::Savepoint;
 
@@ -24,6 +26,7 @@ use crate::host::environment::StatementEnvironment;
 use crate::host::execution::{Resources, Runner};
 use crate::host::names::Names;
 use crate::interpreter::{Backend, Started};
+use crate::limits::memory_of;
 use crate::reply::Notice;
 use crate::request::{Execution, Inputs, SessionFacts, SettingChange, row_bytes};
 use crate::settings::Settings;
@@ -34,9 +37,6 @@ const DEPTH_MAX: usize = 256;
 /// A statement needs this much stack. Without it, the function runs on a new segment.
 const STACK_RESERVE_BYTES: usize = 1 << 20;
 const STACK_SEGMENT_BYTES: usize = 8 << 20;
-/// Further notices of one statement's functions are dropped, so that a loop cannot fill the memory with them.
-const NOTICES_MAX: usize = 10_000;
-const NOTICE_BYTES_MAX: usize = 64 << 10;
 
 pub(super) struct Frame<'a> {
     outer: &'a StatementEnvironment,
@@ -50,7 +50,8 @@ pub(super) struct Frame<'a> {
     /// The settings whose changes end with it.
     own_settings: Vec<String>,
     marks: Vec<Mark>,
-    memory: HeldMemory,
+    budget: Arc<dyn MemoryBudget>,
+    _settings_memory: Reservation,
 }
 
 /// What the handler of an exception returns to.
@@ -59,12 +60,20 @@ struct Mark {
     notifications: usize,
     settings: Settings,
     outer_settings: (Option<Settings>, Vec<SettingChange>),
+    _settings_memory: Reservation,
 }
 
 /// The rows of a statement. They are computed at once, because later statements may change what it reads.
 pub(super) struct Computed {
     rows: std::vec::IntoIter<Row>,
     _memory: HeldMemory,
+}
+
+/// Counts the settings that a function or a mark keeps: its own, and those of the outer statement.
+fn reserve_settings(outer: &StatementEnvironment, budget: &Arc<dyn MemoryBudget>) -> Result<Reservation> {
+    let mut memory = Reservation::new(budget);
+    memory.grow(2 * outer.settings_bytes())?;
+    Ok(memory)
 }
 
 impl<'a> Frame<'a> {
@@ -109,11 +118,13 @@ impl<'a> Frame<'a> {
                 .with_hint(format!("Functions and triggers can be nested {DEPTH_MAX} levels deep.")));
         }
         let caller = outer.names.caller.clone();
+        let budget = memory_of(&caller);
         Ok(Self {
             outer,
             nesting,
             host,
-            memory: caller.hold_rows(),
+            _settings_memory: reserve_settings(outer, &budget)?,
+            budget,
             caller,
             facts: SessionFacts { settings: outer.current_settings(), ..outer.names.facts.clone() },
             writes: nesting.writes,
@@ -218,7 +229,7 @@ impl<'a> Frame<'a> {
         let mut changes = std::mem::take(&mut *environment.changes.lock());
         let warnings =
             resources.tables.take_warnings().into_iter().map(|text| Notice::warning(SqlState::WARNING, text));
-        changes.notices.into_iter().chain(warnings).for_each(|notice| self.notify(notice));
+        changes.take_notices().into_iter().chain(warnings).for_each(|notice| self.notify(notice));
         self.outer.changes.lock().has_nested_locks |= changes.has_nested_locks;
         let result = result?;
         self.outer.changes.lock().notifications.append(&mut changes.notifications);
@@ -327,6 +338,7 @@ impl Backend for Frame<'_> {
     }
 
     fn add_savepoint(&mut self) -> Result<()> {
+        let settings_memory = reserve_settings(self.outer, &self.budget)?;
         let changes = self.outer.changes.lock();
         self.marks.push(Mark {
             rows: self
@@ -338,6 +350,7 @@ impl Backend for Frame<'_> {
             notifications: changes.notifications.len(),
             settings: self.facts.settings.clone(),
             outer_settings: (changes.settings.clone(), changes.setting_changes.clone()),
+            _settings_memory: settings_memory,
         });
         Ok(())
     }
@@ -366,15 +379,11 @@ impl Backend for Frame<'_> {
         !is_repeated && !self.caller.cancel().is_cancelled() && error.state() != SqlState::INTERNAL_ERROR
     }
 
-    fn notify(&mut self, mut notice: Notice) {
-        notice.message.truncate(notice.message.floor_char_boundary(NOTICE_BYTES_MAX));
-        let notices = &mut self.outer.changes.lock().notices;
-        if notices.len() < NOTICES_MAX && self.memory.grow(notice.message.len()).is_ok() {
-            notices.push(notice);
-        }
+    fn notify(&mut self, notice: Notice) {
+        self.outer.add_notice(notice);
     }
 
-    fn hold(&mut self, bytes: usize) -> Result<()> {
-        self.memory.grow(bytes).map_err(from_reql)
+    fn limits(&self) -> (Arc<dyn MemoryBudget>, Cancel) {
+        (Arc::clone(&self.budget), self.caller.cancel().clone())
     }
 }

@@ -16,6 +16,7 @@ use photondb_base::TableId;
 use photondb_datum::Text;
 use photondb_exec::StatementTables;
 use photondb_sql_plan::{Language, Routine, RoutineType};
+use photondb_sql_value::budget::measure;
 use photondb_sql_value::{Error, Kind, Result, RoutineCall, SqlState, Type, Value};
 use photondb_table::Transaction;
 
@@ -28,6 +29,9 @@ use super::environment::StatementEnvironment;
 use super::registration::ChannelAction;
 use crate::errors::{read_only, require_worker};
 use crate::interpreter::{Content, Expected, Interpreter, Invocation, RowKind, RowValue, Typed};
+
+/// Bodies stay in the catalog, and definitions split them into tokens to find their calls.
+const BODY_BYTES_MAX: usize = 4 << 20;
 
 /// Whether the statements within one may write.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -202,12 +206,17 @@ impl StatementEnvironment {
     /// Checks a new function. As in PostgreSQL, only the language SQL is checked against the tables.
     pub(super) fn check_routine(&self, routine: &Routine) -> Result<()> {
         let host = self.host()?;
+        if routine.body.len() > BODY_BYTES_MAX {
+            let message = format!("the body of a function can have at most {} MiB", BODY_BYTES_MAX >> 20);
+            return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+        }
         // This also checks its settings.
         let frame = Frame::new(self, &host, routine)?;
         if self.current_settings().show("check_function_bodies")?.1 == "off" {
             return Ok(());
         }
-        let block = photondb_sql_plan::procedural::parse_body(routine.language, &routine.body)?;
+        let (block, _) =
+            measure(|| photondb_sql_plan::procedural::parse_body(routine.language, &routine.body))?;
         if routine.language != Language::Sql {
             check_returns(routine, &block)?;
         }

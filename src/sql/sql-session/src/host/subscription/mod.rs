@@ -296,6 +296,7 @@ fn bind_query(query: &Statement, names: &Names) -> Result<BoundQuery> {
     };
     for used in lookup.used.take() {
         names.check_readable(&used.stored)?;
+        names.check_row_security(&used.table)?;
         check_complete(names.descriptions.sources.shards.as_ref(), &used.stored)?;
     }
     Ok(BoundQuery { plan, parameter_types: parameters, columns, has_wildcard })

@@ -130,13 +130,12 @@ fn users(names: &Names) -> Result<Vec<Row>> {
     Ok(names.own_user().and_then(|name| names.state.user(&name)).map(describe).into_iter().collect())
 }
 
-/// The databases of applications. A restricted user only sees those with a table that is open to it.
+/// The databases of applications. A restricted user, a key or a token only sees those that are open to it.
 pub(in crate::host) fn visible_databases(names: &Names) -> impl Iterator<Item = &Arc<Database>> {
     names.state.databases().filter(|database| {
         database.name.as_str() != AUTH_DATABASE
             && !is_temporary_database(&database.name)
-            && (names.caller.restricted_limits().is_none()
-                || visible_tables(names, database).next().is_some())
+            && names.lists(database.id)
     })
 }
 

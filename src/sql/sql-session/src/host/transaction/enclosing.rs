@@ -16,7 +16,7 @@ use crate::errors::{from_reql, is_too_large, outside_transactions};
 use crate::host::execution::Runner;
 use crate::host::truncation::Truncation;
 use crate::host::{Served, administration, definition};
-use crate::request::{EarlierWork, Response, Work};
+use crate::request::{Response, Work};
 
 pub(in crate::host) struct Enclosing<'a> {
     transaction: &'a OpenTransaction,
@@ -67,10 +67,8 @@ impl<'a> Enclosing<'a> {
         match result.and_then(|served| enclosing.current().map(|progress| (served, progress))) {
             Ok(((response, rest), mut progress)) => {
                 progress.statements += 1;
-                let is_pending = progress.attempt.changes() > 0
-                    || enclosing.branch.has_changes() && enclosing.branch.holds_tables();
-                let earlier = if is_pending { EarlierWork::Pending } else { EarlierWork::Empty };
-                Ok((Response { count: earlier as u64, ..response }, rest))
+                // After a count of 0, a follower of version 0.1.5 would commit a large `COPY … FREEZE` in parts.
+                Ok((Response { count: 1, ..response }, rest))
             }
             Err(error) => enclosing.undo().and(Err(error)),
         }

@@ -119,24 +119,30 @@ pub(super) fn import(arguments: &ImportArguments, url: &str) -> Result<(), Comma
         bucket.select(*index);
         bucket.check_empty()?;
     }
-    let progress = Progress::start(databases.iter().map(|(_, keys)| keys).sum(), arguments.tool.quiet);
-    if source.info("cluster_enabled")?.as_deref() == Some("1") {
-        progress.warn("warning: this is one node of a Redis Cluster; import each other primary with --force");
+    if !arguments.may_exist() && source.info("cluster_enabled")?.as_deref() == Some("1") {
+        let message = "this is one node of a Redis Cluster, and has only a part of the keys. Import each primary with --force";
+        return Err(CommandError::Refused(message.to_owned()));
     }
+
+    let progress = Progress::start(databases.iter().map(|(_, keys)| keys).sum(), arguments.tool.quiet);
     let changes = source.info("rdb_changes_since_last_save")?;
     let staging = format!("photondb-import:{}", uuid::Uuid::new_v4()).into();
     let mut copier = Copier { source, bucket, progress: &progress, staging, skipped: 0 };
     for (index, _) in &databases {
         copier.copy_database(*index).map_err(|error| error.unfinished(GO_ON))?;
     }
-    if copier.source.info("rdb_changes_since_last_save")? != changes {
-        progress.warn("warning: Redis seems to have changed during the import; for an exact copy, stop its writers first");
-    }
+    let has_changed = copier.source.info("rdb_changes_since_last_save")? != changes;
     let skipped = copier.skipped;
     let (keys, elapsed) = progress.finish();
     if skipped > 0 {
         return Err(CommandError::Refused(format!(
             "imported {}, but skipped {skipped}",
+            counted(keys, "key")
+        )));
+    }
+    if has_changed {
+        return Err(CommandError::Refused(format!(
+            "imported {}, but Redis has changed meanwhile, so keys and elements may be missing. Stop its writers, and repeat the import with --force",
             counted(keys, "key")
         )));
     }

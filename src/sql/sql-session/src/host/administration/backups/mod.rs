@@ -13,7 +13,7 @@ use photondb_archive::ArchiveError;
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_reql::decode_term;
-use photondb_restore::{Cause, Server};
+use photondb_restore::{Cause, Identities, Namesakes, Server};
 use photondb_server::backups::Backups;
 use photondb_sql_exec::Row;
 use photondb_sql_plan::BackupStatement;
@@ -48,14 +48,24 @@ pub(super) fn run(administrator: &Administrator<'_>, statement: &BackupStatement
     let (tag, outcome, skipped) = match statement {
         BackupStatement::Take { database, if_exists, .. } => (
             "BACKUP DATABASE",
-            snapshot::take(administrator, names.any_database(database), &directory),
+            snapshot::take(administrator, database, &directory),
             if_exists.then_some(SqlState::INVALID_SCHEMA_NAME),
         ),
-        BackupStatement::Restore { database, if_not_exists, pauses_expiry, .. } => (
-            "RESTORE DATABASE",
-            restore::run(administrator, names.any_database(database), &directory, *pauses_expiry),
-            if_not_exists.then_some(SqlState::DUPLICATE_DATABASE),
-        ),
+        BackupStatement::Restore { database, if_not_exists, pauses_expiry, allows_namesakes, .. } => {
+            let namesakes =
+                if *allows_namesakes { Namesakes::Allowed } else { Namesakes::Refused("ALLOW NAMESAKES") };
+            (
+                "RESTORE DATABASE",
+                restore::run(
+                    administrator,
+                    names.any_database(database),
+                    &directory,
+                    *pauses_expiry,
+                    namesakes,
+                ),
+                if_not_exists.then_some(SqlState::DUPLICATE_DATABASE),
+            )
+        }
         BackupStatement::Show(_) => ("SHOW", directory.verify(names.caller.cancel()), None),
     };
     match outcome {
@@ -100,6 +110,11 @@ fn summary(manifest: Manifest, path: &str, server: &str) -> Row {
     let total = rows.values().copied().fold(0, u64::saturating_add);
     let tables = rows.len().saturating_sub(manifest.hidden_tables);
     row![database, path, tables, total, bytes, sha256, timestamp(created_at_ms), server]
+}
+
+/// The users of the server. A `dba` could not read them with ReQL.
+fn identities(host: &dyn Host) -> Identities {
+    Identities::of_records(host.catalog().state().users().map(|user| user.export()))
 }
 
 /// Runs ReQL with the permissions of the principal.

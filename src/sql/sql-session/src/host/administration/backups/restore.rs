@@ -9,13 +9,16 @@ use photondb_base::DatabaseId;
 use photondb_catalog::{AUTH_DATABASE, NameKind, Permission, SYSTEM_DATABASE, Scope, check_name};
 use photondb_client::Term;
 use photondb_datum::Datum;
-use photondb_restore::{Cause, Destination, Load, RestoreOptions, Server, TableName, Target, look};
+use photondb_restore::{
+    Cause, Destination, Identities, JsonTexts, Load, Namesakes, Report, RestoreOptions, RowOwners, Server,
+    Severity, TableName, Target, look,
+};
 use photondb_sql_schema::{Host, catalog_error, notes_in_schema, table_error};
 use photondb_sql_value::{Error, Result, SqlState};
 use photondb_table::{Conflict, ConflictFunction, Durability, ReturnChanges, RowError, WriteKind, WriteOp};
 
 use super::directory::{BackupDirectory, Manifest};
-use super::{Administrator, Failure, Reql, archive_error, refusal};
+use super::{Administrator, Failure, Reql, archive_error, identities, refusal};
 use crate::host::system::SYSTEM_NAMESPACE;
 
 /// Maximum number of documents in one write.
@@ -50,6 +53,7 @@ pub(super) fn run(
     name: &str,
     directory: &BackupDirectory,
     pauses_expiry: bool,
+    namesakes: Namesakes,
 ) -> Result<Manifest> {
     let host = &administrator.definer;
     host.catalog()
@@ -65,6 +69,9 @@ pub(super) fn run(
         Err(ArchiveError::NoTables) if manifest.rows.is_empty() => None,
         opened => Some(opened.map_err(|error| directory.damaged(error))?),
     };
+    if let Some(archive) = &archive {
+        protect_owners(host, archive, &manifest, namesakes)?;
+    }
     let options = RestoreOptions {
         pauses_expiry,
         needs_all_tables: true,
@@ -86,8 +93,43 @@ pub(super) fn run(
                 .map(|staged| host.catalog().edit_as(host.principal()).drop_database_by_id(staged)),
         );
     })?;
-    report.remarks.into_iter().for_each(|remark| host.notice(remark.text));
+    conclude(host, name, report)?;
     Ok(Manifest { database: name.to_owned(), ..manifest })
+}
+
+fn protect_owners(
+    host: &dyn Host,
+    archive: &Archive,
+    manifest: &Manifest,
+    namesakes: Namesakes,
+) -> Result<()> {
+    let present = identities(host);
+    let saved = match archive.access().map_err(archive_error)? {
+        Some(access) => Identities::saved(Some(&access)),
+        None => present.as_of(manifest.created_at_ms),
+    };
+
+    let mut owners = RowOwners::new(saved, present, namesakes);
+    owners.add_archive(archive, |_| true).map_err(archive_error)?;
+    owners.protect(&mut Reql(host))?.into_iter().for_each(|warning| host.notice(warning));
+    Ok(())
+}
+
+/// Fails if the database lacks a setting. It stays, because its rows are complete.
+fn conclude(host: &dyn Host, name: &str, report: Report) -> Result<()> {
+    let mut failures = Vec::new();
+    for remark in report.remarks {
+        match remark.severity {
+            Severity::Failure => failures.push(remark.text),
+            Severity::Note | Severity::Warning => host.notice(remark.text),
+        }
+    }
+    if failures.is_empty() {
+        return Ok(());
+    }
+
+    let message = format!("database \"{name}\" was restored with its rows, but lacks some definitions");
+    Err(Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message).with_detail(failures.join("\n")))
 }
 
 /// Whether a restore has given a database its name, and was then interrupted.
@@ -170,6 +212,7 @@ impl Restorer<'_> {
     fn load_table(&self, target: &Target, mut source: Documents<&mut dyn Read>) -> Result<u64> {
         let TableName { database, table } = &target.name;
         let table = self.host.catalog().state().table(database, table).map_err(catalog_error)?.id;
+        let texts = target.description.as_ref().and_then(JsonTexts::saved);
         let mut count = 0;
         loop {
             self.host.environment().check_cancelled()?;
@@ -179,7 +222,8 @@ impl Restorer<'_> {
                 && source.bytes_read() < end
                 && let Some(document) = source.next()
             {
-                documents.push(document.map_err(archive_error)?);
+                let document = document.map_err(archive_error)?;
+                documents.push(texts.iter().fold(document, |document, texts| texts.attach(document)));
             }
             if documents.is_empty() {
                 return Ok(count);

@@ -4,9 +4,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use photondb_archive::{ArchiveWriter, TableDescription, TableSpool};
-use photondb_catalog::{AUTH_DATABASE, Table, is_temporary_database};
+use photondb_catalog::{AUTH_DATABASE, Database, DatabaseKind, State, Table, is_temporary_database};
 use photondb_datum::Datum;
-use photondb_restore::{Denials, TableName, plugins};
+use photondb_restore::{Denials, IDENTITIES, JsonTexts, TableName, plugins};
 use photondb_seal::{SealedWriter, private};
 use photondb_server::auth::now_ms;
 use photondb_sql_schema::{Host, table_error};
@@ -14,20 +14,25 @@ use photondb_sql_value::{Error, Result, SqlState};
 use photondb_table::{Budget, ReadOp, ReadSnapshot};
 
 use super::directory::{BackupDirectory, DUMP, Manifest, io_error};
-use super::{Administrator, Reql, archive_error};
+use super::{Administrator, Reql, archive_error, identities};
 use crate::errors::no_namespace;
 
+/// Saves the database that the statement calls `written`.
 pub(super) fn take(
     administrator: &Administrator<'_>,
-    name: &str,
+    written: &str,
     directory: &BackupDirectory,
 ) -> Result<Manifest> {
     let host = &administrator.definer;
     let names = administrator.names();
+    let name = names.any_database(written);
     if name == AUTH_DATABASE || is_temporary_database(name) {
         return Err(Error::unsupported("a backup of credentials or temporary tables"));
     }
     let database = names.state.database(name).map_err(|_| no_namespace(name))?;
+    if written.rsplit('.').next() != Some("public") {
+        check_has_no_schemas(&names.state, database)?;
+    }
     let tables: Vec<_> = names.state.tables_of(database.id).collect();
     tables.iter().try_for_each(|table| names.check_readable(table))?;
     let staged = directory.stage()?;
@@ -55,48 +60,73 @@ pub(super) fn take(
     let file = private::create_file(&staged.path().join(DUMP)).map_err(io_error)?;
     let file = SealedWriter::new(file, directory.keys.as_ref()).map_err(io_error)?;
     let mut archive = ArchiveWriter::new(file, "photondb_dump", manifest.created_at_ms / 1000);
+    let users = Datum::object(identities(host).encode().map(|users| (IDENTITIES, users)));
+    archive.add_access(&users).map_err(archive_error)?;
     for label in plugins::used_by(&descriptions) {
         match plugins::source(&mut Reql(host), &label)? {
             Some(source) => archive.add_plugin(&label, &Datum::Object(source)).map_err(archive_error)?,
-            None => host.notice(format!("plugin {label} is not included, because it cannot be read")),
+            None => return Err(incomplete(format!("plugin {label} cannot be read"))),
         }
     }
-    for (table, description) in tables.iter().zip(&descriptions) {
-        let documents = read(host, table, snapshot.clone(), staged.path())?;
+    for (table, description) in tables.iter().zip(descriptions) {
+        let texts = JsonTexts::for_table(&description);
+        let documents = read(host, table, texts.as_ref(), snapshot.clone(), staged.path())?;
+        let description = texts.iter().fold(description, |description, texts| texts.announce(description));
         manifest.rows.insert(table.name.to_string(), documents.documents());
         manifest.hidden_tables += usize::from(table.holds_deleted_rows());
-        archive.add(description, documents).map_err(archive_error)?;
+        archive.add(&description, documents).map_err(archive_error)?;
     }
     archive.finish().map_err(archive_error)?.finish().and_then(|file| file.sync_all()).map_err(io_error)?;
     directory.publish(staged, manifest, names.caller.cancel())
 }
 
-fn describe(host: &dyn Host, database: &str, tables: &[&Arc<Table>]) -> Result<Vec<TableDescription>> {
-    let state = host.state();
-    let own = state.database(database).ok().map(|own| own.id);
-    for other in state.databases() {
-        if matches!(other.kind, photondb_catalog::DatabaseKind::Schema { parent, .. } if Some(parent) == own)
+/// A backup has the tables of one schema.
+fn check_has_no_schemas(state: &State, database: &Database) -> Result<()> {
+    let mut schemas = Vec::new();
+    for other in state.databases().filter(|other| !is_temporary_database(&other.name)) {
+        if let DatabaseKind::Schema { parent, name } = &other.kind
+            && *parent == database.id
         {
-            host.notice(format!(
-                "the schema \"{}\" is not included; it needs a backup of its own",
-                other.name
-            ));
+            schemas.push(format!("\"{name}\""));
         }
     }
+    if schemas.is_empty() {
+        return Ok(());
+    }
+
+    let name = &database.name;
+    Err(Error::unsupported("a backup of a database with several schemas")
+        .with_detail(format!("Besides public, database \"{name}\" has {}.", schemas.join(", ")))
+        .with_hint(format!(
+            "photondb dump -e {name} saves all of them. For one schema, name it, as in BACKUP DATABASE public."
+        )))
+}
+
+fn incomplete(omission: String) -> Error {
+    Error::new(SqlState::INSUFFICIENT_PRIVILEGE, "the backup would be incomplete").with_detail(omission)
+}
+
+fn describe(host: &dyn Host, database: &str, tables: &[&Arc<Table>]) -> Result<Vec<TableDescription>> {
     let server = &mut Reql(host);
-    let denials = Denials::read(server)?.unwrap_or_else(|| {
-        host.notice("denials are not included, because they cannot be read".to_owned());
-        Denials::default()
-    });
+    let denials = Denials::read(server)?
+        .ok_or_else(|| incomplete("rethinkdb.permissions cannot be read".to_owned()))?;
     let describe = |table: &&Arc<Table>| {
         let described = photondb_restore::describe(server, &TableName::new(database, &table.name), &denials)?;
-        described.omissions.into_iter().for_each(|omission| host.notice(omission));
-        Ok(described.description)
+        match described.omissions.into_iter().next() {
+            Some(omission) => Err(incomplete(omission)),
+            None => Ok(described.description),
+        }
     };
     tables.iter().map(describe).collect()
 }
 
-fn read(host: &dyn Host, table: &Table, snapshot: Option<ReadSnapshot>, folder: &Path) -> Result<TableSpool> {
+fn read(
+    host: &dyn Host,
+    table: &Table,
+    texts: Option<&JsonTexts>,
+    snapshot: Option<ReadSnapshot>,
+    folder: &Path,
+) -> Result<TableSpool> {
     let mut spool = TableSpool::new(folder).map_err(archive_error)?;
     if table.declarations().is_in_memory() {
         return Ok(spool);
@@ -115,6 +145,7 @@ fn read(host: &dyn Host, table: &Table, snapshot: Option<ReadSnapshot>, folder: 
                 }
                 None => document,
             };
+            let document = texts.iter().fold(document, |document, texts| texts.detach(document));
             spool.push(&document).map_err(archive_error)?;
         }
     }

@@ -1,0 +1,124 @@
+//! The texts of `json` columns. JSON has no place for them, so a saved document has them in one more field.
+
+use photondb_archive::TableDescription;
+use photondb_client::Term;
+use photondb_datum::{Datum, Text, packed};
+use photondb_reql::TermType;
+
+use crate::server::{items, text};
+
+/// The field of a description with the name of that field.
+const JSON_TEXTS: &str = "json_texts";
+
+/// How the documents of a table carry their texts.
+#[derive(Clone, Debug)]
+pub struct JsonTexts {
+    /// Has an object with the results of the built-in function `jsonText`, by their columns.
+    field: Text,
+    columns: Vec<String>,
+}
+
+impl JsonTexts {
+    /// For a table that is being saved. `None` if it has no `json` columns.
+    pub fn for_table(table: &TableDescription) -> Option<Self> {
+        // A restored table has another id, so the name is in no document yet.
+        let field = format!("$json_texts_{}", table.field("id")?.as_str()?);
+        Some(Self { field: field.as_str().into(), columns: json_columns(table) })
+            .filter(|texts| !texts.columns.is_empty())
+    }
+
+    /// For a saved table. `None` if its documents have no texts.
+    pub fn saved(table: &TableDescription) -> Option<Self> {
+        Some(Self { field: table.field(JSON_TEXTS)?.as_text()?.clone(), columns: json_columns(table) })
+    }
+
+    /// The description to save with such documents.
+    pub fn announce(&self, table: TableDescription) -> TableDescription {
+        table.with(JSON_TEXTS, Datum::String(self.field.clone()))
+    }
+
+    /// A query that only fails if the server cannot read texts.
+    pub fn probe() -> Term {
+        builtin("jsonText", &[Datum::Null.into()])
+    }
+
+    /// Makes a query return its documents with their texts.
+    pub fn select(&self, documents: &Term) -> Term {
+        documents.map(Term::function(|row| {
+            let read = |column: &str| builtin("jsonText", &[row.field(column).default(Datum::Null)]);
+            let texts: Vec<_> = self.columns.iter().map(|column| (column.as_str(), read(column))).collect();
+            row.merge(Term::object(&[(self.field.as_str(), Term::object(&texts))]))
+        }))
+    }
+
+    /// Does the same to a stored document.
+    pub fn detach(&self, document: Datum) -> Datum {
+        let Datum::Object(fields) = document else { return document };
+        let texts =
+            self.columns.iter().filter_map(|column| Some((column.as_str(), texts_of(&fields.get(column)?))));
+        let texts = Datum::object(texts);
+        fields.with(self.field.clone(), texts).into()
+    }
+
+    /// The stored form of a saved document, for a writer within the server.
+    pub fn attach(&self, document: Datum) -> Datum {
+        let Datum::Object(fields) = document else { return document };
+        let texts = fields.get(&self.field).unwrap_or(Datum::Null);
+
+        let mut fields = fields.without(&self.field);
+        for column in &self.columns {
+            if let (Some(value), Some(texts)) = (fields.get(column), texts.get(column)) {
+                fields = fields.with(column.as_str().into(), with_texts(value, &texts));
+            }
+        }
+        fields.into()
+    }
+
+    /// A term that computes the same. `literal` makes the term for a value.
+    pub fn term(&self, document: &Datum, literal: impl Fn(&Datum) -> Term) -> Term {
+        let Some(fields) = document.as_object() else { return literal(document) };
+        let texts = fields.get(&self.field).unwrap_or(Datum::Null);
+        let fields: Vec<_> = fields.iter().filter(|(name, _)| *name != self.field).collect();
+
+        let term = |name: &str, value| match texts.get(name).filter(|texts| !texts.is_null()) {
+            Some(texts) => builtin("withJsonText", &[literal(value), literal(&texts)]),
+            None => literal(value),
+        };
+        Term::object(
+            &fields.iter().map(|(name, value)| (name.as_str(), term(name, value))).collect::<Vec<_>>(),
+        )
+    }
+}
+
+fn json_columns(table: &TableDescription) -> Vec<String> {
+    let is_json = |column: &&Datum| matches!(text(column, "type").as_deref(), Some("json" | "json[]"));
+    items(table.field("columns")).iter().filter(is_json).filter_map(|column| text(column, "name")).collect()
+}
+
+fn builtin(name: &str, arguments: &[Term]) -> Term {
+    let function = Term::call(TermType::Javascript, &[format!("builtin:{name}").into()], &[]);
+    Term::call(TermType::Funcall, &[&[function][..], arguments].concat(), &[])
+}
+
+/// The text of a value, or those of its elements.
+fn texts_of(value: &Datum) -> Datum {
+    let own = |value: &Datum| str::from_utf8(packed::annotation(value.view())?).ok().map(Datum::string);
+    if let Some(text) = own(value) {
+        return text;
+    }
+    let texts: Vec<_> = value.as_array().into_iter().flatten().map(|element| own(&element)).collect();
+    if texts.iter().all(Option::is_none) {
+        return Datum::Null;
+    }
+    Datum::array(texts.into_iter().map(|text| text.unwrap_or(Datum::Null)))
+}
+
+fn with_texts(value: Datum, texts: &Datum) -> Datum {
+    match (&value, texts) {
+        (Datum::Array(elements), Datum::Array(texts)) if elements.len() == texts.len() => {
+            Datum::array(elements.iter().zip(texts.iter()).map(|(element, text)| with_texts(element, &text)))
+        }
+        (_, Datum::String(text)) => packed::annotated(value, text.as_bytes()),
+        _ => value,
+    }
+}
