@@ -5,9 +5,9 @@
 interface Peer {
   status @0 () -> (status :Status);
 
-  join @1 (member :Member, isListening :Bool) -> (answer :JoinAnswer);
+  join @1 (member :Member, isListening :Bool, level :UInt64) -> (answer :JoinAnswer);
   # Adds a server. Only the leader can do that. If the server is listening, the leader first checks
-  # that it reaches it.
+  # that it reaches it. `level` is the same as in a greeting.
 
   remove @2 (name :Text) -> (leader :Text);
   # Removes a server. If this server does not lead, returns the address of the one that does.
@@ -69,9 +69,9 @@ struct Status {
   lacksShards @8 :Bool;
   # Whether it has caught up with the leader, and `isBackfilling` is only set for its shards.
   allowsNonvoting @9 :Bool;
-  # Whether all members know non-voting servers.
+  # Always set. Servers of 0.1.5 read it.
   allowsEnvelopes @10 :Bool;
-  # Whether all members accept calls in envelopes.
+  # Always set. Earlier versions leave it unset while they start, and in a cluster below level 4.
 }
 
 struct MemberStatus {
@@ -100,6 +100,8 @@ struct Greeting {
   # In an answer: the cluster continues without the server that has asked.
   runsAt @5 :Text;
   # In an answer: the address at which another process runs as the server that has asked.
+  level @6 :UInt64;
+  # The level of the sender's program. 0.1.5 and older releases send 0.
 }
 
 struct Announcement {

@@ -3,15 +3,16 @@
 //! In a cluster, the leader reports them. If the majority is lost, each server does.
 
 use photondb_base::IdentifierFormat;
-use photondb_catalog::{ADMIN, AUTH_DATABASE, ClusterMember, State};
+use photondb_catalog::{ADMIN, AUTH_DATABASE, State};
 use photondb_datum::Datum;
 use photondb_storage::{DiskSpace, Health, StorageError};
 use photondb_system::{ViewStatus, skipped_documents};
-use photondb_table::ReadOp;
 
 use crate::auth::{erasure_issue, mail_issue};
 use crate::backups::{Finished, Outcome};
+use crate::member_issues::{self, member_info};
 use crate::system::{Sources, current_issues};
+use crate::{halted_replicas, stuck_work};
 
 /// Free space in bytes below which a disk counts as nearly full.
 const DISK_AVAILABLE_BYTES_MIN: u64 = 5 << 30;
@@ -36,7 +37,8 @@ pub struct Issue {
 /// Returns all current problems, critical ones first.
 pub fn issues(sources: &Sources) -> Vec<Issue> {
     let mut issues = of_engine(sources.engine.health());
-    issues.extend(of_members(sources.catalog.state().members()));
+    issues.extend(member_issues::issues(sources));
+    issues.extend(shared_with_peers(sources));
     issues.extend(unencrypted_servers(sources));
     issues.extend(foreign_cluster(sources));
     issues.extend(open_admin(sources));
@@ -56,6 +58,11 @@ pub fn issues(sources: &Sources) -> Vec<Issue> {
     issues.extend(sources.process.conditions.issues());
     issues.sort_by_key(|issue| !issue.is_critical);
     issues
+}
+
+/// The problems that only this server can see, and that `current_issues` shows at all servers.
+pub(crate) fn shared_with_peers(sources: &Sources) -> Vec<Issue> {
+    [halted_replicas::issues(sources), stuck_work::issues(sources)].concat()
 }
 
 /// The problems that this server sees, as rows of `current_issues`. They include the availability of tables.
@@ -109,48 +116,6 @@ fn remedy(error: &StorageError) -> &'static str {
     }
 }
 
-/// The servers of a cluster that cannot be reached, or whose disks are full.
-fn of_members(members: &[ClusterMember]) -> Vec<Issue> {
-    let has_leader = members.iter().any(|member| member.is_leader);
-    let voters = || members.iter().filter(|member| member.votes);
-    let (count, lost) = (voters().count(), voters().filter(|member| !member.is_connected).count());
-    // How many more servers can fail until less than half of them are left.
-    let spare = (count.saturating_sub(1) / 2).saturating_sub(lost);
-    let unreachable = members.iter().filter(|member| !member.is_connected).map(|member| {
-        let name = &member.name;
-        let remedy = match has_leader {
-            true => format!("run `photondb cluster remove {name}` and join a new one"),
-            false => "use `emergency_repair` or `photondb cluster repair`".to_owned(),
-        };
-        let risk = match spare {
-            _ if !has_leader => "The cluster has lost its majority, or this server is cut off from it.".to_owned(),
-            _ if member.is_nonvoting => "It has no vote, so the quorum does not depend on it.".to_owned(),
-            _ if !member.votes => "It is new, and may still be loading the data that it has copied.".to_owned(),
-            0 => "If another server fails, the cluster stops.".to_owned(),
-            1 => "The cluster survives the failure of one more server.".to_owned(),
-            _ => format!("The cluster survives the failure of {spare} more servers."),
-        };
-        let description = format!(
-            "The server `{name}` cannot be reached. {risk} Start it, or check the network between the servers. If it is lost for good, {remedy}."
-        );
-        ("unreachable_server", spare == 0 && member.votes, description, member)
-    });
-    let full = members.iter().filter(|member| member.is_full && member.is_connected).map(|member| {
-        let description = format!(
-            "The disk of the server `{}` is full. Free some space there, for example by deleting documents or dropping tables. The server then continues by itself.",
-            member.name
-        );
-        ("full_server", true, description, member)
-    });
-    let issue = |(kind, is_critical, description, member): (_, _, _, &ClusterMember)| Issue {
-        kind,
-        is_critical,
-        description,
-        info: member_info(member),
-    };
-    unreachable.chain(full).map(issue).collect()
-}
-
 /// The servers that store plain copies of what others encrypt.
 fn unencrypted_servers(sources: &Sources) -> Vec<Issue> {
     let Some(peers) = sources.process.peers().filter(|_| !sources.is_read_replica) else { return Vec::new() };
@@ -169,10 +134,6 @@ fn unencrypted_servers(sources: &Sources) -> Vec<Issue> {
         info: member_info(member),
     });
     issues.collect()
-}
-
-fn member_info(member: &ClusterMember) -> Vec<(&'static str, Datum)> {
-    vec![("server", Datum::String(member.name.clone())), ("server_id", Datum::string(member.id.to_string()))]
 }
 
 /// This server has probably lost its directory, and founded a second cluster.
@@ -279,28 +240,18 @@ fn of_backups(last: &Finished) -> Option<Issue> {
     Some(Issue { kind, is_critical: false, description, info })
 }
 
-/// Builds and conversions of indexes that have failed.
+/// Builds of indexes that have failed.
 fn failed_indexes(sources: &Sources) -> Vec<Issue> {
     let state = sources.catalog.state();
     let unready = state.unsettled_tables().flat_map(|table| {
         let indexes = table.indexes.values().filter(|index| !index.ready);
         indexes.map(move |index| (table, index))
     });
-    let unconverted = sources.shards.failed_conversions().into_iter().filter_map(|(table, index)| {
-        let table = state.table_by_id(table)?;
-        Some((table, table.indexes.values().find(|known| known.id == index && known.ready)?))
-    });
-    let failed = unready.chain(unconverted).filter_map(|(table, index)| {
+    let failed = unready.filter_map(|(table, index)| {
         let progress = sources.shards.index_progress(table.id, index.id).ok()?;
         let (database, error) = (state.database_name(table), progress.error?);
-        let (problem, remedy) = match progress.ready {
-            true => {
-                ("is outdated", "It can still be used. Run `photondb index-rebuild`, or restart the server")
-            }
-            false => ("cannot be built", "Drop it, or create it again"),
-        };
         let description = format!(
-            "The index `{}` of table `{database}.{}` {problem}: {}. {remedy}.",
+            "The index `{}` of table `{database}.{}` cannot be built: {}. Drop it, or create it again.",
             index.name,
             table.name,
             error.trim_end_matches('.')
@@ -370,7 +321,8 @@ fn of_views(sources: &Sources) -> Vec<Issue> {
 /// Rollups that leave out all documents.
 fn empty_rollups(sources: &Sources) -> Vec<Issue> {
     let state = sources.catalog.state();
-    let rows = |table| sources.shards.count(&ReadOp::all(table)).ok();
+    // Unlike a count, this does not wait while a definition has paused the table.
+    let rows = |table| Some(sources.shards.sizes(table).ok()?.rows);
     let mut issues = Vec::new();
     for table in state.unsettled_tables() {
         for rollup in &table.rollups {
@@ -422,45 +374,6 @@ mod tests {
             let issue = of_disk(DiskSpace { available_bytes: available, total_bytes: total });
             assert_eq!(issue.map(|issue| issue.kind), nearly_full.then_some("disk_nearly_full"));
         }
-    }
-
-    #[test]
-    fn servers_of_a_cluster_are_reported() {
-        let member = |name: &str, is_connected, is_full| ClusterMember {
-            id: photondb_catalog::ServerId(7),
-            name: name.into(),
-            is_leader: name == "ann",
-            votes: name != "new",
-            is_nonvoting: false,
-            is_ready: is_connected,
-            is_connected,
-            is_full,
-        };
-        let found = |members: &[ClusterMember]| -> Vec<(&'static str, bool, String)> {
-            let issues = of_members(members).into_iter();
-            issues.map(|issue| (issue.kind, issue.is_critical, issue.description)).collect()
-        };
-        let (ann, bob) = (member("ann", true, false), member("bob", true, false));
-        assert_eq!(found(&[]), []);
-        assert_eq!(found(&[ann.clone(), bob.clone(), member("eve", true, false)]), []);
-        let three = found(&[ann.clone(), bob.clone(), member("eve", false, false)]);
-        assert!(matches!(three.as_slice(), [("unreachable_server", true, text)]
-            if text.contains("`eve` cannot be reached. If another server fails, the cluster stops.")
-                && text.contains("photondb cluster remove eve")));
-        let joining = found(&[ann.clone(), member("new", false, false)]);
-        assert!(
-            matches!(joining.as_slice(), [("unreachable_server", false, text)] if text.contains("It is new"))
-        );
-        let five = [
-            ann.clone(),
-            bob,
-            member("eve", false, true),
-            member("ida", true, true),
-            member("joe", true, false),
-        ];
-        let five = found(&five);
-        assert!(matches!(five.as_slice(), [("unreachable_server", false, one), ("full_server", true, two)]
-            if one.contains("one more server") && two.contains("`ida` is full")));
     }
 
     #[test]

@@ -11,17 +11,7 @@ mod guided {
 
     static TARGET: OnceLock<Target> = OnceLock::new();
 
-    /// libFuzzer aborts at any panic. Text indexes of version 1 catch those of their stemmer, which cannot change.
-    fn allow_panics_of_first_stemmer() {
-        let abort = std::panic::take_hook();
-        std::panic::set_hook(Box::new(move |panic| {
-            if !panic.location().is_some_and(|location| location.file().contains("rust-stemmers")) {
-                abort(panic);
-            }
-        }));
-    }
-
-    libfuzzer_sys::fuzz_target!(init: allow_panics_of_first_stemmer(), |bytes: &[u8]| {
+    libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
         let target = TARGET.get_or_init(|| {
             let name = std::env::var("PHOTONDB_FUZZ_TARGET").unwrap_or_default();
             Target::named(&name).unwrap_or_else(|| panic!("PHOTONDB_FUZZ_TARGET names no target: {name}"))

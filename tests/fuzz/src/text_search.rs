@@ -16,7 +16,6 @@ pub(crate) fn check(bytes: &[u8]) {
     let input = String::from_utf8_lossy(rest).replace(TAGS, "");
     let (query, text) = input.split_once('\n').unwrap_or((&input, &input));
     check_entries(&method, text);
-    check_entries(method.previous().expect("version 1").method.as_ref(), text);
 
     let value = Datum::string(text);
     let Ok(is_match) = method.matches(&Datum::string(query), &value) else { return };

@@ -5,8 +5,7 @@ use std::path::Path;
 
 use photondb_catalog::{store_first_settings, stored_server};
 use photondb_mesh::{
-    Authority, ClusterError, Credentials, Identity, MemberFiles, add, allows_nonvoting, forget,
-    generated_name, set_data_aside,
+    Authority, ClusterError, Credentials, Identity, MemberFiles, add, forget, generated_name, set_data_aside,
 };
 use photondb_replica::{LogTrees, Member, Replica, assign_cluster_id};
 use photondb_server::database::{DatabaseOptions, OpenError, open_engine};
@@ -17,7 +16,6 @@ use uuid::Uuid;
 use crate::error::MemberError;
 use crate::member::{make_folder, open_log};
 use crate::options::ClusterOptions;
-use crate::upgrade::NONVOTING_TOO_EARLY;
 
 /// Contains the id of a server that is joining. If it has to ask again, the cluster recognises it.
 const JOINING: &str = "joining";
@@ -33,10 +31,11 @@ pub(crate) fn found_cluster(
     database: &DatabaseOptions,
     options: &ClusterOptions,
 ) -> Result<MemberFiles, MemberError> {
-    if options.elections.is_nonvoting() {
+    if options.nonvoting {
         let text = "the first server of a cluster has to vote. Leave out --nonvoting, or add --join";
         return Err(MemberError::Cluster(text.to_owned()));
     }
+    let keys = database.encryption_keys.as_ref();
     let engine = open_engine(database, ReservePolicy::Report)?;
     let mut member = member(Uuid::new_v4(), database, options);
     // Tables refer to the server by its id.
@@ -53,11 +52,12 @@ pub(crate) fn found_cluster(
     let mut forget = Batch::new();
     forget.drop_tree(RECORDS);
     engine.wait_durable(engine.append(forget)?)?;
-    store_first_settings(engine.as_ref(), &member.name, options.shards_automatically)
+    store_first_settings(engine.as_ref(), &member.name, options.automatic_sharding)
         .map_err(OpenError::from)?;
-    Replica::found(engine.as_ref(), open_log(directory)?.as_ref(), LogTrees::ALONE, member)?;
+    Replica::found(engine.as_ref(), open_log(directory, keys)?.as_ref(), LogTrees::ALONE, member)?;
     let cluster = Some(assign_cluster_id(engine.as_ref())?);
-    let files = MemberFiles { number: 1, credentials, address, others: Vec::new(), cluster };
+    let files =
+        MemberFiles { number: 1, credentials, address, others: Vec::new(), cluster, keys: keys.cloned() };
     files.write(directory)?;
     Ok(files)
 }
@@ -87,18 +87,15 @@ pub(crate) fn join(
     let failed = |error: ClusterError| {
         if error.is_temporary() { MemberError::Alone(error.to_string()) } else { error.into() }
     };
-    if options.elections.is_nonvoting()
-        && !allows_nonvoting(&credentials, &options.join, options.join_timeout).map_err(failed)?
-    {
-        return Err(MemberError::Cluster(NONVOTING_TOO_EARLY.to_owned()));
-    }
+    let keys = database.encryption_keys.as_ref();
     let id = joining_id(directory)?;
     let member = member(id, database, options);
-    let files = add(&credentials, &options.join, &member, options.has_newcomer, options.join_timeout)
+    let files = add(&credentials, &options.join, &member, options.has_newcomer, options.join_timeout, keys)
         .map_err(failed)?;
     if has_left {
         // Until its own cluster has admitted the server again, this may be the last copy of the data.
-        let former_cluster = MemberFiles::read(directory).ok().flatten().and_then(|former| former.cluster);
+        let former_cluster =
+            MemberFiles::read(directory, keys).ok().flatten().and_then(|former| former.cluster);
         if former_cluster.is_none() || former_cluster != files.cluster {
             set_data_aside(directory)?;
         }

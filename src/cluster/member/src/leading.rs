@@ -18,6 +18,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, interval, sleep, timeout};
 
 use crate::registration::{members, register};
+use crate::upgrade::finish_if_older;
 
 #[cfg(test)]
 mod tests;
@@ -77,6 +78,7 @@ pub(crate) fn open_term(
     let open_tables = |engine, evaluator, clock| Arc::new(connect(local_tables(engine, evaluator, clock)));
     let (database, tables) = DatabaseOwner::assemble(engine, options, process, role, open_tables)?;
     tables.set_remote_subscribers(ClusterSubscribers::new(&database));
+    finish_if_older(&database.catalog, database.engine.as_ref())?;
     register(&database.catalog, &settings);
     database.catalog.set_members(members(&status, &database.catalog.state(), None));
     Ok((database, tables))

@@ -63,40 +63,21 @@ pub(crate) async fn to_leader(
     ticket: &[u8],
     connect_locally: impl Fn() -> Option<Pipe> + Sync,
 ) -> Link {
-    let kinds: &[RelayKind] = match origin {
-        Origin::Driver => &[RelayKind::Driver],
-        Origin::OtherProtocol => &[RelayKind::Queries, RelayKind::Driver],
+    let kind = match origin {
+        Origin::Driver => RelayKind::Driver,
+        Origin::OtherProtocol => RelayKind::Queries,
     };
     let connect_locally = &connect_locally;
     let attempt = |leader| -> Attempt<'_, Halves> {
         Box::pin(async move {
             match leader {
-                Leader::Peer(peer) => {
-                    open_first_known(mesh, peer, kinds, client, ticket).await.map(Halves::from)
-                }
+                Leader::Peer(peer) => mesh.open_relay(peer, kind, client, ticket).await.map(Halves::from),
                 _ => connect_locally().map(Halves::from).ok_or_else(|| io::ErrorKind::NotConnected.into()),
             }
         })
     };
     let (halves, leader) = mesh.with_leader(attempt).await;
     halves.until(mesh.until_replaced(leader))
-}
-
-/// Opens a stream of the first kind that the version of a peer knows.
-async fn open_first_known(
-    mesh: &Mesh,
-    peer: u64,
-    kinds: &[RelayKind],
-    client: SocketAddr,
-    ticket: &[u8],
-) -> io::Result<RelayStream> {
-    for kind in kinds {
-        match mesh.open_relay(peer, *kind, client, ticket).await {
-            Err(error) if error.kind() == io::ErrorKind::Unsupported => {}
-            opened => return opened,
-        }
-    }
-    Err(io::ErrorKind::Unsupported.into())
 }
 
 /// Connects a client to the HTTP endpoint of the leader. A proxy prefers a follower. `None` if there is no leader for too long, or if this server leads.
@@ -111,7 +92,7 @@ pub(crate) async fn to_http_endpoint(mesh: &Mesh, relay: HttpRelay) -> Option<Bo
         Box::pin(async move {
             let Leader::Peer(peer) = leader else { return Ok(None) };
             match mesh.open_relay(peer, kind, relay.client, &[]).await {
-                // An earlier version closes a stream for plain HTTP in the same way until it leads.
+                // The servers require certificates of clients, which this proxy cannot vouch for.
                 Err(error) if relay.is_decrypted && error.kind() == io::ErrorKind::Unsupported => Ok(None),
                 opened => opened.map(Some),
             }

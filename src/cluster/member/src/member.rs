@@ -23,7 +23,7 @@ use crate::minority::given_up_shards;
 use crate::options::{ClusterOptions, ElectionOptions, shared_credentials};
 use crate::partitions::ShardOptions;
 use crate::secret_rotation::SecretSource;
-use crate::upgrade::{check_level, check_nonvoting_level};
+use crate::upgrade::check_level;
 
 /// Memory for the replication log, in addition to the cache of the database.
 const LOG_CACHE_BYTES: u64 = 16 * 1024 * 1024;
@@ -62,11 +62,12 @@ impl Member {
         let Place::Directory(directory) = &database.place else {
             return Err(MemberError::Cluster("a server of a cluster needs a data directory".to_owned()));
         };
-        options.elections.check()?;
-        check_keys(directory)?;
+        let elections = options.elections()?;
+        let keys = database.encryption_keys.as_ref();
+        check_keys(directory, keys)?;
         make_folder(directory)?;
         let had_files = directory.join("data").exists() || MemberFiles::folder(directory).exists();
-        let mut files = match MemberFiles::read(directory)? {
+        let mut files = match MemberFiles::read(directory, keys)? {
             Some(files) if options.join.is_empty() || !MemberFiles::has_left(directory) => files,
             None if options.join.is_empty() => found_cluster(directory, database, options)?,
             _ => join(directory, database, options)?,
@@ -89,13 +90,10 @@ impl Member {
             copy_data(directory, &files)?;
             MemberFiles::set_needs_copy(directory, false)?;
         }
-        use_copy(directory, |copy| accept_copy(copy, directory))?;
-        let (engine, log) = (open_engine(database, ReservePolicy::Report)?, open_log(directory)?);
-        photondb_mesh::reseal_secrets(directory, KeyRing::of_process())?;
+        use_copy(directory, |copy| accept_copy(copy, directory, keys))?;
+        let (engine, log) = (open_engine(database, ReservePolicy::Report)?, open_log(directory, keys)?);
+        photondb_mesh::reseal_secrets(directory, keys, keys)?;
         check_level(engine.as_ref())?;
-        if options.elections.is_nonvoting() {
-            check_nonvoting_level(engine.as_ref())?;
-        }
         repair_if_requested(directory, &mut files, &engine, log.as_ref())?;
         if is_removed(engine.as_ref(), files.number)? {
             MemberFiles::set_removed(directory)?;
@@ -120,10 +118,10 @@ impl Member {
             options: database.clone(),
             shards: ShardOptions {
                 balances: options.auto_rebalance,
-                partitions: options.partitions_shards,
-                founds_automatic: options.shards_automatically,
+                partitions: options.partition_shards,
+                founds_automatic: options.automatic_sharding,
             },
-            elections: options.elections.clone(),
+            elections,
             started_ms: (SystemClock::default().now_seconds() * 1000.0) as u64,
         })
     }
@@ -156,9 +154,9 @@ impl Member {
 }
 
 /// Fails unless the encryption keys fit, before a copy of the leader's data can replace anything.
-fn check_keys(directory: &Path) -> Result<(), MemberError> {
-    photondb_storage::check_encryption_keys(directory)?;
-    Ok(photondb_storage::check_encryption_keys(&log_folder(directory))?)
+fn check_keys(directory: &Path, keys: Option<&KeyRing>) -> Result<(), MemberError> {
+    photondb_storage::check_encryption_keys(directory, keys)?;
+    Ok(photondb_storage::check_encryption_keys(&log_folder(directory), keys)?)
 }
 
 /// Carries out a repair that a command has requested, unless it would give up shards without permission.
@@ -218,14 +216,14 @@ pub(crate) fn log_bytes_max() -> usize {
     (memory / LOG_MEMORY_PARTS).max(LOG_BYTES_MIN)
 }
 
-pub(crate) fn open_log(directory: &Path) -> Result<Arc<dyn Engine>, MemberError> {
+pub(crate) fn open_log(directory: &Path, keys: Option<&KeyRing>) -> Result<Arc<dyn Engine>, MemberError> {
     let folder = log_folder(directory);
     make_folder(&folder)?;
     let options = OpenOptions {
         cache_bytes_max: LOG_CACHE_BYTES,
         reserve: ReservePolicy::Report,
         rotates_key: true,
-        ..OpenOptions::new(Arc::new(RealDisk::open(&folder)?))
+        ..OpenOptions::new(Arc::new(RealDisk::open(&folder, keys)?))
     };
     let log = DiskEngine::open(options)?;
     upgrade_log(&log)?;

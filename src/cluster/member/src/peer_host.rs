@@ -5,7 +5,6 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use photondb_catalog::{LEVEL_ENVELOPES, stored_level};
 use photondb_driver::Origin;
 use photondb_mesh::{Evacuation, Host, IncomingRelay, RelayKind, StopNotice};
 use photondb_protocol::maintenance::ReplicaSet;
@@ -19,7 +18,6 @@ use crate::backend::MemberBackend;
 use crate::peer_request::{NOT_STORED, PeerRequest, STORED};
 use crate::refill;
 use crate::replica_sets::replica_sets;
-use crate::upgrade::check_nonvoting_level;
 use crate::{peer_login, peer_scram};
 
 /// The name of the listener that serves relayed HTTP clients.
@@ -99,17 +97,6 @@ impl Host for PeerHost {
         let catalog = Arc::clone(&self.backend.leading()?.database.catalog);
         self.backend.peers.update_members(&catalog);
         Some(replica_sets(&self.backend.peers, &catalog.state()))
-    }
-
-    fn allows_nonvoting(&self) -> bool {
-        let replica = self.backend.read_replica.get();
-        replica.is_some_and(|replica| check_nonvoting_level(replica.database.engine.as_ref()).is_ok())
-    }
-
-    fn allows_envelopes(&self) -> bool {
-        // The catalog of a member without clients is not kept current.
-        let Some(replica) = self.backend.read_replica.get() else { return false };
-        stored_level(replica.database.engine.snapshot().as_ref()).is_ok_and(|level| level >= LEVEL_ENVELOPES)
     }
 
     fn is_repair_requested(&self) -> bool {

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use photondb_base::IdentifierFormat;
+use photondb_base::{GroupId, IdentifierFormat};
 use photondb_catalog::{
     Catalog, ClusterMember as CatalogMember, Principal, Server, ServerId, State, Table, stored_servers,
 };
@@ -17,12 +17,14 @@ use photondb_datum::Datum;
 use photondb_gateway::ServerInfo;
 use photondb_groups::Departure;
 use photondb_mesh::{Evacuation, Mesh};
+use photondb_protocol::placement::{ServerReport, vote_to_suspend};
 use photondb_replica::{Member, Replica, Role, Status, assign_cluster_id};
 use photondb_server::cold::ColdTier;
 use photondb_server::database::{CacheSize, OpenDatabase};
 
 use photondb_server::{
-    BackfillJob, GroupProgress, MoveJob, Peers, ReplicaMoveJob, ReplicaProgress, ShardState, SystemCatalog,
+    BackfillJob, GroupProgress, HaltedReplica, Margin, MoveJob, Peers, ReplicaMoveJob, ReplicaProgress,
+    ShardState, SystemCatalog,
 };
 use photondb_storage::{Engine, Statistics, encryption_keys};
 use tokio::runtime::Handle;
@@ -37,6 +39,7 @@ use crate::partitions::Partitions;
 use crate::peer_request::PeerRequest;
 use crate::placement::Placement;
 use crate::registration::{id, members, register};
+use crate::replica_sets::margins;
 use crate::upgrade::{self, Trial};
 
 /// Interval at which the state of the servers is compared with the catalog.
@@ -58,6 +61,8 @@ pub(crate) struct PeerMonitor {
     contacts: Mutex<Contacts>,
     /// Whether this server is encrypted, and each other one at its last answer.
     encrypted: Mutex<BTreeMap<ServerId, bool>>,
+    /// What each other server has said about its disk and its replicas in its last answer.
+    reports: Mutex<BTreeMap<ServerId, ServerReport>>,
     /// The database, while this server leads.
     leading: Mutex<Option<Leading>>,
     pub(crate) lease: LeaseHolder,
@@ -85,6 +90,7 @@ struct Contacts {
     askers: BTreeSet<ServerId>,
     /// Since when there has always been a connection to another server.
     since: SystemTime,
+    started_at: Instant,
 }
 
 impl Contacts {
@@ -93,6 +99,11 @@ impl Contacts {
             self.since = SystemTime::now();
         }
         self.heard.insert(server, Instant::now());
+    }
+
+    /// This server cannot tell what was before its own start.
+    fn silence(&self, server: ServerId) -> Duration {
+        self.heard.get(&server).unwrap_or(&self.started_at).elapsed()
     }
 
     fn reached(&self) -> impl Iterator<Item = ServerId> {
@@ -122,7 +133,9 @@ impl PeerMonitor {
                 heard: BTreeMap::new(),
                 askers: BTreeSet::new(),
                 since: SystemTime::now(),
+                started_at: Instant::now(),
             }),
+            reports: Mutex::default(),
             leading: Mutex::default(),
             lease: LeaseHolder::new(),
             minority,
@@ -189,6 +202,7 @@ impl PeerMonitor {
         let Ok(answer) = self.mesh.request(number, &request).await else { return };
         let Ok(server) = Server::decode(&answer) else { return };
         self.contacts.lock().hear(server.id);
+        self.reports.lock().insert(server.id, PeerRequest::server_report(answer.clone()));
         self.encrypted.lock().insert(server.id, PeerRequest::is_encrypted(answer));
         let Some(Leading { catalog, .. }) = self.leading.lock().clone() else { return };
         if !self.replica.status().members.has_joined(number)
@@ -218,6 +232,7 @@ impl PeerMonitor {
             // If this fails, another server leads soon.
             drop(catalog.forget_servers(gone));
         }
+        self.suspend_lost_vote(&status, &state);
         trial.check(&catalog);
         leases.forget_if_idle(engine.as_ref());
         self.placement.maintain(&catalog);
@@ -253,6 +268,28 @@ impl PeerMonitor {
         known.for_each(|server| register(&catalog, &server));
         self.update_members(&catalog);
         Some(upgrade::finish(&catalog).map_err(|error| error.to_string()))
+    }
+
+    /// With automatic sharding, takes the vote from a server that is given up, so that it no longer counts as a failure.
+    fn suspend_lost_vote(&self, status: &Status, state: &State) {
+        let Some(sharding) = state.automatic_sharding() else { return };
+        let voters = || status.members.by_number.iter().filter(|(_, (_, votes))| *votes);
+        let is_lost = |server| {
+            !state.is_connected(server) && self.contacts.lock().silence(server) > sharding.heal_after
+        };
+        let lost = voters().filter(|(_, (member, _))| is_lost(id(member)));
+        let lost: Vec<u64> = lost.map(|(number, _)| *number).collect();
+        if let Some(number) = vote_to_suspend(voters().count(), &lost) {
+            self.replica.suspend_vote(number);
+        }
+    }
+
+    /// See [`Environment::server_report`](photondb_groups::Environment::server_report).
+    pub(crate) fn server_report(&self, server: ServerId) -> ServerReport {
+        if server == self.own.id {
+            return self.partitions.report();
+        }
+        self.reports.lock().get(&server).cloned().unwrap_or_default()
     }
 
     /// Updates the condition of the servers.
@@ -316,11 +353,11 @@ impl PeerMonitor {
         *self.leading.lock() = leading;
     }
 
-    /// The result of [`LeaseGrantor::grant`], if this server leads, and no server of an earlier version can follow it.
+    /// The result of [`LeaseGrantor::grant`], if this server leads.
     pub(crate) fn grant_lease(&self, member: u64) -> Option<Option<u64>> {
-        let Leading { catalog, engine, leases, .. } = self.leading.lock().clone()?;
+        let Leading { engine, leases, .. } = self.leading.lock().clone()?;
         let is_member = self.replica.status().members.by_number.contains_key(&member);
-        (is_member && catalog.state().allows_catalog_leases()).then(|| leases.grant(member, engine.as_ref()))
+        is_member.then(|| leases.grant(member, engine.as_ref()))
     }
 
     /// The rows of a system table, if this server leads and knows the state of its peers.
@@ -337,10 +374,11 @@ impl PeerMonitor {
 
     /// Notes that a peer has asked for the settings of this server, and returns them.
     pub(crate) fn greet(&self, peer: ServerId) -> Vec<u8> {
+        let report = self.partitions.report();
         let mut contacts = self.contacts.lock();
         contacts.hear(peer);
         contacts.askers.insert(peer);
-        PeerRequest::encode_settings(&self.own, self.is_encrypted(self.own.id) == Some(true))
+        PeerRequest::encode_settings(&self.own, self.is_encrypted(self.own.id) == Some(true), &report)
     }
 
     /// Whether this server leads, and has stored the settings of a member.
@@ -484,8 +522,16 @@ impl Peers for PeerMonitor {
         }
     }
 
-    fn group(&self, id: u64) -> GroupProgress {
+    fn group(&self, id: GroupId) -> GroupProgress {
         self.partitions.group(id)
+    }
+
+    fn halted_replicas(&self) -> Vec<HaltedReplica> {
+        self.partitions.halted_replicas()
+    }
+
+    fn margins(&self, state: &State) -> Vec<Margin> {
+        margins(self, state)
     }
 
     fn moves(&self) -> Vec<MoveJob> {

@@ -16,7 +16,7 @@ use photondb_mesh::{
 };
 use photondb_router::{GroupState, LEADER_TIMEOUT};
 use photondb_server::database::{DatabaseOptions, OpenDatabase};
-use photondb_server::procedures::{Call, CallForm};
+use photondb_server::procedures::Call;
 use photondb_server::protocol::{
     ClientQuery, ClientSession, Identity, LoginError, Password, QueryError, QueryReply, ScramClient,
     ScramLogin, Stream, Ticket,
@@ -170,8 +170,7 @@ impl Backend for ProxyBackend {
         session: &'a ClientSession,
         call: Call,
     ) -> BoxFuture<'a, Result<Bytes, QueryError>> {
-        let form = if self.mesh.allows_envelopes() { CallForm::Envelope } else { CallForm::Query };
-        Box::pin(session.forward_call(call, form, |client, ticket| self.connect_to_gateway(client, &ticket)))
+        Box::pin(session.forward_call(call, |client, ticket| self.connect_to_gateway(client, &ticket)))
     }
 
     fn database(&self) -> Option<Arc<OpenDatabase>> {

@@ -2,7 +2,6 @@
 //!
 //! One request is enough for a member's lifetime. It has all later changes of that term, and each new leader drops the rows.
 
-use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -58,11 +57,9 @@ async fn ask_leader(mesh: Arc<Mesh>) {
         let is_done = match mesh.leader() {
             Leader::Local => true,
             leader @ Leader::Peer(peer) => tokio::select! {
-                answer = mesh.request_within(ANSWER_TIMEOUT, peer, &request) => match answer {
-                    Ok(answer) => answer == STORED,
-                    // An earlier version has no such trees.
-                    Err(error) => error.kind() == io::ErrorKind::Unsupported,
-                },
+                answer = mesh.request_within(ANSWER_TIMEOUT, peer, &request) => {
+                    answer.is_ok_and(|answer| answer == STORED)
+                }
                 () = mesh.until_replaced(leader) => false,
             },
             _ => false,

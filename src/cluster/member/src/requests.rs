@@ -9,10 +9,10 @@ use photondb_mesh::Leader;
 use photondb_reql::ErrorKind;
 use photondb_server::Backend;
 use photondb_server::database::OpenDatabase;
-use photondb_server::procedures::{Call, CallForm};
+use photondb_server::procedures::Call;
 use photondb_server::protocol::{ClientQuery, ClientSession, QueryError, QueryReply};
 use photondb_server::records::RecordChange;
-use photondb_server::routing::{Access, Class, Failure, Group, Refusal, Request};
+use photondb_server::routing::{Access, Class, Failure, Refusal, Request};
 use tokio::task::spawn_blocking;
 
 use crate::backend::MemberBackend;
@@ -101,11 +101,7 @@ impl Request for CallRequest<'_> {
 
     async fn forward(&mut self) -> Result<Bytes, Failure<QueryError>> {
         let connect = |client, ticket| self.backend.connect_to_gateway(client, &ticket);
-        let form = match self.backend.replica() {
-            Some(replica) if replica.catalog.state().allows_envelopes() => CallForm::Envelope,
-            _ => CallForm::Query,
-        };
-        Ok(self.session.forward_call(self.call.clone(), form, connect).await?)
+        Ok(self.session.forward_call(self.call.clone(), connect).await?)
     }
 
     fn refused(&self, refusal: Refusal) -> QueryError {

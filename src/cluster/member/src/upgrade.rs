@@ -3,27 +3,13 @@
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use photondb_catalog::{Catalog, CatalogError, LEVEL, stored_level};
+use photondb_catalog::{Catalog, CatalogError, LEVEL, OLDEST_LEVEL, stored_level};
 use photondb_storage::Engine;
 
 use crate::error::MemberError;
 
 /// A leader finishes an upgrade by itself when all servers have run the new version for so long.
 const TRIAL_TIME: Duration = Duration::from_secs(10 * 60);
-
-/// The level since which servers know non-voting members.
-const LEVEL_NONVOTING: u64 = 3;
-pub(crate) const NONVOTING_TOO_EARLY: &str = "--nonvoting needs a cluster whose upgrade is finished. Upgrade all members without it, and run `photondb cluster finish-upgrade`";
-
-/// Fails while a leader of an earlier version might let a non-voting server vote.
-pub(crate) fn check_nonvoting_level(engine: &dyn Engine) -> Result<(), MemberError> {
-    let level =
-        stored_level(engine.snapshot().as_ref()).map_err(|error| MemberError::Cluster(error.to_string()))?;
-    if level < LEVEL_NONVOTING {
-        return Err(MemberError::Cluster(NONVOTING_TOO_EARLY.to_owned()));
-    }
-    Ok(())
-}
 
 /// The trial of a new version, as the leader sees it.
 #[derive(Default)]
@@ -59,6 +45,15 @@ pub(crate) fn finish(catalog: &Catalog) -> Result<bool, CatalogError> {
         tracing::info!(level = LEVEL, "the upgrade of the cluster is finished");
     }
     Ok(has_changed)
+}
+
+/// Finishes the upgrade from a release before the last one, whose servers are not admitted anyway. A leader does that before
+/// it serves anybody.
+pub(crate) fn finish_if_older(catalog: &Catalog, engine: &dyn Engine) -> Result<(), CatalogError> {
+    if stored_level(engine.snapshot().as_ref())? < OLDEST_LEVEL {
+        finish(catalog)?;
+    }
+    Ok(())
 }
 
 /// Fails if the cluster has finished an upgrade to a newer version than this one.

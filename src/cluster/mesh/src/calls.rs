@@ -75,14 +75,14 @@ impl peer::Server for Calls {
         let mut out = results.get().init_status();
         out.set_leader(leader);
         out.set_own(status.own);
+        out.set_allows_nonvoting(true);
+        out.set_allows_envelopes(true);
         out.set_cluster(optional_id(self.mesh.cluster_id()));
         out.set_last_term(status.last.term);
         out.set_last_index(status.last.index);
         out.set_is_backfilling(self.mesh.host().is_none_or(|host| host.is_backfilling()));
         if let Some(host) = self.mesh.host() {
             out.set_is_repair_requested(host.is_repair_requested());
-            out.set_allows_nonvoting(host.allows_nonvoting());
-            out.set_allows_envelopes(host.allows_envelopes());
             out.set_lacks_shards(host.lacks_shards());
         }
         let count = status.members.by_number.len() as u32;
@@ -112,7 +112,11 @@ impl peer::Server for Calls {
         mut results: peer::JoinResults,
     ) -> Result<(), Error> {
         let member = read_member(params.get()?.get_member()?)?;
-        let added = self.membership()?.add(&member, params.get()?.get_is_listening()).await;
+        let membership = self.membership()?;
+        let checked = self.mesh.check_level(params.get()?.get_level());
+        checked.map_err(|reason| Error::failed(reason.to_string()))?;
+
+        let added = membership.add(&member, params.get()?.get_is_listening()).await;
         let mut answer = results.get().init_answer();
         match added {
             Ok(number) => answer.set_number(number),

@@ -8,6 +8,8 @@ use photondb_replica::ReplicaError;
 use photondb_tls::TlsError;
 use thiserror::Error;
 
+use crate::versions::TooOld;
+
 /// Why an operation of a cluster failed.
 #[derive(Debug, Error)]
 pub enum ClusterError {
@@ -69,6 +71,9 @@ pub enum ClusterError {
         /// The cause.
         reason: String,
     },
+    /// The cluster runs a version that this one does not work with.
+    #[error(transparent)]
+    TooOld(#[from] TooOld),
     /// A call failed.
     #[error("{}", describe_call(.0))]
     Call(#[from] capnp::Error),

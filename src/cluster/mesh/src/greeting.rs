@@ -4,6 +4,7 @@ use std::io;
 
 use capnp::message::{Builder, ReaderOptions};
 use capnp::serialize::{read_message, write_message_to_words};
+use photondb_catalog::LEVEL;
 use photondb_proto::cluster_capnp::{announcement, greeting};
 use quinn::{Connection, RecvStream, SendStream};
 use uuid::Uuid;
@@ -13,7 +14,7 @@ use crate::frames;
 use crate::mesh::kind;
 
 /// See `proto/cluster.capnp` for the fields.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Greeting {
     pub(crate) cluster: Option<Uuid>,
     /// `None` in a probe, which only asks who is there.
@@ -22,10 +23,25 @@ pub(crate) struct Greeting {
     pub(crate) others: Vec<Announcement>,
     pub(crate) is_removed: bool,
     pub(crate) runs_at: Option<String>,
+    pub(crate) level: u64,
+}
+
+impl Default for Greeting {
+    fn default() -> Self {
+        Self {
+            cluster: None,
+            sender: None,
+            receiver: None,
+            others: Vec::new(),
+            is_removed: false,
+            runs_at: None,
+            level: LEVEL,
+        }
+    }
 }
 
 impl Greeting {
-    /// Sends the greeting, and waits for the answer. Servers of earlier versions give none.
+    /// Sends the greeting, and waits for the answer. The oldest releases give none.
     pub(crate) async fn exchange(&self, connection: &Connection) -> io::Result<Option<Self>> {
         let (mut output, mut input) = connection.open_bi().await?;
         // If the peer has closed the stream, reading reveals why.
@@ -53,6 +69,7 @@ impl Greeting {
         out.set_cluster(optional_id(self.cluster));
         out.set_receiver(optional_id(self.receiver));
         out.set_is_removed(self.is_removed);
+        out.set_level(self.level);
         out.set_runs_at(self.runs_at.as_deref().unwrap_or_default());
         if let Some(sender) = &self.sender {
             write_announcement(sender, out.reborrow().init_sender());
@@ -73,6 +90,7 @@ impl Greeting {
             receiver: root.get_receiver()?.to_str()?.parse().ok(),
             others: root.get_others()?.iter().map(read_announcement).collect::<capnp::Result<_>>()?,
             is_removed: root.get_is_removed(),
+            level: root.get_level(),
             runs_at: Some(root.get_runs_at()?.to_string()?).filter(|address| !address.is_empty()),
         })
     }
@@ -119,6 +137,7 @@ mod tests {
             receiver: Some(Uuid::from_u128(3)),
             others: vec![announcement("b:2"), announcement("c:3")],
             is_removed: true,
+            level: 0,
             runs_at: Some("d:4".to_owned()),
         };
         for greeting in [Greeting::default(), full.clone()] {

@@ -3,7 +3,6 @@
 use std::thread;
 use std::time::Duration;
 
-use capnp::ErrorKind;
 use photondb_proto::cluster_capnp::{peer, replica_set};
 use photondb_protocol::maintenance::{self, Quorum, ReplicaSet};
 use tokio::task::LocalSet;
@@ -32,7 +31,7 @@ pub struct ServerHealth {
     pub members: Vec<MemberStatus>,
     /// Whether it serves, has caught up in the root, its shards and its groups, and is not about to stop.
     pub is_healthy: bool,
-    /// Where all data is. Followers and servers of earlier versions do not report that.
+    /// Where all data is. Followers do not report that.
     pub replica_sets: Option<Vec<ReplicaSet>>,
 }
 
@@ -59,11 +58,7 @@ async fn health_of(peer: &peer::Client) -> Result<ServerHealth, ClusterError> {
         replica_sets: None,
     };
 
-    let response = match peer.health_request().send().promise.await {
-        // The server runs an earlier version.
-        Err(error) if error.kind == ErrorKind::Unimplemented => return Ok(health),
-        response => response?,
-    };
+    let response = peer.health_request().send().promise.await?;
     let answer = response.get()?;
     health.is_healthy &= answer.get_is_dependable();
     if answer.has_replica_sets() {

@@ -42,16 +42,6 @@ pub trait Host: Send + Sync {
         None
     }
 
-    /// Whether all members know non-voting servers.
-    fn allows_nonvoting(&self) -> bool {
-        false
-    }
-
-    /// Whether all members accept calls in envelopes.
-    fn allows_envelopes(&self) -> bool {
-        false
-    }
-
     /// Whether this server was asked to continue as the only member.
     fn is_repair_requested(&self) -> bool {
         false

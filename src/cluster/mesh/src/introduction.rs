@@ -2,6 +2,7 @@
 //! and members can move to other addresses.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use photondb_replica::{Status, cluster_id};
@@ -14,6 +15,7 @@ use crate::exclusion::Exclusion;
 use crate::greeting::Greeting;
 use crate::membership::becomes;
 use crate::mesh::{Mesh, kind};
+use crate::versions::TooOld;
 
 /// How long a server waits for the answer to its greeting, which can include a probe.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(10);
@@ -33,6 +35,8 @@ pub(crate) enum Mismatch {
     OtherServer,
     #[error("no answer")]
     Silent,
+    #[error(transparent)]
+    TooOld(TooOld),
 }
 
 impl Mesh {
@@ -72,11 +76,16 @@ impl Mesh {
         let Ok(Ok(answer)) = timeout(GREETING_TIMEOUT, greeting.exchange(connection)).await else {
             return Err(Mismatch::Silent);
         };
-        // It runs an earlier version.
-        let Some(answer) = answer else { return Ok(()) };
+        let too_old = |reason| {
+            self.refuse_peer(connection, reason);
+            Mismatch::TooOld(reason)
+        };
+        let answer = answer.ok_or_else(|| too_old(self.refusal_without_greeting()))?;
         if !self.is_same_cluster(&status, &answer) {
             return Err(Mismatch::OtherCluster);
         }
+        self.check_level(answer.level).map_err(too_old)?;
+
         if let Some(address) = &answer.runs_at {
             self.exclude(Exclusion::Duplicate(address.clone()));
             return Err(Mismatch::Silent);
@@ -100,12 +109,9 @@ impl Mesh {
     pub(crate) async fn ping(self: Arc<Self>, number: u64) -> bool {
         let ping = async || {
             let address = self.address_of(number)?;
-            let ((mut output, mut input), connection) =
-                self.dialer.stream(&address, kind::GREETING).await.ok()?;
+            let ((mut output, mut input), _) = self.dialer.stream(&address, kind::GREETING).await.ok()?;
             Greeting::default().write(&mut output).await;
-            // A server of an earlier version only ends the stream.
-            Greeting::read(&mut input).await;
-            connection.close_reason().is_none().then_some(())
+            Greeting::read(&mut input).await.map(drop)
         };
         // The first attempt may use a connection to an earlier process.
         timeout(PING_TIMEOUT, async { ping().await.is_some() || ping().await.is_some() })
@@ -195,21 +201,31 @@ fn is_from_member(status: &Status, greeting: &Greeting) -> bool {
     status.members.by_number.values().any(|(member, _)| Some(member.id) == sender)
 }
 
-/// Answers the greeting of a peer.
+/// Answers the greeting of a peer, and sets `is_admitted` if its version may send messages.
 pub(crate) async fn answer(
     mesh: &Mesh,
     connection: &Connection,
+    is_admitted: &AtomicBool,
     mut output: SendStream,
     mut input: RecvStream,
 ) {
     let Some(greeting) = Greeting::read(&mut input).await else { return };
     becomes(START_TIMEOUT, || mesh.replica().is_some()).await;
     let Some(status) = mesh.replica().map(|replica| replica.status()) else {
-        // Without an answer, the peer would take this server for an earlier version, and trust it.
+        // Without an answer, the peer would take this server for one of the oldest releases.
         return connection.close(VarInt::from_u32(0), b"The server is starting.");
     };
+
+    let is_same_cluster = mesh.is_same_cluster(&status, &greeting);
+    match mesh.check_level(greeting.level) {
+        Ok(()) => is_admitted.store(true, Ordering::Release),
+        Err(reason) if is_same_cluster => return mesh.refuse_peer(connection, reason),
+        // A stranger learns from the answer that this is another cluster.
+        Err(_) => {}
+    }
+
     let mut answer = mesh.greeting(&status);
-    if mesh.is_same_cluster(&status, &greeting) {
+    if is_same_cluster {
         answer.is_removed =
             greeting.sender.as_ref().is_some_and(|sender| status.members.has_removed(sender.number));
         if greeting.receiver.is_some() && greeting.receiver == answer.sender.as_ref().map(|own| own.id) {

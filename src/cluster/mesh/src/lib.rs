@@ -9,6 +9,7 @@
 //! * Every connection needs a certificate of the cluster, or a token, which contains a temporary one.
 //! * The certificate of a proxy only allows listing the servers and relaying clients.
 //! * A member sends nothing but its greeting to a server of another cluster.
+//! * A member exchanges no messages with a server whose version is too old (`versions.rs`).
 //! * No removal leaves fewer running voters than a majority.
 //! * A server never uses an incomplete copy. If copying was interrupted, it starts again.
 //!
@@ -16,8 +17,8 @@
 //!
 //! # Greetings
 //!
-//! Members greet each other on each new connection with the id of their cluster and their current address, and pass on
-//! the addresses that they have heard. So nothing reaches another cluster, and moved servers can elect a leader, which
+//! Members greet each other on each new connection with their level, the id of their cluster and their current address, and
+//! pass on the addresses that they have heard. So nothing reaches another cluster, and moved servers can elect a leader, which
 //! then stores the addresses (`docs/decisions/022-members-greet-each-other.md`).
 
 mod addresses;
@@ -57,6 +58,7 @@ mod stream_limit;
 mod successor;
 mod tool;
 mod upgrade;
+mod versions;
 
 pub use certificates::{Authority, Identity};
 pub use credentials::{ClusterCertificate, Credentials};
@@ -79,4 +81,5 @@ pub use successor::Successor;
 pub use tool::{
     MemberStatus, add, copy_data, forget, incomplete_tables, members, remove, set_data_aside, status,
 };
-pub use upgrade::{allows_nonvoting, finish_upgrade, wait_until_caught_up};
+pub use upgrade::{finish_upgrade, wait_until_caught_up};
+pub use versions::TooOld;

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::io;
 use std::net::IpAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::SystemTime;
 
@@ -314,14 +315,19 @@ async fn accept(mesh: Arc<Mesh>, socket: Endpoint, config: Arc<Renewed<ServerCon
 
 async fn serve(mesh: Arc<Mesh>, connection: Connection) {
     let role = mesh.dialer.roles.peer_role(&connection);
+    let is_admitted = Arc::new(AtomicBool::new(false));
     let messages = async {
         while let Ok(mut stream) = connection.accept_uni().await {
             if role != PeerRole::Member {
                 return refuse(&connection);
             }
+            // A member waits for the answer to its greeting before it sends messages.
+            if !is_admitted.load(Ordering::Acquire) {
+                return mesh.refuse_peer(&connection, mesh.refusal_without_greeting());
+            }
             let mesh = Arc::clone(&mesh);
             tokio::spawn(async move {
-                // Servers of earlier versions do not check whom they reach, and may belong to another cluster.
+                // A server without peers has elected itself, and must not follow the members of its former cluster.
                 let mut is_alone = true;
                 while let Some(message) = frames::read(&mut stream).await {
                     if mesh.receive_for_groups(&message) {
@@ -339,7 +345,7 @@ async fn serve(mesh: Arc<Mesh>, connection: Connection) {
         }
     };
     let streams = serve_streams(&connection, |output, input| {
-        open(Arc::clone(&mesh), connection.clone(), role, output, input)
+        open(Arc::clone(&mesh), connection.clone(), role, Arc::clone(&is_admitted), output, input)
     });
     tokio::join!(messages, streams);
 }
@@ -357,6 +363,7 @@ async fn open(
     mesh: Arc<Mesh>,
     connection: Connection,
     role: PeerRole,
+    is_admitted: Arc<AtomicBool>,
     output: SendStream,
     mut input: RecvStream,
 ) {
@@ -370,7 +377,7 @@ async fn open(
     match first[0] {
         kind::CALLS => calls::serve(mesh, role, output, input),
         kind::COPY => copy::send(&mesh, output, input).await,
-        kind::GREETING => introduction::answer(&mesh, &connection, output, input).await,
+        kind::GREETING => introduction::answer(&mesh, &connection, &is_admitted, output, input).await,
         kind::READ_INDEX => read_index::serve(&mesh, output, input).await,
         kind::REQUEST => requests::serve(&mesh, output, input).await,
         kind::SHARDS => shards::answer(&mesh, output, input).await.unwrap_or_default(),

@@ -17,6 +17,7 @@ use crate::introduction::Mismatch;
 use crate::leader::Leader;
 use crate::mesh::Mesh;
 use crate::tool::{MemberStatus, open_calls, report_of, runtime};
+use crate::versions::TooOld;
 
 /// Distinguishes the tokens of proxies, which stay valid, from those of servers that join.
 const TOKEN_PREFIX: &str = "proxy.";
@@ -65,11 +66,6 @@ impl Mesh {
         self.proxy_view.read().contact
     }
 
-    /// Whether a member has reported to this proxy that all members accept calls in envelopes.
-    pub fn allows_envelopes(&self) -> bool {
-        self.proxy_view.read().allows_envelopes
-    }
-
     /// Whether a member has recently reported a leader to this proxy.
     pub fn has_seen_leader(&self) -> bool {
         self.proxy_view.read().leader_seen_at.is_some_and(|seen_at| seen_at.elapsed() < NEWS_AGE_MAX)
@@ -109,7 +105,7 @@ impl LeaderPoller {
 
     /// Asks a server until another one should be asked.
     async fn poll(&mut self, address: &str) -> Result<(), ClusterError> {
-        let (peer, _connection) = open_calls(&self.dialer, address).await?;
+        let (peer, connection) = open_calls(&self.dialer, address).await?;
         let mut known_at = Instant::now();
         loop {
             let answer = timeout(ANSWER_TIMEOUT, report_of(&peer)).await;
@@ -124,8 +120,16 @@ impl LeaderPoller {
                 return Err(ClusterError::unreachable(address, Mismatch::OtherCluster));
             }
             self.cluster = self.cluster.or(report.cluster);
-            let members = report.members;
             let Some(mesh) = self.mesh.upgrade() else { return Ok(()) };
+            if !report.is_compatible {
+                // A server that is starting does not know the level of its cluster yet.
+                if !report.is_backfilling {
+                    mesh.report_too_old(connection.remote_address(), TooOld::Cluster);
+                }
+                return Err(TooOld::Cluster.into());
+            }
+
+            let members = report.members;
             let leader = members.iter().find(|member| member.is_leader);
             let addresses = members.iter().map(|member| (member.number, member.member.address.clone()));
             let asked = members.iter().find(|member| member.member.address == address);
@@ -133,12 +137,7 @@ impl LeaderPoller {
             let instead = follower.filter(|_| asked.is_some_and(|member| member.is_leader));
             let contact = instead.or(asked).map(|member| member.number);
             let leader_seen_at = leader.map(|_| Instant::now());
-            *mesh.proxy_view.write() = ProxyView {
-                addresses: addresses.collect(),
-                contact,
-                leader_seen_at,
-                allows_envelopes: report.allows_envelopes,
-            };
+            *mesh.proxy_view.write() = ProxyView { addresses: addresses.collect(), contact, leader_seen_at };
             mesh.set_leader(leader.map_or(Leader::Unknown, |leader| Leader::Peer(leader.number)));
             self.note(&members);
             match leader {
@@ -184,7 +183,6 @@ pub(crate) struct ProxyView {
     contact: Option<u64>,
     /// When it has named a leader.
     leader_seen_at: Option<Instant>,
-    allows_envelopes: bool,
 }
 
 #[cfg(test)]

@@ -34,13 +34,14 @@ pub(crate) struct Strangers {
     is_claimed: AtomicBool,
     member_logged: Throttle,
     failure_logged: Throttle,
+    pub(crate) too_old_logged: Throttle,
 }
 
 #[derive(Default)]
-struct Throttle(Mutex<Option<Instant>>);
+pub(crate) struct Throttle(Mutex<Option<Instant>>);
 
 impl Throttle {
-    fn is_due(&self) -> bool {
+    pub(crate) fn is_due(&self) -> bool {
         let mut last = self.0.lock();
         let is_due = last.is_none_or(|last| last.elapsed() >= LOG_PERIOD);
         if is_due {
@@ -58,6 +59,7 @@ impl Strangers {
             is_claimed: AtomicBool::new(false),
             member_logged: Throttle::default(),
             failure_logged: Throttle::default(),
+            too_old_logged: Throttle::default(),
         }
     }
 

@@ -8,8 +8,10 @@ use std::time::{Duration, Instant};
 use capnp_rpc::RpcSystem;
 use capnp_rpc::rpc_twoparty_capnp::Side;
 use capnp_rpc::twoparty::VatNetwork;
+use photondb_catalog::LEVEL;
 use photondb_proto::cluster_capnp::{join_answer, peer};
 use photondb_replica::Member;
+use photondb_seal::KeyRing;
 use quinn::Connection;
 use tokio::runtime::Runtime;
 use tokio::task::LocalSet;
@@ -17,13 +19,14 @@ use uuid::Uuid;
 
 use crate::calls::{read_member, write_member};
 use crate::certificates::{Authority, Identity};
-use crate::copy::{BegunCopy, IncomingCopy, receive};
+use crate::copy::{IncomingCopy, receive};
 use crate::credentials::Credentials;
 use crate::endpoints::Dialer;
 use crate::error::ClusterError;
 use crate::files::MemberFiles;
 use crate::introduction::Mismatch;
 use crate::mesh::kind;
+use crate::versions::TooOld;
 
 /// Maximum time to wait until a server can be reached and the cluster has a leader.
 pub(crate) const LEADER_TIMEOUT: Duration = Duration::from_secs(20);
@@ -109,6 +112,7 @@ pub(crate) fn call_leader<T>(
                         answer = Some(ClusterError::NoLeader);
                         next = leader;
                     }
+                    Err(error @ ClusterError::TooOld(_)) => return Err(error),
                     // The server understands the call and refuses it.
                     Err(ClusterError::Call(error)) if error.kind == capnp::ErrorKind::Failed => {
                         return Err(error.into());
@@ -149,9 +153,18 @@ pub fn add(
     member: &Member,
     is_listening: bool,
     patience: Duration,
+    keys: Option<&KeyRing>,
 ) -> Result<MemberFiles, ClusterError> {
     call_leader(credentials, addresses, patience, async |peer: peer::Client| {
+        match report_of(&peer).await? {
+            report if report.is_compatible => {}
+            // A server that is starting does not know the level of its cluster yet.
+            report if report.is_backfilling => return Ok(Err(String::new())),
+            _ => return Err(TooOld::Cluster.into()),
+        }
+
         let mut request = peer.join_request();
+        request.get().set_level(LEVEL);
         write_member(member, request.get().init_member());
         request.get().set_is_listening(is_listening);
         let response = request.send().promise.await?;
@@ -171,7 +184,8 @@ pub fn add(
                 let Report { members, cluster, .. } = report_of(&peer).await?;
                 let others = members.into_iter().filter(|other| other.number != number);
                 let others = others.map(|other| other.member.address).collect();
-                Ok(Ok(MemberFiles { number, credentials, address: member.address.clone(), others, cluster }))
+                let address = member.address.clone();
+                Ok(Ok(MemberFiles { number, credentials, address, others, cluster, keys: keys.cloned() }))
             }
         }
     })
@@ -232,7 +246,8 @@ pub(crate) struct Report {
     /// Whether that is all that it lacks.
     pub(crate) lacks_shards: bool,
     pub(crate) is_repair_requested: bool,
-    pub(crate) allows_envelopes: bool,
+    /// Whether it is known to have this version, or 0.1.5 in a cluster of that level.
+    pub(crate) is_compatible: bool,
     pub(crate) members: Vec<MemberStatus>,
     /// The id of its cluster.
     pub(crate) cluster: Option<Uuid>,
@@ -287,7 +302,7 @@ pub(crate) async fn report_of(peer: &peer::Client) -> Result<Report, ClusterErro
         own: status.get_own(),
         last,
         is_backfilling: status.get_is_backfilling(),
-        allows_envelopes: status.get_allows_envelopes(),
+        is_compatible: status.get_allows_envelopes(),
         lacks_shards: status.get_lacks_shards(),
         is_repair_requested: status.get_is_repair_requested(),
         members,
@@ -319,8 +334,9 @@ pub fn copy_data(directory: &Path, files: &MemberFiles) -> Result<(), ClusterErr
             match begun {
                 Ok((first, input, _connection)) => {
                     remove_data(directory)?;
-                    let rest = IncomingCopy { runtime: &runtime, input };
-                    match receive(directory, BegunCopy { first: Some(first), rest }) {
+                    let keys = files.keys.as_ref();
+                    let copy = IncomingCopy { runtime: &runtime, first: Some(first), input, keys };
+                    match receive(directory, copy) {
                         Ok(()) => return Ok(()),
                         Err(error) => problem = error,
                     }

@@ -3,10 +3,9 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use capnp::ErrorKind;
 use photondb_proto::cluster_capnp::peer;
+use photondb_seal::KeyRing;
 
-use crate::credentials::Credentials;
 use crate::error::ClusterError;
 use crate::files::MemberFiles;
 use crate::next_copy::is_copying;
@@ -16,40 +15,23 @@ use crate::tool::{LEADER_TIMEOUT, RETRY_PAUSE, call_leader, report};
 /// not be called within a runtime.
 pub fn finish_upgrade(files: &MemberFiles) -> Result<bool, ClusterError> {
     call_leader(&files.credentials, &files.addresses(), LEADER_TIMEOUT, async |peer: peer::Client| {
-        let response =
-            peer.finish_upgrade_request().send().promise.await.map_err(|error| match error.kind {
-                ErrorKind::Unimplemented => {
-                    capnp::Error::failed("A server still runs an earlier version.".to_owned())
-                }
-                _ => error,
-            })?;
+        let response = peer.finish_upgrade_request().send().promise.await?;
         let answer = response.get()?;
         let leader = answer.get_leader()?.to_string().map_err(capnp::Error::from)?;
         Ok(if leader.is_empty() { Ok(answer.get_has_changed()) } else { Err(leader) })
     })
 }
 
-/// Whether a non-voting server may join the cluster at these addresses. Must not be called within a runtime.
-pub fn allows_nonvoting(
-    credentials: &Credentials,
-    addresses: &[String],
-    patience: Duration,
-) -> Result<bool, ClusterError> {
-    call_leader(credentials, addresses, patience, async |peer: peer::Client| {
-        let response = peer.status_request().send().promise.await?;
-        let status = response.get()?.get_status()?;
-        let is_allowed = status.get_allows_nonvoting();
-        // A server that is starting may not know it yet.
-        Ok(if is_allowed || !status.get_is_backfilling() { Ok(is_allowed) } else { Err(String::new()) })
-    })
-}
-
 /// Waits until the server of a directory runs, has joined, and has the documents of its shards and all changes from before this
 /// call. Must not be called within a runtime.
-pub fn wait_until_caught_up(directory: &Path, timeout: Duration) -> Result<(), ClusterError> {
+pub fn wait_until_caught_up(
+    directory: &Path,
+    keys: Option<&KeyRing>,
+    timeout: Duration,
+) -> Result<(), ClusterError> {
     let (begun, mut goal) = (Instant::now(), None);
     loop {
-        match check_caught_up(directory, &mut goal) {
+        match check_caught_up(directory, keys, &mut goal) {
             Err(_) if begun.elapsed() < timeout => std::thread::sleep(RETRY_PAUSE),
             outcome => return outcome,
         }
@@ -57,9 +39,13 @@ pub fn wait_until_caught_up(directory: &Path, timeout: Duration) -> Result<(), C
 }
 
 /// `goal` is the end of the leader's log at the first call. It stays the same, because writes may never pause.
-fn check_caught_up(directory: &Path, goal: &mut Option<(u64, u64)>) -> Result<(), ClusterError> {
+fn check_caught_up(
+    directory: &Path,
+    keys: Option<&KeyRing>,
+    goal: &mut Option<(u64, u64)>,
+) -> Result<(), ClusterError> {
     // A server can get another number or address when it starts.
-    let files = MemberFiles::read(directory)?.ok_or(ClusterError::Behind)?;
+    let files = MemberFiles::read(directory, keys)?.ok_or(ClusterError::Behind)?;
     let members = report(&files.credentials, &files.address)?.members;
     let leader = members.iter().find(|member| member.is_leader).ok_or(ClusterError::NoLeader)?;
     let of_leader = report(&files.credentials, &leader.member.address)?;

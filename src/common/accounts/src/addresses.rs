@@ -96,18 +96,13 @@ impl Accounts {
 
     /// Changes the address of an account. Its sessions go on, and its mailed codes end.
     pub(crate) fn move_to_address(&self, account: &mut Account, email: &str) -> Result<()> {
-        if self.host.has_extended_accounts() {
-            account.address_changes += 1;
-        }
+        account.address_changes += 1;
         self.end_address_requests(account);
         account.set_email(email)
     }
 
     /// Ends the codes and queued mails that would give an account another address.
     pub(crate) fn end_address_requests(&self, account: &mut Account) {
-        // A leader of the earlier version issues codes without the counters, which would never fit.
-        if self.host.has_extended_accounts() {
-            account.address_requests += 1;
-        }
+        account.address_requests += 1;
     }
 }

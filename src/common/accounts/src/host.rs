@@ -18,13 +18,6 @@ pub trait Host: Send + Sync {
     /// Milliseconds since 1970.
     fn now_ms(&self) -> u64;
 
-    /// Whether all servers know mails, imported hashes, and providers with scopes, a response mode or several audiences.
-    fn is_upgraded(&self) -> bool;
-
-    /// Whether all servers also know templates, invitations, login links, other imported hashes than bcrypt, and the
-    /// counters of addresses and refresh tokens.
-    fn has_extended_accounts(&self) -> bool;
-
     /// Whether this is the server that delivers the mails of its cluster.
     fn is_leader(&self) -> bool;
 

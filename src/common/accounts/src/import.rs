@@ -143,9 +143,6 @@ impl Accounts {
         if let Some(text) = new.created_at {
             account.created_at = parse_time(&text)?;
         }
-        if account.email_verified || new.password_hash.is_some() {
-            self.require_upgrade("Verified addresses and imported hashes")?;
-        }
         self.host.prepare().await?;
         if let Some(uid) = new.uid {
             self.check_uid(&uid)?;
@@ -158,9 +155,6 @@ impl Accounts {
             (None, None) => PasswordHash::unusable(),
             (Some(_), Some(_)) => return Err(invalid("Expected either `password` or `password_hash`.")),
         });
-        if account.language.is_some() || matches!(account.password, Some(PasswordHash::Foreign { .. })) {
-            self.require_extended_accounts("Languages, and other hashes than those of bcrypt,")?;
-        }
 
         let insert = |stored: Option<Account>| match stored {
             Some(_) => Err(AccountError::Conflict("An account with this uid exists.".to_owned())),

@@ -108,7 +108,6 @@ enum Inviter<'a> {
 impl Accounts {
     /// Invites an address. If it has an account, it is only told.
     pub async fn invite(&self, manager: Manager, new: NewInvitation) -> Result<InvitationView> {
-        self.require_extended_accounts("Invitations")?;
         new.claims.as_ref().map_or(Ok(()), claims::check)?;
         self.check_assignment(manager, new.user.as_deref())?;
 

@@ -109,24 +109,4 @@ impl Accounts {
             host,
         }
     }
-
-    /// Fails while a server of an earlier version could not read, or would drop, what a feature stores. `feature` is a plural.
-    fn require_upgrade(&self, feature: &str) -> error::Result<()> {
-        if self.host.is_upgraded() {
-            return Ok(());
-        }
-        Err(needs_upgrade(feature))
-    }
-
-    /// The same for what [`Host::has_extended_accounts`] lists.
-    fn require_extended_accounts(&self, feature: &str) -> error::Result<()> {
-        if self.host.has_extended_accounts() {
-            return Ok(());
-        }
-        Err(needs_upgrade(feature))
-    }
-}
-
-fn needs_upgrade(feature: &str) -> AccountError {
-    AccountError::Conflict(format!("{feature} need `photondb cluster finish-upgrade` first."))
 }

@@ -157,12 +157,6 @@ impl Accounts {
     /// password keeps its uid.
     pub async fn change(&self, manager: Manager, uid: &str, change: AccountChange) -> Result<AccountView> {
         let AccountChange { email, email_verified, password, claims, language, user } = change;
-        if language.is_some() {
-            self.require_extended_accounts("Languages of accounts")?;
-        }
-        if email_verified == Some(true) {
-            self.require_upgrade("Verified addresses")?;
-        }
         claims.as_ref().map_or(Ok(()), claims::check)?;
         self.check_assignment(manager, user.as_ref().and_then(Option::as_deref))?;
         let password = match password {

@@ -187,7 +187,6 @@ impl Accounts {
 
     /// Sets the language of the caller's mails.
     pub async fn set_own_language(&self, session: &str, language: &str) -> Result<()> {
-        self.require_extended_accounts("Languages of accounts")?;
         let language = Language::parse(language)?;
         let (_, account) = self.owner_of(session).await?;
 

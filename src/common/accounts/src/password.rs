@@ -146,8 +146,7 @@ impl Passwords {
 
     pub(crate) async fn hash_with_salt(&self, password: String, salt: String) -> Result<PasswordHash> {
         check_length(&password)?;
-        // Older servers compare the bytes that the client has sent.
-        let password = if self.host.is_upgraded() { password.nfc().collect() } else { password };
+        let password: String = password.nfc().collect();
         self.in_turn(move || PasswordHash::new(&password, salt)).await
     }
 

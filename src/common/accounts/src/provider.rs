@@ -134,13 +134,6 @@ impl Provider {
         }
     }
 
-    /// Whether servers below level 3 would take the row for malformed.
-    pub(crate) fn needs_upgrade(&self) -> bool {
-        matches!(self.audience, Some(Audience::Several(_)))
-            || !self.scopes.is_empty()
-            || self.response_mode.is_some()
-    }
-
     /// The scopes of a browser login.
     pub(crate) fn requested_scopes(&self) -> Vec<&str> {
         let mut scopes: Vec<&str> = self.scopes.iter().map(String::as_str).collect();

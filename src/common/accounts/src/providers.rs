@@ -27,12 +27,6 @@ impl Accounts {
             }
             self.check_control(manager, old.as_ref().and_then(|old| old.user.as_deref()))?;
             let provider = Provider::configure(name, fields, old.as_ref(), manager == Manager::System)?;
-            if provider.needs_upgrade() && !self.host.is_upgraded() {
-                let options = "`scopes`, `response_mode` and a list as `audience`";
-                return Err(AccountError::Conflict(format!(
-                    "{options} cannot be used before `photondb cluster finish-upgrade`."
-                )));
-            }
             self.check_assignment(manager, provider.user.as_deref())?;
             let described = provider.describe();
             Ok((Some(provider), described))

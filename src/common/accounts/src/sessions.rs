@@ -5,8 +5,7 @@
 //! the server has signed. So the server can repeat its last answer, and after a restore it can tell a token that is newer than the
 //! stored session from an old one that was stolen.
 //!
-//! The first secret is random. Until the upgrade of a cluster is finished, the next ones are derived from their predecessor and a
-//! salt instead.
+//! The first secret is random. In a stored session without a number, the newest one is derived from its predecessor and a salt.
 
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -98,22 +97,9 @@ impl Row for Session {
     }
 }
 
-/// How the next secret of a session is made.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Succession {
-    Numbered,
-    Salted,
-}
-
 impl Session {
     /// Uses a secret, and returns its successor. `None` if the session has to end.
-    fn rotate(
-        mut self,
-        secret: &str,
-        key: &str,
-        succession: Succession,
-        now_ms: u64,
-    ) -> Option<(Self, String)> {
+    fn rotate(mut self, secret: &str, key: &str, now_ms: u64) -> Option<(Self, String)> {
         if self.expires_at.0 <= now_ms {
             return None;
         }
@@ -128,9 +114,7 @@ impl Session {
         }
 
         if is_same(&used, &self.current) {
-            if succession == Succession::Numbered || self.generation > 0 {
-                self.generation = self.generation.checked_add(1)?;
-            }
+            self.generation = self.generation.checked_add(1)?;
             self.previous = Some(Rotation { hash: used, salt: random_text() });
             self.current = hash(self.successor_of(secret, key)?);
             self.expires_at = Time(now_ms + SESSION_MS);
@@ -221,11 +205,8 @@ impl Accounts {
             None => self.signing_keys().await?,
         };
 
-        let succession =
-            if self.host.has_extended_accounts() { Succession::Numbered } else { Succession::Salted };
         let rotate = |session: Option<Session>| {
-            let rotated =
-                session.and_then(|session| session.rotate(secret, &keys.state_secret, succession, now_ms));
+            let rotated = session.and_then(|session| session.rotate(secret, &keys.state_secret, now_ms));
             Ok((rotated.as_ref().map(|(session, _)| session.clone()), rotated))
         };
         let (session, successor) = self.store.change(&hash(family), rotate).await?.ok_or(ENDED)?;

@@ -214,12 +214,6 @@ impl Accounts {
             {
                 self.mailer()?;
             }
-            if !settings.self_service {
-                self.require_upgrade("Settings for `self_service`")?;
-            }
-            if settings.login_links || settings.invitations || !settings.mail_languages.is_empty() {
-                self.require_extended_accounts("These settings")?;
-            }
             Ok((Some(SettingsRow::of(settings.clone())), settings))
         };
         self.store.change(ID, change).await

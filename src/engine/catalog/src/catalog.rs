@@ -1,18 +1,19 @@
 //! The catalog: loads the metadata, provides its current state, and executes commands one by one.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::AtomicBool;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::{Mutex, MutexGuard, RwLock};
+use photondb_base::progress::{self, Subject, Tracker, WorkKind};
 use photondb_base::{IndexId, LogPosition, Random, TableId, TreeId};
 use photondb_datum::Text;
 use photondb_scram::{ITERATIONS_DEFAULT, SALT_BYTES, ScramCredentials};
 use photondb_storage::{Batch, Engine, Entries, Purpose, Seen};
 use photondb_table::{
-    IndexObserver, ShardMap, TableLayout, TableLayouts, Tables, WritePause, delete_sequences,
+    IndexObserver, ShardMap, TableError, TableLayout, TableLayouts, Tables, WritePause, delete_sequences,
 };
 
 use crate::branch::Pending;
@@ -38,6 +39,8 @@ use crate::views;
 /// Lower tree numbers are reserved.
 pub(crate) const FIRST_TREE: u64 = 16;
 const _: () = assert!(METADATA_TREE.0 < FIRST_TREE);
+/// Interval at which a statement that waits for an earlier command checks whether it was cancelled.
+const CANCEL_CHECK_PERIOD: Duration = Duration::from_millis(250);
 
 /// Initial settings of a new data directory. Ignored for an existing one, unless stated otherwise.
 #[derive(Clone, Debug, Default)]
@@ -81,6 +84,8 @@ pub struct Catalog {
     pub(crate) tables: Arc<dyn Tables>,
     pub(crate) random: Arc<dyn Random>,
     state: ArcSwap<State>,
+    /// See [`Catalog::set_members`]. Locked while the state is replaced.
+    members: Mutex<Option<Arc<[ClusterMember]>>>,
     /// That of the current state.
     admin_password_version: AtomicU64,
     /// See [`Catalog::declarations_stamp`].
@@ -92,8 +97,6 @@ pub struct Catalog {
     commands: Mutex<Commands>,
     observers: RwLock<Vec<Arc<dyn StateObserver>>>,
     pub(crate) locked_tables: declarations::LockedTables,
-    /// Whether a continuous backup relies on the log having all changes.
-    pub(crate) needs_whole_log: AtomicBool,
     /// Set if this is the catalog of a branch, which stores nothing.
     pub(crate) pending: Option<Arc<Pending>>,
 }
@@ -147,16 +150,15 @@ impl Catalog {
             admin_password_version: state.password_version(ADMIN).into(),
             declarations_stamp: new_stamp(&state).into(),
             state: ArcSwap::from_pointee(state),
+            members: Mutex::default(),
             is_new,
             member: options.member,
             commands: Mutex::new(Commands { listed_version }),
             observers: RwLock::new(Vec::new()),
             locked_tables: declarations::LockedTables::default(),
-            needs_whole_log: AtomicBool::new(false),
             pending: None,
         });
         let weak = Arc::downgrade(&catalog);
-        catalog.tables.set_upgrading(catalog.state().keeps_previous_indexes());
         catalog.tables.observe_indexes(Arc::new(ReadyRecorder(weak.clone())));
         catalog.tables.find_rollup_targets(Arc::new(rollup_targets::Targets(weak.clone())));
         if let Some(name) = options.server_name
@@ -185,12 +187,12 @@ impl Catalog {
             admin_password_version: state.password_version(ADMIN).into(),
             declarations_stamp: new_stamp(&state).into(),
             state: ArcSwap::new(state),
+            members: Mutex::default(),
             is_new: false,
             member: None,
             commands: Mutex::new(Commands { listed_version: None }),
             observers: RwLock::default(),
             locked_tables: declarations::LockedTables::default(),
-            needs_whole_log: self.needs_whole_log.load(Ordering::Relaxed).into(),
             pending: Some(pending),
         });
         catalog.tables.observe_indexes(Arc::new(ReadyRecorder(Arc::downgrade(&catalog))));
@@ -214,7 +216,13 @@ impl Catalog {
 
     pub(crate) fn publish(&self, state: &Arc<State>) {
         self.admin_password_version.store(state.password_version(ADMIN), Ordering::Release);
-        self.state.store(Arc::clone(state));
+        match &*self.members.lock() {
+            // They have changed while the command ran.
+            Some(members) if *members != state.members => {
+                self.state.store(Arc::new(State { members: Arc::clone(members), ..State::clone(state) }));
+            }
+            _ => self.state.store(Arc::clone(state)),
+        }
         self.declarations_stamp.store(new_stamp(state), Ordering::Release);
     }
 
@@ -242,17 +250,18 @@ impl Catalog {
         CatalogEditor { catalog: self, author: None }
     }
 
-    /// Refuses to partition further tables below cluster level 4, where a continuous backup would miss their changes.
-    pub fn require_whole_log(&self) {
-        self.needs_whole_log.store(true, Ordering::Relaxed);
+    /// Where the definitions, commits and moves of this server are listed.
+    pub fn tracker(&self) -> &Arc<Tracker> {
+        self.tables.tracker()
     }
 
-    /// Sets the servers of the cluster.
+    /// Sets the servers of the cluster. It does not wait for a command, so that the system tables can report one that is stuck.
     pub fn set_members(&self, members: Vec<ClusterMember>) {
-        let _commands = self.commands.lock();
+        let mut known = self.members.lock();
         let state = self.state.load_full();
         if *state.members != *members {
-            self.state.store(Arc::new(State { members: members.into(), ..State::clone(&state) }));
+            let members = Arc::clone(known.insert(members.into()));
+            self.state.store(Arc::new(State { members, ..State::clone(&state) }));
         }
     }
 
@@ -315,7 +324,7 @@ impl Catalog {
         declarations::function_users::check(old, &edit.state)?;
         crate::graphql::check(old, &edit.state)?;
         views::check(old, &edit.state)?;
-        partitions::check(old, &mut edit, self.needs_whole_log.load(Ordering::Relaxed))?;
+        partitions::check(old, &mut edit)?;
         crate::sync::check(old, &edit.state)?;
         Ok(edit)
     }
@@ -335,6 +344,24 @@ impl Catalog {
         Ok(done)
     }
 
+    /// Waits for the end of earlier commands. Those without an author also clean up after a cancelled statement, so they never give up.
+    fn wait_for_turn(&self, author: Option<&Principal>) -> Result<MutexGuard<'_, Commands>, TableError> {
+        if let Some(commands) = self.commands.try_lock() {
+            return Ok(commands);
+        }
+
+        let _waiting = progress::waiting_for("an earlier definition");
+        loop {
+            if let Some(commands) = self.commands.try_lock_for(CANCEL_CHECK_PERIOD) {
+                progress::advance();
+                return Ok(commands);
+            }
+            if author.is_some() {
+                TableError::check_cancelled()?;
+            }
+        }
+    }
+
     /// Stores the result of `change` by means of `append`. If the batch gets rows as well, the writes of all changed
     /// tables pause meanwhile.
     pub(crate) fn store(
@@ -344,10 +371,12 @@ impl Catalog {
         change: impl FnOnce(&State) -> Result<Edit, CatalogError>,
         append: impl FnOnce(Batch) -> Result<LogPosition, CatalogError>,
     ) -> Result<Done, CatalogError> {
-        let _one_by_one = self.commands.lock();
+        let _work = self.tracker().begin(WorkKind::Definition, Subject::Server).enter();
+        let _one_by_one = self.wait_for_turn(author)?;
         let old = self.state();
         let Edit { mut state, mut batch, .. } = change(&old)?;
         state.version = old.version.max(state.version) + 1;
+        self.engine.poison().enforce(crate::invariants::check_change(&old, &state))?;
         codec::put_header(&mut batch, &state);
         let changed = old.changed_tables(&state);
         for dropped in changed.iter().filter_map(|(old, new)| old.filter(|_| new.is_none())) {
@@ -364,7 +393,7 @@ impl Catalog {
         let layouts: Vec<(TableId, Option<TableLayout>)> = changed
             .into_iter()
             .filter_map(|(old, new)| Some((old.or(new)?.id, new.map(|table| table.layout()))))
-            .chain(old.tables_to_convert(&state).map(|table| (table.id, Some(table.layout()))))
+            .chain(old.tables_to_reindex(&state).map(|table| (table.id, Some(table.layout()))))
             .collect();
         batch.set_purpose(if frees { Purpose::Freeing } else { Purpose::Maintaining });
         // A write that runs now must not store anything in a tree after it was dropped.
@@ -377,7 +406,6 @@ impl Catalog {
         if let Some(password) = author.and_then(Principal::password) {
             password.follow(&old, &new);
         }
-        self.tables.set_upgrading(new.keeps_previous_indexes());
         for observer in self.observers.read().iter() {
             observer.changed(&old, &new, author);
         }

@@ -9,7 +9,7 @@ use photondb_storage::{Snapshot, StorageError};
 use photondb_table::cold::{ColdError, FlushPolicy, LOCAL_STORAGE, StorageDefinition, StorageKind, Storages};
 
 use crate::catalog::{Applied, CatalogEditor};
-use crate::codec::{self, METADATA_TREE};
+use crate::codec::{self, FORMAT_VERSION_COLD_TIER, FORMAT_VERSION_RESHAPINGS, METADATA_TREE};
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
 use crate::model::Table;
@@ -118,11 +118,11 @@ pub(crate) fn put_storage(edit: &mut Edit, storage: StorageDefinition) -> Result
         ))
         .into());
     }
-    edit.require_cold_tier_level()?;
+    edit.state.require_format(FORMAT_VERSION_COLD_TIER);
     if storage.is_encrypted.is_some() {
-        edit.require_reshaping_level("Storages with `ENCRYPTED`")?;
+        edit.state.require_format(FORMAT_VERSION_RESHAPINGS);
     }
-    storages(edit)?.check_new(&storage, edit.state.allows_service_options())?;
+    storages(edit)?.check_new(&storage)?;
     for user in [None, Some("user")] {
         storage.directory("db", "table", user)?;
     }
@@ -152,7 +152,7 @@ pub(crate) fn drop_storage(edit: &mut Edit, name: &Text) -> Result<()> {
 
 pub(crate) fn set_policy(edit: &mut Edit, table: &mut Table, policy: Option<FlushPolicy>) -> Result<()> {
     if let Some(policy) = &policy {
-        edit.require_cold_tier_level()?;
+        edit.state.require_format(FORMAT_VERSION_COLD_TIER);
         // It must be readable again.
         FlushPolicy::parse(&policy.describe())?;
         if table.view.is_some() {

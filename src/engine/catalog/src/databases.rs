@@ -6,7 +6,7 @@ use photondb_base::DatabaseId;
 use photondb_datum::Text;
 
 use crate::catalog::{Applied, CatalogEditor, new_uuid};
-use crate::codec;
+use crate::codec::{self, FORMAT_VERSION_ACCESS};
 use crate::command::{Command, DatabaseChoice, Edit};
 use crate::credential::AUTH_DATABASE;
 use crate::error::CatalogError;
@@ -145,7 +145,7 @@ pub(crate) fn remove(edit: &mut Edit, choice: &DatabaseChoice) -> Result<(), Cat
 fn put(edit: &mut Edit, database: Database) -> Result<(), CatalogError> {
     if database.name.as_str() == AUTH_DATABASE {
         // An earlier version would open it to global grants.
-        edit.require_access_level("API keys and accounts")?;
+        edit.state.require_format(FORMAT_VERSION_ACCESS);
     }
     codec::put_database(&mut edit.batch, &database);
     edit.state.put_database(Arc::new(database));

@@ -7,6 +7,8 @@
 //!   cache in the same tree, and only valid for the version of the state that it contains.
 //! * Readers use immutable states. Each command creates a new one.
 //! * A tree belongs to at most one table or index, and its number is never reused.
+//! * Only a move changes the groups of a table, and each change of a partitioned table raises the version that they compare.
+//! * The pending indexes of a table belong to the transaction that holds it, and stay until that ends or gives them up.
 //!
 //! Does not know about: execution of queries, the documents in the tables, the network.
 //!
@@ -38,6 +40,7 @@ mod error;
 mod expiry;
 pub mod graphql;
 mod indexes;
+mod invariants;
 mod levels;
 mod listing;
 mod load;
@@ -92,7 +95,7 @@ pub use derived::CLOSED_TO;
 pub use error::{CatalogError, ErrorClass};
 pub use expiry::{Expiry, TimeToLive, TimeToLiveError};
 pub use indexes::{IndexOptions, WriteHookChange};
-pub use levels::{LEVEL, LEVEL_ENVELOPES, has_parallel_commits, store_first_settings, stored_level};
+pub use levels::{LEVEL, OLDEST_LEVEL, store_first_settings, stored_level};
 pub use model::{
     CacheSetting, ClusterConfig, Database, DatabaseKind, Index, Server, ServerId, ShardConfig, Table, User,
     WriteAcks, WriteHookConfig,
@@ -104,7 +107,7 @@ pub use partitions::{
     stored_version,
 };
 pub use permissions::{Grants, Permission, Permissions, PermissionsEdit, PermissionsError, Scope};
-pub use placement::{DEFAULT_TAG, Replicas};
+pub use placement::{DEFAULT_TAG, Replicas, Shortfall};
 pub use principal::Principal;
 pub use profiles::UserProfile;
 pub use replica_moves::ReplicaMoves;
@@ -120,5 +123,5 @@ pub use state::{ClusterMember, SYSTEM_DATABASE, SYSTEM_DATABASE_ID, State};
 pub use sync::{SyncEdit, SyncSettings};
 pub use tables::{TableChange, TableEdit, TableOptions};
 pub use temporary::{is_temporary_database, temporary_database_name};
-pub use users::{ADMIN, ITERATIONS_MAX, Password, UserChange, UserSettings, changes_users};
+pub use users::{ADMIN, ITERATIONS_MAX, Password, UserChange, UserSettings, app_user_row, changes_users};
 pub use view::{DependentView, ViewDefinition, ViewRule, ViewRuleError};

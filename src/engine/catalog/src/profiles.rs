@@ -7,7 +7,7 @@ use photondb_datum::{Datum, Text};
 
 use crate::catalog::{Applied, CatalogEditor, new_credentials};
 use crate::chunked_map::ChunkedMap;
-use crate::codec::{read_user, user_record, whole};
+use crate::codec::{FORMAT_VERSION_DECLARATIONS, read_user, user_record, whole};
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
 use crate::model::User;
@@ -105,7 +105,7 @@ impl CatalogEditor<'_> {
 }
 
 pub(crate) fn replace(edit: &mut Edit, users: Vec<(Option<Arc<User>>, User)>) -> Result<()> {
-    edit.require_declarations_level()?;
+    edit.state.require_format(FORMAT_VERSION_DECLARATIONS);
     for (expected, user) in users {
         let linked = user.profile.oauth.as_ref().and_then(|subject| edit.state.linked_users.get(subject));
         if edit.state.user(&user.name) != expected.as_ref() || linked.is_some_and(|name| *name != user.name) {
@@ -124,7 +124,6 @@ pub(crate) fn replace(edit: &mut Edit, users: Vec<(Option<Arc<User>>, User)>) ->
 }
 
 pub(crate) fn disconnect(edit: &mut Edit, name: &str, now_ms: u64) -> Result<()> {
-    edit.state.check_disconnections_level()?;
     let mut user = User::clone(&*users::find(edit, name)?);
     let earliest_ms = user.profile.disconnected_at_ms.map_or(0, |last_ms| last_ms + 1);
     user.profile.disconnected_at_ms = Some(now_ms.max(earliest_ms));

@@ -2,14 +2,13 @@
 
 use photondb_base::{IndexId, TableId, TreeId};
 use photondb_datum::{Datum, Text, packed};
-use photondb_table::{IndexLayout, RollupError, RollupRule, RollupSetup};
+use photondb_table::{IndexLayout, RollupRule, RollupSetup};
 
 use crate::codec::{
     FORMAT_VERSION_NAMED_KINDS, FORMAT_VERSION_RESUMED_ROLLUPS, FORMAT_VERSION_ROLLUP_SETUPS,
 };
 use crate::command::Edit;
 use crate::error::CatalogError;
-use crate::levels::LEVEL_ROLLUP_SETUPS;
 use crate::model::Table;
 use crate::rollup_targets::{check_target, named, writer_of};
 use crate::state::State;
@@ -69,7 +68,6 @@ pub(crate) fn set(
             None => {
                 let setup = new_setup(&edit.state, table, &rule)?;
                 if rule.resume {
-                    edit.state.check_resumed_rollups_level()?;
                     edit.state.require_format(FORMAT_VERSION_RESUMED_ROLLUPS);
                 }
                 let rule = RollupRule { resume: false, ..rule };
@@ -91,11 +89,8 @@ pub(crate) fn set(
 /// The setup of a new rollup of a table. It must fit the rollup that writes the table, and those of its own target.
 fn new_setup(state: &State, table: &Table, rule: &RollupRule) -> Result<RollupSetup, CatalogError> {
     check_target(state, table, &rule.into)?;
-    let mut setup =
+    let setup =
         RollupSetup::new(rule, state.source_rollup(table).map(|source| (&source.rule, &source.setup)))?;
-    if state.is_member && state.level < LEVEL_ROLLUP_SETUPS {
-        setup = setup.in_first_version(rule).ok_or(RollupError::NotUpgraded)?;
-    }
     for next in named(state, table.database, &rule.into)?.iter().flat_map(|target| &target.rollups) {
         next.setup.check_source(&next.rule, (rule, &setup))?;
     }

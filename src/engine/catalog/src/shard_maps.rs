@@ -19,7 +19,6 @@ use crate::catalog::{Applied, Catalog, CatalogEditor, new_uuid};
 use crate::codec::FORMAT_VERSION_SHARD_MAPS;
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
-use crate::levels::LEVEL_SHARD_MAPS;
 use crate::model::{ShardConfig, Table};
 use crate::replica_moves::{self, ReplicaMoves};
 use crate::tables::store;
@@ -75,8 +74,7 @@ pub(crate) fn update(edit: &mut Edit, table: &Table, starts: Starts) -> Result<(
     if table.partitioning.is_used() {
         return Ok(());
     }
-    let is_possible = edit.state.is_member && edit.state.level >= LEVEL_SHARD_MAPS;
-    let needs_map = is_possible && table.shards.len() > 1;
+    let needs_map = edit.state.is_member && table.shards.len() > 1;
     if !needs_map && edit.state.format_version < FORMAT_VERSION_SHARD_MAPS {
         return Ok(());
     }

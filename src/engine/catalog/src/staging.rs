@@ -5,7 +5,7 @@
 
 use photondb_base::{DatabaseId, IndexId, TableId};
 use photondb_datum::Text;
-use photondb_table::Tables;
+use photondb_table::{TableError, Tables};
 
 use crate::catalog::{Catalog, CatalogEditor};
 use crate::command::{Command, Edit, TableChoice};
@@ -28,17 +28,47 @@ pub(crate) fn is_staged(name: &str) -> bool {
 }
 
 impl CatalogEditor<'_> {
-    /// Creates a staged table. The caller must [publish](Command::PublishTable) or drop it.
-    pub fn stage_table(&self, id: TableId, database: &str, options: TableOptions) -> Result<()> {
-        let command = Command::CreateTable {
+    /// Creates a staged table, which may be the copy of an `original`. The caller must [publish](Command::PublishTable) or drop it.
+    ///
+    /// The copy of a partitioned table is in its groups when this returns, also in a branch, so its rows never reach the root.
+    pub fn stage_table(
+        &self,
+        id: TableId,
+        database: &str,
+        options: TableOptions,
+        original: Option<TableId>,
+    ) -> Result<()> {
+        let stays_partitioned = options.partition.is_some();
+        let creation = |database| Command::CreateTable {
             id,
-            database: database.into(),
+            database,
             name: format!("{PREFIX}{id}").into(),
             options: Box::new(options),
             expiry: IndexId(id.0),
             rollups: Vec::new(),
         };
-        self.execute(command).map(drop)
+
+        let pending = self.catalog.pending.as_ref();
+        let stored = pending.map_or_else(|| self.catalog.state(), |pending| pending.base());
+        let partitioned = original.filter(|original| stays_partitioned && stored.is_partitioned(*original));
+        let Some(original) = partitioned.and_then(|original| stored.table_by_id(original)) else {
+            return self.execute(creation(database.into())).map(drop);
+        };
+
+        // A branch may know the database by another name, or have moved the original.
+        let creation = creation(stored.database_name(original));
+        match pending {
+            Some(pending) => pending.stage(self.catalog, id, creation)?,
+            None => drop(self.execute(creation)?),
+        }
+        if self.catalog.state().is_partitioned(id) {
+            return Ok(());
+        }
+
+        // If this fails, the end of the branch or the next leader drops it.
+        drop(self.drop_table_by_id(id));
+        TableError::check_cancelled()?;
+        Err(TableError::unavailable("The partitions for a copy of the table are not available.").into())
     }
 }
 
@@ -71,7 +101,8 @@ pub(crate) fn publish(edit: &mut Edit, id: TableId, name: Text, replaced: Option
         dependents = views::take_dependents(edit, &old)?;
         copy_grants(edit, old.database, old.id, id);
         tables::remove(edit, &TableChoice::Id(old.id))?;
-        table.inherit_former_columns(&edit.state, &old);
+        table.database = old.database;
+        table.inherit_former_columns(&old);
         table.write_hook.clone_from(&old.write_hook);
         table.graphql.clone_from(&old.graphql);
         table.durability = old.durability;

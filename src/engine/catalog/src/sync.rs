@@ -4,6 +4,7 @@ use photondb_base::TreeId;
 use photondb_datum::{Datum, DatumRef, Text};
 use photondb_table::{ChangeLogLayout, DeclarationLayout, MergeRules, Retention};
 
+use crate::codec::FORMAT_VERSION_SYNC;
 use crate::command::Edit;
 use crate::error::CatalogError;
 use crate::model::{Index, Table};
@@ -91,7 +92,10 @@ pub(crate) fn set(edit: &mut Edit, table: &mut Table, changes: SyncEdit) -> Resu
         table.primary_key = primary_key;
         table.sync.is_replica = true;
     }
-    if table.sync == SyncSettings::default() { Ok(()) } else { edit.require_sync_level() }
+    if table.sync != SyncSettings::default() {
+        edit.state.require_format(FORMAT_VERSION_SYNC);
+    }
+    Ok(())
 }
 
 /// Drops the change log, so that all its positions are lost. With a retention, it begins a new one.

@@ -11,7 +11,7 @@ use photondb_table::cold::FlushPolicy;
 use photondb_table::{Durability, RollupRule};
 
 use crate::catalog::{Applied, Catalog, CatalogEditor, new_uuid};
-use crate::codec;
+use crate::codec::{self, FORMAT_VERSION_LONG_KEYS};
 use crate::cold;
 use crate::command::{Command, Edit, TableChoice};
 use crate::declarations::{self, Definition};
@@ -294,7 +294,7 @@ pub(crate) fn create(
     };
     check_shards(&shards)?;
     if options.long_keys {
-        edit.require_long_keys_level()?;
+        edit.state.require_format(FORMAT_VERSION_LONG_KEYS);
     }
     let is_in_memory = options.declarations.declarations.is_in_memory();
     let mut new_tree = || if is_in_memory { in_memory(edit.new_tree()) } else { edit.new_tree() };
@@ -372,7 +372,7 @@ pub(crate) fn configure(
     table.write_acks = changes.write_acks.unwrap_or(table.write_acks);
     table.data = changes.data.unwrap_or(table.data);
     if changes.allows_long_keys {
-        edit.require_long_keys_level()?;
+        edit.state.require_format(FORMAT_VERSION_LONG_KEYS);
         table.long_keys = true;
     }
     if let Some(ttl) = changes.ttl
@@ -397,7 +397,7 @@ pub(crate) fn configure(
     if let Some(definition) = changes.declarations {
         declarations::confirm(edit, &mut table, definition, proposal)?;
     }
-    table.add_former_columns(&edit.state, &changes.former_columns);
+    table.add_former_columns(&changes.former_columns);
     changes.partition.map_or(Ok(()), |by| crate::partitions::set(edit, &mut table, by))?;
     if let Some(shards) = changes.shards {
         check_shards(&shards)?;

@@ -8,7 +8,7 @@ use photondb_scram::ScramCredentials;
 use photondb_storage::{Batch, Operation};
 
 use crate::catalog::{Applied, CatalogEditor, new_credentials, new_uuid};
-use crate::codec;
+use crate::codec::{self, FORMAT_VERSION_ACCESS};
 use crate::command::{Command, Edit, NewPassword};
 use crate::credential::APP;
 use crate::declarations::function_users;
@@ -22,6 +22,9 @@ use crate::state::State;
 
 /// The user that always exists and has all permissions.
 pub const ADMIN: &str = "admin";
+
+/// The role with which [`APP`] is created.
+const APP_ROLE: Role = Role::User;
 
 /// Maximum number of iterations for a password, because it determines the duration of logins.
 pub const ITERATIONS_MAX: u32 = 1_000_000;
@@ -50,6 +53,12 @@ pub struct UserSettings<'a> {
     pub role: Option<Role>,
     /// When the user was deleted, in milliseconds since 1970.
     pub deleted_at_ms: Option<u64>,
+}
+
+/// The row of the table `users` that creates [`APP`], for those who do not have the leader's catalog. They have to discard its
+/// password, so that only keys and tokens act as this user.
+pub fn app_user_row<V: From<&'static str>>(password: V) -> [(&'static str, V); 3] {
+    [("id", APP.into()), ("password", password), ("role", APP_ROLE.name().into())]
 }
 
 /// A user before and after a command.
@@ -97,7 +106,7 @@ impl CatalogEditor<'_> {
     pub fn create_app_user(&self) -> Result<Applied<UserChange>, CatalogError> {
         let text = format!("{:032x}", new_uuid(self.catalog.random.as_ref()));
         let password = Some(Password { text: &text, iterations: None });
-        self.put_user(APP, UserSettings { password, role: Some(Role::User), deleted_at_ms: None })
+        self.put_user(APP, UserSettings { password, role: Some(APP_ROLE), deleted_at_ms: None })
     }
 
     /// Sets or removes the role of a user.
@@ -181,7 +190,7 @@ pub(crate) fn put(
         if name.as_str() == ADMIN {
             return Err(CatalogError::AdminDrop);
         }
-        edit.require_access_level("Deleted users")?;
+        edit.state.require_format(FORMAT_VERSION_ACCESS);
         store(edit, User { deleted_at_ms, ..(*user).clone() });
     }
     Ok(())
@@ -192,7 +201,7 @@ pub(crate) fn set_role(edit: &mut Edit, name: &str, role: Option<Role>) -> Resul
         return Err(CatalogError::AdminGrant);
     }
     let old = find(edit, name)?;
-    edit.require_access_level("Roles")?;
+    edit.state.require_format(FORMAT_VERSION_ACCESS);
     store(edit, User { role, ..(*old).clone() });
     Ok(())
 }
@@ -222,7 +231,7 @@ pub(crate) fn grant(
     let mut permissions = user.grants.at(scope);
     changes.apply(&mut permissions);
     if permissions.delete.is_some() {
-        edit.require_access_level("Grants of `delete`")?;
+        edit.state.require_format(FORMAT_VERSION_ACCESS);
     }
     if permissions.owner == Some(true) && user.grants.at(scope).owner != Some(true) {
         // There is at most one owner.

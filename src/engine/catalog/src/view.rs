@@ -98,11 +98,6 @@ pub enum ViewRuleError {
         /// The table or the index.
         what: String,
     },
-    /// Servers of the cluster may not know views.
-    #[error(
-        "Views need all servers to have this version. When they do, run `photondb cluster finish-upgrade`."
-    )]
-    NotUpgraded,
 }
 
 impl ViewRule {

@@ -14,7 +14,6 @@ use crate::catalog::{Catalog, new_uuid};
 use crate::codec::FORMAT_VERSION_VIEWS;
 use crate::command::Edit;
 use crate::error::CatalogError;
-use crate::levels::LEVEL_VIEWS;
 use crate::model::Table;
 use crate::rollup_targets::{named, writer_of};
 use crate::state::State;
@@ -57,9 +56,6 @@ pub(crate) fn set(edit: &mut Edit, source: TableId, views: Vec<ViewDefinition>) 
         remove(edit, old.target)?;
     }
     for new in views.iter().filter(|new| !former.iter().any(|old| is_same(old, new))) {
-        if edit.state.is_member && edit.state.level < LEVEL_VIEWS {
-            return Err(ViewRuleError::NotUpgraded.into());
-        }
         match edit.state.table_by_id(new.target).cloned() {
             None => create_target(edit, source, new)?,
             Some(target) => {

@@ -43,8 +43,8 @@ impl ColdStores for ParquetStores {
         }))
     }
 
-    fn check_new(&self, definition: &StorageDefinition, is_upgraded: bool) -> Result<(), ColdError> {
-        storage::check_new(definition, is_upgraded)
+    fn check_new(&self, definition: &StorageDefinition) -> Result<(), ColdError> {
+        storage::check_new(definition)
     }
 
     fn limit_caches(&self, bytes_max: u64) -> u64 {

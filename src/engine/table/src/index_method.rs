@@ -113,13 +113,8 @@ pub trait IndexMethod: Send + Sync {
         false
     }
 
-    /// The previous version of the method, if this one can also search its entries.
-    fn previous(&self) -> Option<&PreviousVersion> {
-        None
-    }
-
     /// Whether an index that was built completely has the entries of this version of the method. If not, it is
-    /// converted from the [previous](Self::previous) one, or built again. Called when its table is first used.
+    /// built again. Called when its table is first used.
     fn is_current(&self, _index: &IndexReader<'_>) -> Result<bool, TableError> {
         Ok(true)
     }
@@ -128,19 +123,6 @@ pub trait IndexMethod: Send + Sync {
     fn check(&self, entry: &IndexEntry, stored: Option<&[u8]>) -> bool {
         stored == Some(&entry.payload)
     }
-}
-
-/// The previous version of a method. An index of it remains usable while it is converted: it has the entries of both
-/// versions until those that [`IndexMethod::build`] returns make it current.
-pub struct PreviousVersion {
-    /// Writes and recognizes the old entries.
-    pub method: Arc<dyn IndexMethod>,
-    /// The keys of the old entries of documents.
-    pub keys: Vec<KeyRange>,
-    /// The keys of the new entries of documents, none of which is among `keys`.
-    pub new_keys: Vec<KeyRange>,
-    /// Whether servers of that version accept the options of the index.
-    pub knows_options: bool,
 }
 
 /// What an index contains: the value that its function returns for a document, in the form that its

@@ -131,9 +131,10 @@ pub use function::{
 };
 pub use index_method::{
     DocumentFilter, DocumentValues, IndexDefinition, IndexEntries, IndexEntry, IndexMatch, IndexMethod,
-    IndexReader, IndexValue, PreviousVersion, StoredEntry,
+    IndexReader, IndexValue, StoredEntry,
 };
 pub use layout::{ExpiryLayout, IndexLayout, TableLayout, TableLayouts};
+pub use local::{Attempted, Precedence, Turn, repeat_after_conflicts};
 pub use local::{ChangeLog, ChangeLogExtent, ChangeLogSnapshot, LoggedChanges};
 pub use local::{Classifier, FieldCensus, FieldKinds, VALUE_KINDS};
 pub use local::{CommitHook, Deferrals, NestedStatement, RebaseError, RowLock, RowModes};

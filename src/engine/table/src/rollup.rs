@@ -97,11 +97,6 @@ pub enum RollupError {
         /// The target of the new rollup.
         table: String,
     },
-    /// Servers of the cluster may not know a feature of the rule.
-    #[error(
-        "Paths, calendar windows and rollups of rollups need all servers to have this version. When they do, run `photondb cluster finish-upgrade`."
-    )]
-    NotUpgraded,
 }
 
 impl RollupRule {

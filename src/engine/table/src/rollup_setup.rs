@@ -57,16 +57,6 @@ impl RollupSetup {
         Ok(setup)
     }
 
-    /// The same setup for servers that only know version 1. `None` if they cannot apply the rule.
-    pub fn in_first_version(&self, rule: &RollupRule) -> Option<Self> {
-        let is_known = self.input == Input::Documents && rule.unit.is_none() && !rule.has_dots();
-        is_known.then(|| Self {
-            windows: self.windows.clone(),
-            input: Input::TopLevelFields,
-            resumes: self.resumes,
-        })
-    }
-
     /// Whether it has version 1, which neither follows paths nor merges summaries.
     pub fn is_first_version(&self) -> bool {
         self.input == Input::TopLevelFields

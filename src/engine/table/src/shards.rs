@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use photondb_base::{IndexId, IndexKind, LogPosition, TableId};
+use photondb_base::progress::Tracker;
+use photondb_base::{GroupId, IndexId, IndexKind, LogPosition, TableId};
 use photondb_datum::{Datum, Reshaping, Text};
 use photondb_storage::Acknowledgement;
 
@@ -100,12 +101,12 @@ pub trait Shards: Send + Sync {
     fn subscribe(&self, table: TableId, subscriber: Arc<dyn Subscriber>) -> Result<Subscription, TableError>;
 
     /// The group that has an encoded primary key, if the table is partitioned.
-    fn partition_of(&self, _table: TableId, _key: &[u8]) -> Result<Option<u64>, TableError> {
+    fn partition_of(&self, _table: TableId, _key: &[u8]) -> Result<Option<GroupId>, TableError> {
         Ok(None)
     }
 
     /// Like [`Shards::snapshot`] for a reader of one partition. The others need not be available.
-    fn partition_snapshot(&self, table: TableId, _group: u64) -> Result<ReadSnapshot, TableError> {
+    fn partition_snapshot(&self, table: TableId, _group: GroupId) -> Result<ReadSnapshot, TableError> {
         self.snapshot(table)
     }
 
@@ -164,11 +165,6 @@ pub trait Shards: Send + Sync {
     /// The progress of building an index.
     fn index_progress(&self, table: TableId, index: IndexId) -> Result<IndexProgress, TableError>;
 
-    /// The indexes that still have entries of an earlier version, because their conversion has failed.
-    fn failed_conversions(&self) -> Vec<(TableId, IndexId)> {
-        Vec::new()
-    }
-
     /// Number of documents that an index omits because their value is wrong for it, such as a vector of
     /// another length. `None` if this kind of index does not count them.
     fn index_skipped(&self, _table: TableId, _index: IndexId) -> Result<Option<u64>, TableError> {
@@ -198,6 +194,12 @@ pub trait Shards: Send + Sync {
 
 /// Opening, changing and closing tables. The catalog calls it.
 pub trait Tables: Send + Sync {
+    /// Lists the work on these tables in the tracker of a server. Called once, before anything is served.
+    fn track_with(&self, tracker: Arc<Tracker>);
+
+    /// Where the work on these tables is listed.
+    fn tracker(&self) -> &Arc<Tracker>;
+
     /// Serves the tables of `layouts`, whose indexes must be ready and whose documents must not
     /// expire; all others must be open. Each is opened when it is first used, with its layout at that
     /// time. Called once, before anything is served.
@@ -273,10 +275,6 @@ pub trait Tables: Send + Sync {
     /// Sets the observer of index builds. Called once, before tables are opened.
     fn observe_indexes(&self, observer: Arc<dyn IndexObserver>);
 
-    /// Sets whether the cluster is being upgraded. Meanwhile, indexes have the entries of the
-    /// [previous version](IndexMethod::previous) of their methods. Called before tables are opened, and when it changes.
-    fn set_upgrading(&self, _is_upgrading: bool) {}
-
     /// Ends subscriptions and index builds. Called before the process ends.
     fn shut_down(&self) {}
 
@@ -333,10 +331,10 @@ pub struct IndexProgress {
     pub rows_processed: u64,
     /// Number of documents to process during a build.
     pub rows_total: u64,
-    /// Whether searches use the entries of an earlier version, because they have not been converted yet.
+    /// Whether searches use the entries of an earlier format. Only a server of 0.1.5 reports that.
     pub outdated: bool,
     /// Why the index cannot be used: its function cannot be loaded, or its build has failed. If it is ready, why its
-    /// conversion has failed, or why its view or rollup is not updated. It quotes no documents.
+    /// view or rollup is not updated. It quotes no documents.
     pub error: Option<String>,
     /// The error with the values and keys that have caused it. Only for users who may read the table.
     pub error_with_values: Option<RefusedRow>,

@@ -4,10 +4,8 @@ use std::sync::Arc;
 
 use crate::characters::Class;
 use crate::custom::{self, AnalyzerError, CustomAnalyzer};
-use crate::first_analyzer::FirstAnalyzer;
 use crate::folding::{plain, plain_emoji, without_case, without_iota_subscript};
 use crate::language::Language;
-use crate::layout::Version;
 use crate::limits::WORD_BYTES_MAX;
 use crate::tokens::{Token, Tokens};
 
@@ -72,8 +70,6 @@ impl Terms {
 /// Divides texts into words, and finds their terms.
 pub(crate) struct Analyzer {
     language: Option<Language>,
-    /// Replaces all rules for an index of version 1.
-    first: Option<FirstAnalyzer>,
     terms: Terms,
     /// Replaces all rules.
     custom: Option<Arc<dyn CustomAnalyzer>>,
@@ -83,9 +79,8 @@ pub(crate) struct Analyzer {
 
 impl Analyzer {
     /// An analyzer for texts in a language. Without one, words keep their endings.
-    pub(crate) fn new(language: Option<Language>, version: Version) -> Self {
-        let first = (version == Version::First).then(|| FirstAnalyzer::new(language));
-        Self { language, first, terms: Terms::default(), custom: None, error: None }
+    pub(crate) fn new(language: Option<Language>) -> Self {
+        Self { language, terms: Terms::default(), custom: None, error: None }
     }
 
     pub(crate) fn with_custom(self, custom: Option<Arc<dyn CustomAnalyzer>>) -> Self {
@@ -97,7 +92,7 @@ impl Analyzer {
         self.error.take().map_or(Ok(()), Err)
     }
 
-    /// The words of a text of any length, in an index of the current version.
+    /// The words of a text of any length.
     pub(crate) fn stream<'a>(&mut self, text: &'a str) -> impl Iterator<Item = Token> + use<'a> {
         let mut custom = self.custom_tokens(text).map(Vec::into_iter);
         let mut built_in = Tokens::new(text);
@@ -121,13 +116,7 @@ impl Analyzer {
 
     /// The words of a short text.
     pub(crate) fn tokens(&mut self, text: &str) -> Vec<Token> {
-        let Some(first) = &mut self.first else { return self.stream(text).collect() };
-        let mut tokens = Vec::new();
-        first.each_word(text, &mut |_, place| {
-            let class = text[place.clone()].chars().next().map_or(Class::Letter, Class::of);
-            tokens.push(Token { place, class, term: None });
-        });
-        tokens
+        self.stream(text).collect()
     }
 
     /// The terms of a word in a text.
@@ -136,9 +125,6 @@ impl Analyzer {
         self.terms.clear();
         if let Some(term) = &token.term {
             self.terms.form.push_str(term);
-        } else if let Some(first) = &mut self.first {
-            self.terms.form.push_str(first.comparable_prefix(word));
-            self.terms.stem.push_str(first.comparable(word));
         } else if word.is_ascii() && !(self.is_turkish() && word.contains('I')) {
             self.terms.form.push_str(&word[..word.len().min(STEMMED_BYTES_MAX + 1)]);
             self.terms.form.make_ascii_lowercase();
@@ -189,7 +175,7 @@ mod tests {
     use super::*;
 
     fn forms(text: &str) -> Vec<String> {
-        let mut analyzer = Analyzer::new(None, Version::Second);
+        let mut analyzer = Analyzer::new(None);
         Tokens::new(text).map(|token| analyzer.terms(text, &token).form.clone()).collect()
     }
 

@@ -8,9 +8,8 @@ use photondb_table::{IndexEntry, IndexValue, RowError};
 
 use crate::analyzer::{Analyzer, Terms};
 use crate::custom::AnalyzerError;
-use crate::first_analyzer::FirstAnalyzer;
-use crate::layout::{FORM_END, SKIPPED_KEY, STEM_END, Version};
-use crate::limits::{DOCUMENT_TERMS_MAX, FIRST_ENTRIES_MAX};
+use crate::layout::{FORM_END, SKIPPED_KEY, STEM_END, TERM_MARK};
+use crate::limits::DOCUMENT_TERMS_MAX;
 use crate::{payload, statistics};
 
 /// Calls `visit` for each text of an indexed value: a string, or an array of strings and further arrays.
@@ -51,28 +50,14 @@ pub(crate) fn each_word(value: &Datum, analyzer: &mut Analyzer, visit: &mut dyn 
 pub(crate) fn entries(
     value: &Datum,
     mut analyzer: Analyzer,
-    version: Version,
     out: &mut Vec<IndexValue>,
 ) -> Result<(), RowError> {
     let mut terms = DocumentTerms::default();
-    match version {
-        Version::First => {
-            let (mut analyzer, mut position) = (FirstAnalyzer::new(analyzer.language()), 0);
-            each_text(value, &mut |text| {
-                analyzer.each_word(text, &mut |word, _| {
-                    terms.add(word, STEM_END, position);
-                    terms.length += 1;
-                    position += 1;
-                });
-                position += 1;
-            });
-        }
-        Version::Second => each_word(value, &mut analyzer, &mut |word, position| {
-            word.stems().for_each(|stem| terms.add(stem, STEM_END, position));
-            word.separate_form().into_iter().for_each(|form| terms.add(form, FORM_END, position));
-            terms.length += 1;
-        }),
-    }
+    each_word(value, &mut analyzer, &mut |word, position| {
+        word.stems().for_each(|stem| terms.add(stem, STEM_END, position));
+        word.separate_form().into_iter().for_each(|form| terms.add(form, FORM_END, position));
+        terms.length += 1;
+    });
     let is_rejected = match analyzer.check() {
         Ok(()) => false,
         Err(AnalyzerError::Rejected(_)) => true,
@@ -82,15 +67,11 @@ pub(crate) fn entries(
         return Ok(());
     }
     terms.sort();
-    if is_rejected || version == Version::Second && terms.has_more_than(DOCUMENT_TERMS_MAX) {
+    if is_rejected || terms.has_more_than(DOCUMENT_TERMS_MAX) {
         out.push(IndexValue::Raw(IndexEntry::new(SKIPPED_KEY, Vec::new())));
         return Ok(());
     }
-    let start = out.len();
-    terms.write(version, out);
-    if version == Version::First {
-        out.truncate(start + FIRST_ENTRIES_MAX);
-    }
+    terms.write(out);
     Ok(())
 }
 
@@ -153,15 +134,15 @@ impl DocumentTerms {
         self.occurrences.len() > terms && self.groups().count() > terms
     }
 
-    fn write(&self, version: Version, out: &mut Vec<IndexValue>) {
+    fn write(&self, out: &mut Vec<IndexValue>) {
         // All entries share one buffer.
         let mut buffer = BytesMut::new();
-        statistics::write_keys(version, self.length, &mut buffer);
+        statistics::write_keys(self.length, &mut buffer);
         let counts_end = buffer.len();
         let mut places: Vec<(Range<usize>, usize)> = Vec::new();
         for group in self.groups() {
             let start = buffer.len();
-            buffer.extend_from_slice(version.term_mark());
+            buffer.extend_from_slice(TERM_MARK);
             buffer.extend_from_slice(group[0].term(&self.text));
             let key = start..buffer.len();
             payload::write(self.length, group.iter().map(|occurrence| occurrence.position), &mut buffer);
@@ -182,11 +163,10 @@ mod tests {
     use super::*;
     use crate::language::Language;
 
-    fn stored(version: Version) -> Vec<(Vec<u8>, Vec<u8>)> {
+    fn stored() -> Vec<(Vec<u8>, Vec<u8>)> {
         let (value, mut out) =
             (Datum::array([Datum::string("Ships ship"), Datum::string("ship")]), Vec::new());
-        entries(&value, Analyzer::new(Language::named("english"), version), version, &mut out)
-            .expect("entries");
+        entries(&value, Analyzer::new(Language::named("english")), &mut out).expect("entries");
         let bytes = |value| match value {
             IndexValue::Raw(entry) => (entry.key.to_vec(), entry.payload.to_vec()),
             IndexValue::Datum(datum) => panic!("{datum:?}"),
@@ -196,12 +176,11 @@ mod tests {
 
     #[test]
     fn entries_have_the_documented_format() {
-        assert_eq!(stored(Version::First), [(vec![1, 0, 3], vec![]), (b"ship\0".to_vec(), vec![3, 0, 1, 2])]);
-        let second = [
+        let expected = [
             (vec![0xf9, 0, 3], vec![]),
             (b"\xfaship\0".to_vec(), vec![3, 1, 1, 0, 1]),
             (b"\xfaships\x01".to_vec(), vec![3, 1]),
         ];
-        assert_eq!(stored(Version::Second), second);
+        assert_eq!(stored(), expected);
     }
 }

@@ -187,11 +187,10 @@ fn escape(text: &str, out: &mut String) {
 mod tests {
     use super::*;
     use crate::language::Language;
-    use crate::layout::Version;
     use crate::query::Rules;
 
     fn excerpts(query: &str, value: Datum) -> Vec<Option<String>> {
-        let mut analyzer = Analyzer::new(Language::named("english"), Version::Second);
+        let mut analyzer = Analyzer::new(Language::named("english"));
         let rules = Rules { is_ranked: true, ..Rules::default() };
         let query = Query::parse(&Datum::string(query), &mut analyzer, rules).expect("a query");
         let excerpts = Highlighter::new(&query, analyzer, &Style::default()).excerpts(&value);

@@ -1,10 +1,9 @@
 //! Languages whose word forms are reduced to their stems.
 
 use std::borrow::Cow;
-use std::panic::{UnwindSafe, catch_unwind};
+use std::panic::catch_unwind;
 
 use frostem::{Algorithm, Stemmer};
-use rust_stemmers::Algorithm as FirstAlgorithm;
 
 use crate::folding::base_letter;
 
@@ -14,13 +13,11 @@ pub struct Language {
     /// The English name in lower case.
     pub name: &'static str,
     algorithm: Algorithm,
-    /// The stemmer of indexes of version 1.
-    pub(crate) first_algorithm: FirstAlgorithm,
 }
 
 macro_rules! languages {
     ($($name:literal $algorithm:ident),*) => {
-        [$(Language { name: $name, algorithm: Algorithm::$algorithm, first_algorithm: FirstAlgorithm::$algorithm }),*]
+        [$(Language { name: $name, algorithm: Algorithm::$algorithm }),*]
     };
 }
 
@@ -43,9 +40,10 @@ impl Language {
         &LANGUAGES
     }
 
-    /// The stem of a word in lower case.
+    /// The stem of a word in lower case. A word remains as it is if it consists only of endings, or if the stemmer fails.
     pub(crate) fn stem(self, word: &str) -> Cow<'_, str> {
-        stem_or_word(word, || Stemmer::new(self.algorithm).stem(word))
+        let stem = catch_unwind(|| Stemmer::new(self.algorithm).stem(word));
+        stem.ok().filter(|stem| !stem.is_empty()).unwrap_or(Cow::Borrowed(word))
     }
 
     /// Whether the stemmer recognizes endings by their accents, so that it needs words as they are written.
@@ -114,14 +112,6 @@ impl Language {
             _ => false,
         }
     }
-}
-
-/// The result of a stemmer. A word remains as it is if it consists only of endings, or if the stemmer fails.
-pub(crate) fn stem_or_word<'a>(
-    word: &'a str,
-    stem: impl FnOnce() -> Cow<'a, str> + UnwindSafe,
-) -> Cow<'a, str> {
-    catch_unwind(stem).ok().filter(|stem| !stem.is_empty()).unwrap_or(Cow::Borrowed(word))
 }
 
 /// Restores the letters on which Turkish endings depend. The vowels of a word are all front vowels or all back

@@ -8,7 +8,7 @@
 //! * Entries depend only on the text, and the language or the analyzer of the index. They are stored in the batch of their
 //!   document, so a search finds every write that precedes it.
 //! * Texts and queries are divided into words by the same analyzer. If its results change, the entries need a new
-//!   version (`layout.rs`), and the previous analyzer serves existing indexes until they are converted.
+//!   version (`layout.rs`), and existing indexes are built again.
 //! * A search holds only the best matches in memory, however many documents contain a word.
 //! * If a search is given the visible documents, the ranks of their matches depend on no others. With all of them, it reads
 //!   the index as if it had only their entries (`scope.rs`). With a sample, it counts in that, and assumes that every word occurs.
@@ -22,7 +22,6 @@ mod characters;
 mod custom;
 mod document;
 mod finder;
-mod first_analyzer;
 mod folding;
 mod hangul;
 mod highlight;

@@ -4,8 +4,6 @@
 pub(crate) const WORD_BYTES_MAX: usize = 64;
 /// Maximum number of different terms of a document. One with more is left out, and counted as skipped.
 pub(crate) const DOCUMENT_TERMS_MAX: usize = 500_000;
-/// Maximum number of entries of a document in an index of version 1.
-pub(crate) const FIRST_ENTRIES_MAX: usize = 100_000;
 /// Number of fields that can have weights of their own. Further ones count as the last of these.
 pub(crate) const FIELDS_MAX: usize = 16;
 /// The highest weight of a field. The lowest is its reciprocal.

@@ -6,15 +6,15 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_datum::Datum;
 use photondb_table::{
-    DocumentFilter, IndexEntry, IndexMatch, IndexMethod, IndexReader, IndexValue, KeyRange, PreviousVersion,
-    RowError, TableError,
+    DocumentFilter, IndexEntry, IndexMatch, IndexMethod, IndexReader, IndexValue, KeyRange, RowError,
+    TableError,
 };
 
 use crate::analyzer::Analyzer;
 use crate::custom::{AnalyzerError, CustomAnalyzer};
 use crate::highlight::Highlighter;
 use crate::language::Language;
-use crate::layout::{SKIPPED_KEY, Version};
+use crate::layout::{self, SKIPPED_KEY};
 use crate::options::{
     self, ANALYZER, INDEX_OPTIONS, LANGUAGE, SEARCH_FIELDS, SYNONYMS, SearchOptions, WEIGHTS,
 };
@@ -37,7 +37,6 @@ pub struct TextMethod {
     /// A custom analyzer reads them for the first search, because it can fail for passing reasons.
     synonyms: OnceLock<Synonyms>,
     statistics: StatisticsCache,
-    previous: PreviousVersion,
     /// The last search whose matches were highlighted, so that it is not parsed for each of them.
     highlighted: Mutex<Option<(Datum, Arc<Query>)>>,
 }
@@ -69,14 +68,8 @@ impl TextMethod {
         };
         let language = options.get(LANGUAGE).as_ref().map(options::language).transpose()?;
         let weights = options.get(WEIGHTS).as_ref().map(options::weights).transpose()?;
-        let parse = |synonyms| Synonyms::parse(&synonyms, &mut Analyzer::new(language, Version::Second));
+        let parse = |synonyms| Synonyms::parse(&synonyms, &mut Analyzer::new(language));
         let synonyms = options.get(SYNONYMS).map(parse).transpose()?;
-        let previous = PreviousVersion {
-            method: Arc::new(FirstVersion(language)),
-            keys: Version::First.ranges(),
-            new_keys: Version::Second.ranges(),
-            knows_options: weights.is_none() && synonyms.is_none(),
-        };
         Ok(Self {
             language,
             weights: weights.unwrap_or_default(),
@@ -84,36 +77,30 @@ impl TextMethod {
             synonyms: synonyms.filter(|_| custom.is_none()).map(OnceLock::from).unwrap_or_default(),
             custom,
             statistics: StatisticsCache::default(),
-            previous,
             highlighted: Mutex::default(),
         })
     }
 
-    fn analyzer(&self, version: Version) -> Analyzer {
-        Analyzer::new(self.language, version).with_custom(self.custom.clone())
+    fn analyzer(&self) -> Analyzer {
+        Analyzer::new(self.language).with_custom(self.custom.clone())
     }
 
     fn synonyms(&self) -> Result<Option<&Synonyms>, TableError> {
         let (None, Some(option)) = (self.synonyms.get(), &self.synonym_option) else {
             return Ok(self.synonyms.get());
         };
-        let parsed =
-            Synonyms::parse(option, &mut self.analyzer(Version::Second)).map_err(TableError::IndexQuery)?;
+        let parsed = Synonyms::parse(option, &mut self.analyzer()).map_err(TableError::IndexQuery)?;
         Ok(Some(self.synonyms.get_or_init(|| parsed)))
     }
 
     /// Parses a query of `getAll`.
-    fn exact_query(&self, query: &Datum, version: Version) -> Result<Query, TableError> {
-        Query::parse(
-            query,
-            &mut self.analyzer(version),
-            Rules { synonyms: self.synonyms()?, ..Rules::default() },
-        )
+    fn exact_query(&self, query: &Datum) -> Result<Query, TableError> {
+        Query::parse(query, &mut self.analyzer(), Rules { synonyms: self.synonyms()?, ..Rules::default() })
     }
 
     /// Parses a query of `getNearest`.
-    fn ranked_query(&self, search: &SearchOptions, version: Version) -> Result<Query, TableError> {
-        let mut analyzer = self.analyzer(version);
+    fn ranked_query(&self, search: &SearchOptions) -> Result<Query, TableError> {
+        let mut analyzer = self.analyzer();
         let own = search.synonyms.as_ref().map(|synonyms| Synonyms::parse(synonyms, &mut analyzer));
         let own = own.transpose().map_err(TableError::IndexQuery)?;
         let synonyms = own.as_ref().or(self.synonyms()?);
@@ -127,7 +114,7 @@ impl TextMethod {
         if let Some((_, query)) = last.filter(|(last, _)| last == search) {
             return Some(query);
         }
-        let query = Arc::new(self.ranked_query(&SearchOptions::parse(search).ok()?, Version::Second).ok()?);
+        let query = Arc::new(self.ranked_query(&SearchOptions::parse(search).ok()?).ok()?);
         *self.highlighted.lock() = Some((search.clone(), Arc::clone(&query)));
         Some(query)
     }
@@ -135,11 +122,11 @@ impl TextMethod {
 
 impl IndexMethod for TextMethod {
     fn entries(&self, value: Datum, out: &mut Vec<IndexValue>) -> Result<(), RowError> {
-        document::entries(&value, self.analyzer(Version::Second), Version::Second, out)
+        document::entries(&value, self.analyzer(), out)
     }
 
     fn build(&self, _index: &IndexReader<'_>) -> Result<Vec<IndexEntry>, TableError> {
-        Ok(vec![Version::Second.entry()])
+        Ok(vec![layout::version_entry()])
     }
 
     fn is_built_in_order(&self) -> bool {
@@ -147,11 +134,7 @@ impl IndexMethod for TextMethod {
     }
 
     fn is_current(&self, index: &IndexReader<'_>) -> Result<bool, TableError> {
-        Ok(Version::stored(index)? == Some(Version::Second))
-    }
-
-    fn previous(&self) -> Option<&PreviousVersion> {
-        self.custom.is_none().then_some(&self.previous)
+        layout::is_current(index)
     }
 
     fn skipped(&self, index: &IndexReader<'_>) -> Result<Option<u64>, TableError> {
@@ -165,14 +148,13 @@ impl IndexMethod for TextMethod {
         after: Option<&[u8]>,
         matches_max: usize,
     ) -> Result<Vec<Bytes>, TableError> {
-        let version = Version::stored(index)?.unwrap_or(Version::Second);
-        let source = Source::new(index, Decoder { version, weights: self.weights });
-        matching::search(&source, &self.exact_query(query, version)?, after, matches_max)
+        let source = Source::new(index, Decoder { weights: self.weights });
+        matching::search(&source, &self.exact_query(query)?, after, matches_max)
     }
 
     fn matches(&self, query: &Datum, value: &Datum) -> Result<bool, TableError> {
-        let query = self.exact_query(query, Version::Second)?;
-        let mut analyzer = self.analyzer(Version::Second);
+        let query = self.exact_query(query)?;
+        let mut analyzer = self.analyzer();
         let is_match = matching::matches(&query, value, &mut analyzer);
         match analyzer.check() {
             Ok(()) => Ok(is_match),
@@ -190,15 +172,14 @@ impl IndexMethod for TextMethod {
     ) -> Result<Vec<IndexMatch>, TableError> {
         let search = SearchOptions::parse(query).map_err(TableError::IndexQuery)?;
         let of_all = self.statistics.get(index)?;
-        let version = of_all.version;
-        let query = self.ranked_query(&search, version)?;
+        let query = self.ranked_query(&search)?;
 
-        let source = Source::new(index, Decoder { version, weights: search.weights.unwrap_or(self.weights) });
+        let source = Source::new(index, Decoder { weights: search.weights.unwrap_or(self.weights) });
         let statistics = match index.visible() {
             None => of_all,
             Some(_) => Statistics::of_scope(source.counted())?,
         };
-        ranking::nearest(&source, statistics, &query, &mut self.analyzer(version), matches_max, filter)
+        ranking::nearest(&source, statistics, &query, &mut self.analyzer(), matches_max, filter)
     }
 
     fn ranks_by_statistics(&self) -> bool {
@@ -213,26 +194,9 @@ impl IndexMethod for TextMethod {
         let score = ("score", Datum::Number(score));
         let Ok(Some(style)) = options::highlight(query) else { return Datum::object([score]) };
         let highlights = self.highlighted_query(query).map_or(Datum::Null, |query| {
-            let mut highlighter = Highlighter::new(&query, self.analyzer(Version::Second), &style);
+            let mut highlighter = Highlighter::new(&query, self.analyzer(), &style);
             highlighter.excerpts(&value().unwrap_or(Datum::Null))
         });
         Datum::object([(HIGHLIGHTS, highlights), score])
-    }
-}
-
-/// Writes the entries of version 1 for texts in a language. [`TextMethod`] searches them.
-struct FirstVersion(Option<Language>);
-
-impl IndexMethod for FirstVersion {
-    fn entries(&self, value: Datum, out: &mut Vec<IndexValue>) -> Result<(), RowError> {
-        document::entries(&value, Analyzer::new(self.0, Version::First), Version::First, out)
-    }
-
-    fn build(&self, _index: &IndexReader<'_>) -> Result<Vec<IndexEntry>, TableError> {
-        Ok(vec![Version::First.entry()])
-    }
-
-    fn is_current(&self, index: &IndexReader<'_>) -> Result<bool, TableError> {
-        Ok(Version::stored(index)? == Some(Version::First))
     }
 }

@@ -1,13 +1,12 @@
 //! The payloads of the entries of terms.
 //!
 //! A payload consists of varints: the number of words in the document, and the distance of each occurrence of the
-//! term from the previous one. In version 2, a distance of 0 begins the next field, whose words are numbered from 1
-//! again. Version 1 has a single field, whose words are numbered from 0.
+//! term from the previous one. A distance of 0 begins the next field, whose words are numbered from 1
+//! again.
 
 use bytes::{BufMut, BytesMut};
 use photondb_base::varint;
 
-use crate::layout::Version;
 use crate::limits::FIELDS_MAX;
 
 /// A position has the number of its field above this many bits, and the number of its word in them.
@@ -68,7 +67,6 @@ pub(crate) struct Frequency {
 /// Reads the payloads of an index.
 #[derive(Clone, Copy)]
 pub(crate) struct Decoder {
-    pub(crate) version: Version,
     pub(crate) weights: Weights,
 }
 
@@ -83,7 +81,7 @@ impl Decoder {
         let Some((document_length, distances)) = read_number(payload) else { return Frequency::default() };
         let (mut count, mut field) = (0.0, 0);
         for byte in distances {
-            if *byte == 0 && self.version == Version::Second {
+            if *byte == 0 {
                 field = (field + 1).min(FIELDS_MAX - 1);
             } else if varint::is_last_byte(*byte) {
                 count += self.weights.0[field];
@@ -97,7 +95,7 @@ impl Decoder {
         let Some((_, mut rest)) = read_number(payload) else { return };
         let mut position = 0u32;
         while let Some((distance, after)) = read_number(rest) {
-            if distance == 0 && self.version == Version::Second {
+            if distance == 0 {
                 position = field_start(field_of(position) + 1);
             } else {
                 position = position.saturating_add(distance);
@@ -117,13 +115,12 @@ mod tests {
         let mut weights = Weights::default();
         weights.0[2] = 10.0;
         let cases = [
-            (Version::First, vec![0, 1, 130], 3.0),
-            (Version::Second, vec![1, 2, 130, 20_000], 4.0),
-            (Version::Second, vec![field_start(2) + 128], 10.0),
-            (Version::Second, vec![127, field_start(2) + 1, field_start(2) + 2, u32::MAX], 22.0),
+            (vec![1, 2, 130, 20_000], 4.0),
+            (vec![field_start(2) + 128], 10.0),
+            (vec![127, field_start(2) + 1, field_start(2) + 2, u32::MAX], 22.0),
         ];
-        for (version, expected, count) in cases {
-            let (decoder, mut payload) = (Decoder { version, weights }, BytesMut::new());
+        for (expected, count) in cases {
+            let (decoder, mut payload) = (Decoder { weights }, BytesMut::new());
             write(300, expected.iter().copied(), &mut payload);
             assert_eq!(decoder.frequency(&payload), Frequency { count, document_length: 300 });
             let mut found = Vec::new();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use photondb_table::{IndexEntries, IndexReader, KeyRange, TableError, VisibleDocuments};
 
-use crate::layout::Version;
+use crate::layout::stem_key;
 use crate::payload::{Decoder, Frequency};
 use crate::phrase::PhrasePostings;
 use crate::query::{Phrase, Word};
@@ -52,17 +52,13 @@ impl<'a> Source<'a> {
         self.scope.count(self.index, prefix)
     }
 
-    pub(crate) fn version(&self) -> Version {
-        self.decoder.version
-    }
-
     /// Number of documents that contain a word. That of its most frequent stem if it has two. For a prefix,
     /// documents count once for each of its terms.
     pub(crate) fn word_count(&self, word: &Word) -> Result<u64, TableError> {
         if let Some(terms) = self.prefix_terms(word) {
             return terms.count(self);
         }
-        let count = |stem: &String| self.count(self.version().stem_key(stem));
+        let count = |stem: &String| self.count(stem_key(stem));
         word.stems.iter().try_fold(0, |most, stem| Ok(count(stem)?.max(most)))
     }
 
@@ -75,7 +71,7 @@ impl<'a> Source<'a> {
     fn prefix_terms(&self, word: &Word) -> Option<TermSet> {
         let prefix = word.prefix.as_ref()?;
         let others = word.stems.iter().filter(|stem| !stem.starts_with(prefix));
-        let keys = others.map(|stem| self.version().stem_key(stem)).collect();
+        let keys = others.map(|stem| stem_key(stem)).collect();
         Some(TermSet { keys, prefixes: vec![prefix.clone()] })
     }
 
@@ -83,7 +79,7 @@ impl<'a> Source<'a> {
     pub(crate) fn word(&self, word: &Word) -> Result<Postings, TableError> {
         match self.prefix_terms(word) {
             Some(terms) => self.terms(&terms),
-            None => Postings::any(word.stems.iter().map(|stem| self.term(self.version().stem_key(stem)))),
+            None => Postings::any(word.stems.iter().map(|stem| self.term(stem_key(stem)))),
         }
     }
 

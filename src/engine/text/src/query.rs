@@ -324,10 +324,9 @@ fn count_synonym(added: &mut usize, words: usize) -> Result<(), TableError> {
 mod tests {
     use super::*;
     use crate::language::Language;
-    use crate::layout::Version;
 
     fn parse(text: &str, rules: Rules<'_>) -> String {
-        let mut analyzer = Analyzer::new(Language::named("english"), Version::Second);
+        let mut analyzer = Analyzer::new(Language::named("english"));
         let query = match Query::parse(&Datum::string(text), &mut analyzer, rules) {
             Ok(query) => query,
             Err(error) => return error.to_string(),

@@ -6,6 +6,7 @@
 use photondb_table::TableError;
 
 use crate::analyzer::Analyzer;
+use crate::layout::stem_key;
 use crate::payload::Frequency;
 use crate::postings::{Postings, Source};
 use crate::query::{Clause, Phrase, Query};
@@ -136,9 +137,9 @@ fn candidates<'a>(
         let mut terms = misspelling.terms(source)?;
         // Through its stem, a form in a hidden document would make visible ones match.
         if !is_sampled {
-            terms.replace_forms(source.version(), analyzer);
+            terms.replace_forms(analyzer);
         }
-        let typed = clause.phrases[0].0[0].stems.iter().map(|stem| source.version().stem_key(stem));
+        let typed = clause.phrases[0].0[0].stems.iter().map(|stem| stem_key(stem));
         typed.for_each(|typed| terms.keys.retain(|key| *key != typed));
         if is_sampled || !terms.is_empty() {
             let documents = terms.count(counted)?.max(count_min);

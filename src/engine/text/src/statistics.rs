@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use photondb_base::{LogPosition, TreeId};
 use photondb_table::{IndexReader, KeyRange, TableError};
 
-use crate::layout::Version;
+use crate::layout::STATISTICS_MARK;
 use crate::postings::Source;
 
 /// Size of a digit. Smaller digits would need more entries per document, larger ones more counts per search.
@@ -23,13 +23,13 @@ const PLACES: u8 = u32::BITS.div_ceil(DIGIT_BITS) as u8;
 pub(crate) const KEY_BYTES: usize = 3;
 
 /// Appends the keys of a document. All have the same length.
-pub(crate) fn write_keys(version: Version, document_length: u32, out: &mut BytesMut) {
+pub(crate) fn write_keys(document_length: u32, out: &mut BytesMut) {
     let (mut rest, mut place) = (document_length, 0);
     while place == 0 || rest > 0 {
         let digit = (rest % u32::from(DIGITS)) as u8;
         // Each document has an entry for the first digit, which counts the documents.
         if place == 0 || digit > 0 {
-            out.put_slice(&[version.statistics_mark(), place, digit]);
+            out.put_slice(&[STATISTICS_MARK, place, digit]);
         }
         rest >>= DIGIT_BITS;
         place += 1;
@@ -39,8 +39,6 @@ pub(crate) fn write_keys(version: Version, document_length: u32, out: &mut Bytes
 /// Figures about all documents of an index.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Statistics {
-    /// The version of the entries that searches read.
-    pub(crate) version: Version,
     /// Number of documents with words.
     pub(crate) documents: u64,
     /// Number of words in all documents.
@@ -49,14 +47,13 @@ pub(crate) struct Statistics {
 
 impl Statistics {
     fn read(index: &IndexReader<'_>) -> Result<Self, TableError> {
-        let version = Version::stored(index)?.unwrap_or(Version::Second);
-        let mark = version.statistics_mark();
+        let mark = STATISTICS_MARK;
         // Each count is the difference of two positions in the tree, which neighbouring digits share.
         let before = |key: &[u8]| {
             index.count(&KeyRange::new(Bound::Unbounded, Bound::Excluded(Bytes::copy_from_slice(key))))
         };
         let (first, end) = (before(&[mark])?, before(&[mark + 1])?);
-        let (mut statistics, mut start) = (Self { version, documents: 0, words: 0 }, before(&[mark, 0, 1])?);
+        let (mut statistics, mut start) = (Self { documents: 0, words: 0 }, before(&[mark, 0, 1])?);
         for place in 0..PLACES {
             for digit in 1..DIGITS {
                 let next = if start == end { end } else { before(&[mark, place, digit + 1])? };
@@ -72,11 +69,10 @@ impl Statistics {
 
     /// The figures about the documents in the scope of a source. Unlike those of all documents, they take a pass over them.
     pub(crate) fn of_scope(source: &Source<'_>) -> Result<Self, TableError> {
-        let version = source.version();
-        let mut statistics = Self { version, documents: 0, words: 0 };
+        let mut statistics = Self { documents: 0, words: 0 };
         for place in 0..PLACES {
             for digit in 0..DIGITS {
-                let count = source.count(vec![version.statistics_mark(), place, digit])?;
+                let count = source.count(vec![STATISTICS_MARK, place, digit])?;
                 statistics.words += (count * u64::from(digit)) << (DIGIT_BITS * u32::from(place));
                 if place == 0 {
                     statistics.documents += count;

@@ -7,7 +7,7 @@
 use photondb_table::{KeyRange, TableError};
 
 use crate::analyzer::Terms;
-use crate::layout::after_term;
+use crate::layout::{after_term, prefix_key, term_of};
 use crate::postings::Source;
 use crate::union::TermSet;
 
@@ -158,14 +158,13 @@ impl Misspelling {
 
     /// The matching terms of an index.
     pub(crate) fn terms(&self, source: &Source<'_>) -> Result<TermSet, TableError> {
-        let version = source.version();
-        let mut entries = source.index.entries(KeyRange::prefix(version.prefix_key(&self.start)));
+        let mut entries = source.index.entries(KeyRange::prefix(prefix_key(&self.start)));
         let (mut found, mut path) = (TermSet::default(), Vec::new());
         // The keys before the first printable character are no terms.
-        let mut from = version.prefix_key(" ");
+        let mut from = prefix_key(" ");
         while let Some(key) = entries.key_from(&from)? {
             TableError::check_cancelled()?;
-            let Some(term) = version.term(&key) else { break };
+            let Some(term) = term_of(&key) else { break };
             let mut state = Some(Self::first_state());
             let is_open = |state: &State| !(self.is_prefix && self.accepts(state));
             path.clear();
@@ -185,14 +184,14 @@ impl Misspelling {
                 }
                 Some(_) => {
                     let prefix: String = path.iter().map(|(letter, _)| letter).collect();
-                    if source.scope.has_any(source.index, version.prefix_key(&prefix))? {
+                    if source.scope.has_any(source.index, prefix_key(&prefix))? {
                         found.prefixes.push(prefix);
                     }
                 }
                 None => {}
             }
             let Some(next) = self.next_match(&mut path) else { break };
-            from = version.prefix_key(&next);
+            from = prefix_key(&next);
         }
         Ok(found)
     }

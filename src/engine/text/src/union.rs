@@ -11,7 +11,7 @@ use photondb_table::{IndexEntries, KeyRange, TableError};
 
 use crate::analyzer::Analyzer;
 use crate::characters::Class;
-use crate::layout::{Version, after_term, is_form};
+use crate::layout::{after_term, is_form, prefix_key, stem_key, term_of};
 use crate::limits::{PREFIX_ENTRIES_MAX, PREFIX_WORDS_MAX, QUERY_TERMS_MAX, WORD_BYTES_MAX};
 use crate::payload::{Decoder, Frequency};
 use crate::postings::{Source, just_after};
@@ -41,25 +41,24 @@ impl TermSet {
     }
 
     /// Replaces the keys of words as they are written by those of their stems, which also stand for their other endings.
-    pub(crate) fn replace_forms(&mut self, version: Version, analyzer: &mut Analyzer) {
+    pub(crate) fn replace_forms(&mut self, analyzer: &mut Analyzer) {
         for key in self.keys.iter_mut().filter(|key| is_form(key)) {
-            let Some(form) = version.term(key) else { continue };
+            let Some(form) = term_of(key) else { continue };
             let token = Token { place: 0..form.len(), class: Class::Letter, term: None };
             let stem = analyzer.terms(form, &token).stem();
             // A word that was cut off has lost the ending that its stem depends on.
             if form.len() + char::MAX_LEN_UTF8 <= WORD_BYTES_MAX {
-                *key = version.stem_key(stem);
+                *key = stem_key(stem);
             }
         }
         self.keys.sort_unstable();
         self.keys.dedup();
-        self.keys
-            .retain(|key| !self.prefixes.iter().any(|prefix| key.starts_with(&version.prefix_key(prefix))));
+        self.keys.retain(|key| !self.prefixes.iter().any(|prefix| key.starts_with(&prefix_key(prefix))));
     }
 
     /// Number of entries. A document counts once for each of its terms.
     pub(crate) fn count(&self, source: &Source<'_>) -> Result<u64, TableError> {
-        let prefixes = self.prefixes.iter().map(|prefix| source.version().prefix_key(prefix));
+        let prefixes = self.prefixes.iter().map(|prefix| prefix_key(prefix));
         self.keys.iter().cloned().chain(prefixes).map(|key| source.count(key)).sum()
     }
 }
@@ -114,7 +113,7 @@ impl UnionPostings {
 
     /// Fails if the set would have more than `terms_max` terms.
     fn add_prefix(&mut self, prefix: &str, terms_max: usize) -> Result<(), TableError> {
-        let start = self.decoder.version.prefix_key(prefix);
+        let start = prefix_key(prefix);
         let mut after = start.clone();
         let (mut stems, mut forms) = (0, 0);
         while let Some(key) = self.entries.key_from(&after)?.filter(|key| key.starts_with(&start)) {

@@ -15,11 +15,4 @@ impl Ast {
             _ => None,
         }
     }
-
-    /// The names of all built-in functions in the tree.
-    pub fn builtin_calls(&self) -> impl Iterator<Item = &str> {
-        self.terms()
-            .filter(|(_, term)| *term == TermType::Javascript)
-            .filter_map(|(id, _)| self.builtin_call(id))
-    }
 }

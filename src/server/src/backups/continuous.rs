@@ -95,7 +95,6 @@ struct Worker {
 /// Starts the continuous backup of a database, which lasts until it is closed. A follower only keeps its log, from which it
 /// continues the backup if it becomes the leader.
 pub fn back_up_continuously(sources: &Sources, options: &ContinuousOptions) {
-    sources.catalog.require_whole_log();
     if let Err(error) = sources.engine.keep_history() {
         tracing::warn!(%error, "the log cannot be kept for the continuous backup");
     }

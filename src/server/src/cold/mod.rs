@@ -25,8 +25,7 @@ use uuid::Uuid;
 
 use self::members::SharedStorage;
 use self::ownership::Ownership;
-pub(crate) use self::setup::prepare;
-pub use self::setup::{attach, install, withhold};
+pub use self::setup::{ColdOptions, attach};
 pub use self::storages::StorageHealth;
 pub(crate) use self::worker::Worker;
 use crate::database::Place;
@@ -292,10 +291,6 @@ impl ColdTier {
         self.storages()?.named(self.engine.snapshot().as_ref(), name)?;
         let is_encrypted = || encryption_keys(self.engine.snapshot().as_ref()).is_some();
         let seals = storage.is_encrypted.unwrap_or_else(is_encrypted);
-        if seals && !state.allows_service_options() {
-            let text = "Encrypted cold files cannot be written before `photondb cluster finish-upgrade`.";
-            return Err(ColdError(text.into()).into());
-        }
         self.check_shared(state, storage)?;
         // The random part separates the files of tables with the same name, such as one that was restored from a backup.
         let path = |user: Option<&str>, number: u32| {

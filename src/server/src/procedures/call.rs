@@ -1,4 +1,4 @@
-//! The call of a procedure, and its form as a query, for the command line and for clusters below level 4.
+//! The call of a procedure, and its form as a query, in which the command line sends it.
 
 use bytes::Bytes;
 use photondb_base::Cancel;
@@ -13,8 +13,6 @@ pub const CALL_BYTES_MAX: usize = 47 << 20;
 #[derive(Clone, Debug)]
 pub struct Call {
     pub(super) procedure: Text,
-    /// The procedure that is called instead if the call is sent in an envelope.
-    pub(super) successor: Option<&'static str>,
     pub(super) queue: Option<Text>,
     pub(super) request: Bytes,
     needs_leader: bool,
@@ -38,7 +36,6 @@ impl Call {
     pub fn reading(procedure: &'static str, request: Bytes) -> Self {
         Self {
             procedure: Text::from_static(procedure),
-            successor: None,
             queue: None,
             request,
             needs_leader: false,
@@ -59,13 +56,7 @@ impl Call {
 
     /// A call that another server has passed on.
     pub(super) fn received(procedure: Text, queue: Option<Text>, request: Bytes) -> Self {
-        Self { procedure, successor: None, queue, request, needs_leader: true, cancel: None }
-    }
-
-    /// Prefers a newer procedure for the same request, which all servers have that accept envelopes.
-    #[must_use]
-    pub fn in_envelopes_to(self, successor: &'static str) -> Self {
-        Self { successor: Some(successor), ..self }
+        Self { procedure, queue, request, needs_leader: true, cancel: None }
     }
 
     /// The procedure of a call that writes, if the query begins as [`Call::encode`] writes it. The rest is not parsed.

@@ -17,10 +17,10 @@ const WORD_BYTES: usize = 8;
 /// Room for an envelope with usual names.
 const USUAL_WORDS: u32 = 16;
 
-/// How a call travels to the leader.
+/// How a call has reached the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CallForm {
-    /// As Base64 within a query, which every version accepts.
+    /// As Base64 within a query: from the command line, or from a server of 0.1.5 that is starting.
     Query,
     /// In a binary envelope.
     Envelope,
@@ -31,7 +31,7 @@ impl Call {
     pub fn to_envelope(&self) -> Vec<u8> {
         let mut message = Builder::new(HeapAllocator::new().first_segment_words(USUAL_WORDS));
         let mut envelope = message.init_root::<envelope::Builder<'_>>();
-        envelope.set_procedure(self.successor.unwrap_or(self.procedure.as_str()));
+        envelope.set_procedure(self.procedure.as_str());
         if let Some(queue) = &self.queue {
             envelope.set_queue(queue.as_str());
         }
@@ -87,13 +87,6 @@ mod tests {
                 assert_eq!(Call::from_envelope(&call.to_envelope().into()), Ok(call));
             }
         }
-    }
-
-    #[test]
-    fn only_envelopes_name_the_successor() {
-        let call = Call::at_leader("old", Bytes::new()).in_envelopes_to("new");
-        assert_eq!(Call::from_envelope(&call.to_envelope().into()), Ok(Call::at_leader("new", Bytes::new())));
-        assert_eq!(Call::decode(&call.encode().expect("a query")), Ok(Call::at_leader("old", Bytes::new())));
     }
 
     #[test]

@@ -27,7 +27,7 @@ use crate::auth::SessionLease;
 use crate::context::Context;
 use crate::database::OpenDatabase;
 use crate::metrics::{ProtocolMetrics, QueryKind};
-use crate::procedures::{Call, CallForm, run_call};
+use crate::procedures::{Call, run_call};
 use crate::query_runner::QueryRunner;
 
 /// Maximum number of connections to the gateway that a session keeps for its next queries.
@@ -298,7 +298,6 @@ impl ClientSession {
     pub async fn forward_call(
         &self,
         call: Call,
-        form: CallForm,
         connect: impl FnOnce(SocketAddr, Ticket) -> Box<dyn Stream>,
     ) -> Result<Bytes, QueryError> {
         self.check_may_forward()?;
@@ -310,10 +309,7 @@ impl ClientSession {
             None => GatewayConnection::new(connect(self.0.client, self.ticket().await)),
         };
 
-        let request = match form {
-            CallForm::Query => call.encode()?,
-            CallForm::Envelope => call.to_envelope(),
-        };
+        let request = call.to_envelope();
         let response = connection.start(&request, call.writes(), call.cancel.as_ref()).await;
         // The gateway disconnects a client whose ticket is refused.
         if !response.as_ref().is_err_and(|error| error.kind == ErrorKind::Permission) {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use backon::{BackoffBuilder, ExponentialBuilder};
 use photondb_base::Cancel;
 use photondb_reql::{Reason, ReqlError};
 use photondb_sync::limits::MESSAGE_BYTES_MAX;
@@ -24,7 +25,9 @@ use crate::routing::until_feed_can_open;
 const CHECK_PERIOD: Duration = Duration::from_secs(3);
 /// The pause after a rate limit or a conflict.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
-/// It doubles up to this while the same mutation fails.
+/// The pauses while the same mutation fails.
+const RETRY_PAUSES: ExponentialBuilder =
+    ExponentialBuilder::new().with_min_delay(RETRY_PAUSE).with_max_delay(RETRY_PAUSE_MAX).without_max_times();
 const RETRY_PAUSE_MAX: Duration = Duration::from_millis(500);
 
 type Result<T> = std::result::Result<T, ReqlError>;
@@ -93,7 +96,6 @@ impl Connection {
     async fn run(&mut self, mut requests: mpsc::Receiver<SyncRequest>) -> Result<()> {
         let mut servers = Vec::new();
         if let Some(state) = self.session.context().catalog() {
-            state.check_sync_level().map_err(|error| ReqlError::op_failed(error.to_string()))?;
             servers = state.servers().map(|server| server.id.to_string().into()).collect();
         }
         let uid = self.session.principal().uid().unwrap_or_default();
@@ -145,7 +147,7 @@ impl Connection {
     /// Has the leader run mutations. After an error their outcome is unknown, so the connection must end.
     async fn push(&mut self, mut push: Push) -> Result<Vec<Answer>> {
         let mut answers = Vec::new();
-        let mut pause = RETRY_PAUSE;
+        let mut pauses = RETRY_PAUSES.build();
         while !push.mutations.is_empty() {
             let rest = ClientMessage::Push(push.clone());
             let request = self.on_worker(move || Ok(rest.encode()?)).await?;
@@ -162,11 +164,10 @@ impl Connection {
                     };
                     push.mutations.drain(..first.len().min(push.mutations.len()));
                     answers.extend(first);
-                    pause = RETRY_PAUSE;
+                    pauses = RETRY_PAUSES.build();
                 }
                 Err(error) if matches!(error.reason, Reason::Conflict | Reason::RateLimited) => {
-                    sleep(pause).await;
-                    pause = RETRY_PAUSE_MAX.min(pause * 2);
+                    sleep(pauses.next().unwrap_or(RETRY_PAUSE_MAX)).await;
                 }
                 Err(error) => return Err(error),
             }

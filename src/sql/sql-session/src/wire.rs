@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use photondb_datum::Text;
 use photondb_exec::Marker;
-use photondb_reql::{Reason, legacy};
+use photondb_reql::Reason;
 use photondb_server::handles::{HandleCalls, HandleId};
 use photondb_server::procedures::Call;
 use photondb_server::routing::Access;
@@ -25,10 +25,10 @@ use crate::request::{
 use crate::settings::Settings;
 use crate::statement::Statement;
 
-/// What the server of a session knows. A proxy can have an earlier version than the level of its cluster.
+/// What the server of a session knows.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Revision {
-    /// It sends its calls within queries.
+    /// It sends its calls within queries. Servers of 0.1.5 do that while they start.
     First,
     /// It sends envelopes, renews the leases of its requests and transactions, and reads the reasons of errors.
     Second,
@@ -67,13 +67,12 @@ impl Message {
             Self::Release(_) | Self::Renew(_) => true,
         };
 
-        let procedure = Revision::First.procedure();
-        let call = if is_repeatable {
+        let procedure = Revision::Second.procedure();
+        if is_repeatable {
             Call::at_leader(procedure, self.to_bytes())
         } else {
             Call::writing(procedure, Text::from_static(procedure), self.to_bytes())
-        };
-        call.in_envelopes_to(Revision::Second.procedure())
+        }
     }
 }
 
@@ -223,7 +222,7 @@ wire_as!(String, Vec<u8>, |text| text.as_bytes().to_vec(), |bytes| String::from_
 wire_as!(Arc<str>, String, |text| text.to_string(), |text| Some(text.into()));
 wire_as!(SqlState, String, |state| state.code().to_owned(), |code| Self::from_code(&code));
 wire_as!(Reason, String, |reason| reason.name().to_owned(), |name| Some(Self::from_name(&name)));
-wire_as!(Error, ErrorFields, |error| ErrorFields::clone(error), |fields| Some(received_error(fields)));
+wire_as!(Error, ErrorFields, |error| ErrorFields::clone(error), |fields| Some(Self::from(fields)));
 wire_as!(Statement, String, |statement| statement.text().to_owned(), |text| Self::parse(&text).ok()?.pop());
 wire_as!(Settings, Vec<u8>, settings_bytes, |bytes| Self::decode(&bytes));
 wire_as!(Type, (u32, i32), |ty| (ty.oid(), ty.modifier), |(oid, modifier)| {
@@ -231,11 +230,6 @@ wire_as!(Type, (u32, i32), |ty| (ty.oid(), ty.modifier), |(oid, modifier)| {
     // The modifier of an enum holds its OID, so the two can contradict each other.
     (ty.oid() == oid).then_some(ty)
 });
-
-fn received_error(fields: ErrorFields) -> Error {
-    let reason = legacy::reason_of_sql(fields.code.code(), &fields.message);
-    Error::from(fields).because(reason)
-}
 
 pub(crate) fn settings_bytes(settings: &Settings) -> Vec<u8> {
     let mut bytes = Vec::new();
@@ -334,17 +328,7 @@ impl<T: Wire> Wire for Arc<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::errors::{outside_transactions, temporary_tables_lost, transaction_lost};
-
-    #[test]
-    fn errors_of_sessions_keep_their_reasons_in_the_first_revision() {
-        for sent in
-            [transaction_lost(), temporary_tables_lost(), outside_transactions(), unreadable_message()]
-        {
-            let received = Error::from_bytes(&sent.to_bytes()).expect("an error");
-            assert_eq!(received.reason(), sent.reason());
-        }
-    }
+    use crate::errors::transaction_lost;
 
     #[test]
     fn reasons_cross_servers_whatever_the_message_says() {

@@ -152,7 +152,7 @@ impl Accounts {
                 Some(Draft::new(MailKind::Login, to, None, Some(Code::for_login(None, to, now_ms))))
             }
             // The owner of a contested address may not know which code belongs to which password.
-            Letter::Reset if self.host.has_extended_accounts() && self.is_contested(to).await? => {
+            Letter::Reset if self.is_contested(to).await? => {
                 let code = Code::for_password(None, to, Time(now_ms + RESET_CODE_MS));
                 self.settings().await?.signup.then(|| Draft::new(MailKind::Reset, to, None, Some(code)))
             }

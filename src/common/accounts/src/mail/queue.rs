@@ -128,8 +128,7 @@ impl Accounts {
     /// The mailer, or why there can be no mail.
     pub(crate) fn mailer(&self) -> Result<Arc<Mailer>> {
         let message = "This server sends no mail. Start it with --smtp-url, or with --dev-mode.";
-        let mailer = self.host.mailer().ok_or_else(|| AccountError::Conflict(message.to_owned()))?;
-        self.require_upgrade("Mails").map(|()| mailer)
+        self.host.mailer().ok_or_else(|| AccountError::Conflict(message.to_owned()))
     }
 
     /// Stores a mail in the queue. Does the same for every address, whether or not it has an account.

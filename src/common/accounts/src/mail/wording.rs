@@ -181,7 +181,6 @@ impl Accounts {
         language: &str,
         template: Option<&MailText>,
     ) -> Result<()> {
-        self.require_extended_accounts("Templates of mails")?;
         let language = Language::parse(language)?;
         template.map_or(Ok(()), |template| template.check(kind))?;
 

@@ -1,7 +1,6 @@
 //! Confirming addresses and resetting passwords by mail.
 
 use std::net::IpAddr;
-use std::sync::atomic::Ordering;
 
 use photondb_accounts::{AccountError, Mailer, MailerError, Manager};
 use serde_json::json;
@@ -134,11 +133,6 @@ async fn what_needs_mail_is_refused_without_it() {
     let reset = || from(json!({"email": "ann@example.com"}));
     assert_fails(world.accounts.request_reset(reset(), CLIENT).await, "--smtp-url");
     assert_fails(world.accounts.change_settings(&from(json!({"verify_email": true}))).await, "--smtp-url");
-    let world = World::with_mail().await;
-    world.host.has_older_servers.store(true, Ordering::Relaxed);
-    assert_fails(world.accounts.request_reset(reset(), CLIENT).await, "finish-upgrade");
-    world.member("ann@example.com").await;
-    assert_eq!(world.accounts.mail_status().await.expect("a status").waiting, 0);
 }
 
 #[test]

@@ -1,7 +1,5 @@
 //! Which passwords are accepted, their forms in Unicode, and imported accounts.
 
-use std::sync::atomic::Ordering;
-
 use photondb_accounts::{Manager, Table};
 use serde_json::json;
 
@@ -47,15 +45,11 @@ async fn settings_of_version_0_1_0_go_on_allowing_common_passwords_and_stay_read
 async fn the_form_of_an_accent_does_not_matter() {
     let world = World::new().await;
     let [composed, decomposed] = ["ren\u{e9}e", "rene\u{301}e"];
-    // Before an upgrade is finished, hashes are of the bytes that were sent.
-    for (domain, has_older_servers) in [("old.example", true), ("new.example", false)] {
-        world.host.has_older_servers.store(has_older_servers, Ordering::Relaxed);
-        let signup =
-            json!({"email": format!("{decomposed}@{domain}"), "password": format!("{decomposed}'s secret")});
-        world.accounts.sign_up(from(signup), CLIENT).await.expect("a member");
-        for name in [composed, decomposed] {
-            world.log_in(&format!("{name}@{domain}"), &format!("{name}'s secret")).await.expect("the same");
-        }
+    let signup =
+        json!({"email": format!("{decomposed}@example.com"), "password": format!("{decomposed}'s secret")});
+    world.accounts.sign_up(from(signup), CLIENT).await.expect("a member");
+    for name in [composed, decomposed] {
+        world.log_in(&format!("{name}@example.com"), &format!("{name}'s secret")).await.expect("the same");
     }
 }
 

@@ -1,7 +1,5 @@
 //! The configuration of providers, their peculiarities, and the uids of their users.
 
-use std::sync::atomic::Ordering;
-
 use photondb_accounts::Manager;
 use serde_json::{Value, json};
 
@@ -241,16 +239,4 @@ async fn all_clients_of_an_application_get_the_same_uid() {
         }
         assert_fails(exchange("other").await, "audience");
     }
-}
-
-#[tokio::test]
-async fn rows_stay_readable_for_older_servers() {
-    let world = World::new().await;
-    world.host.has_older_servers.store(true, Ordering::Relaxed);
-    for fields in [json!({"audience": ["a"]}), json!({"scopes": ["a"]}), json!({"response_mode": "query"})] {
-        assert_fails(world.provider("idp", fields).await, "upgrade");
-    }
-    world.provider("idp", json!({"scopes": []})).await.expect("a provider");
-    let rows = world.host.rows.lock();
-    assert!(rows.values().all(|row| row.get("scopes").is_none() && row.get("response_mode").is_none()));
 }

@@ -1,7 +1,5 @@
 //! Sessions, refresh tokens and signing keys.
 
-use std::sync::atomic::Ordering;
-
 use photondb_accounts::{AccountError, Manager};
 use serde_json::json;
 
@@ -110,7 +108,6 @@ async fn a_session_survives_the_restore_of_any_backup_and_still_notices_theft() 
     let mut tokens = vec![world.guest().await];
     let mut backups = Vec::new();
     for round in 0..6 {
-        world.host.has_servers_of_level_3.store(round < 2, Ordering::Relaxed);
         backups.push(world.host.rows.lock().clone());
         tokens.push(world.refresh(&tokens[round]).await.expect("tokens"));
         world.accounts.rotate_signing_key().await.expect("rotates");

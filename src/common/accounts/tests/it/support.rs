@@ -29,8 +29,6 @@ pub const START_SEC: u64 = 1_800_000_000;
 #[derive(Default)]
 pub struct MemoryHost {
     elapsed_ms: AtomicU64,
-    pub has_older_servers: AtomicBool,
-    pub has_servers_of_level_3: AtomicBool,
     pub is_follower: AtomicBool,
     pub rows: Mutex<BTreeMap<(Table, String), Value>>,
     /// What providers answer, by URL. A number is a status. Other URLs cannot be reached.
@@ -59,14 +57,6 @@ fn interleaved<'a, T: Send>(step: impl FnOnce() -> T + Send + 'a) -> HostFuture<
 impl Host for MemoryHost {
     fn now_ms(&self) -> u64 {
         START_SEC * 1000 + self.elapsed_ms.load(Ordering::Relaxed)
-    }
-
-    fn is_upgraded(&self) -> bool {
-        !self.has_older_servers.load(Ordering::Relaxed)
-    }
-
-    fn has_extended_accounts(&self) -> bool {
-        self.is_upgraded() && !self.has_servers_of_level_3.load(Ordering::Relaxed)
     }
 
     fn is_leader(&self) -> bool {
@@ -257,7 +247,7 @@ impl World {
     /// Logs in to a new account whose address is not verified. With mail, the code for that is queued.
     pub async fn member(&self, email: &str) -> Tokens {
         let fields = json!({"email": email, "password": PASSWORD});
-        if self.host.mailer().is_none() || !self.host.is_upgraded() {
+        if self.host.mailer().is_none() {
             return self.accounts.sign_up(from(fields), CLIENT).await.expect("a member").expect("tokens");
         }
 

@@ -1,8 +1,6 @@
 //! The templates of mails, and their languages.
 
-use std::sync::atomic::Ordering;
-
-use photondb_accounts::{AccountError, Client, MailKind, Manager, Table, Template};
+use photondb_accounts::{AccountError, Client, MailKind, Table, Template};
 use proptest::prelude::*;
 use serde_json::json;
 
@@ -97,19 +95,6 @@ async fn a_malformed_template_holds_up_no_other_mail() {
         .insert((Table::Settings, "template:verify".to_owned()), json!({"id": "template:verify"}));
     world.member(ANN).await;
     assert_eq!(subject_for(&world, "").await, "Shop: Reset your password");
-}
-
-#[tokio::test]
-async fn what_older_servers_cannot_read_waits_for_the_upgrade() {
-    let world = World::with_mail().await;
-    world.host.has_servers_of_level_3.store(true, Ordering::Relaxed);
-    assert_fails(store(&world, "en", "a", "{{code}}").await, "finish-upgrade");
-    assert_fails(world.accounts.invite(Manager::System, from(json!({"email": ANN}))).await, "finish-upgrade");
-    for setting in ["login_links", "invitations"] {
-        assert_fails(world.accounts.change_settings(&from(json!({setting: true}))).await, "finish-upgrade");
-    }
-    let account = json!({"email": ANN, "password_hash": format!("pbkdf2_sha256$1$salt${}", "A".repeat(43))});
-    assert_fails(world.accounts.create(Manager::System, from(account)).await, "finish-upgrade");
 }
 
 proptest! {

@@ -21,7 +21,10 @@ pub(crate) use self::reshaping::{LockedTables, revise, set_leftovers};
 pub(crate) use self::table_types::follow_types;
 pub use self::table_types::{DELETED_ROWS_SUFFIX, describes_plain_view};
 use crate::catalog::{Catalog, CatalogEditor};
-use crate::codec::whole;
+use crate::codec::{
+    FORMAT_VERSION_DECLARATIONS, FORMAT_VERSION_DEFERRALS, FORMAT_VERSION_RESHAPINGS,
+    FORMAT_VERSION_ROUTINES, whole,
+};
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
 use crate::indexes::IndexOptions;
@@ -206,20 +209,20 @@ impl Catalog {
     }
 }
 
-/// Fails unless all servers can read some declarations.
-fn require_level(edit: &mut Edit, declarations: &Declarations) -> Result<()> {
+/// Gives the metadata a format that can store some declarations.
+fn require_format(edit: &mut Edit, declarations: &Declarations) {
     if declarations.columns.iter().any(|column| column.column_type.is_wide_numeric()) {
-        edit.require_reshaping_level("Decimals of more than 38 digits")?;
+        edit.state.require_format(FORMAT_VERSION_RESHAPINGS);
     }
     if declarations.foreign_keys.iter().any(|key| key.deferral.is_some()) {
-        edit.require_deferrals_level()?;
+        edit.state.require_format(FORMAT_VERSION_DEFERRALS);
     }
     if declarations.has_triggers()
         || ["functions", "triggers"].iter().any(|name| declarations.sql_note(name).is_some())
     {
-        edit.require_routines_level()?;
+        edit.state.require_format(FORMAT_VERSION_ROUTINES);
     }
-    edit.require_declarations_level()
+    edit.state.require_format(FORMAT_VERSION_DECLARATIONS);
 }
 
 /// Sets the declarations of a table that has no documents yet.
@@ -227,7 +230,7 @@ pub(crate) fn set_initial(edit: &mut Edit, table: &mut Table, definition: Defini
     if definition.declarations.is_empty() {
         return Ok(());
     }
-    require_level(edit, &definition.declarations)?;
+    require_format(edit, &definition.declarations);
     add_indexes(edit, table, definition.indexes, true)?;
     table.change_declared(|layout| layout.current = definition.declarations);
     Ok(())
@@ -235,7 +238,7 @@ pub(crate) fn set_initial(edit: &mut Edit, table: &mut Table, definition: Defini
 
 /// Makes a proposal. It takes over the indexes of an earlier one, which can then no longer be confirmed.
 pub(crate) fn propose(edit: &mut Edit, id: TableId, definition: Definition) -> Result<()> {
-    require_level(edit, &definition.declarations)?;
+    require_format(edit, &definition.declarations);
     let mut table = Table::clone(edit.state.table_by_id(id).ok_or(CatalogError::TableGone)?);
     let mut indexes = table.proposal.take().map(|earlier| earlier.indexes).unwrap_or_default();
     indexes.extend(add_indexes(edit, &mut table, definition.indexes, false)?);

@@ -15,6 +15,7 @@ use photondb_table::TableError;
 
 use super::Result;
 use crate::catalog::Catalog;
+use crate::codec::FORMAT_VERSION_RESHAPINGS;
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
 use crate::indexes::IndexOptions;
@@ -69,18 +70,18 @@ impl Table {
     }
 
     /// Remembers the columns of a table that this one replaces, and lacks.
-    pub(crate) fn inherit_former_columns(&mut self, state: &State, replaced: &Self) {
+    pub(crate) fn inherit_former_columns(&mut self, replaced: &Self) {
         let columns = replaced.declarations().columns.iter().map(|column| &column.name);
         let lost = replaced
             .former_columns()
             .chain(columns)
             .filter(|name| self.declarations().column(name).is_none());
         let lost: Vec<_> = lost.cloned().collect();
-        self.add_former_columns(state, &lost);
+        self.add_former_columns(&lost);
     }
 
-    pub(crate) fn add_former_columns(&mut self, state: &State, names: &[Text]) {
-        if names.is_empty() || !state.allows_former_columns() {
+    pub(crate) fn add_former_columns(&mut self, names: &[Text]) {
+        if names.is_empty() {
             return;
         }
         self.change_declared(|layout| {
@@ -167,7 +168,7 @@ impl Drop for ShapeLock<'_> {
 }
 
 pub(crate) fn set_leftovers(edit: &mut Edit, id: TableId, fields: Vec<Text>) -> Result<()> {
-    edit.require_reshaping_level("Changes of columns in place")?;
+    edit.state.require_format(FORMAT_VERSION_RESHAPINGS);
     let mut table = Table::clone(edit.state.table_by_id(id).ok_or(CatalogError::TableGone)?);
     table.change_declared(|layout| layout.leftovers = fields);
     tables::store(edit, table);
@@ -175,7 +176,7 @@ pub(crate) fn set_leftovers(edit: &mut Edit, id: TableId, fields: Vec<Text>) -> 
 }
 
 pub(crate) fn revise(edit: &mut Edit, id: TableId, revision: Revision) -> Result<()> {
-    edit.require_reshaping_level("Changes of columns in place")?;
+    edit.state.require_format(FORMAT_VERSION_RESHAPINGS);
     let mut table = Table::clone(edit.state.table_by_id(id).ok_or(CatalogError::TableGone)?);
     for IndexOptions { name, function, query, .. } in revision.indexes {
         let index =
@@ -183,7 +184,7 @@ pub(crate) fn revise(edit: &mut Edit, id: TableId, revision: Revision) -> Result
         *index = Arc::new(Index { function, query, ..Index::clone(index) });
     }
     table.primary_key = revision.primary_key;
-    table.add_former_columns(&edit.state, &revision.leftovers);
+    table.add_former_columns(&revision.leftovers);
     table.change_declared(|layout| {
         layout.revision += 1;
         layout.leftovers = revision.leftovers;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use photondb_base::IndexId;
 use photondb_datum::{Datum, Text};
 use photondb_storage::memory_trees;
-use photondb_table::{AccessLevel, Declarations, TableType};
+use photondb_table::{AccessLevel, TableType};
 
 use super::{Result, invalid};
 use crate::catalog::Catalog;
@@ -137,10 +137,6 @@ pub(crate) fn follow_types(old: &State, edit: &mut Edit) -> Result<()> {
     for (before, after) in old.changed_tables(&edit.state) {
         after.map_or(Ok(()), |table| check_rules(table))?;
         after.map_or(Ok(()), |table| check_memory(&edit.state, table))?;
-        let declared = after.and_then(|table| table.declared.as_ref());
-        if declared.is_some_and(|declared| declared.in_force().any(Declarations::is_volatile)) {
-            edit.state.check_volatile_streams_level()?;
-        }
         let deleted = before.and_then(|before| edit.state.table_by_id(old.deleted_rows_of(before)?.id));
         if let Some(deleted) = deleted.filter(|deleted| edit.state.origin_of(deleted).is_none()) {
             orphans.push((deleted.id, after.filter(|table| table.keeps_deleted_rows()).cloned()));
@@ -192,7 +188,6 @@ fn check_memory(state: &State, table: &Table) -> Result<()> {
     if !is_in_memory {
         return Ok(());
     }
-    state.check_memory_streams_level()?;
 
     let features = [
         (table.shards.len() > 1, "several shards"),

@@ -14,6 +14,7 @@ use photondb_datum::{DatumRef, Text};
 pub use self::exposed::{ExposedField, ExposedRelation, ExposedTable};
 pub use self::names::{DOCUMENT_FIELD, RootField, SCALARS, scalar_name};
 pub use self::settings::{GraphqlSettings, RelationSetting};
+use crate::codec::FORMAT_VERSION_GRAPHQL;
 use crate::command::Edit;
 use crate::error::CatalogError;
 use crate::model::Table;
@@ -55,7 +56,7 @@ pub(crate) fn read(
 
 pub(crate) fn set(edit: &mut Edit, table: &mut Table, mut settings: Option<GraphqlSettings>) -> Result<()> {
     if let Some(GraphqlSettings { fields, sampled, .. }) = &mut settings {
-        edit.require_graphql_level()?;
+        edit.state.require_format(FORMAT_VERSION_GRAPHQL);
         sampled.retain(|name| fields.as_ref().is_some_and(|fields| fields.contains_key(name)));
     }
     table.graphql = settings.map(Arc::new);

@@ -10,6 +10,7 @@ use super::Result;
 use super::checks::{GROUPS_PER_SERVER_MAX, is_root_database};
 use super::servers::DEFAULT_REPLICAS;
 use crate::catalog::{Applied, CatalogEditor};
+use crate::codec::FORMAT_VERSION_ORDINARY_PARTITIONS;
 use crate::command::{Command, Edit};
 use crate::placement::SHARDS_MAX;
 use crate::tables::store;
@@ -116,7 +117,7 @@ impl CatalogEditor<'_> {
 
 pub(crate) fn set_automatic(edit: &mut Edit, sharding: Option<AutomaticSharding>) -> Result<()> {
     if sharding.is_some() {
-        edit.require_ordinary_partitions_level("The settings of automatic sharding")?;
+        edit.state.require_format(FORMAT_VERSION_ORDINARY_PARTITIONS);
     }
     let default_shards = |sharding: Option<AutomaticSharding>| sharding?.default_shards;
     if let Some(shards) =

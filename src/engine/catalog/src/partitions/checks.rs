@@ -3,11 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use photondb_base::GroupId;
 use photondb_table::{PartitionBy, TableType};
 
 use super::Result;
 use super::servers::group_counts;
+use crate::codec::FORMAT_VERSION_ORDINARY_PARTITIONS;
 use crate::command::Edit;
+use crate::staging::is_staged;
 use crate::{AUTH_DATABASE, CatalogError, ShardConfig, State, TREE_DATABASE, Table};
 
 /// Maximum number of groups on one server. Each has its own threads and files.
@@ -24,15 +27,17 @@ pub(super) fn is_root_database(name: &str) -> bool {
     ROOT_DATABASES.contains(&name)
 }
 
-pub(crate) fn check(old: &State, edit: &mut Edit, needs_whole_log: bool) -> Result<()> {
-    check_tables(old, &edit.state, needs_whole_log && !edit.state.allows_ordinary_partitions())?;
+pub(crate) fn check(old: &State, edit: &mut Edit) -> Result<()> {
+    check_tables(old, &edit.state)?;
 
     let changed = old.changed_tables(&edit.state);
-    let feature = changed.into_iter().find_map(|(_, table)| later_feature(table?));
-    feature.map_or(Ok(()), |feature| edit.require_ordinary_partitions_level(feature))
+    if changed.into_iter().any(|(_, table)| table.is_some_and(|table| needs_newer_format(table))) {
+        edit.state.require_format(FORMAT_VERSION_ORDINARY_PARTITIONS);
+    }
+    Ok(())
 }
 
-fn check_tables(old: &State, new: &State, refuses_groups: bool) -> Result<()> {
+fn check_tables(old: &State, new: &State) -> Result<()> {
     for (before, table) in old.changed_tables(new) {
         let Some(table) = table else { continue };
         let database = new.database_name(table);
@@ -47,9 +52,6 @@ fn check_tables(old: &State, new: &State, refuses_groups: bool) -> Result<()> {
             before.partitioning.by.is_none() || replica_count(before) < replica_count(table)
         };
         if new.is_member && table.partitioning.by.is_some() && before.is_none_or(has_more_groups) {
-            if refuses_groups {
-                return Err(CatalogError::NeedsUpgrade("Partitioned tables beside a continuous backup"));
-            }
             check_group_count(new)?;
         }
     }
@@ -92,26 +94,25 @@ fn check_owners(state: &State, table: &Table) -> Result<()> {
     Ok(())
 }
 
-/// What a partitioned table has, now, during a move or afterwards, that servers below cluster level 4 would not enforce.
-fn later_feature(table: &Table) -> Option<&'static str> {
+/// Whether a table has a change log or unique values across partitions: now, during a move or afterwards.
+fn needs_newer_format(table: &Table) -> bool {
     if table.partitioning.is_used() && table.sync.change_log.is_some() {
-        return Some("Change logs of partitioned tables");
+        return true;
     }
 
     let wanted = table.partitioning.by.map(|by| (by, table.shards.len()));
     let mut placements = table.partitioning.sets().map(|set| (set.by, set.shards.len())).chain(wanted);
-    let has_spread_values = placements.any(|(by, shards)| {
+    placements.any(|(by, shards)| {
         let mut unique = table.indexes.values().filter(|index| index.kind.is_unique());
         shards > 1 && unique.any(|index| !by.keeps_together(table.declared.as_deref(), &index.name))
-    });
-    has_spread_values.then_some("Unique indexes across partitions")
+    })
 }
 
 fn check_group_count(state: &State) -> Result<()> {
     let tables = || state.partitioned_tables().filter(|table| table.partitioning.by.is_some());
     let homes = tables()
         .filter_map(|table| table.partitioning.home.as_ref().filter(|home| home.shards == table.shards));
-    let homes: BTreeMap<u64, &[ShardConfig]> =
+    let homes: BTreeMap<GroupId, &[ShardConfig]> =
         homes.map(|home| (home.first, home.shards.as_slice())).collect();
     let mut sets: Vec<&[ShardConfig]> = homes.into_values().collect();
     for table in tables() {
@@ -133,15 +134,10 @@ fn check_group_count(state: &State) -> Result<()> {
 pub(crate) fn check_branch(old: &State, new: &State) -> Result<()> {
     for (before, after) in old.changed_tables(new) {
         let (Some(before), Some(after)) = (before, after) else { continue };
-        if before.partitioning.home.is_none() {
-            continue;
-        }
 
-        let is_unchanged = before.indexes == after.indexes
-            && before.declarations() == after.declarations()
-            && after.proposal.is_none();
-        if !is_unchanged && !old.allows_ordinary_partitions() {
-            return Err(CatalogError::NeedsUpgrade("Definitions of partitioned tables within a transaction"));
+        // A copy gets the rules of its original when it is published.
+        if before.partitioning.home.is_none() || is_staged(&before.name) {
+            continue;
         }
 
         let has_other_function = before.indexes.values().any(|known| {

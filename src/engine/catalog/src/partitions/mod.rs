@@ -10,10 +10,9 @@ mod gathering;
 mod servers;
 mod steps;
 
-use std::ops::Range;
 use std::sync::Arc;
 
-use photondb_base::TableId;
+use photondb_base::{GroupId, GroupRange, TableId};
 use photondb_datum::{Datum, DatumRef};
 use photondb_storage::{Snapshot, TreeId};
 use photondb_table::{Arrival, PartitionBy, PartitionLayout};
@@ -24,6 +23,7 @@ pub(crate) use self::checks::{check, check_branch};
 pub use self::gathering::{CatalogChange, PartitionedTrees, gather_partitions, gather_rows};
 pub use self::steps::PartitionStep;
 pub(crate) use self::steps::{adopt_sets, apply, set_pending};
+use crate::codec::FORMAT_VERSION_PARTITIONS;
 use crate::command::Edit;
 use crate::record::Fields;
 use crate::{CatalogError, Index, ServerId, ShardConfig, State, Table, codec};
@@ -69,7 +69,7 @@ pub struct Partitioning {
     pub version: u64,
     /// The move that has brought it to its home. `None` if it was created there, or if its feeds could not follow.
     pub arrival: Option<Arrival>,
-    /// The indexes that an open transaction has added. Only the groups have them, until it commits.
+    /// The indexes that the transaction which holds the table has added. Only the groups have them, until it commits.
     pub pending: Vec<Arc<Index>>,
 }
 
@@ -79,7 +79,7 @@ pub struct GroupSet {
     /// What is hashed. Other tables of the same groups may differ in this.
     pub by: PartitionBy,
     /// The id of the first group. The others have the next ones.
-    pub first: u64,
+    pub first: GroupId,
     /// The servers of each group.
     pub shards: Vec<ShardConfig>,
     /// How often each group was repaired. Replicas from before a repair are void.
@@ -97,8 +97,8 @@ pub struct Move {
 
 impl GroupSet {
     /// The ids of the groups.
-    pub fn groups(&self) -> Range<u64> {
-        self.first..self.first + self.shards.len() as u64
+    pub fn groups(&self) -> GroupRange {
+        GroupRange::new(self.first, self.shards.len() as u64)
     }
 
     /// What a table of this version needs to find its rows.
@@ -116,7 +116,7 @@ impl GroupSet {
         Datum::object([
             ("by", self.by.name().into()),
             ("epochs", Datum::array(self.epochs.iter().map(|epoch| Datum::Number(*epoch as f64)))),
-            ("first", Datum::Number(self.first as f64)),
+            ("first", Datum::Number(self.first.0 as f64)),
             ("shards", Datum::array(self.shards.iter().map(codec::shard_record))),
         ])
     }
@@ -134,7 +134,7 @@ impl GroupSet {
         }
         Ok(Arc::new(Self {
             by: read_by(fields.field("by")?)?,
-            first: fields.whole("first")?,
+            first: GroupId(fields.whole("first")?),
             shards,
             epochs,
         }))
@@ -168,7 +168,7 @@ impl Partitioning {
 
     pub(crate) fn record(&self) -> Option<Datum> {
         let arrival = |Arrival { attempt, source }| {
-            Datum::object([("attempt", codec::whole(attempt)), ("source", codec::whole(source))])
+            Datum::object([("attempt", codec::whole(attempt)), ("source", codec::whole(source.0))])
         };
         let pending = || Datum::array(self.pending.iter().map(|index| codec::index_record(index)));
         let fields = || {
@@ -193,7 +193,7 @@ impl Partitioning {
             let fields = Fields::of(record);
             Ok::<_, CatalogError>(Arrival {
                 attempt: fields.whole("attempt")?,
-                source: fields.whole("source")?,
+                source: GroupId(fields.whole("source")?),
             })
         };
         let mut pending = Vec::new();
@@ -223,7 +223,7 @@ impl Partitioning {
 pub(crate) fn set(edit: &mut Edit, table: &mut Table, by: Option<PartitionBy>) -> Result<()> {
     table.partitioning.by = by;
     if by.is_some() {
-        edit.require_partitions_level()?;
+        edit.state.require_format(FORMAT_VERSION_PARTITIONS);
         edit.batch.put(MARKER, b"used", []);
     }
     Ok(())
@@ -250,8 +250,8 @@ impl State {
     }
 
     /// Whether the id of a group has been handed out. If no table has it then, it is gone for good.
-    pub fn has_allocated(&self, group: u64) -> bool {
-        group < self.next_tree
+    pub fn has_allocated(&self, group: GroupId) -> bool {
+        group.0 < self.next_tree
     }
 
     /// The shards of a table without the servers that are gone or `leaving`, unless no voter would remain.

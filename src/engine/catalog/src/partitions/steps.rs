@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use photondb_base::platform::Instant;
-use photondb_base::{Cancel, TableId};
+use photondb_base::{Cancel, GroupId, TableId};
 use photondb_table::{Arrival, ShardMap};
 
 use super::{GroupSet, Move, Partitioning, Result};
@@ -34,13 +34,13 @@ pub enum PartitionStep {
     /// Makes the target the home, unless the table has changed since this version.
     Switch(TableId, u64),
     /// Changes the servers of the set that begins with this group.
-    SetReplicas(u64, Vec<ShardConfig>),
+    SetReplicas(GroupId, Vec<ShardConfig>),
     /// Gives a repaired group an epoch.
-    SetEpoch(u64, u64),
-    /// Changes the servers of a set together with the settings of its tables, unless any of them has changed.
+    SetEpoch(GroupId, u64),
+    /// Changes the servers of a set together with the settings of its tables, unless the set has changed.
     Rearrange {
         /// Its first group.
-        first: u64,
+        first: GroupId,
         /// Its shards now.
         before: Vec<ShardConfig>,
         /// Its new shards.
@@ -137,7 +137,7 @@ pub(crate) fn apply(edit: &mut Edit, step: PartitionStep) -> Result<()> {
             let target = table.partitioning.by.map(|by| {
                 existing_set(&edit.state, &table, &shards, shares_targets).unwrap_or_else(|| {
                     // Groups and trees are numbered together.
-                    let first = edit.state.next_tree;
+                    let first = GroupId(edit.state.next_tree);
                     edit.state.next_tree += shards.len() as u64;
                     GroupSet { by, first, epochs: vec![0; shards.len()], shards }
                 })
@@ -157,7 +157,7 @@ pub(crate) fn apply(edit: &mut Edit, step: PartitionStep) -> Result<()> {
         PartitionStep::Rearrange { first, before, after } => rearrange(edit, first, &before, &after)?,
         PartitionStep::SetPending(table, indexes) => set_pending(edit, table, indexes),
         PartitionStep::SetEpoch(group, epoch) => {
-            change_set(edit, group, |set| set.epochs[(group - set.first) as usize] = epoch)
+            change_set(edit, group, |set| set.epochs[(group.0 - set.first.0) as usize] = epoch)
         }
     }
     Ok(())
@@ -171,7 +171,7 @@ fn end_move(edit: &mut Edit, id: TableId, version: Option<u64>) -> Result<()> {
         Some(version) if version != table.partitioning.version => return Err(CatalogError::Overtaken),
         Some(_) => {
             let source = table.partitioning.home.as_ref().map_or(Arrival::FROM_ROOT, |home| home.first);
-            let can_be_followed = moving.target.is_some() && edit.state.allows_ordinary_partitions();
+            let can_be_followed = moving.target.is_some();
             table.partitioning.arrival =
                 can_be_followed.then_some(Arrival { attempt: moving.attempt, source });
             table.partitioning.home = moving.target;
@@ -188,7 +188,7 @@ fn end_move(edit: &mut Edit, id: TableId, version: Option<u64>) -> Result<()> {
 }
 
 /// Changes the set of a group in all tables that have it.
-fn change_set(edit: &mut Edit, group: u64, change: impl Fn(&mut GroupSet)) {
+fn change_set(edit: &mut Edit, group: GroupId, change: impl Fn(&mut GroupSet)) {
     let has_group = |table: &&Arc<Table>| table.partitioning.sets().any(|set| set.groups().contains(&group));
     for mut table in
         edit.state.partitioned_tables().filter(has_group).map(|table| Table::clone(table)).collect::<Vec<_>>()
@@ -200,22 +200,55 @@ fn change_set(edit: &mut Edit, group: u64, change: impl Fn(&mut GroupSet)) {
     }
 }
 
-/// Moves the replicas of a set, and changes the settings of its tables to match.
-fn rearrange(edit: &mut Edit, first: u64, before: &[ShardConfig], after: &[ShardConfig]) -> Result<()> {
+/// Moves the replicas of a set, and changes the settings of the tables that want to be there to match.
+fn rearrange(edit: &mut Edit, first: GroupId, before: &[ShardConfig], after: &[ShardConfig]) -> Result<()> {
     let has_set = |table: &&Arc<Table>| table.partitioning.sets().any(|set| set.first == first);
     let tables: Vec<_> = edit.state.partitioned_tables().filter(has_set).cloned().collect();
-    if tables.iter().any(|table| table.shards != before || edit.state.is_moving(table)) {
-        return Err(CatalogError::Overtaken);
-    }
 
     for table in tables {
-        let mut table = Table { shards: after.to_vec(), ..Table::clone(&table) };
-        if let Some(home) = &mut table.partitioning.home {
-            Arc::make_mut(home).shards = after.to_vec();
+        let mut table = Arc::unwrap_or_clone(table);
+        if table.partitioning.target().is_none_or(|target| target.first == first) {
+            follow_set(&mut table.shards, before, after);
+        }
+
+        let Partitioning { home, moving, .. } = &mut table.partitioning;
+        let sets = home.iter_mut().chain(moving.iter_mut().flat_map(|moving| &mut moving.target));
+        for set in sets.filter(|set| set.first == first) {
+            if set.shards != before {
+                return Err(CatalogError::Overtaken);
+            }
+            Arc::make_mut(set).shards = after.to_vec();
         }
         store(edit, table);
     }
     Ok(())
+}
+
+/// Repeats the change of a set in the settings of a table, if they name all its servers.
+fn follow_set(settings: &mut [ShardConfig], before: &[ShardConfig], after: &[ShardConfig]) {
+    let names_all = |(own, before): (&ShardConfig, &ShardConfig)| {
+        before.replicas.iter().all(|server| own.replicas.contains(server))
+    };
+    if settings.len() != before.len() || !settings.iter().zip(before).all(names_all) {
+        return;
+    }
+
+    for ((own, before), after) in settings.iter_mut().zip(before).zip(after) {
+        if own == before {
+            own.clone_from(after);
+            continue;
+        }
+
+        // They also name a removed server, until another one can take its place.
+        let from = before.replicas.iter().find(|server| !after.replicas.contains(server));
+        let to = after.replicas.iter().find(|server| !own.replicas.contains(server));
+        if let (Some(from), Some(to)) = (from, to) {
+            own.replace(*from, *to);
+        }
+        if own.request == before.request {
+            own.request.clone_from(&after.request);
+        }
+    }
 }
 
 /// Does nothing if the table was dropped, or has these already.

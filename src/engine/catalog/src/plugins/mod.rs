@@ -19,6 +19,7 @@ pub use reference::Reference;
 pub use semver::Version;
 
 use crate::catalog::{Applied, CatalogEditor};
+use crate::codec::FORMAT_VERSION_PLUGINS;
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
 use crate::model::Table;
@@ -212,7 +213,7 @@ impl CatalogEditor<'_> {
 }
 
 pub(crate) fn install(edit: &mut Edit, plugin: Arc<Plugin>, code: &[u8]) -> Result<()> {
-    edit.require_plugins_level()?;
+    edit.state.require_format(FORMAT_VERSION_PLUGINS);
     let installed = &edit.state.plugins;
     let label = plugin.manifest.label();
     if installed.contains(&plugin) {

@@ -9,7 +9,7 @@ use photondb_datum::{Datum, DatumRef, Text};
 use photondb_table::IndexLayout;
 
 use super::{FieldKind, RuleField, Rules};
-use crate::codec::{uuid, whole};
+use crate::codec::{FORMAT_VERSION_ACCESS, FORMAT_VERSION_RULE_REFERENCES, uuid, whole};
 use crate::command::Edit;
 use crate::error::CatalogError;
 use crate::model::Table;
@@ -146,9 +146,9 @@ pub(crate) fn set(
     }
     let mut former = table.rules.take().map(|former| former.indexes).unwrap_or_default();
     if let Some(rules) = rules {
-        edit.require_access_level("Row rules")?;
+        edit.state.require_format(FORMAT_VERSION_ACCESS);
         if rules.referenced_tables().next().is_some() {
-            edit.require_rule_references_level()?;
+            edit.state.require_format(FORMAT_VERSION_RULE_REFERENCES);
         }
         let mut indexes: Vec<RuleIndex> = Vec::new();
         for field in rules.fields().filter(|field| field.kind() == FieldKind::Ordinary) {

@@ -8,13 +8,13 @@ use std::sync::Arc;
 
 use photondb_base::IdentifierFormat;
 use photondb_catalog::{
-    CacheSetting, CatalogError, CatalogOptions, ClusterMember, LEVEL, ReplicaMoves, Replicas,
-    Server as Settings, ServerEdit, ServerId, ShardConfig, TableEdit, TableOptions, stored_level,
+    CacheSetting, CatalogError, CatalogOptions, ClusterMember, LEVEL, OLDEST_LEVEL, ReplicaMoves, Replicas,
+    Server as Settings, ServerEdit, ServerId, ShardConfig, Shortfall, TableEdit, TableOptions, stored_level,
     stored_server, stored_servers,
 };
 use photondb_datum::Text;
 use photondb_storage::{Engine, MemoryEngine};
-use photondb_table::ShardMap;
+use photondb_table::{PartitionBy, ShardMap};
 
 use crate::support::{Server, open};
 
@@ -25,7 +25,14 @@ const SERVERS: [(&str, u128, &[&str]); 3] =
 fn settings(name: &str) -> Settings {
     let (_, id, tags) = SERVERS.into_iter().find(|(other, ..)| *other == name).expect("a server");
     let tags = tags.iter().copied().map(Text::from).collect();
-    Settings { id: ServerId(id), name: name.into(), tags, started_ms: 1, ..Settings::default() }
+    Settings {
+        id: ServerId(id),
+        name: name.into(),
+        tags,
+        started_ms: 1,
+        level: OLDEST_LEVEL,
+        ..Settings::default()
+    }
 }
 
 fn as_member(name: &str) -> CatalogOptions {
@@ -146,7 +153,7 @@ fn lost_servers_get_no_replicas() {
         let shard = |(primary, replicas): &(u128, &[u128])| ShardConfig {
             primary: ServerId(*primary),
             replicas: replicas.iter().copied().map(ServerId).collect(),
-            nonvoting: Vec::new(),
+            ..ShardConfig::default()
         };
         let shards = Some(shards.iter().map(shard).collect());
         let table = catalog.state().table("test", table).unwrap().id;
@@ -251,7 +258,7 @@ fn data_of_single_servers_and_clusters_can_be_exchanged() {
     assert!(describe(&founder).contains(r#""primary_replica":	"new""#), "{}", describe(&founder));
     assert_eq!(founder.catalog.state().server().tags, former.tags);
     let table = founder.catalog.state().table("test", "t").unwrap().id;
-    let shard = ShardConfig { primary: ServerId(3), replicas: vec![ServerId(3)], nonvoting: Vec::new() };
+    let shard = ShardConfig { primary: ServerId(3), replicas: vec![ServerId(3)], ..ShardConfig::default() };
     founder
         .catalog
         .edit()
@@ -277,28 +284,43 @@ fn upgrade(server: &Server, name: &str) {
 }
 
 #[test]
-fn tables_get_shard_maps_when_an_upgrade_is_finished() {
+fn the_level_is_raised_when_all_servers_have_it() {
     let server = cluster();
     ["a", "b"].into_iter().for_each(|name| upgrade(&server, name));
-    let created = server.catalog.edit().create_table(
-        "test",
-        "t",
-        TableOptions { shards: 3, ..TableOptions::default() },
-    );
-    let table = created.unwrap().outcome.new.unwrap();
     let refusal = || server.catalog.raise_level().unwrap_err().to_string();
     assert!(refusal().starts_with("The server `c` runs an earlier version"));
     upgrade(&server, "c");
     connect(&server, &["a", "c"]);
     assert!(refusal().starts_with("The server `b`"));
     connect(&server, &["a", "b", "c"]);
-    server.catalog.edit().rebalance_table(table.id).unwrap();
     let level = || stored_level(server.engine.snapshot().as_ref()).unwrap();
-    assert_eq!((mapped(&server), level()), (None, 0), "the servers can still return to the earlier version");
+    assert_eq!(level(), OLDEST_LEVEL, "the servers can still return to the earlier version");
     assert!(server.catalog.raise_level().unwrap().outcome);
     assert!(!server.catalog.raise_level().unwrap().outcome);
     assert_eq!(level(), LEVEL);
-    server.catalog.edit().rebalance_table(table.id).unwrap();
+}
+
+#[test]
+fn the_level_of_an_older_release_is_raised_without_waiting() {
+    for level in 0..OLDEST_LEVEL {
+        let member = Some(Settings { level, ..settings("a") });
+        let server =
+            open(Arc::new(MemoryEngine::new()), 1, CatalogOptions { member, ..CatalogOptions::default() });
+        connect(&server, &["a"]);
+        assert!(server.catalog.raise_level().unwrap().outcome);
+        assert_eq!(stored_level(server.engine.snapshot().as_ref()).unwrap(), LEVEL);
+    }
+}
+
+#[test]
+fn tables_with_several_shards_have_a_map() {
+    let server = cluster();
+    let created = server.catalog.edit().create_table(
+        "test",
+        "t",
+        TableOptions { shards: 3, ..TableOptions::default() },
+    );
+    let table = created.unwrap().outcome.new.unwrap();
     assert_eq!(mapped(&server), Some(table.shards.iter().map(|shard| vec![shard.primary.0]).collect()));
 
     let shards = Some(table.shards[..1].to_vec());
@@ -317,6 +339,7 @@ fn replicas_move_away_from_servers_that_leave() {
         primary: ServerId(replicas[0]),
         replicas: replicas.iter().copied().map(ServerId).collect(),
         nonvoting: replicas.iter().skip(1).copied().map(ServerId).collect(),
+        request: None,
     };
     let placement = Some(vec![shard(&[2]), shard(&[2]), shard(&[3, 2]), shard(&[3, 2, 1])]);
     let created = server.catalog.edit().create_table(
@@ -343,4 +366,51 @@ fn replicas_move_away_from_servers_that_leave() {
         .unwrap();
     assert_eq!(moved(&[], false), None);
     assert_eq!(moved(&[], true), Some(vec![vec![2], vec![1], vec![3, 1], vec![3, 2, 1]]));
+}
+
+#[test]
+fn full_servers_get_no_replicas_while_others_suffice() {
+    let server = cluster();
+    let mut members = server.catalog.state().members().to_vec();
+    members.iter_mut().for_each(|member| member.is_full = member.name == *"b");
+    server.catalog.set_members(members);
+
+    let place = |wanted| print(&server.catalog.shards(None, 3, &replicas(wanted)).unwrap());
+    assert!(!place("2").contains('b'), "{}", place("2"));
+    assert!(place("3").contains('b'));
+}
+
+#[test]
+fn partitions_keep_the_replicas_that_were_asked_for_each_tag() {
+    let server = cluster();
+    let (catalog, wanted) = (&server.catalog, replicas("east=1 west-=1"));
+    let table = server.create_table("t");
+    let database = catalog.state().table_by_id(table).unwrap().database;
+    let place = |wanted: &Replicas| {
+        catalog.state().shared_shards(database, catalog.shards(None, 2, wanted).unwrap(), wanted, &[])
+    };
+    assert_eq!(place(&wanted)[0].request, None, "0.1.5 would drop it");
+
+    catalog.raise_level().unwrap();
+    assert_eq!(place(&replicas("2"))[0].request, None);
+    let shards = place(&wanted);
+    let edit = TableEdit {
+        shards: Some(shards.clone()),
+        partition: Some(Some(PartitionBy::Key)),
+        ..TableEdit::default()
+    };
+    catalog.edit().configure_table(table, edit).unwrap();
+
+    let state = open(Arc::clone(&server.engine), 2, as_member("a")).catalog.state();
+    let stored = &state.table_by_id(table).unwrap().shards;
+    assert_eq!(*stored, shards);
+    assert_eq!(stored[0].request.as_deref(), Some(&wanted));
+
+    // With both replicas in the west, SQL still asks for the east.
+    let (east, mut healed) = (ServerId(1), stored[0].clone());
+    let stand_in = [ServerId(2), ServerId(3)].into_iter().find(|id| !healed.replicas.contains(id)).unwrap();
+    healed.replace(east, stand_in);
+    assert_eq!(state.shortfall(&healed, &wanted).replicas, 1);
+    assert_eq!(state.shortfall_after(&healed, stand_in, east), Shortfall::default());
+    assert_eq!(state.replicas_like(&[healed], None), wanted);
 }

@@ -6,7 +6,7 @@ use photondb_table::cold::{ColdError, StorageKind};
 use serde_json::{Map, Value};
 use url::Url;
 
-use super::location::{Location, is_host_part};
+use super::location::is_host_part;
 
 /// An unknown key that is longer may be a misplaced secret.
 const KEY_NAME_BYTES_MAX: usize = 32;
@@ -146,13 +146,12 @@ impl Setting {
 pub struct Credentials {
     pub(super) kind: StorageKind,
     values: BTreeMap<Setting, String>,
-    has_ignored_keys: bool,
 }
 
 impl Credentials {
     /// No credentials.
     pub fn new(kind: StorageKind) -> Self {
-        Self { kind, values: BTreeMap::new(), has_ignored_keys: false }
+        Self { kind, values: BTreeMap::new() }
     }
 
     /// Adds `instance`, or the keys of a JSON object. Null removes a key.
@@ -191,7 +190,6 @@ impl Credentials {
             return Err(ColdError("A directory has no credentials, region or endpoint.".into()));
         }
         if is_ignored(self.kind, name) {
-            self.has_ignored_keys = true;
             return Ok(());
         }
         let Some(&key) = keys.iter().find(|key| key.has_name(name)) else {
@@ -225,14 +223,6 @@ impl Credentials {
     pub fn encode(&self) -> Option<String> {
         let object: Value = self.values.iter().map(|(key, value)| (key.name(), value.as_str())).collect();
         (!self.values.is_empty()).then(|| object.to_string())
-    }
-
-    /// Whether servers below level 3 would refuse them.
-    pub(super) fn need_upgrade(&self, location: &Location) -> bool {
-        let has_account = location.account.is_some() || self.get(Setting::AccountName).is_some();
-        self.has_ignored_keys
-            || self.values.keys().any(|key| key.is_encryption())
-            || self.kind == StorageKind::Azure && self.has_identity() && !has_account
     }
 
     pub(super) fn get(&self, key: Setting) -> Option<&str> {

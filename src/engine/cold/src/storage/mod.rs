@@ -66,17 +66,12 @@ pub(crate) fn location(
 }
 
 /// The checks from which stored definitions are exempt, because their files must stay readable.
-pub(crate) fn check_new(definition: &StorageDefinition, is_upgraded: bool) -> Result<(), ColdError> {
+pub(crate) fn check_new(definition: &StorageDefinition) -> Result<(), ColdError> {
     if definition.kind == StorageKind::Filesystem {
         return Ok(());
     }
     let credentials = credentials_of(definition)?;
     let location = Location::parse(definition.kind, definition.base())?;
-    if !is_upgraded && credentials.need_upgrade(&location) {
-        return Err(ColdError(
-            "These credentials cannot be used before `photondb cluster finish-upgrade`.".into(),
-        ));
-    }
     client::check_virtual_host(&location, &credentials)
 }
 

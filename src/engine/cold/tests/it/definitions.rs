@@ -87,25 +87,9 @@ fn a_new_virtual_host_must_name_the_bucket() {
         let keys = format!(
             r#"{{"key":"a","secret":"b","virtual_hosted_style_request":true,"endpoint":"http://{host}"}}"#
         );
-        let checked = ParquetStores::default().check_new(&definition(S3, "files/cold", &keys), true);
+        let checked = ParquetStores::default().check_new(&definition(S3, "files/cold", &keys));
         assert_eq!(checked.is_ok(), is_valid, "{host}");
         assert_eq!(refusal(S3, "files/cold", &keys), None, "a stored definition still opens");
-    }
-}
-
-#[test]
-fn keys_that_older_servers_refuse_wait_for_the_upgrade() {
-    for (kind, keys, is_old) in [
-        (S3, r#"{"key":"a","secret":"b"}"#, true),
-        (S3, r#"{"key":"a","secret":"b","sse":"AES256"}"#, false),
-        (S3, r#"{"Version":1,"key":"a","secret":"b","Expiration":"2030-01-01T00:00:00Z"}"#, false),
-        (Azure, r#"{"sas_token":"sig=a","account":"a"}"#, true),
-        (Azure, r#"{"sas_token":"sig=a","endpoint":"https://invalid"}"#, false),
-    ] {
-        let check =
-            |is_upgraded| ParquetStores::default().check_new(&definition(kind, "b", keys), is_upgraded);
-        assert!(check(true).is_ok(), "{keys}");
-        assert_eq!(check(false).is_ok(), is_old, "{keys}");
     }
 }
 

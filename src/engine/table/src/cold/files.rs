@@ -264,7 +264,7 @@ mod tests {
             Err(ColdError("there are no stores".into()))
         }
 
-        fn check_new(&self, _: &StorageDefinition, _: bool) -> Result<(), ColdError> {
+        fn check_new(&self, _: &StorageDefinition) -> Result<(), ColdError> {
             Ok(())
         }
 

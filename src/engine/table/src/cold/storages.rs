@@ -86,9 +86,9 @@ impl Storages {
     }
 
     /// Checks a definition before it is stored. See [`ColdStores::check_new`].
-    pub fn check_new(&self, storage: &StorageDefinition, is_upgraded: bool) -> Result<(), ColdError> {
+    pub fn check_new(&self, storage: &StorageDefinition) -> Result<(), ColdError> {
         self.open(storage)?;
-        self.stores.check_new(storage, is_upgraded)
+        self.stores.check_new(storage)
     }
 
     pub(super) fn exists(&self, snapshot: &dyn Snapshot, name: &str) -> Result<bool, StorageError> {

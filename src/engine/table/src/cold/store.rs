@@ -73,9 +73,8 @@ pub trait ColdStores: Send + Sync {
     fn open(&self, storage: &StorageDefinition, root: Option<&Path>)
     -> Result<Arc<dyn ColdStore>, ColdError>;
 
-    /// Checks what only a new or changed definition must satisfy. Unless the cluster `is_upgraded`, servers of the earlier
-    /// version must be able to use it.
-    fn check_new(&self, storage: &StorageDefinition, is_upgraded: bool) -> Result<(), ColdError>;
+    /// Checks what only a new or changed definition must satisfy.
+    fn check_new(&self, storage: &StorageDefinition) -> Result<(), ColdError>;
 
     /// Limits the memory of the caches that its storages share, and returns how much they take now.
     fn limit_caches(&self, bytes_max: u64) -> u64;

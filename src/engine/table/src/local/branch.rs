@@ -14,7 +14,6 @@ use rustc_hash::FxHashMap;
 
 use super::LocalShards;
 use super::build::Builder;
-use super::outdated::prepare_build;
 use super::table::{OpenIndex, OpenTable, TableState};
 use crate::error::TableError;
 use crate::layout::{IndexLayout, TableLayout};
@@ -32,7 +31,6 @@ pub(super) struct Branch {
 impl LocalShards {
     pub(super) fn new_branch(&self) -> Self {
         let builder = Builder::new(Arc::clone(&self.context.engine));
-        builder.set_upgrading(self.builder.is_upgrading());
         if let Some(partitions) = self.context.partitions.get() {
             builder.partitions.get_or_init(|| Arc::clone(partitions));
         }
@@ -183,7 +181,6 @@ fn open_index(
     let index = Arc::new(OpenIndex::new(IndexLayout { ready, ..layout.clone() }, &own.evaluator));
     if !ready && known.is_none() && !index.is_materialized() && !index.has_view_notes {
         own.clear(std::iter::once(index.tree))?;
-        prepare_build(&own.builder, &index);
         unbuilt.push(Arc::clone(&index));
     }
     Ok(index)

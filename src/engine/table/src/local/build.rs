@@ -5,7 +5,6 @@
 //! takes their latches, reads the current documents and stores their entries. Storing an entry that
 //! a write has already stored changes nothing.
 
-mod conversion;
 mod cover;
 mod partitioned;
 mod sorted;
@@ -28,7 +27,6 @@ pub(crate) use self::sorted::ChangedKeys;
 use self::upkeep::UpkeepQueue;
 pub use self::upkeep::{IndexChange, IndexUpkeep};
 use super::entry::Entry;
-use super::outdated::Versions;
 use super::table::{BuildFailure, OpenIndex, OpenTable};
 use super::unique::Duplicate;
 use crate::cold::Ledger;
@@ -54,8 +52,8 @@ pub(crate) struct Builder {
     pub(super) partitions: OnceLock<Arc<dyn crate::Partitions>>,
     queue: Mutex<Queue>,
     upkeep: Mutex<UpkeepQueue>,
+    unconfirmed: Mutex<partitioned::Unconfirmed>,
     stopped: AtomicBool,
-    is_upgrading: AtomicBool,
 }
 
 #[derive(Default)]
@@ -78,8 +76,6 @@ enum Built {
 enum Job {
     /// Build an index. Its tree only contains entries of writes since it was added.
     Build { table: Arc<OpenTable>, index: Arc<OpenIndex> },
-    /// Convert an index of an earlier version.
-    Convert { table: Arc<OpenTable>, index: Arc<OpenIndex> },
     /// Report that an index is ready. Done on this thread, because the caller that added the index
     /// may hold a lock that the observer needs.
     Ready { table: TableId, index: IndexId },
@@ -93,8 +89,8 @@ impl Builder {
             partitions: OnceLock::new(),
             queue: Mutex::default(),
             upkeep: Mutex::default(),
+            unconfirmed: Mutex::default(),
             stopped: AtomicBool::new(false),
-            is_upgrading: AtomicBool::new(false),
         })
     }
 
@@ -106,12 +102,9 @@ impl Builder {
         self.engine.as_ref()
     }
 
-    /// Builds an index in the background, or converts it if it is ready.
+    /// Builds an index in the background.
     pub(crate) fn build(self: &Arc<Self>, table: Arc<OpenTable>, index: Arc<OpenIndex>) {
-        match index.ready.load(Ordering::Acquire) {
-            true => self.convert_soon(&table, &index),
-            false => self.enqueue(Job::Build { table, index }),
-        }
+        self.enqueue(Job::Build { table, index });
     }
 
     /// Builds the index immediately if the table has few documents, so that it can be used as soon
@@ -161,7 +154,8 @@ impl Builder {
             self.stopped.store(true, Ordering::Release);
             std::mem::take(&mut queue.handles)
         };
-        for thread in threads.into_iter().chain(self.take_upkeep_thread()) {
+        let confirming = self.unconfirmed.lock().stop();
+        for thread in threads.into_iter().chain(self.take_upkeep_thread()).chain(confirming) {
             if thread.join().is_err() {
                 tracing::error!("a thread for index builds panicked");
             }
@@ -201,7 +195,6 @@ impl Builder {
             };
             match &job {
                 Job::Build { table, index } => self.build_and_report(table, index),
-                Job::Convert { table, index } => Build { builder: self, table, index }.convert_and_report(),
                 Job::Ready { .. } => self.report(&job),
             }
         }
@@ -211,7 +204,7 @@ impl Builder {
     fn report(&self, job: &Job) {
         let Some(observer) = self.observer() else { return };
         match job {
-            Job::Build { .. } | Job::Convert { .. } => {}
+            Job::Build { .. } => {}
             Job::Ready { table, index } => observer.index_ready(*table, *index),
         }
     }
@@ -255,13 +248,11 @@ impl Builder {
         !self.stopped.load(Ordering::Acquire) && table.check_open().is_ok() && index.check_present().is_ok()
     }
 
-    fn mark_ready(self: &Arc<Self>, table: &Arc<OpenTable>, index: &Arc<OpenIndex>) {
+    fn mark_ready(&self, table: &OpenTable, index: &OpenIndex) {
         index.ready.store(true, Ordering::SeqCst);
         if index.expiry {
             table.due.fetch_min(0, Ordering::AcqRel);
         }
-        // An upgrade may have ended during the build.
-        self.convert_soon(table, index);
     }
 }
 
@@ -294,11 +285,7 @@ impl Build<'_> {
         if self.index.error().is_some() {
             return Ok(Built::Failed);
         }
-        let method =
-            match self.index.previous().filter(|_| self.index.conversion.written() == Versions::Previous) {
-                Some(previous) => previous.method.as_ref(),
-                None => self.index.usable_definition()?.method.as_ref(),
-            };
+        let method = self.index.usable_definition()?.method.as_ref();
         let built = self.fill(method, batches_max)?;
         if let Built::Whole = built {
             self.complete(method)?;

@@ -15,7 +15,7 @@ use photondb_storage::{Direction, KeyRange, Snapshot, StorageError};
 use super::declared::{dangling, has_stored_key};
 use super::effect::{Scratch, entries_for};
 use super::entry::FoundEntry;
-use super::outdated::{Versions, is_current, is_mixed, is_previous};
+use super::outdated::is_current;
 use super::table::{OpenIndex, TableState};
 use super::unique::{duplicate, shown_key};
 use crate::declarations::{ForeignKey, key_value};
@@ -182,19 +182,10 @@ impl Check<'_> {
             } else if let Some(error) = index.error() {
                 let index = index.name.read().clone();
                 self.problem(TableProblem::Function { index, error: error.clone() });
+            } else if is_current(self.snapshot, index, state.layout.tree)? {
+                indexes.push(CheckedIndex { index, found: 0 });
             } else {
-                let (snapshot, documents) = (self.snapshot, state.layout.tree);
-                let is_previous = is_previous(snapshot, index, documents)?;
-                if is_previous {
-                    index.conversion.set_written(Versions::Previous);
-                }
-                if (is_previous || is_current(snapshot, index, documents)?)
-                    && !is_mixed(snapshot, index, documents)?
-                {
-                    indexes.push(CheckedIndex { index, found: 0 });
-                } else {
-                    self.report.indexes_unfinished += 1;
-                }
+                self.report.indexes_unfinished += 1;
             }
         }
         self.documents(&mut indexes, progress)?;

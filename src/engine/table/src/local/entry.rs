@@ -16,7 +16,6 @@ use photondb_datum::{Datum, key};
 use photondb_storage::Batch;
 
 use super::keys;
-use super::outdated::Versions;
 use super::table::OpenIndex;
 use crate::error::{RowError, TableError};
 use crate::index_method::{IndexEntry, IndexValue};
@@ -111,15 +110,7 @@ pub(crate) fn entries_of(
     let Ok(definition) = index.definition() else { return Ok(()) };
     values.clear();
     let Some(value) = definition.function.value(document)? else { return Ok(()) };
-    let written = index.conversion.written();
-    if written != Versions::Current
-        && let Some(previous) = definition.method.previous()
-    {
-        previous.method.entries(value.clone(), values)?;
-    }
-    if written != Versions::Previous {
-        definition.method.entries(value, values)?;
-    }
+    definition.method.entries(value, values)?;
     if !matches!(index.kind, IndexKind::Named(_)) {
         values.truncate(INDEX_ENTRIES_PER_ROW_MAX);
     }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use photondb_base::progress::Tracker;
 use photondb_base::{TableId, TreeId};
 use photondb_datum::{FieldLookup, Reshaping, Text};
 use photondb_storage::{Batch, KeyRange};
@@ -11,7 +12,7 @@ use super::LocalShards;
 use super::cold::MovableTable;
 use super::declared::has_any_field;
 use super::freeze::freeze;
-use super::outdated::{prepare_build, prepare_indexes};
+use super::outdated::prepare_indexes;
 use super::table::{OpenIndex, OpenTable, TableState};
 use super::watch::Watch;
 use super::write::reshape_documents;
@@ -24,6 +25,15 @@ use crate::shards::{ComputedFields, IndexObserver, RollupTargets, Tables, WriteP
 use crate::violation::RefusedRow;
 
 impl Tables for LocalShards {
+    fn track_with(&self, tracker: Arc<Tracker>) {
+        let is_first = self.context.tracker.set(tracker).is_ok();
+        debug_assert!(is_first, "it is set once");
+    }
+
+    fn tracker(&self) -> &Arc<Tracker> {
+        self.context.tracker.get_or_init(|| Arc::new(Tracker::new(Arc::clone(&self.context.clock))))
+    }
+
     fn open_when_used(&self, layouts: Arc<dyn TableLayouts>) {
         self.tables.open_when_used(layouts);
     }
@@ -145,14 +155,6 @@ impl Tables for LocalShards {
         self.builder.observe(observer);
     }
 
-    fn set_upgrading(&self, is_upgrading: bool) {
-        if self.builder.set_upgrading(is_upgrading) {
-            for table in self.tables.opened() {
-                table.state().indexes.iter().for_each(|index| self.builder.convert_soon(&table, index));
-            }
-        }
-    }
-
     fn shut_down(&self) {
         Self::shut_down(self);
     }
@@ -223,9 +225,6 @@ impl LocalShards {
                 }
                 self.clear((!index.ready).then_some(index.tree).into_iter())?;
                 let index = Arc::new(OpenIndex::new(index, &self.evaluator));
-                if !index.ready.load(Ordering::Acquire) {
-                    prepare_build(&self.builder, &index);
-                }
                 state.indexes.push(index.clone());
                 added.push(index);
             }
@@ -263,10 +262,10 @@ impl LocalShards {
             table.has_changed_windows.store(true, Ordering::Release);
             Watch::add(&self.materializer, table);
         }
+        self.builder.confirm_in_groups(table, &indexes);
         for index in indexes {
-            match index.ready.load(Ordering::Acquire) {
-                true => self.builder.convert_soon(table, &index),
-                false => self.builder.build_soon(table.clone(), index),
+            if !index.ready.load(Ordering::Acquire) {
+                self.builder.build_soon(table.clone(), index);
             }
         }
     }

@@ -61,7 +61,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
-use photondb_base::{Clock, IndexId, IndexKind, LogPosition, TableId, inline_budget};
+use photondb_base::{Clock, GroupId, IndexId, IndexKind, LogPosition, TableId, inline_budget};
 use photondb_datum::{Datum, packed};
 use photondb_storage::{Acknowledgement, Engine, KeyRange, Snapshot, StorageError, stub};
 
@@ -77,7 +77,6 @@ pub(crate) use self::entry::{FoundEntry, payload_of};
 use self::expiry::Expirer;
 pub(crate) use self::index_walk::malformed;
 use self::materializer::Materializer;
-use self::outdated::{Versions, is_current, is_previous};
 use self::position::Sweeper;
 pub use self::remote_scan::answer_scan;
 pub use self::row::{check_replacement, duplicate_key, primary_key_of};
@@ -85,7 +84,8 @@ use self::scan::{Scan, cheapest};
 use self::served::Served;
 use self::snapshots::{of_read_snapshot, to_read_snapshot};
 use self::stream::{LocalStream, StreamContext};
-use self::table::{OpenIndex, OpenTable};
+use self::table::OpenTable;
+pub use self::transaction::{Attempted, Precedence, Turn, repeat_after_conflicts};
 pub use self::transaction::{
     CommitHook, Deferrals, NestedStatement, RebaseError, RowLock, RowModes, Savepoint, StatementWrites,
     Transaction,
@@ -160,6 +160,7 @@ impl LocalShards {
             metadata,
             remote_subscribers: OnceLock::new(),
             partitions: OnceLock::new(),
+            tracker: OnceLock::new(),
             columns,
         };
         let context = Arc::new(context);
@@ -306,6 +307,7 @@ impl Shards for LocalShards {
             self.builder_of(&table).keep_up_table(&table);
         }
         let state = table.state();
+        self.check_searchable(&state, &op.source)?;
         let scan = Scan::new(&state, &op)?;
         let Some(snapshot) = self.snapshot_for(&table, op.mode, op.snapshot.as_ref())? else {
             return self.read_partitions(&table, &op);
@@ -318,6 +320,7 @@ impl Shards for LocalShards {
     fn read_split(&self, op: ReadOp, parts: usize) -> Result<Vec<Box<dyn ShardStream>>, TableError> {
         let table = self.table(op.table)?;
         let state = table.state();
+        self.check_searchable(&state, &op.source)?;
         let scan = Scan::new(&state, &op)?;
         let Some(snapshot) = self.snapshot_for(&table, op.mode, op.snapshot.as_ref())? else {
             return Ok(vec![self.read_partitions(&table, &op)?]);
@@ -399,11 +402,11 @@ impl Shards for LocalShards {
         if table.is_partitioned() { Err(TableError::Moved) } else { Ok(subscription) }
     }
 
-    fn partition_of(&self, table: TableId, key: &[u8]) -> Result<Option<u64>, TableError> {
+    fn partition_of(&self, table: TableId, key: &[u8]) -> Result<Option<GroupId>, TableError> {
         Ok(self.table(table)?.partitioned().map(|table| table.layout.group_of(key)))
     }
 
-    fn partition_snapshot(&self, table: TableId, group: u64) -> Result<ReadSnapshot, TableError> {
+    fn partition_snapshot(&self, table: TableId, group: GroupId) -> Result<ReadSnapshot, TableError> {
         self.pinned_in(table, group)
     }
 
@@ -465,13 +468,7 @@ impl Shards for LocalShards {
         if kind.is_ordered() {
             return Ok(());
         }
-        let method = self.evaluator.index_definition(kind, function)?.method;
-        if self.builder.is_upgrading() && method.previous().is_some_and(|previous| !previous.knows_options) {
-            return Err(RowError::new(
-                "An index with these options can only be created when the upgrade of the cluster is finished.",
-            ));
-        }
-        Ok(())
+        self.evaluator.index_definition(kind, function).map(drop)
     }
 
     fn index_method(&self, table: TableId, index: IndexId) -> Result<Arc<dyn IndexMethod>, TableError> {
@@ -496,38 +493,16 @@ impl Shards for LocalShards {
     fn index_progress(&self, table: TableId, index: IndexId) -> Result<IndexProgress, TableError> {
         let state = self.table(table)?.state();
         let index = state.index(index)?;
-        let (is_usable, outdated) = if self.following.is_some()
-            && matches!(index.kind, IndexKind::Named(_))
-            && state.layout.partitions.is_none()
-        {
-            // Another server does not announce that it converts an index, or builds it again.
-            let (snapshot, documents) = (self.context.snapshot(), state.layout.tree);
-            let is_current = is_current(&snapshot, index, documents)?;
-            let is_previous = !is_current && is_previous(&snapshot, index, documents)?;
-            (is_current || is_previous, is_previous)
-        } else {
-            (true, index.conversion.written() != Versions::Current)
-        };
+        let is_usable = !self.awaits_rebuild(&state, index)?;
         let error = index.error().map(|error| error.message.clone());
         Ok(IndexProgress {
             ready: index.ready.load(Ordering::Acquire) && is_usable,
             rows_processed: index.rows_processed.load(Ordering::Relaxed),
             rows_total: index.rows_total.load(Ordering::Relaxed),
-            outdated,
-            error: error
-                .or_else(|| index.problem.lock().clone())
-                .or_else(|| index.conversion.error.lock().clone()),
+            outdated: false,
+            error: error.or_else(|| index.problem.lock().clone()),
             error_with_values: index.failure().and_then(|failure| failure.with_values.clone()),
         })
-    }
-
-    fn failed_conversions(&self) -> Vec<(TableId, IndexId)> {
-        let mut failed = Vec::new();
-        for table in self.tables.opened() {
-            let has_failed = |index: &&Arc<OpenIndex>| index.conversion.error.lock().is_some();
-            failed.extend(table.state().indexes.iter().filter(has_failed).map(|index| (table.id, index.id)));
-        }
-        failed
     }
 
     fn index_skipped(&self, table: TableId, index: IndexId) -> Result<Option<u64>, TableError> {

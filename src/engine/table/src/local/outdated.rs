@@ -1,51 +1,17 @@
 //! Indexes that another version of their method has built.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
+use std::sync::atomic::Ordering;
 
-use parking_lot::Mutex;
 use photondb_base::{IndexKind, TreeId};
-use photondb_storage::{Batch, KeyRange, Snapshot};
+use photondb_storage::{Batch, Snapshot};
 
+use super::LocalShards;
 use super::build::Builder;
-use super::table::{BuildFailure, OpenIndex, OpenTable};
+use super::table::{BuildFailure, OpenIndex, OpenTable, TableState};
+use crate::Source;
 use crate::error::{RowError, TableError};
 use crate::index_method::IndexReader;
-
-/// The versions of a method whose entries writes maintain.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Versions {
-    Current,
-    Previous,
-    Both,
-}
-
-/// The state of an index on its way from the previous version of its method to the current one.
-#[derive(Default)]
-pub(crate) struct Conversion {
-    written: AtomicU8,
-    /// Whether a conversion is needed and has not begun.
-    pub(crate) is_pending: AtomicBool,
-    /// Why it has failed.
-    pub(crate) error: Mutex<Option<String>>,
-}
-
-impl Conversion {
-    pub(crate) fn written(&self) -> Versions {
-        [Versions::Current, Versions::Previous, Versions::Both]
-            [usize::from(self.written.load(Ordering::Acquire))]
-    }
-
-    /// No write may be running.
-    pub(crate) fn set_written(&self, versions: Versions) {
-        self.written.store(versions as u8, Ordering::Release);
-    }
-
-    fn begin_with(&self, versions: Versions) {
-        self.set_written(versions);
-        self.is_pending.store(true, Ordering::SeqCst);
-    }
-}
 
 /// Whether the complete entries of an index are those of the current version of its method.
 pub(crate) fn is_current(
@@ -62,38 +28,31 @@ pub(crate) fn is_current(
     }
 }
 
-/// Whether they are those of the previous version.
-pub(crate) fn is_previous(
-    snapshot: &Arc<dyn Snapshot>,
-    index: &OpenIndex,
-    documents: TreeId,
-) -> Result<bool, TableError> {
-    let Some(previous) = index.previous() else { return Ok(false) };
-    let function = index.usable_definition()?.function.as_ref();
-    previous.method.is_current(&IndexReader::new(snapshot, index.tree, documents, function))
-}
+impl LocalShards {
+    /// Whether the leader has yet to build an index again. It does not announce that, so a follower asks the entries.
+    pub(super) fn awaits_rebuild(&self, state: &TableState, index: &OpenIndex) -> Result<bool, TableError> {
+        if self.following.is_none() || state.layout.partitions.is_some() {
+            return Ok(false);
+        }
+        Ok(!is_current(&self.context.snapshot(), index, state.layout.tree)?)
+    }
 
-/// Whether an index has entries of both versions.
-pub(crate) fn is_mixed(
-    snapshot: &Arc<dyn Snapshot>,
-    index: &OpenIndex,
-    documents: TreeId,
-) -> Result<bool, TableError> {
-    let Some(previous) = index.previous() else { return Ok(false) };
-    let others = if is_current(snapshot, index, documents)? { &previous.keys } else { &previous.new_keys };
-    let count = |keys: &KeyRange| snapshot.count(index.tree, keys);
-    Ok(others.iter().map(count).sum::<Result<u64, _>>()? > 0)
-}
-
-/// Chooses the version of an index that will be built, and that no write uses yet.
-pub(crate) fn prepare_build(builder: &Builder, index: &OpenIndex) {
-    if builder.is_upgrading() && index.previous().is_some() {
-        index.conversion.begin_with(Versions::Previous);
+    /// Refuses a search in such an index, which would miss documents.
+    pub(super) fn check_searchable(&self, state: &TableState, source: &Source) -> Result<(), TableError> {
+        let id = match source.unrestricted() {
+            Source::Search { index, .. } => *index,
+            Source::Nearest(op) => op.index,
+            _ => return Ok(()),
+        };
+        if self.awaits_rebuild(state, state.readable_index(id)?)? {
+            return Err(TableError::IndexNotReady(id));
+        }
+        Ok(())
     }
 }
 
-/// Prepares the indexes of a table that no other thread may use yet. Returns the complete ones that must be converted
-/// or built again. The latter are emptied.
+/// Prepares the indexes of a table that no other thread may use yet. Returns the complete ones that must be built again,
+/// and empties them.
 pub(crate) fn prepare_indexes(
     builder: &Builder,
     table: &OpenTable,
@@ -103,24 +62,13 @@ pub(crate) fn prepare_indexes(
     for index in
         state.indexes.iter().filter(|index| matches!(index.kind, IndexKind::Named(_)) && !index.expiry)
     {
-        if !index.ready.load(Ordering::Acquire) {
-            prepare_build(builder, index);
+        if !index.ready.load(Ordering::Acquire) || state.layout.partitions.is_some() {
             continue;
         }
-        if state.layout.partitions.is_some() {
+        if is_current(&engine.snapshot(), index, state.layout.tree)? {
             continue;
         }
-        let (snapshot, documents) = (engine.snapshot(), state.layout.tree);
-        let is_current = is_current(&snapshot, index, documents)?;
-        if is_current && !is_mixed(&snapshot, index, documents)? {
-            continue;
-        }
-        if is_current || is_previous(&snapshot, index, documents)? {
-            index.conversion.begin_with(if is_current { Versions::Current } else { Versions::Previous });
-            outdated.push(index.clone());
-            continue;
-        }
-        prepare_build(builder, index);
+
         let name = index.name.read().clone();
         tracing::info!(table = %table.id, index = %index.id, %name, "an index of another version is built again");
         // Until the build is complete, the index remains outdated. So the catalog need not know.

@@ -16,7 +16,6 @@ use super::keys;
 use super::latch::Latches;
 use super::listeners::Listeners;
 use super::ordered::Ordered;
-use super::outdated::Conversion;
 use super::partitioned::NOT_LOCAL;
 use super::recorder::Recorder;
 use super::rollup::RollupIndex;
@@ -26,7 +25,7 @@ use super::view::{NoEntries, OpenView};
 use crate::declarations::DeclarationLayout;
 use crate::error::{RowError, TableError};
 use crate::function::{Evaluator, WriteHook};
-use crate::index_method::{IndexDefinition, IndexValue, PreviousVersion};
+use crate::index_method::{IndexDefinition, IndexValue};
 use crate::layout::{ExpiryLayout, IndexLayout, TableLayout};
 use crate::raised_limits::for_stored;
 use crate::rollup::RollupRule;
@@ -124,10 +123,11 @@ pub(crate) struct OpenIndex {
     /// Why the index cannot be built. Set while no write is running. From then on, writes ignore
     /// the index until the table is opened again.
     failure: OnceLock<BuildFailure>,
-    pub(crate) conversion: Conversion,
     pub(crate) changed: ChangedKeys,
     pub(crate) rows_processed: AtomicU64,
     pub(crate) rows_total: AtomicU64,
+    /// How often the groups of its table have answered that they lack it.
+    pub(crate) denials: AtomicU64,
 }
 
 /// Why an index cannot be built.
@@ -401,10 +401,10 @@ impl OpenIndex {
             removed: AtomicBool::new(false),
             in_upkeep_queue: AtomicBool::new(false),
             failure: OnceLock::new(),
-            conversion: Conversion::default(),
             changed: ChangedKeys::default(),
             rows_processed: AtomicU64::new(0),
             rows_total: AtomicU64::new(0),
+            denials: AtomicU64::new(0),
         }
     }
 
@@ -425,11 +425,6 @@ impl OpenIndex {
     /// Whether a stored function is its own. Those of views and rollups do not count, because they hold further settings.
     pub(crate) fn has_function(&self, stored: &[u8]) -> bool {
         self.is_materialized() || self.stored == stored
-    }
-
-    /// The previous version of the method, if indexes of it can be used.
-    pub(crate) fn previous(&self) -> Option<&PreviousVersion> {
-        matches!(self.kind, IndexKind::Named(_)).then(|| self.definition().ok()?.method.previous())?
     }
 
     pub(crate) fn failure(&self) -> Option<&BuildFailure> {

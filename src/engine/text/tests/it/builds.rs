@@ -1,15 +1,14 @@
-//! Building indexes and converting those of version 1, while documents are written.
+//! Building indexes while documents are written.
 
 use std::ops::Bound;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Barrier};
 
-use photondb_base::IndexKind;
 use photondb_datum::Datum;
-use photondb_storage::{Batch, Engine, KeyRange, MemoryEngine};
-use photondb_table::{Shards, Tables};
+use photondb_storage::{Batch, Direction, Engine, KeyRange, MemoryEngine};
+use photondb_table::Shards;
 
-use crate::support::{INDEX, INDEX_TREE, Observer, TABLE, Table, language, parse, wait};
+use crate::support::{INDEX, INDEX_TREE, Observer, TABLE, Table, language, wait};
 
 /// Enough documents for a build in the background, and enough entries for several sorted runs.
 const DOCUMENTS: usize = 3000;
@@ -51,15 +50,6 @@ fn filled(observer: Observer) -> Table {
     table
 }
 
-/// A table whose index has version 1, in a cluster that is being upgraded.
-fn upgrading() -> Table {
-    let table = filled(Arc::new(|_| {}));
-    table.shards.set_upgrading(true);
-    table.open(Some(false));
-    table.wait_ready();
-    table
-}
-
 fn restarted(table: Table, observer: Observer) -> Table {
     let engine = Arc::clone(&table.engine);
     drop(table);
@@ -82,7 +72,7 @@ fn assert_written(table: &Table, town: &str) {
     assert_eq!(table.best(r#""number6 number7""#), [6]);
 }
 
-/// Number of entries before those of version 2. One of them contains the version.
+/// Number of entries before those of documents. One of them contains the version.
 fn other_entries(table: &Table) -> u64 {
     let keys = KeyRange::new(Bound::Unbounded, Bound::Excluded(vec![0xf8].into()));
     table.engine.snapshot().count(INDEX_TREE, &keys).expect("counted")
@@ -118,68 +108,37 @@ fn a_failed_build_is_reported() {
 }
 
 #[test]
-fn indexes_keep_version_1_until_an_upgrade_is_finished() {
-    let table = restarted(upgrading(), Arc::new(|_| {}));
-    table.shards.set_upgrading(true);
-    table.open(Some(true));
-    write_around(&table);
-    assert_written(&table, "łodz");
-    assert!(table.progress().outdated && table.all("lodz").is_empty());
-    assert_eq!(table.check().indexes_unfinished, 0);
+fn an_index_with_entries_of_version_1_is_built_again() {
+    // With version 2, it is what an interrupted conversion has left.
+    for version in [1, 2] {
+        let table = filled(Arc::new(|_| {}));
+        table.open(Some(false));
+        table.wait_ready();
 
-    table.shards.set_upgrading(false);
-    wait("the conversion", || other_entries(&table) == 1);
-    assert!(!table.progress().outdated);
-    assert_written(&table, "lodz");
-    assert_eq!(table.check().indexes_unfinished, 0);
-}
+        let mut entries = table.engine.snapshot().range(INDEX_TREE, KeyRange::all(), Direction::Forward);
+        let (key, stored) = entries.next().expect("readable").expect("the entry with the version");
+        let mut value = stored.to_vec();
+        *value.last_mut().expect("the version") = version;
+        let mut batch = Batch::new();
+        batch.put(INDEX_TREE, key, value);
+        if version == 2 {
+            batch.put(INDEX_TREE, b"stale\0key", [6, 0, 3, 0, 0, 1, 1]);
+        }
+        table.engine.commit(batch).expect("stored");
 
-#[test]
-fn new_options_wait_for_the_end_of_an_upgrade() {
-    let table = Table::over(Arc::new(MemoryEngine::new()), &parse(r#"{"weights": [2]}"#), Arc::new(|_| {}));
-    for is_upgrading in [true, false] {
-        table.shards.set_upgrading(is_upgrading);
-        assert_eq!(table.shards.check_index(&IndexKind::Named("text".into()), &[]).is_err(), is_upgrading);
+        let (observer, barrier) = holding();
+        let table = restarted(table, observer);
+        table.open(Some(true));
+        barrier.wait();
+        write_around(&table);
+        let (progress, found) = (table.progress(), table.try_all("lodz"));
+        barrier.wait();
+        assert!(!progress.ready && found.is_err(), "a search must not miss documents");
+
+        table.wait_ready();
+        assert_written(&table, "lodz");
+        assert_eq!((table.check().indexes_unfinished, other_entries(&table)), (0, 1));
     }
-}
-
-#[test]
-fn an_index_is_searched_and_written_during_its_conversion() {
-    let (observer, barrier) = holding();
-    let table = restarted(upgrading(), observer);
-    table.open(Some(true));
-    barrier.wait();
-    write_around(&table);
-    let (progress, found) = (table.progress(), [table.all("changed").len(), table.all("łodz").len()]);
-    barrier.wait();
-    assert!(progress.ready && progress.outdated);
-    assert_eq!(found, [4, DOCUMENTS - 1]);
-    wait("the conversion", || {
-        assert_written(&table, "łodz");
-        other_entries(&table) == 1
-    });
-    assert_written(&table, "lodz");
-    assert_eq!(table.check().indexes_unfinished, 0);
-}
-
-#[test]
-fn a_failed_conversion_is_reported_and_repeated_after_a_restart() {
-    let table = restarted(upgrading(), failing());
-    table.open(Some(true));
-    wait("the conversion", || table.shards.failed_conversions() == [(TABLE, INDEX)]);
-    write_around(&table);
-    assert_written(&table, "łodz");
-    assert!(table.progress().ready && table.progress().error.is_some());
-
-    // An interrupted conversion leaves entries that writes no longer maintain.
-    let table = restarted(table, Arc::new(|_| {}));
-    let mut batch = Batch::new();
-    batch.put(INDEX_TREE, b"\xfastale\0key", [7, 0, 3, 0, 0, 1, 1]);
-    table.engine.commit(batch).expect("stored");
-    table.open(Some(true));
-    wait("the conversion", || other_entries(&table) == 1);
-    assert_written(&table, "lodz");
-    assert_eq!(table.check().indexes_unfinished, 0);
 }
 
 #[test]

@@ -1,12 +1,14 @@
 //! Rolling upgrades under load, without an error at any client.
 
 use std::env;
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::thread::{self, JoinHandle};
 
+use photondb_catalog::{LEVEL, stored_level};
 use photondb_client::{Connection, Options, Term};
 use photondb_datum::{Datum, packed};
 use photondb_storage::{Batch, DiskEngine, Engine, OpenOptions, RealDisk, TreeId};
@@ -74,12 +76,16 @@ fn earlier_program() -> PathBuf {
     program.into()
 }
 
-/// Makes the cluster of a single server look as if an earlier version had founded it.
+fn stop_and_open(server: &mut Server) -> DiskEngine {
+    server.stop();
+    let disk = Arc::new(RealDisk::open(&server.directory, None).expect("a directory"));
+    DiskEngine::open(OpenOptions::new(disk)).expect("an engine")
+}
+
+/// Makes the cluster of a single server look as if a release before the last one had founded it.
 fn remove_level(server: &mut Server) {
     let (metadata, header) = (TreeId(0), [0]);
-    server.stop();
-    let disk = Arc::new(RealDisk::open(&server.directory).expect("a directory"));
-    let engine = DiskEngine::open(OpenOptions::new(disk)).expect("an engine");
+    let engine = stop_and_open(server);
     let stored = engine.snapshot().get(metadata, &header).expect("readable").expect("a header");
     let Ok(Datum::Object(fields)) = packed::decode(stored) else { panic!("the header is not an object") };
     let fields = fields.iter().filter(|(name, _)| name.as_str() != "level");
@@ -101,7 +107,6 @@ fn cluster_of(program: &Path, folder: &Path, needs_lower_level: bool) -> [Server
     let [first, others @ ..] = &mut servers;
     first.start(&[]);
     first.run(&term("r.tableCreate('scores')"));
-    // Some features only wait for a level that the earlier program already has.
     if needs_lower_level {
         remove_level(first);
     }
@@ -124,6 +129,12 @@ fn upgrade(server: &mut Server) {
     assert!(tool(server, &["wait"]).status.success());
 }
 
+/// The output of `finish-upgrade`, as soon as it succeeds.
+fn finish_upgrade(server: &Server) -> String {
+    let finish = || Some(tool(server, &["finish-upgrade"])).filter(|output| output.status.success());
+    String::from_utf8_lossy(wait("the end of the upgrade", finish).stdout.trim_ascii()).into_owned()
+}
+
 fn assert_documents(servers: &[Server], count: u32) {
     for server in servers {
         assert_eq!(server.run(&Term::table("scores").count()), Datum::from(count), "{}", server.name);
@@ -141,7 +152,30 @@ fn servers_are_upgraded_in_any_order() {
 #[ignore = "needs a cluster"]
 fn servers_are_restarted_in_any_order() {
     let folder = TempDir::new().expect("a folder");
-    replace_in_any_order(cluster_of(PROGRAM.as_ref(), folder.path(), true));
+    replace_in_any_order(cluster_of(PROGRAM.as_ref(), folder.path(), false));
+}
+
+#[test]
+#[ignore = "long run; needs the last release"]
+fn writes_to_a_table_of_ranges_continue_through_an_upgrade() {
+    let folder = TempDir::new().expect("a folder");
+    let servers = earlier_cluster(folder.path(), false);
+    servers[0].run(&term("r.table('scores').reconfigure({shards: 3, replicas: 2})"));
+    servers[0].run(&term("r.table('scores').wait()"));
+    replace_in_any_order(servers);
+}
+
+#[test]
+#[ignore = "needs a cluster"]
+fn the_first_leader_raises_the_level_of_an_older_release() {
+    let folder = TempDir::new().expect("a folder");
+    let mut server = Server::new(folder.path(), "ann");
+    server.start(&[]);
+    server.run(&term("r.tableCreate('scores')"));
+    remove_level(&mut server);
+
+    server.run(&term("r.table('scores').insert({})"));
+    assert_eq!(stored_level(stop_and_open(&mut server).snapshot().as_ref()).expect("a level"), LEVEL);
 }
 
 /// Clients keep their connections to the other two servers, whichever of them leads and whatever their versions are.
@@ -180,55 +214,43 @@ fn servers_are_upgraded_with_the_leader_last() {
 
 #[test]
 #[ignore = "long run; needs the last release"]
-fn views_and_new_kinds_of_rollups_wait_for_the_end_of_the_upgrade() {
+fn a_cluster_below_the_level_of_the_last_release_is_only_upgraded_as_a_whole() {
     let folder = TempDir::new().expect("a folder");
     let mut servers = earlier_cluster(folder.path(), true);
-    let configure = |server: &Server, table: &str, rule: &str| {
-        let update = format!("r.table('{table}').config().update({{rollups: [{rule}]}})");
-        server.run(&term(&format!("{update}('first_error').default('')"))).as_str().map(str::to_owned)
-    };
-    let insert =
-        term("r.table('scores').insert([{ts: r.epochTime(0), t: 1}, {ts: r.epochTime(3600), t: 2}, {}])");
-    let has_sum = |server: &Server, table: &str, sum: u32| {
-        let query =
-            format!("r.branch(r.tableList().contains('{table}'), r.table('{table}')('t').sum('sum'), 0)");
-        (server.run(&term(&query)) == Datum::from(sum)).then_some(())
-    };
-    let hourly = "{into: 'hourly', time: 'ts', every: 3600, fields: ['t']}";
-    let daily = "{into: 'daily', time: 'ts', every: 1, unit: 'day', timezone: 'Asia/Tokyo', fields: ['t']}";
-    for (number, sum) in [3, 6, 9].into_iter().enumerate() {
-        upgrade(&mut servers[number]);
-        assert_eq!(configure(&servers[number], "scores", hourly).as_deref(), Some(""));
-        servers[number].run(&insert);
-        servers.iter().for_each(|server| wait("the hours", || has_sum(server, "hourly", sum)));
-    }
-    assert!(configure(&servers[0], "hourly", daily).is_some_and(|error| error.contains("finish-upgrade")));
-    let view =
-        "r.table('scores').config().update({views: [{into: 'total', query: `r.table('scores').sum('t')`}]})";
-    let view = term(&format!("{view}('first_error').default('')"));
-    assert!(servers[0].run(&view).as_str().is_some_and(|error| error.contains("finish-upgrade")));
+    servers[0].run(&term("r.table('scores').insert({})"));
+    let advice = "Run 0.1.5 on all servers and `photondb cluster finish-upgrade` first";
 
-    wait("the end of the upgrade", || tool(&servers[0], &["finish-upgrade"]).status.success().then_some(()));
-    assert_eq!(servers[0].run(&view), Datum::from(""));
-    assert_eq!(configure(&servers[0], "hourly", daily).as_deref(), Some(""));
-    let skipped = term("r.table('scores').status()('rollups')(0)('skipped')");
-    for server in &servers {
-        wait("the day", || has_sum(server, "daily", 9));
-        wait("the status", || (server.run(&skipped) == Datum::from(3)).then_some(()));
+    let mut newcomer = Server::new(folder.path(), "joe");
+    newcomer.join(&servers[0]);
+    assert!(newcomer.failure().contains(advice));
+    assert!(are_ready(&servers[0], 3), "the newcomer was added");
+
+    let eve = &mut servers[2];
+    eve.stop();
+    eve.program = PROGRAM.into();
+    eve.start(&[]);
+    let log = eve.directory.with_extension("log");
+    wait("the refusal", || fs::read_to_string(&log).ok()?.contains(advice).then_some(()));
+    servers[0].run(&term("r.table('scores').insert({})"));
+    assert_eq!(
+        servers[2].run(&term("r.table('scores', {readMode: 'outdated'}).count().le(1)")),
+        Datum::Bool(true)
+    );
+
+    servers.iter_mut().for_each(Server::stop);
+    for server in &mut servers {
+        server.program = PROGRAM.into();
+        server.start(&[]);
     }
-    // The next leader continues with the stored rules.
-    let leader = leader(&servers);
-    servers[leader].stop();
-    let other = &servers[(leader + 1) % 3];
-    other.run(&insert);
-    wait("the day", || has_sum(other, "daily", 12));
+    assert_documents(&servers, 2);
+    assert_eq!(finish_upgrade(&servers[0]), r#"{"upgraded":false}"#);
 }
 
 #[test]
 #[ignore = "long run; needs the last release"]
 fn upgraded_servers_can_return_until_the_upgrade_is_finished() {
     let folder = TempDir::new().expect("a folder");
-    let mut servers = earlier_cluster(folder.path(), true);
+    let mut servers = earlier_cluster(folder.path(), false);
     servers.iter_mut().for_each(upgrade);
     let [ann, bob, eve] = &mut servers;
     let text = "long enough to be evicted ".repeat(4);
@@ -247,55 +269,18 @@ fn upgraded_servers_can_return_until_the_upgrade_is_finished() {
     assert_eq!(eve.run(&term("r.table('scores').sum('id')")), Datum::from(435));
 
     upgrade(eve);
-    let finish =
-        || String::from_utf8(tool(bob, &["finish-upgrade"]).stdout).ok().filter(|text| !text.is_empty());
-    assert_eq!(wait("the end of the upgrade", finish).trim(), r#"{"upgraded":true}"#);
-    assert_eq!(wait("an answer", finish).trim(), r#"{"upgraded":false}"#);
+    assert_eq!(finish_upgrade(bob), r#"{"upgraded":true}"#);
+    assert_eq!(finish_upgrade(bob), r#"{"upgraded":false}"#);
     ann.run(&term("r.table('scores').rebalance()"));
     let copies = term("r.db('rethinkdb').table('replication')('shards').coerceTo('array')");
     wait("one copy of each shard", || {
         (ann.run(&copies) == Datum::array([1, 1, 1].map(Datum::from))).then_some(())
     });
-}
 
-#[test]
-#[ignore = "long run; needs the last release"]
-fn text_indexes_are_converted_when_the_upgrade_is_finished() {
-    let folder = TempDir::new().expect("a folder");
-    let mut servers = earlier_cluster(folder.path(), true);
-    let insert = "r.table('scores').insert(r.range(300).map(_ => ({town: 'Łódź'})))";
-    let count_in = |table: &str, server: &Server, word: &str| {
-        server.run(&term(&format!("r.table('{table}').getAll('{word}', {{index: 'towns'}}).count()")))
-    };
-    let count = |server: &Server, word: &str| count_in("scores", server, word);
-    servers[0].run(&term("r.tableCreate('archive')"));
-    servers[0].run(&term("r.table('archive').insert({town: 'Łódź'})"));
-    for table in ["scores", "archive"] {
-        servers[0]
-            .run(&term(&format!("r.table('{table}').indexCreate('towns', row => ({{text: row('town')}}))")));
-        servers[0].run(&term(&format!("r.table('{table}').indexWait()")));
-    }
-    for (number, documents) in [300, 600, 900].into_iter().enumerate() {
-        upgrade(&mut servers[number]);
-        servers[number].run(&term(insert));
-        for server in &servers {
-            assert_eq!([count(server, "łodz"), count(server, "lodz")], [documents, 0].map(Datum::from));
-        }
-    }
-    let outdated = term("r.table('scores').indexStatus('towns').nth(0)('outdated')");
-    assert_eq!(servers[0].run(&outdated), Datum::Bool(true));
-
-    wait("the end of the upgrade", || tool(&servers[0], &["finish-upgrade"]).status.success().then_some(()));
-    for server in &servers {
-        wait("the conversion", || {
-            assert_eq!(count(server, "łodz"), Datum::from(900));
-            (count(server, "lodz") == Datum::from(900)).then_some(())
-        });
-        wait("the status", || (server.run(&outdated) == Datum::Bool(false)).then_some(()));
-    }
-    // No query has used this table at the leader.
-    let follower = &servers[(leader(&servers) + 1) % servers.len()];
-    wait("the other conversion", || (count_in("archive", follower, "lodz") == Datum::from(1)).then_some(()));
+    let mut newcomer = Server::new(folder.path(), "joe");
+    newcomer.program = earlier_program();
+    newcomer.join(ann);
+    assert!(newcomer.failure().contains("Start it with the version of the others"));
 }
 
 const ACCOUNTS: u32 = 30;
@@ -338,11 +323,7 @@ fn transfers_across_groups_continue_through_an_upgrade() {
         transfers += writers.into_iter().map(Writer::finish).sum::<u32>();
     };
     (0..3).for_each(|number| under_load(number, upgrade));
-    under_load(0, |server| {
-        let finish = || Some(tool(server, &["finish-upgrade"])).filter(|output| output.status.success());
-        // The last release has the same cluster level, so nothing is left to raise.
-        assert_eq!(wait("the end of the upgrade", finish).stdout.trim_ascii(), br#"{"upgraded":false}"#);
-    });
+    under_load(0, |server| assert_eq!(finish_upgrade(server), r#"{"upgraded":true}"#));
     // A restart reads what both versions have stored.
     under_load(1, upgrade);
 

@@ -1,16 +1,12 @@
 //! The head of a spread collection: the document of its key, which names its rows instead of holding a `value`.
 
-use std::sync::atomic::Ordering;
-
 use bytes::Bytes;
 use photondb_datum::{Datum, DatumRef, Text};
 use photondb_server::procedures::Direction;
 
 use super::Keyspace;
 use super::entry::{Change, Kind, Slot, VALUE};
-use super::limits::{
-    PACKED_BYTES_MAX, PACKED_ELEMENTS_MAX, REBUILD_ROWS_MIN, SMALL_PACKED_BYTES_MAX, SPREAD_HINT_ELEMENTS_MIN,
-};
+use super::limits::{PACKED_ELEMENTS_MAX, PACKED_MEMBER_BYTES, REBUILD_ROWS_MIN, SMALL_PACKED_BYTES_MAX};
 use super::rows::{Rows, all_names, damaged};
 use crate::reply::Reply;
 
@@ -75,25 +71,14 @@ impl Head {
 impl Keyspace<'_> {
     /// Whether a collection with elements of this total size may stay in the document of its key.
     pub(super) fn may_pack(&mut self, count: usize, bytes: usize) -> Result<bool, Reply> {
-        let threshold = self.shared.limits.read().resp_spread_members;
-        let Some(count_max) = threshold else {
-            let is_slow = count >= SPREAD_HINT_ELEMENTS_MIN || bytes > PACKED_BYTES_MAX / 4;
-            if is_slow && !self.shared.has_hinted.swap(true, Ordering::Relaxed) {
-                let description = "A collection of Redis is large, and each write to it stores all of it again. Restart the \
-                    servers with --resp-spread, unless ReQL or SQL use the field `value` of such keys.";
-                self.shared.conditions.set_issue("large_redis_collection", Some(description.to_owned()));
-            }
-            return Ok(count <= PACKED_ELEMENTS_MAX);
-        };
-        let is_small = count <= count_max && bytes <= SMALL_PACKED_BYTES_MAX;
+        let count_max = self.shared.limits.read().resp_spread_members;
+        let bytes_max = count_max.saturating_mul(PACKED_MEMBER_BYTES).max(SMALL_PACKED_BYTES_MAX);
+        let is_small = count <= count_max && bytes <= bytes_max;
         Ok(count <= PACKED_ELEMENTS_MAX && (is_small || self.obstacle_to_rows()?.is_some()))
     }
 
     /// What the bucket lacks for spread collections.
     pub(super) fn obstacle_to_rows(&mut self) -> Result<Option<&'static str>, Reply> {
-        if !self.documents.allows_spread_collections() {
-            return Ok(Some("a cluster whose upgrade is finished"));
-        }
         let is_plain = self
             .table()?
             .is_none_or(|table| table.primary_key().as_str() == "id" && table.stores_any_document());

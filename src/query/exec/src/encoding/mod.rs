@@ -63,12 +63,6 @@ pub(crate) fn encode(
     write: impl FnOnce(&mut Encoder<'_>) -> Option<()>,
 ) -> Option<Vec<u8>> {
     let mut encoder = Encoder { env, tree: TreeWriter::default(), out: ByteWriter::default() };
-    if env.ast.builtin_calls().next().is_some()
-        && env.query().is_ok_and(|query| query.catalog().check_builtins_level().is_err())
-    {
-        return encoder.obstacle("builtin");
-    }
-
     encoder.environment()?;
     write(&mut encoder)?;
     let mut out = ByteWriter::default();

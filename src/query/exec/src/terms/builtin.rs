@@ -11,7 +11,7 @@ use photondb_base::inline_budget;
 use photondb_datum::{Datum, Text};
 use photondb_reql::{Arity, Ast, Determinism, TermId, TermType};
 
-use crate::environment::{Environment, QueryContext};
+use crate::environment::Environment;
 use crate::error::{EvalError, Result};
 use crate::function::{Function, NativeFunction};
 use crate::value;
@@ -74,11 +74,10 @@ pub(super) fn takes_zone(name: &str) -> bool {
 }
 
 /// Checks the calls in a function that a table will store. An index would silently leave out the rows for which they fail.
-pub(super) fn check_stored(query: &QueryContext, function: &Ast) -> Result<()> {
+pub(super) fn check_stored(function: &Ast) -> Result<()> {
     for (id, _) in function.terms() {
         let Some(name) = function.builtin_call(id) else { continue };
         let builtin = find(name)?;
-        query.catalog().check_builtins_level()?;
 
         // Equal values can have different texts, and an index or a view would not notice that change.
         if ON_JSON_COLUMNS.iter().any(|other| other.name == name) {

@@ -107,7 +107,7 @@ pub(crate) fn index_create(call: &Invocation<'_>) -> Result<Value> {
         }
     };
     call.env.plugins()?.pin(&mut index.function)?;
-    builtin::check_stored(call.env.query()?, &index.function)?;
+    builtin::check_stored(&index.function)?;
     time_zone::check_index_function(&index.function)?;
     let query = Text::from(print_index_create(&name, &index));
     let function = stored_function::blob(&index)?;
@@ -312,7 +312,7 @@ pub(crate) fn set_write_hook(call: &Invocation<'_>) -> Result<Value> {
     let table = config_to_change(call, &read.table)?;
     if let Some(function) = &mut function {
         call.env.plugins()?.pin(function)?;
-        builtin::check_stored(call.env.query()?, function)?;
+        builtin::check_stored(function)?;
     }
     let hook = match function {
         None => None,

@@ -83,14 +83,6 @@ impl Host for ServerHost {
         now_ms()
     }
 
-    fn is_upgraded(&self) -> bool {
-        self.state().is_some_and(|state| state.allows_service_options())
-    }
-
-    fn has_extended_accounts(&self) -> bool {
-        self.state().is_some_and(|state| state.allows_extended_accounts())
-    }
-
     fn is_leader(&self) -> bool {
         self.context.upgrade().is_some_and(|context| context.led_database().is_some())
     }

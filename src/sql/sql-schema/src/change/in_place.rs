@@ -136,7 +136,7 @@ impl Draft<'_> {
         if steps.iter().any(is_computed) && has_open_writes(self.host, old.id) {
             return Ok(false);
         }
-        if converts || self.needs_copy || !self.state.allows_reshaping() {
+        if converts || self.needs_copy {
             return Ok(false);
         }
         // Live views would go on with the former name of the key.
@@ -152,7 +152,7 @@ impl Draft<'_> {
         let is_complete = |changed: &IndexOptions| {
             old.indexes.get(&changed.name).is_some_and(|index| {
                 let progress = self.host.shards().index_progress(old.id, index.id);
-                index.ready && progress.is_ok_and(|progress| !progress.outdated)
+                index.ready && progress.is_ok_and(|progress| progress.ready)
             })
         };
         let is_added_again = |name: &Text| self.declarations.column(name).is_some();

@@ -162,7 +162,7 @@ impl<'a> Change<'a> {
         let Some(sequence) = Sequence::of_column(table, column).filter(|_| is_serial) else { return Ok(()) };
         let facts = sequence.facts(&notes);
         let Some(database) = self.state.database_by_id(table.database) else { return Ok(()) };
-        if !self.state.allows_sql_objects() || check_sql_table_name(&facts.name).is_err() {
+        if check_sql_table_name(&facts.name).is_err() {
             return Ok(());
         }
         let fork = self.host.open_work().map(|work| work.fork());

@@ -14,6 +14,11 @@ const CASE_METHODS: [&str; 2] = [".coerceTo(\"_LOWER_\")", ".coerceTo(\"_UPPER_\
 /// The same in the release `7b9be18f`.
 pub(crate) const ASCII_CASE_METHODS: [&str; 2] = [".downcase()", ".upcase()"];
 
+/// The call that converts a text to a case.
+pub(super) fn case_method(case: LetterCase) -> &'static str {
+    CASE_METHODS[case as usize]
+}
+
 pub(super) fn is_text(expr: &Expr) -> bool {
     expr.ty.is(Kind::Text) || expr.ty.is(Kind::Varchar)
 }
@@ -67,20 +72,10 @@ impl Compiler<'_> {
         }
     }
 
-    /// The call that converts a text to a case.
-    pub(super) fn case_method(&self, case: LetterCase) -> &'static str {
-        if self.host.state().allows_sql_objects() {
-            return CASE_METHODS[case as usize];
-        }
-        self.host.notice("only the letters of ASCII are converted here; create this again when all servers of the cluster are upgraded".to_owned());
-        ASCII_CASE_METHODS[case as usize]
-    }
-
     fn text_call(&mut self, name: &str, arguments: &[Expr]) -> Result<Option<Term>> {
         Ok(Some(match (name, arguments) {
             ("lower" | "upper", [text]) => {
-                let method =
-                    self.case_method(if name == "lower" { LetterCase::Lower } else { LetterCase::Upper });
+                let method = case_method(if name == "lower" { LetterCase::Lower } else { LetterCase::Upper });
                 self.unary(text, |text| format!("{text}{method}"))?
             }
             ("||", [left, right]) => {

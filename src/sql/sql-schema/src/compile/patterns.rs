@@ -4,6 +4,7 @@ use photondb_pattern::case::lowercase;
 use photondb_sql_plan::{Expr, LetterCase};
 use photondb_sql_value::{Error, Result, SqlState};
 
+use super::functions::case_method;
 use super::{Compiler, Term, quoted};
 use crate::host::run_reql;
 
@@ -18,7 +19,7 @@ impl Compiler<'_> {
             false => return Err(self.refusal("this regular expression")),
         };
         let (expression, folding) = if ignores_case {
-            (lowercase(&expression), self.case_method(LetterCase::Lower))
+            (lowercase(&expression), case_method(LetterCase::Lower))
         } else {
             (expression, "")
         };

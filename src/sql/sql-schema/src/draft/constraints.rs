@@ -246,8 +246,7 @@ impl Draft<'_> {
             [key.on_delete, key.on_update].map(|action| action == Some(ast::ReferentialAction::Restrict));
         let deferral =
             Deferral { is_initial, restricts_delete: restricts[0], restricts_update: restricts[1] };
-        let deferral = Some(deferral)
-            .filter(|_| is_initial || given.deferrable == Some(true) && self.state.allows_sql_objects());
+        let deferral = Some(deferral).filter(|_| is_initial || given.deferrable == Some(true));
         let columns = self.columns(&key.columns)?;
         if columns.len() > 1
             && key.match_kind.is_some_and(|kind| kind != ast::ConstraintReferenceMatchKind::Simple)

@@ -3,7 +3,6 @@
 use photondb_sql_plan::{EnumChange, TableName};
 use photondb_sql_value::{ENUM_OIDS, Error, Result, SqlState};
 
-use super::check_objects_allowed;
 use crate::change::Change;
 use crate::enums::{enum_note, with_oid};
 use crate::lookup::skippable;
@@ -47,7 +46,6 @@ pub(super) fn as_duplicate_type(error: Error, name: &str) -> Error {
 }
 
 pub(super) fn create(change: &mut Change<'_>, name: &TableName, labels: &[String]) -> Result<()> {
-    check_objects_allowed(change, "an enum type")?;
     labels
         .iter()
         .enumerate()

@@ -18,6 +18,7 @@ mod views;
 use std::sync::Arc;
 use std::time::Duration;
 
+use backon::{BackoffBuilder, ExponentialBuilder};
 use photondb_base::TableId;
 use photondb_catalog::Table;
 use photondb_datum::Datum;
@@ -35,7 +36,12 @@ use crate::lookup::{RelationKind, TEMPORARY_SCHEMA, skippable};
 use crate::notes::Notes;
 
 /// How often a statement is tried while others change the same tables.
-const ATTEMPTS_MAX: u32 = 10;
+const ATTEMPTS_MAX: usize = 10;
+/// The pauses between these attempts. They are lengthened at random, so that rivals do not meet again.
+const PAUSES: ExponentialBuilder = ExponentialBuilder::new()
+    .with_min_delay(Duration::from_millis(3))
+    .with_jitter()
+    .with_max_times(ATTEMPTS_MAX - 1);
 
 /// The extensions that can be named, with a notice for those that are not built in completely.
 const EXTENSIONS: [(&str, Option<&str>); 7] = [
@@ -141,16 +147,17 @@ fn with_retries<T>(host: &dyn Host, attempt: impl Fn(Change<'_>) -> Result<T>) -
             "permission denied: a restricted user cannot define objects",
         ));
     }
-    let mut attempts = 1;
+    let mut pauses = PAUSES.build();
+    let mut is_repeated = false;
     loop {
         let state = host.state();
         let mut change = Change::new(host, &state);
-        change.prefers_copies = attempts > 1;
+        change.prefers_copies = is_repeated;
         match attempt(change) {
-            Err(error) if is_overtaken(&error) && attempts < ATTEMPTS_MAX => attempts += 1,
+            Err(error) if is_overtaken(&error) => std::thread::sleep(pauses.next().ok_or(error)?),
             result => return result,
         }
-        std::thread::sleep(Duration::from_millis(host.environment().random() % (2 << attempts)));
+        is_repeated = true;
         host.environment().check_cancelled()?;
         if let Some(work) = host.open_work() {
             work.undo_statement()?;
@@ -207,14 +214,6 @@ fn create_extension(host: &dyn Host, name: &str) -> Result<()> {
         host.notice((*notice).to_owned());
     }
     Ok(())
-}
-
-/// Fails while a cluster has servers that would take such an object for a table.
-fn check_objects_allowed(change: &Change<'_>, what: &str) -> Result<()> {
-    match change.state.allows_sql_objects() {
-        true => Ok(()),
-        false => Err(Error::unsupported(format!("{what}, until all servers of the cluster are upgraded,"))),
-    }
 }
 
 fn drop_objects(

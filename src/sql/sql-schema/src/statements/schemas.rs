@@ -84,7 +84,6 @@ impl Container {
         }
         let name = new_name(change, name)?;
         let kind = match (self, own) {
-            _ if !change.state.allows_sql_objects() => DatabaseKind::Shared,
             (Self::Database, _) => DatabaseKind::Separate,
             (Self::Schema, Some(own)) => DatabaseKind::Schema { parent: own.id, name: name.as_str().into() },
             _ => DatabaseKind::Shared,

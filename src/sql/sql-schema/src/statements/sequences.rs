@@ -7,7 +7,7 @@ use photondb_sql_plan::ast::{self, AlterColumnOperation, AlterGenericOption, Alt
 use photondb_sql_plan::{SequenceFacts, SequenceOptions, TableName, identifier, table_name};
 use photondb_sql_value::{Error, Kind, Result, SqlState, Type};
 
-use super::{alter_table, check_objects_allowed};
+use super::alter_table;
 use crate::change::Change;
 use crate::lookup::{Lookup, RelationKind, skippable};
 use crate::notes::Notes;
@@ -63,7 +63,6 @@ pub(super) fn create(
     options: &SequenceOptions,
     may_skip: bool,
 ) -> Result<()> {
-    check_objects_allowed(change, "a sequence")?;
     let start = options.minimum.flatten().unwrap_or(1);
     let plain = SequenceFacts {
         name: name.name.clone(),

@@ -37,7 +37,7 @@ fn earlier_proxy_works_after_the_upgrade() {
     let proxy = Server::start_proxy_with(&[address], earlier()).expect("a proxy");
     check_session(connect(&proxy), &mut connect(&leader));
 
-    // It renews no leases, so it must not get one.
+    // This takes longer than a lease lasts without a renewal.
     let client = &mut connect(&proxy);
     run(client, "BEGIN; DELETE FROM notes; SELECT pg_sleep(17); COMMIT");
     assert_eq!(run(client, "SELECT count(*) FROM notes"), "0");

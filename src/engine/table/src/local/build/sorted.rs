@@ -45,7 +45,7 @@ const STEP_BYTES: usize = 128 * 1024;
 const CHECKED_ENTRIES_MAX: usize = 4096;
 
 /// The keys of the stored runs.
-pub(super) fn run_keys() -> KeyRange {
+fn run_keys() -> KeyRange {
     KeyRange::prefix(vec![BLOCK_MARK])
 }
 
@@ -238,7 +238,6 @@ impl Build<'_> {
         } else if let Some(value) =
             self.index.usable_definition()?.function.value(document).map_err(TableError::IndexQuery)?
         {
-            // During a conversion, writes use two methods, and the build only one.
             let mut values = Vec::new();
             method.entries(value, &mut values).map_err(TableError::IndexQuery)?;
             values.into_iter().filter_map(|value| Entry::new(value, key)).for_each(|entry| run.push(&entry));

@@ -104,7 +104,6 @@ impl Documents {
         if self.state.is_restricted(&self.principal) {
             return Err(ReqlError::permission("Users to whom row rules apply cannot use this protocol."));
         }
-        self.state.check_procedures_level().map_err(reql)?;
         self.now_ms = (self.services.clock.now_seconds() * 1000.0) as u64;
         Ok(())
     }
@@ -244,11 +243,6 @@ impl Documents {
     pub fn count_expiring(&self, table: &DocumentTable) -> Result<u64> {
         self.check(table, Permission::Read)?;
         self.services.catalog.count_expiring(&table.0).map_err(reql)
-    }
-
-    /// Whether every server that may become the leader knows the spread collections of Redis.
-    pub fn allows_spread_collections(&self) -> bool {
-        self.state.allows_spread_collections()
     }
 
     /// Inserts a document, or replaces the one with its primary key. The table's write hook and indexes apply.

@@ -62,10 +62,6 @@ impl WriteFunction for Conditional {
     }
 
     fn encode(&self) -> Option<Vec<u8>> {
-        // Without a byte form, this server writes the rows of other groups in a transaction.
-        if self.env.query().is_ok_and(|query| !query.catalog().allows_conditional_writes()) {
-            return None;
-        }
         let Conditions { sources, filters } = &self.conditions;
         let filters = encoding::encode(&self.env, |out| out.list(filters, |out, filter| filter.encode(out)))?;
 

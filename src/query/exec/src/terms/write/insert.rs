@@ -79,10 +79,7 @@ fn conflict(call: &Invocation<'_>, table: &TableRef) -> Result<Conflict> {
                 "error" => Ok(Conflict::Error),
                 "replace" => Ok(Conflict::Replace),
                 "update" => Ok(Conflict::Function(Arc::new(Merge(Merging::of(table))))),
-                "ignore" => {
-                    let has_byte_form = call.env.query()?.catalog().allows_conditional_writes();
-                    Ok(Conflict::Function(Arc::new(Ignore { has_byte_form })))
-                }
+"ignore" => Ok(Conflict::Function(Arc::new(Ignore))),
                 // The message is RethinkDB's, which programs may compare.
                 other => Err(EvalError::logic(format!(
                     "Conflict option `{other}` unrecognized (options are \"error\", \"replace\" and \"update\")."
@@ -115,10 +112,7 @@ impl ConflictFunction for Merge {
 }
 
 /// `conflict: "ignore"`
-struct Ignore {
-    /// False while other servers may have an earlier version.
-    has_byte_form: bool,
-}
+struct Ignore;
 
 impl ConflictFunction for Ignore {
     fn resolve(&self, old: &Datum, _new: &Datum) -> std::result::Result<Datum, RowError> {
@@ -130,7 +124,7 @@ impl ConflictFunction for Ignore {
     }
 
     fn encode(&self) -> Option<Vec<u8>> {
-        self.has_byte_form.then(|| vec![CONDITIONAL])
+        Some(vec![CONDITIONAL])
     }
 }
 
@@ -143,7 +137,7 @@ pub(crate) fn decode_conflict_function(
         return Ok(Arc::new(Merge(Merging::Nested)));
     }
     if encoded.as_ref() == [CONDITIONAL] {
-        return Ok(Arc::new(Ignore { has_byte_form: true }));
+        return Ok(Arc::new(Ignore));
     }
     let Loaded { value: (function, primary_key), env, .. } =
         encoding::decode(ByteReader::new(encoded, evaluator), |input, _| {
