@@ -8,10 +8,10 @@ use photondb_catalog::{Catalog, FieldKind, RuleField, State, Table};
 use photondb_datum::key::encode_primary_in;
 use photondb_datum::{Datum, Text};
 use photondb_reql::ReqlError;
-use photondb_table::limits::{CASCADE_BYTES_MAX, TRANSACTION_ATTEMPTS_MAX};
+use photondb_table::limits::CASCADE_BYTES_MAX;
 use photondb_table::{
-    Acknowledgement, Budget, DatumRange, Direction, ReadOp, ReturnChanges, RowError, Shards, Source,
-    TableError, Transaction, Verb, WriteFunction, WriteKind, WriteOp,
+    Acknowledgement, Budget, DatumRange, Direction, Precedence, ReadOp, ReturnChanges, RowError, Shards,
+    Source, TableError, Transaction, Verb, WriteFunction, WriteKind, WriteOp,
 };
 
 use super::now_ms;
@@ -81,7 +81,7 @@ pub(super) fn owner_field<'a>(state: &'a State, table: &'a Table) -> Option<&'a 
 /// Deletes all rows in one statement, so they may refer to each other in chains and cycles.
 fn delete_together(sources: &Sources, tables: &[OwnedRows]) -> Result<()> {
     let Some(first) = tables.first() else { return Ok(()) };
-    let attempt = |transaction: &Transaction| {
+    let attempt = |transaction: &Transaction| -> Result<Acknowledgement> {
         let mut statement = transaction.begin_statement(first.table.id, now_seconds());
         statement.skip_triggers();
         for rows in tables {
@@ -93,16 +93,15 @@ fn delete_together(sources: &Sources, tables: &[OwnedRows]) -> Result<()> {
             })?;
         }
         statement.finish(false).map_err(failed)?.map_err(|error| failed(error.message))?;
-        wait(sources, transaction.commit().map_err(failed)?)
+        transaction.commit().map_err(failed)
     };
-    for _ in 0..TRANSACTION_ATTEMPTS_MAX {
-        let transaction = Arc::clone(&sources.shards).begin().ok_or_else(|| failed(TableError::ReadOnly))?;
-        let outcome = attempt(&transaction);
-        if !transaction.has_conflict() {
-            return outcome;
-        }
-    }
-    Err(failed(TableError::Conflict))
+
+    let transaction = Arc::clone(&sources.shards).begin().ok_or_else(|| failed(TableError::ReadOnly))?;
+    let committed = Arc::new(transaction)
+        .repeat(Precedence::AfterConflicts, |transaction, _| transaction.attempted(attempt(transaction)));
+
+    // Other writers need not wait for the log.
+    wait(sources, committed.map_err(failed)??)
 }
 
 /// Deletes rows in batches. A foreign key may keep some until others are gone, so the tables that fail are retried as long as

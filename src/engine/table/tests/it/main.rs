@@ -3,6 +3,7 @@
 mod byte_form;
 mod check;
 mod column_types;
+mod conflicts;
 mod expiry;
 mod model;
 mod read;

@@ -9,11 +9,10 @@ use photondb_base::{TableId, inline_budget};
 use photondb_catalog::Catalog;
 use photondb_datum::Datum;
 use photondb_reql::{Ast, Entity, ErrorKind, Reason, ReqlError};
-use photondb_table::limits::{TRANSACTION_ATTEMPTS_MAX, TRANSACTION_FIRST_ATTEMPT_ALONE};
-use photondb_table::{Acknowledgement, Budget, RefusedRow, TableError, Transaction};
+use photondb_table::{Acknowledgement, Budget, Precedence, RefusedRow, TableError, Transaction, Turn};
 
 use super::chance::Chance;
-use super::{Caller, Start, before_waiting, conflict};
+use super::{Caller, Start, conflict};
 use crate::environment::{QueryServices, cancelled};
 use crate::error::{EvalError, Result as EvalResult};
 use crate::memory::{MemoryBudget, Purpose, Reservation};
@@ -67,6 +66,11 @@ pub fn commit_error(error: TableError) -> ReqlError {
     EvalError::of_write(error).without_location()
 }
 
+/// Nothing was written, so the outcome is known.
+fn cancelled_before_commit(caller: Caller<'_>) -> ReqlError {
+    ReqlError::op_failed(cancelled(caller.cancel).message()).because(Reason::Cancelled)
+}
+
 /// A private fork of the newest state.
 pub(super) fn fork(services: &QueryServices) -> Result<Transaction, ReqlError> {
     services
@@ -77,16 +81,12 @@ pub(super) fn fork(services: &QueryServices) -> Result<Transaction, ReqlError> {
 
 impl Attempt {
     pub(super) fn begin(services: &QueryServices, budget: Arc<MemoryBudget>) -> Result<Self, ReqlError> {
-        Ok(Self::new(fork(services)?, budget))
+        Ok(Self::new(Arc::new(fork(services)?), budget))
     }
 
-    fn new(transaction: Transaction, budget: Arc<MemoryBudget>) -> Self {
+    fn new(transaction: Arc<Transaction>, budget: Arc<MemoryBudget>) -> Self {
         let memory = Arc::new(Mutex::new(Reservation::new(Purpose::Transaction)));
-        Self { transaction: Arc::new(transaction), budget, memory }
-    }
-
-    pub(super) fn has_conflict(&self) -> bool {
-        self.transaction.has_conflict()
+        Self { transaction, budget, memory }
     }
 
     pub(super) fn changes(&self) -> usize {
@@ -146,7 +146,7 @@ impl Attempt {
 
     /// Begins the next attempt.
     pub(super) fn restart(&mut self) {
-        *self = Self::new(self.transaction.successor(), Arc::clone(&self.budget));
+        *self = Self::new(Arc::new(self.transaction.successor()), Arc::clone(&self.budget));
     }
 
     /// Continues with an attempt that has the same writes.
@@ -193,9 +193,9 @@ impl Attempt {
 
     pub(super) fn commit(&self, caller: Caller<'_>) -> Result<Acknowledgement, ReqlError> {
         if caller.cancel.is_cancelled() {
-            return Err(ReqlError::op_failed(cancelled(caller.cancel).message()).because(Reason::Cancelled));
+            return Err(cancelled_before_commit(caller));
         }
-        let acknowledgement = self.transaction.commit().map_err(commit_error)?;
+        let acknowledgement = caller.cancel.scope(|| self.transaction.commit().map_err(commit_error))?;
         // A query that only reads may have exceeded the budget of its thread, and will run again.
         if inline_budget::before_change().is_ok() {
             caller.services.transactions.metrics.commits.fetch_add(1, Ordering::Relaxed);
@@ -203,55 +203,35 @@ impl Attempt {
         Ok(acknowledgement)
     }
 
-    /// Runs `work`, which commits, and repeats it with a new attempt after each conflict. It learns whether it is repeated.
-    pub(super) fn repeat_until_committed<T>(
+    /// Runs `work`, and repeats it with a new attempt after each conflict. It learns whether it is repeated.
+    pub(super) fn repeat<T>(
         &mut self,
-        services: &QueryServices,
-        work: impl FnMut(&Self, bool) -> Result<T, ReqlError>,
-    ) -> Result<T, ReqlError> {
-        self.repeat(services, TRANSACTION_FIRST_ATTEMPT_ALONE, work)
-    }
-
-    /// The same for work after which the client goes on, and for that of restricted principals. Other writers never wait
-    /// for it.
-    pub(super) fn repeat_until_done<T>(
-        &mut self,
-        services: &QueryServices,
-        work: impl FnMut(&Self, bool) -> Result<T, ReqlError>,
-    ) -> Result<T, ReqlError> {
-        self.repeat(services, usize::MAX, work)
-    }
-
-    fn repeat<T>(
-        &mut self,
-        services: &QueryServices,
-        first_alone: usize,
+        caller: Caller<'_>,
+        precedence: Precedence,
         mut work: impl FnMut(&Self, bool) -> Result<T, ReqlError>,
     ) -> Result<T, ReqlError> {
-        let metrics = &services.transactions.metrics;
-        let mut result = work(self, false);
-        for number in 2..=TRANSACTION_ATTEMPTS_MAX {
-            if !self.has_conflict() {
-                break;
+        let metrics = &caller.services.transactions.metrics;
+        let first = Arc::clone(&self.transaction);
+        let attempt = |transaction: &Arc<Transaction>, turn: Turn| {
+            let is_repeated = turn != Turn::First;
+            if is_repeated {
+                metrics.retries.fetch_add(1, Ordering::Relaxed);
+                *self = Self::new(Arc::clone(transaction), Arc::clone(&self.budget));
             }
-            if number >= first_alone {
-                before_waiting()?;
+            transaction.attempted(work(self, is_repeated))
+        };
+
+        // The waits between the attempts can be cancelled, too.
+        let repeated = caller.cancel.scope(|| first.repeat(precedence, attempt));
+        match repeated {
+            Ok(result) => result,
+            Err(TableError::Conflict) => {
+                metrics.conflicts.fetch_add(1, Ordering::Relaxed);
+                Err(conflict("its tables kept changing.  Nothing was written."))
             }
-            metrics.retries.fetch_add(1, Ordering::Relaxed);
-            drop(result);
-            let previous = Arc::clone(&self.transaction);
-            let mut next = |transaction| {
-                *self = Self::new(transaction, Arc::clone(&self.budget));
-                work(self, true)
-            };
-            result =
-                if number >= first_alone { previous.restart_alone(next) } else { next(previous.restart()) };
+            Err(TableError::Cancelled) => Err(cancelled_before_commit(caller)),
+            Err(error) => Err(EvalError::from(error).without_location()),
         }
-        if !self.has_conflict() {
-            return result;
-        }
-        metrics.conflicts.fetch_add(1, Ordering::Relaxed);
-        Err(conflict("its tables kept changing.  Nothing was written."))
     }
 }
 

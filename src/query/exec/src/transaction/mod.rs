@@ -22,7 +22,7 @@ use photondb_catalog::Principal;
 use photondb_reql::{
     Ast, Effect, ErrorKind, GlobalOptions, READ_MODE, ReqlError, StartQuery, TermType, TransactionMode,
 };
-use photondb_table::Acknowledgement;
+use photondb_table::{Acknowledgement, Precedence};
 
 pub(crate) use self::attempt::QueryTransaction;
 pub use self::attempt::commit_error;
@@ -192,10 +192,9 @@ fn run_whole(
         let results = allowance::attempt(|| attempt.run(services, ast, None, start))?;
         Ok(results.into_answer(attempt.commit(caller)?))
     };
-    match is_restricted(services, principal) {
-        true => first.repeat_until_done(services, work),
-        false => first.repeat_until_committed(services, work),
-    }
+    let precedence =
+        if is_restricted(services, principal) { Precedence::Never } else { Precedence::AfterConflicts };
+    first.repeat(caller, precedence, work)
 }
 
 fn is_restricted(services: &QueryServices, principal: &Principal) -> bool {

@@ -7,7 +7,7 @@ use parking_lot::{Mutex, MutexGuard};
 use photondb_base::{Cancel, Clock};
 use photondb_catalog::Principal;
 use photondb_reql::{Reason, ReqlError};
-use photondb_table::Acknowledgement;
+use photondb_table::{Acknowledgement, Precedence};
 use uuid::Uuid;
 
 use super::attempt::{Attempt, Results};
@@ -172,7 +172,7 @@ impl Turn<'_> {
         statement: Statement,
     ) -> Result<Result<Results, ReqlError>, ReqlError> {
         let mut attempt = self.take_attempt(caller)?;
-        let (result, chance) = attempt.repeat_until_done(caller.services, |attempt, is_repeated| {
+        let (result, chance) = attempt.repeat(caller, Precedence::Never, |attempt, is_repeated| {
             if is_repeated {
                 replay(&mut self.work.history, caller, attempt)?;
             }
@@ -188,7 +188,7 @@ impl Turn<'_> {
     }
 
     pub(super) fn commit(mut self, caller: Caller<'_>) -> Result<Acknowledgement, ReqlError> {
-        self.take_attempt(caller)?.repeat_until_committed(caller.services, |attempt, is_repeated| {
+        self.take_attempt(caller)?.repeat(caller, Precedence::AfterConflicts, |attempt, is_repeated| {
             if is_repeated {
                 replay(&mut self.work.history, caller, attempt)?;
             }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use photondb_base::{Cancel, inline_budget};
 use photondb_catalog::{Catalog, CatalogBranch, Principal};
 use photondb_reql::{Ast, ErrorKind, ReqlError};
-use photondb_table::{Acknowledgement, RebaseError, Shards, Transaction};
+use photondb_table::{Acknowledgement, Precedence, RebaseError, Shards, Transaction};
 
 use super::Caller;
 use super::attempt::Attempt;
@@ -371,10 +371,10 @@ impl StatementTransaction {
         mut work: impl FnMut(&Self, bool) -> T,
     ) -> Result<T> {
         let work = |attempt: &Attempt, is_repeated| Ok(work(&Self(attempt.clone()), is_repeated));
-        match commits && caller.limits.is_none() {
-            true => self.0.repeat_until_committed(&caller.services, work),
-            false => self.0.repeat_until_done(&caller.services, work),
-        }
+        let precedence =
+            if commits && caller.limits.is_none() { Precedence::AfterConflicts } else { Precedence::Never };
+        let caller = Caller { services: &caller.services, cancel: &caller.cancel, memory: &caller.memory };
+        self.0.repeat(caller, precedence, work)
     }
 }
 

@@ -6,8 +6,8 @@ use photondb_base::{TableId, inline_budget};
 use photondb_datum::Datum;
 use photondb_reql::ReqlError;
 use photondb_table::{
-    ChangePair, Fired, RefusedRow, ReturnChanges, StatementWrites, TableError, Triggers, WriteKind, WriteOp,
-    WriteSummary,
+    ChangePair, Fired, Precedence, RefusedRow, ReturnChanges, StatementWrites, TableError, Triggers,
+    WriteKind, WriteOp, WriteSummary,
 };
 
 use super::Caller;
@@ -97,11 +97,8 @@ fn in_own_transaction(env: &Arc<Environment>, table: &TableRef, op: &WriteOp) ->
     };
 
     let mut first = Attempt::begin(services, Arc::clone(&env.memory)).map_err(evaluation_error)?;
-    let repeated = match query.is_restricted() {
-        true => first.repeat_until_done(services, work),
-        false => first.repeat_until_committed(services, work),
-    };
-    repeated.map_err(evaluation_error)?
+    let precedence = if query.is_restricted() { Precedence::Never } else { Precedence::AfterConflicts };
+    first.repeat(caller, precedence, work).map_err(evaluation_error)?
 }
 
 /// Writes some rows on the fork of `env`, with their foreign keys and triggers.

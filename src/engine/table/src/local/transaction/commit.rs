@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use parking_lot::RwLockReadGuard;
+use photondb_base::progress::{Subject, WorkKind};
 use photondb_base::{TableId, inline_budget};
 use photondb_datum::Datum;
 use photondb_storage::{Acknowledgement, Batch, Durability, Engine, Purpose, ReadSet, StorageError};
@@ -25,6 +26,7 @@ use crate::local::rollup::Touched;
 use crate::local::table::{OpenTable, TableState};
 use crate::local::unique::{ValueHash, ValueLatches};
 use crate::local::write::{Committed, SORTED_ROWS_MIN};
+use crate::shards::Tables;
 
 /// The most that an operation adds to its key and its value in a batch.
 const OPERATION_BYTES: usize = 16;
@@ -69,6 +71,9 @@ impl Transaction {
             // It takes effect at its snapshot. What it has read there must survive a power failure.
             return Ok(Acknowledgement::of(fork.base().position(), Durability::Hard));
         }
+
+        let subject = changes.first().map_or(Subject::Server, |changes| Subject::Table(changes.table.id));
+        let _work = self.shards.tracker().begin(WorkKind::Commit, subject).enter();
         let reads = self.reads_with_homes(&fork)?;
         drop(fork);
         let tables: Vec<Arc<OpenTable>> = changes.iter().map(|changes| Arc::clone(&changes.table)).collect();
@@ -89,7 +94,9 @@ impl Transaction {
         let frozen = tables.iter().find(|table| table.is_frozen() && self.is_frozen_by_others(table));
         if let Some(frozen) = frozen.cloned().or_else(|| self.fenced_table()) {
             drop(gates);
-            if self.closed.is_none() && may_wait {
+            if self.closed.is_some() {
+                self.stopped_by.get_or_init(|| frozen);
+            } else if may_wait {
                 frozen.wait_until_thawed()?;
             }
             return Err(self.conflict());
@@ -123,15 +130,15 @@ impl Transaction {
     fn enter_gates<'a>(
         &self,
         tables: &'a [Arc<OpenTable>],
-    ) -> Result<Vec<RwLockReadGuard<'a, ()>>, StorageError> {
+    ) -> Result<Vec<RwLockReadGuard<'a, ()>>, TableError> {
         // In a cluster, others hold their latches until the followers have answered.
         if !self.shards.engine().is_replicated()
             && let Some(gates) = tables.iter().map(|table| table.gate.try_enter()).collect()
         {
             return Ok(gates);
         }
-        inline_budget::before_waiting()?;
-        Ok(pass_gates(tables.iter(), |table| table.gate.enter_unless_paused()))
+        inline_budget::before_waiting().map_err(StorageError::from)?;
+        pass_gates(tables.iter(), |table| table.gate.enter_unless_paused())
     }
 }
 
@@ -190,15 +197,15 @@ pub(super) fn combined(writes: Vec<Write>) -> Option<impl Iterator<Item = TableC
 }
 
 /// Passes the gates of some tables. `pass` fails at a paused one. Then all gates are released until it is resumed,
-/// because the pause may be waiting for one of the others.
+/// because the pause may be waiting for one of the others. Fails if the statement is cancelled meanwhile.
 pub(super) fn pass_gates<'a, G>(
     tables: impl Iterator<Item = &'a Arc<OpenTable>> + Clone,
     pass: impl Fn(&'a OpenTable) -> Option<G>,
-) -> Vec<G> {
+) -> Result<Vec<G>, TableError> {
     loop {
         match tables.clone().map(|table| pass(table).ok_or(table)).collect() {
-            Ok(guards) => return guards,
-            Err(paused) => paused.gate.wait_until_resumed(),
+            Ok(guards) => return Ok(guards),
+            Err(paused) => paused.gate.wait_until_resumed()?,
         }
     }
 }

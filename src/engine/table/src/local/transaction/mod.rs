@@ -4,6 +4,7 @@
 //! commit stores only the net change of each document, and only if nothing that was read has changed meanwhile.
 
 mod commit;
+mod conflicts;
 mod defaults;
 mod deferrals;
 mod definitions;
@@ -27,6 +28,7 @@ use photondb_base::{LogPosition, TableId, inline_budget};
 use photondb_datum::Datum;
 use photondb_storage::{Batch, Durability, Engine, Fork, Snapshot, StorageError};
 
+pub use self::conflicts::{Attempted, Precedence, Turn, repeat_after_conflicts};
 use self::defaults::ComputedDefaults;
 pub use self::deferrals::Deferrals;
 use self::identities::RestartedIdentity;
@@ -51,6 +53,8 @@ pub struct Transaction {
     used: Mutex<BTreeMap<TableId, Arc<OpenTable>>>,
     /// The tables that are closed to other writers while this attempt runs.
     closed: Option<Vec<TableId>>,
+    /// The frozen table at which its commit has failed, if closed gates kept it from waiting.
+    stopped_by: OnceLock<Arc<OpenTable>>,
     /// No other writer can see the values that the fork claims, so it does not need the latches of their tables.
     value_latches: OnceLock<Latches>,
     has_conflict: AtomicBool,
@@ -136,6 +140,7 @@ impl Transaction {
             shards,
             used: Mutex::default(),
             closed: None,
+            stopped_by: OnceLock::new(),
             value_latches: OnceLock::new(),
             has_conflict: AtomicBool::new(false),
             defers_foreign_keys: AtomicBool::new(false),
@@ -150,7 +155,7 @@ impl Transaction {
     }
 
     /// Begins the next attempt, on the newest state. This one releases its changes.
-    pub fn restart(&self) -> Self {
+    fn restart(&self) -> Self {
         *self.progress.lock() = Progress::default();
         self.successor()
     }
@@ -173,7 +178,7 @@ impl Transaction {
 
     /// Runs the next attempt while other writers wait at all tables that the earlier ones have used. So it can only
     /// have a conflict if it uses further tables. `attempt` must commit it, or never use it again.
-    pub fn restart_alone<T>(&self, attempt: impl FnOnce(Self) -> T) -> T {
+    fn restart_alone<T>(&self, attempt: impl FnOnce(Self) -> T) -> T {
         // A read replica cannot hold back the writers of the root, but a reader of one moment need not.
         if self.shards.following.is_some() && self.partitions.has_torn_reads() {
             let next = self.next_attempt();
@@ -203,8 +208,11 @@ impl Transaction {
         let used = self.used.lock().clone();
         // If this fails for a table that is written, the commit fails too.
         used.values().for_each(|table| drop(self.shards.builder.record_stale(table)));
-        let _gates = commit::pass_gates(used.values(), |table| table.gate.close_unless_paused());
-        work(used.keys().copied().collect())
+        match commit::pass_gates(used.values(), |table| table.gate.close_unless_paused()) {
+            Ok(_gates) => work(used.keys().copied().collect()),
+            // The statement was cancelled. Without closed gates, the work cannot commit to these tables.
+            Err(_) => work(Vec::new()),
+        }
     }
 
     /// The current point, to which [`Transaction::roll_back_to`] returns.
@@ -353,7 +361,7 @@ impl Transaction {
             _ if !table.gate.is_paused() => {}
             None => {
                 inline_budget::before_waiting().map_err(StorageError::from)?;
-                table.gate.wait_until_resumed();
+                table.gate.wait_until_resumed()?;
             }
             // The drop waits for the gate that this attempt has closed.
             Some(closed) if closed.contains(&id) => {}

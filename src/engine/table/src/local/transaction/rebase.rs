@@ -14,10 +14,9 @@ use photondb_storage::{Acknowledgement, Batch, Fork, StorageError, stub};
 use rustc_hash::FxHashSet;
 
 use super::commit::{TableChanges, combined};
-use super::{Progress, Transaction, Write};
+use super::{Attempted, Precedence, Progress, Transaction, Turn, Write, repeat_after_conflicts};
 use crate::declarations::ForeignKey;
 use crate::error::TableError;
-use crate::limits::{TRANSACTION_ATTEMPTS_MAX, TRANSACTION_FIRST_ATTEMPT_ALONE};
 use crate::local::LocalShards;
 use crate::local::declared::check_foreign_keys;
 use crate::local::effect::Scratch;
@@ -53,7 +52,7 @@ impl Transaction {
     /// `keeps_reads`, it is only made if they are unchanged. Unfinished results can still read this attempt.
     pub fn rebase(&self, branch: Option<&Arc<LocalShards>>, keeps_reads: bool) -> Result<Self, RebaseError> {
         let shards = branch.unwrap_or(&self.shards);
-        let next = repeat_after_conflicts(|_| {
+        let next = repeat_rebase(Precedence::Never, |_| {
             let mut progress = self.progress.lock().clone();
             let mut next = self.sibling(shards, None);
             let base = shards.context.snapshot();
@@ -62,7 +61,10 @@ impl Transaction {
                 if !self.partitions.validate(false)? {
                     return Err(RebaseError::Changed);
                 }
-                next.partitions = self.partitions.clone();
+                // The states that it has pinned lack what its definitions have given to the groups since.
+                let may_pin_again = shards.branch.is_some() && !self.has_read_partitions();
+                next.partitions =
+                    if may_pin_again { self.partitions.successor() } else { self.partitions.clone() };
                 let ignored =
                     shards.branch.as_ref().map(|branch| branch.reshaped_trees()).unwrap_or_default();
                 progress.fork.with_same_reads(base, &ignored)?.ok_or(RebaseError::Changed)?
@@ -101,14 +103,11 @@ impl Transaction {
             let progress = Progress { fork: Fork::new(self.shards.context.snapshot()), ..kept.clone() };
             Ok(self.sibling(&self.shards, closed).with_writes(progress, true)?.commit()?)
         };
-        let committed = repeat_after_conflicts(|number| match number {
-            1 => Ok(self.commit()?),
+        let committed = repeat_rebase(Precedence::AfterConflicts, |turn| match turn {
+            Turn::First => Ok(self.commit()?),
             _ if has_quotas => Err(RebaseError::Changed),
-            _ if number < TRANSACTION_FIRST_ATTEMPT_ALONE => commit_copy(None),
-            _ => {
-                inline_budget::before_waiting().map_err(StorageError::from)?;
-                self.with_closed_gates(|closed| commit_copy(Some(closed)))
-            }
+            Turn::Again => commit_copy(None),
+            Turn::Alone => self.with_closed_gates(|closed| commit_copy(Some(closed))),
         });
         committed.inspect_err(|_| *self.progress.lock() = kept)
     }
@@ -253,15 +252,17 @@ impl Transaction {
     }
 }
 
-/// Runs `attempt` with the numbers from 1 on, until it has no conflict.
-fn repeat_after_conflicts<T>(
-    mut attempt: impl FnMut(usize) -> Result<T, RebaseError>,
+/// Repeats a rebase after conflicts. If they do not end, the writes do not fit.
+fn repeat_rebase<T>(
+    precedence: Precedence,
+    mut attempt: impl FnMut(Turn) -> Result<T, RebaseError>,
 ) -> Result<T, RebaseError> {
-    for number in 1..=TRANSACTION_ATTEMPTS_MAX {
-        match attempt(number) {
-            Err(RebaseError::Table(TableError::Conflict)) => {}
-            result => return result,
-        }
+    let repeated = repeat_after_conflicts(precedence, |turn| match attempt(turn) {
+        Err(RebaseError::Table(TableError::Conflict)) => Attempted::Conflict,
+        result => Attempted::Done(result),
+    });
+    match repeated {
+        Err(TableError::Conflict) => Err(RebaseError::Changed),
+        result => result?,
     }
-    Err(RebaseError::Changed)
 }

@@ -2,15 +2,12 @@
 
 use std::sync::Arc;
 
-use photondb_base::inline_budget;
 use photondb_datum::Datum;
-use photondb_storage::StorageError;
 
 use super::{Task, Writer, run};
 use crate::error::TableError;
-use crate::limits::{TRANSACTION_ATTEMPTS_MAX, TRANSACTION_FIRST_ATTEMPT_ALONE};
 use crate::local::declared::{Cause, enforce_foreign_keys};
-use crate::local::transaction::Transaction;
+use crate::local::transaction::{Precedence, Transaction};
 use crate::triggers::Fired;
 use crate::write::{WriteOp, WriteSummary};
 
@@ -48,7 +45,7 @@ impl Writer<'_> {
 
     /// Writes some rows in a transaction, and repeats it after a conflict.
     fn in_own_transaction(&self, tasks: &[Task<'_>]) -> Result<WriteSummary, TableError> {
-        let attempt = |transaction: &Transaction| {
+        let attempt = |transaction: &Transaction| -> Result<WriteSummary, TableError> {
             transaction.table(self.table.id)?;
             let mut summary = self.enforced_rows(transaction, tasks)?;
             if transaction.changes() > 0 {
@@ -56,21 +53,8 @@ impl Writer<'_> {
             }
             Ok(summary)
         };
-        let mut transaction = Transaction::begin(Arc::new(self.shards.ok_or(TableError::ReadOnly)?.share()));
-        let mut result = attempt(&transaction);
-        for number in 2..=TRANSACTION_ATTEMPTS_MAX {
-            if !matches!(result, Err(TableError::Conflict)) {
-                break;
-            }
-            let run = |next: Transaction| (attempt(&next), next);
-            (result, transaction) = if number < TRANSACTION_FIRST_ATTEMPT_ALONE {
-                run(transaction.restart())
-            } else {
-                inline_budget::before_waiting().map_err(StorageError::from)?;
-                transaction.restart_alone(run)
-            };
-        }
-        result
+        let first = Transaction::begin(Arc::new(self.shards.ok_or(TableError::ReadOnly)?.share()));
+        Arc::new(first).repeat(Precedence::AfterConflicts, |transaction, _| attempt(transaction).into())?
     }
 
     /// Writes some rows on a fork. If they violate a foreign key, each half is tried alone, until the rows are found that

@@ -9,21 +9,19 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use photondb_base::inline_budget;
+use photondb_base::{GroupId, inline_budget};
 use photondb_datum::Datum;
 use photondb_storage::{Acknowledgement, Durability, KeyRange, LogPosition, StorageError};
 
 use super::foreign_keys::halves;
 use super::{Task, TaskKind, Writer, insert_key};
 use crate::forwarded::try_forward;
-use crate::limits::{
-    TRANSACTION_ATTEMPTS_MAX, TRANSACTION_FIRST_ATTEMPT_ALONE, WRITE_CHUNK_BYTES_MAX, WRITE_CHUNK_ROWS_MAX,
-};
+use crate::limits::{WRITE_CHUNK_BYTES_MAX, WRITE_CHUNK_ROWS_MAX};
 use crate::local::declared::visit_all;
 use crate::local::effect::Effect;
 use crate::local::partitioned::{REROUTE_PAUSE, not_leading};
 use crate::local::table::{OpenTable, TableState};
-use crate::local::{LocalShards, Transaction, keys};
+use crate::local::{LocalShards, Precedence, Transaction, keys};
 use crate::{
     Budget, ChangePair, Column, Conflict, DatumRange, Flow, PartSummary, PartitionedTable, PendingWrite,
     Quota, ReadOp, RefusedRow, ReturnChanges, RivalScope, Shards, Source, TableError, Verb, WriteKind,
@@ -70,6 +68,7 @@ impl Writer<'_> {
 
         inline_budget::before_waiting().map_err(StorageError::from)?;
         let shards = self.shards.ok_or(TableError::ReadOnly)?;
+        let _work = self.track();
         let mut changes = BTreeMap::new();
         let mut refusals = BTreeMap::<usize, RefusedRow>::new();
         let mut left = Vec::new();
@@ -186,19 +185,19 @@ impl Writer<'_> {
         if shards.following.is_some() && state.needs_root_leader(self.op) {
             return Err(not_leading());
         }
-        let mut by_group = BTreeMap::<u64, Vec<usize>>::new();
+        let mut by_group = BTreeMap::<GroupId, Vec<usize>>::new();
         for position in positions {
             let group = state
                 .layout
                 .partitions
                 .zip(tasks[position].key.as_ref().ok())
-                .map_or(0, |(layout, key)| layout.group_of(key));
+                .map_or(GroupId::default(), |(layout, key)| layout.group_of(key));
             by_group.entry(group).or_default().push(position);
         }
         let rows = |positions: &[usize]| {
             positions.iter().map(|position| tasks[*position].clone()).collect::<Vec<_>>()
         };
-        let encode = |(group, positions): (&u64, &Vec<usize>)| {
+        let encode = |(group, positions): (&GroupId, &Vec<usize>)| {
             Some((*group, self.encode_part(&state, &rows(positions))?))
         };
         if let Some(table) = state.partitioned()
@@ -232,7 +231,7 @@ impl Writer<'_> {
         &self,
         shards: &LocalShards,
         table: &PartitionedTable,
-        encoded: Vec<(u64, Bytes)>,
+        encoded: Vec<(GroupId, Bytes)>,
     ) -> Result<Vec<Result<PartSummary>>> {
         let results = shards.partitions()?.write(table, encoded);
         for PartSummary { summary, .. } in results.iter().flatten() {
@@ -303,7 +302,7 @@ impl Writer<'_> {
             are_foreign_keys_enforced: true,
             ..Writer::new(self.engine, self.table, &op)
         };
-        let attempt = |transaction: &Transaction| {
+        let attempt = |transaction: &Transaction| -> Result<PartSummary> {
             transaction.table(self.table.id)?;
             let mut summary = if self.are_foreign_keys_enforced {
                 let mut on_fork = Writer { transaction: Some(transaction), ..writer() };
@@ -319,20 +318,8 @@ impl Writer<'_> {
             }
             Ok(PartSummary::new(summary, self.op.return_changes))
         };
-        let mut transaction = Transaction::of_one_write(Arc::new(shards.share()), self.reshapes.is_some());
-        let mut result = attempt(&transaction);
-        for number in 2..=TRANSACTION_ATTEMPTS_MAX {
-            if !matches!(result, Err(TableError::Conflict)) {
-                break;
-            }
-            let run = |next: Transaction| (attempt(&next), next);
-            (result, transaction) = if number < TRANSACTION_FIRST_ATTEMPT_ALONE {
-                run(transaction.restart())
-            } else {
-                transaction.restart_alone(run)
-            };
-        }
-        result
+        let first = Transaction::of_one_write(Arc::new(shards.share()), self.reshapes.is_some());
+        Arc::new(first).repeat(Precedence::AfterConflicts, |transaction, _| attempt(transaction).into())?
     }
 }
 

@@ -7,8 +7,7 @@ use bytes::Bytes;
 use photondb_base::inline_budget;
 use photondb_catalog::{Principal, State};
 use photondb_reql::ReqlError;
-use photondb_table::limits::{TRANSACTION_ATTEMPTS_MAX, TRANSACTION_FIRST_ATTEMPT_ALONE};
-use photondb_table::{Acknowledgement, Durability, TableError, Transaction};
+use photondb_table::{Acknowledgement, Attempted, Durability, Precedence, TableError, Transaction};
 
 use super::journal::JournalState;
 use super::setup::Creations;
@@ -49,9 +48,16 @@ type Committed<T> = (T, Acknowledgement, Vec<JournalState>);
 struct Attempts {
     defers: bool,
     creations: Creations,
-    conflicts: usize,
-    /// The transaction of the last one, which knows the tables that were used.
-    previous: Option<Transaction>,
+}
+
+/// How an attempt has ended, unless it has failed.
+enum Ending<T> {
+    Committed(Committed<T>),
+    Conflict,
+    /// Tables have to be created first.
+    NeedsTables,
+    /// Its writes cannot be deferred.
+    NeedsDirectWrites,
 }
 
 impl Executor {
@@ -76,46 +82,62 @@ impl Executor {
         mut work: impl FnMut(&mut Documents) -> T,
     ) -> Result<Committed<T>> {
         let services = self.services();
-        let mut attempts =
-            Attempts { defers: true, creations: Creations::default(), conflicts: 0, previous: None };
+        let mut attempts = Attempts { defers: true, creations: Creations::default() };
         let (mut created, mut creations) = (Acknowledgement::default(), 0);
-        while attempts.conflicts < TRANSACTION_ATTEMPTS_MAX && creations < CREATIONS_MAX {
-            // Before the transaction, so that it has the trees of all these tables.
-            let state = services.catalog.state();
-            let previous = attempts
-                .previous
-                .take()
-                .filter(|_| attempts.conflicts + 1 >= TRANSACTION_FIRST_ATTEMPT_ALONE);
-            let attempt = |transaction| self.attempt(transaction, state, principal, &mut attempts, &mut work);
-            let committed = match previous {
-                Some(previous) => {
-                    inline_budget::before_waiting().map_err(reql)?;
-                    previous.restart_alone(attempt)
+        while creations < CREATIONS_MAX {
+            match self.attempt_until_no_conflict(principal, &mut attempts, &mut work)? {
+                Ending::Committed((result, acknowledgement, journals)) => {
+                    return Ok((result, acknowledgement.and(created), journals));
                 }
-                None => services.tables.begin().ok_or_else(no_transactions).and_then(attempt),
-            };
-            if let Some((result, acknowledgement, journals)) = committed? {
-                return Ok((result, acknowledgement.and(created), journals));
-            }
-            if attempts.creations.is_waiting() {
-                inline_budget::before_waiting().map_err(reql)?;
-                created = Acknowledgement::of(attempts.creations.create(&services.catalog), Durability::Hard);
-                creations += 1;
+                Ending::Conflict => break,
+                Ending::NeedsTables => {
+                    inline_budget::before_waiting().map_err(reql)?;
+                    created =
+                        Acknowledgement::of(attempts.creations.create(&services.catalog), Durability::Hard);
+                    creations += 1;
+                }
+                Ending::NeedsDirectWrites => attempts.defers = false,
             }
         }
         services.transactions.metrics.conflicts.fetch_add(1, Ordering::Relaxed);
         Err(ReqlError::op_failed("The tables of this request kept changing.  Nothing was written."))
     }
 
-    /// Returns `None` if the work has to run again.
+    fn attempt_until_no_conflict<T>(
+        &self,
+        principal: &Principal,
+        attempts: &mut Attempts,
+        work: &mut impl FnMut(&mut Documents) -> T,
+    ) -> Result<Ending<T>> {
+        let services = self.services();
+        // Loaded before each transaction begins, so that this has the trees of all these tables.
+        let mut state = services.catalog.state();
+        let first = Arc::new(services.tables.begin().ok_or_else(no_transactions)?);
+        let repeated = first.repeat(Precedence::AfterConflicts, |transaction, _| {
+            match self.attempt(Arc::clone(transaction), Arc::clone(&state), principal, attempts, work) {
+                Ok(Ending::Conflict) => {
+                    services.transactions.metrics.retries.fetch_add(1, Ordering::Relaxed);
+                    state = services.catalog.state();
+                    Attempted::Conflict
+                }
+                ending => Attempted::Done(ending),
+            }
+        });
+
+        match repeated {
+            Err(TableError::Conflict) => Ok(Ending::Conflict),
+            ending => ending.map_err(reql)?,
+        }
+    }
+
     fn attempt<T>(
         &self,
-        transaction: Transaction,
+        transaction: Arc<Transaction>,
         state: Arc<State>,
         principal: &Principal,
         attempts: &mut Attempts,
         work: &mut impl FnMut(&mut Documents) -> T,
-    ) -> Result<Option<Committed<T>>> {
+    ) -> Result<Ending<T>> {
         let services = self.services();
         let creations = std::mem::take(&mut attempts.creations);
         let writes = Writes::new(transaction, services.clock.now_seconds(), attempts.defers, creations);
@@ -133,7 +155,7 @@ impl Executor {
                 Ok(journals) => match writes.transaction().commit() {
                     Ok(acknowledgement) => {
                         services.watches.invalidate(writes.touched.keys());
-                        return Ok(Some((result, acknowledgement, journals)));
+                        return Ok(Ending::Committed((result, acknowledgement, journals)));
                     }
                     Err(TableError::Conflict | TableError::NoTable(_)) => is_conflict = true,
                     Err(error) => return Err(reql(EvalError::of_write(error))),
@@ -142,18 +164,16 @@ impl Executor {
                 Err(error) => return Err(error),
             }
         }
-        if is_conflict
-            || writes.transaction().has_conflict()
-            || writes.needs_direct_writes && !attempts.defers
-        {
-            attempts.conflicts += 1;
-            services.transactions.metrics.retries.fetch_add(1, Ordering::Relaxed);
-        } else if !writes.creations.is_waiting() {
-            attempts.defers = false;
-        }
-        let (transaction, creations) = writes.into_parts();
-        (attempts.previous, attempts.creations) = (Some(transaction), creations);
-        Ok(None)
+
+        let ending = if writes.creations.is_waiting() {
+            Ending::NeedsTables
+        } else if is_conflict || writes.transaction().has_conflict() || !attempts.defers {
+            Ending::Conflict
+        } else {
+            Ending::NeedsDirectWrites
+        };
+        attempts.creations = std::mem::take(&mut writes.creations);
+        Ok(ending)
     }
 }
 

@@ -23,7 +23,7 @@ use crate::error::EvalError;
 const DEFERRED_BYTES_MAX: usize = 4 << 20;
 
 pub(super) struct Writes {
-    transaction: Transaction,
+    transaction: Arc<Transaction>,
     now_seconds: f64,
     defers: bool,
     deferred: Vec<(DocumentTable, Versions)>,
@@ -60,7 +60,7 @@ impl WriteFunction for Deletion {
 
 impl Writes {
     pub(super) fn new(
-        transaction: Transaction,
+        transaction: Arc<Transaction>,
         now_seconds: f64,
         defers: bool,
         creations: Creations,
@@ -82,10 +82,6 @@ impl Writes {
 
     pub(super) fn transaction(&self) -> &Transaction {
         &self.transaction
-    }
-
-    pub(super) fn into_parts(self) -> (Transaction, Creations) {
-        (self.transaction, self.creations)
     }
 
     pub(super) fn is_void(&self) -> bool {

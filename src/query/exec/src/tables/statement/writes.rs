@@ -5,10 +5,9 @@ use std::sync::{Arc, Weak};
 use photondb_base::IndexId;
 use photondb_catalog::FieldKind;
 use photondb_datum::{Datum, Object};
-use photondb_table::limits::TRANSACTION_ATTEMPTS_MAX;
 use photondb_table::{
-    Budget, Fired, ReadOp, RefusedRow, ReturnChanges, Source, StatementWrites, TableError, Verb, Violation,
-    WriteKind, WriteOp, WriteRules, WriteSummary,
+    Budget, Fired, Precedence, ReadOp, RefusedRow, ReturnChanges, Source, StatementWrites, Transaction, Verb,
+    Violation, WriteKind, WriteOp, WriteRules, WriteSummary,
 };
 
 use super::{AccessError, Result, StatementTable};
@@ -65,22 +64,20 @@ impl StatementTable {
         if env.transaction().is_some() {
             return self.write_on_fork(env, &mut work);
         }
+
         let tables = &env.query()?.services.tables;
-        let mut transaction = Arc::new(tables.begin().ok_or_else(no_transactions)?);
-        for _ in 0..TRANSACTION_ATTEMPTS_MAX {
-            let on_fork = env.reading(tables.in_transaction(Arc::clone(&transaction)))?;
-            let result = self.write_on_fork(&on_fork, &mut work).and_then(|result| {
-                if result.is_ok() {
-                    env.acknowledge_after(transaction.commit()?);
-                }
-                Ok(result)
-            });
-            if !transaction.has_conflict() {
-                return result;
+        let mut attempt = |transaction: &Arc<Transaction>| -> Result<std::result::Result<T, E>> {
+            let on_fork = env.reading(tables.in_transaction(Arc::clone(transaction)))?;
+            let result = self.write_on_fork(&on_fork, &mut work)?;
+            if result.is_ok() {
+                env.acknowledge_after(transaction.commit()?);
             }
-            transaction = Arc::new(transaction.restart());
-        }
-        Err(TableError::Conflict.into())
+            Ok(result)
+        };
+
+        let precedence = if self.is_restricted() { Precedence::Never } else { Precedence::AfterConflicts };
+        let first = Arc::new(tables.begin().ok_or_else(no_transactions)?);
+        first.repeat(precedence, |transaction, _| transaction.attempted(attempt(transaction)))?
     }
 
     fn write_on_fork<T, E>(

@@ -4,8 +4,9 @@ use photondb_catalog::{CatalogBranch, CatalogError, Permission, Scope};
 use photondb_exec::{StatementTransaction, TransactionEntry};
 use photondb_sql_schema::table_error;
 use photondb_sql_value::{Error, Result, SqlState};
-use photondb_table::limits::TRANSACTION_ATTEMPTS_MAX;
-use photondb_table::{Acknowledgement, RebaseError, TableError};
+use photondb_table::{
+    Acknowledgement, Attempted, Precedence, RebaseError, TableError, repeat_after_conflicts,
+};
 
 use super::progress::{Progress, branch_error};
 use crate::errors::{cancelled, conflict, from_reql, require_worker};
@@ -130,20 +131,24 @@ impl Progress {
 
     /// Makes up for all skipped checks of foreign keys, or for those of the keys that are no longer deferred.
     pub(super) fn check_skipped(&mut self, runner: Runner<'_>, checks_all: bool) -> Result<()> {
-        for _ in 0..TRANSACTION_ATTEMPTS_MAX {
+        let repeated = repeat_after_conflicts(Precedence::Never, |_| {
             // The keys that were deferred so far must not be checked by a rebase, which would quote no values.
-            if self.attempt.fork().has_deferred() && self.is_behind(runner) {
-                self.advance(runner)?;
+            if self.attempt.fork().has_deferred()
+                && self.is_behind(runner)
+                && let Err(error) = self.advance(runner)
+            {
+                return Attempted::Done(Err(error));
             }
             Runner { overlay: self.overlay.as_ref(), ..runner }.set_deferrals(&self.attempt);
             let checked = check_on_fork(runner, &self.attempt, checks_all);
             // Without any other writer, a partition has a conflict if the server with its pinned state does not answer.
             if checked.is_ok() || !self.attempt.fork().has_conflict() || !self.is_behind(runner) {
-                return checked;
+                return Attempted::Done(checked);
             }
             self.is_intact = false;
-        }
-        Err(conflict())
+            Attempted::Conflict
+        });
+        repeated.map_err(|_| conflict())?
     }
 
     /// Fails if a writer has lost its permission, or if the rules under which it has written were replaced.
