@@ -10,6 +10,7 @@ mod tree_messages;
 use std::sync::Arc;
 use std::time::Duration;
 
+use backon::{BackoffBuilder, ExponentialBuilder};
 use photondb_datum::Datum;
 use photondb_server::auth::random_bytes;
 use tokio::task::AbortHandle;
@@ -25,11 +26,20 @@ use crate::error::{Error, Result};
 use crate::handle::Reply;
 use crate::instance::Instance;
 
-/// The pause after the first failure at each server. It doubles with each further one.
-const PAUSE_FIRST: Duration = Duration::from_millis(100);
+/// The longest pause between two rounds over the servers.
 const PAUSE_MAX: Duration = Duration::from_secs(5);
+/// The pauses by the number of failed rounds. Each is lengthened at random, to twice as much at most, so that the replicas of a
+/// restarted server do not all return at once.
+const PAUSES: ExponentialBuilder = ExponentialBuilder::new()
+    .with_min_delay(Duration::from_millis(50))
+    .with_max_delay(Duration::from_millis(2500))
+    .with_jitter()
+    .without_max_times();
+/// After this many rounds, the pauses no longer grow.
+const ROUNDS_COUNTED_MAX: usize = 6;
 /// The pause after a refused token. Servers throttle clients whose logins keep failing.
-const DENIED_PAUSE: Duration = Duration::from_secs(60);
+const DENIED_PAUSES: ExponentialBuilder =
+    ExponentialBuilder::new().with_min_delay(Duration::from_secs(30)).with_jitter();
 
 /// A running replica. Dropping it stops it.
 pub(crate) struct Replication {
@@ -171,10 +181,12 @@ impl ReplicaLink {
             state.phase = if is_denied { Phase::Denied } else { Phase::Offline };
             state.error = Some(error.to_string());
         });
-        let longest =
-            if is_denied { DENIED_PAUSE } else { PAUSE_MAX.min(PAUSE_FIRST * (1 << rounds.min(16))) };
-        // The replicas of a restarted server do not all return at once.
-        let pause = longest.mul_f64(0.5 + f64::from(u8::from_le_bytes(random_bytes())) / 512.0);
+        let pause = if is_denied {
+            DENIED_PAUSES.build().next()
+        } else {
+            PAUSES.build().nth(rounds.min(ROUNDS_COUNTED_MAX))
+        };
+        let pause = pause.unwrap_or(PAUSE_MAX);
         tokio::select! {
             _ = timeout(pause, attempt.ended()) => {}
             () = self.control.needed.notified(), if !is_denied => {}

@@ -5,12 +5,16 @@ use std::io;
 use std::pin::Pin;
 use std::time::Duration;
 
+use backon::{BackoffBuilder, ExponentialBuilder};
 use tokio::time::sleep;
 
 use crate::mesh::Mesh;
 
-/// Pause before the leader is tried again. It doubles with each attempt, because a new leader may have many clients.
-const RETRY_PAUSE: Duration = Duration::from_millis(10);
+/// The pauses before the leader is tried again. They grow, because a new leader may have many clients.
+const RETRY_PAUSES: ExponentialBuilder = ExponentialBuilder::new()
+    .with_min_delay(Duration::from_millis(10))
+    .with_max_delay(RETRY_PAUSE_MAX)
+    .without_max_times();
 const RETRY_PAUSE_MAX: Duration = Duration::from_millis(200);
 
 /// The server that accepts writes.
@@ -43,7 +47,7 @@ impl Mesh {
     /// [`Leader::Unknown`].
     pub async fn with_leader<'a, T>(&self, attempt: impl Fn(Leader) -> Attempt<'a, T>) -> (T, Leader) {
         let mut leaders = self.leader.subscribe();
-        let mut pause = RETRY_PAUSE;
+        let mut pauses = RETRY_PAUSES.build();
         loop {
             let leader = *leaders.borrow_and_update();
             let answer =
@@ -55,8 +59,7 @@ impl Mesh {
                 },
                 _ = leaders.changed() => continue,
             }
-            sleep(pause).await;
-            pause = RETRY_PAUSE_MAX.min(pause * 2);
+            sleep(pauses.next().unwrap_or(RETRY_PAUSE_MAX)).await;
         }
     }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
+use backon::{BackoffBuilder, ExponentialBuilder};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use photondb_base::Cancel;
@@ -22,9 +23,10 @@ use crate::proxy::Route;
 
 /// The value of the `User-Agent` header.
 const USER_AGENT: &str = concat!("PhotonDB/", env!("CARGO_PKG_VERSION"));
-/// Pause before the first retry. It doubles with each further one, up to the maximum.
-const PAUSE_FIRST_MS: u64 = 10;
-const PAUSE_MS_MAX: u64 = 1000;
+/// The pauses before retries. The request says how many there are.
+const PAUSES: ExponentialBuilder = ExponentialBuilder::new()
+    .with_min_delay(Duration::from_millis(10))
+    .with_max_delay(Duration::from_secs(1));
 /// Interval at which a pause checks for cancellation.
 const PAUSE_SLICE_MS: u64 = 50;
 /// Maximum number of authentication attempts for a request.
@@ -53,16 +55,13 @@ impl FetchSession for Session {
         let start = Hop::new(request)?;
         let _permit = self.shared.permit()?;
         let deadline = Deadline::after(request.timeout);
-        let mut pause_ms = PAUSE_FIRST_MS;
-        let mut attempts_left = request.attempts;
+        let mut pauses = PAUSES.with_max_times(request.attempts as usize - 1).build();
         loop {
             let outcome = self.follow(request, start.clone(), deadline);
-            attempts_left -= 1;
-            if attempts_left == 0 || !is_temporary(&outcome) {
-                return outcome;
+            match pauses.next() {
+                Some(pause) if is_temporary(&outcome) => self.pause(pause, deadline)?,
+                _ => return outcome,
             }
-            self.pause(Duration::from_millis(pause_ms), deadline)?;
-            pause_ms = (pause_ms * 2).min(PAUSE_MS_MAX);
         }
     }
 }

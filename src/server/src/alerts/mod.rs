@@ -12,6 +12,7 @@ mod webhook;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use backon::{BackoffBuilder, ExponentialBuilder};
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
@@ -25,6 +26,8 @@ pub use webhook::Webhook;
 
 /// Pause between two observations, and before the first retry.
 const PERIOD: Duration = Duration::from_secs(1);
+const RETRY_PAUSES: ExponentialBuilder =
+    ExponentialBuilder::new().with_min_delay(PERIOD).with_max_delay(RETRY_PAUSE_MAX).without_max_times();
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(60);
 /// By default, Alertmanager ends an alert that was not repeated for five minutes.
 const REMINDER_PERIOD: Duration = Duration::from_secs(60);
@@ -38,7 +41,7 @@ impl ProcessState {
 
 async fn run(context: Arc<Context>, webhook: Arc<Webhook>) {
     let mut tracker = Tracker::default();
-    let mut retry_pause = PERIOD;
+    let mut pauses = RETRY_PAUSES.build();
     let mut retry_at = Instant::now();
     let mut remind_at = Instant::now();
     loop {
@@ -55,11 +58,10 @@ async fn run(context: Arc<Context>, webhook: Arc<Webhook>) {
         tracker.observe(observation);
         if Instant::now() >= retry_at {
             match deliver(&mut tracker, &webhook, &context).await {
-                Ok(()) => retry_pause = PERIOD,
+                Ok(()) => pauses = RETRY_PAUSES.build(),
                 Err(reason) => {
                     tracing::warn!(%reason, "the webhook has not accepted an alert, which will be sent again");
-                    retry_at = Instant::now() + retry_pause;
-                    retry_pause = (retry_pause * 2).min(RETRY_PAUSE_MAX);
+                    retry_at = Instant::now() + pauses.next().unwrap_or(RETRY_PAUSE_MAX);
                 }
             }
         }

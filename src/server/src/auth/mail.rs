@@ -4,6 +4,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
+use backon::{BackoffBuilder, ExponentialBuilder};
 use bytes::Bytes;
 use photondb_accounts::{AccountError, Mailer, QUEUE_PREFIX};
 use photondb_catalog::{AUTH_DATABASE, Principal};
@@ -26,6 +27,8 @@ use crate::process::ProcessState;
 pub(super) const MAIL_STATUS: &str = "mail_status";
 /// Interval at which the leader looks for mails that other servers have queued, and the pause before the first retry.
 const PERIOD: Duration = Duration::from_secs(1);
+const RETRY_PAUSES: ExponentialBuilder =
+    ExponentialBuilder::new().with_min_delay(PERIOD).with_max_delay(RETRY_PAUSE_MAX).without_max_times();
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(30);
 
 impl ProcessState {
@@ -37,7 +40,7 @@ impl ProcessState {
 }
 
 async fn deliver(context: Arc<Context>, mailer: Arc<Mailer>) {
-    let mut retry_pause = PERIOD;
+    let mut pauses = RETRY_PAUSES.build();
     loop {
         drop(timeout(PERIOD, mailer.until_queued()).await);
         let is_waiting = match context.led_database() {
@@ -50,11 +53,10 @@ async fn deliver(context: Arc<Context>, mailer: Arc<Mailer>) {
             mailer.note_idle();
         } else if let Err(error) = context.accounts.deliver_mails().await {
             tracing::debug!(reason = %error, "mails stay in the queue");
-            sleep(retry_pause).await;
-            retry_pause = (retry_pause * 2).min(RETRY_PAUSE_MAX);
+            sleep(pauses.next().unwrap_or(RETRY_PAUSE_MAX)).await;
             continue;
         }
-        retry_pause = PERIOD;
+        pauses = RETRY_PAUSES.build();
     }
 }
 

@@ -4,6 +4,7 @@ use std::error::Error as StandardError;
 use std::iter;
 use std::time::Duration;
 
+use backon::{BackoffBuilder, ExponentialBuilder};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use object_store::client::{HttpError, HttpErrorKind};
@@ -15,8 +16,13 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 /// A request is sent again if it has no answer after this time, in addition to the time for its bytes.
 const STALL_TIMEOUT: Duration = Duration::from_secs(5);
 const BYTES_PER_SECOND_MIN: usize = 256 * 1024;
-const PAUSE_MIN: Duration = Duration::from_millis(100);
-const PAUSE_MAX: Duration = Duration::from_secs(2);
+/// Each is lengthened at random, to twice as much at most, so that requests that have failed together do not return together.
+const PAUSES: ExponentialBuilder = ExponentialBuilder::new()
+    .with_min_delay(Duration::from_millis(50))
+    .with_max_delay(PAUSE_MAX)
+    .with_jitter()
+    .without_max_times();
+const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// Once an outage has outlasted an operation, the following ones do not wait for its end.
 const ATTEMPTS_DURING_OUTAGE: usize = 4;
 const TEMPORARY_CODES: [&str; 5] =
@@ -60,7 +66,7 @@ impl Retries {
         let mut running: FuturesUnordered<_> = iter::once(request()).collect();
         let mut attempts = 1;
         let mut next_attempt = Instant::now() + stall_timeout;
-        let mut pause = PAUSE_MIN;
+        let mut pauses = PAUSES.build();
         let mut failure = Failure::Timeout(timeout);
         while attempts < self.attempts_max || !running.is_empty() {
             tokio::select! {
@@ -70,9 +76,7 @@ impl Retries {
                     Err(error) if !is_temporary(&error) => return Err(Failure::Permanent(error)),
                     Err(error) => {
                         failure = Failure::Outage(error);
-                        // Requests that have failed together do not return together.
-                        next_attempt = Instant::now() + pause.mul_f64(0.5 + fastrand::f64() / 2.0);
-                        pause = PAUSE_MAX.min(pause * 2);
+                        next_attempt = Instant::now() + pauses.next().unwrap_or(PAUSE_MAX);
                     }
                 },
                 () = sleep_until(self.start + timeout) => break,

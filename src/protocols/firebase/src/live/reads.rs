@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use backon::{BackoffBuilder, ExponentialBuilder};
 use photondb_tree::{Leaf, Node, Path, Query};
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -16,8 +17,11 @@ use crate::error::TreeError;
 use crate::service::Caller;
 use crate::store::{Change, Depth, ReadOptions, Reading};
 
-/// Time before a read is first repeated.
-const RETRY_DELAY_MIN: Duration = Duration::from_millis(50);
+/// The times before a read is repeated.
+const RETRY_DELAYS: ExponentialBuilder = ExponentialBuilder::new()
+    .with_min_delay(Duration::from_millis(50))
+    .with_max_delay(RETRY_DELAY_MAX)
+    .without_max_times();
 /// Longest time between two attempts.
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(1);
 /// Number of times that a listener reads again because its user has no memory for the value.
@@ -99,16 +103,13 @@ impl Reader {
     async fn read(&self, depth: Depth) -> Result<(Permit, Node, bool), TreeError> {
         let needs_index = self.is_first && self.options.needs_index;
         let options = ReadOptions { depth, needs_index, is_follow_up: !self.is_first };
-        let mut delay = RETRY_DELAY_MIN;
+        let mut delays = RETRY_DELAYS.build();
         let Reading { node, sequence, is_indexed, rule_reads, rule_uses_now } = loop {
             match attempt(&self.follower.hub, &self.caller, &self.path, &self.query, options).await {
                 Ok(Some(reading)) => break reading,
                 Ok(None) => {}
                 Err(error) if self.is_first || !may_pass(&error) => return Err(error),
-                Err(_) => {
-                    sleep(delay).await;
-                    delay = RETRY_DELAY_MAX.min(delay * 2);
-                }
+                Err(_) => sleep(delays.next().unwrap_or(RETRY_DELAY_MAX)).await,
             }
         };
         // Rules can name paths at which nothing can be written.

@@ -4,6 +4,7 @@ use std::hash::RandomState;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
+use backon::{BackoffBuilder, ExponentialBuilder};
 use photondb_catalog::{State, Table};
 use photondb_exec::{StatementCaller, StatementTables, StatementTransaction, has_written};
 use photondb_sql_exec::{Context, Row};
@@ -36,8 +37,9 @@ pub(super) const REPLANS_MAX: usize = 8;
 /// A table is closed just before the catalog shows the one that replaces it. A statement waits this long for that.
 const PUBLICATION_WAIT_MAX: Duration = Duration::from_secs(1);
 const PUBLICATION_POLL: Duration = Duration::from_millis(1);
-/// The first pause before a query looks for its partitions again. It doubles with each attempt.
-const REROUTE_PAUSE: Duration = Duration::from_millis(5);
+/// The pauses before a query looks for its partitions again.
+const REROUTE_PAUSES: ExponentialBuilder =
+    ExponentialBuilder::new().with_min_delay(Duration::from_millis(5)).with_max_times(REPLANS_MAX);
 
 /// Runs the statements of one request.
 #[derive(Clone, Copy)]
@@ -428,7 +430,7 @@ impl Runner<'_> {
                         && !execution.writes()
                         && require_worker().is_ok() =>
                 {
-                    std::thread::sleep(REROUTE_PAUSE * (1 << replans));
+                    std::thread::sleep(REROUTE_PAUSES.build().nth(replans).unwrap_or_default());
                     true
                 }
                 // `TRUNCATE` and `ALTER TABLE` replace a table by another one.

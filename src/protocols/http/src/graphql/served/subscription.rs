@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::StatusCode;
+use backon::{BackoffBuilder, ExponentialBuilder};
 use bytes::Bytes;
 use photondb_graphql::{LiveResult, OperationKind, Request, Responder};
 use photondb_reql::{ErrorKind, ReqlError};
@@ -18,9 +19,10 @@ use super::socket::{Event, Sink};
 use crate::error::HttpError;
 
 /// How often in a row a list is loaded again without a result.
-const RELOADS_MAX: u32 = 8;
-/// The pause before the first of these, which doubles for each further one.
-const RELOAD_PAUSE: Duration = Duration::from_millis(20);
+const RELOADS_MAX: usize = 8;
+/// The pauses before these.
+const RELOAD_PAUSES: ExponentialBuilder =
+    ExponentialBuilder::new().with_min_delay(Duration::from_millis(20)).with_max_times(RELOADS_MAX);
 /// How long a list waits for further changes before it is sent, because those of one write arrive one by one.
 const GATHER_PAUSE: Duration = Duration::from_millis(2);
 /// How often it does so at most.
@@ -45,7 +47,7 @@ struct Feed {
 #[derive(Default)]
 struct Progress {
     last_digest: Option<[u8; 32]>,
-    reloads: u32,
+    reloads: usize,
 }
 
 /// Why a changefeed has ended.
@@ -87,8 +89,11 @@ impl Subscription {
         let is_list = feed.result.is_list();
         let mut progress = Progress::default();
         let Err(mut stop) = feed.follow(&runner, &request, &sink, &mut progress).await;
-        while is_list && matches!(stop, Stop::Interrupted(_)) && progress.reloads < RELOADS_MAX {
-            sleep(RELOAD_PAUSE * (1 << progress.reloads)).await;
+        while is_list
+            && matches!(stop, Stop::Interrupted(_))
+            && let Some(pause) = RELOAD_PAUSES.build().nth(progress.reloads)
+        {
+            sleep(pause).await;
             progress.reloads += 1;
             let reloading = async {
                 let prepared = runner.prepare(&request).await.map_err(Stop::Failed)?;
