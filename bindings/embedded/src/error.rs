@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use photondb::OpenError;
 use photondb_datum::DatumError;
 use photondb_firebase::TreeError;
-use photondb_reql::ReqlError;
+use photondb_reql::{Reason, ReqlError};
 use photondb_server::ServerError;
 use photondb_server::protocol::LoginError;
 use photondb_storage::StorageError;
@@ -66,6 +66,14 @@ impl Error {
 
     pub(crate) fn unknown_operation(name: &str) -> Self {
         Self::Invalid(format!("This handle has no operation `{name}`."))
+    }
+
+    /// Why a query has failed. Other errors have only their code.
+    pub(crate) fn reason(&self) -> Reason {
+        match self {
+            Self::Query(error) => error.reason,
+            _ => Reason::Other,
+        }
     }
 
     /// Errors of queries have the names of the drivers' exceptions.

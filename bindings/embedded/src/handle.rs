@@ -24,7 +24,7 @@ pub(crate) enum Target {
 
 /// The result of a call.
 pub enum Reply {
-    /// JSON, or an error in the form `!code message`. The packages create their exceptions from that.
+    /// JSON, or an error in the form `!code:reason message`. The packages create their exceptions from that.
     Text(String),
     /// A new object.
     Handle(Handle),
@@ -78,6 +78,6 @@ impl From<Target> for Reply {
 
 impl From<Error> for Reply {
     fn from(error: Error) -> Self {
-        Self::Text(format!("!{} {error}", error.code()))
+        Self::Text(format!("!{}:{} {error}", error.code(), error.reason().name()))
     }
 }

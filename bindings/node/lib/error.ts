@@ -14,10 +14,13 @@ export type ErrorCode =
 export class PhotonError extends Error {
   override readonly name = "PhotonError";
   readonly code: ErrorCode;
+  /** Why a query has failed, such as `no_table` or `conflict`. It is `other` if nothing is known beyond the code. */
+  readonly reason: string;
 
-  constructor(code: ErrorCode, message: string, options?: ErrorOptions) {
+  constructor(code: ErrorCode, message: string, options?: ErrorOptions & { reason?: string | undefined }) {
     super(message, options);
     this.code = code;
+    this.reason = options?.reason ?? "other";
   }
 }
 

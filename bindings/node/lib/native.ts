@@ -41,7 +41,8 @@ if (isMainThread && !Reflect.has(process, EXIT_HOOK)) {
 function checked<T extends Reply>(reply: Reply): T {
   if (typeof reply !== "string" || reply[0] !== "!") return reply as T;
   const space = reply.indexOf(" ");
-  throw new PhotonError(reply.slice(1, space) as ErrorCode, reply.slice(space + 1));
+  const [code, reason] = reply.slice(1, space).split(":");
+  throw new PhotonError(code as ErrorCode, reply.slice(space + 1), { reason });
 }
 
 function checkText(text: unknown): string {

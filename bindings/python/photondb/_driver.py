@@ -55,7 +55,7 @@ class _Connection(net.Connection):
 
     def check_open(self) -> None:
         if self._owner != os.getpid():
-            raise from_reply("!Forked The connection was opened before this process was forked.")
+            raise from_reply("!Forked:other The connection was opened before this process was forked.")
         super().check_open()
 
     def close(self, noreply_wait: bool = True) -> Any:

@@ -6,6 +6,8 @@ class Error(Exception):
 
     code = "Invalid"
     """The kind of the error."""
+    reason = "other"
+    """Why a query has failed, such as `no_table` or `conflict`."""
 
 
 class QueryError(Error):
@@ -44,8 +46,9 @@ _CLASSES = {kind.__name__.removesuffix("Error"): kind for kind in Error.__subcla
 
 
 def from_reply(reply: str) -> Error:
-    """Reads `!code message`."""
-    code, _, message = reply[1:].partition(" ")
+    """Reads `!code:reason message`."""
+    head, _, message = reply[1:].partition(" ")
+    code, _, reason = head.partition(":")
     error = (QueryError if code.startswith("Reql") else _CLASSES.get(code, Error))(message)
-    error.code = code
+    error.code, error.reason = code, reason
     return error

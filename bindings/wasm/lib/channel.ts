@@ -38,7 +38,10 @@ export class Channel {
     this.#thread.ref?.();
     const reply = await new Promise<Reply | PhotonError>((resolve) => this.#pending.set(request.id, resolve));
     if (reply instanceof PhotonError) throw reply;
-    if (reply.code) throw new PhotonError(reply.code, JSON.parse(reply.json).r[0]);
+    if (reply.code) {
+      const response = JSON.parse(reply.json);
+      throw new PhotonError(reply.code, response.r[0], { reason: response.reason });
+    }
     return reply;
   }
 

@@ -92,7 +92,7 @@ test("a transaction with a conflict or an exception writes nothing", async () =>
       await session.run("r.table('t').insert({id: 'inside'})");
       await db.run(meanwhile);
     });
-  await expect(attempt("r.table('t').insert({id: 'outside'})")).rejects.toThrow("Transaction conflict");
+  await expect(attempt("r.table('t').insert({id: 'outside'})")).rejects.toMatchObject({ reason: "conflict" });
   await expect(attempt("r.error('no')")).rejects.toMatchObject({ code: "ReqlUserError" });
   expect(await db.run("r.table('t')('id')")).toEqual(["outside"]);
   expect(await db.run("r.db('rethinkdb').table('transactions')")).toEqual([]);

@@ -3,8 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use photondb_reql::public::ReqlError;
-use photondb_reql::{Reason, legacy};
+use photondb_reql::{Reason, ReqlError};
 use photondb_wire::{ClientHandshakeError, FrameTooLarge};
 use rustls::AlertDescription;
 
@@ -87,7 +86,7 @@ impl ClientError {
 
     /// Whether a transaction has failed because of a conflict. It has written nothing, and can be repeated.
     pub fn is_conflict(&self) -> bool {
-        self.query().is_some_and(|error| legacy::reason_of(error) == Reason::Conflict)
+        self.query().is_some_and(|error| error.reason == Reason::Conflict)
     }
 
     /// The error of the query, if the query failed.

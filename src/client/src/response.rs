@@ -4,11 +4,10 @@ use photondb_base::limits::NESTING_DEPTH_MAX;
 use photondb_datum::Datum;
 use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::packed::Duplicates;
-use photondb_reql::public::ReqlError;
-use photondb_reql::{Backtrace, ErrorKind, Frame};
+use photondb_reql::{Backtrace, ErrorKind, Frame, Reason, ReqlError};
 use photondb_wire::{ResponseNote, ResponseType};
 
-use crate::{ClientError, groups};
+use crate::{ClientError, groups, messages};
 
 /// The server has checked the values. The response adds two nesting levels.
 const LIMITS: ParseLimits = ParseLimits {
@@ -73,7 +72,11 @@ fn error(kind: ResponseType, answer: &Datum, rows: &[Datum]) -> ReqlError {
         Some(Datum::Array(frames)) => frames.iter().filter_map(frame).collect(),
         _ => Backtrace::new(),
     };
-    ReqlError::new(kind, message).at(backtrace)
+    let reason = match answer.get(Reason::FIELD) {
+        Some(Datum::String(name)) => Reason::from_name(&name),
+        _ => messages::reason_of_rethinkdb(kind, message),
+    };
+    ReqlError::new(kind, message).because(reason).at(backtrace)
 }
 
 fn frame(frame: Datum) -> Option<Frame> {
@@ -105,6 +108,21 @@ mod tests {
         let rows = Datum::array([Datum::object([("a", Datum::from(1))])]);
         let expected = Datum::array([group(1.into(), rows), group("b".into(), 2.into())]);
         assert_eq!(Response::parse(body).expect("an answer").rows, [expected]);
+    }
+
+    #[test]
+    fn the_message_is_read_only_if_no_reason_is_sent() {
+        for (field, expected) in [
+            (r#","reason":"conflict""#, Reason::Conflict),
+            (r#","reason":"other""#, Reason::Other),
+            (r#","reason":"of_a_later_version""#, Reason::Other),
+            ("", Reason::NameTaken),
+        ] {
+            let body = format!(r#"{{"t":18,"e":4100000,"r":["Table `a.b` already exists."]{field}}}"#);
+            let error = Response::parse(body.as_bytes()).expect_err("an error");
+            assert_eq!(error.query().map(|error| error.reason), Some(expected), "{body}");
+            assert_eq!(error.is_conflict(), expected == Reason::Conflict);
+        }
     }
 
     #[test]

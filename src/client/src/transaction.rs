@@ -3,18 +3,20 @@
 use std::thread::sleep;
 use std::time::Duration;
 
-use photondb_base::{Random, SystemRandom};
+use backon::{BackoffBuilder, ExponentialBuilder};
 use photondb_datum::Datum;
-use photondb_reql::public::ReqlError;
-use photondb_reql::{ErrorKind, READ_MODE, Reason, TRANSACTION_FIELD, legacy};
+use photondb_reql::{ErrorKind, READ_MODE, Reason, ReqlError, TRANSACTION_FIELD};
 
 use crate::{ClientError, Connection, Term};
 
 /// How often [`Transaction::retry`] calls its function at most.
-const ATTEMPTS_MAX: u32 = 20;
-/// The longest pause after the first conflict. It doubles with each further one, up to the maximum.
-const FIRST_PAUSE: Duration = Duration::from_millis(2);
-const PAUSE_MAX: Duration = Duration::from_millis(500);
+const ATTEMPTS_MAX: usize = 20;
+/// The pauses after conflicts. Each is lengthened at random, to twice as much at most.
+const PAUSES: ExponentialBuilder = ExponentialBuilder::new()
+    .with_min_delay(Duration::from_millis(1))
+    .with_max_delay(Duration::from_millis(250))
+    .with_jitter()
+    .with_max_times(ATTEMPTS_MAX - 1);
 
 /// What runs the queries of a [`Transaction`]: a connection, or a session of an embedded database.
 pub trait Queryable {
@@ -55,17 +57,18 @@ impl<Q: Queryable> Transaction<Q> {
         mut work: impl FnMut(&mut Self) -> Result<T, E>,
     ) -> Result<T, E> {
         let mut transaction = Self::begin(runner)?;
-        let (mut attempts, mut pause) = (1, FIRST_PAUSE);
+        let mut pauses = PAUSES.build();
         loop {
             let result =
                 work(&mut transaction).and_then(|value| Ok(transaction.try_commit().map(|()| value)?));
-            if result.is_ok() || transaction.conflict.is_none() || attempts == ATTEMPTS_MAX {
+            if result.is_ok() || transaction.conflict.is_none() {
                 return result;
             }
+            let Some(pause) = pauses.next() else { return result };
+
             // The conflict has usually ended it already.
             drop(transaction.try_roll_back());
-            sleep(pause.mul_f64(SystemRandom::default().next_unit()));
-            (attempts, pause) = (attempts + 1, PAUSE_MAX.min(pause * 2));
+            sleep(pause);
             transaction.id = begin(&mut transaction.runner)?;
             (transaction.has_ended, transaction.conflict) = (false, None);
         }
@@ -106,7 +109,7 @@ impl<Q: Queryable> Transaction<Q> {
     fn run_noting_conflict(&mut self, term: &str, read_mode: Option<Datum>) -> Result<Vec<Datum>, Q::Error> {
         let result = self.runner.run_in_mode(term, read_mode);
         let error = result.as_ref().err().and_then(Q::query_error);
-        if let Some(conflict) = error.filter(|error| legacy::reason_of(error) == Reason::Conflict) {
+        if let Some(conflict) = error.filter(|error| error.reason == Reason::Conflict) {
             self.conflict = Some(conflict.clone());
         }
         result

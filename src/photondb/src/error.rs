@@ -1,7 +1,6 @@
 //! Errors of databases.
 
-use photondb_reql::public::ReqlError;
-use photondb_reql::{Reason, legacy};
+use photondb_reql::{Reason, ReqlError};
 use photondb_storage::StorageError;
 use thiserror::Error;
 
@@ -22,12 +21,6 @@ pub enum RunError {
 impl RunError {
     /// Whether a transaction has failed because of a conflict. It has written nothing, and can be repeated.
     pub fn is_conflict(&self) -> bool {
-        matches!(self, Self::Query(error) if legacy::reason_of(error) == Reason::Conflict)
-    }
-}
-
-impl From<photondb_reql::ReqlError> for RunError {
-    fn from(error: photondb_reql::ReqlError) -> Self {
-        Self::Query(error.into())
+        matches!(self, Self::Query(error) if error.reason == Reason::Conflict)
     }
 }

@@ -18,7 +18,14 @@ pub mod index {
     };
 }
 
-pub mod protocol;
+/// The interface of protocols: connections, logins, and sessions that run queries. The built-in protocols use it, too.
+pub mod protocol {
+    pub use photondb_reql::text::TextQuery;
+    pub use photondb_server::protocol::{
+        Accepted, ClientQuery, ClientSession, Connection, FeedReader, FeedRow, Identity, LoginError,
+        Password, ProtocolListener, ProtocolState, QueryAnswer, QueryError, QueryReply, RowCursor,
+    };
+}
 
 /// A protocol on a TCP port.
 pub trait Protocol: Send + Sync + 'static {
@@ -86,7 +93,7 @@ impl Registry {
         let protocol = Arc::new(protocol);
         let new_listener = move || {
             let protocol = Arc::clone(&protocol);
-            Listener::tcp(name, port, |listener| async move { protocol.serve(listener.into()).await })
+            Listener::tcp(name, port, |listener| async move { protocol.serve(listener).await })
         };
         self.protocols.insert(name, Arc::new(new_listener));
         Ok(self)

@@ -47,13 +47,14 @@ pub use extension::Registry;
 pub use photondb_backup::BackupError;
 pub use photondb_client::Term;
 pub use photondb_datum::Datum;
-pub use photondb_exec::{Narrowing, Parallelism, RestrictedLimits};
+pub use photondb_exec::{Narrowing, Parallelism, RestrictedLimits, TransactionLimits};
 pub use photondb_http::HttpOptions;
 #[cfg(feature = "cluster")]
 pub use photondb_member::{ClusterOptions, Ended, MemberError, ProxyOptions};
 #[cfg(feature = "cluster")]
 pub use photondb_mesh::ClusterCertificate;
-pub use photondb_reql::public::ReqlError;
+pub use photondb_reql::{Constraint, Entity, ErrorKind, Reason, ReqlError};
+pub use photondb_seal::KeyRing;
 pub use photondb_server::Capacity;
 pub use photondb_server::ProtocolLimits;
 pub use photondb_server::access::{AccessOptions, Limit, Network};

@@ -10,7 +10,7 @@ use photondb_catalog::Principal;
 use photondb_datum::Datum;
 use photondb_exec::{Answer, MemoryUse, Outcome, Request};
 use photondb_plan::feed::{FeedRow, FeedStream};
-use photondb_reql::{ReqlError, StartQuery};
+use photondb_reql::{Reason, ReqlError, StartQuery};
 use photondb_server::database::{Closer, DatabaseOwner};
 use photondb_table::Budget;
 
@@ -149,7 +149,9 @@ impl Cursor {
         let row = loop {
             match self.source.as_mut()? {
                 _ if self.interrupt.cancel.is_cancelled() => {
-                    break Some(Err(ReqlError::op_indeterminate("The query was cancelled.").into()));
+                    break Some(Err(ReqlError::op_indeterminate("The query was cancelled.")
+                        .because(Reason::Cancelled)
+                        .into()));
                 }
                 Source::Rows(rows) => break rows.next(),
                 Source::Feed(feed) => match (feed.next_row(), &feed.more) {

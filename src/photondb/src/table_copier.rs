@@ -9,7 +9,7 @@ use photondb_catalog::{DELETED_ROWS_SUFFIX, describes_plain_view};
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_exec::{Executor, Principal};
-use photondb_reql::{Ast, GlobalOptions, ReqlError, StartQuery, TermType, legacy};
+use photondb_reql::{Ast, GlobalOptions, ReqlError, StartQuery, TermType};
 use photondb_restore::{
     Cause, Denials, Destination, Identities, Load, Namesakes, RestoreOptions, RowOwners, Server, TableName,
     Target, UserReferences, deleted_rows_of, describe, is_unfinished, plugins,
@@ -91,7 +91,7 @@ impl From<ReqlError> for CopyError {
 impl CopyError {
     fn cause(&self) -> Cause {
         match self {
-            Self::Query(RunError::Query(error)) => Cause::of_query(error.kind, legacy::reason_of(error)),
+            Self::Query(RunError::Query(error)) => Cause::of_query(error.kind, error.reason),
             Self::Refused(_) => Cause::Other,
             _ => Cause::Fatal,
         }
@@ -315,9 +315,13 @@ impl Copy<'_> {
 
 impl Saved {
     fn open(data: &Path, keys: Option<&KeyRing>) -> Result<Self, String> {
-        let options =
-            DatabaseOptions { cache_size: CacheSize::Bytes(CACHE_BYTES), ..DatabaseOptions::directory(data) };
-        Database::open_copy_with_keys(&options, keys).map(Self).map_err(text)
+        let options = DatabaseOptions {
+            encryption_keys: keys.cloned(),
+            cache_size: CacheSize::Bytes(CACHE_BYTES),
+            is_copy: true,
+            ..DatabaseOptions::directory(data)
+        };
+        Database::open(&options).map(Self).map_err(text)
     }
 
     fn value(&self, term: &Term) -> Result<Datum, CopyError> {

@@ -3,8 +3,7 @@
 use photondb_catalog::ADMIN;
 use photondb_client::Queryable;
 use photondb_datum::Datum;
-use photondb_reql::public::ReqlError;
-use photondb_reql::{READ_MODE, encode_start};
+use photondb_reql::{READ_MODE, ReqlError, encode_start};
 
 use crate::database::{Database, START_QUERY_TYPE};
 use crate::error::RunError;

@@ -5,7 +5,7 @@ use std::fmt;
 use photondb::RunError;
 use photondb_client::Term;
 use photondb_datum::Datum;
-use photondb_reql::public::ReqlError;
+use photondb_reql::ReqlError;
 use photondb_reql::{decode_term, encode, print_term};
 
 use crate::draft::{Draft, Order};

@@ -1,12 +1,10 @@
 //! Queries in the text form.
 
 use photondb_reql::text::{Definitions, TextError, TextQuery};
-use photondb_reql::{ErrorKind, decode_term, encode, legacy};
+use photondb_reql::{decode_term, encode};
 
 pub(crate) fn check(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else { return };
-    // The messages of other servers are text from outside, too.
-    std::hint::black_box((legacy::reason(ErrorKind::OpFailed, text), legacy::reason_of_sql("54000", text)));
     let single = TextQuery::parse(text);
     if let Err(error) = &single {
         error_is_within_text(text, error);

@@ -251,7 +251,7 @@ fn answers_are_read_as_written(bytes: &[u8]) {
     output.clear();
     write_error(token, &error, None, &mut output);
     let read = answer(&output, token).expect_err("an error");
-    assert_eq!(read.query(), Some(&error.into()));
+    assert_eq!(read.query(), Some(&error));
 }
 
 /// Parses the only message, and checks that encoding it returns the same bytes.

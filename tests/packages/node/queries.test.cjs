@@ -56,7 +56,8 @@ test("a directory can be a URL", () => {
 
 withDatabase("errors have codes", async (db) => {
   await assert.rejects(db.run(r.now()), /db\.connect/);
-  await assert.rejects(db.run("r.error('mine')"), { name: "PhotonError", code: "ReqlUserError", message: "mine" });
+  await assert.rejects(db.run("r.error('mine')"), { name: "PhotonError", code: "ReqlUserError", message: "mine", reason: "other" });
+  await assert.rejects(db.run("r.table('none')"), { code: "ReqlOpFailedError", reason: "no_table" });
   await assert.rejects(db.withOptions({ arrayLimit: 1 }).run("r.range(2).coerceTo('array')"), /limit/);
   assert.throws(() => db.as("wrong").runSync("1"), { code: "Credential" });
   assert.throws(() => db.as(undefined), TypeError);

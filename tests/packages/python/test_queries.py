@@ -90,17 +90,17 @@ def test_numpy_and_mappings(db):
 
 
 @pytest.mark.parametrize(
-    ("query", "code", "words"),
+    ("query", "code", "reason", "words"),
     [
-        ("r.tabel('t')", "ReqlServerCompileError", "table"),
-        ("r.table('none')", "ReqlOpFailedError", "does not exist"),
-        ("id => id", "Invalid", "1 argument"),
+        ("r.tabel('t')", "ReqlServerCompileError", "other", "table"),
+        ("r.table('none')", "ReqlOpFailedError", "no_table", "does not exist"),
+        ("id => id", "Invalid", "other", "1 argument"),
     ],
 )
-def test_errors(db, query, code, words):
+def test_errors(db, query, code, reason, words):
     with pytest.raises(photondb.Error, match=words) as caught:
         db.run(query)
-    assert caught.value.code == code
+    assert (caught.value.code, caught.value.reason) == (code, reason)
 
 
 def test_batches_and_options(db):

@@ -119,7 +119,7 @@ fn dropped_cursors_stop_their_query_and_keep_the_connection_usable() {
     let cursor = connection.cursor(b"[1,1]").expect("a cursor");
     cursor.close().expect("closed");
     let error = connection.run(b"[1,7]").expect_err("an error");
-    assert_eq!(error.query(), Some(&ReqlError::logic("No.").into()));
+    assert_eq!(error.query(), Some(&ReqlError::logic("No.")));
     drop(connection);
     let bodies: Vec<String> = server.join().expect("no panic").into_iter().map(|(_, body)| body).collect();
     assert_eq!(bodies, ["[1,1]", "[3]", "[4]", "[1,1]", "[3]", "[1,7]"]);

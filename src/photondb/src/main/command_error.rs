@@ -11,8 +11,7 @@ use photondb_backup::BackupError;
 use photondb_base::limits::THREAD_STACK_BYTES;
 use photondb_client::ClientError;
 use photondb_files::FileError;
-use photondb_reql::public::ReqlError;
-use photondb_reql::{Reason, legacy};
+use photondb_reql::{Reason, ReqlError};
 use thiserror::Error;
 
 use crate::printable::printable;
@@ -106,7 +105,7 @@ impl CommandError {
         match self {
             Self::Document { reason, .. } => *reason,
             Self::Unfinished { source, .. } => source.reason(),
-            _ => self.query().map_or(Reason::Other, legacy::reason_of),
+            _ => self.query().map_or(Reason::Other, |error| error.reason),
         }
     }
 

@@ -1,8 +1,8 @@
 //! Suggestions for misspelled names.
 
 use photondb_client::Term;
-use photondb_reql::public::ReqlError;
-use photondb_reql::{Entity, Reason, legacy};
+use photondb_client::messages::missing_names;
+use photondb_reql::{Entity, Reason, ReqlError};
 
 use crate::command_error::CommandError;
 use crate::session::Session;
@@ -21,8 +21,8 @@ pub fn with_suggestion(session: &mut Session, error: CommandError) -> CommandErr
 
 /// Returns the suggestion for an error.
 pub fn suggest(session: &mut Session, error: &ReqlError) -> Option<String> {
-    let Reason::Missing(what) = legacy::reason_of(error) else { return None };
-    let mut quoted = legacy::missing_names(error);
+    let Reason::Missing(what) = error.reason else { return None };
+    let mut quoted = missing_names(error);
     let name = quoted.next()?;
     let names = match what {
         Entity::Database => {

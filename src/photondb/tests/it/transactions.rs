@@ -4,8 +4,9 @@ use std::error::Error;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread;
 
-use photondb::{Database, Datum, RunError, Term};
+use photondb::{Constraint, Database, Datum, Entity, Reason, RunError, Term};
 use photondb_client::{ClientError, Connection, Options};
+use photondb_reql::TermType;
 
 use crate::support::Fixture;
 
@@ -127,6 +128,26 @@ fn concurrent_clients_lose_no_update() {
     fixture.database.run(INCREMENT).expect("another write");
     assert!(open.commit().expect_err("a conflict").is_conflict());
     expect(&fixture.database, 61);
+}
+
+#[test]
+fn the_library_and_the_client_return_the_same_error_with_its_reason() {
+    let fixture = counter();
+    let mut connection = Connection::open(&Options::new("127.0.0.1", fixture.port)).expect("a connection");
+    let duplicate = Term::table("t").insert(Term::object(&[("id", 1.into())]));
+    let misleading = Term::call(TermType::Error, &["Transaction conflict: no.".into()], &[]);
+    for (term, reason) in [
+        (Term::table("none").count(), Reason::Missing(Entity::Table)),
+        (duplicate, Reason::Violation(Constraint::PrimaryKey)),
+        (misleading, Reason::Other),
+    ] {
+        let Err(RunError::Query(embedded)) = fixture.database.transaction(|t| t.run_term(&term)) else {
+            panic!("no error for {reason:?}");
+        };
+        let remote = connection.transaction(|t| t.run(&term)).expect_err("an error");
+        assert_eq!(embedded.reason, reason);
+        assert_eq!(remote.query(), Some(&embedded));
+    }
 }
 
 #[test]

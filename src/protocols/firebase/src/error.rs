@@ -1,6 +1,6 @@
 //! The errors of trees.
 
-use photondb_reql::{ErrorKind, Reason, ReqlError, legacy};
+use photondb_reql::{ErrorKind, Reason, ReqlError};
 use photondb_server::auth::EXPIRED;
 use photondb_server::protocol::{LoginError, QueryError};
 use photondb_tree::{Node, ValueError};
@@ -146,11 +146,10 @@ impl From<QueryError> for TreeError {
 impl From<LoginError> for TreeError {
     fn from(error: LoginError) -> Self {
         match error {
-            LoginError::Credential(message) => {
-                let reason = legacy::reason(ErrorKind::Permission, &message);
-                Self::of_credential(ReqlError::permission(message).because(reason))
+            _ if error.is_expired() => Self::ExpiredToken,
+            LoginError::Wrong | LoginError::Refused(_) | LoginError::Credential(_) => {
+                Self::InvalidToken(error.to_string())
             }
-            LoginError::Wrong | LoginError::Refused(_) => Self::InvalidToken(error.to_string()),
             LoginError::TooMany(_) => Self::TooManyRequests(error.to_string()),
             LoginError::Stopping | LoginError::Unavailable | LoginError::Busy(_) => {
                 Self::Unavailable(error.to_string())

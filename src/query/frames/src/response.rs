@@ -1,7 +1,7 @@
 //! Encoding responses. Rows are written directly to the output buffer of the socket.
 
 use photondb_datum::{Datum, json};
-use photondb_reql::{Frame, Reason, ReqlError, legacy};
+use photondb_reql::{Frame, Reason, ReqlError};
 
 use crate::frame::{HEADER_BYTES, Token, begin_frame, end_frame};
 use crate::query_error::Cause;
@@ -208,10 +208,8 @@ pub(crate) fn write_error_with_cause(
         }
     }
     output.push(b']');
-    // Without the field, another server would read the message, as it does for those of earlier versions.
-    if error.reason != Reason::Other || legacy::reason(error.kind, &error.message) != Reason::Other {
-        output.extend_from_slice(format!(",\"{}\":\"{}\"", Reason::FIELD, error.reason.name()).as_bytes());
-    }
+    // Also `other`: without the field, a client takes the server for RethinkDB, and reads the message.
+    output.extend_from_slice(format!(",\"{}\":\"{}\"", Reason::FIELD, error.reason.name()).as_bytes());
     if let Some(cause) = cause {
         output.extend_from_slice(format!(",\"{}\":{}", Cause::FIELD, cause as u8).as_bytes());
     }
@@ -307,10 +305,13 @@ mod tests {
         let mut output = Vec::new();
         let place = vec![Frame::Position(0), Frame::Optarg("in\"dex".into())];
         write_error(Token(1), &ReqlError::non_existence("No\nsuch").at(place), None, &mut output);
-        assert_eq!(body(&output), r#"{"t":18,"e":3100000,"r":["No\nsuch"],"b":[0,"in\"dex"]}"#);
+        assert_eq!(
+            body(&output),
+            r#"{"t":18,"e":3100000,"r":["No\nsuch"],"b":[0,"in\"dex"],"reason":"other"}"#
+        );
         output.clear();
-        write_error(Token(1), &ReqlError::compile("x"), None, &mut output);
-        assert_eq!(body(&output), r#"{"t":17,"r":["x"],"b":[]}"#);
+        write_error(Token(1), &ReqlError::compile("x").because(Reason::Unterminated), None, &mut output);
+        assert_eq!(body(&output), r#"{"t":17,"r":["x"],"b":[],"reason":"unterminated"}"#);
     }
 
     #[test]

@@ -154,95 +154,85 @@ impl ReqlError {
     pub fn stopping() -> Self {
         Self::op_failed("The server is shutting down.").because(Reason::Stopping)
     }
+
+    /// The same error with a location.
+    #[must_use]
+    pub fn at(mut self, backtrace: Backtrace) -> Self {
+        self.backtrace = backtrace;
+        self
+    }
+
+    /// The same error, with a step added at the start of its path.
+    #[must_use]
+    pub fn below(mut self, frame: Frame) -> Self {
+        self.backtrace.insert(0, frame);
+        self
+    }
+
+    /// An error of the driver.
+    pub fn client(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::Client, message)
+    }
+
+    /// A malformed query.
+    pub fn compile(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::Compile, message)
+    }
+
+    /// An invalid operation.
+    pub fn logic(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::QueryLogic, message)
+    }
+
+    /// Something that does not exist.
+    pub fn non_existence(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::NonExistence, message)
+    }
+
+    /// An exceeded limit.
+    pub fn resource_limit(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::ResourceLimit, message)
+    }
+
+    /// An operation that did not happen.
+    pub fn op_failed(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::OpFailed, message)
+    }
+
+    /// An operation with an unknown outcome.
+    pub fn op_indeterminate(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::OpIndeterminate, message)
+    }
+
+    /// An error from `r.error`.
+    pub fn user(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::User, message)
+    }
+
+    /// A violated invariant of the server.
+    pub fn internal(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::Internal, message)
+    }
+
+    /// A missing permission.
+    pub fn permission(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::Permission, message)
+    }
+
+    /// Whether `default` handles it: something does not exist, or null was used as another type,
+    /// which evaluation reports in the same way.
+    pub fn is_non_existence(&self) -> bool {
+        self.kind == ErrorKind::NonExistence
+    }
 }
 
-/// Implements what [`ReqlError`] has in common with its exported form.
-macro_rules! error_methods {
-    ($error:ty) => {
-        impl $error {
-            /// The same error with a location.
-            #[must_use]
-            pub fn at(mut self, backtrace: Backtrace) -> Self {
-                self.backtrace = backtrace;
-                self
-            }
-
-            /// The same error, with a step added at the start of its path.
-            #[must_use]
-            pub fn below(mut self, frame: Frame) -> Self {
-                self.backtrace.insert(0, frame);
-                self
-            }
-
-            /// An error of the driver.
-            pub fn client(message: impl Into<String>) -> Self {
-                Self::new(ErrorKind::Client, message)
-            }
-
-            /// A malformed query.
-            pub fn compile(message: impl Into<String>) -> Self {
-                Self::new(ErrorKind::Compile, message)
-            }
-
-            /// An invalid operation.
-            pub fn logic(message: impl Into<String>) -> Self {
-                Self::new(ErrorKind::QueryLogic, message)
-            }
-
-            /// Something that does not exist.
-            pub fn non_existence(message: impl Into<String>) -> Self {
-                Self::new(ErrorKind::NonExistence, message)
-            }
-
-            /// An exceeded limit.
-            pub fn resource_limit(message: impl Into<String>) -> Self {
-                Self::new(ErrorKind::ResourceLimit, message)
-            }
-
-            /// An operation that did not happen.
-            pub fn op_failed(message: impl Into<String>) -> Self {
-                Self::new(ErrorKind::OpFailed, message)
-            }
-
-            /// An operation with an unknown outcome.
-            pub fn op_indeterminate(message: impl Into<String>) -> Self {
-                Self::new(ErrorKind::OpIndeterminate, message)
-            }
-
-            /// An error from `r.error`.
-            pub fn user(message: impl Into<String>) -> Self {
-                Self::new(ErrorKind::User, message)
-            }
-
-            /// A violated invariant of the server.
-            pub fn internal(message: impl Into<String>) -> Self {
-                Self::new(ErrorKind::Internal, message)
-            }
-
-            /// A missing permission.
-            pub fn permission(message: impl Into<String>) -> Self {
-                Self::new(ErrorKind::Permission, message)
-            }
-
-            /// Whether `default` handles it: something does not exist, or null was used as another type,
-            /// which evaluation reports in the same way.
-            pub fn is_non_existence(&self) -> bool {
-                self.kind == ErrorKind::NonExistence
-            }
-        }
-
-        impl fmt::Display for $error {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str(&self.message)
-            }
-        }
-
-        impl std::error::Error for $error {}
-    };
+impl fmt::Display for ReqlError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.message)
+    }
 }
 
-error_methods!(ReqlError);
-error_methods!(crate::public::ReqlError);
+impl std::error::Error for ReqlError {}
 
 impl From<DatumError> for ReqlError {
     /// The error for an invalid value. The caller adds the location.

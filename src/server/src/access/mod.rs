@@ -352,9 +352,6 @@ mod tests {
         assert_eq!((count("ann", later), count("bob", later), count("eve", later)), (2, 2, 1));
         let much_later = now + Duration::from_secs(60);
         assert_eq!(count("ann", much_later), 4, "unused queries are not saved");
-        // Earlier versions recognize it by its text.
-        let sent = ReqlError::resource_limit(error).into();
-        assert_eq!(photondb_reql::legacy::reason_of(&sent), Reason::RateLimited);
     }
 
     #[test]

@@ -13,7 +13,7 @@ use photondb_frames::{
     BinaryMark, Cause, QueryError, ResponseNote, ResponseType, Token, WITHDRAW, take_frame, write_frame,
 };
 use photondb_plan::feed::FeedKind;
-use photondb_reql::{Backtrace, ErrorKind, Frame, Reason, ReqlError, final_error, legacy};
+use photondb_reql::{Backtrace, ErrorKind, Frame, Reason, ReqlError, final_error};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, ReadBuf};
 use tokio::time::timeout;
 
@@ -199,7 +199,7 @@ impl Response {
             let kind = kind.unwrap_or(ErrorKind::Internal);
             let reason = match response.get(Reason::FIELD) {
                 Some(Datum::String(name)) => Reason::from_name(&name),
-                _ => legacy::reason(kind, message),
+                _ => Reason::Other,
             };
             let error = ReqlError::new(kind, message).because(reason).at(backtrace);
             let cause = number(Cause::FIELD).and_then(|cause| Cause::from_number(cause as u8));
@@ -262,12 +262,9 @@ mod tests {
     }
 
     #[test]
-    fn errors_of_earlier_and_later_versions_have_reasons() {
+    fn missing_and_unknown_reasons_are_other() {
         let reason = |body: &[u8]| Response::parse(body).err().map(|error| error.reason);
-        assert_eq!(
-            reason(br#"{"t":18,"e":4100000,"r":["Transaction conflict: x"]}"#),
-            Some(Reason::Conflict)
-        );
+        assert_eq!(reason(br#"{"t":18,"e":4100000,"r":["Transaction conflict: x"]}"#), Some(Reason::Other));
         assert_eq!(reason(br#"{"t":18,"e":4100000,"r":["x"],"reason":"new"}"#), Some(Reason::Other));
     }
 

@@ -25,7 +25,7 @@ use super::identity::Identity;
 use super::throttle::Throttle;
 use crate::access::{Access, ClientPlace};
 use crate::audit::AuditLog;
-use crate::auth::{BearerLogins, MasterKeys, Revocations, TOKEN_BYTES_MAX, key_id};
+use crate::auth::{BearerLogins, EXPIRED, MasterKeys, Revocations, TOKEN_BYTES_MAX, key_id};
 use crate::backend::Backend;
 use crate::context::Context;
 use crate::procedures::Registry;
@@ -65,6 +65,13 @@ pub enum LoginError {
     /// A key or token cannot be checked at the moment, for this reason.
     #[error("{0}")]
     Busy(String),
+}
+
+impl LoginError {
+    /// Whether a key or a token was valid until it expired.
+    pub fn is_expired(&self) -> bool {
+        matches!(self, Self::Credential(message) if message == EXPIRED)
+    }
 }
 
 /// What a client logs in with.

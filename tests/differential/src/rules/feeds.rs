@@ -2,8 +2,8 @@
 
 use photondb_client::Term;
 use photondb_datum::Datum;
+use photondb_reql::ReqlError;
 use photondb_reql::TermType;
-use photondb_reql::public::ReqlError;
 
 use super::clause::value;
 use super::model::with_field;

@@ -6,8 +6,8 @@ use std::time::Duration;
 use photondb::{Cursor, Database, RunError};
 use photondb_client::{ClientError, Connection, Options, Term};
 use photondb_datum::Datum;
+use photondb_reql::ReqlError;
 use photondb_reql::TermType;
-use photondb_reql::public::ReqlError;
 
 use crate::judge::{Answer, answer};
 use crate::world::{TABLES, table_creation};

@@ -2,8 +2,8 @@
 
 use photondb_tidy::{Source, sources};
 
-/// The module that reads the messages of RethinkDB and of earlier versions.
-const LEGACY: &str = "src/query/reql/src/legacy.rs";
+/// The module that reads the messages of RethinkDB, and `first_error`.
+const MESSAGES: &str = "src/client/src/messages.rs";
 
 /// Files with the number of their findings, and why these classify no error of ours.
 const EXCEPTIONS: &[(&str, usize, &str)] = &[
@@ -17,6 +17,7 @@ const EXCEPTIONS: &[(&str, usize, &str)] = &[
     ("src/query/exec/src/transaction/attempt.rs", 1, "finds the original of a copied error"),
     ("src/query/reql/src/outcome.rs", 1, "removes advice from a message"),
     ("src/query/script/src/lib.rs", 2, "the errors of QuickJS"),
+    ("src/server/src/protocol/login.rs", 1, "the refusal of a token reaches a proxy as text"),
     ("src/sql/sql-plan/src/parser/lexer.rs", 1, "the errors of `sqlparser`"),
     ("src/sql/sql-plan/src/parser/mod.rs", 2, "the errors of `sqlparser`"),
 ];
@@ -172,7 +173,7 @@ fn is_checked(source: &Source) -> bool {
     let path = source.path.as_str();
     let is_product = ["src/", "bindings/", "proto/"].iter().any(|folder| path.starts_with(folder));
     let is_test = path.contains("/tests/") || path.ends_with("tests.rs");
-    source.has_extension("rs") && is_product && !is_test && path != LEGACY
+    source.has_extension("rs") && is_product && !is_test && path != MESSAGES
 }
 
 /// The lines that search or compare the text of an error.

@@ -3,7 +3,6 @@
 use std::cell::Cell;
 
 use photondb::{Database, DatabaseOptions, Datum, RunError, Term};
-use photondb_reql::legacy;
 use photondb_restore::{Cause, Server};
 use photondb_schema::{DataLoss, Files, Plan, Progress, Schema, SchemaError, SqlRunner, default_databases};
 
@@ -34,7 +33,7 @@ impl Server for Client<'_> {
         match self.database.run_term(term) {
             Ok(mut values) => Ok(values.remove(0)),
             Err(RunError::Query(error)) => {
-                let cause = Cause::of_query(error.kind, legacy::reason_of(&error));
+                let cause = Cause::of_query(error.kind, error.reason);
                 Err(Failure { message: error.message, cause })
             }
             Err(error) => panic!("{error}"),

@@ -6,7 +6,6 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use photondb_client::{ClientError, Term};
 use photondb_datum::Datum;
-use photondb_reql::public::ReqlError;
 use photondb_reql::text::TextQuery;
 use photondb_reql::{Frame, TermType};
 
@@ -252,7 +251,7 @@ fn locate(text: &str, error: CommandError) -> CommandError {
     let Ok(query) = TextQuery::parse(text) else { return error };
     let Some(inner) = error.query() else { return error };
     let within: Vec<_> = inner.backtrace.iter().skip(1).cloned().collect();
-    let moved = ReqlError::new(inner.kind, inner.message.clone()).at(within);
+    let moved = inner.clone().at(within);
     at_its_place(CommandError::from(ClientError::Query(moved)), &query, text)
 }
 

@@ -3,9 +3,10 @@
 use std::collections::VecDeque;
 
 use photondb_client::Term;
+use photondb_client::messages::{is_duplicate_of, reason_of_first_error};
 use photondb_datum::Datum;
 use photondb_files::DeclaredColumns;
-use photondb_reql::{Constraint, EXACT_TIMES, Reason, legacy};
+use photondb_reql::{Constraint, EXACT_TIMES, Reason};
 use photondb_restore::JsonTexts;
 
 use crate::command_error::CommandError;
@@ -105,8 +106,7 @@ impl Batch {
     /// Returns the position of the document that the error for a duplicate key ends with. Of two
     /// equal documents, the second one is the duplicate.
     fn duplicate(&self, error: &str) -> Option<u64> {
-        let quoted =
-            self.rows.iter().filter(|(document, _)| legacy::is_duplicate_of(error, &document.print()));
+        let quoted = self.rows.iter().filter(|(document, _)| is_duplicate_of(error, &document.print()));
         quoted.take(2).last().map(|(_, place)| *place)
     }
 }
@@ -267,7 +267,7 @@ impl<'a> Loader<'a> {
                 let place = self.place_of_failure(&batch, error);
                 // It is unknown whether the pending inserts are executed, so a continued import may
                 // insert their documents again.
-                Err(self.failure(&place, error, legacy::reason_of_summary(error)))
+                Err(self.failure(&place, error, reason_of_first_error(error)))
             }
         }
     }

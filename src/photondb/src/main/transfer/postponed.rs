@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use photondb_client::messages::reason_of_first_error;
 use photondb_datum::Datum;
-use photondb_reql::{Constraint, Reason, legacy};
+use photondb_reql::{Constraint, Reason};
 
 use crate::admin::status::field;
 
@@ -48,7 +49,7 @@ impl Postponed {
         let mut written = BTreeSet::new();
         for change in items(summary, "changes") {
             if let Some(error) = change.get("error") {
-                if legacy::reason_of_summary(error.as_str()?) != Reason::Violation(Constraint::ForeignKey) {
+                if reason_of_first_error(error.as_str()?) != Reason::Violation(Constraint::ForeignKey) {
                     return None;
                 }
             } else {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_datum::Datum;
-use photondb_reql::ReqlError;
+use photondb_reql::{Reason, ReqlError};
 use photondb_server::limits::INLINE_QUERY_BYTES_MAX;
 use photondb_server::procedures::{Call, CallForm, run_call};
 use photondb_server::query_runner::QueryRunner;
@@ -18,7 +18,8 @@ impl Session {
     /// Starts a call. Its reply has the same form.
     pub(super) async fn start_call(self: &Arc<Self>, token: Token, body: Bytes, form: CallForm) {
         if self.origin != Origin::OtherProtocol && !is_open_to_drivers(&self.runner, &body) {
-            return self.send_error(token, &ReqlError::client("Only servers may call procedures."));
+            let refusal = ReqlError::client("Only servers may call procedures.").because(Reason::NoProcedure);
+            return self.send_error(token, &refusal);
         }
         let Ok(permit) = Arc::clone(&self.permits).acquire_owned().await else { return };
         let session = Arc::clone(self);

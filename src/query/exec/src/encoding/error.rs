@@ -1,6 +1,6 @@
 //! Errors of programs that run on another server, with their position in the query.
 
-use photondb_reql::{ErrorKind, Reason, TermId, legacy};
+use photondb_reql::{ErrorKind, Reason, TermId};
 use photondb_table::{ByteReader, ByteWriter, ProgramError};
 
 use super::{Decoded, Decoder, Encoder, Loaded};
@@ -9,6 +9,11 @@ use crate::error::EvalError;
 impl Encoder<'_> {
     /// Appends an error that a stage raises for its first row.
     pub(crate) fn error(&mut self, error: &EvalError) -> Option<()> {
+        // This form has no room for a reason. The program then runs on the server of its query, which keeps it.
+        if error.reason() != Reason::Other {
+            return None;
+        }
+
         write_kind(error, &mut self.out);
         self.optional(error.site().as_ref(), |out, site| out.site(*site))
     }
@@ -39,7 +44,6 @@ pub(crate) fn encode_error(error: &ProgramError) -> Vec<u8> {
             write_kind(error, &mut out);
             // Zero stands for none.
             out.number(error.site().map_or(0, |site| site.index() as u64 + 1));
-            // Earlier versions neither read nor write what follows.
             out.bytes(error.reason().name().as_bytes());
             out.byte(error.is_empty().into());
         }
@@ -56,6 +60,7 @@ pub(crate) fn decode_error(mut input: ByteReader<'_>) -> ProgramError {
     let mut read = || {
         let mut error = read_kind(&mut input)?;
         let site = input.number()?;
+        // An internal error ends here.
         if let Ok(name) = input.text() {
             error = error.because(Reason::from_name(&name));
         }
@@ -80,6 +85,5 @@ fn write_kind(error: &EvalError, out: &mut ByteWriter) {
 fn read_kind(input: &mut ByteReader<'_>) -> Decoded<EvalError> {
     let (response_type, code) = (input.byte()?, u32::try_from(input.number()?).ok());
     let kind = ErrorKind::from_wire(response_type, code).unwrap_or(ErrorKind::Internal);
-    let message = input.text()?;
-    Ok(EvalError::new(kind, message.as_str()).because(legacy::reason(kind, &message)))
+    Ok(EvalError::new(kind, input.text()?.as_str()))
 }

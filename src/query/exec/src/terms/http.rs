@@ -8,7 +8,7 @@ mod response;
 
 use photondb_catalog::{Permission, Scope};
 use photondb_datum::Datum;
-use photondb_reql::ErrorKind;
+use photondb_reql::{ErrorKind, Reason};
 
 use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
@@ -49,7 +49,8 @@ fn fetch(
     match session.fetch(request) {
         Ok(answer) => response::interpret(answer, request, format, array_size_max),
         Err(FetchError::Cancelled) => {
-            Err(EvalError::new(ErrorKind::OpFailed, "Query terminated by the client."))
+            Err(EvalError::new(ErrorKind::OpFailed, "Query terminated by the client.")
+                .because(Reason::Cancelled))
         }
         Err(error) => Err(unanswered(request, &error.to_string())),
     }

@@ -21,7 +21,7 @@ mod statement;
 mod suggestion;
 mod token;
 
-use crate::{Ast, Frame, TreeBudget, check, public};
+use crate::{Ast, Frame, ReqlError, TreeBudget, check};
 
 pub use call::{method_name, methods, option_names};
 pub use span::{Span, TextError, excerpt};
@@ -69,7 +69,7 @@ impl TextQuery {
 
     fn checked(ast: Ast, spans: Vec<Span>) -> Result<Self, TextError> {
         let query = Self { ast, spans };
-        check(&query.ast, query.ast.root()).map_err(|error| query.locate(&error.into()))?;
+        check(&query.ast, query.ast.root()).map_err(|error| query.locate(&error))?;
         Ok(query)
     }
 
@@ -89,7 +89,7 @@ impl TextQuery {
     }
 
     /// Adds the position in the text to an error.
-    pub fn locate(&self, error: &public::ReqlError) -> TextError {
+    pub fn locate(&self, error: &ReqlError) -> TextError {
         TextError::new(error.message.clone(), self.span(&error.backtrace))
     }
 }
