@@ -67,8 +67,8 @@ postgres:
 resp:
   enabled: false
   port: 6379
-  # Stores large collections with a row for each member, as job queues need. ReQL then sees no `value` in their documents.
-  spread: false
+  # Members above which a collection has a row for each, and no `value` in ReQL.
+  spread: 128
 
 # The port for the clients of FluxionDB.
 fluxion:
@@ -164,7 +164,6 @@ restore:
   # The timeline of a continuous backup, if several clusters have written to it at the same time.
   timeline: ""
   # The program that reads the backups: photondb, or rclone from `s3.image`. By default, rclone only reads buckets.
-  # Images of PhotonDB before 0.1.5 always need it, and get it if their tag is their version.
   reader: ""
 
 # Storage for copies of backups: that of AWS, or another one with the same interface.

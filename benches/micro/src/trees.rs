@@ -67,7 +67,7 @@ fn commit(engine: &DiskEngine, random: &SeededRandom, count: usize) {
 /// Prepares an operation on an engine with data.
 fn with_engine(step: fn(&DiskEngine, &SeededRandom)) -> Step {
     let folder = tempfile::tempdir().expect("a folder");
-    let disk = RealDisk::open(folder.path()).expect("a folder that was just made");
+    let disk = RealDisk::open(folder.path(), None).expect("a folder that was just made");
     let engine = DiskEngine::open(OpenOptions::new(Arc::new(disk))).expect("an empty folder");
     for first in (0..ROWS).step_by(1000) {
         let mut batch = Batch::new();

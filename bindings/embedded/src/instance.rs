@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 use parking_lot::Mutex;
 use photondb::{CacheSize, Database, DatabaseOptions, RestrictedLimits};
 use photondb_firebase::service::Trees;
-use photondb_server::database::OpenDatabase;
+use photondb_server::database::{OpenDatabase, local_tables};
 use photondb_server::{Context, Server};
 use photondb_storage::MemoryEngine;
 use tokio::sync::{OnceCell, watch};
@@ -25,10 +25,19 @@ pub(crate) struct Instance {
     database: Database,
 }
 
+/// The program itself decides how often it acts for a user.
+fn restricted_limits() -> RestrictedLimits {
+    let mut limits = RestrictedLimits::default();
+    limits.queries_per_second_max = u32::MAX;
+    limits
+}
+
 impl Instance {
     pub(crate) fn in_memory(engine: MemoryEngine) -> Result<Arc<Self>> {
         let engine = Arc::new(engine);
-        Ok(Self::start(Database::open_on(engine.clone(), &DatabaseOptions::in_memory())?, Some(engine)))
+        let options =
+            DatabaseOptions { restricted_limits: restricted_limits(), ..DatabaseOptions::in_memory() };
+        Ok(Self::start(Database::open_on(engine.clone(), &options, local_tables)?, Some(engine)))
     }
 
     pub(crate) fn in_directory(
@@ -36,7 +45,11 @@ impl Instance {
         cache_size: CacheSize,
         key_file: Option<&Path>,
     ) -> Result<Arc<Self>> {
-        let options = DatabaseOptions { cache_size, ..DatabaseOptions::directory(directory) };
+        let options = DatabaseOptions {
+            cache_size,
+            restricted_limits: restricted_limits(),
+            ..DatabaseOptions::directory(directory)
+        };
         let database = match key_file {
             Some(key_file) => Database::open_encrypted(&options, key_file)?,
             None => Database::open(&options)?,
@@ -50,10 +63,6 @@ impl Instance {
     }
 
     fn start(database: Database, memory: Option<Arc<MemoryEngine>>) -> Arc<Self> {
-        // The program itself decides how often it acts for a user.
-        let mut limits = RestrictedLimits::default();
-        limits.queries_per_second_max = u32::MAX;
-        database.set_restricted_limits(limits);
         let context = database.server_context();
         let server = Mutex::new(Server::start(Arc::clone(&context), Vec::new()));
         Arc::new(Self {

@@ -58,6 +58,9 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- $tag := $image.tag | default (first $parts | trimPrefix $name | trimPrefix ":") }}
 {{- $digest := $image.digest | default (rest $parts | join "") }}
 {{- if not $digest }}{{ $tag = $tag | default (.Chart.AppVersion | replace "+" "_") }}{{ end }}
+{{- if regexMatch `^v?0\.1\.[0-4]($|[-_])` $tag }}
+{{- fail (printf "The image %s lacks commands that this chart runs. Upgrade to 0.1.5 with the chart of that version first." $tag) }}
+{{- end }}
 {{- $name }}{{ with $tag }}:{{ . }}{{ end }}{{ with $digest }}@{{ . }}{{ end }}
 {{- end }}
 

@@ -91,10 +91,10 @@ spec:
         periodSeconds: 5
         timeoutSeconds: 5
         failureThreshold: 2
-      # Only a server that hangs is restarted. The exit code 2 comes from an older image that lacks the command.
+      # Only a server that hangs is restarted.
       livenessProbe:
         exec:
-          command: [bash, -c, "photondb cluster alive || { (($? == 2)) && : <>/dev/tcp/127.0.0.1/28015; }"]
+          command: [photondb, cluster, alive]
         periodSeconds: 15
         timeoutSeconds: 10
         failureThreshold: 4
@@ -235,7 +235,7 @@ spec:
 {{- end }}
 
 {{- define "photondb.conversionContainer" -}}
-# Converts the volume if its encryption differs from the settings. The exit code 2 comes from an older image that cannot.
+# Converts the volume if its encryption differs from the settings.
 - name: convert
   image: {{ include "photondb.image" . }}
   imagePullPolicy: {{ .Values.image.pullPolicy }}
@@ -245,7 +245,7 @@ spec:
     - |
       trap 'exit 1' TERM
       photondb encryption convert --if-needed {{- if .Values.encryption.decrypt }} --decrypt{{ end }} &
-      wait $! || (($? == 2))
+      wait $!
   terminationMessagePolicy: FallbackToLogsOnError
   env:
     {{- $variables := include "photondb.conversionVariables" . }}

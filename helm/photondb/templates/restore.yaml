@@ -7,8 +7,7 @@ volume of backups, which only one node can use, and old backups are never offere
 {{- $tlsSecret := include "photondb.tlsSecret" . }}
 {{- $restore := .Values.restore }}
 {{- /* rclone also reads storages that answer a request for a range with the status 200. */}}
-{{- $reader := $restore.reader | default (ternary "photondb" "rclone" (empty $restore.bucket)) }}
-{{- $lacksBackupServe := regexMatch `:v?0\.1\.[0-4]($|[-_@])` (include "photondb.image" .) -}}
+{{- $reader := $restore.reader | default (ternary "photondb" "rclone" (empty $restore.bucket)) -}}
 metadata:
   labels: {{- merge (include "photondb.restoreSelector" . | fromYaml) (include "photondb.podLabels" . | fromYaml) | toYaml | nindent 4 }}
 spec:
@@ -24,7 +23,7 @@ spec:
   securityContext: {{- include "photondb.podSecurity" . | nindent 4 }}
   containers:
     - name: backups
-      {{- if or (eq $reader "rclone") $lacksBackupServe }}
+      {{- if eq $reader "rclone" }}
       command: ["sh", "-c"]
       args:
         - |
@@ -54,9 +53,6 @@ spec:
           trap 'exit 1' TERM
           {{- include "photondb.shellFunctions" . | nindent 10 }}
           if accepts {{ $name }} 28015; then exit 0; fi
-          if ! photondb backup help serve &>/dev/null; then
-            echo "This image is too old to serve backups. Upgrade the release with --set restore.reader=rclone."; exit 1
-          fi
           address=$POD_IP
           if [[ $address == *:* ]]; then address="[$address]"; fi
           photondb backup serve "$1" --listen="$address:8080" --password-file=/secrets/admin/password

@@ -240,9 +240,6 @@ spec:
                 read -rt 5 < <(: <>"/dev/tcp/$1/$2" && echo) || { kill -KILL $!; false; }
               ) 2>/dev/null
               if accepts photondb-placeholder 28015; then exit 0; fi
-              if ! photondb backup help serve &>/dev/null; then
-                echo "This image is too old to serve backups. Upgrade the release with --set restore.reader=rclone."; exit 1
-              fi
               address=$POD_IP
               if [[ $address == *:* ]]; then address="[$address]"; fi
               photondb backup serve "$1" --listen="$address:8080" --password-file=/secrets/admin/password --http-tls-cert=/secrets/tls/tls.crt --http-tls-key=/secrets/tls/tls.key &
@@ -456,7 +453,7 @@ spec:
             - {name: admin, mountPath: /secrets/admin, readOnly: true}
             - {name: encryption, mountPath: /secrets/encryption, readOnly: true}
             - {name: tls, mountPath: /secrets/tls, readOnly: true}
-        # Converts the volume if its encryption differs from the settings. The exit code 2 comes from an older image that cannot.
+        # Converts the volume if its encryption differs from the settings.
         - name: convert
           image: placeholder:image
           imagePullPolicy: IfNotPresent
@@ -466,7 +463,7 @@ spec:
             - |
               trap 'exit 1' TERM
               photondb encryption convert --if-needed &
-              wait $! || (($? == 2))
+              wait $!
           terminationMessagePolicy: FallbackToLogsOnError
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -532,10 +529,10 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 2
-          # Only a server that hangs is restarted. The exit code 2 comes from an older image that lacks the command.
+          # Only a server that hangs is restarted.
           livenessProbe:
             exec:
-              command: [bash, -c, "photondb cluster alive || { (($? == 2)) && : <>/dev/tcp/127.0.0.1/28015; }"]
+              command: [photondb, cluster, alive]
             periodSeconds: 15
             timeoutSeconds: 10
             failureThreshold: 4

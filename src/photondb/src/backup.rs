@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use photondb_backup::{BackupError, BackupMode, BackupSet, ContinuousOptions, EngineSource, Moment, take};
-use photondb_server::backups::{GuardedSource, TrialRunner, check_single_database};
+use photondb_backup::{BackupError, BackupMode, BackupSet, EngineSource, Moment, take};
+use photondb_server::backups::{GuardedSource, check_single_database};
 
 use crate::database::Database;
 
@@ -17,20 +17,6 @@ impl Database {
         let mut source = EngineSource::new(Arc::clone(&self.core.engine), Arc::clone(&self.core.clock));
         let mut source = GuardedSource::new(&mut source, backups.as_ref());
         take(backups.as_ref(), &mut source, BackupMode::Automatic, &mut |_| true).map(drop)
-    }
-
-    /// Starts the trial restores of `photondb serve`, unless this is a follower. Not part of the stable interface.
-    #[doc(hidden)]
-    pub fn start_trial_restores(&self, runner: Arc<dyn TrialRunner>, interval_ms: u64) {
-        if let Some(backups) = &self.core.sources.backups {
-            backups.start_trials(runner, interval_ms);
-        }
-    }
-
-    /// Starts the continuous backup of `photondb serve`. Not part of the stable interface.
-    #[doc(hidden)]
-    pub fn back_up_continuously(&self, options: &ContinuousOptions) {
-        photondb_server::backups::back_up_continuously(&self.core.sources, options);
     }
 }
 

@@ -11,8 +11,8 @@ use photondb_server::{BoundListener, Listener, ListenerFacts, ServerError};
 use tokio::sync::Notify;
 
 use crate::database::Database;
-use crate::protocol_port::{ProtocolPort, register_procedures};
-use crate::server::{RpcOptions, ServerOptions, bind, port_of};
+use crate::protocol_port::register_procedures;
+use crate::server::{ServerOptions, bind, port_of};
 
 /// The open ports for clients.
 #[derive(Clone, Copy, Debug)]
@@ -29,15 +29,12 @@ pub struct OpenPorts {
 /// An opened member of a cluster.
 pub struct ClusterMember {
     member: Member,
-    rpc: Option<RpcOptions>,
-    ports: Vec<ProtocolPort>,
     listeners: FurtherListeners,
 }
 
 /// A server without data, which forwards the queries of its clients to a cluster.
 pub struct ClusterProxy {
     proxy: Proxy,
-    ports: Vec<ProtocolPort>,
     listeners: FurtherListeners,
 }
 
@@ -58,37 +55,12 @@ impl ClusterMember {
     /// Opens a member. Founds or joins a cluster if the directory belongs to none, and copies the data if
     /// it is missing. Must not be called within a runtime.
     pub fn open(database: &DatabaseOptions, options: &ClusterOptions) -> Result<Self, MemberError> {
-        Ok(Self {
-            member: Member::open(database, options)?,
-            rpc: None,
-            ports: Vec::new(),
-            listeners: FurtherListeners::default(),
-        })
+        Ok(Self { member: Member::open(database, options)?, listeners: FurtherListeners::default() })
     }
 
     /// Opens the ports for clients and closes them again, to find out whether [`ClusterMember::serve`] could use them.
-    pub async fn check_ports(options: &ServerOptions, rpc: Option<&RpcOptions>) -> Result<(), ServerError> {
-        bind(options, rpc.map(RpcOptions::listener).transpose()?.into_iter().collect()).map(drop)
-    }
-
-    /// The same for the ports of [`ClusterMember::with_ports`].
-    pub async fn check_protocol_ports(
-        options: &ServerOptions,
-        ports: &[ProtocolPort],
-    ) -> Result<(), ServerError> {
-        bind_with_ports(options, ports, Vec::new()).map(drop)
-    }
-
-    /// Also serves Cap'n Proto clients.
-    #[must_use]
-    pub fn with_rpc(self, rpc: Option<RpcOptions>) -> Self {
-        Self { rpc, ..self }
-    }
-
-    /// Also serves the clients of other databases.
-    #[must_use]
-    pub fn with_ports(self, ports: Vec<ProtocolPort>) -> Self {
-        Self { ports, ..self }
+    pub async fn check_ports(options: &ServerOptions) -> Result<(), ServerError> {
+        bind(options, Vec::new()).map(drop)
     }
 
     /// Also serves another protocol. See [`Server::open_protocol`](crate::Server::open_protocol).
@@ -100,8 +72,7 @@ impl ClusterMember {
     }
 
     /// Serves clients until `stop` ends. `configure` is called for each database that this server opens: its read
-    /// replica, and another one whenever it begins to lead. The limits for clients are those that it sets for the first.
-    /// `ready` receives the ports. `reload` reloads the clients' certificates. When this returns, the directory can be
+    /// replica, and another one whenever it begins to lead. `ready` receives the ports. `reload` reloads the clients' certificates. When this returns, the directory can be
     /// opened again.
     pub async fn serve(
         self,
@@ -111,9 +82,7 @@ impl ClusterMember {
         reload: &Notify,
         stop: impl Future<Output = ()> + Send,
     ) -> Result<Ended, MemberError> {
-        let mut further = self.listeners.into_inner();
-        further.extend(self.rpc.as_ref().map(RpcOptions::listener).transpose()?);
-        let (listeners, facts) = bind_with_ports(options, &self.ports, further)?;
+        let (listeners, facts) = bind(options, self.listeners.into_inner())?;
         let mut ready = announcer(&listeners, &facts, ready);
         let configure = |database: &DatabaseOwner| {
             register_procedures(&database.sources.process);
@@ -129,13 +98,7 @@ impl ClusterMember {
 impl ClusterProxy {
     /// Connects to a cluster. Must not be called within a runtime.
     pub fn open(options: &ProxyOptions) -> Result<Self, MemberError> {
-        Ok(Self { proxy: Proxy::open(options)?, ports: Vec::new(), listeners: FurtherListeners::default() })
-    }
-
-    /// Also serves the clients of other databases.
-    #[must_use]
-    pub fn with_ports(self, ports: Vec<ProtocolPort>) -> Self {
-        Self { ports, ..self }
+        Ok(Self { proxy: Proxy::open(options)?, listeners: FurtherListeners::default() })
     }
 
     /// Also serves another protocol. See [`Server::open_protocol`](crate::Server::open_protocol).
@@ -154,23 +117,10 @@ impl ClusterProxy {
         reload: &Notify,
         stop: impl Future<Output = ()> + Send,
     ) -> Result<(), MemberError> {
-        let (listeners, facts) = bind_with_ports(options, &self.ports, self.listeners.into_inner())?;
+        let (listeners, facts) = bind(options, self.listeners.into_inner())?;
         let mut ready = announcer(&listeners, &facts, ready);
         self.proxy.serve(listeners, &mut ready, reload, pin!(stop)).await
     }
-}
-
-fn bind_with_ports(
-    options: &ServerOptions,
-    ports: &[ProtocolPort],
-    mut further: Vec<Listener>,
-) -> Result<(Vec<BoundListener>, ListenerFacts), ServerError> {
-    for port in ports {
-        further.push(port.listener(&options.addresses)?);
-    }
-    let (listeners, facts) = bind(options, further)?;
-    ports.iter().for_each(|port| port.set_opened(port_of(&listeners, port.name()).unwrap_or_default()));
-    Ok((listeners, facts))
 }
 
 /// Returns a function that passes the ports to `ready` when it is first called.

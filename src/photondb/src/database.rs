@@ -8,20 +8,17 @@ use photondb_base::Clock;
 use photondb_catalog::{Principal, State};
 use photondb_client::Term;
 use photondb_datum::Datum;
-use photondb_exec::{RestrictedLimits, TransactionLimits};
 use photondb_reql::EXPLAIN_QUERY_TYPE;
-use photondb_seal::KeyRing;
-use photondb_server::access::{AccessOptions, Network};
+use photondb_server::access::AccessOptions;
 use photondb_server::database::{
-    DatabaseOptions, DatabaseOwner, DatabaseRole, OpenError, Place, local_tables, open_engine,
-    open_engine_with_keys,
+    DatabaseOptions, DatabaseOwner, DatabaseRole, OpenError, local_tables, open_engine,
 };
 use photondb_server::issues::{self, Issue};
 use photondb_server::protocol::{ClientSession, Identity};
 use photondb_server::sql_text::{SqlChannel, open_channel};
-use photondb_server::{Capacity, Context, LocalBackend, ProcessState, ServerError};
+use photondb_server::{Context, LocalBackend, ProcessState, ServerError, Sources};
 use photondb_storage::{Engine, ReservePolicy, StorageError};
-use photondb_table::{Budget, Evaluator, Shards, Tables};
+use photondb_table::{Budget, Evaluator, LocalShards};
 
 use crate::error::RunError;
 use crate::extension::{NewListener, Registry};
@@ -52,79 +49,44 @@ impl Database {
 
     /// Opens or creates a database with the functions, analyzers, kinds of indexes and protocols of this program.
     pub fn open_with_registry(options: &DatabaseOptions, registry: Registry) -> Result<Self, OpenError> {
-        Self::open_with_keys(options, registry, KeyRing::of_process())
-    }
-
-    pub(crate) fn open_with_keys(
-        options: &DatabaseOptions,
-        registry: Registry,
-        keys: Option<&KeyRing>,
-    ) -> Result<Self, OpenError> {
-        if let Place::Directory(directory) = &options.place
-            && directory.join(CLUSTER).exists()
+        if let Some(directory) = options.place.directory()
+            && !options.is_copy
         {
-            let directory = directory.display().to_string();
-            return Err(StorageError::OfCluster { directory }.into());
-        }
-        if let Place::Directory(directory) = &options.place {
+            if directory.join(CLUSTER).exists() {
+                return Err(StorageError::OfCluster { directory: directory.display().to_string() }.into());
+            }
             refuse_rethinkdb_directory(directory)?;
         }
-        Self::open_local(open_engine_with_keys(options, ReservePolicy::Enforce, keys)?, options, registry)
-    }
 
-    /// Opens the database that an engine contains, for the packages of other languages.
-    #[doc(hidden)]
-    pub fn open_on(engine: Arc<dyn Engine>, options: &DatabaseOptions) -> Result<Self, OpenError> {
-        Self::open_local(engine, options, Registry::default())
-    }
-
-    fn open_local(
-        engine: Arc<dyn Engine>,
-        options: &DatabaseOptions,
-        registry: Registry,
-    ) -> Result<Self, OpenError> {
-        Self::open_single(engine, options, registry, |engine, evaluator, clock| {
-            Arc::new(local_tables(engine, evaluator, clock))
-        })
-    }
-
-    /// Opens a database whose documents are stored by `open_tables`, for example on other servers. It
-    /// receives what evaluates stored functions, and the clock. The directory only contains the metadata.
-    pub fn open_with_tables<T: Shards + Tables + 'static>(
-        options: &DatabaseOptions,
-        open_tables: impl FnOnce(Arc<dyn Evaluator>, Arc<dyn Clock>) -> Arc<T>,
-    ) -> Result<Self, OpenError> {
         let engine = open_engine(options, ReservePolicy::Enforce)?;
-        Self::open_single(engine, options, Registry::default(), |_, evaluator, clock| {
-            open_tables(evaluator, clock)
-        })
+        Self::assemble(engine, options, registry, local_tables)
     }
 
-    /// Opens a restored copy, in which no document expires or is flushed.
+    /// Opens the database whose metadata an engine contains, for the packages of other languages and for tests. `open_tables`
+    /// receives that engine, what evaluates stored functions, and the clock.
     #[doc(hidden)]
-    pub fn open_copy(options: &DatabaseOptions) -> Result<Self, OpenError> {
-        Self::open_copy_with_keys(options, KeyRing::of_process())
-    }
-
-    pub(crate) fn open_copy_with_keys(
+    pub fn open_on<T: Into<Arc<LocalShards>>>(
+        engine: Arc<dyn Engine>,
         options: &DatabaseOptions,
-        keys: Option<&KeyRing>,
+        open_tables: impl FnOnce(Arc<dyn Engine>, Arc<dyn Evaluator>, Arc<dyn Clock>) -> T,
     ) -> Result<Self, OpenError> {
-        let engine = open_engine_with_keys(options, ReservePolicy::Enforce, keys)?;
-        photondb_server::cold::withhold(engine.as_ref());
-        Self::open_single(engine, options, Registry::default(), |engine, evaluator, clock| {
-            let tables = local_tables(engine, evaluator, clock);
-            tables.stop_expiry();
-            Arc::new(tables)
-        })
+        Self::assemble(engine, options, Registry::default(), open_tables)
     }
 
-    fn open_single<T: Shards + Tables + 'static>(
+    fn assemble<T: Into<Arc<LocalShards>>>(
         engine: Arc<dyn Engine>,
         options: &DatabaseOptions,
         registry: Registry,
-        open_tables: impl FnOnce(Arc<dyn Engine>, Arc<dyn Evaluator>, Arc<dyn Clock>) -> Arc<T>,
+        open_tables: impl FnOnce(Arc<dyn Engine>, Arc<dyn Evaluator>, Arc<dyn Clock>) -> T,
     ) -> Result<Self, OpenError> {
+        let open_tables = |engine: Arc<dyn Engine>, evaluator: Arc<dyn Evaluator>, clock: Arc<dyn Clock>| {
+            let tables: Arc<LocalShards> = open_tables(engine, evaluator, clock).into();
+            if options.is_copy {
+                tables.stop_expiry();
+            }
+            tables
+        };
+
         let process = ProcessState::new(options);
         process.extensions.get_or_init(|| registry.evaluator);
         let (core, _) = DatabaseOwner::assemble(engine, options, process, DatabaseRole::Single, open_tables)?;
@@ -143,6 +105,12 @@ impl Database {
     #[doc(hidden)]
     pub fn process(&self) -> &Arc<ProcessState> {
         &self.core.sources.process
+    }
+
+    /// What the system tables report on, such as the backups, for the command line.
+    #[doc(hidden)]
+    pub fn sources(&self) -> &Sources {
+        &self.core.sources
     }
 
     /// Creates the state for the sessions and ports of a server, for the packages of other languages.
@@ -222,56 +190,14 @@ impl Database {
         Ok(rows?.with_closer(self.core.closer()))
     }
 
-    /// Whether `r.http` may only access public addresses. By default, private, loopback and
-    /// link-local addresses are allowed too.
-    pub fn set_http_term_public_only(&self, is_on: bool) {
-        self.core.fetcher.set_public_only(is_on);
-    }
-
-    /// Sets who may connect to servers that are started from now on, and how many connections and
-    /// queries a client or a user may have. By default, there are no limits.
+    /// Changes [`DatabaseOptions::access`], for the servers that are started from now on.
     pub fn set_access(&self, options: AccessOptions) {
         *self.core.sources.process.access.write() = options;
     }
 
-    /// Sets the networks of reverse proxies. For their HTTP requests, the client's address is taken from the header
-    /// `X-Forwarded-For`. Applies to new connections.
-    pub fn set_trusted_proxies(&self, networks: &[Network]) {
-        *self.core.sources.process.trusted_proxies.write() = networks.into();
-    }
-
-    /// Sets for how many clients servers have room that are started from now on.
-    pub fn set_capacity(&self, capacity: Capacity) {
-        *self.core.sources.process.capacity.write() = capacity;
-    }
-
-    /// Sets after how long a transaction is rolled back: without a query, and since its beginning.
-    /// The defaults are one minute and ten minutes.
-    pub fn set_transaction_limits(&self, idle_timeout: Duration, duration_max: Duration) {
-        *self.core.sources.process.transaction_limits.write() =
-            TransactionLimits { idle_timeout, duration_max };
-    }
-
-    /// Sets the time limit of ReQL queries without the run option `query_timeout`. Zero, the default, means no limit.
-    /// It does not apply to changefeeds and administration.
+    /// Changes [`DatabaseOptions::query_timeout`], for the queries that begin from now on.
     pub fn set_query_timeout(&self, limit: Duration) {
         self.core.sources.process.query_timeout.set(limit);
-    }
-
-    /// Sets the limits of users with the role `user`, for their queries from now on.
-    pub fn set_restricted_limits(&self, limits: RestrictedLimits) {
-        *self.core.sources.process.restricted_limits.write() = limits;
-    }
-
-    /// Sets the limits of Redis's scripts and of the clients of trees, for their requests from now on.
-    pub fn set_protocol_limits(&self, limits: crate::ProtocolLimits) {
-        *self.core.sources.process.protocol_limits.write() = limits;
-    }
-
-    /// Starts recording changes of users, permissions and tables, and failed logins, in the system
-    /// table `audit_log`.
-    pub fn turn_on_audit_log(&self) {
-        self.core.sources.process.audit.turn_on();
     }
 
     /// Whether the database was created when it was opened, with the initial password.

@@ -9,22 +9,14 @@ use photondb_server::database::{DatabaseOptions, OpenError};
 use photondb_storage::{StorageError, encryption_keys};
 
 use crate::database::Database;
-use crate::extension::Registry;
 
 impl Database {
-    /// Opens or creates a directory whose data, logs, temporary files and backups are encrypted. `photondb encryption new-key`
-    /// makes the key file. Fails without a change if its keys do not fit, or the directory has plain data.
+    /// Like [`open`](Self::open), with the [`encryption_keys`](DatabaseOptions::encryption_keys) of a file.
     pub fn open_encrypted(options: &DatabaseOptions, key_file: impl AsRef<Path>) -> Result<Self, OpenError> {
-        Self::open_encrypted_with_registry(options, key_file, Registry::default())
-    }
-
-    /// Like [`open_encrypted`](Self::open_encrypted), with the extensions of this program.
-    pub fn open_encrypted_with_registry(
-        options: &DatabaseOptions,
-        key_file: impl AsRef<Path>,
-        registry: Registry,
-    ) -> Result<Self, OpenError> {
-        Self::open_with_keys(options, registry, Some(&read_keys(key_file.as_ref())?))
+        Self::open(&DatabaseOptions {
+            encryption_keys: Some(read_keys(key_file.as_ref())?),
+            ..options.clone()
+        })
     }
 
     /// Fails unless a key file would open this database, for the packages of other languages.

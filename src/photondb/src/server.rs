@@ -12,7 +12,7 @@ use photondb_server::{BoundListener, Context, Listener, ListenerFacts, LocalBack
 
 use crate::protocol_port::{ProtocolPort, register_procedures};
 
-/// Options of a server.
+/// Options of a server. Later versions may add fields, so end a literal with `..ServerOptions::default()`.
 #[derive(Clone, Debug)]
 pub struct ServerOptions {
     /// The addresses to listen on. Others than those of loopback need a password for `admin`.
@@ -27,6 +27,10 @@ pub struct ServerOptions {
     pub driver_tls: Option<TlsFiles>,
     /// The certificate for HTTPS; `None` disables TLS.
     pub http_tls: Option<TlsFiles>,
+    /// The port for Cap'n Proto clients; `None` disables it.
+    pub rpc: Option<RpcOptions>,
+    /// The ports for the clients of other databases.
+    pub ports: Vec<ProtocolPort>,
 }
 
 impl ServerOptions {
@@ -45,6 +49,8 @@ impl Default for ServerOptions {
             http: HttpOptions::default(),
             driver_tls: None,
             http_tls: None,
+            rpc: None,
+            ports: Vec::new(),
         }
     }
 }
@@ -76,12 +82,12 @@ impl RpcOptions {
         Self { port, tls }
     }
 
-    pub(crate) fn listener(&self) -> Result<Listener, ServerError> {
+    fn listener(&self) -> Result<Listener, ServerError> {
         Ok(photondb_rpc::listener(self.port, self.tls.clone())?)
     }
 }
 
-/// Opens the ports for drivers, for HTTP and for further protocols. Single servers, members and proxies have the same.
+/// Opens the ports of the options, and those of further protocols. Single servers, members and proxies have the same.
 pub(crate) fn bind(
     options: &ServerOptions,
     further: Vec<Listener>,
@@ -95,8 +101,17 @@ pub(crate) fn bind(
         let (tls, http) = (options.http_tls.clone(), options.http.clone());
         listeners.push(photondb_http::listener_with(port, tls, http, mounts)?);
     }
+    listeners.extend(options.rpc.as_ref().map(RpcOptions::listener).transpose()?);
+    for port in &options.ports {
+        listeners.push(port.listener(&options.addresses)?);
+    }
+
     let bound = listeners.into_iter().chain(further).map(|listener| listener.bind(&options.addresses));
     let bound = bound.collect::<Result<Vec<_>, _>>()?;
+    for port in &options.ports {
+        port.set_opened(port_of(&bound, port.name()).unwrap_or_default());
+    }
+
     let driver_port = port_of(&bound, DRIVER).unwrap_or_default();
     let facts = ListenerFacts {
         driver_port,
@@ -195,6 +210,11 @@ impl Server {
     /// The port for HTTP, if it is enabled.
     pub fn http_port(&self) -> Option<u16> {
         self.ports.http_port
+    }
+
+    /// The UDP port of [`ServerOptions::rpc`], if there is one.
+    pub fn rpc_port(&self) -> Option<u16> {
+        self.protocol_port(photondb_rpc::RPC)
     }
 
     /// The port of a protocol of the [`Registry`](crate::Registry).

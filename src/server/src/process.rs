@@ -8,6 +8,7 @@ use std::time::{Instant, SystemTime};
 
 use parking_lot::{Mutex, RwLock};
 use photondb_base::TableId;
+use photondb_base::progress::Tracker;
 use photondb_exec::{MemoryPool, RestrictedLimits, ServerTimeout, TransactionLimits, TransactionMetrics};
 use photondb_feed::limits::DISK_BYTES_DEFAULT;
 use photondb_storage::{Engine, Statistics};
@@ -47,6 +48,8 @@ type CertificateExpiry = dyn Fn() -> Option<u64> + Send + Sync;
 pub struct ProcessState {
     /// The running queries, and the slow ones that have ended.
     pub jobs: Arc<Jobs>,
+    /// The running commits, definitions, moves and healings.
+    pub tracker: Arc<Tracker>,
     /// The memory of all queries.
     pub memory: Arc<MemoryPool>,
     /// Counters for status tables.
@@ -57,8 +60,8 @@ pub struct ProcessState {
     pub transaction_metrics: Arc<TransactionMetrics>,
     /// The limits of transactions that begin from now on.
     pub transaction_limits: Arc<RwLock<TransactionLimits>>,
-    /// For how many clients servers have room that are started from now on.
-    pub capacity: RwLock<Capacity>,
+    /// For how many clients a server has room.
+    pub capacity: Capacity,
     /// The limits of restricted users.
     pub restricted_limits: Arc<RwLock<RestrictedLimits>>,
     /// The time limit of queries that set none.
@@ -128,7 +131,7 @@ pub struct Capacity {
     /// Maximum number of changefeeds over HTTP that are kept after their connections were lost.
     pub lost_feeds_max: usize,
     /// Maximum size of the temporary files with changes for slow readers of changefeeds, in bytes. They also take at most
-    /// half of the free disk space. It applies at once.
+    /// half of the free disk space.
     pub feed_spill_bytes_max: u64,
 }
 
@@ -186,15 +189,16 @@ impl ProcessState {
     pub fn new(options: &DatabaseOptions) -> Arc<Self> {
         let process = Arc::new(Self {
             jobs: Arc::default(),
+            tracker: Arc::default(),
             memory: Arc::new(MemoryPool::new(options.query_memory.limits())),
             activity: Activity::default(),
             metrics: Metrics::default(),
             transaction_metrics: Arc::default(),
-            transaction_limits: Arc::default(),
-            capacity: RwLock::default(),
-            restricted_limits: Arc::default(),
+            transaction_limits: Arc::new(RwLock::new(options.transaction_limits)),
+            capacity: options.capacity,
+            restricted_limits: Arc::new(RwLock::new(options.restricted_limits)),
             query_timeout: Arc::default(),
-            protocol_limits: Arc::default(),
+            protocol_limits: Arc::new(RwLock::new(options.protocol_limits)),
             logs: Arc::clone(&options.logs),
             audit: Arc::default(),
             facts: ProcessFacts::read(),
@@ -202,8 +206,8 @@ impl ProcessState {
             ports: RwLock::default(),
             certificates: RwLock::default(),
             backup_sent_at_ms: Mutex::default(),
-            access: RwLock::default(),
-            trusted_proxies: RwLock::default(),
+            access: RwLock::new(options.access.clone()),
+            trusted_proxies: RwLock::new(options.trusted_proxies.as_slice().into()),
             connections: Arc::default(),
             sync_clients: Arc::default(),
             live_queries: Arc::default(),
@@ -223,6 +227,11 @@ impl ProcessState {
             peers: RwLock::default(),
             tables: Mutex::default(),
         });
+        process.query_timeout.set(options.query_timeout);
+        if options.audit_log {
+            process.audit.turn_on();
+        }
+
         let live_queries = Arc::clone(&process.live_queries);
         process.reports.register(LIVE_QUERIES_REPORT, Arc::new(move |request| live_queries.report(request)));
         process.procedures.register(ALL_REPORTS, Arc::new(AllReports(Arc::downgrade(&process))));

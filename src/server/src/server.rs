@@ -46,7 +46,7 @@ impl Server {
                 }
             });
         }
-        let permits = ConnectionPermits::new(context.process.capacity.read().connections_max);
+        let permits = ConnectionPermits::new(context.process.capacity.connections_max);
         let mut server = Self { context, stopping, permits, protocols, tls_endpoints: Vec::new() };
         listeners.into_iter().for_each(|listener| server.add(listener));
         server

@@ -59,7 +59,7 @@ impl Watch {
 #[test]
 fn ten_times_the_cache_is_written_and_memory_stays_bounded() {
     let directory = tempfile::tempdir().unwrap();
-    let disk = Arc::new(RealDisk::open(directory.path()).unwrap());
+    let disk = Arc::new(RealDisk::open(directory.path(), None).unwrap());
     let options = OpenOptions {
         cache_bytes_max: CACHE_BYTES,
         checkpoint_log_bytes: 16 << 20,

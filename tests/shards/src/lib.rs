@@ -17,7 +17,8 @@ mod hostile;
 use std::sync::Arc;
 
 use photondb::{Database, DatabaseOptions, OpenError};
-use photondb_storage::{DiskEngine, FetchCache, OpenOptions, SimulatedDisk};
+use photondb_server::database::open_engine;
+use photondb_storage::{DiskEngine, FetchCache, OpenOptions, ReservePolicy, SimulatedDisk};
 use photondb_table::{LocalShards, LocalShardsOptions};
 
 pub use evicted::Calls;
@@ -40,7 +41,8 @@ pub fn open_with_cache(
     let cache =
         cache_bytes.map(lender).transpose()?.map(|engine| Arc::new(FetchCache::new(Arc::new(engine))));
     let calls = Arc::new(Calls::default());
-    let database = Database::open_with_tables(options, |evaluator, clock| {
+    let metadata = open_engine(options, ReservePolicy::Enforce)?;
+    let database = Database::open_on(metadata, options, |_, evaluator, clock| {
         let engine = Arc::new(EvictingEngine::new(Arc::clone(&evaluator), cache, Arc::clone(&calls)));
         Arc::new(LocalShards::new(engine, evaluator, clock, LocalShardsOptions::default()))
     })?;

@@ -54,7 +54,7 @@ pub fn value(random: &SeededRandom, bytes: usize) -> Vec<u8> {
 }
 
 fn open(folder: &Path, options: Options) -> Result<DiskEngine, Failure> {
-    let disk = Arc::new(RealDisk::open(folder)?);
+    let disk = Arc::new(RealDisk::open(folder, None)?);
     let mut all = OpenOptions { cache_bytes_max: options.cache_bytes, ..OpenOptions::new(disk) };
     if !options.checkpoints {
         all.checkpoint_log_bytes = u64::MAX;

@@ -13,7 +13,7 @@ use crate::peers::Engine;
 const TREE: TreeId = TreeId(1);
 
 pub fn open(folder: &Path, cache_bytes: u64) -> Result<Box<dyn Engine>, Failure> {
-    let disk = Arc::new(RealDisk::open(folder)?);
+    let disk = Arc::new(RealDisk::open(folder, None)?);
     let options = OpenOptions { cache_bytes_max: cache_bytes, ..OpenOptions::new(disk) };
     Ok(Box::new(Photon(DiskEngine::open(options)?)))
 }

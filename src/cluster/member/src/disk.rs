@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use photondb_mesh::{ClusterError, MemberFiles, Mesh, prepare_copy, set_data_aside};
 use photondb_replica::Replica;
+use photondb_seal::KeyRing;
 use photondb_sharding::{Sharding, rescue_documents};
 use photondb_storage::{DiskEngine, DiskSpace, Engine, OpenOptions, RealDisk, StorageError};
 use tokio::task::{JoinHandle, spawn_blocking};
@@ -19,9 +20,14 @@ use crate::standing::Standing;
 const RESERVED_BYTES: u64 = 64 << 20;
 const RESERVED_PARTS: u64 = 50;
 
+/// Replicas are not placed into the space that the engines keep for deletions: this many bytes, or this part of a small disk.
+const UNPLACED_BYTES: u64 = 256 << 20;
+const UNPLACED_PARTS: u64 = 8;
+
 /// The copy of all data that a member needs after it was disconnected for too long.
 pub(crate) struct DataCopy {
     directory: PathBuf,
+    keys: Option<KeyRing>,
     /// Whether the leader has asked for one.
     is_requested: bool,
     /// Returns whether the copy is complete.
@@ -29,8 +35,8 @@ pub(crate) struct DataCopy {
 }
 
 impl DataCopy {
-    pub(crate) fn new(directory: PathBuf) -> Self {
-        Self { directory, is_requested: false, running: None }
+    pub(crate) fn new(directory: PathBuf, keys: Option<KeyRing>) -> Self {
+        Self { directory, keys, is_requested: false, running: None }
     }
 
     pub(crate) fn is_running(&self) -> bool {
@@ -62,9 +68,11 @@ impl DataCopy {
         match copy_plan(&self.directory, sharding) {
             CopyPlan::Beside => {
                 let directory = self.directory.clone();
+                let keys = self.keys.clone();
                 let warn = |error: &ClusterError| tracing::warn!(%error, "the data could not be copied; trying again");
-                self.running =
-                    Some(spawn_blocking(move || prepare_copy(&directory).inspect_err(warn).is_ok()));
+                self.running = Some(spawn_blocking(move || {
+                    prepare_copy(&directory, keys.as_ref()).inspect_err(warn).is_ok()
+                }));
             }
             CopyPlan::Instead => {
                 MemberFiles::set_needs_copy(&self.directory, true)?;
@@ -79,9 +87,9 @@ impl DataCopy {
 
 /// Returns whether the copy of a server's data is newer than what it has. If so, adds the documents that the copy lacks.
 /// Damaged data counts as old, and is set aside.
-pub(crate) fn accept_copy(copy: &Path, own: &Path) -> Result<bool, MemberError> {
+pub(crate) fn accept_copy(copy: &Path, own: &Path, keys: Option<&KeyRing>) -> Result<bool, MemberError> {
     let open = |directory: &Path| {
-        let engine = DiskEngine::open(OpenOptions::new(Arc::new(RealDisk::open(directory)?)))?;
+        let engine = DiskEngine::open(OpenOptions::new(Arc::new(RealDisk::open(directory, keys)?)))?;
         Ok::<_, StorageError>((Replica::index_of(engine.snapshot().as_ref())?, engine))
     };
     let Ok((copied, copy)) = open(copy) else { return Ok(false) };
@@ -110,6 +118,12 @@ pub(crate) fn full(directory: &Path) -> Option<StorageError> {
     let space = DiskSpace::measure(directory)?;
     let is_full = space.available_bytes < RESERVED_BYTES.min(space.total_bytes / RESERVED_PARTS);
     is_full.then(|| StorageError::Full { file: directory.display().to_string(), operation: "add data to" })
+}
+
+/// How much the disk can take in further replicas.
+pub(crate) fn room_bytes(directory: &Path) -> Option<u64> {
+    let space = DiskSpace::measure(directory)?;
+    Some(space.available_bytes.saturating_sub(UNPLACED_BYTES.min(space.total_bytes / UNPLACED_PARTS)))
 }
 
 /// How a server that was disconnected for too long copies all data.

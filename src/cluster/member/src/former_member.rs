@@ -62,7 +62,8 @@ fn hand_back_documents(
     database: &DatabaseOptions,
     join: &[String],
 ) -> Result<(u64, u64), MemberError> {
-    let Some(files) = MemberFiles::read(directory)? else { return Ok((0, 0)) };
+    let keys = database.encryption_keys.as_ref();
+    let Some(files) = MemberFiles::read(directory, keys)? else { return Ok((0, 0)) };
     if MemberFiles::needs_copy(directory) {
         return Ok((0, 0));
     }
@@ -75,7 +76,7 @@ fn hand_back_documents(
         || MemberError::Cluster("its leader cannot be reached; --join gives a new address".to_owned());
     let leader = Successor::find(&files, join).map_err(|_| unreachable())?;
     let evaluator = StoredFunctions::new(Arc::new(SystemClock::default()));
-    let mut others = OtherVersions::new(directory, table_names(snapshot.as_ref())?);
+    let mut others = OtherVersions::new(directory, keys, table_names(snapshot.as_ref())?);
     let mut keep = |tree, document| others.add(tree, document);
     let count = hand_back(snapshot.as_ref(), &evaluator, &|message| leader.call(message), &mut keep)?;
     let unwritten = |error| MemberError::Cluster(format!("it cannot write documents to a file: {error}"));

@@ -9,7 +9,9 @@ use parking_lot::Mutex;
 use photondb_catalog::{ServerId, State};
 use photondb_groups::{Environment, LOG_CACHE_BYTES, Lane};
 use photondb_mesh::{Mesh, Subject};
+use photondb_protocol::placement::ServerReport;
 use photondb_replica::{Replica, ReplicatedEngine, Role, Status};
+use photondb_seal::KeyRing;
 use photondb_server::Workers;
 use photondb_storage::{DiskEngine, Engine, OpenOptions, RealDisk, ReservePolicy, Snapshot, StorageError};
 use photondb_table::LocalShards;
@@ -67,6 +69,8 @@ impl MemberNumbers {
 
 pub(crate) struct GroupEnvironment {
     pub(crate) directory: PathBuf,
+    /// Those of the root, which encrypt all groups, too.
+    pub(crate) keys: Option<KeyRing>,
     pub(crate) mesh: Arc<Mesh>,
     pub(crate) numbers: Arc<MemberNumbers>,
     pub(crate) backend: Arc<OnceLock<Weak<MemberBackend>>>,
@@ -134,13 +138,17 @@ impl Environment for GroupEnvironment {
             wal_segment_bytes: SEGMENT_BYTES,
             reserve: ReservePolicy::Report,
             rotates_key: true,
-            ..OpenOptions::new(Arc::new(RealDisk::open(directory)?))
+            ..OpenOptions::new(Arc::new(RealDisk::open(directory, self.keys.as_ref())?))
         };
         Ok(Arc::new(DiskEngine::open(options)?))
     }
 
     fn disk_full(&self) -> Option<StorageError> {
         crate::disk::full(&self.directory)
+    }
+
+    fn server_report(&self, server: ServerId) -> ServerReport {
+        self.backend().map(|backend| backend.peers.server_report(server)).unwrap_or_default()
     }
 
     fn timeout_factor(&self) -> f64 {

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use photondb_groups::{StoredGroups, open_to_check};
 use photondb_mesh::MemberFiles;
 use photondb_replica::{LogTrees, ReplicaError, check_log, upgrade_log};
+use photondb_seal::KeyRing;
 
 use crate::error::MemberError;
 use crate::partitions::GROUPS_FOLDER;
@@ -26,15 +27,15 @@ pub fn member_engines(directory: &Path) -> io::Result<Vec<PathBuf>> {
 }
 
 /// Describes each replica in a data directory whose Raft log is missing, or does not fit its data.
-pub fn lost_logs(directory: &Path) -> Result<Vec<String>, MemberError> {
+pub fn lost_logs(directory: &Path, keys: Option<&KeyRing>) -> Result<Vec<String>, MemberError> {
     let mut problems = Vec::new();
     if MemberFiles::is_member(directory)
-        && let Err(error) = check_root_log(directory)
+        && let Err(error) = check_root_log(directory, keys)
     {
         problems.push(error.to_string());
     }
 
-    for group in StoredGroups::new(directory.join(GROUPS_FOLDER)).without_log()? {
+    for group in StoredGroups::new(directory.join(GROUPS_FOLDER)).without_log(keys)? {
         problems.push(format!(
             "group {group}: its Raft log is missing or does not fit its data, so this replica may lack acknowledged writes"
         ));
@@ -42,13 +43,13 @@ pub fn lost_logs(directory: &Path) -> Result<Vec<String>, MemberError> {
     Ok(problems)
 }
 
-fn check_root_log(directory: &Path) -> Result<(), ReplicaError> {
+fn check_root_log(directory: &Path, keys: Option<&KeyRing>) -> Result<(), ReplicaError> {
     let folder = log_folder(directory);
     if !folder.exists() {
         return Err(ReplicaError::LogLost);
     }
 
-    let log = open_to_check(&folder)?;
+    let log = open_to_check(&folder, keys)?;
     upgrade_log(log.as_ref())?;
-    check_log(open_to_check(directory)?.as_ref(), log.as_ref(), LogTrees::ALONE)
+    check_log(open_to_check(directory, keys)?.as_ref(), log.as_ref(), LogTrees::ALONE)
 }

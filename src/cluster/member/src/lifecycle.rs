@@ -88,7 +88,7 @@ pub(crate) struct RunningMember<'a> {
     backend: Arc<MemberBackend>,
     host: Arc<PeerHost>,
     serving: Serving<'a>,
-    /// Created when the first database has been configured, which sets the limits for clients.
+    /// Created when the first database has been configured.
     context: Option<Arc<Context>>,
     /// Started when the read replica is open.
     server: Option<Server>,
@@ -170,7 +170,7 @@ impl<'a> RunningMember<'a> {
         mesh.set_host(Some(Arc::clone(&host) as _));
         (serving.ready)();
         Ok(Self {
-            copy: DataCopy::new(directory.clone()),
+            copy: DataCopy::new(directory.clone(), options.encryption_keys.clone()),
             directory,
             options,
             settings,
@@ -377,6 +377,7 @@ impl<'a> RunningMember<'a> {
 
         let rotation = SecretRotation {
             directory: self.directory.clone(),
+            keys: self.options.encryption_keys.clone(),
             source: self.secret.clone(),
             backend: Arc::clone(&self.backend),
             replica: Arc::clone(&self.replica),

@@ -12,6 +12,7 @@ use photondb_catalog::{Catalog, ClusterMember, ServerId, incomplete_tables};
 use photondb_groups::Groups;
 use photondb_mesh::{MemberFiles, repair_running};
 use photondb_replica::{Replica, Role, Status};
+use photondb_seal::KeyRing;
 use photondb_sharding::Sharding;
 use photondb_storage::{DiskEngine, Engine, OpenOptions, RealDisk};
 use tokio::sync::watch;
@@ -184,10 +185,12 @@ pub fn given_up_shards(tables: &[String], permission: &str) -> String {
 }
 
 /// The tables of which the directory of a stopped server lacks documents.
-pub fn incomplete_tables_in(directory: &Path) -> Result<Vec<String>, MemberError> {
+pub fn incomplete_tables_in(directory: &Path, keys: Option<&KeyRing>) -> Result<Vec<String>, MemberError> {
     // Incremental backups may need the whole log.
-    let options =
-        OpenOptions { log_keep_bytes: u64::MAX, ..OpenOptions::new(RealDisk::open_to_check(directory)?) };
+    let options = OpenOptions {
+        log_keep_bytes: u64::MAX,
+        ..OpenOptions::new(RealDisk::open_to_check(directory, keys)?)
+    };
     incomplete_stored_tables(directory, &DiskEngine::open(options)?)
 }
 

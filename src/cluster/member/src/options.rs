@@ -14,7 +14,6 @@ pub(crate) const REACH_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Options of a server in a cluster.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct ClusterOptions {
     /// The UDP port for the other servers.
     pub port: u16,
@@ -34,17 +33,25 @@ pub struct ClusterOptions {
     /// Whether this server, while it leads, keeps the shards of each table at similar sizes, and their replicas evenly on
     /// all servers with the same tags.
     pub auto_rebalance: bool,
-    /// See [`ClusterOptions::with_address`].
-    pub(crate) address: Option<String>,
-    /// See [`ClusterOptions::with_newcomer`].
-    pub(crate) has_newcomer: bool,
-    /// See [`ClusterOptions::with_partitioned_shards`].
-    pub(crate) partitions_shards: bool,
-    /// See [`ClusterOptions::with_automatic_sharding`].
-    pub(crate) shards_automatically: bool,
-    /// See [`ClusterOptions::with_secret_file`].
-    secret_file: Option<PathBuf>,
-    pub(crate) elections: ElectionOptions,
+    /// While this server leads, `tableCreate` and `reconfigure` partition tables with several shards, unless they say otherwise.
+    pub partition_shards: bool,
+    /// If this server founds a cluster, that has automatic sharding: shards are partitions, and the cluster heals and balances
+    /// their replicas. The setting is stored, and `cluster_config` changes it later.
+    pub automatic_sharding: bool,
+    /// The `host:port` to announce to the other servers. With it, the server listens on `port` even if the directory was used
+    /// with another one. Without it, a member keeps the address and the port of its last start.
+    pub address: Option<String>,
+    /// The file that `secret` was read from. The server adopts its changes while it runs.
+    pub secret_file: Option<PathBuf>,
+    /// While this server has the tag and is healthy, it takes the leadership over from one that is not preferred in this way.
+    pub leader_tag: Option<String>,
+    /// Whether this server receives all changes without counting towards the quorum.
+    pub nonvoting: bool,
+    /// Multiplies the election timeouts, from 1 to 10.
+    pub timeout_factor: f64,
+    /// Whether the port answers while the server joins, so that the leader can check the address.
+    #[doc(hidden)]
+    pub has_newcomer: bool,
 }
 
 /// How a member takes part in elections.
@@ -57,14 +64,6 @@ pub(crate) struct ElectionOptions {
 }
 
 impl ElectionOptions {
-    pub(crate) fn check(&self) -> Result<(), MemberError> {
-        // With more, a failover would outlast the ten seconds for which queries wait.
-        if !(1.0..=10.0).contains(&self.timeout_factor) {
-            return Err(MemberError::Cluster("the timeout factor must be between 1 and 10".to_owned()));
-        }
-        Ok(())
-    }
-
     pub(crate) fn is_nonvoting(&self) -> bool {
         self.priority == Priority::Nonvoting
     }
@@ -83,60 +82,29 @@ impl ClusterOptions {
             certificate: None,
             join_timeout,
             auto_rebalance: false,
+            partition_shards: false,
+            automatic_sharding: false,
             address: None,
-            has_newcomer: false,
-            partitions_shards: false,
-            shards_automatically: false,
             secret_file: None,
-            elections: ElectionOptions { leader_tag: None, priority: Priority::Voter, timeout_factor: 1.0 },
+            leader_tag: None,
+            nonvoting: false,
+            timeout_factor: 1.0,
+            has_newcomer: false,
         }
     }
 
-    /// Announces `host:port` to the other servers, and listens on `port`, even if the directory was used with others
-    /// before. Otherwise, a member keeps the address and the port of its last start.
-    #[must_use]
-    pub fn with_address(self, address: impl Into<String>) -> Self {
-        Self { address: Some(address.into()), ..self }
-    }
+    pub(crate) fn elections(&self) -> Result<ElectionOptions, MemberError> {
+        // With more, a failover would outlast the ten seconds for which queries wait.
+        if !(1.0..=10.0).contains(&self.timeout_factor) {
+            return Err(MemberError::Cluster("the timeout factor must be between 1 and 10".to_owned()));
+        }
 
-    /// While this server has the tag and is healthy, it takes the leadership over from one that is not preferred in this way.
-    #[must_use]
-    pub fn with_leader_tag(mut self, tag: impl Into<String>) -> Self {
-        self.elections.leader_tag = Some(tag.into());
-        self
-    }
-
-    /// Lets this server receive all changes without counting towards the quorum.
-    #[must_use]
-    pub fn without_vote(mut self) -> Self {
-        self.elections.priority = Priority::Nonvoting;
-        self
-    }
-
-    /// While this server leads, `tableCreate` and `reconfigure` partition tables with several shards, unless they say otherwise.
-    #[must_use]
-    pub fn with_partitioned_shards(self) -> Self {
-        Self { partitions_shards: true, ..self }
-    }
-
-    /// If this server founds a cluster, that has automatic sharding: shards are partitions, and the cluster heals and balances
-    /// their replicas. The setting is stored, and `cluster_config` changes it later.
-    #[must_use]
-    pub fn with_automatic_sharding(self) -> Self {
-        Self { shards_automatically: true, ..self }
-    }
-
-    /// Multiplies the election timeouts by a number from 1 to 10.
-    #[must_use]
-    pub fn with_timeout_factor(mut self, factor: f64) -> Self {
-        self.elections.timeout_factor = factor;
-        self
-    }
-
-    /// Names the file that `secret` was read from. The server adopts its changes while it runs.
-    #[must_use]
-    pub fn with_secret_file(self, path: impl Into<PathBuf>) -> Self {
-        Self { secret_file: Some(path.into()), ..self }
+        let priority = if self.nonvoting { Priority::Nonvoting } else { Priority::Voter };
+        Ok(ElectionOptions {
+            leader_tag: self.leader_tag.clone(),
+            priority,
+            timeout_factor: self.timeout_factor,
+        })
     }
 
     pub(crate) fn secret_source(&self) -> Option<SecretSource> {
@@ -145,13 +113,6 @@ impl ClusterOptions {
             Some(path) if path.is_file() => Some(SecretSource::File(path.clone())),
             _ => self.secret.clone().map(SecretSource::Text),
         }
-    }
-
-    /// Says that the port answers while the server joins, so that the leader can check the address.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_newcomer(self) -> Self {
-        Self { has_newcomer: true, ..self }
     }
 
     /// The host and the port of these options.
@@ -181,7 +142,6 @@ pub(crate) fn shared_credentials(
 
 /// How a proxy reaches its cluster.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct ProxyOptions {
     /// Host and port of servers of the cluster.
     pub join: Vec<String>,

@@ -15,6 +15,7 @@ use photondb_seal::{KeyRing, SealedWriter, private};
 /// A file of NDJSON for each table.
 pub(crate) struct OtherVersions {
     folder: PathBuf,
+    keys: Option<KeyRing>,
     names: BTreeMap<TreeId, String>,
     files: BTreeMap<TreeId, BufWriter<SealedWriter<File>>>,
     count: u64,
@@ -28,8 +29,15 @@ impl OtherVersions {
         directory.join("other-versions")
     }
 
-    pub(crate) fn new(directory: &Path, names: BTreeMap<TreeId, String>) -> Self {
-        Self { folder: Self::folder(directory), names, files: BTreeMap::new(), count: 0, written: Ok(()) }
+    pub(crate) fn new(directory: &Path, keys: Option<&KeyRing>, names: BTreeMap<TreeId, String>) -> Self {
+        Self {
+            folder: Self::folder(directory),
+            keys: keys.cloned(),
+            names,
+            files: BTreeMap::new(),
+            count: 0,
+            written: Ok(()),
+        }
     }
 
     /// Adds a stored document. An error is left to [`OtherVersions::finish`], so that it keeps nothing from being handed back.
@@ -46,7 +54,7 @@ impl OtherVersions {
             Entry::Vacant(missing) => {
                 private::create_subdirectories(&self.folder)?;
                 let file = private::create_file(&self.folder.join(format!("{name}.ndjson")))?;
-                missing.insert(BufWriter::new(SealedWriter::new(file, KeyRing::of_process())?))
+                missing.insert(BufWriter::new(SealedWriter::new(file, self.keys.as_ref())?))
             }
         };
         let text = packed::decode(document).and_then(|document| json::to_string(&document));

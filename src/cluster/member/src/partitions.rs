@@ -1,20 +1,24 @@
 //! The Raft groups of partitioned tables as a part of a member, and their state for its system tables.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock, Weak};
 
 use bytes::Bytes;
+use photondb_base::GroupId;
 use photondb_catalog::{
     CatalogError, Principal, ServerId, ShardConfig, State, StateObserver, Table, gather_partitions,
     table_names,
 };
 use photondb_gateway::AcceptsWrites;
-use photondb_groups::{GroupReadiness, GroupStatus, Groups, MoveStatus, RootLeader, Router};
+use photondb_groups::{GroupReadiness, GroupStatus, Groups, HaltStatus, MoveStatus, RootLeader, Router};
 use photondb_mesh::Mesh;
+use photondb_protocol::placement::ServerReport;
 use photondb_replica::Replica;
 use photondb_server::database::OpenDatabase;
-use photondb_server::{GroupProgress, MoveJob, ReplicaMoveJob, ShardState, Workers};
-use photondb_storage::Snapshot;
+use photondb_server::{
+    GroupProgress, HaltCause, HaltedReplica, MoveJob, ReplicaMoveJob, ShardState, Workers,
+};
+use photondb_storage::{Snapshot, encryption_keys};
 use photondb_table::LocalShards;
 use tokio::runtime::Handle;
 
@@ -40,6 +44,7 @@ pub(crate) struct Partitions {
     pub(crate) readiness: Arc<GroupReadiness>,
     pub(crate) options: ShardOptions,
     pub(crate) backend: Arc<OnceLock<Weak<MemberBackend>>>,
+    directory: PathBuf,
     numbers: Arc<MemberNumbers>,
     accepts_writes: Box<TableTest>,
 }
@@ -73,6 +78,7 @@ impl Partitions {
         let backend = Arc::default();
         let environment = GroupEnvironment {
             directory: directory.to_owned(),
+            keys: encryption_keys(replica.engine().snapshot().as_ref()),
             mesh: Arc::clone(mesh),
             numbers: Arc::clone(&numbers),
             backend: Arc::clone(&backend),
@@ -87,13 +93,20 @@ impl Partitions {
             groups,
             options,
             backend,
+            directory: directory.to_owned(),
             numbers,
             accepts_writes: Box::new(move |database, table| asked.accepts_writes(database, table)),
         }
     }
 
     pub(crate) fn router(&self, root_term: Option<u64>) -> Arc<Router> {
-        Arc::new(Router::new(&self.groups, root_term))
+        Arc::new(self.groups.router(root_term))
+    }
+
+    /// What the placement of replicas needs to know about this server.
+    pub(crate) fn report(&self) -> ServerReport {
+        let room_bytes = crate::disk::room_bytes(&self.directory);
+        ServerReport { silence: None, room_bytes, failing: self.groups.failing_replicas() }
     }
 
     pub(crate) fn accepts_writes(&self) -> Option<AcceptsWrites<'_>> {
@@ -144,7 +157,7 @@ impl Partitions {
         statuses.into_iter().zip(&state.placement(table)).map(shard).collect()
     }
 
-    pub(crate) fn group(&self, id: u64) -> GroupProgress {
+    pub(crate) fn group(&self, id: GroupId) -> GroupProgress {
         let GroupStatus { leader, term, members, sizes } = self.groups.status(id);
         GroupProgress {
             leader,
@@ -153,6 +166,14 @@ impl Partitions {
             rows: sizes.iter().map(|(_, sizes)| sizes.rows).sum(),
             bytes: sizes.iter().map(|(_, sizes)| sizes.document_bytes).sum(),
         }
+    }
+
+    pub(crate) fn halted_replicas(&self) -> Vec<HaltedReplica> {
+        let convert = |HaltStatus { group, table, has_diverged }| {
+            let cause = if has_diverged { HaltCause::Diverged } else { HaltCause::Restored };
+            HaltedReplica { group, table, cause }
+        };
+        self.groups.halted_replicas().into_iter().map(convert).collect()
     }
 
     pub(crate) fn replica_moves(&self) -> Vec<ReplicaMoveJob> {
@@ -179,7 +200,7 @@ impl Partitions {
 /// The names of the tables with a group that is missing.
 pub fn lacking_tables(
     root: &dyn Snapshot,
-    is_missing: impl Fn(u64) -> bool,
+    is_missing: impl Fn(GroupId) -> bool,
 ) -> Result<Vec<String>, CatalogError> {
     let names = table_names(root)?;
     let lacking =

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use photondb_datum::Datum;
 use photondb_mesh::{Authority, ClusterError, Credentials, MemberFiles};
 use photondb_replica::Replica;
+use photondb_seal::KeyRing;
 use photondb_server::ProcessState;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
@@ -35,6 +36,7 @@ pub(crate) enum SecretSource {
 
 pub(crate) struct SecretRotation {
     pub(crate) directory: PathBuf,
+    pub(crate) keys: Option<KeyRing>,
     pub(crate) source: Option<SecretSource>,
     pub(crate) backend: Arc<MemberBackend>,
     pub(crate) replica: Arc<Replica>,
@@ -100,7 +102,7 @@ impl SecretRotation {
         }
 
         let adopted = credentials.adopted()?;
-        MemberFiles::note_credentials(&self.directory, &adopted)?;
+        MemberFiles::note_credentials(&self.directory, &adopted, self.keys.as_ref())?;
         mesh.set_credentials(&adopted)?;
         tracing::info!(
             "all servers have the new secret of the cluster, and this one refuses the old one now"

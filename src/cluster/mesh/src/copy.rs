@@ -9,6 +9,7 @@ use photondb_backup::{
     BackupError, BackupMode, BackupSet, BackupSource, BackupStream, Moment, restore_directory, take,
 };
 use photondb_base::SystemClock;
+use photondb_seal::KeyRing;
 use photondb_storage::LogMark;
 use quinn::{RecvStream, SendStream};
 use tokio::runtime::Runtime;
@@ -68,7 +69,11 @@ pub(crate) async fn send(mesh: &Mesh, mut output: SendStream, mut input: RecvStr
 /// Receives the pieces of a copy.
 pub(crate) struct IncomingCopy<'a> {
     pub(crate) runtime: &'a Runtime,
+    /// The piece that has shown that the sender leads.
+    pub(crate) first: Option<Bytes>,
     pub(crate) input: RecvStream,
+    /// Those of the receiving directory.
+    pub(crate) keys: Option<&'a KeyRing>,
 }
 
 impl BackupSource for IncomingCopy<'_> {
@@ -77,34 +82,22 @@ impl BackupSource for IncomingCopy<'_> {
     }
 
     fn next_piece(&mut self) -> Result<Option<Bytes>, BackupError> {
+        if let Some(first) = self.first.take() {
+            return Ok(Some(first));
+        }
         match self.runtime.block_on(frames::read(&mut self.input)) {
             Some(piece) => Ok(Some(piece).filter(|piece| !piece.is_empty())),
             None => Err(BackupError::Source("the server has stopped sending".to_owned())),
         }
     }
-}
 
-/// A copy whose first piece has already been received.
-pub(crate) struct BegunCopy<'a> {
-    pub(crate) first: Option<Bytes>,
-    pub(crate) rest: IncomingCopy<'a>,
-}
-
-impl BackupSource for BegunCopy<'_> {
-    fn begin(&mut self, after: Option<LogMark>) -> Result<bool, BackupError> {
-        self.rest.begin(after)
-    }
-
-    fn next_piece(&mut self) -> Result<Option<Bytes>, BackupError> {
-        match self.first.take() {
-            Some(first) => Ok(Some(first)),
-            None => self.rest.next_piece(),
-        }
+    fn keys(&self) -> Option<KeyRing> {
+        self.keys.cloned()
     }
 }
 
 /// Writes a copy into a data directory, which must not contain data.
-pub(crate) fn receive(directory: &Path, mut copy: BegunCopy<'_>) -> Result<(), ClusterError> {
+pub(crate) fn receive(directory: &Path, mut copy: IncomingCopy<'_>) -> Result<(), ClusterError> {
     let folder = MemberFiles::folder(directory).join("copy");
     let clear = || match fs::remove_dir_all(&folder) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
@@ -114,7 +107,7 @@ pub(crate) fn receive(directory: &Path, mut copy: BegunCopy<'_>) -> Result<(), C
     };
     clear()?;
     take(&folder, &mut copy, BackupMode::Full, &mut |_| true)?;
-    let plan = BackupSet::open(&folder)?.plan(Moment::Latest)?;
+    let plan = BackupSet::open(&folder)?.with_keys(copy.keys).plan(Moment::Latest)?;
     restore_directory(&plan, directory, &mut |_| true)?;
     clear()
 }

@@ -28,6 +28,8 @@ pub struct MemberFiles {
     pub others: Vec<String>,
     /// The id of its cluster, if it is known.
     pub cluster: Option<Uuid>,
+    /// The keys of its directory, if that is encrypted. They seal its secrets, and the data that it copies.
+    pub keys: Option<KeyRing>,
 }
 
 const NUMBER: &str = "member";
@@ -77,7 +79,7 @@ impl MemberFiles {
     }
 
     /// Reads the files. `None` if the directory does not belong to a cluster.
-    pub fn read(directory: &Path) -> Result<Option<Self>, ClusterError> {
+    pub fn read(directory: &Path, keys: Option<&KeyRing>) -> Result<Option<Self>, ClusterError> {
         if !Self::exist(directory) {
             return Ok(None);
         }
@@ -95,8 +97,8 @@ impl MemberFiles {
             let [certificate, key, authorities] = paths.try_into().map_err(invalid)?;
             Credentials::Provided(ClusterCertificate { certificate, key, authorities })
         } else {
-            let identity = Identity::parse(&read_secret(&folder.join(IDENTITY))?)?;
-            let authority = Authority::load(&identity, &read_secret(&folder.join(AUTHORITY))?)?;
+            let identity = Identity::parse(&read_secret(&folder.join(IDENTITY), keys)?)?;
+            let authority = Authority::load(&identity, &read_secret(&folder.join(AUTHORITY), keys)?)?;
             Credentials::Member(identity, authority)
         };
         let number = read(NUMBER)?.trim().parse::<u64>().map_err(|error| ClusterError::File {
@@ -109,6 +111,7 @@ impl MemberFiles {
             address: read(ADDRESS)?.trim().to_owned(),
             others: read(OTHERS)?.split_whitespace().map(str::to_owned).collect(),
             cluster: read(CLUSTER_ID).ok().and_then(|id| id.trim().parse().ok()),
+            keys: keys.cloned(),
         }))
     }
 
@@ -118,7 +121,7 @@ impl MemberFiles {
         private::create_subdirectories(&folder)
             .map_err(|source| ClusterError::File { path: folder.clone(), source })?;
         if let Some(authority) = self.credentials.authority() {
-            write_secret(&folder.join(AUTHORITY), &authority.key_text(), KeyRing::of_process())?;
+            write_secret(&folder.join(AUTHORITY), &authority.key_text(), self.keys.as_ref())?;
         }
         let credentials = match &self.credentials {
             Credentials::Token(identity) | Credentials::Member(identity, _) => (IDENTITY, identity.text()),
@@ -142,7 +145,7 @@ impl MemberFiles {
         ];
         for (name, text) in files {
             if name == IDENTITY {
-                write_secret(&folder.join(name), &text, KeyRing::of_process())?;
+                write_secret(&folder.join(name), &text, self.keys.as_ref())?;
             } else {
                 write(&folder.join(name), &text)?;
             }
@@ -335,11 +338,15 @@ impl MemberFiles {
     }
 
     /// Stores the certificate and the authority of a member that has adopted a new secret.
-    pub fn note_credentials(directory: &Path, credentials: &Credentials) -> Result<(), ClusterError> {
+    pub fn note_credentials(
+        directory: &Path,
+        credentials: &Credentials,
+        keys: Option<&KeyRing>,
+    ) -> Result<(), ClusterError> {
         let Credentials::Member(identity, authority) = credentials else { return Ok(()) };
         let folder = Self::folder(directory);
-        write_secret(&folder.join(AUTHORITY), &authority.key_text(), KeyRing::of_process())?;
-        write_secret(&folder.join(IDENTITY), &identity.text(), KeyRing::of_process())
+        write_secret(&folder.join(AUTHORITY), &authority.key_text(), keys)?;
+        write_secret(&folder.join(IDENTITY), &identity.text(), keys)
     }
 
     /// Stores the id of the cluster.
@@ -391,7 +398,7 @@ mod tests {
     #[test]
     fn files_are_read_as_written() {
         let directory = tempfile::tempdir().expect("a folder");
-        assert!(MemberFiles::read(directory.path()).expect("readable").is_none());
+        assert!(MemberFiles::read(directory.path(), None).expect("readable").is_none());
         let credentials = Authority::create().and_then(Authority::into_credentials).expect("a member");
         let others = vec!["a:1".to_owned(), "b:2".to_owned()];
         let files = MemberFiles {
@@ -400,6 +407,7 @@ mod tests {
             address: "d:4".to_owned(),
             others,
             cluster: None,
+            keys: None,
         };
         files.write(directory.path()).expect("written");
         MemberFiles::note_others(directory.path(), &["c:3".to_owned()]).expect("written");
@@ -408,7 +416,7 @@ mod tests {
             MemberFiles::set_needs_copy(directory.path(), needs_copy).expect("written");
             assert_eq!(MemberFiles::needs_copy(directory.path()), needs_copy);
         }
-        let read = MemberFiles::read(directory.path()).expect("readable").expect("a member");
+        let read = MemberFiles::read(directory.path(), None).expect("readable").expect("a member");
         assert_eq!((read.number, read.credentials, read.others), (3, credentials, vec!["c:3".to_owned()]));
         assert!(!MemberFiles::has_left(directory.path()));
         let leaving = MemberFiles::begin_leaving(directory.path()).expect("written");

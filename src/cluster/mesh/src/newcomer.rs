@@ -176,6 +176,7 @@ mod tests {
             address: addresses[1].clone(),
             others: Vec::new(),
             cluster: None,
+            keys: None,
         };
         files.write(&folder.path().join("1")).expect("written");
         assert_eq!(first.count(&addresses), census(1, true));

@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use photondb_seal::private;
+use photondb_seal::{KeyRing, private};
 
 use crate::error::ClusterError;
 use crate::files::MemberFiles;
@@ -28,8 +28,8 @@ pub fn is_copying(directory: &Path) -> bool {
 }
 
 /// Copies the data of the leader into a folder of its own. Must not be called within a runtime.
-pub fn prepare_copy(directory: &Path) -> Result<(), ClusterError> {
-    let files = MemberFiles::read(directory)?.ok_or(ClusterError::NoLeader)?;
+pub fn prepare_copy(directory: &Path, keys: Option<&KeyRing>) -> Result<(), ClusterError> {
+    let files = MemberFiles::read(directory, keys)?.ok_or(ClusterError::NoLeader)?;
     let next = folder(directory);
     let arriving = MemberFiles::folder(&next);
     private::create_subdirectories(&arriving)

@@ -9,6 +9,7 @@ use std::thread;
 use std::time::SystemTime;
 
 use photondb_replica::{Repair, Replica};
+use photondb_storage::encryption_keys;
 
 use crate::error::ClusterError;
 use crate::files::MemberFiles;
@@ -106,8 +107,9 @@ pub fn begin_repair(directory: &Path, files: &MemberFiles) -> Result<Option<Repa
 
 /// Repairs the running server of a directory, after the checks of [`plan_repair`]. Must not be called within a runtime.
 pub fn repair_running(directory: &Path, replica: &Replica) -> Result<(), ClusterError> {
-    let mut files =
-        MemberFiles::read(directory)?.ok_or_else(|| refused("the files of this server are missing"))?;
+    let keys = encryption_keys(replica.engine().snapshot().as_ref());
+    let mut files = MemberFiles::read(directory, keys.as_ref())?
+        .ok_or_else(|| refused("the files of this server are missing"))?;
     let plan = plan_repair(directory, &files, None)?;
     plan.request(directory, &files, true)?;
     let repair = plan.repair;

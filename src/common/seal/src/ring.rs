@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use crate::key::{KEY_BYTES, Key, OVERHEAD_BYTES};
 use crate::stream::MAGIC;
@@ -12,8 +12,6 @@ use crate::stream::MAGIC;
 pub const WRAPPED_KEY_BYTES: usize = KEY_BYTES + OVERHEAD_BYTES;
 const WRAPPING: &[u8] = b"key";
 const FILE_BYTES_MAX: u64 = 1 << 20;
-
-static OF_PROCESS: OnceLock<KeyRing> = OnceLock::new();
 
 /// The keys of a key file. The first one seals, and all of them open.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,8 +54,7 @@ impl KeyRing {
     /// Writes the keys in the form of a key file, for a child process. The original may be a pipe, or may have changed.
     pub fn export(&self, out: &mut dyn io::Write) -> io::Result<()> {
         for key in self.keys.iter() {
-            key.as_bytes().iter().try_for_each(|byte| write!(out, "{byte:02x}"))?;
-            writeln!(out)?;
+            writeln!(out, "{}", hex::encode(key.as_bytes()))?;
         }
         Ok(())
     }
@@ -65,18 +62,6 @@ impl KeyRing {
     /// Puts a random key before those of a file, atomically, or creates the file. Returns the number of its keys.
     pub fn add_key(path: &Path) -> io::Result<usize> {
         prepend_key(&resolved(path)?).map_err(|error| unusable(path, &error))
-    }
-
-    /// Makes these the keys of all directories and backups that this process opens without naming others, so that no part of
-    /// a server can forget them. Only the first call has an effect.
-    pub fn install(self) {
-        crate::seal_temporary_files();
-        OF_PROCESS.get_or_init(|| self);
-    }
-
-    /// The [installed](Self::install) keys.
-    pub fn of_process() -> Option<&'static Self> {
-        OF_PROCESS.get()
     }
 
     /// Fails if the key file is inside a directory, because it would be stolen with that.
@@ -142,15 +127,9 @@ fn read_limited(path: &Path) -> io::Result<Vec<u8>> {
 
 /// The text of a file as editors and shells save it, with `\n` between its lines.
 fn decode(bytes: &[u8]) -> String {
-    let wide = |unit: fn([u8; 2]) -> u16| {
-        String::from_utf16_lossy(&bytes.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>())
-    };
-    let text = match bytes {
-        [0xff, 0xfe, ..] | [_, 0, ..] => wide(u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, ..] => wide(u16::from_be_bytes),
-        _ => String::from_utf8_lossy(bytes).into_owned(),
-    };
-    text.replace('\u{feff}', "").replace("\r\n", "\n").replace('\r', "\n")
+    // Invalid bytes are harmless in a comment, and make any other line invalid.
+    let (text, ..) = encoding_rs::UTF_8.decode(bytes);
+    text.replace("\r\n", "\n").replace('\r', "\n")
 }
 
 fn parse_lines(text: &str) -> io::Result<Vec<Key>> {
@@ -166,9 +145,7 @@ fn parse_lines(text: &str) -> io::Result<Vec<Key>> {
 }
 
 fn parse_key(text: &str) -> Option<Key> {
-    let digits: Vec<u32> = text.chars().map(|digit| digit.to_digit(16)).collect::<Option<_>>()?;
-    let (pairs, []) = digits.as_chunks() else { return None };
-    Key::from_bytes(&pairs.iter().map(|[high, low]| (high << 4 | low) as u8).collect::<Vec<_>>())
+    Key::from_bytes(&hex::decode(text).ok()?)
 }
 
 fn resolved(path: &Path) -> io::Result<PathBuf> {
@@ -202,7 +179,7 @@ fn prepend_key(path: &Path) -> io::Result<usize> {
         }
     };
     let count = parse_lines(&old)?.len() + 1;
-    let digits: String = Key::random().as_bytes().iter().map(|byte| format!("{byte:02x}")).collect();
+    let digits = hex::encode(Key::random().as_bytes());
     write!(draft, "{digits}\n{old}")?;
     draft.as_file().sync_all()?;
     draft.persist(path)?;

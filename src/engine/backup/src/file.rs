@@ -86,7 +86,7 @@ impl BackupFile {
             idle_until_ms: listed.idle_until_ms,
             later_position: listed.later_position,
             location: location.clone(),
-            keys: KeyRing::of_process().cloned(),
+            keys: None,
         })
     }
 

@@ -6,9 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use photondb_base::LogPosition;
-use photondb_storage::{
-    Batch, Disk, DiskEngine, Engine, OpenOptions, RealDisk, check_key_file, load, with_keys,
-};
+use photondb_storage::{Batch, Disk, DiskEngine, Engine, OpenOptions, RealDisk, check_key_file, load};
 
 use crate::clock_check::{Boundary, Setback, check_clock};
 use crate::error::BackupError;
@@ -80,13 +78,13 @@ pub fn restore_directory(
         base.read()?;
     }
     // The lock keeps servers and other restores out until the end.
-    let _lock = RealDisk::open_to_fill(directory)?;
+    let _lock = RealDisk::open_to_fill(directory, keys)?;
     let unfinished = directory.join(RealDisk::RESTORING);
     for path in leftovers(directory)? {
         remove(&path)?;
     }
     let restored = {
-        let disk = with_keys(Arc::new(RealDisk::open(&unfinished)?), keys);
+        let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(&unfinished, keys)?);
         let result = restore(plan, &disk, on_progress);
         if result.is_err() {
             drop(disk);

@@ -215,7 +215,7 @@ impl BackupSet {
         self
     }
 
-    /// Reads its files with these keys instead of those of the process. They also encrypt what is restored.
+    /// Reads its files with these keys. They also encrypt what is restored.
     #[must_use]
     pub fn with_keys(mut self, keys: Option<&KeyRing>) -> Self {
         for file in &mut self.files {

@@ -35,9 +35,7 @@ pub trait BackupSource {
     fn next_piece(&mut self) -> Result<Option<Bytes>, BackupError>;
 
     /// The keys with which [`take`] encrypts the pieces.
-    fn keys(&self) -> Option<KeyRing> {
-        KeyRing::of_process().cloned()
-    }
+    fn keys(&self) -> Option<KeyRing>;
 }
 
 /// Backs up an engine in this process.

@@ -31,7 +31,10 @@ fn main() -> Result<(), StorageError> {
         return Ok(());
     }
     let options = || -> Result<OpenOptions, StorageError> {
-        Ok(OpenOptions { cache_bytes_max: 512 << 20, ..OpenOptions::new(Arc::new(RealDisk::open(&path)?)) })
+        Ok(OpenOptions {
+            cache_bytes_max: 512 << 20,
+            ..OpenOptions::new(Arc::new(RealDisk::open(&path, None)?))
+        })
     };
     let engine = DiskEngine::open(options()?)?;
     writes(&engine)?;

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use photondb_seal::Key;
+use photondb_seal::{Key, KeyRing};
 
 use crate::disk::{Disk, DiskFile, RealDisk};
 use crate::error::StorageError;
@@ -46,8 +46,8 @@ pub struct CheckReport {
 }
 
 /// Checks the data directory at a path. No other process may have it open.
-pub fn check(directory: impl AsRef<Path>) -> Result<CheckReport, StorageError> {
-    check_disk(&RealDisk::open_to_check(directory)?)
+pub fn check(directory: impl AsRef<Path>, keys: Option<&KeyRing>) -> Result<CheckReport, StorageError> {
+    check_disk(&RealDisk::open_to_check(directory, keys)?)
 }
 
 /// Checks a disk without changing it. Returns an error if it cannot be checked at all.

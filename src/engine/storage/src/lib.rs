@@ -130,6 +130,7 @@ pub use open_options::OpenOptions;
 pub use page::StoredValue;
 pub use pending::{Entries, PendingWrites};
 pub use photondb_base::{LogPosition, TreeId};
+pub use photondb_seal::KeyRing;
 pub use poison::Poison;
 pub use pushes::{last_pushed, pushed_number};
 pub use range::{Direction, KeyRange};

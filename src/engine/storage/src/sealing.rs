@@ -46,13 +46,13 @@ pub fn encryption_keys(snapshot: &dyn Snapshot) -> Option<KeyRing> {
     Some(View::behind(snapshot).store.as_ref()?.data_key.as_ref()?.ring.clone())
 }
 
-/// Fails if the keys of this process do not fit the data in a directory. Changes nothing, and ignores damage.
-pub fn check_encryption_keys(directory: &Path) -> Result<(), StorageError> {
-    check_key_file(KeyRing::of_process(), directory)?;
+/// Fails if keys, or their absence, do not fit the data in a directory. Changes nothing, and ignores damage.
+pub fn check_encryption_keys(directory: &Path, keys: Option<&KeyRing>) -> Result<(), StorageError> {
+    check_key_file(keys, directory)?;
     if !directory.join(DATA).exists() {
         return Ok(());
     }
-    let disk = RealDisk::locked(directory, None, true)?;
+    let disk = RealDisk::locked(directory, keys, None, true)?;
     let file = disk.open(DATA).map_err(|error| StorageError::io(DATA, "open", error))?;
     match Superblock::find(&*file, disk.keys()) {
         Ok(_) | Err(StorageError::Corrupt { .. }) => Ok(()),

@@ -12,7 +12,7 @@ fn writes_continue_without_free_file_descriptors() {
     let limit = Rlimit { current: Some(256), ..getrlimit(Resource::Nofile) };
     setrlimit(Resource::Nofile, limit).unwrap();
     let directory = tempfile::tempdir().unwrap();
-    let disk = Arc::new(RealDisk::open(directory.path()).unwrap());
+    let disk = Arc::new(RealDisk::open(directory.path(), None).unwrap());
     let engine =
         DiskEngine::open(OpenOptions { wal_segment_bytes: 16 * 1024, ..OpenOptions::new(disk) }).unwrap();
     let put = |n: u32| {

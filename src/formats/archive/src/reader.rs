@@ -55,10 +55,11 @@ pub struct ArchivedTable {
 }
 
 impl Archive {
-    /// Opens an archive, which the keys of the process may have sealed, and reads its list of tables.
-    pub fn open(path: &Path) -> Result<Self, ArchiveError> {
+    /// Opens an archive, which some keys may have sealed, and reads its list of tables.
+    pub fn open(path: &Path, keys: Option<&KeyRing>) -> Result<Self, ArchiveError> {
         let file: PathBuf = path.to_owned();
-        Self::read(path.display().to_string(), move || open_file(&file, KeyRing::of_process()))
+        let keys = keys.cloned();
+        Self::read(path.display().to_string(), move || open_file(&file, keys.as_ref()))
     }
 
     /// Opens the archive that `open` returns. `name` is its name for errors. It is read once for

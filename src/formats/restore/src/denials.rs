@@ -1,7 +1,7 @@
 //! The permissions that are denied on tables and databases. Without them, a copy would be open to users with a role or a
 //! wider grant.
 
-use photondb_catalog::{APP, SYSTEM_DATABASE};
+use photondb_catalog::{APP, SYSTEM_DATABASE, app_user_row};
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_reql::TermType;
@@ -137,6 +137,6 @@ pub(crate) fn grant<S: Server>(
 /// The write that creates the user whom all accounts share. Nobody learns its password.
 pub fn app_user_creation() -> Term {
     let password = Term::call(TermType::Uuid, &[], &[]);
-    let row = Term::object(&[("id", APP.into()), ("password", password), ("role", "user".into())]);
+    let row = Term::object(&app_user_row(password));
     Term::db(SYSTEM_DATABASE).table_of("users").insert(row)
 }

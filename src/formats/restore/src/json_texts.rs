@@ -37,11 +37,6 @@ impl JsonTexts {
         table.with(JSON_TEXTS, Datum::String(self.field.clone()))
     }
 
-    /// A query that only fails if the server cannot read texts.
-    pub fn probe() -> Term {
-        builtin("jsonText", &[Datum::Null.into()])
-    }
-
     /// Makes a query return its documents with their texts.
     pub fn select(&self, documents: &Term) -> Term {
         documents.map(Term::function(|row| {

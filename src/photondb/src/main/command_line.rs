@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use clap::builder::FalseyValueParser;
-use clap::{Args, Parser, Subcommand, ValueEnum};
-use photondb::{CacheSize, LogKeep, MemorySize};
+use clap::{Args, Parser, Subcommand, ValueEnum, ValueHint};
+use photondb::{CacheSize, KeyRing, LogKeep, MemorySize};
 
 use crate::access::account::{self, AccountArguments};
 use crate::access::key::{self, KeyArguments};
@@ -29,6 +29,7 @@ use crate::admin::{self, AdminArguments};
 use crate::changes::{self, ChangesArguments};
 use crate::command_error::EXIT_CODES;
 use crate::config::{self, ConfigArguments};
+use crate::data_directory::{KEY_FILE, KeyFile, Keys};
 use crate::mcp::{self, McpArguments};
 use crate::operator::{self, OperatorArguments};
 use crate::plugin::{self, PluginArguments};
@@ -165,6 +166,8 @@ pub enum Command {
         /// missing or damaged, so that a server can work with the remaining data
         #[arg(long)]
         accept_loss: bool,
+        #[command(flatten)]
+        keys: Keys,
     },
     /// Create a data directory without serving it
     #[command(after_help = with_exit_codes(create::EXAMPLES))]
@@ -286,9 +289,10 @@ pub struct ServeArguments {
     pub directory: PathBuf,
 
     /// File with the keys that encrypt data directories and backups; see `photondb encryption`
-    #[arg(id = "encryption_key_file", long = "encryption-key-file", value_name = "FILE")]
+    #[arg(id = KEY_FILE, long = "encryption-key-file", value_name = "FILE")]
     #[arg(env = "PHOTONDB_ENCRYPTION_KEY_FILE", global = true)]
-    _encryption_key_file: Option<PathBuf>,
+    #[arg(value_parser = KeyFile::parser(), value_hint = ValueHint::AnyPath)]
+    key_file: Option<KeyFile>,
 
     /// Keep all data in memory instead of a directory, for caches and tests. It is lost when the server stops
     #[arg(long, env = "PHOTONDB_IN_MEMORY", value_parser = FalseyValueParser::new())]
@@ -515,6 +519,13 @@ pub struct ServeArguments {
 
     #[command(flatten)]
     pub rethinkdb: RethinkDbArguments,
+}
+
+impl ServeArguments {
+    /// The keys of the data directory, if it is encrypted.
+    pub fn keys(&self) -> Option<&KeyRing> {
+        self.key_file.as_ref()?.keys()
+    }
 }
 
 /// The format of log messages.

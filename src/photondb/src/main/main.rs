@@ -8,6 +8,7 @@ mod command_error;
 mod command_line;
 mod config;
 mod confirm;
+mod data_directory;
 mod file_size_limit;
 mod mcp;
 mod mistakes;
@@ -73,8 +74,6 @@ fn main() -> ExitCode {
     photondb_files::enable_parquet(photondb_parquet::open);
     let words: Vec<OsString> = std::env::args_os().collect();
     if words.get(1).is_some_and(|word| word == backup::trial_process::ARGUMENT) {
-        #[cfg(feature = "sql")]
-        photondb_server::cold::install(std::sync::Arc::new(photondb_cold::ParquetStores::default()), None);
         return backup::trial_process::run();
     }
     photondb_server::ProcessFacts::publish_arguments(words.iter().map(|word| word.to_string_lossy().into()));
@@ -86,7 +85,7 @@ fn main() -> ExitCode {
         Ok(matches) => matches,
         Err(error) => mistakes::with_advice(error, &command, &words).exit(),
     };
-    if let Err(error) = encryption::install_keys(&matches) {
+    if let Err(error) = encryption::read_keys(&matches) {
         return command_error::print(&error);
     }
     match CommandLine::from_arg_matches(&matches) {
@@ -95,29 +94,15 @@ fn main() -> ExitCode {
     }
 }
 
-/// Lets every command that opens a data directory use Parquet files.
-#[cfg(feature = "sql")]
-fn install_cold_tier(command_line: &CommandLine) {
-    let storage_root = match &command_line.command {
-        None => command_line.serve.storage_root.clone(),
-        Some(Command::Serve(arguments)) => arguments.storage_root.clone(),
-        Some(_) => None,
-    };
-    photondb_server::cold::install(
-        std::sync::Arc::new(photondb_cold::ParquetStores::default()),
-        storage_root,
-    );
-}
-
 /// Runs the command of the command line.
 fn run(command_line: CommandLine, words: &[OsString]) -> ExitCode {
-    #[cfg(feature = "sql")]
-    install_cold_tier(&command_line);
     match command_line.command {
         None => serve::run(command_line.serve),
         Some(Command::Serve(arguments)) => serve::run(*arguments),
         Some(Command::Proxy(arguments)) => proxy::run(&arguments),
-        Some(Command::Check { directory, accept_loss }) => check::run(&directory, accept_loss),
+        Some(Command::Check { directory, accept_loss, keys }) => {
+            check::run(&directory, keys.get(), accept_loss)
+        }
         Some(Command::Create(arguments)) => create::run(&arguments),
         Some(Command::Query(arguments)) => query::run(&arguments),
         Some(Command::Repl(arguments)) => repl::run(&arguments),

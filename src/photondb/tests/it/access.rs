@@ -14,8 +14,8 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 use tokio::sync::watch;
 
-fn with_limits(options: AccessOptions) -> Fixture {
-    Fixture::start_prepared(&DatabaseOptions::in_memory(), |database| database.set_access(options))
+fn with_limits(access: AccessOptions) -> Fixture {
+    Fixture::start_with(&DatabaseOptions { access, ..DatabaseOptions::in_memory() })
 }
 
 fn limit<S>(max: u32) -> Vec<Limit<S>> {
@@ -117,13 +117,8 @@ fn queries_of_a_user_are_limited() {
 
 #[test]
 fn the_audit_log_contains_the_author_of_each_change() {
-    let start = |is_on: bool| {
-        Fixture::start_prepared(&DatabaseOptions::in_memory(), |database| {
-            if is_on {
-                database.turn_on_audit_log();
-            }
-        })
-    };
+    let start =
+        |audit_log| Fixture::start_with(&DatabaseOptions { audit_log, ..DatabaseOptions::in_memory() });
     let events = |server: &Fixture| {
         let query = "r.db('rethinkdb').table('audit_log').orderBy('id').pluck('event', 'user', 'message')";
         let rows = server.database.run(query).expect("reads");

@@ -273,7 +273,7 @@ fn killed_dumps_leave_no_files() {
         assert!(names.iter().all(|name| name == "a.tar.gz"), "{names:?}");
         // If the file exists, it must be complete.
         if !names.is_empty() {
-            photondb_archive::Archive::open(&folder.path().join("a.tar.gz")).expect("is an archive");
+            photondb_archive::Archive::open(&folder.path().join("a.tar.gz"), None).expect("is an archive");
             std::fs::remove_file(folder.path().join("a.tar.gz")).expect("removes");
         }
     }
@@ -289,6 +289,7 @@ fn dumps_can_be_written_to_the_standard_output() {
     let output = support::binary(folder.path(), &["dump", "-f", "-", "-c", &address]).output().expect("runs");
     assert!(output.status.success());
     std::fs::write(folder.path().join("a.tar.gz"), output.stdout).expect("writes");
-    let archive = photondb_archive::Archive::open(&folder.path().join("a.tar.gz")).expect("is an archive");
+    let archive =
+        photondb_archive::Archive::open(&folder.path().join("a.tar.gz"), None).expect("is an archive");
     assert_eq!(archive.tables().len(), 3);
 }

@@ -1,6 +1,10 @@
 //! An encrypted database in a program.
 
-use photondb::{Database, DatabaseOptions, Datum, restore_backup, restore_encrypted_backup};
+use photondb::{
+    ClusterMember, ClusterOptions, Database, DatabaseOptions, Datum, KeyRing, restore_backup,
+    restore_encrypted_backup,
+};
+use photondb_storage::check_encryption_keys;
 
 #[test]
 fn its_directory_and_its_backups_need_the_key_but_other_databases_do_not() {
@@ -28,4 +32,29 @@ fn its_directory_and_its_backups_need_the_key_but_other_databases_do_not() {
     }
     let copy = Database::open_encrypted(&options("copy"), path("keys")).expect("opens");
     assert_eq!(copy.run("r.table('t')('id')").expect("runs"), [Datum::from("planted")]);
+}
+
+#[test]
+fn each_member_of_a_process_has_its_own_keys() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let keys =
+        [None, Some(b'1'), Some(b'2')].map(|digit| Some(KeyRing::parse(&[digit?; 64]).expect("a key")));
+    let open = |number: usize, keys: &Option<KeyRing>| {
+        let directory = folder.path().join(number.to_string());
+        let options =
+            DatabaseOptions { encryption_keys: keys.clone(), ..DatabaseOptions::directory(directory) };
+        ClusterMember::open(&options, &ClusterOptions::new(0, "127.0.0.1")).map(drop)
+    };
+
+    for (number, own) in keys.iter().enumerate() {
+        open(number, own).expect("it founds a cluster");
+
+        let cluster = folder.path().join(format!("{number}/cluster"));
+        let authority = std::fs::read(cluster.join("authority-key")).expect("a file");
+        assert_eq!(photondb_seal::is_sealed(&authority), own.is_some());
+        for tried in &keys {
+            assert_eq!(check_encryption_keys(&cluster.join("log"), tried.as_ref()).is_ok(), tried == own);
+            assert_eq!(open(number, tried).is_ok(), tried == own);
+        }
+    }
 }

@@ -52,12 +52,12 @@ fn pages_are_streamed_and_failures_are_errors() {
 
 #[test]
 fn private_addresses_can_be_forbidden() {
-    let database = Database::open(&DatabaseOptions::in_memory()).expect("it opens");
+    let open = |http_term_public_only| {
+        Database::open(&DatabaseOptions { http_term_public_only, ..DatabaseOptions::in_memory() })
+            .expect("it opens")
+    };
     let query = format!("r.http('{}/3')", start());
-    assert!(database.run(&query).is_ok());
-    database.set_http_term_public_only(true);
-    let error = database.run(&query).expect_err("this machine is private").to_string();
+    assert!(open(false).run(&query).is_ok());
+    let error = open(true).run(&query).expect_err("this machine is private").to_string();
     assert!(error.contains("private address"), "{error}");
-    database.set_http_term_public_only(false);
-    assert!(database.run(&query).is_ok());
 }

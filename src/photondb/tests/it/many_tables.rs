@@ -27,7 +27,7 @@ fn names(database: &Database) -> Vec<String> {
 
 /// Whether the last stop has written the table directory.
 fn is_listed(path: &Path) -> bool {
-    let disk = Arc::new(RealDisk::open(path).expect("opens"));
+    let disk = Arc::new(RealDisk::open(path, None).expect("opens"));
     let engine = DiskEngine::open(OpenOptions::new(disk)).expect("opens");
     engine.snapshot().get(TreeId(0), &[0, 1]).expect("reads").is_some()
 }

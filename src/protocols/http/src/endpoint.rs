@@ -61,7 +61,7 @@ impl Shared {
             options,
             sessions: Sessions::new(server.clone()),
             cursors: Cursors::default(),
-            live: Arc::new(LiveFeeds::new(server.context.process.capacity.read().lost_feeds_max)),
+            live: Arc::new(LiveFeeds::new(server.context.process.capacity.lost_feeds_max)),
             requests: Arc::new(Semaphore::new(REQUESTS_MAX)),
             answers: Answers::default(),
             #[cfg(feature = "graphql")]

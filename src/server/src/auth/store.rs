@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 
 use photondb_base::Cancel;
-use photondb_catalog::{ADMIN, APP, AUTH_DATABASE, Principal, State};
+use photondb_catalog::{ADMIN, APP, AUTH_DATABASE, Principal, State, app_user_row};
 use photondb_datum::Datum;
 use photondb_datum::key::encode_primary;
 pub(crate) use photondb_exec::INTERNAL_CLIENT;
@@ -14,7 +14,7 @@ use photondb_reql::{READ_MODE, ReqlError, SERIALIZABLE, TermType};
 use photondb_storage::Engine;
 use photondb_table::ReadMode;
 
-use super::{hex, random_bytes};
+use super::random_bytes;
 use crate::context::Context;
 use crate::database::OpenDatabase;
 use crate::protocol::{ClientQuery, ClientSession, Identity, QueryAnswer};
@@ -149,10 +149,8 @@ impl AuthStore {
             }
             SetupStep::IndexWait(table) => self.run(&format!("r.table('{table}').indexWait()"), &[]).await,
             SetupStep::App => {
-                // The password is discarded, so only keys and tokens act as this user.
-                let password = Datum::string(hex(&random_bytes::<32>()));
-                let user =
-                    Datum::object([("id", APP.into()), ("password", password), ("role", "user".into())]);
+                let password = Datum::string(hex::encode(random_bytes::<32>()));
+                let user = Datum::object(app_user_row(password));
                 self.write("user => r.db('rethinkdb').table('users').insert(user)", &[user]).await
             }
         }

@@ -1,8 +1,9 @@
-//! Gives the databases of this process the stores of the program.
+//! Gives a database the stores of its options.
 
+use std::fmt;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf, absolute};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_catalog::stored_storage;
@@ -11,25 +12,42 @@ use photondb_storage::cold::{self, ColdSource};
 use photondb_storage::{Engine, Snapshot, StorageError, TreeId};
 use photondb_table::cold::{ColdError, ColdStores, Ledger, Storages};
 
-use crate::database::Place;
+use crate::database::DatabaseOptions;
 
 /// The default storage root, in the data directory.
 const DEFAULT_ROOT: &str = "storage";
 /// The file in the data directory with the last storage root that was given, for commands that open it without a server.
 pub(super) const ROOT_FILE: &str = "storage-root";
 
-static INSTALLED: OnceLock<(Arc<dyn ColdStores>, Option<PathBuf>)> = OnceLock::new();
-
-/// Gives a cold tier to the databases that this process opens from now on. Only the first call has an effect.
-pub fn install(stores: Arc<dyn ColdStores>, storage_root: Option<PathBuf>) {
-    INSTALLED.get_or_init(|| (stores, storage_root));
+/// Where a database keeps its cold documents.
+#[derive(Clone)]
+pub struct ColdOptions {
+    /// Opens the storages.
+    pub stores: Arc<dyn ColdStores>,
+    /// The folder of local storages. By default it is the last one that was given, or `storage` in the data directory.
+    pub storage_root: Option<PathBuf>,
 }
 
-/// Lets an engine read the cold documents of its data directory. Fails if there are some, but no stores are installed.
-pub fn attach(engine: &dyn Engine, directory: Option<&Path>) -> Result<(), StorageError> {
+impl fmt::Debug for ColdOptions {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter
+            .debug_struct("ColdOptions")
+            .field("storage_root", &self.storage_root)
+            .finish_non_exhaustive()
+    }
+}
+
+/// Lets an engine read its cold documents. Fails if there are some, but the options have no stores.
+pub fn attach(engine: &dyn Engine, options: &DatabaseOptions) -> Result<(), StorageError> {
     let snapshot = engine.snapshot();
+    if options.is_copy {
+        // A flush would leave files behind.
+        cold::attach(snapshot.as_ref(), Arc::new(NoFiles));
+        return Ok(());
+    }
+
     let Err(missing) = Storages::of(snapshot.as_ref()) else { return Ok(()) };
-    let Some((stores, given)) = INSTALLED.get() else {
+    let Some(given) = &options.cold else {
         for ledger in Ledger::all(snapshot.as_ref())? {
             if ledger.totals(snapshot.as_ref())?.rows > 0 {
                 return Err(missing);
@@ -37,23 +55,11 @@ pub fn attach(engine: &dyn Engine, directory: Option<&Path>) -> Result<(), Stora
         }
         return Ok(());
     };
-    let root = storage_root(given.as_deref(), directory)
+
+    let root = storage_root(given.storage_root.as_deref(), options.place.directory())
         .map_err(|error| ColdError(format!("the storage root cannot be determined or stored: {error}")))?;
-    Storages::attach(snapshot.as_ref(), Arc::clone(stores), root, stored_storage);
+    Storages::attach(snapshot.as_ref(), Arc::clone(&given.stores), root, stored_storage);
     Ok(())
-}
-
-/// The same for the engine of a database.
-pub(crate) fn prepare(engine: &dyn Engine, place: &Place) -> Result<(), StorageError> {
-    match place {
-        Place::Directory(directory) => attach(engine, Some(directory)),
-        Place::Memory => attach(engine, None),
-    }
-}
-
-/// Keeps a temporary copy of a database from flushing, which would leave files behind. Call it before the database is opened.
-pub fn withhold(engine: &dyn Engine) {
-    cold::attach(engine.snapshot().as_ref(), Arc::new(NoFiles));
 }
 
 struct NoFiles;

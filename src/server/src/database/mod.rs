@@ -32,7 +32,7 @@ use thiserror::Error;
 pub use cache_size::{CacheSize, CacheSizeError, memory_bytes};
 pub use closer::Closer;
 pub use log_keep::{LogKeep, LogKeepError};
-pub use options::{DatabaseOptions, Place, open_engine, open_engine_with_keys};
+pub use options::{DatabaseOptions, Place, open_engine};
 pub use query_memory::{MemorySize, MemorySizeError, QueryMemory};
 pub use triggers::TriggerService;
 
@@ -86,8 +86,6 @@ pub struct OpenDatabase {
     pub sources: Arc<Sources>,
     /// The system tables.
     pub system_tables: Arc<SystemCatalog>,
-    /// The HTTP client for `r.http`.
-    pub fetcher: Arc<HttpFetcher>,
     /// The clock.
     pub clock: Arc<dyn Clock>,
     /// The directory for the temporary files of SQL, unless the database is in memory.
@@ -150,11 +148,12 @@ impl DatabaseOwner {
         role: DatabaseRole,
         open_tables: impl FnOnce(Arc<dyn Engine>, Arc<dyn Evaluator>, Arc<dyn Clock>) -> Arc<T>,
     ) -> Result<(Self, Arc<T>), OpenError> {
-        cold::prepare(engine.as_ref(), &options.place)?;
+        cold::attach(engine.as_ref(), options)?;
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::default());
         let plugins = open_plugins(process.extensions.get().cloned().unwrap_or_default(), &engine)?;
         let evaluator = Arc::new(StoredFunctions::with_plugins(Arc::clone(&clock), Arc::clone(&plugins)));
         let tables = open_tables(Arc::clone(&engine), evaluator, Arc::clone(&clock));
+        tables.track_with(Arc::clone(&process.tracker));
         let parts = Parts { engine, shards: tables.clone(), tables: tables.clone(), plugins, clock, process };
         Ok((Self::connect(parts, options, role)?, tables))
     }
@@ -217,15 +216,16 @@ impl DatabaseOwner {
         let system_tables = Arc::new(SystemCatalog::new(Arc::clone(&sources)));
         let feeds =
             Feeds::new(Arc::clone(&shards), Arc::clone(&clock)).with_row_tables(system_tables.clone());
-        let feeds = Arc::new(with_limits(feeds, &options.place, &process));
+        let feeds = Arc::new(with_limits(feeds, options));
         let fetcher = Arc::new(HttpFetcher::new(Arc::clone(&random)));
+        fetcher.set_public_only(options.http_term_public_only);
         let services = Services {
             catalog: Arc::clone(&catalog),
             shards,
             feeds: feeds.clone(),
             system_tables: system_tables.clone(),
             scripts: Arc::new(QuickJs),
-            fetcher: fetcher.clone(),
+            fetcher,
             clock: Arc::clone(&clock),
             random,
             memory: Arc::clone(&process.memory),
@@ -248,7 +248,6 @@ impl DatabaseOwner {
             feeds,
             sources,
             system_tables,
-            fetcher,
             clock,
             spill_directory: spill_directory(&options.place, is_single || is_read_replica),
             handles: Arc::clone(&closer.handles),
@@ -347,18 +346,17 @@ fn spill_space(place: &Place) -> Arc<dyn SpillSpace> {
 }
 
 /// Gives feeds their share of the memory, and temporary files if the database has a disk.
-fn with_limits(feeds: Feeds, place: &Place, process: &Arc<ProcessState>) -> Feeds {
+fn with_limits(feeds: Feeds, options: &DatabaseOptions) -> Feeds {
     let feeds = feeds.with_bytes_max(feed_bytes_max());
-    let Place::Directory(directory) = place.clone() else { return feeds };
+    let Place::Directory(directory) = options.place.clone() else { return feeds };
 
-    let process = Arc::downgrade(process);
+    let bytes_max = options.capacity.feed_spill_bytes_max;
     let limit = move |used_bytes: u64| {
-        let bytes_max = process.upgrade().map_or(0, |process| process.capacity.read().feed_spill_bytes_max);
         // Slow readers must not fill the disk that writers need.
         DiskSpace::measure(&directory)
             .map_or(bytes_max, |disk| bytes_max.min((disk.available_bytes + used_bytes) / 2))
     };
-    feeds.with_spill(spill_space(place), Box::new(limit))
+    feeds.with_spill(spill_space(&options.place), Box::new(limit))
 }
 
 /// The first database of a process removes the files that a killed one has left.

@@ -70,12 +70,16 @@ pub fn assert_agreed(judged: Result<Tally, String>) {
     );
 }
 
-/// A prepared database whose limits are no obstacle on a busy machine.
+/// The options of a database whose limits are no obstacle on a busy machine.
+fn wide_options() -> DatabaseOptions {
+    let mut restricted_limits = RestrictedLimits::default();
+    restricted_limits.duration_max = PATIENCE;
+    restricted_limits.rows_read_max = u64::from(u32::MAX);
+    DatabaseOptions { restricted_limits, ..DatabaseOptions::in_memory() }
+}
+
+/// A prepared database.
 fn embedded(database: Database, user: &'static str) -> Embedded {
-    let mut limits = RestrictedLimits::default();
-    limits.duration_max = PATIENCE;
-    limits.rows_read_max = u64::from(u32::MAX);
-    database.set_restricted_limits(limits);
     let mut subject = Embedded { database: Arc::new(database), user };
     prepare(&mut subject).expect("the tables are created");
     subject
@@ -89,7 +93,7 @@ fn readiness(subject: &Embedded) -> Vec<bool> {
 }
 
 fn with_ready_indexes(narrowing: Narrowing, seeds: (u64, u64)) {
-    let options = DatabaseOptions { narrowing, ..DatabaseOptions::in_memory() };
+    let options = DatabaseOptions { narrowing, ..wide_options() };
     let mut subject = embedded(Database::open(&options).expect("a database"), USER);
     let observer = subject.clone();
     let wait = || {
@@ -138,8 +142,8 @@ impl Evaluator for WithoutHiddenIndexes {
 
 #[test]
 fn rules_hold_without_their_hidden_indexes() {
-    let options = DatabaseOptions::in_memory();
-    let database = Database::open_with_tables(&options, |evaluator, clock| {
+    let options = wide_options();
+    let database = Database::open_on(Arc::new(MemoryEngine::new()), &options, |_, evaluator, clock| {
         let (engine, evaluator) = (Arc::new(MemoryEngine::new()), Arc::new(WithoutHiddenIndexes(evaluator)));
         Arc::new(LocalShards::new(engine, evaluator, clock, LocalShardsOptions::default()))
     });
@@ -165,7 +169,7 @@ fn rules_hold_through_a_follower() {
 
 #[test]
 fn a_user_without_rules_is_detected() {
-    let options = DatabaseOptions::in_memory();
+    let options = wide_options();
     let mut subject = embedded(Database::open(&options).expect("a database"), "admin");
     let mut scenario = Scenario::new(&options).expect("the copy is created");
     scenario.begin(&mut subject, 2).expect("the rules are stored");

@@ -443,8 +443,8 @@ fn backups_that_would_protect_nothing_are_refused() {
 
 /// Changes the stored bytes of the document with the field `planted`, behind the back of its table.
 fn alter_document(data: &Path, alter: fn(&mut Vec<u8>)) {
-    let engine =
-        DiskEngine::open(OpenOptions::new(Arc::new(RealDisk::open(data).expect("opens")))).expect("opens");
+    let engine = DiskEngine::open(OpenOptions::new(Arc::new(RealDisk::open(data, None).expect("opens"))))
+        .expect("opens");
     let snapshot = engine.snapshot();
     let mut batch = Batch::new();
     for (tree, _) in snapshot.trees().expect("trees") {

@@ -12,7 +12,7 @@ use crate::reql::{ask, connect, photondb};
 
 /// Removes the documents with "lost" in their primary keys, and their index entries, without regard to foreign keys.
 fn lose_parents(directory: &Path) {
-    let disk = Arc::new(RealDisk::open_existing(directory).expect("a directory"));
+    let disk = Arc::new(RealDisk::open_existing(directory, None).expect("a directory"));
     let engine = DiskEngine::open(OpenOptions::new(disk)).expect("it opens");
     let snapshot = engine.snapshot();
     let mut batch = Batch::new();

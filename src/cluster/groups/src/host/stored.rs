@@ -4,8 +4,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use photondb_base::GroupId;
 use photondb_replica::{LogTrees, ReplicaError, check_log};
-use photondb_storage::{DiskEngine, Engine, OpenOptions, RealDisk, StorageError};
+use photondb_storage::{DiskEngine, Engine, KeyRing, OpenOptions, RealDisk, StorageError};
 
 use crate::host::files::GroupFiles;
 
@@ -38,18 +39,18 @@ impl StoredGroups {
     }
 
     /// The groups whose replica has no Raft log, or one that does not fit its data.
-    pub fn without_log(&self) -> Result<Vec<u64>, ReplicaError> {
+    pub fn without_log(&self, keys: Option<&KeyRing>) -> Result<Vec<GroupId>, ReplicaError> {
         let shared = GroupFiles::shared(&self.folder).log_engines().pop();
-        let shared = shared.as_deref().map(open_to_check).transpose()?;
+        let shared = shared.as_deref().map(|log| open_to_check(log, keys)).transpose()?;
 
         let mut groups = Vec::new();
         for group in GroupFiles::list(&self.folder) {
             let files = GroupFiles::new(&self.folder, group);
             let Some(data) = files.data() else { continue };
             let (log, trees) = match (files.log_engines().pop(), &shared) {
-                (Some(own), _) => (open_to_check(&own)?, LogTrees::ALONE),
+                (Some(own), _) => (open_to_check(&own, keys)?, LogTrees::ALONE),
                 (None, Some(shared)) if !files.has_lost_log() => {
-                    (Arc::clone(shared), LogTrees::numbered(group))
+                    (Arc::clone(shared), LogTrees::numbered(group.0))
                 }
                 (None, _) => {
                     groups.push(group);
@@ -57,7 +58,7 @@ impl StoredGroups {
                 }
             };
 
-            match check_log(open_to_check(&data)?.as_ref(), log.as_ref(), trees) {
+            match check_log(open_to_check(&data, keys)?.as_ref(), log.as_ref(), trees) {
                 Err(ReplicaError::LogLost | ReplicaError::DataOlderThanLog) => groups.push(group),
                 result => result?,
             }
@@ -68,8 +69,8 @@ impl StoredGroups {
 }
 
 /// Opens an engine of a stopped server. It keeps its whole log, which incremental backups may need.
-pub fn open_to_check(folder: &Path) -> Result<Arc<dyn Engine>, StorageError> {
+pub fn open_to_check(folder: &Path, keys: Option<&KeyRing>) -> Result<Arc<dyn Engine>, StorageError> {
     let options =
-        OpenOptions { log_keep_bytes: u64::MAX, ..OpenOptions::new(RealDisk::open_to_check(folder)?) };
+        OpenOptions { log_keep_bytes: u64::MAX, ..OpenOptions::new(RealDisk::open_to_check(folder, keys)?) };
     Ok(Arc::new(DiskEngine::open(options)?))
 }

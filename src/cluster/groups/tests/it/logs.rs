@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
+use photondb_base::GroupId;
 use photondb_groups::StoredGroups;
 use photondb_replica::LogTrees;
 use photondb_storage::{Batch, Direction, DiskEngine, Engine, KeyRange, OpenOptions, RealDisk};
@@ -16,7 +17,7 @@ const ROWS: i32 = 20;
 
 fn open(directory: &Path) -> DiskEngine {
     fs::create_dir_all(directory).expect("a folder");
-    DiskEngine::open(OpenOptions::new(Arc::new(RealDisk::open(directory).expect("a disk"))))
+    DiskEngine::open(OpenOptions::new(Arc::new(RealDisk::open(directory, None).expect("a disk"))))
         .expect("an engine")
 }
 
@@ -71,7 +72,7 @@ fn the_logs_of_an_earlier_version_move_into_the_shared_one() {
     let (server, table) = with_rows_only_in_logs(|folder, table| {
         let shared = open(&folder.join("shared/log"));
         for group in table.layout.groups() {
-            let (from, to) = (LogTrees::numbered(group), LogTrees::ALONE);
+            let (from, to) = (LogTrees::numbered(group.0), LogTrees::ALONE);
             let mut batch = Batch::new();
             for (source, target) in [(from.entries, to.entries), (from.state, to.state)] {
                 let mut cursor = shared.snapshot().range(source, KeyRange::all(), Direction::Forward);
@@ -101,7 +102,7 @@ fn a_damaged_log_is_not_taken_for_an_empty_one_and_a_repair_keeps_the_data() {
         let length = fs::metadata(&file).expect("a file").len();
         fs::write(file, vec![0x55; length as usize]).expect("overwritten");
     });
-    let is_noted = |group: u64| server.groups_folder().join(format!("{group}/log-lost")).exists();
+    let is_noted = |group: GroupId| server.groups_folder().join(format!("{group}/log-lost")).exists();
     wait("all groups know of the loss", || table.layout.groups().all(is_noted));
     let kept = server.groups_folder().join("set-aside/shared-1/log/data");
     wait("the damaged log is kept", || fs::read(&kept).is_ok_and(|bytes| bytes.starts_with(&[0x55; 8])));
@@ -119,8 +120,8 @@ fn a_damaged_log_is_not_taken_for_an_empty_one_and_a_repair_keeps_the_data() {
 fn the_only_replica_does_not_start_without_its_log() {
     let elsewhere = TempDir::new().expect("a folder");
     let (server, table) = with_rows_only_in_logs(|folder, table| {
-        let without_log = || StoredGroups::new(folder.to_owned()).without_log().expect("it is checked");
-        assert_eq!(without_log(), [0; 0]);
+        let without_log = || StoredGroups::new(folder.to_owned()).without_log(None).expect("it is checked");
+        assert_eq!(without_log(), Vec::<GroupId>::new());
         replace_files(&folder.join("shared/log"), elsewhere.path());
         fs::remove_dir_all(folder.join("shared")).expect("removed");
         assert_eq!(without_log(), table.layout.groups().collect::<Vec<_>>());

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use photondb_base::{IndexId, LogPosition, LogPositions, SystemClock, SystemRandom, TableId};
+use photondb_base::{GroupId, IndexId, LogPosition, LogPositions, SystemClock, SystemRandom, TableId};
 use photondb_catalog::{
     Catalog, CatalogOptions, ClusterMember, DEFAULT_TAG, LEVEL, Replicas, ServerId, State, TableEdit,
     TableOptions,
@@ -123,7 +123,7 @@ impl Environment for TestEnvironment {
     }
 
     fn open_engine(&self, directory: &Path) -> Result<Arc<dyn Engine>, StorageError> {
-        let engine = DiskEngine::open(OpenOptions::new(Arc::new(RealDisk::open(directory)?)))?;
+        let engine = DiskEngine::open(OpenOptions::new(Arc::new(RealDisk::open(directory, None)?)))?;
         if self.root.mistake == Some(Mistake::ForgottenPrepared) && directory.ends_with("data") {
             let mut batch = Batch::new();
             batch.drop_tree(PREPARED);
@@ -229,12 +229,12 @@ impl Partitions for LeaderRouter {
     fn write(
         &self,
         table: &PartitionedTable,
-        parts: Vec<(u64, Bytes)>,
+        parts: Vec<(GroupId, Bytes)>,
     ) -> Vec<Result<PartSummary, TableError>> {
         self.inner.write(table, parts)
     }
 
-    fn forward(&self, table: &PartitionedTable, group: u64, op: Bytes) -> ForwardedWrite {
+    fn forward(&self, table: &PartitionedTable, group: GroupId, op: Bytes) -> ForwardedWrite {
         self.inner.forward(table, group, op)
     }
 
@@ -331,7 +331,7 @@ impl Server {
         let environment = TestEnvironment { root: Arc::clone(&root), leader: Arc::clone(&leader) };
         let groups = Groups::start(OWN, folder.path().join("groups"), Box::new(environment));
         let named_term = (root.mistake != Some(Mistake::UnnamedTerm)).then_some(term);
-        let router = LeaderRouter { inner: Router::new(&groups, named_term), root: Arc::clone(&root) };
+        let router = LeaderRouter { inner: groups.router(named_term), root: Arc::clone(&root) };
         let engine: Arc<dyn Engine> = Arc::clone(&root.engine) as _;
         let clock = Arc::new(SystemClock::default());
         let tables = LocalShards::new(
@@ -355,7 +355,7 @@ impl Server {
 
     /// The router of another server, which is not held back by the root's leader.
     pub fn router(&self) -> Router {
-        Router::new(&self.groups, None)
+        self.groups.router(None)
     }
 
     pub fn groups_folder(&self) -> PathBuf {

@@ -29,7 +29,7 @@ fn restore(mut set: BackupSet, moment: Moment) -> Result<Contents, BackupError> 
     fs::create_dir(volume.path().join("lost+found")).unwrap();
     set.restore_into(moment, volume.path(), &mut |_| true)?;
     assert!(volume.path().join("lost+found").is_dir());
-    Ok(contents(&DiskEngine::open(OpenOptions::new(Arc::new(RealDisk::open(volume.path())?)))?))
+    Ok(contents(&DiskEngine::open(OpenOptions::new(Arc::new(RealDisk::open(volume.path(), None)?)))?))
 }
 
 #[test]

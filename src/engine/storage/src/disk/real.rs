@@ -24,6 +24,7 @@ const SPARE_DESCRIPTORS: usize = 8;
 #[derive(Debug)]
 pub struct RealDisk {
     directory: PathBuf,
+    keys: Option<KeyRing>,
     /// Kept open, because a process without free file descriptors must still be able to sync the
     /// directory.
     handle: File,
@@ -62,16 +63,16 @@ impl RealDisk {
     pub const RESTORING: &str = "restoring";
 
     /// Opens and locks an existing directory.
-    pub fn open_existing(directory: impl AsRef<Path>) -> Result<Self, StorageError> {
+    pub fn open_existing(directory: impl AsRef<Path>, keys: Option<&KeyRing>) -> Result<Self, StorageError> {
         let name = directory.as_ref().display().to_string();
         fs::metadata(&directory).map_err(|error| StorageError::io(&name, "open", error))?;
-        Self::open(directory)
+        Self::open(directory, keys)
     }
 
     /// Opens a directory and locks it. Creates it if it does not exist. Refuses a directory with an
-    /// unfinished restore.
-    pub fn open(directory: impl AsRef<Path>) -> Result<Self, StorageError> {
-        let disk = Self::open_to_fill(directory)?;
+    /// unfinished restore. An engine encrypts what it stores there with `keys`, if there are some.
+    pub fn open(directory: impl AsRef<Path>, keys: Option<&KeyRing>) -> Result<Self, StorageError> {
+        let disk = Self::open_to_fill(directory, keys)?;
         if disk.directory.join(Self::RESTORING).is_dir() && !disk.directory.join(DATA).exists() {
             return Err(StorageError::Unfinished { directory: disk.directory.display().to_string() });
         }
@@ -79,10 +80,10 @@ impl RealDisk {
     }
 
     /// Like [`RealDisk::open`], for a restore, which fills the directory.
-    pub fn open_to_fill(directory: impl AsRef<Path>) -> Result<Self, StorageError> {
+    pub fn open_to_fill(directory: impl AsRef<Path>, keys: Option<&KeyRing>) -> Result<Self, StorageError> {
         let directory = directory.as_ref();
         let name = directory.display().to_string();
-        check_key_file(KeyRing::of_process(), directory)?;
+        check_key_file(keys, directory)?;
         create_directory(directory).map_err(|error| StorageError::io(&name, "create", error))?;
         let lock = private::file_options(directory)
             .read(true)
@@ -90,14 +91,17 @@ impl RealDisk {
             .truncate(false)
             .open(directory.join(LOCK))
             .map_err(|error| StorageError::io(LOCK, "open", error))?;
-        Self::locked(directory, Some(lock), false)
+        Self::locked(directory, keys, Some(lock), false)
     }
 
     /// Opens a directory for a check. If it cannot be written to, such as a mounted snapshot, it is
     /// opened for reading, and changes stay in memory.
-    pub fn open_to_check(directory: impl AsRef<Path>) -> Result<Arc<dyn Disk>, StorageError> {
+    pub fn open_to_check(
+        directory: impl AsRef<Path>,
+        keys: Option<&KeyRing>,
+    ) -> Result<Arc<dyn Disk>, StorageError> {
         let directory = directory.as_ref();
-        match Self::open_existing(directory) {
+        match Self::open_existing(directory, keys) {
             Err(StorageError::Io { file, source, .. }) if file == LOCK && is_not_writable(&source) => {}
             other => return Ok(Arc::new(other?)),
         }
@@ -107,11 +111,12 @@ impl RealDisk {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(error) => return Err(StorageError::io(LOCK, "open", error)),
         };
-        Ok(Arc::new(ScratchDisk::new(Arc::new(Self::locked(directory, lock, true)?))))
+        Ok(Arc::new(ScratchDisk::new(Arc::new(Self::locked(directory, keys, lock, true)?))))
     }
 
     pub(crate) fn locked(
         directory: &Path,
+        keys: Option<&KeyRing>,
         lock: Option<File>,
         is_read_only: bool,
     ) -> Result<Self, StorageError> {
@@ -124,6 +129,7 @@ impl RealDisk {
         let handle = File::open(directory).map_err(|error| StorageError::io(&name, "open", error))?;
         let disk = Self {
             directory: directory.to_path_buf(),
+            keys: keys.cloned(),
             handle,
             lock: Mutex::new(lock),
             gate: Arc::default(),
@@ -219,7 +225,7 @@ fn is_out_of_descriptors(error: &io::Error) -> bool {
 
 impl Disk for RealDisk {
     fn keys(&self) -> Option<&KeyRing> {
-        KeyRing::of_process()
+        self.keys.as_ref()
     }
 
     fn open(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {

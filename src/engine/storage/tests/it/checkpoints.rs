@@ -49,7 +49,7 @@ fn idle_engine_writes_a_checkpoint() {
         checkpoint_idle_ms: 20,
         log_keep_bytes: 0,
         wal_segment_bytes: 64 * 1024,
-        ..OpenOptions::new(Arc::new(RealDisk::open(directory.path()).unwrap()))
+        ..OpenOptions::new(Arc::new(RealDisk::open(directory.path(), None).unwrap()))
     };
     let engine = DiskEngine::open(options).unwrap();
     for number in 0..2000 {
@@ -70,7 +70,7 @@ fn idle_engine_writes_a_checkpoint() {
 #[test]
 fn borrowed_values_do_not_change_with_their_leaf() {
     let directory = tempfile::tempdir().unwrap();
-    let disk = Arc::new(RealDisk::open(directory.path()).unwrap());
+    let disk = Arc::new(RealDisk::open(directory.path(), None).unwrap());
     let engine = DiskEngine::open(OpenOptions { checkpoint_idle_ms: 0, ..OpenOptions::new(disk) }).unwrap();
     for number in 0..50 {
         put(&engine, number, &[1; 60]);
@@ -163,7 +163,7 @@ fn idle_engine_compacts() {
     let options = OpenOptions {
         checkpoint_idle_ms: 20,
         compact_lost_bytes: 64 * 1024,
-        ..OpenOptions::new(Arc::new(RealDisk::open(directory.path()).unwrap()))
+        ..OpenOptions::new(Arc::new(RealDisk::open(directory.path(), None).unwrap()))
     };
     let engine = DiskEngine::open(options).unwrap();
     scatter(&engine);
@@ -179,7 +179,7 @@ fn compaction_uses_memory_of_the_page_cache() {
         cache_bytes_max: 4 << 20,
         checkpoint_idle_ms: 20,
         compact_lost_bytes: 64 * 1024,
-        ..OpenOptions::new(Arc::new(RealDisk::open(directory.path()).unwrap()))
+        ..OpenOptions::new(Arc::new(RealDisk::open(directory.path(), None).unwrap()))
     };
     let bound = options.cache_bytes_max + options.cache_bytes_max / 8;
     let engine = DiskEngine::open(options).unwrap();
@@ -204,7 +204,7 @@ fn compaction_uses_memory_of_the_page_cache() {
 fn waiting_commits_respect_the_limit_together() {
     const THREADS: u64 = 12;
     let directory = tempfile::tempdir().unwrap();
-    let disk = Arc::new(RealDisk::open(directory.path()).unwrap());
+    let disk = Arc::new(RealDisk::open(directory.path(), None).unwrap());
     let options = OpenOptions { cache_bytes_max: 8 << 20, ..OpenOptions::new(disk) };
     // The commit that exceeds the bound changes a leaf for each of its entries, and most nodes
     // above.

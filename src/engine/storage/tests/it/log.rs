@@ -140,7 +140,7 @@ fn threads_wait_for_the_writes_of_others() {
     let directory = tempfile::tempdir().unwrap();
     let options = || OpenOptions {
         wal_segment_bytes: 64 * 1024,
-        ..OpenOptions::new(Arc::new(RealDisk::open(directory.path()).unwrap()))
+        ..OpenOptions::new(Arc::new(RealDisk::open(directory.path(), None).unwrap()))
     };
     let engine = DiskEngine::open(options()).unwrap();
     let calls = Arc::new(AtomicU64::new(0));
@@ -180,7 +180,7 @@ fn threads_wait_for_the_writes_of_others() {
 #[test]
 fn records_without_a_waiting_thread_are_written_soon() {
     let directory = tempfile::tempdir().unwrap();
-    let disk = Arc::new(RealDisk::open(directory.path()).unwrap());
+    let disk = Arc::new(RealDisk::open(directory.path(), None).unwrap());
     let engine = DiskEngine::open(OpenOptions::new(disk)).unwrap();
     let position = engine.append(batch(1)).unwrap();
     let end = Instant::now() + WAIT_MAX;

@@ -123,7 +123,7 @@ fn missing_log_is_detected_after_soft_writes_and_a_pause() {
         checkpoint_idle_ms: 0,
         ..OpenOptions::new(Arc::new(disk))
     };
-    let engine = DiskEngine::open(options(RealDisk::open(directory.path()).unwrap())).unwrap();
+    let engine = DiskEngine::open(options(RealDisk::open(directory.path(), None).unwrap())).unwrap();
     (0..60).for_each(|n| put(&engine, n));
     let end = Instant::now() + Duration::from_secs(30);
     while engine.durable() < engine.applied() {
@@ -139,6 +139,6 @@ fn missing_log_is_detected_after_soft_writes_and_a_pause() {
     }
     let newest = names.iter().filter(|name| name.starts_with("log-")).max().unwrap();
     std::fs::remove_file(copy.path().join(newest)).unwrap();
-    let error = DiskEngine::open(options(RealDisk::open(copy.path()).unwrap())).err().unwrap();
+    let error = DiskEngine::open(options(RealDisk::open(copy.path(), None).unwrap())).err().unwrap();
     assert!(matches!(&error, StorageError::LogMissing { file, .. } if file == newest), "{error}");
 }

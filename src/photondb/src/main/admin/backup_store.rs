@@ -91,22 +91,26 @@ impl StoreArguments {
     }
 
     /// Checks a destination and its credentials, without using it.
-    pub fn open(&self, destination: &Path) -> Result<Arc<dyn BackupStore>, CommandError> {
+    pub fn open(
+        &self,
+        destination: &Path,
+        keys: Option<&KeyRing>,
+    ) -> Result<Arc<dyn BackupStore>, CommandError> {
         if is_url(destination) {
             return self.open_bucket(&destination.to_string_lossy());
         }
         let directory =
             std::path::absolute(destination).map_err(|error| CommandError::Usage(error.to_string()))?;
-        check_key_file(KeyRing::of_process(), &directory).map_err(BackupError::from)?;
+        check_key_file(keys, &directory).map_err(BackupError::from)?;
         Ok(Arc::new(DirectoryStore::new(directory)))
     }
 
     /// Opens the backups in a directory, a tar file or an object store.
-    pub fn open_set(&self, source: &Path) -> Result<BackupSet, CommandError> {
+    pub fn open_set(&self, source: &Path, keys: Option<&KeyRing>) -> Result<BackupSet, CommandError> {
         if is_url(source) {
-            return Ok(BackupSet::open_remote(&(self.open(source)? as _))?);
+            return Ok(BackupSet::open_remote(&(self.open(source, keys)? as _))?.with_keys(keys));
         }
-        Ok(BackupSet::open(source)?)
+        Ok(BackupSet::open(source)?.with_keys(keys))
     }
 
     /// The same credentials without their file, which may be a pipe that can be read only once.

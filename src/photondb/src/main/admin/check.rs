@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use photondb::{CacheSize, Database, DatabaseOptions, OpenError};
+use photondb::{CacheSize, Database, OpenError};
 use photondb_base::{Cancel, SystemClock};
 use photondb_catalog::{
     CheckProgress, CheckReport, Principal, incomplete_tables, may_have_partitions, stored_state,
@@ -16,12 +16,14 @@ use photondb_exec::StoredFunctions;
 use photondb_exec::plugin::Registry;
 use photondb_member::{lacking_tables, lost_logs, member_engines};
 use photondb_mesh::MemberFiles;
+use photondb_seal::KeyRing;
 use photondb_server::cold::TierError;
-use photondb_server::database::open_plugins;
+use photondb_server::database::{local_tables, open_plugins};
 use photondb_storage::{Disk, DiskEngine, Engine, OpenOptions, RealDisk, StorageError, accept_loss, check};
 use photondb_table::{Evaluator, TableProblem, TableReport};
 use thiserror::Error;
 
+use crate::data_directory;
 use crate::output::counted;
 
 /// Interval between progress messages.
@@ -43,16 +45,16 @@ pub enum MeaningError {
 }
 
 /// Checks a directory and prints the result. The exit code shows whether there are problems.
-pub fn run(directory: &Path, accepts_loss: bool) -> ExitCode {
+pub fn run(directory: &Path, keys: Option<&KeyRing>, accepts_loss: bool) -> ExitCode {
     if let Err(error) = photondb::refuse_rethinkdb_directory(directory) {
         eprintln!("photondb: {error}");
         return ExitCode::FAILURE;
     }
-    if accepts_loss && let Err(error) = accept(directory) {
+    if accepts_loss && let Err(error) = accept(directory, keys) {
         eprintln!("photondb: cannot change {}: {error}", directory.display());
         return ExitCode::FAILURE;
     }
-    let report = match check(directory) {
+    let report = match check(directory, keys) {
         Ok(report) => report,
         Err(error) => {
             eprintln!("photondb: cannot check {}: {error}", directory.display());
@@ -63,7 +65,7 @@ pub fn run(directory: &Path, accepts_loss: bool) -> ExitCode {
         }
     };
     print_files(directory, &report);
-    let problem_count = report.problem_count + check_member(directory, &report);
+    let problem_count = report.problem_count + check_member(directory, keys, &report);
     if problem_count > 0 {
         let problems = counted(problem_count, "problem");
         println!("{problems} found; documents and indexes were not compared.");
@@ -71,11 +73,11 @@ pub fn run(directory: &Path, accepts_loss: bool) -> ExitCode {
     }
     let is_member = MemberFiles::exist(directory);
     let cache_bytes = CacheSize::Automatic.bytes();
-    let checked = check_meaning(directory, cache_bytes).and_then(|(report, absent)| {
+    let checked = check_meaning(directory, keys, cache_bytes).and_then(|(report, absent)| {
         // A member must not change its data alone.
         if accepts_loss && !is_member && report.tables.iter().any(|(_, table)| lacks_cold_files(table)) {
-            give_up_cold_files(directory, &report)?;
-            return check_meaning(directory, cache_bytes);
+            give_up_cold_files(directory, keys, &report)?;
+            return check_meaning(directory, keys, cache_bytes);
         }
         Ok((report, absent))
     });
@@ -105,7 +107,7 @@ fn print_files(directory: &Path, report: &photondb_storage::CheckReport) {
 }
 
 /// Checks what only the server of a cluster has: its Raft logs, and its replicas of groups. Returns the number of problems.
-fn check_member(directory: &Path, root: &photondb_storage::CheckReport) -> u64 {
+fn check_member(directory: &Path, keys: Option<&KeyRing>, root: &photondb_storage::CheckReport) -> u64 {
     let engines = match member_engines(directory) {
         Ok(engines) => engines,
         Err(error) => {
@@ -116,7 +118,7 @@ fn check_member(directory: &Path, root: &photondb_storage::CheckReport) -> u64 {
 
     let mut problem_count = 0;
     for engine in &engines {
-        match check(engine) {
+        match check(engine, keys) {
             Ok(report) => {
                 print_files(engine, &report);
                 problem_count += report.problem_count;
@@ -139,7 +141,7 @@ fn check_member(directory: &Path, root: &photondb_storage::CheckReport) -> u64 {
         return problem_count;
     }
 
-    let problems = lost_logs(directory).unwrap_or_else(|error| vec![error.to_string()]);
+    let problems = lost_logs(directory, keys).unwrap_or_else(|error| vec![error.to_string()]);
     for problem in &problems {
         println!("  {problem}");
     }
@@ -147,8 +149,8 @@ fn check_member(directory: &Path, root: &photondb_storage::CheckReport) -> u64 {
 }
 
 /// Accepts the loss of data whose log files are missing.
-fn accept(directory: &Path) -> Result<(), StorageError> {
-    let disk: Arc<dyn Disk> = Arc::new(RealDisk::open_existing(directory)?);
+fn accept(directory: &Path, keys: Option<&KeyRing>) -> Result<(), StorageError> {
+    let disk: Arc<dyn Disk> = Arc::new(RealDisk::open_existing(directory, keys)?);
     let position = accept_loss(&disk)?;
     println!("{}: the log ends at position {position}", directory.display());
     Ok(())
@@ -159,9 +161,13 @@ fn lacks_cold_files(table: &TableReport) -> bool {
 }
 
 /// Deletes the documents whose cold files are missing or damaged.
-fn give_up_cold_files(directory: &Path, report: &CheckReport) -> Result<(), MeaningError> {
-    let engine = open(Arc::new(RealDisk::open_existing(directory)?), CacheSize::Automatic.bytes())?;
-    let database = Database::open_on(engine, &DatabaseOptions::directory(directory))?;
+fn give_up_cold_files(
+    directory: &Path,
+    keys: Option<&KeyRing>,
+    report: &CheckReport,
+) -> Result<(), MeaningError> {
+    let engine = open(Arc::new(RealDisk::open_existing(directory, keys)?), CacheSize::Automatic.bytes())?;
+    let database = Database::open_on(engine, &data_directory::options(directory, keys), local_tables)?;
     let cold = database.cold_tier();
     let state = database.state();
     for table in state.tiered_tables() {
@@ -189,8 +195,8 @@ fn open(disk: Arc<dyn Disk>, cache_bytes_max: u64) -> Result<Arc<dyn Engine>, St
 }
 
 /// The names of the tables in a directory whose rows are in the partitions of a cluster.
-pub fn tables_in_partitions(directory: &Path) -> Result<Vec<String>, MeaningError> {
-    let engine = open(RealDisk::open_to_check(directory)?, CacheSize::Automatic.bytes())?;
+pub fn tables_in_partitions(directory: &Path, keys: Option<&KeyRing>) -> Result<Vec<String>, MeaningError> {
+    let engine = open(RealDisk::open_to_check(directory, keys)?, CacheSize::Automatic.bytes())?;
     let snapshot = engine.snapshot();
     if !may_have_partitions(snapshot.as_ref()) {
         return Ok(Vec::new());
@@ -199,8 +205,11 @@ pub fn tables_in_partitions(directory: &Path) -> Result<Vec<String>, MeaningErro
 }
 
 /// The database and the name of each table in a restored directory that should be partitioned, and has an unfinished index.
-pub fn partitions_without_indexes(directory: &Path) -> Result<Vec<(String, String)>, MeaningError> {
-    let engine = open(RealDisk::open_to_check(directory)?, CacheSize::Automatic.bytes())?;
+pub fn partitions_without_indexes(
+    directory: &Path,
+    keys: Option<&KeyRing>,
+) -> Result<Vec<(String, String)>, MeaningError> {
+    let engine = open(RealDisk::open_to_check(directory, keys)?, CacheSize::Automatic.bytes())?;
     let snapshot = engine.snapshot();
     if !may_have_partitions(snapshot.as_ref()) {
         return Ok(Vec::new());
@@ -217,10 +226,11 @@ pub type AbsentDocuments = Vec<(String, u64)>;
 /// Compares documents and indexes. Applies the log first, like the start of a server.
 pub fn check_meaning(
     directory: &Path,
+    keys: Option<&KeyRing>,
     cache_bytes: u64,
 ) -> Result<(CheckReport, AbsentDocuments), MeaningError> {
-    let engine = open(RealDisk::open_to_check(directory)?, cache_bytes)?;
-    photondb_server::cold::attach(engine.as_ref(), Some(directory))?;
+    let engine = open(RealDisk::open_to_check(directory, keys)?, cache_bytes)?;
+    photondb_server::cold::attach(engine.as_ref(), &data_directory::options(directory, keys))?;
     let plugins = open_plugins(Registry::default(), &engine)?;
     let evaluator: Arc<dyn Evaluator> =
         Arc::new(StoredFunctions::with_plugins(Arc::new(SystemClock::default()), plugins));

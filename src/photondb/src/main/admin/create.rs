@@ -7,6 +7,7 @@ use clap::Args;
 use photondb::{Database, DatabaseOptions, RunError, refuse_rethinkdb_directory};
 
 use crate::command_error::{self, CommandError};
+use crate::data_directory::{self, Keys};
 use crate::serve::initial_password::InitialPassword;
 use crate::serve::process_arguments::AccountArguments;
 
@@ -53,6 +54,9 @@ pub struct CreateArguments {
 
     #[command(flatten)]
     account: AccountArguments,
+
+    #[command(flatten)]
+    keys: Keys,
 }
 
 /// Runs the command.
@@ -84,7 +88,7 @@ pub fn run(arguments: &CreateArguments) -> ExitCode {
             server_name: arguments.server_name.clone(),
             server_tags: arguments.server_tag.clone(),
             initial_password: password.as_ref().map(InitialPassword::read).transpose()?,
-            ..DatabaseOptions::directory(directory)
+            ..data_directory::options(directory, arguments.keys.get())
         };
         let fail = |source| CommandError::Open { directory: directory.clone(), source };
         let database = Database::open(&options).map_err(fail)?;

@@ -12,10 +12,11 @@ use clap::{ArgMatches, Args, Subcommand};
 use photondb_mesh::{ClusterError, MemberFiles, is_copying, reseal_secrets, use_copy};
 use photondb_seal::{KeyRing, SealedReader, is_sealed};
 use photondb_storage::{
-    Disk, DiskEngine, OpenOptions, RealDisk, SET_ASIDE_FOLDER, StorageError, check_encryption_keys, with_keys,
+    Disk, DiskEngine, OpenOptions, RealDisk, SET_ASIDE_FOLDER, StorageError, check_encryption_keys,
 };
 
 use crate::command_error::{self, CommandError};
+use crate::data_directory::{KEY_FILE, KeyFile, Keys};
 use crate::output::{counted, write_all};
 
 pub const EXAMPLES: &str = "\
@@ -28,7 +29,6 @@ Examples:
 
 Keep a copy of the key file apart from the data and its backups. Without it, they are lost.";
 
-const KEY_FILE: &str = "encryption_key_file";
 /// The commands that open directories or backups without `--data-dir`.
 const USING_KEYS: [&str; 7] = ["serve", "check", "create", "cluster", "backup", "restore", "encryption"];
 /// The folders in which a killed server leaves temporary copies of data.
@@ -39,6 +39,8 @@ const LEFTOVERS: [&str; 3] = ["query-spill", "cluster/copy", "backups/.restored"
 pub struct EncryptionArguments {
     #[command(subcommand)]
     verb: EncryptionVerb,
+    #[command(flatten)]
+    keys: Keys,
 }
 
 #[derive(Debug, Subcommand)]
@@ -68,9 +70,9 @@ enum EncryptionVerb {
     },
 }
 
-/// Gives the process its keys. Mere clients leave the file alone, because their user may not be allowed to read it.
-pub fn install_keys(matches: &ArgMatches) -> Result<(), CommandError> {
-    let Some(path) = matches.get_one::<PathBuf>(KEY_FILE) else { return Ok(()) };
+/// Reads the key file. Mere clients leave it alone, because their user may not be allowed to read it.
+pub fn read_keys(matches: &ArgMatches) -> Result<(), CommandError> {
+    let Some(file) = matches.get_one::<KeyFile>(KEY_FILE) else { return Ok(()) };
     if let Some((name, command)) = matches.subcommand() {
         if matches!(name, "dump" | "export")
             && matches.value_source(KEY_FILE) == Some(ValueSource::CommandLine)
@@ -84,14 +86,14 @@ pub fn install_keys(matches: &ArgMatches) -> Result<(), CommandError> {
             return Ok(());
         }
     }
-    KeyRing::read(path).map(KeyRing::install).map_err(refused)
+    file.read().map_err(refused)
 }
 
 /// Runs the command.
 pub fn run(arguments: &EncryptionArguments) -> ExitCode {
     let missing =
         || CommandError::Usage("this needs an encryption key: set --encryption-key-file".to_owned());
-    let keys = || KeyRing::of_process().ok_or_else(missing);
+    let keys = || arguments.keys.get().ok_or_else(missing);
     command_error::run(|| match &arguments.verb {
         EncryptionVerb::NewKey { file } => {
             let count = counted(KeyRing::add_key(file).map_err(refused)? as u64, "key");
@@ -103,7 +105,11 @@ pub fn run(arguments: &EncryptionArguments) -> ExitCode {
         EncryptionVerb::Convert { directory, decrypt, if_needed } => {
             let keys = keys()?;
             let target = if *decrypt { None } else { Some(keys) };
-            if *if_needed { convert_if_needed(directory, target) } else { convert_all(directory, target) }
+            if *if_needed {
+                convert_if_needed(directory, keys, target)
+            } else {
+                convert_all(directory, keys, target)
+            }
         }
         EncryptionVerb::Decrypt { file } => decrypt(file, keys()?),
     })
@@ -132,7 +138,7 @@ fn decrypt(path: &Path, keys: &KeyRing) -> Result<(), CommandError> {
     output.flush().map_err(CommandError::Output)
 }
 
-fn convert_all(directory: &Path, target: Option<&KeyRing>) -> Result<(), CommandError> {
+fn convert_all(directory: &Path, keys: &KeyRing, target: Option<&KeyRing>) -> Result<(), CommandError> {
     let name = directory.display();
     if is_copying(directory) || MemberFiles::needs_copy(directory) {
         return Err(refused(format!(
@@ -142,29 +148,29 @@ fn convert_all(directory: &Path, target: Option<&KeyRing>) -> Result<(), Command
     if !directory.join("data").is_file() {
         return Err(refused(format!("{name} is not a data directory")));
     }
-    convert(directory, target, |_| Ok(true))
+    convert(directory, keys, target, |_| Ok(true))
 }
 
-fn convert_if_needed(directory: &Path, target: Option<&KeyRing>) -> Result<(), CommandError> {
+fn convert_if_needed(directory: &Path, keys: &KeyRing, target: Option<&KeyRing>) -> Result<(), CommandError> {
     for engine in engines(directory)? {
-        if needs_conversion(&engine, target)? {
-            return convert(directory, target, |engine| needs_conversion(engine, target));
+        if needs_conversion(&engine, keys, target)? {
+            return convert(directory, keys, target, |engine| needs_conversion(engine, keys, target));
         }
     }
 
     // A conversion may have been interrupted after its last engine, and a joining member has secrets before it has data.
     if MemberFiles::folder(directory).is_dir() {
-        let _lock = open_disk(directory)?;
-        reseal_secrets(directory, target).map_err(refused)?;
+        let _lock = open_disk(directory, Some(keys))?;
+        reseal_secrets(directory, Some(keys), target).map_err(refused)?;
     }
     write_all(&format!("{} has no data to convert\n", directory.display()))
 }
 
-fn needs_conversion(engine: &Path, target: Option<&KeyRing>) -> Result<bool, CommandError> {
-    let Err(refusal) = check_encryption_keys(engine) else { return Ok(target.is_none()) };
+fn needs_conversion(engine: &Path, keys: &KeyRing, target: Option<&KeyRing>) -> Result<bool, CommandError> {
+    let Err(refusal) = check_encryption_keys(engine, Some(keys)) else { return Ok(target.is_none()) };
 
     // The data is plain, or belongs to other keys. Only plain data opens without any.
-    let disk = with_keys(open_disk(engine)?, None);
+    let disk = open_disk(engine, None)?;
     let options = OpenOptions { background: false, log_keep_bytes: u64::MAX, ..OpenOptions::new(disk) };
     match DiskEngine::open(options) {
         Ok(plain) => {
@@ -181,19 +187,20 @@ fn needs_conversion(engine: &Path, target: Option<&KeyRing>) -> Result<bool, Com
 /// Each engine and each secret is replaced atomically. A server refuses a mixture, and the next conversion accepts it.
 fn convert(
     directory: &Path,
+    keys: &KeyRing,
     target: Option<&KeyRing>,
     is_selected: impl Fn(&Path) -> Result<bool, CommandError>,
 ) -> Result<(), CommandError> {
     let name = directory.display();
     if is_copying(directory) {
         // A copy that has begun to replace the data is completed. Another one is dropped, and the server repeats it.
-        drop(open_disk(directory)?);
+        drop(open_disk(directory, Some(keys))?);
         use_copy::<ClusterError>(directory, |_| Ok(false)).map_err(refused)?;
     }
     let converts_root = directory.join("data").is_file() && is_selected(directory)?;
 
     // Its lock keeps servers out until the end.
-    let root = open_disk(directory)?;
+    let root = open_disk(directory, Some(keys))?;
     if converts_root {
         convert_engine(directory, &root, target)?;
     }
@@ -202,10 +209,10 @@ fn convert(
     }
     for engine in engines(directory)? {
         if engine != directory && is_selected(&engine)? {
-            convert_engine(&engine, &open_disk(&engine)?, target)?;
+            convert_engine(&engine, &open_disk(&engine, Some(keys))?, target)?;
         }
     }
-    reseal_secrets(directory, target).map_err(refused)?;
+    reseal_secrets(directory, Some(keys), target).map_err(refused)?;
 
     if target.is_none() {
         eprintln!("warning: earlier backups still need the key file");
@@ -246,8 +253,8 @@ fn conversion_failed(directory: &Path) -> impl Fn(StorageError) -> CommandError 
 }
 
 /// Fails if a server has the directory open.
-fn open_disk(directory: &Path) -> Result<Arc<dyn Disk>, CommandError> {
-    Ok(Arc::new(RealDisk::open_existing(directory).map_err(conversion_failed(directory))?))
+fn open_disk(directory: &Path, keys: Option<&KeyRing>) -> Result<Arc<dyn Disk>, CommandError> {
+    Ok(Arc::new(RealDisk::open_existing(directory, keys).map_err(conversion_failed(directory))?))
 }
 
 fn convert_engine(

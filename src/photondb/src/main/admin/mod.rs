@@ -28,6 +28,7 @@ use clap::{Args, Subcommand};
 use photondb::OpenError;
 use photondb_datum::Datum;
 use photondb_reql::COMPACT_QUERY_TYPE;
+use photondb_seal::KeyRing;
 use photondb_storage::{DiskEngine, Engine, OpenOptions, RealDisk, StorageError};
 
 use crate::admin::backup::megabytes;
@@ -111,7 +112,7 @@ fn test_mail(recipient: &str, mail: &MailArguments, arguments: &AdminArguments) 
 
 fn compact(arguments: &AdminArguments) -> Result<(), CommandError> {
     let (before, after) = match &arguments.session.data_dir {
-        Some(data) => compact_directory(data)?,
+        Some(data) => compact_directory(data, arguments.session.keys.get())?,
         None => {
             let mut connection = arguments.session.connect()?;
             let gain = connection.run_value(format!("[{COMPACT_QUERY_TYPE}]").as_bytes())?;
@@ -128,12 +129,12 @@ fn compact(arguments: &AdminArguments) -> Result<(), CommandError> {
 }
 
 /// Compacts the data file. Returns its size before and after, in bytes.
-fn compact_directory(data: &Path) -> Result<(u64, u64), CommandError> {
+fn compact_directory(data: &Path, keys: Option<&KeyRing>) -> Result<(u64, u64), CommandError> {
     let fail = |source: StorageError| CommandError::Open {
         directory: data.to_owned(),
         source: OpenError::Storage(source),
     };
-    let disk = Arc::new(RealDisk::open_existing(data).map_err(fail)?);
+    let disk = Arc::new(RealDisk::open_existing(data, keys).map_err(fail)?);
     // Keep the whole log, because the server's own limit is unknown here.
     let options = OpenOptions { log_keep_bytes: u64::MAX, ..OpenOptions::new(disk) };
     let engine = DiskEngine::open(options).map_err(fail)?;

@@ -5,6 +5,7 @@ use std::num::NonZeroU16;
 use std::path::Path;
 
 use photondb_mesh::{ClusterError, MemberFiles};
+use photondb_seal::KeyRing;
 
 const MALFORMED: &str =
     "expected a host name or an address, and optionally a port, such as db1, db1:29015 or [fd00::1]:29015";
@@ -63,8 +64,8 @@ pub struct LastStart {
 
 impl LastStart {
     /// `None` unless the directory belongs to a cluster. A requested repair may have given it another address.
-    pub fn read(directory: &Path) -> Result<Option<Self>, ClusterError> {
-        let Some(files) = MemberFiles::read(directory)? else { return Ok(None) };
+    pub fn read(directory: &Path, keys: Option<&KeyRing>) -> Result<Option<Self>, ClusterError> {
+        let Some(files) = MemberFiles::read(directory, keys)? else { return Ok(None) };
         let moved =
             MemberFiles::requested_repair(directory)?.filter(|repair| repair.address != files.address);
         let listening = MemberFiles::listening(directory).filter(|_| moved.is_none());

@@ -4,8 +4,9 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use clap::Args;
-use photondb::Database;
+use photondb::{Database, KeyRing};
 use photondb_backup::ContinuousOptions;
+use photondb_server::backups::back_up_continuously;
 
 use crate::admin::backup::trial_process::{TrialProcess, remove_folder};
 use crate::admin::backup_store::{StoreArguments, is_lost_with, is_url, local_folder, looks_remote};
@@ -61,6 +62,7 @@ pub struct ContinuousBackup {
     options: ContinuousOptions,
     destination: PathBuf,
     store: StoreArguments,
+    keys: Option<KeyRing>,
     trial_interval_ms: Option<u64>,
     trial_parent: PathBuf,
     trial_process: OnceLock<Arc<TrialProcess>>,
@@ -69,31 +71,41 @@ pub struct ContinuousBackup {
 impl ContinuousBackup {
     /// Starts the backup of a database, and its trial restores.
     pub fn start(&self, database: &Database) {
-        database.back_up_continuously(&self.options);
+        back_up_continuously(database.sources(), &self.options);
 
         let process = self.trial_process.get_or_init(|| {
             // The servers of a cluster may share the parent.
             let folder = self.trial_parent.join(format!("trial-restore-{}", database.state().server().id));
             // The last process may have been killed during a trial, even if this one runs none.
             remove_folder(&folder);
-            Arc::new(TrialProcess::new(self.destination.clone(), self.store.clone(), folder))
+            Arc::new(TrialProcess::new(
+                self.destination.clone(),
+                self.store.clone(),
+                self.keys.clone(),
+                folder,
+            ))
         });
-        if let Some(interval_ms) = self.trial_interval_ms {
-            database.start_trial_restores(Arc::clone(process) as _, interval_ms);
+        // A follower has no backups.
+        if let (Some(backups), Some(interval_ms)) = (&database.sources().backups, self.trial_interval_ms) {
+            backups.start_trials(Arc::clone(process) as _, interval_ms);
         }
     }
 }
 
 impl ContinuousBackupArguments {
     /// The backup of a data directory, if there is a destination.
-    pub fn backup(&self, data: &Path) -> Result<Option<ContinuousBackup>, CommandError> {
+    pub fn backup(
+        &self,
+        data: &Path,
+        keys: Option<&KeyRing>,
+    ) -> Result<Option<ContinuousBackup>, CommandError> {
         self.check_all_have_effect()?;
         self.check_destination(data)?;
         let Some(destination) = &self.backup_to else { return Ok(None) };
 
         let store = if is_url(destination) { self.store.loaded()? } else { self.store.clone() };
         let options = ContinuousOptions {
-            store: store.open(destination)?,
+            store: store.open(destination, keys)?,
             full_after_ms: (self.backup_full_after.unwrap_or(FULL_AFTER_DAYS) * DAY_MS) as u64,
             retention_ms: (self.backup_retention.unwrap_or(RETENTION_DAYS) * DAY_MS) as u64,
             ended_retention_ms: self.backup_ended_retention.map(|days| (days * DAY_MS) as u64),
@@ -103,6 +115,7 @@ impl ContinuousBackupArguments {
             options,
             destination: destination.clone(),
             store,
+            keys: keys.cloned(),
             trial_interval_ms: self.backup_verify_after.map(|days| (days * DAY_MS) as u64),
             trial_parent: self.backup_verify_dir.as_deref().unwrap_or(data).to_owned(),
             trial_process: OnceLock::new(),

@@ -29,7 +29,7 @@ pub fn open(
     if MemberFiles::is_member(&arguments.directory) || arguments.join.is_empty() {
         return Ok(ClusterMember::open(database, cluster)?);
     }
-    let mut cluster = cluster.clone().with_newcomer();
+    let mut cluster = ClusterOptions { has_newcomer: true, ..cluster.clone() };
     let listen = |credentials: &Credentials| {
         Newcomer::listen(&arguments.directory, credentials, &server.addresses, cluster.port)
             .map_err(MemberError::from)

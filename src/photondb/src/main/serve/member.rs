@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use photondb::{
     ClusterMember, ClusterOptions, Database, DatabaseOptions, Ended, MemberError, OpenPorts, ProtocolPort,
-    RpcOptions, ServerOptions,
+    ServerOptions,
 };
 use photondb_base::limits::THREAD_STACK_BYTES;
 use photondb_mesh::{Authority, MemberFiles};
@@ -49,18 +49,21 @@ pub fn options(
     {
         return Ok(None);
     }
-    let mut options = arguments.regions.apply(with_address(arguments, server, is_member)?);
+    let mut options = ClusterOptions {
+        auto_rebalance: arguments.auto_rebalance,
+        partition_shards: arguments.partition_shards,
+        automatic_sharding: arguments.automatic_sharding,
+        secret_file: arguments.cluster_secret_file.clone(),
+        leader_tag: arguments.regions.leader_tag.clone(),
+        nonvoting: arguments.regions.nonvoting,
+        timeout_factor: arguments.regions.cluster_timeout_factor,
+        ..address_options(arguments, server, is_member)?
+    };
     if is_member {
         // Pods keep their names, so their servers need not look for each other.
         options.join = arguments.join.iter().filter(|name| !name.starts_with(KUBERNETES)).cloned().collect();
     }
-    options.auto_rebalance = arguments.auto_rebalance;
-    if arguments.partition_shards {
-        options = options.with_partitioned_shards();
-    }
-    if arguments.automatic_sharding {
-        options = options.with_automatic_sharding();
-    }
+
     let token =
         secret::read(JOIN_TOKEN, arguments.join_token.as_deref(), arguments.join_token_file.as_deref());
     options.token = match token {
@@ -69,20 +72,19 @@ pub fn options(
         token => token?,
     };
     options.secret = cluster_secret(arguments, is_member)?;
-    if let Some(path) = &arguments.cluster_secret_file {
-        options = options.with_secret_file(path);
-    }
     options.certificate = arguments.tls.cluster_files(options.token.is_some() || options.secret.is_some())?;
     Ok(Some(options))
 }
 
 /// The options with the port and the address of this server.
-fn with_address(
+fn address_options(
     arguments: &ServeArguments,
     server: &ServerOptions,
     is_member: bool,
 ) -> Result<ClusterOptions, ServeError> {
-    let last = LastStart::read(&arguments.directory).map_err(MemberError::from)?.filter(|_| is_member);
+    let last = LastStart::read(&arguments.directory, arguments.keys())
+        .map_err(MemberError::from)?
+        .filter(|_| is_member);
     let port = match (arguments.cluster_port, last.as_ref().and_then(LastStart::port)) {
         (None, Some(port)) => port,
         (given, _) => moved(given.unwrap_or(CLUSTER_PORT), arguments.port_offset)?,
@@ -95,7 +97,10 @@ fn with_address(
         return Err(ServeError::ClusterAddress);
     }
     let address = announced(canonical, &server.addresses, port, last.as_ref());
-    Ok(ClusterOptions::new(port, listening_host(&server.addresses)).with_address(address))
+    Ok(ClusterOptions {
+        address: Some(address),
+        ..ClusterOptions::new(port, listening_host(&server.addresses))
+    })
 }
 
 /// Whether all servers of the cluster are on this machine, according to the options.
@@ -112,9 +117,7 @@ fn is_local(arguments: &ServeArguments, server: &ServerOptions) -> bool {
 fn cluster_secret(arguments: &ServeArguments, is_member: bool) -> Result<Option<String>, SecretError> {
     let text = arguments.cluster_secret.as_deref();
     match secret::read(CLUSTER_SECRET, text, arguments.cluster_secret_file.as_deref()) {
-        Err(SecretError::PathAsText { path, .. })
-            if is_member && is_founded_with_path(&arguments.directory, &path) =>
-        {
+        Err(SecretError::PathAsText { path, .. }) if is_member && is_founded_with_path(arguments, &path) => {
             Err(SecretError::GuessableClusterSecret { path })
         }
         Err(error @ SecretError::PathAsText { .. }) if is_member => {
@@ -126,8 +129,9 @@ fn cluster_secret(arguments: &ServeArguments, is_member: bool) -> Result<Option<
 }
 
 /// Whether the authority of a member was derived from a path. Earlier versions did that if the file was missing.
-fn is_founded_with_path(directory: &Path, text: &str) -> bool {
-    let (Ok(Some(files)), Ok(derived)) = (MemberFiles::read(directory), Authority::of_secret(text)) else {
+fn is_founded_with_path(arguments: &ServeArguments, text: &str) -> bool {
+    let files = MemberFiles::read(&arguments.directory, arguments.keys());
+    let (Ok(Some(files)), Ok(derived)) = (files, Authority::of_secret(text)) else {
         return false;
     };
     secret::looks_like_path(text) && files.credentials.authority() == Some(&derived)
@@ -138,7 +142,6 @@ pub fn serve(
     arguments: &ServeArguments,
     (database, password): (&DatabaseOptions, Option<&InitialPassword>),
     server: &ServerOptions,
-    (rpc, ports): (Option<RpcOptions>, Vec<ProtocolPort>),
     cluster: &ClusterOptions,
     configure: &(dyn Fn(&Database) + Send + Sync),
     notices: &Notices,
@@ -151,10 +154,9 @@ pub fn serve(
     let early_stop = EarlyStop::listen(&runtime)?;
     if !MemberFiles::is_member(&arguments.directory) && !arguments.join.is_empty() {
         // A server that has joined and cannot start would stay in the cluster.
-        runtime.block_on(ClusterMember::check_ports(server, rpc.as_ref()))?;
-        runtime.block_on(ClusterMember::check_protocol_ports(server, &ports))?;
+        runtime.block_on(ClusterMember::check_ports(server))?;
     }
-    let member = entry::open(arguments, database, server, cluster)?.with_rpc(rpc).with_ports(ports.clone());
+    let member = entry::open(arguments, database, server, cluster)?;
     if let Some(password) = password
         && member.is_new()
     {
@@ -166,7 +168,8 @@ pub fn serve(
             password.set_in_cluster(database.process());
         }
     };
-    let ready = |open: OpenPorts| announce(notices, open, &ports, "Server ready, as a member of a cluster");
+    let ready =
+        |open: OpenPorts| announce(notices, open, &server.ports, "Server ready, as a member of a cluster");
     daemon::detach_eventually()?;
     let stop = StopSignal::listen()?;
     drop(early_stop);

@@ -35,10 +35,11 @@ use std::io::{self, Write};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, TcpListener};
 use std::process::ExitCode;
 use std::sync::Arc;
+use std::time::Duration;
 
 use photondb::{
-    Database, DatabaseOptions, HttpOptions, LogBook, MemberError, OpenError, ProtocolPort, QueryMemory,
-    RpcOptions, Server, ServerError, ServerOptions,
+    Database, DatabaseOptions, HttpOptions, LogBook, MemberError, OpenError, QueryMemory, RpcOptions, Server,
+    ServerError, ServerOptions, TransactionLimits,
 };
 use photondb_base::limits::THREAD_STACK_BYTES;
 use photondb_catalog::{CatalogError, NameKind, check_name};
@@ -52,6 +53,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::command_error::{self, CommandError};
 use crate::command_line::{Bind, ServeArguments};
+use crate::data_directory;
 use crate::printable::printable;
 use crate::secret::SecretError;
 use crate::serve::access_arguments::allows_this_machine;
@@ -189,7 +191,7 @@ fn hint(error: &ServeError) -> Option<&'static str> {
     }
 }
 
-/// Applies the flags that are settings of an open database.
+/// Connects a database to the services of this program.
 fn configure(
     database: &Database,
     arguments: &ServeArguments,
@@ -213,21 +215,6 @@ fn configure(
     if let Some(backup) = backup {
         backup.start(database);
     }
-    database.set_http_term_public_only(arguments.http_term_public_only);
-    database.set_access(arguments.access.options());
-    database.set_trusted_proxies(&arguments.access.trusted_proxy);
-    database.set_capacity(arguments.access.capacity());
-    let seconds = |seconds: u32| std::time::Duration::from_secs(seconds.into());
-    database.set_transaction_limits(
-        seconds(arguments.transaction_idle_timeout),
-        seconds(arguments.transaction_duration_max),
-    );
-    database.set_query_timeout(arguments.query_timeout);
-    database.set_restricted_limits(arguments.restricted.limits());
-    database.set_protocol_limits(arguments.protocol_limits.limits());
-    if arguments.access.audit_log {
-        database.turn_on_audit_log();
-    }
 }
 
 fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
@@ -238,12 +225,10 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
         photondb_server::query_log::turn_on();
     }
     let server_options = server_options(arguments)?;
-    let rpc = rpc_options(arguments, &server_options)?;
-    let ports = arguments.protocols.ports(&server_options, arguments.port_offset)?;
     check_before_the_disk_is_touched(arguments, &server_options)?;
     let backup = arguments
         .continuous_backup
-        .backup(&arguments.directory)
+        .backup(&arguments.directory, arguments.keys())
         .map_err(|error| ServeError::BackupStore(error.into()))?;
     let webhook = arguments.alerts.webhook()?;
     let mailer = arguments.mail.mailer(arguments.dev_mode)?;
@@ -270,7 +255,6 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
             arguments,
             (&options, password.as_ref()),
             &server_options,
-            (rpc, ports),
             &cluster,
             configure,
             &notices,
@@ -278,7 +262,7 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
     }
     let database = open(arguments, &options, &notices)?;
     configure(&database);
-    if !allows_this_machine(&arguments.access.options().driver_networks) {
+    if !allows_this_machine(&options.access.driver_networks) {
         tracing::warn!(
             "programs on this machine cannot connect as drivers, because 127.0.0.1 is not in --allow-from"
         );
@@ -290,7 +274,7 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
         .thread_stack_size(THREAD_STACK_BYTES)
         .enable_all()
         .build()?;
-    runtime.block_on(run_server(&database, &server_options, rpc.as_ref(), &ports, &notices))?;
+    runtime.block_on(run_server(&database, &server_options, &notices))?;
     runtime.shutdown_background();
     database.close()?;
     Ok(())
@@ -306,7 +290,13 @@ fn database_options(
         Some(InitialPassword::Given(text)) if text.is_empty() && !arguments.is_new() => None,
         Some(known) => Some(known.read_for_server()?),
     };
+    let transaction_limits = TransactionLimits {
+        idle_timeout: Duration::from_secs(arguments.transaction_idle_timeout.into()),
+        duration_max: Duration::from_secs(arguments.transaction_duration_max.into()),
+    };
+
     Ok(DatabaseOptions {
+        encryption_keys: arguments.keys().cloned(),
         cache_size: arguments.cache_size,
         query_memory: QueryMemory {
             query_max: arguments.query_memory_max,
@@ -318,6 +308,16 @@ fn database_options(
         backup_directory: arguments.backup_dir.clone(),
         initial_password,
         logs,
+        query_timeout: arguments.query_timeout,
+        transaction_limits,
+        restricted_limits: arguments.restricted.limits(),
+        protocol_limits: arguments.protocol_limits.limits(),
+        access: arguments.access.options(),
+        trusted_proxies: arguments.access.trusted_proxy.clone(),
+        capacity: arguments.access.capacity(),
+        http_term_public_only: arguments.http_term_public_only,
+        audit_log: arguments.access.audit_log,
+        cold: data_directory::cold_tier(arguments.storage_root.clone()),
         ..if arguments.in_memory {
             DatabaseOptions::in_memory()
         } else {
@@ -353,8 +353,6 @@ fn open(
 async fn run_server(
     database: &Database,
     options: &ServerOptions,
-    rpc: Option<&RpcOptions>,
-    ports: &[ProtocolPort],
     notices: &Notices,
 ) -> Result<(), ServeError> {
     // Install the handlers before announcing that the server is ready, because a signal may arrive
@@ -362,13 +360,11 @@ async fn run_server(
     let mut signals = Signals::listen()?;
     let mut hangup = signal(SignalKind::hangup())?;
     let mut certificates = CertificateFiles::of(options);
-    let mut server = database.serve(options).await?;
-    if let Some(rpc) = rpc {
-        let port = server.open_rpc(rpc)?;
+    let server = database.serve(options).await?;
+    if let Some(port) = server.rpc_port() {
         notices.print(&format!("Listening for Cap'n Proto connections on UDP port {port}"))?;
     }
-    ports.iter().try_for_each(|port| server.open_port(port).map(drop))?;
-    protocol_arguments::announce(ports, notices)?;
+    protocol_arguments::announce(&options.ports, notices)?;
     announce(database, &server, options.http_tls.is_some(), notices)?;
     service_manager::notify(READY);
     for issue in database.issues() {
@@ -505,7 +501,7 @@ fn rpc_options(arguments: &ServeArguments, server: &ServerOptions) -> Result<Opt
 
 fn server_options(arguments: &ServeArguments) -> Result<ServerOptions, ServeError> {
     let moved = |port| moved(port, arguments.port_offset);
-    Ok(ServerOptions {
+    let mut options = ServerOptions {
         addresses: addresses(&arguments.bind, !arguments.no_default_bind || arguments.bind.is_empty()),
         driver_port: moved(arguments.driver_port)?,
         http_port: if arguments.no_http_admin { None } else { Some(moved(arguments.http_port)?) },
@@ -515,7 +511,13 @@ fn server_options(arguments: &ServeArguments) -> Result<ServerOptions, ServeErro
         },
         driver_tls: arguments.tls.driver_files()?,
         http_tls: arguments.tls.http_files()?,
-    })
+        ..ServerOptions::default()
+    };
+
+    // These take their addresses and certificates from the others.
+    options.rpc = rpc_options(arguments, &options)?;
+    options.ports = arguments.protocols.ports(&options, arguments.port_offset)?;
+    Ok(options)
 }
 
 /// Returns the addresses to listen on.

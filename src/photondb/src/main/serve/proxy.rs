@@ -149,7 +149,7 @@ fn serve(arguments: &ProxyArguments, bind: &[Bind]) -> Result<(), ServeError> {
     allow_many_files();
     let _traces = traces::start(None);
     let moved = |port| moved(port, arguments.port_offset);
-    let server = ServerOptions {
+    let mut server = ServerOptions {
         addresses: addresses(bind, !arguments.no_default_bind || bind.is_empty()),
         driver_port: moved(arguments.driver_port)?,
         http_port: if arguments.no_http_admin { None } else { Some(moved(arguments.http_port)?) },
@@ -157,20 +157,21 @@ fn serve(arguments: &ProxyArguments, bind: &[Bind]) -> Result<(), ServeError> {
         http_tls: arguments.tls.http_files()?,
         ..ServerOptions::default()
     };
-    let mut options = ProxyOptions::default();
-    options.join = join_addresses::servers(&arguments.join)?;
-    options.token =
+    server.ports = arguments.protocols.ports(&server, arguments.port_offset)?;
+
+    let join = join_addresses::servers(&arguments.join)?;
+    let token =
         secret::read(JOIN_TOKEN, arguments.join_token.as_deref(), arguments.join_token_file.as_deref())?;
-    options.secret = secret::read(
+    let secret = secret::read(
         CLUSTER_SECRET,
         arguments.cluster_secret.as_deref(),
         arguments.cluster_secret_file.as_deref(),
     )?;
-    options.certificate = arguments.tls.cluster_files(options.token.is_some() || options.secret.is_some())?;
-    let ports = arguments.protocols.ports(&server, arguments.port_offset)?;
-    let proxy = ClusterProxy::open(&options)?.with_ports(ports.clone());
+    let certificate = arguments.tls.cluster_files(token.is_some() || secret.is_some())?;
+    let proxy = ClusterProxy::open(&ProxyOptions { join, token, secret, certificate })?;
+
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    let ready = |open: OpenPorts| member::announce(&notices, open, &ports, "Proxy ready");
+    let ready = |open: OpenPorts| member::announce(&notices, open, &server.ports, "Proxy ready");
     daemon::detach_eventually()?;
     let stop = StopSignal::listen()?;
     let ended = runtime.block_on(async {

@@ -2,14 +2,13 @@
 
 use clap::Args;
 use clap::builder::{FalseyValueParser, NonEmptyStringValueParser};
-use photondb::ClusterOptions;
 
 /// How a server of a cluster takes part in elections.
 #[derive(Args, Clone, Debug)]
 pub struct RegionArguments {
     /// Prefer a server with this --server-tag as the leader. Set this for all servers of a cluster
     #[arg(long, value_name = "TAG", env = "PHOTONDB_LEADER_TAG", value_parser = NonEmptyStringValueParser::new())]
-    leader_tag: Option<String>,
+    pub leader_tag: Option<String>,
 
     /// Receive all data and answer reads, but do not vote, lead or count towards the quorum. A start without it
     /// restores the vote. The groups of partitioned tables choose their own voters, and may include this server
@@ -18,20 +17,7 @@ pub struct RegionArguments {
 
     /// Multiply the time that passes before another leader is elected by this number, from 1 to 10
     #[arg(long, value_name = "FACTOR", default_value_t = 1.0, env = "PHOTONDB_CLUSTER_TIMEOUT_FACTOR", value_parser = parse_factor)]
-    cluster_timeout_factor: f64,
-}
-
-impl RegionArguments {
-    /// Adds these flags to the options of a member.
-    pub fn apply(&self, mut options: ClusterOptions) -> ClusterOptions {
-        if let Some(tag) = &self.leader_tag {
-            options = options.with_leader_tag(tag);
-        }
-        if self.nonvoting {
-            options = options.without_vote();
-        }
-        options.with_timeout_factor(self.cluster_timeout_factor)
-    }
+    pub cluster_timeout_factor: f64,
 }
 
 fn parse_factor(text: &str) -> Result<f64, &'static str> {

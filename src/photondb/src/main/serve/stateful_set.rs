@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use photondb::MemberError;
+use photondb::{KeyRing, MemberError};
 use photondb_discovery::{DiscoveryError, Observation, Observer, observe, record};
 use photondb_mesh::{MemberFiles, members, remove};
 use photondb_server::{Context, ProcessState, ReplicaProgress};
@@ -43,7 +43,9 @@ pub fn accept_retirement(arguments: &ServeArguments) -> Result<bool, ServeError>
         return Ok(false);
     }
 
-    let Some(files) = MemberFiles::read(directory).map_err(MemberError::from)? else { return Ok(false) };
+    let Some(files) = MemberFiles::read(directory, arguments.keys()).map_err(MemberError::from)? else {
+        return Ok(false);
+    };
     let key = member_key(&files, files.number);
     let is_retired = observe(name)?.recorded(&record::retired(&pod_name()?)) == Some(key.as_str());
     if is_retired {
@@ -89,13 +91,13 @@ pub fn founding_obstacle(arguments: &ServeArguments) -> Result<Option<String>, D
 pub fn follow(process: &ProcessState, arguments: &ServeArguments) {
     let Some(name) = arguments.stateful_set.clone() else { return };
     let directory = arguments.directory.clone();
+    let keys = arguments.keys().cloned();
     process.tasks.register(
         "stateful set",
         Arc::new(move |context| {
             context.process.conditions.add_obstacle(UNCHECKED);
-            Box::pin(
-                Reconciler { name: name.clone(), directory: directory.clone(), context, due: None }.run(),
-            )
+            let (name, directory, keys) = (name.clone(), directory.clone(), keys.clone());
+            Box::pin(Reconciler { name, directory, keys, context, due: None }.run())
         }),
     );
 }
@@ -103,6 +105,7 @@ pub fn follow(process: &ProcessState, arguments: &ServeArguments) {
 struct Reconciler {
     name: String,
     directory: PathBuf,
+    keys: Option<KeyRing>,
     context: Arc<Context>,
     /// The pod that had no place at the last check.
     due: Option<String>,
@@ -129,7 +132,8 @@ impl Reconciler {
     /// Returns the description of a difference that needs a person.
     async fn reconcile(&mut self, observer: &Observer) -> Result<Option<String>, Failure> {
         let seen = observer.observe().await?;
-        let files = MemberFiles::read(&self.directory)?.ok_or("this server belongs to no cluster")?;
+        let files = MemberFiles::read(&self.directory, self.keys.as_ref())?
+            .ok_or("this server belongs to no cluster")?;
         let Some(id) = files.cluster.map(|id| id.to_string()) else { return Ok(None) };
 
         let conditions = &self.context.process.conditions;

@@ -6,11 +6,12 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use clap::{ArgMatches, Args, Command, FromArgMatches};
-use photondb::{Database, DatabaseOptions};
+use photondb::Database;
 use photondb_client::{ClientCertificate, Connection, Options};
 
 use super::{Credential, Session};
 use crate::command_error::CommandError;
+use crate::data_directory::{self, Keys};
 
 const HOST: &str = "localhost";
 const DRIVER_PORT: u16 = 28015;
@@ -58,6 +59,9 @@ pub struct SessionArguments {
     /// may have it open
     #[arg(long, value_name = "DIR", env = "PHOTONDB_DATA_DIR", global = true)]
     pub data_dir: Option<PathBuf>,
+
+    #[command(flatten)]
+    pub keys: Keys,
 }
 
 impl SessionArguments {
@@ -80,7 +84,8 @@ impl SessionArguments {
                     let text = format!("{} is not a data directory", directory.display());
                     return Err(CommandError::Refused(text));
                 }
-                let database = Database::open(&DatabaseOptions::directory(directory)).map_err(fail)?;
+                let options = data_directory::options(directory, self.keys.get());
+                let database = Database::open(&options).map_err(fail)?;
                 // Writes of ReQL need it, too, for the triggers of their tables.
                 crate::serve::sql::register(&database);
                 Ok(SessionPool::Embedded(Arc::new(database)))

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use clap::Args;
-use photondb::{Database, DatabaseOptions};
+use photondb::Database;
 use photondb_archive::{Archive, ArchivedTable, Documents};
 use photondb_datum::{Datum, Object};
 use photondb_restore::{
@@ -16,6 +16,7 @@ use photondb_restore::{
 
 use crate::admin::restore_backup::{self, RestoreBackupArguments};
 use crate::command_error::{self, CommandError};
+use crate::data_directory;
 use crate::output::{counted, number};
 use crate::printable::printable;
 use crate::progress::Progress;
@@ -127,7 +128,7 @@ fn restore_directory(arguments: &RestoreArguments) -> Result<(), CommandError> {
     let Some(directory) = tool.session.data_dir.as_ref().filter(|_| arguments.pause_expiry) else {
         return Ok(());
     };
-    let database = Database::open_copy(&DatabaseOptions::directory(directory))
+    let database = Database::open(&data_directory::copy_options(directory, tool.session.keys.get()))
         .map_err(|source| CommandError::Open { directory: directory.clone(), source })?;
     for sentence in photondb_restore::pause_expiry(&mut Session::Embedded(Arc::new(database)))? {
         eprintln!("warning: {}", printable(&sentence));
@@ -136,7 +137,7 @@ fn restore_directory(arguments: &RestoreArguments) -> Result<(), CommandError> {
 }
 
 fn restore(arguments: &RestoreArguments) -> Result<(), CommandError> {
-    let archive = Archive::open(&arguments.file)?;
+    let archive = Archive::open(&arguments.file, arguments.tool.session.keys.get())?;
     let saved = archive.tables().iter().filter_map(|table| table.description.as_ref());
     let mut choices = with_saved_schemas(&arguments.db.choices(&arguments.import)?, saved);
     let empty_databases = choose_empty_databases(&archive, &mut choices);

@@ -39,22 +39,6 @@ enum Change {
     Gone,
 }
 
-/// Whether the documents are read with the texts of their `json` columns.
-#[derive(Clone, Copy)]
-enum Texts {
-    Kept,
-    Lost,
-}
-
-impl Texts {
-    fn of(self, table: &TableDescription) -> Option<JsonTexts> {
-        match self {
-            Self::Kept => JsonTexts::for_table(table),
-            Self::Lost => None,
-        }
-    }
-}
-
 /// What all tables of a dump are read with.
 pub struct Reading<'a> {
     pub pool: &'a SessionPool,
@@ -75,8 +59,7 @@ impl Reading<'_> {
         tables: Vec<TableDescription>,
         mut done: impl FnMut(&TableDescription, TableSpool) -> Result<(), CommandError>,
     ) -> Result<(), CommandError> {
-        let texts = self.texts(&tables)?;
-        let mut done = |table: &TableDescription, spool| match texts.of(table) {
+        let mut done = |table: &TableDescription, spool| match JsonTexts::for_table(table) {
             Some(texts) => done(&texts.announce(table.clone()), spool),
             None => done(table, spool),
         };
@@ -86,7 +69,7 @@ impl Reading<'_> {
                 self.progress
                     .note("note: the tables are read one by one, so they may show different moments");
             }
-            let queries: Vec<_> = tables.iter().map(|table| self.documents(table, texts).start()).collect();
+            let queries: Vec<_> = tables.iter().map(|table| self.documents(table).start()).collect();
             let take = |position, mut rows: Rows<'_>| self.spool(&tables[position], &mut rows);
             return read_tables(self.pool, self.clients, &queries, take, |position, spool| {
                 done(&tables[position], spool)
@@ -94,9 +77,8 @@ impl Reading<'_> {
         }
         let (sender, receiver) = sync_channel(1);
         thread::scope(|scope| {
-            let read = move || {
-                keeping_microseconds(|| self.read(tables.into(), texts, |table| sender.send(table).is_ok()))
-            };
+            let read =
+                move || keeping_microseconds(|| self.read(tables.into(), |table| sender.send(table).is_ok()));
             // Documents may be deeply nested.
             let reader = thread::Builder::new().stack_size(THREAD_STACK_BYTES).spawn_scoped(scope, read);
             let reader = reader.map_err(CommandError::Thread)?;
@@ -105,23 +87,7 @@ impl Reading<'_> {
         })
     }
 
-    fn texts(&self, tables: &[TableDescription]) -> Result<Texts, CommandError> {
-        let Some(table) = tables.iter().find(|table| JsonTexts::for_table(table).is_some()) else {
-            return Ok(Texts::Kept);
-        };
-        match self.pool.open()?.run(&JsonTexts::probe()) {
-            Err(error) if is_unknown_feature(&error) => {
-                self.completeness.excuse(format!(
-                    "the json columns of table {} lose their original texts, because the server is of an earlier version",
-                    name_of(table)
-                ))?;
-                Ok(Texts::Lost)
-            }
-            result => result.map(|_| Texts::Kept),
-        }
-    }
-
-    /// RethinkDB and earlier versions have none.
+    /// RethinkDB has none.
     fn has_snapshots(&self, tables: &[TableDescription]) -> Result<bool, CommandError> {
         let Some(first) = tables.first() else { return Ok(true) };
         let probe = name_of(first).term().type_of().start_with(&[(READ_MODE, SNAPSHOT.into())]);
@@ -141,7 +107,6 @@ impl Reading<'_> {
     fn read(
         &self,
         mut rest: VecDeque<TableDescription>,
-        texts: Texts,
         finish: impl Fn(Finished) -> bool,
     ) -> Result<(), CommandError> {
         let (mut reader, mut describer) = (self.pool.open()?, self.pool.open()?);
@@ -150,7 +115,7 @@ impl Reading<'_> {
             if rest.is_empty() {
                 return Ok(());
             }
-            let rows = reader.rows(&self.query(&rest, texts));
+            let rows = reader.rows(&self.query(&rest));
 
             // The snapshot lies between both descriptions, and the identities of the second continue beyond its rows.
             let mut change =
@@ -239,20 +204,19 @@ impl Reading<'_> {
     }
 
     /// The documents of one table after the other, each followed by a number.
-    fn query(&self, tables: &VecDeque<TableDescription>, texts: Texts) -> Vec<u8> {
+    fn query(&self, tables: &VecDeque<TableDescription>) -> Vec<u8> {
         let end = Term::call(TermType::Range, &[1.into()], &[]);
-        let parts: Vec<_> =
-            tables.iter().flat_map(|table| [self.documents(table, texts), end.clone()]).collect();
+        let parts: Vec<_> = tables.iter().flat_map(|table| [self.documents(table), end.clone()]).collect();
         Term::call(TermType::Union, &parts, &[("interleave", false.into())])
             .start_with(&[(READ_MODE, SNAPSHOT.into())])
     }
 
-    fn documents(&self, table: &TableDescription, texts: Texts) -> Term {
+    fn documents(&self, table: &TableDescription) -> Term {
         match table.is_in_memory() || table.settings(&["sql"]).as_ref().is_some_and(describes_plain_view) {
             true => Term::call(TermType::Range, &[0.into()], &[]),
             false => {
                 let documents = in_order(table, self.read_outdated);
-                texts.of(table).map(|texts| texts.select(&documents)).unwrap_or(documents)
+                JsonTexts::for_table(table).map(|texts| texts.select(&documents)).unwrap_or(documents)
             }
         }
     }

@@ -108,6 +108,7 @@ fn tokens_of_proxies_do_not_give_the_rights_of_a_server() {
             address: first.address(),
             others: Vec::new(),
             cluster: None,
+            keys: None,
         };
         for refused in [remove(&files, "first"), finish_upgrade(&files).map(drop)] {
             let error = refused.expect_err("refused").to_string();

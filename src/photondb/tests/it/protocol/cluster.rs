@@ -51,9 +51,8 @@ impl Node {
     }
 
     fn proxy(member: String) -> Self {
-        let mut options = ProxyOptions::default();
-        options.join = vec![member];
-        options.secret = Some(SECRET.to_owned());
+        let secret = Some(SECRET.to_owned());
+        let options = ProxyOptions { join: vec![member], secret, ..ProxyOptions::default() };
         let proxy = ClusterProxy::open(&options).expect("a proxy");
         Self::start(|listener| async move {
             let (options, reload) = (server_options(), Notify::new());

@@ -59,7 +59,7 @@ impl App {
     fn limit(&self, change: impl FnOnce(&mut RestrictedLimits)) {
         let mut limits = RestrictedLimits::default();
         change(&mut limits);
-        self.database.set_restricted_limits(limits);
+        *self.database.process().restricted_limits.write() = limits;
     }
 }
 

@@ -26,13 +26,7 @@ impl Fixture {
     }
 
     pub fn start_with(options: &DatabaseOptions) -> Self {
-        Self::start_prepared(options, |_| ())
-    }
-
-    /// Starts a server on a database after `prepare` has configured it.
-    pub fn start_prepared(options: &DatabaseOptions, prepare: impl FnOnce(&Database)) -> Self {
         let database = Database::open(options).expect("opens");
-        prepare(&database);
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("runs");
         let options = ServerOptions { driver_port: 0, http_port: Some(0), ..ServerOptions::default() };
         let server = runtime.block_on(database.serve(&options)).expect("listens");

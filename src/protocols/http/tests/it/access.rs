@@ -1,7 +1,7 @@
 //! Authentication, and requests from pages of other origins.
 
 use crate::support::{Fixture, Reply, send};
-use photondb::HttpOptions;
+use photondb::{DatabaseOptions, HttpOptions};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
@@ -154,8 +154,9 @@ async fn the_empty_password_opens_no_foreign_host_name() {
 
 #[tokio::test]
 async fn clients_of_a_reverse_proxy_need_an_admin_with_a_password() {
-    let fixture = Fixture::start().await;
-    fixture.database.set_trusted_proxies(&["127.0.0.1".parse().expect("a network")]);
+    let trusted_proxies = vec!["127.0.0.1".parse().expect("a network")];
+    let options = DatabaseOptions { trusted_proxies, ..DatabaseOptions::in_memory() };
+    let fixture = Fixture::open(&options, HttpOptions::default()).await;
     let get = |path, (name, value): (&'static str, &'static str), password: &str| {
         send(fixture.request(Method::GET, path).header(name, value).basic_auth("admin", Some(password)))
     };

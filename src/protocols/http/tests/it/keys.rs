@@ -1,7 +1,7 @@
 //! API keys: creating them, what they may do, and their revocation.
 
 use futures_util::StreamExt;
-use photondb::HttpOptions;
+use photondb::{DatabaseOptions, HttpOptions};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 use tokio::time::timeout;
@@ -260,7 +260,7 @@ async fn even_a_key_of_admin_reaches_only_documents() {
 #[tokio::test]
 async fn bad_credentials_are_refused_and_do_not_fall_back_to_admin() {
     let fixture = start().await;
-    fixture.database.turn_on_audit_log();
+    fixture.database.process().audit.turn_on();
     let key = reader(&fixture).await;
     let user = format!("pdb_{}", id(&key));
     let basic = |user: &str, password: &str| {
@@ -439,8 +439,12 @@ async fn revoked_keys_do_not_lock_out_their_address() {
 async fn failed_logins_count_for_the_client_behind_a_trusted_proxy() {
     for (proxy, others_get) in [("127.0.0.1", StatusCode::OK), ("10.0.0.0/8", StatusCode::TOO_MANY_REQUESTS)]
     {
-        let fixture = Fixture::start_with(Some("right"), HttpOptions::default()).await;
-        fixture.database.set_trusted_proxies(&[proxy.parse().expect("a network")]);
+        let options = DatabaseOptions {
+            initial_password: Some("right".to_owned()),
+            trusted_proxies: vec![proxy.parse().expect("a network")],
+            ..DatabaseOptions::in_memory()
+        };
+        let fixture = Fixture::open(&options, HttpOptions::default()).await;
         let log_in = |client: &str, password: &str| {
             let request = fixture.request(Method::GET, "/api/tables").header("x-forwarded-for", client);
             send(request.basic_auth("admin", Some(password)))
@@ -454,8 +458,8 @@ async fn failed_logins_count_for_the_client_behind_a_trusted_proxy() {
 
 #[tokio::test]
 async fn changes_of_providers_and_accounts_are_in_the_audit_log() {
-    let fixture = Fixture::start().await;
-    fixture.database.turn_on_audit_log();
+    let options = DatabaseOptions { audit_log: true, ..DatabaseOptions::in_memory() };
+    let fixture = Fixture::open(&options, HttpOptions::default()).await;
     let provider = json!({"kind": "oidc", "issuer": "shop", "audience": "web", "secret": "hush".repeat(8)});
     for (method, path, body, event) in [
         (Method::PUT, "providers/shop", provider, "Provider `shop` was set."),

@@ -1,6 +1,6 @@
 //! The limits of restricted users on requests and cursors.
 
-use photondb::RestrictedLimits;
+use photondb::{DatabaseOptions, HttpOptions, RestrictedLimits};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
@@ -11,12 +11,12 @@ const REQUEST_BYTES_MAX: usize = 64 * 1024;
 
 /// Starts a server with changed limits. Also returns the keys of two restricted users.
 async fn start(change: impl FnOnce(&mut RestrictedLimits)) -> (Fixture, [String; 2]) {
-    let fixture = Fixture::start().await;
     let mut limits = RestrictedLimits::default();
     limits.request_bytes_max = REQUEST_BYTES_MAX;
     limits.duration_max *= 1000;
     change(&mut limits);
-    fixture.database.set_restricted_limits(limits);
+    let options = DatabaseOptions { restricted_limits: limits, ..DatabaseOptions::in_memory() };
+    let fixture = Fixture::open(&options, HttpOptions::default()).await;
     let settings = |uid| json!({ "user": "app", "scope": "read_write", "auth": { "uid": uid } });
     let keys = [fixture.create_key(&settings("ann")).await, fixture.create_key(&settings("bob")).await];
     (fixture, keys)

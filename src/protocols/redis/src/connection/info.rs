@@ -66,7 +66,7 @@ fn all_sections(port: &Port) -> [(&'static str, Vec<(&'static str, String)>); 7]
     ];
     let clients = vec![
         ("connected_clients", metrics.connections.now().to_string()),
-        ("maxclients", process.capacity.read().connections_max.to_string()),
+        ("maxclients", process.capacity.connections_max.to_string()),
         ("blocked_clients", port.waiters.count().to_string()),
     ];
     let statistics = vec![
@@ -104,7 +104,7 @@ pub(super) fn settings(port: &Port, patterns: &[Bytes]) -> Reply {
         ("cluster-enabled", "no".into()),
         // Programs list this many, although `SELECT` takes any number.
         ("databases", "16".into()),
-        ("maxclients", port.state.context.process.capacity.read().connections_max.to_string()),
+        ("maxclients", port.state.context.process.capacity.connections_max.to_string()),
         ("maxmemory", "0".into()),
         ("maxmemory-policy", "noeviction".into()),
         ("notify-keyspace-events", String::new()),

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 use photondb::{Database, DatabaseOptions};
 use photondb_client::Term;
 use photondb_datum::Datum;
+use photondb_server::database::local_tables;
 use photondb_storage::cold::ColdPlace;
 use photondb_storage::{Cut, Direction, Disk, DiskEngine, Engine, KeyRange, OpenOptions, check_disk};
 use photondb_table::cold::Ledger;
@@ -195,7 +196,7 @@ fn a_program_without_the_tier_needs_the_documents_back() {
     let open = || {
         let engine =
             DiskEngine::open(OpenOptions::new(Arc::new(tiered.disk.after_cut(Cut::KeepAll, 0)))).unwrap();
-        Database::open_on(Arc::new(engine), &DatabaseOptions::in_memory())
+        Database::open_on(Arc::new(engine), &DatabaseOptions::in_memory(), local_tables)
     };
     let is_clean =
         || tiered.files().is_empty() && Ledger::all(tiered.engine.snapshot().as_ref()).unwrap().is_empty();

@@ -4,8 +4,6 @@ mod behaviour;
 mod failures;
 mod tiered;
 
-use std::time::Duration;
-
 use photondb_base::Cancel;
 use photondb_differential::{Dice, World, query};
 use photondb_reql::{TermType, decode_term};
@@ -65,7 +63,6 @@ fn scans_agree_between_flushes_and_on_old_snapshots() {
     let seeds = seeds(60, 2000);
     let dice = Dice::new(seeds.start);
     let (hot, tiered) = (Subject::with_table(OFF), [ON, TINY].map(Tiered::with_table));
-    hot.database.set_transaction_limits(Duration::from_secs(3600), Duration::from_secs(3600));
     let subjects: [&Subject; 3] = [&hot, &tiered[0], &tiered[1]];
     let everywhere = |text: &str| subjects.iter().for_each(|subject| drop(subject.run(text)));
     for start in [0, 2] {

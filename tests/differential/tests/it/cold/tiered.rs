@@ -10,12 +10,13 @@ use photondb_base::{Cancel, TableId};
 use photondb_catalog::stored_storage;
 use photondb_cold::ParquetStores;
 use photondb_server::cold::{ColdStatistics, ColdTier, Moved};
+use photondb_server::database::local_tables;
 use photondb_storage::{Engine, SimulatedDisk};
 use photondb_table::ColumnOptions;
 use photondb_table::cold::Storages;
 use tempfile::TempDir;
 
-use crate::columns::subject::{ON, Subject};
+use crate::columns::subject::{ON, PATIENT, Subject};
 
 pub struct Tiered {
     subject: Subject,
@@ -29,7 +30,7 @@ pub fn open(disk: SimulatedDisk, root: &Path, options: &DatabaseOptions, columns
     let subject = Subject::on_disk(disk, options, columns);
     let stores = Arc::new(ParquetStores::default());
     Storages::attach(subject.engine.snapshot().as_ref(), stores, Some(root.into()), stored_storage);
-    Subject { database: Database::open_on(subject.engine.clone(), options).unwrap(), ..subject }
+    Subject { database: Database::open_on(subject.engine.clone(), options, local_tables).unwrap(), ..subject }
 }
 
 pub fn tier_of(database: &Database) -> Arc<ColdTier> {
@@ -39,9 +40,9 @@ pub fn tier_of(database: &Database) -> Arc<ColdTier> {
 impl Tiered {
     pub fn open(disk: SimulatedDisk, root: TempDir, columns: ColumnOptions) -> Self {
         let parallelism = Parallelism { rows_min: 1, threads: 2 };
-        let options = DatabaseOptions { parallelism, ..DatabaseOptions::in_memory() };
+        let options =
+            DatabaseOptions { parallelism, transaction_limits: PATIENT, ..DatabaseOptions::in_memory() };
         let subject = open(disk.clone(), root.path(), &options, columns);
-        subject.database.set_transaction_limits(Duration::from_secs(3600), Duration::from_secs(3600));
         Self { tier: tier_of(&subject.database), subject, disk, root }
     }
 

@@ -6,8 +6,6 @@ mod behaviour;
 pub mod scans;
 pub mod subject;
 
-use std::time::Duration;
-
 use photondb_differential::{Dice, World, query};
 use photondb_reql::{TermType, decode_term};
 use photondb_storage::Engine;
@@ -60,9 +58,7 @@ fn scans_agree_between_writes_and_on_old_snapshots() {
     for start in (0..KEYS).step_by(200) {
         everywhere(&insert(&dice, (start..start + 200).step_by(2)));
     }
-    let hour = Duration::from_secs(3600);
     for subject in &subjects {
-        subject.database.set_transaction_limits(hour, hour);
         // The first transaction that uses an index needs the newest snapshot.
         subject.answer("r.table('t').getAll(0, {index: 'n'}).count()", r#"{"read_mode":"serializable"}"#);
     }

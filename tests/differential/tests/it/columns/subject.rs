@@ -1,18 +1,23 @@
 //! A database whose column cache has other settings, and whose engine a test controls.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use photondb::{Database, DatabaseOptions, Parallelism, RunError};
+use photondb::{Database, DatabaseOptions, Parallelism, RunError, TransactionLimits};
 use photondb_datum::{Datum, json};
 use photondb_reql::encode;
 use photondb_reql::text::TextQuery;
-use photondb_storage::{DiskEngine, OpenOptions, SimulatedDisk};
+use photondb_storage::{DiskEngine, MemoryEngine, OpenOptions, SimulatedDisk};
 use photondb_table::{ColumnOptions, LocalShards, LocalShardsOptions, Shards};
 
 pub const OFF: ColumnOptions = ColumnOptions { scan_rows_min: u64::MAX, bytes_max: None };
 pub const ON: ColumnOptions = ColumnOptions { scan_rows_min: 1, bytes_max: None };
 pub const TINY_BYTES: usize = 24 * 1024;
 pub const TINY: ColumnOptions = ColumnOptions { scan_rows_min: 1, bytes_max: Some(TINY_BYTES) };
+
+/// Keeps old snapshots open on a busy machine.
+pub const PATIENT: TransactionLimits =
+    TransactionLimits { idle_timeout: Duration::from_secs(3600), duration_max: Duration::from_secs(3600) };
 
 pub struct Subject {
     pub database: Database,
@@ -30,7 +35,7 @@ impl Subject {
         let engine =
             Arc::new(DiskEngine::open(OpenOptions { background: false, ..OpenOptions::new(disk) }).unwrap());
         let mut tables = None;
-        let database = Database::open_with_tables(options, |evaluator, clock| {
+        let database = Database::open_on(Arc::new(MemoryEngine::new()), options, |_, evaluator, clock| {
             let options = LocalShardsOptions { columns, ..LocalShardsOptions::default() };
             Arc::clone(tables.insert(Arc::new(LocalShards::new(engine.clone(), evaluator, clock, options))))
         });
@@ -40,7 +45,9 @@ impl Subject {
     /// A database with the empty table `t`, which divides its scans.
     pub fn with_table(columns: ColumnOptions) -> Self {
         let parallelism = Parallelism { rows_min: 1, threads: 2 };
-        let subject = Self::open(&DatabaseOptions { parallelism, ..DatabaseOptions::in_memory() }, columns);
+        let options =
+            DatabaseOptions { parallelism, transaction_limits: PATIENT, ..DatabaseOptions::in_memory() };
+        let subject = Self::open(&options, columns);
         subject.run("r.tableCreate('t')");
         subject
     }

@@ -189,6 +189,9 @@ fn images_have_tags_or_digests() {
         let manifest = text(render(&[&format!("image.{setting}").replace("DIGEST", &digest)]));
         assert!(manifest.contains(&format!("image: {image}\n").replace("DIGEST", &digest)), "{setting}");
     }
+
+    let too_old = render(&["image.tag=0.1.4"]);
+    assert!(String::from_utf8_lossy(&too_old.stderr).contains("Upgrade to 0.1.5"), "{too_old:?}");
 }
 
 #[test]

@@ -192,7 +192,7 @@ fn a_kill_leaves_all_rows_or_none() {
     let server = start();
     assert_eq!(run(&mut connect(&server), COUNT), "0");
     server.stop("TERM").expect("it ends");
-    let report = photondb_storage::check(directory.path()).expect("a report");
+    let report = photondb_storage::check(directory.path(), None).expect("a report");
     assert!(report.problem_count == 0 && report.entries < 100, "{report:?}");
 
     let server = start();

@@ -117,7 +117,7 @@ fn interrupted_restores_can_be_repeated() {
     server.taken(backups.path());
     let plan = BackupSet::open(backups.path()).unwrap().plan(Moment::Latest).unwrap();
     let data = place.path().join("data");
-    let is_refused = || matches!(RealDisk::open(&data), Err(StorageError::Unfinished { .. }));
+    let is_refused = || matches!(RealDisk::open(&data, None), Err(StorageError::Unfinished { .. }));
     // The process ended while writing, or while moving the files.
     std::fs::create_dir_all(data.join("restoring")).unwrap();
     std::fs::write(data.join("restoring/data"), "half").unwrap();
@@ -125,7 +125,7 @@ fn interrupted_restores_can_be_repeated() {
     std::fs::write(data.join("log-0000000000000001"), "moved already").unwrap();
     assert!(is_refused());
     restore_directory(&plan, &data, &mut |_| true).unwrap();
-    let engine = DiskEngine::open(OpenOptions::new(Arc::new(RealDisk::open(&data).unwrap()))).unwrap();
+    let engine = DiskEngine::open(OpenOptions::new(Arc::new(RealDisk::open(&data, None).unwrap()))).unwrap();
     assert!(contents(&engine) == expected(5));
     drop(engine);
     let error = restore_directory(&plan, &data, &mut |_| true).unwrap_err();
@@ -244,7 +244,7 @@ fn truncated_log_leads_to_a_full_backup() {
 #[test]
 fn backup_during_writes_is_a_prefix_of_the_log() {
     let (directory, data) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let disk = Arc::new(RealDisk::open(data.path()).unwrap());
+    let disk = Arc::new(RealDisk::open(data.path(), None).unwrap());
     let options = OpenOptions {
         wal_segment_bytes: 50_000,
         checkpoint_log_bytes: 300_000,
@@ -452,10 +452,11 @@ fn directories_are_restored_whole_or_not_at_all() {
     std::fs::remove_dir(&target).unwrap();
     let restored = restore_directory(&plan, &target, &mut |_| true).unwrap();
     assert_eq!(restored.position, LogPosition(2400));
-    let engine = DiskEngine::open(OpenOptions::new(Arc::new(RealDisk::open(&target).unwrap()))).unwrap();
+    let engine =
+        DiskEngine::open(OpenOptions::new(Arc::new(RealDisk::open(&target, None).unwrap()))).unwrap();
     assert!(contents(&engine) == expected(2400));
     engine.close().unwrap();
-    assert!(photondb_storage::check(&target).unwrap().problems.is_empty());
+    assert!(photondb_storage::check(&target, None).unwrap().problems.is_empty());
     let again = restore_directory(&plan, &target, &mut |_| true);
     assert!(matches!(again, Err(BackupError::NotEmpty { .. })));
     // Only one process can write into a set, or into a data directory.

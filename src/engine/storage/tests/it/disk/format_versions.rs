@@ -64,7 +64,7 @@ fn directories_of_all_format_versions_open() {
     if let Some(version) = std::env::var("PHOTONDB_WRITE_FORMAT").ok().and_then(|text| text.parse().ok()) {
         let directory = committed(version);
         std::fs::create_dir_all(&directory).unwrap();
-        let disk = Arc::new(RealDisk::open(&directory).unwrap());
+        let disk = Arc::new(RealDisk::open(&directory, None).unwrap());
         let engine = DiskEngine::open(OpenOptions::new(disk)).unwrap();
         fill(&engine);
         engine.close().unwrap();
@@ -73,14 +73,14 @@ fn directories_of_all_format_versions_open() {
     for version in 1..=4 {
         let directory = tempfile::tempdir().unwrap();
         copy_directory(&committed(version), directory.path());
-        let disk = Arc::new(RealDisk::open(directory.path()).unwrap());
+        let disk = Arc::new(RealDisk::open(directory.path(), None).unwrap());
         let engine = DiskEngine::open(OpenOptions::new(disk)).unwrap();
         let memory = photondb_storage::MemoryEngine::new();
         fill(&memory);
         assert_eq!(contents(&engine).unwrap(), contents(&memory).unwrap());
         engine.scrub().unwrap();
         engine.close().unwrap();
-        let report = check(directory.path()).unwrap();
+        let report = check(directory.path(), None).unwrap();
         assert_eq!((report.problems, report.log_position), (Vec::<String>::new(), 51));
         live_on(directory.path());
     }
@@ -90,7 +90,7 @@ fn directories_of_all_format_versions_open() {
 fn live_on(directory: &Path) {
     let options = || OpenOptions {
         compact_lost_bytes: 0,
-        ..OpenOptions::new(Arc::new(RealDisk::open(directory).unwrap()))
+        ..OpenOptions::new(Arc::new(RealDisk::open(directory, None).unwrap()))
     };
     let engine = DiskEngine::open(options()).unwrap();
     for n in 0..200 {
@@ -106,7 +106,7 @@ fn live_on(directory: &Path) {
     engine.compact(&|| true).unwrap();
     let expected = contents(&engine).unwrap();
     engine.close().unwrap();
-    assert_eq!(check(directory).unwrap().problems, Vec::<String>::new());
+    assert_eq!(check(directory, None).unwrap().problems, Vec::<String>::new());
     let engine = DiskEngine::open(options()).unwrap();
     assert_eq!(contents(&engine).unwrap(), expected);
 }

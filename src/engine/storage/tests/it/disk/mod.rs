@@ -390,12 +390,12 @@ fn the_log_can_be_read_back() {
 #[test]
 fn two_processes_cannot_share_a_directory() {
     let directory = tempfile::tempdir().unwrap();
-    let first = RealDisk::open(directory.path()).unwrap();
-    let error = RealDisk::open(directory.path()).unwrap_err();
+    let first = RealDisk::open(directory.path(), None).unwrap();
+    let error = RealDisk::open(directory.path(), None).unwrap_err();
     assert!(matches!(&error, StorageError::Locked { .. }), "{error}");
     assert!(error.to_string().contains("in use by another process"));
     drop(first);
-    RealDisk::open(directory.path()).unwrap();
+    RealDisk::open(directory.path(), None).unwrap();
 }
 
 #[test]
@@ -405,7 +405,7 @@ fn a_real_directory_with_threads() {
         cache_bytes_max,
         wal_segment_bytes: 1 << 20,
         checkpoint_log_bytes: 3 << 20,
-        ..OpenOptions::new(Arc::new(RealDisk::open(directory.path()).unwrap()))
+        ..OpenOptions::new(Arc::new(RealDisk::open(directory.path(), None).unwrap()))
     };
     let engine = DiskEngine::open(real(4 << 20)).unwrap();
     let bytes: u64 =
@@ -438,7 +438,7 @@ fn a_real_directory_with_threads() {
     engine.scrub().unwrap();
     assert!(engine.statistics().checkpoints > 0);
     engine.close().unwrap();
-    assert_eq!(check(directory.path()).unwrap().problems, Vec::<String>::new());
+    assert_eq!(check(directory.path(), None).unwrap().problems, Vec::<String>::new());
     let engine = DiskEngine::open(real(64 << 20)).unwrap();
     assert_eq!(contents(&engine).unwrap(), expected);
 }
@@ -509,8 +509,9 @@ fn inline_work_does_not_wait_for_the_disk() {
 fn inline_work_reads_a_few_pages_that_the_system_has_in_memory() {
     const BUDGET: InlineBudget = InlineBudget { rows_max: 10, bytes_max: 10_000 };
     let folder = tempfile::tempdir().unwrap();
-    let open =
-        || DiskEngine::open(OpenOptions::new(Arc::new(RealDisk::open(folder.path()).unwrap()))).unwrap();
+    let open = || {
+        DiskEngine::open(OpenOptions::new(Arc::new(RealDisk::open(folder.path(), None).unwrap()))).unwrap()
+    };
     let engine = open();
     for n in 0..2000 {
         put(&engine, n, 1000).unwrap();
@@ -518,7 +519,8 @@ fn inline_work_reads_a_few_pages_that_the_system_has_in_memory() {
     engine.checkpoint().unwrap();
     drop(engine);
     // Only some systems and file systems support non-blocking reads.
-    let can_tell = RealDisk::open(folder.path()).unwrap().open("data").unwrap().read_from_memory(&mut [0], 0);
+    let can_tell =
+        RealDisk::open(folder.path(), None).unwrap().open("data").unwrap().read_from_memory(&mut [0], 0);
     let engine = open();
     let snapshot = engine.snapshot();
     let length = |n: u32| snapshot.get(TREE, &n.to_be_bytes()).ok().flatten().map(|value| value.len());

@@ -8,6 +8,7 @@ use clap::Args;
 use photondb_backup::{BackupError, BackupFile, BackupItem, BackupSet, Stretch, Timeline, time_text};
 use photondb_catalog::{METADATA_TREE, table_names};
 use photondb_datum::Datum;
+use photondb_seal::KeyRing;
 use photondb_server::backups::restore_point_name;
 use photondb_storage::{Batch, Engine, MemoryEngine, Operation, TreeId};
 
@@ -87,11 +88,15 @@ struct Tables {
 }
 
 /// Prints a row for each commit and table of the newest history.
-pub fn print(arguments: &LogArguments, output: OutputArguments) -> Result<(), CommandError> {
+pub fn print(
+    arguments: &LogArguments,
+    keys: Option<&KeyRing>,
+    output: OutputArguments,
+) -> Result<(), CommandError> {
     let wanted = arguments.table.as_ref().map(|table| arguments.db.table(table)).transpose()?;
     let wanted = wanted.map(|name| name.to_string());
     let times_ms = arguments.from.unwrap_or(0)..=arguments.to.unwrap_or(u64::MAX);
-    let mut set = arguments.store.open_set(&arguments.directory)?;
+    let mut set = arguments.store.open_set(&arguments.directory, keys)?;
     if arguments.timeline.is_some() {
         set.select_timeline(arguments.timeline);
     }

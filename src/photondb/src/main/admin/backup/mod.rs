@@ -31,6 +31,7 @@ use self::serve::ServeBackupsArguments;
 use self::trial::TrialArguments;
 use crate::admin::backup_store::{StoreArguments, enclosing_data_directory, local_folder};
 use crate::command_error::{self, CommandError};
+use crate::data_directory;
 use crate::output::{counted, number};
 use crate::progress::Progress;
 use crate::transfer::tool_arguments::ToolArguments;
@@ -134,14 +135,16 @@ enum BackupVerb {
 
 /// Runs the command.
 pub fn run(arguments: &BackupArguments) -> ExitCode {
+    let keys = arguments.tool.session.keys.get();
     command_error::run(|| match &arguments.verb {
         Some(BackupVerb::List { directory, store }) => {
-            report::list(&store.open_set(directory)?, arguments.tool.output)
+            report::list(&store.open_set(directory, keys)?, keys, arguments.tool.output)
         }
         Some(BackupVerb::Verify { directory, trial, store }) => {
-            report::verify(&store.open_set(directory)?, trial, arguments.tool.quiet, arguments.tool.output)
+            let set = store.open_set(directory, keys)?;
+            report::verify(&set, keys, trial, arguments.tool.quiet, arguments.tool.output)
         }
-        Some(BackupVerb::Log(log)) => commits::print(log, arguments.tool.output),
+        Some(BackupVerb::Log(log)) => commits::print(log, keys, arguments.tool.output),
         Some(BackupVerb::Mark { name }) => points::mark(name, &arguments.tool),
         Some(BackupVerb::Serve(backups)) => serve::run(backups, &arguments.tool.session),
         None => back_up(arguments),
@@ -158,12 +161,13 @@ fn back_up(arguments: &BackupArguments) -> Result<(), CommandError> {
         )));
     }
 
+    let keys = arguments.tool.session.keys.get();
     let progress = Progress::start(BAR_PARTS, arguments.tool.quiet);
     let taken = match &arguments.tool.session.data_dir {
         Some(data) => take_of_directory(arguments, directory, data, &progress)?,
         None => {
-            let mut source = RemoteSource::new(arguments.tool.session.connect()?);
-            if !arguments.plaintext && source.keys().is_none() {
+            let mut source = RemoteSource::new(arguments.tool.session.connect()?, keys);
+            if !arguments.plaintext && keys.is_none() {
                 source.check_plain()?;
             }
             let taken = take_into(arguments, directory, &mut source, &progress);
@@ -172,7 +176,7 @@ fn back_up(arguments: &BackupArguments) -> Result<(), CommandError> {
     };
     let (_, elapsed) = progress.finish();
     let removed = match arguments.keep {
-        Some(bases) => BackupSet::open(directory)?.retain(usize::from(bases))?,
+        Some(bases) => BackupSet::open(directory)?.with_keys(keys).retain(usize::from(bases))?,
         None => Vec::new(),
     };
     if arguments.tool.quiet {
@@ -205,12 +209,13 @@ fn take_of_directory(
         directory: data.to_owned(),
         source: OpenError::Storage(source),
     };
-    let disk = Arc::new(RealDisk::open_existing(data).map_err(fail)?);
+    let keys = arguments.tool.session.keys.get();
+    let disk = Arc::new(RealDisk::open_existing(data, keys).map_err(fail)?);
     // Keep the whole log, because the server's own limit is unknown here.
     let options = OpenOptions { log_keep_bytes: u64::MAX, ..OpenOptions::new(disk) };
     let engine = Arc::new(DiskEngine::open(options).map_err(fail)?);
     photondb_server::backups::check_has_all_rows(engine.as_ref())?;
-    photondb_server::cold::attach(engine.as_ref(), Some(data)).map_err(fail)?;
+    photondb_server::cold::attach(engine.as_ref(), &data_directory::options(data, keys)).map_err(fail)?;
     let mut source = EngineSource::new(engine, Arc::new(SystemClock::default()));
     take_into(arguments, directory, &mut source, progress)
 }

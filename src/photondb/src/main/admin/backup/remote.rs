@@ -7,12 +7,14 @@ use photondb_backup::{BackupError, BackupSource, LogMark};
 use photondb_client::{ClientError, Connection, Response, Token};
 use photondb_datum::Datum;
 use photondb_reql::BACKUP_QUERY_TYPE;
+use photondb_seal::KeyRing;
 
 use crate::command_error::CommandError;
 
 /// Reads a backup from a server.
 pub struct RemoteSource {
     connection: Connection,
+    keys: Option<KeyRing>,
     token: Token,
     rows: VecDeque<Datum>,
     /// Whether another batch was requested.
@@ -21,9 +23,16 @@ pub struct RemoteSource {
 }
 
 impl RemoteSource {
-    /// Creates a source from a connection.
-    pub fn new(connection: Connection) -> Self {
-        Self { connection, token: Token(0), rows: VecDeque::new(), is_open: false, failure: None }
+    /// Creates a source from a connection. The server sends plain pieces, and `keys` encrypt them here.
+    pub fn new(connection: Connection, keys: Option<&KeyRing>) -> Self {
+        Self {
+            connection,
+            keys: keys.cloned(),
+            token: Token(0),
+            rows: VecDeque::new(),
+            is_open: false,
+            failure: None,
+        }
     }
 
     /// Returns the error of the connection or the server, if that is why the backup failed.
@@ -77,6 +86,10 @@ Err(error) => Err(self.start(None).err().unwrap_or(error).into()),
 }
 
 impl BackupSource for RemoteSource {
+    fn keys(&self) -> Option<KeyRing> {
+        self.keys.clone()
+    }
+
     fn begin(&mut self, after: Option<LogMark>) -> Result<bool, BackupError> {
         let started = self.start(after);
         self.keep(started)?;

@@ -18,7 +18,7 @@ const COLUMNS: [&str; 9] = ["file", "kind", "from", "to", "time", "items", "byte
 const KEY: &str = "key";
 
 /// Prints the files of a backup set.
-pub fn list(set: &BackupSet, output: OutputArguments) -> Result<(), CommandError> {
+pub fn list(set: &BackupSet, keys: Option<&KeyRing>, output: OutputArguments) -> Result<(), CommandError> {
     refuse_empty(set)?;
     let histories = set.histories();
     let mut history_numbers = HashMap::new();
@@ -28,7 +28,7 @@ pub fn list(set: &BackupSet, output: OutputArguments) -> Result<(), CommandError
         }
     }
 
-    let has_keys = KeyRing::of_process().is_some();
+    let has_keys = keys.is_some();
     let mut rows = Vec::new();
     for file in set.files() {
         let mut fields = fields(file, history_numbers.get(&file.path).copied());
@@ -80,6 +80,7 @@ fn fields(file: &BackupFile, history_number: Option<u64>) -> Vec<(&'static str, 
 /// Reads and verifies all files of a backup set.
 pub fn verify(
     set: &BackupSet,
+    keys: Option<&KeyRing>,
     trial: &TrialArguments,
     is_quiet: bool,
     output: OutputArguments,
@@ -123,7 +124,7 @@ pub fn verify(
     // All files can be intact while one between them is missing.
     let latest = set.plan(Moment::Latest)?;
     photondb_server::backups::check_single_database(set, Moment::Latest)?;
-    let documents = trial.check(&stretches, is_quiet)?;
+    let documents = trial.check(&stretches, keys, is_quiet)?;
     if is_quiet {
         return Ok(());
     }

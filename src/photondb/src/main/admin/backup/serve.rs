@@ -51,7 +51,7 @@ pub fn run(arguments: &ServeBackupsArguments, session: &SessionArguments) -> Res
         // The store would create a directory whose name is mistyped.
         fs::read_dir(source).map_err(CommandError::file("list", source))?;
     }
-    let store = arguments.store.open(source)?;
+    let store = arguments.store.open(source, session.keys.get())?;
     store.names().map_err(CommandError::file("list", source))?;
 
     let tls = arguments.http_tls_cert.clone().zip(arguments.http_tls_key.clone());

@@ -10,6 +10,7 @@ use clap::Args;
 use photondb::CacheSize;
 use photondb_backup::{BackupError, Moment, RestorePlan, Stretch, restore_with_cache};
 use photondb_catalog::CheckReport;
+use photondb_seal::KeyRing;
 use photondb_storage::{Disk, RealDisk};
 use photondb_table::TableProblem;
 
@@ -38,7 +39,12 @@ pub struct TrialArguments {
 impl TrialArguments {
     /// Restores and checks each stretch, and prints its problems. Returns the number of documents in the last one,
     /// or `None` if only checksums were compared.
-    pub fn check(&self, stretches: &[Stretch], is_quiet: bool) -> Result<Option<u64>, CommandError> {
+    pub fn check(
+        &self,
+        stretches: &[Stretch],
+        keys: Option<&KeyRing>,
+        is_quiet: bool,
+    ) -> Result<Option<u64>, CommandError> {
         if self.checksums_only {
             return Ok(None);
         }
@@ -49,7 +55,7 @@ impl TrialArguments {
         let mut uncompared = 0;
         for stretch in stretches {
             let stretch = until_next_base(stretch, stretches);
-            let trial = Trial::run(&stretch, &parent, is_quiet).map_err(|error| {
+            let trial = Trial::run(&stretch, &parent, keys, is_quiet).map_err(|error| {
                 CommandError::Refused(format!(
                     "the trial restore into {} has failed: {error}\n--temp-dir chooses another folder, and --checksums-only needs none",
                     parent.display()
@@ -99,7 +105,12 @@ pub(super) struct Trial {
 }
 
 impl Trial {
-    fn run(stretch: &Stretch, parent: &Path, is_quiet: bool) -> Result<Self, TrialError> {
+    fn run(
+        stretch: &Stretch,
+        parent: &Path,
+        keys: Option<&KeyRing>,
+        is_quiet: bool,
+    ) -> Result<Self, TrialError> {
         let folder = tempfile::Builder::new()
             .prefix("photondb-verify-")
             .permissions(Permissions::from_mode(FOLDER_MODE))
@@ -109,19 +120,21 @@ impl Trial {
         Ok(Self::restore(
             &plan,
             folder.path(),
+            keys,
             CacheSize::Automatic.bytes(),
             Progress::start(BAR_PARTS, is_quiet),
         )?)
     }
 
-    /// Restores into an empty folder, with the keys of this process, and prints the problems of the result.
+    /// Restores into an empty folder, encrypted with `keys`, and prints the problems of the result.
     pub fn restore(
         plan: &RestorePlan,
         folder: &Path,
+        keys: Option<&KeyRing>,
         cache_bytes: u64,
         progress: Progress,
     ) -> Result<Self, BackupError> {
-        let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(folder)?);
+        let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(folder, keys)?);
         progress.set_message("trial restore");
         let restored = restore_with_cache(plan, &disk, cache_bytes, &mut |now| {
             progress.set_share(now.bytes as f64 / now.bytes_total.max(1) as f64);
@@ -131,12 +144,12 @@ impl Trial {
         disk.close();
         let position = restored?.position.0;
 
-        Ok(Self { position, ..Self::of(folder, cache_bytes) })
+        Ok(Self { position, ..Self::of(folder, keys, cache_bytes) })
     }
 
-    fn of(directory: &Path, cache_bytes: u64) -> Self {
+    fn of(directory: &Path, keys: Option<&KeyRing>, cache_bytes: u64) -> Self {
         let mut trial = Self::default();
-        match check_meaning(directory, cache_bytes) {
+        match check_meaning(directory, keys, cache_bytes) {
             Ok((report, absent)) => {
                 trial.add_report(&report);
                 for (name, count) in absent {

@@ -47,6 +47,7 @@ const REASON_CHARACTERS_MAX: usize = 600;
 pub struct TrialProcess {
     destination: PathBuf,
     store: StoreArguments,
+    keys: Option<KeyRing>,
     /// Locked during a trial. That of an earlier term as the leader may still be ending.
     folder: Mutex<PathBuf>,
 }
@@ -64,8 +65,8 @@ struct Request {
 
 impl TrialProcess {
     /// Each trial creates the folder, and removes it.
-    pub fn new(destination: PathBuf, store: StoreArguments, folder: PathBuf) -> Self {
-        Self { destination, store, folder: Mutex::new(folder) }
+    pub fn new(destination: PathBuf, store: StoreArguments, keys: Option<KeyRing>, folder: PathBuf) -> Self {
+        Self { destination, store, keys, folder: Mutex::new(folder) }
     }
 }
 
@@ -85,7 +86,7 @@ impl TrialRunner for TrialProcess {
             position_min,
             key_file: Vec::new(),
         };
-        if let Some(keys) = KeyRing::of_process() {
+        if let Some(keys) = &self.keys {
             keys.export(&mut request.key_file).map_err(|error| error.to_string())?;
         }
 
@@ -189,9 +190,6 @@ fn receive() -> io::Result<Request> {
     let mut line = String::new();
     io::stdin().read_line(&mut line)?;
     let request: Request = serde_json::from_str(&line)?;
-    if !request.key_file.is_empty() {
-        KeyRing::parse(&request.key_file)?.install();
-    }
 
     let folder = request.folder.clone();
     thread::Builder::new().spawn(move || {
@@ -203,9 +201,14 @@ fn receive() -> io::Result<Request> {
 }
 
 impl Request {
+    fn keys(&self) -> io::Result<Option<KeyRing>> {
+        if self.key_file.is_empty() { Ok(None) } else { KeyRing::parse(&self.key_file).map(Some) }
+    }
+
     fn answer(&self) -> Result<u64, CommandError> {
-        let store: Arc<dyn RemoteDirectory> = self.store.open(&self.destination)? as _;
-        let trial = restore_latest(&store, self.timeline.parse()?, &self.folder)?;
+        let keys = self.keys().map_err(|error| CommandError::Usage(error.to_string()))?;
+        let store: Arc<dyn RemoteDirectory> = self.store.open(&self.destination, keys.as_ref())? as _;
+        let trial = restore_latest(&store, self.timeline.parse()?, &self.folder, keys.as_ref())?;
         if trial.position < self.position_min {
             return Err(CommandError::Refused(format!(
                 "the backup ends at position {}, although the server has sent it everything up to {}",
@@ -224,12 +227,14 @@ fn restore_latest(
     store: &Arc<dyn RemoteDirectory>,
     timeline: Timeline,
     folder: &Path,
+    keys: Option<&KeyRing>,
 ) -> Result<Trial, BackupError> {
     let copy = folder.join("copy");
     let mut restarts = 0;
     loop {
-        let plan = BackupSet::open_remote_for(store, Moment::Latest, Some(timeline))?.plan(Moment::Latest)?;
-        match Trial::restore(&plan, &copy, CACHE_BYTES, Progress::start(BAR_PARTS, true)) {
+        let set = BackupSet::open_remote_for(store, Moment::Latest, Some(timeline))?.with_keys(keys);
+        let plan = set.plan(Moment::Latest)?;
+        match Trial::restore(&plan, &copy, keys, CACHE_BYTES, Progress::start(BAR_PARTS, true)) {
             // The file has expired since the listing. If it was lost instead, there will be no plan without it.
             Err(BackupError::Io { source, .. })
                 if source.kind() == ErrorKind::NotFound && restarts < RESTARTS_MAX =>

@@ -44,7 +44,9 @@ pub(super) fn run(
         }
         return Err(refused(error));
     }
-    if MemberFiles::read(directory).is_ok_and(|now| now.is_some_and(|now| now.number == files.number)) {
+    if MemberFiles::read(directory, arguments.keys.get())
+        .is_ok_and(|now| now.is_some_and(|now| now.number == files.number))
+    {
         MemberFiles::set_left(directory).map_err(refused)?;
     }
     output.report(&format!("The server {name} has left the cluster, and stops"), &[("left", true.into())])

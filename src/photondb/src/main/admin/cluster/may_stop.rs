@@ -22,7 +22,7 @@ pub(super) fn run(
 
     // A release can be uninstalled while its pod waits.
     while stateful_set.is_none_or(|name| must_wait(directory, name)) {
-        let Some(reason) = claim_stop(directory)? else { break };
+        let Some(reason) = claim_stop(arguments)? else { break };
         if begun.elapsed() >= timeout {
             return Err(CommandError::Refused(format!("this server must not stop now: {reason}")));
         }
@@ -50,26 +50,26 @@ fn must_wait(directory: &Path, stateful_set: &str) -> bool {
 }
 
 /// Gives notice that the server stops, or returns why it must not.
-fn claim_stop(directory: &Path) -> Result<Option<String>, CommandError> {
-    if let Some(reason) = obstacle(directory)? {
+fn claim_stop(arguments: &ClusterArguments) -> Result<Option<String>, CommandError> {
+    if let Some(reason) = obstacle(arguments)? {
         return Ok(Some(reason));
     }
 
     // The notice precedes a second check. So of two servers that ask at once, at least one sees that of the other.
-    let notice = StopNotice::of(directory);
+    let notice = StopNotice::of(&arguments.directory);
     notice.give().map_err(refused)?;
-    let reason = obstacle(directory)?;
+    let reason = obstacle(arguments)?;
     if reason.is_some() {
         notice.withdraw().map_err(refused)?;
     }
     Ok(reason)
 }
 
-fn obstacle(directory: &Path) -> Result<Option<String>, CommandError> {
-    Ok(match stop_obstacle(&member(directory)?) {
+fn obstacle(arguments: &ClusterArguments) -> Result<Option<String>, CommandError> {
+    Ok(match stop_obstacle(&member(arguments)?) {
         Ok(obstacle) => obstacle,
         // This is no election, which a server outlasts as ready. It serves no quorum, and a restart may be the cure.
-        Err(ClusterError::NoLeader) if check_ready(directory).is_err() => None,
+        Err(ClusterError::NoLeader) if check_ready(arguments).is_err() => None,
         Err(error) => Some(error.to_string()),
     })
 }

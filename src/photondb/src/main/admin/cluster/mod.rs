@@ -5,7 +5,7 @@ mod may_stop;
 mod repair;
 mod wait;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -15,6 +15,7 @@ use photondb_mesh::{ClusterError, MemberFiles, MemberStatus, finish_upgrade, mem
 
 use crate::command_error::{self, CommandError};
 use crate::confirm::Confirmation;
+use crate::data_directory::Keys;
 use crate::output::{OutputArguments, OutputFormat, number, write_all};
 use crate::serve::address::parse_address;
 
@@ -62,6 +63,8 @@ pub struct ClusterArguments {
     directory: PathBuf,
     #[command(flatten)]
     output: OutputArguments,
+    #[command(flatten)]
+    keys: Keys,
 }
 
 #[derive(Debug, Subcommand)]
@@ -137,7 +140,7 @@ enum ClusterVerb {
 /// Runs the command.
 pub fn run(arguments: &ClusterArguments) -> ExitCode {
     command_error::run(|| {
-        let files = || member(&arguments.directory);
+        let files = || member(arguments);
         match &arguments.verb {
             ClusterVerb::Token { proxy } => print_token(&files()?, *proxy),
             ClusterVerb::Status => print_status(&files()?, arguments.output),
@@ -196,8 +199,9 @@ fn check_dead(files: &MemberFiles, name: &str) -> Result<(), CommandError> {
     Ok(())
 }
 
-fn member(directory: &Path) -> Result<MemberFiles, CommandError> {
-    MemberFiles::read(directory).map_err(refused)?.ok_or_else(|| {
+fn member(arguments: &ClusterArguments) -> Result<MemberFiles, CommandError> {
+    let directory = &arguments.directory;
+    MemberFiles::read(directory, arguments.keys.get()).map_err(refused)?.ok_or_else(|| {
         CommandError::Refused(format!(
             "{} is not the data directory of a cluster's server. If its server should have joined one, see its log. -d selects another directory",
             directory.display()

@@ -44,7 +44,7 @@ pub(super) fn run(
     let end = Instant::now() + CHANGE_TIMEOUT;
     while !status(&files.credentials, &repair.address).is_ok_and(|members| members.iter().any(leads)) {
         // The server stores its new number before it removes the request.
-        let is_cancelled = !is_requested()? && super::member(directory)?.number != repair.new_number;
+        let is_cancelled = !is_requested()? && super::member(arguments)?.number != repair.new_number;
         if is_cancelled || Instant::now() >= end {
             let state = if is_cancelled { "cancelled the repair" } else { "not finished the repair yet" };
             return Err(CommandError::Refused(format!("the server has {state}; see its log")));
@@ -63,7 +63,7 @@ fn check_shards(
 ) -> Result<(), CommandError> {
     let tables = match is_running {
         true => incomplete_tables(files).map_err(refused)?,
-        false => incomplete_tables_in(&arguments.directory)
+        false => incomplete_tables_in(&arguments.directory, arguments.keys.get())
             .map_err(|error| CommandError::Refused(error.to_string()))?,
     };
     if tables.is_empty() {

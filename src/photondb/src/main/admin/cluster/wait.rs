@@ -36,12 +36,13 @@ fn recent_heartbeat(directory: &Path, silence_max: Duration) -> Result<Option<La
 
 /// Fails unless the server of the data directory is ready.
 pub(super) fn ready(arguments: &ClusterArguments) -> Result<(), CommandError> {
-    check_ready(&arguments.directory)?;
+    check_ready(arguments)?;
     arguments.output.report("ready", &[("ready", true.into())])
 }
 
-pub(super) fn check_ready(directory: &Path) -> Result<(), CommandError> {
-    member(directory)?;
+pub(super) fn check_ready(arguments: &ClusterArguments) -> Result<(), CommandError> {
+    let directory = &arguments.directory;
+    member(arguments)?;
     if is_copying(directory) || MemberFiles::needs_copy(directory) {
         return Err(CommandError::Refused(
             "this server has not finished copying the data of the leader".to_owned(),
@@ -62,8 +63,9 @@ pub(super) fn check_ready(directory: &Path) -> Result<(), CommandError> {
 pub(super) fn wait(arguments: &ClusterArguments, timeout: Duration) -> Result<(), CommandError> {
     let (directory, begun) = (&arguments.directory, Instant::now());
     wait_until_joined(directory, timeout);
-    member(directory)?;
-    wait_until_caught_up(directory, timeout.saturating_sub(begun.elapsed())).map_err(refused)?;
+    member(arguments)?;
+    wait_until_caught_up(directory, arguments.keys.get(), timeout.saturating_sub(begun.elapsed()))
+        .map_err(refused)?;
     arguments.output.report("This server has caught up", &[("ready", true.into())])
 }
 

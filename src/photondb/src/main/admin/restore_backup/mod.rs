@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use clap::Args;
-use photondb::{Database, DatabaseOptions};
+use photondb::{Database, KeyRing};
 use photondb_backup::{
     BackupError, BackupSet, History, Moment, RemoteDirectory, RestorePlan, RestoreProgress, Timeline,
     time_text,
@@ -21,6 +21,7 @@ use crate::admin::backup_store::{StoreArguments, is_url};
 use crate::admin::check::{partitions_without_indexes, tables_in_partitions};
 use crate::admin::moment::parse_time_ms;
 use crate::command_error::CommandError;
+use crate::data_directory;
 use crate::output::{OutputArguments, counted, number};
 use crate::printable::printable;
 use crate::progress::Progress;
@@ -75,7 +76,8 @@ pub fn restore(
         (None, Some(position)) => Moment::Position(position),
         (None, None) => Moment::Latest,
     };
-    let mut set = open_set(directory, moment, arguments, session)?;
+    let keys = session.keys.get();
+    let mut set = open_set(directory, moment, arguments, session)?.with_keys(keys);
     if let Some(name) = &arguments.to_point {
         moment = Moment::Position(points::position_of(&set, name)?);
     }
@@ -97,9 +99,9 @@ pub fn restore(
     let histories = set.histories();
     print_alternatives(&set, &histories, &plan);
     if restored.records > 0 {
-        check_has_partitions(data)?;
+        check_has_partitions(data, keys)?;
     }
-    build_indexes(data)?;
+    build_indexes(data, keys)?;
     if is_quiet {
         return Ok(());
     }
@@ -127,8 +129,9 @@ pub fn restore(
 }
 
 /// Fails if an increment of an earlier release has left a table in partitions, whose rows it does not contain.
-fn check_has_partitions(data: &Path) -> Result<(), CommandError> {
-    let lacking = tables_in_partitions(data).map_err(|error| CommandError::Refused(error.to_string()))?;
+fn check_has_partitions(data: &Path, keys: Option<&KeyRing>) -> Result<(), CommandError> {
+    let lacking =
+        tables_in_partitions(data, keys).map_err(|error| CommandError::Refused(error.to_string()))?;
     if lacking.is_empty() {
         return Ok(());
     }
@@ -141,14 +144,14 @@ fn check_has_partitions(data: &Path) -> Result<(), CommandError> {
 }
 
 /// Increments have the documents of partitions without their index entries. Until an index is built, it enforces nothing.
-fn build_indexes(data: &Path) -> Result<(), CommandError> {
+fn build_indexes(data: &Path, keys: Option<&KeyRing>) -> Result<(), CommandError> {
     let tables =
-        partitions_without_indexes(data).map_err(|error| CommandError::Refused(error.to_string()))?;
+        partitions_without_indexes(data, keys).map_err(|error| CommandError::Refused(error.to_string()))?;
     if tables.is_empty() {
         return Ok(());
     }
 
-    let database = Database::open_copy(&DatabaseOptions::directory(data))
+    let database = Database::open(&data_directory::copy_options(data, keys))
         .map_err(|source| CommandError::Open { directory: data.to_owned(), source })?;
     for (database_name, name) in tables {
         let wait = Term::call(TermType::IndexWait, &[Term::db(&database_name).table_of(&name)], &[]);
@@ -176,7 +179,7 @@ fn open_set(
     };
     let remote: Arc<dyn RemoteDirectory> = match url(source) {
         Some(url) => Arc::new(WebDirectory::new(url, session)?),
-        None if is_url(source) => arguments.store.open(source)? as _,
+        None if is_url(source) => arguments.store.open(source, session.keys.get())? as _,
         None => return Ok(selected(BackupSet::open(source)?)),
     };
 

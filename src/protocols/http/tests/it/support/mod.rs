@@ -70,7 +70,7 @@ impl Fixture {
         Self::open(&DatabaseOptions::directory(directory), HttpOptions::default()).await
     }
 
-    async fn open(options: &DatabaseOptions, http: HttpOptions) -> Self {
+    pub async fn open(options: &DatabaseOptions, http: HttpOptions) -> Self {
         let database = Database::open(options).expect("opens");
         let options = ServerOptions { driver_port: 0, http_port: Some(0), http, ..ServerOptions::default() };
         let server = database.serve(&options).await.expect("listens");
