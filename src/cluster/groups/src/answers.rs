@@ -12,18 +12,13 @@ use parking_lot::Mutex;
 use photondb_base::Cancel;
 use photondb_catalog::ServerId;
 use photondb_protocol::{Answer, Declined, decoded, encoded};
-use photondb_storage::StorageError;
-use photondb_table::{ByteForm, ByteReader, ByteWriter, TableError};
+use photondb_table::ByteWriter;
 
 use crate::environment::Lane;
 use crate::groups::Groups;
 use crate::host::{self, short_write};
-use crate::message::{Frame, Recipient, Request};
-
-/// The first byte of a reply.
-const DONE: u8 = 0;
-const RETRY: u8 = 1;
-const FAILED: u8 = 2;
+use crate::message::{DONE, FAILED, Frame, RETRY, Recipient, Request};
+use crate::router::decisions::RootCoordinator;
 
 /// The calls that this server runs, by their senders and ids.
 #[derive(Default)]
@@ -66,13 +61,22 @@ impl Accepted {
     /// The answer, unless the request needs a thread.
     async fn short_write(&self) -> Answer<Option<Bytes>> {
         let Request::Write((table, op)) = decoded(self.request.clone())? else { return Ok(None) };
-        let summary = host::answer_short_write(&self.groups, self.to, table, op).await?;
+        let summary = host::answer_short_write(&self.groups.host, self.to, table, op).await?;
         Ok(summary.map(|summary| encoded(&summary)))
     }
 
     fn answer_on_thread(self) {
-        Arc::clone(&self.groups).env.spawn(Box::new(move || {
-            let answer = || host::answer(&self.groups, self.from, self.to, decoded(self.request.clone())?);
+        Arc::clone(&self.groups.peers).env.spawn(Box::new(move || {
+            let Groups { host, peers, .. } = &*self.groups;
+            let answer = || {
+                host::answer(
+                    host,
+                    &RootCoordinator(peers),
+                    self.from,
+                    self.to,
+                    decoded(self.request.clone())?,
+                )
+            };
             let answer = catch_unwind(AssertUnwindSafe(|| self.cancel.scope(answer)));
             self.reply(answer.ok());
         }));
@@ -89,7 +93,7 @@ impl Accepted {
             }
             Some(Err(Declined::Retry)) => reply.byte(RETRY),
             Some(Err(Declined::Failed(error))) => {
-                if let Ok(tables) = groups.root_tables() {
+                if let Ok(tables) = groups.peers.root_tables() {
                     reply.byte(FAILED);
                     error.write_bytes(tables.evaluator().as_ref(), &mut reply);
                 }
@@ -97,7 +101,7 @@ impl Accepted {
             None => {}
         }
 
-        groups.send(from, Lane::Calls, Frame::Reply((id, reply.into_bytes().into())));
+        groups.peers.send(from, Lane::Calls, Frame::Reply((id, reply.into_bytes().into())));
         groups.running.0.lock().remove(&(from, id));
     }
 }
@@ -111,24 +115,9 @@ impl Groups {
         let is_short_write = Request::is_write(&request) && request.len() <= short_write::REQUEST_BYTES_MAX;
         let call = Accepted { groups: Arc::clone(self), from, id, to, request, cancel };
         if is_short_write {
-            self.env.runtime().spawn(call.answer_as_task());
+            self.peers.env.runtime().spawn(call.answer_as_task());
         } else {
             call.answer_on_thread();
-        }
-    }
-
-    pub(crate) fn read_reply<T: ByteForm>(&self, reply: &Bytes) -> Answer<T> {
-        // The request may have had its effect.
-        let unreadable = || TableError::from(StorageError::LeadershipLost);
-        match reply.first() {
-            Some(&DONE) => Ok(decoded(reply.slice(1..)).map_err(|_| unreadable())?),
-            Some(&RETRY) => Err(Declined::Retry),
-            Some(&FAILED) => {
-                let tables = self.root_tables().map_err(|_| unreadable())?;
-                let mut error = ByteReader::new(reply.slice(1..), tables.evaluator().as_ref());
-                Err(TableError::read_bytes(&mut error).unwrap_or_else(|_| unreadable()).into())
-            }
-            _ => Err(unreadable().into()),
         }
     }
 }

@@ -9,34 +9,26 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use photondb_base::{Cancel, inline_budget};
+use photondb_base::{Cancel, GroupId, inline_budget, progress};
 use photondb_catalog::ServerId;
 use photondb_protocol::call::{self, Action, Event, Route};
-use photondb_protocol::{Declined, ROOT_GROUP, encoded};
+pub(crate) use photondb_protocol::session::Target;
+use photondb_protocol::{Answer, CommitId, Declined, ROOT_GROUP, decoded, encoded};
+use photondb_replica::Role;
 use photondb_router::{Access, Refusal};
 use photondb_storage::StorageError;
-use photondb_table::{ByteForm, PartitionLayout, TableError};
+use photondb_table::{ByteForm, ByteReader, PartitionLayout, TableError};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use crate::Result;
 use crate::blocking::{now, run};
 use crate::environment::Lane;
-use crate::groups::Groups;
-use crate::message::{CommitRequest, Frame, Recipient, Request};
-
-/// Where a request goes.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Target {
-    Leader,
-    /// This server if it has a replica, or else any.
-    Nearest,
-    /// One server, because it keeps something. If it does not answer or declines, the error is a conflict.
-    Server(ServerId),
-}
+use crate::message::{CommitRequest, DONE, FAILED, Frame, RETRY, Recipient, Request};
+use crate::peers::Peers;
 
 pub(crate) struct Call {
-    group: u64,
+    group: GroupId,
     target: Target,
     request: Bytes,
     /// Whether it must not be repeated after its answer was lost.
@@ -45,7 +37,7 @@ pub(crate) struct Call {
 }
 
 impl Call {
-    pub(crate) fn new(group: u64, target: Target, request: &Request) -> Self {
+    pub(crate) fn new(group: GroupId, target: Target, request: &Request) -> Self {
         let writes =
             matches!(request, Request::Write(_) | Request::Commit(CommitRequest { joint: None, .. }));
         Self { group, target, request: encoded(request), writes, root_term: None }
@@ -136,37 +128,37 @@ struct Sent<I> {
 
 /// The way to the group of a call, according to the latest reports.
 struct ReportedRoute<'a> {
-    groups: &'a Groups,
+    peers: &'a Peers,
     call: &'a Call,
     is_repeated: bool,
 }
 
 impl Route for ReportedRoute<'_> {
     fn server(&self) -> Option<ServerId> {
-        let Self { groups, call, is_repeated } = self;
-        let leader = groups.leader(call.group);
+        let Self { peers, call, is_repeated } = self;
+        let leader = peers.leader(call.group);
         let (server, _) = match call.target {
-            Target::Nearest if !is_repeated && groups.hosted(call.group).is_some() => {
-                return Some(groups.own);
+            Target::Nearest if !is_repeated && peers.has_replica(call.group) => {
+                return Some(peers.own);
             }
-            Target::Nearest => leader.or_else(|| groups.replicas(call.group).pop())?,
+            Target::Nearest => leader.or_else(|| peers.replicas(call.group).pop())?,
             Target::Leader | Target::Server(_) => leader?,
         };
         Some(server)
     }
 
     fn outage(&self) -> Duration {
-        self.groups.gossip.read().outage(self.call.group)
+        self.peers.gossip.read().outage(self.call.group)
     }
 
     fn silence(&self, server: ServerId) -> Duration {
-        self.groups.gossip.read().silence(server)
+        self.peers.gossip.read().silence(server)
     }
 }
 
 /// Carries out the actions of one call.
 struct Exchange<'a, I: Inbox> {
-    groups: &'a Arc<Groups>,
+    peers: &'a Arc<Peers>,
     call: &'a Call,
     route: ReportedRoute<'a>,
     machine: call::Call,
@@ -175,12 +167,12 @@ struct Exchange<'a, I: Inbox> {
 
 impl<'a, I: Inbox> Exchange<'a, I> {
     /// Sends the request if its server is known. Does not wait.
-    fn begin(groups: &'a Arc<Groups>, call: &'a Call) -> Self {
+    fn begin(peers: &'a Arc<Peers>, call: &'a Call) -> Self {
         let access = if call.writes { Access::Write } else { Access::AtLeader };
         let pinned_to = if let Target::Server(server) = call.target { Some(server) } else { None };
-        let route = ReportedRoute { groups, call, is_repeated: false };
+        let route = ReportedRoute { peers, call, is_repeated: false };
         let mut exchange =
-            Self { groups, call, route, machine: call::Call::new(access, pinned_to, now()), sent: None };
+            Self { peers, call, route, machine: call::Call::new(access, pinned_to, now()), sent: None };
 
         if let Action::Send(server) = exchange.machine.step(Event::Ready, &exchange.route, now()) {
             exchange.send(server);
@@ -189,20 +181,20 @@ impl<'a, I: Inbox> Exchange<'a, I> {
     }
 
     fn send(&mut self, server: ServerId) {
-        let Self { groups, call, .. } = *self;
-        let id = groups.new_id();
+        let Self { peers, call, .. } = *self;
+        let id = peers.new_id();
         let (waiter, inbox) = I::open();
-        groups.calls.waiting.lock().insert(id, waiter);
+        peers.calls.waiting.lock().insert(id, waiter);
         self.sent = Some(Sent { server, id, inbox });
 
         // Without a known leader, a write for any leader names a term that none has.
-        let term = match (call.writes, call.target, groups.leader(call.group)) {
+        let term = match (call.writes, call.target, peers.leader(call.group)) {
             (true, _, Some((_, report))) => Some(report.last.0),
             (true, Target::Leader, None) => Some(0),
             _ => None,
         };
         let recipient = Recipient { group: call.group, term, root_term: call.root_term };
-        groups.send(server, Lane::Calls, Frame::Call((id, recipient, call.request.clone())));
+        peers.send(server, Lane::Calls, Frame::Call((id, recipient, call.request.clone())));
     }
 
     async fn complete<T: ByteForm>(mut self) -> Result<(ServerId, T)> {
@@ -221,7 +213,7 @@ impl<'a, I: Inbox> Exchange<'a, I> {
                     }
                 }
                 (Action::Probe(server), Some(sent)) => {
-                    self.groups.send(server, Lane::Calls, Frame::Probe(sent.id))
+                    self.peers.send(server, Lane::Calls, Frame::Probe(sent.id))
                 }
                 (Action::Listen(_) | Action::Probe(_), None) => {}
                 (Action::Pause(time), _) => {
@@ -229,7 +221,7 @@ impl<'a, I: Inbox> Exchange<'a, I> {
                     self.check_still_wanted()?;
                     self.route.is_repeated = true;
                     if !I::pause(time) {
-                        return Err(self.groups.unavailable(self.call));
+                        return Err(self.peers.unavailable(self.call));
                     }
                 }
                 (Action::Fail(Refusal::OutcomeUnknown), _) => return Err(StorageError::LeadershipLost.into()),
@@ -237,7 +229,7 @@ impl<'a, I: Inbox> Exchange<'a, I> {
                     self.check_still_wanted()?;
                     return Err(match refusal {
                         Refusal::HandleLost => TableError::Conflict,
-                        _ => self.groups.unavailable(self.call),
+                        _ => self.peers.unavailable(self.call),
                     });
                 }
             }
@@ -253,7 +245,7 @@ impl<'a, I: Inbox> Exchange<'a, I> {
         server: ServerId,
         id: u64,
     ) -> ControlFlow<Result<T>, Event> {
-        ControlFlow::Continue(match received.map(|reply| self.groups.read_reply(&reply)) {
+        ControlFlow::Continue(match received.map(|reply| self.peers.read_reply(&reply)) {
             Ok(Ok(value)) => return ControlFlow::Break(Ok(value)),
             Ok(Err(Declined::Failed(error))) if !error.is_outcome_unknown() => {
                 return ControlFlow::Break(Err(error));
@@ -261,9 +253,9 @@ impl<'a, I: Inbox> Exchange<'a, I> {
             Ok(Err(Declined::Retry)) => Event::Declined,
             Ok(Err(Declined::Failed(_))) | Err(RecvTimeoutError::Disconnected) => Event::Lost,
             Err(RecvTimeoutError::Timeout) if time.is_zero() => Event::Ready,
-            Err(RecvTimeoutError::Timeout) if self.groups.is_stopped() => Event::Lost,
+            Err(RecvTimeoutError::Timeout) if self.peers.is_stopped() => Event::Lost,
             Err(RecvTimeoutError::Timeout) if Cancel::is_current_cancelled() => {
-                self.groups.send(server, Lane::Calls, Frame::Abandon(id));
+                self.peers.send(server, Lane::Calls, Frame::Abandon(id));
                 // A write waits for its outcome nevertheless.
                 if self.call.writes { Event::Ready } else { Event::Lost }
             }
@@ -273,15 +265,15 @@ impl<'a, I: Inbox> Exchange<'a, I> {
 
     fn check_still_wanted(&self) -> Result<()> {
         TableError::check_cancelled()?;
-        if self.call.group != ROOT_GROUP && self.groups.directory().is_gone(self.call.group) {
+        if self.call.group != ROOT_GROUP && self.peers.directory().is_gone(self.call.group) {
             return Err(TableError::Moved);
         }
-        if self.groups.is_stopped() { Err(self.groups.unavailable(self.call)) } else { Ok(()) }
+        if self.peers.is_stopped() { Err(self.peers.unavailable(self.call)) } else { Ok(()) }
     }
 
     fn stop_listening(&mut self) {
         if let Some(sent) = self.sent.take() {
-            self.groups.calls.finish(sent.id, None);
+            self.peers.calls.finish(sent.id, None);
         }
     }
 }
@@ -292,10 +284,10 @@ impl<I: Inbox> Drop for Exchange<'_, I> {
     }
 }
 
-impl Groups {
+impl Peers {
     pub(crate) fn call<T: ByteForm>(
         self: &Arc<Self>,
-        group: u64,
+        group: GroupId,
         target: Target,
         request: &Request,
     ) -> Result<T> {
@@ -320,7 +312,12 @@ impl Groups {
         self.blocking(|| {
             let begin = |call| Exchange::<mpsc::Receiver<Bytes>>::begin(self, call);
             let exchanges: Vec<_> = calls.iter().map(begin).collect();
-            exchanges.into_iter().map(|exchange| run(exchange.complete())).collect()
+            let complete = |exchange: Exchange<'_, _>| {
+                let _waiting =
+                    progress::waiting_for(format_args!("an answer of group {}", exchange.call.group));
+                run(exchange.complete())
+            };
+            exchanges.into_iter().map(complete).collect()
         })
     }
 
@@ -336,5 +333,37 @@ impl Groups {
             "Cannot perform {operation}: primary replica for the partition in group {} not available. The table `rethinkdb.groups` shows its servers; more than half of them must be running.",
             call.group
         ))
+    }
+
+    /// Asks the root's leader for the [outcome](photondb_protocol::coordinator::outcome) of each of some commits.
+    pub(crate) fn ask_outcomes(self: &Arc<Self>, commits: &[CommitId]) -> Vec<Result<Option<u64>>> {
+        if commits.is_empty() {
+            return Vec::new();
+        }
+        let status = self.env.root_status();
+        let number = if let Role::Follower { leader } = status.role { leader } else { status.own };
+        let Some((leader, _)) = status.members.by_number.get(&number) else {
+            return commits.iter().map(|_| Err(TableError::Conflict)).collect();
+        };
+
+        let target = Target::Server(ServerId(leader.id.as_u128()));
+        let calls: Vec<_> =
+            commits.iter().map(|id| Call::new(ROOT_GROUP, target, &Request::Outcome(*id))).collect();
+        self.call_all(&calls).into_iter().map(|result| Ok(result?.1)).collect()
+    }
+
+    fn read_reply<T: ByteForm>(&self, reply: &Bytes) -> Answer<T> {
+        // The request may have had its effect.
+        let unreadable = || TableError::from(StorageError::LeadershipLost);
+        match reply.first() {
+            Some(&DONE) => Ok(decoded(reply.slice(1..)).map_err(|_| unreadable())?),
+            Some(&RETRY) => Err(Declined::Retry),
+            Some(&FAILED) => {
+                let tables = self.root_tables().map_err(|_| unreadable())?;
+                let mut error = ByteReader::new(reply.slice(1..), tables.evaluator().as_ref());
+                Err(TableError::read_bytes(&mut error).unwrap_or_else(|_| unreadable()).into())
+            }
+            _ => Err(unreadable().into()),
+        }
     }
 }

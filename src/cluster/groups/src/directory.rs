@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use photondb_catalog::{ShardConfig, State, Table};
+use photondb_base::GroupId;
+use photondb_catalog::{CatalogError, ShardConfig, State, Table};
 use photondb_datum::Text;
+use photondb_table::TableError;
 
 /// A retired group runs for so long after its last reader could have begun.
 const RETIREMENT: Duration = Duration::from_secs(10);
@@ -18,9 +20,9 @@ const RETIRED_MAX: usize = 32;
 #[derive(Clone, Default)]
 pub(crate) struct Directory {
     pub(crate) state: Option<Arc<State>>,
-    pub(crate) groups: BTreeMap<u64, GroupConfig>,
+    pub(crate) groups: BTreeMap<GroupId, GroupConfig>,
     /// Groups that have lost their last table. They run a little longer, so that feeds and backups get their last changes.
-    pub(crate) retired: BTreeMap<u64, Retired>,
+    pub(crate) retired: BTreeMap<GroupId, Retired>,
     /// For the name of each table that any server may write, the databases with such a table.
     pub(crate) writable: BTreeMap<Text, Vec<Text>>,
 }
@@ -96,7 +98,7 @@ impl Directory {
     }
 
     /// A group that runs, with or without tables.
-    pub(crate) fn config(&self, group: u64) -> Option<&GroupConfig> {
+    pub(crate) fn config(&self, group: GroupId) -> Option<&GroupConfig> {
         self.groups.get(&group).or_else(|| Some(&self.retired.get(&group)?.config))
     }
 
@@ -104,18 +106,25 @@ impl Directory {
         self.state.as_ref().map_or(0, |state| state.version())
     }
 
-    pub(crate) fn epoch(&self, group: u64) -> u64 {
+    pub(crate) fn epoch(&self, group: GroupId) -> u64 {
         self.config(group).map_or(0, |config| config.epoch)
     }
 
     /// Whether a group has existed, and no table will use it again.
-    pub(crate) fn is_gone(&self, group: u64) -> bool {
+    pub(crate) fn is_gone(&self, group: GroupId) -> bool {
         self.config(group).is_none() && self.state.as_ref().is_some_and(|state| state.has_allocated(group))
     }
 
     /// A table of a group as `db.table`, for messages.
-    pub(crate) fn table_name(&self, group: u64) -> Option<String> {
+    pub(crate) fn table_name(&self, group: GroupId) -> Option<String> {
         let (table, _) = self.groups.get(&group)?.tables.first()?;
         Some(format!("{}.{}", self.state.as_ref()?.database_name(table), table.name))
+    }
+}
+
+pub(crate) fn failure(error: CatalogError) -> TableError {
+    match error {
+        CatalogError::Table(error) => error,
+        other => TableError::unavailable(other.to_string()),
     }
 }

@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use photondb_base::TableId;
+use photondb_base::{GroupId, TableId};
 use photondb_catalog::ServerId;
 use photondb_table::{ByteForm, ByteFormError, ByteReader, ByteWriter, TableSizes, byte_form_of_fields};
 
 use crate::directory::Directory;
-use crate::groups::Groups;
 
 /// Interval at which each server sends its report to all others.
 pub(crate) const REPORT_PERIOD: Duration = Duration::from_millis(400);
@@ -27,7 +26,7 @@ pub(crate) struct Report {
 /// A group as one of its replicas sees it.
 #[derive(Clone)]
 pub(crate) struct GroupReport {
-    pub(crate) id: u64,
+    pub(crate) id: GroupId,
     pub(crate) epoch: u64,
     /// The term and the index of its last entry.
     pub(crate) last: (u64, u64),
@@ -68,9 +67,9 @@ impl GroupReport {
 #[derive(Default)]
 pub(crate) struct Gossip {
     heard: BTreeMap<ServerId, Instant>,
-    groups: BTreeMap<u64, BTreeMap<ServerId, Arc<GroupReport>>>,
+    groups: BTreeMap<GroupId, BTreeMap<ServerId, Arc<GroupReport>>>,
     /// When each group has last had a leader, or became known.
-    led_at: BTreeMap<u64, Instant>,
+    led_at: BTreeMap<GroupId, Instant>,
 }
 
 impl Gossip {
@@ -102,29 +101,17 @@ impl Gossip {
         self.silence(server) < SILENCE_MAX
     }
 
-    /// How long a group has had no leader.
-    pub(crate) fn outage(&self, group: u64) -> Duration {
-        self.led_at.get(&group).map_or(Duration::ZERO, Instant::elapsed)
-    }
-}
-
-impl Groups {
-    /// The connected replicas of a group, those with the newest logs last.
-    pub(crate) fn replicas(&self, group: u64) -> Vec<(ServerId, Arc<GroupReport>)> {
-        let epoch = self.directory().epoch(group);
-        let gossip = self.gossip.read();
-        let all = gossip
-            .groups
-            .get(&group)
-            .into_iter()
-            .flatten()
-            .filter(|(server, report)| report.epoch >= epoch && gossip.is_connected(**server));
-        let mut replicas: Vec<_> = all.map(|(server, report)| (*server, Arc::clone(report))).collect();
+    /// The connected replicas of a group from an epoch on, those with the newest logs last.
+    pub(crate) fn replicas(&self, group: GroupId, epoch: u64) -> Vec<(ServerId, Arc<GroupReport>)> {
+        let all = self.groups.get(&group).into_iter().flatten();
+        let current = all.filter(|(server, report)| report.epoch >= epoch && self.is_connected(**server));
+        let mut replicas: Vec<_> = current.map(|(server, report)| (*server, Arc::clone(report))).collect();
         replicas.sort_by_key(|(_, report)| (report.epoch, report.last));
         replicas
     }
 
-    pub(crate) fn leader(&self, group: u64) -> Option<(ServerId, Arc<GroupReport>)> {
-        self.replicas(group).into_iter().rfind(|(_, report)| report.is_leading)
+    /// How long a group has had no leader.
+    pub(crate) fn outage(&self, group: GroupId) -> Duration {
+        self.led_at.get(&group).map_or(Duration::ZERO, Instant::elapsed)
     }
 }

@@ -2,9 +2,10 @@
 //!
 //! The *root* is the group of all servers, with the catalog. Each shard of a partitioned table is a further group with its own
 //! engine and log. On every server, `host` runs the replicas that the catalog assigns to it, and `router` sends the operations of
-//! queries to the groups. The root's leader also runs the `director`, which moves tables and replicas.
+//! queries to the groups. The root's leader also runs the `director`, which moves tables and replicas. All three
+//! reach other servers through `peers`. The host uses the router for copies, and the director uses both.
 //!
-//! The steps of calls, commits and moves are in `photondb-protocol`. This crate gives them engines, threads and messages.
+//! The steps of calls, views, commits and moves are in `photondb-protocol`. This crate gives them engines, threads and messages.
 //!
 //! Invariants:
 //!
@@ -29,13 +30,14 @@ mod groups;
 mod host;
 mod memory;
 mod message;
+mod peers;
 mod ranked;
 mod readiness;
 mod router;
 mod statistics;
 mod status;
 
-pub use director::Departure;
+pub use director::{Departure, ReplicaMoveStatus};
 pub use environment::{Environment, Lane, RootLeader};
 pub use groups::Groups;
 pub use host::stored::{StoredGroups, open_to_check};
@@ -43,6 +45,6 @@ pub use memory::{LOG_CACHE_BYTES, MemoryShare};
 pub use message::is_well_formed;
 pub use readiness::{GroupHealth, GroupReadiness};
 pub use router::Router;
-pub use status::{GroupStatus, MoveStatus, ReplicaMoveStatus};
+pub use status::{GroupStatus, HaltStatus, MoveStatus};
 
 type Result<T, E = photondb_table::TableError> = std::result::Result<T, E>;

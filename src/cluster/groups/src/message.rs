@@ -1,8 +1,9 @@
 //! The messages between servers, and their byte form.
 
 use bytes::Bytes;
-use photondb_base::{IndexId, TableId};
+use photondb_base::{GroupId, IndexId, TableId};
 use photondb_datum::Datum;
+use photondb_protocol::inquiry::LogEnd;
 use photondb_protocol::leader::Load;
 use photondb_protocol::{
     BarrierRequest, CommitId, Cut, Decision, Decisions, Preparation, TableVersion, decoded,
@@ -19,7 +20,7 @@ use crate::ranked::{RankedRow, Scan};
 /// What one server sends to another.
 pub(crate) enum Frame {
     /// The group, its epoch, and messages of Raft.
-    Raft((u64, u64, Vec<Bytes>)),
+    Raft((GroupId, u64, Vec<Bytes>)),
     /// The id of a call, its recipient, and an encoded [`Request`].
     Call((u64, Recipient, Bytes)),
     Reply((u64, Bytes)),
@@ -33,19 +34,31 @@ pub(crate) enum Frame {
     /// Ends the barriers, pauses and reservations of a view.
     EndHolds(u64),
     /// Asks the leader of a group to check at once whether its fences have ended.
-    Thaw(u64),
+    Thaw(GroupId),
     Report(Report),
     Follow(FollowRequest),
     Changes(ChangeBatch),
-    /// The same for the last ones before the table has left the group. Only sent from cluster level 4 on.
+    /// The same for the last ones before the table has left the group.
     LastChanges(ChangeBatch),
+
+    // The following are only sent once the cluster is upgraded.
+    /// How far the logs of the sender reach.
+    LogEnds(Vec<LogEnd>),
+    /// Asks for the last [`Frame::LogEnds`] of the sender.
+    Inquire,
+    Testimony(Vec<LogEnd>),
 }
+
+/// The first byte of a reply.
+pub(crate) const DONE: u8 = 0;
+pub(crate) const RETRY: u8 = 1;
+pub(crate) const FAILED: u8 = 2;
 
 /// The group that a call is for. A write names the terms in which it was sent. After these, its client may have given it up and
 /// written again, so it must not take effect.
 #[derive(Clone, Copy)]
 pub(crate) struct Recipient {
-    pub(crate) group: u64,
+    pub(crate) group: GroupId,
     pub(crate) term: Option<u64>,
     /// Only if the root's leader has sent it.
     pub(crate) root_term: Option<u64>,
@@ -61,8 +74,8 @@ pub(crate) enum Request {
     /// Whether the reads of a view are unchanged, or only the new ones.
     Validate((u64, bool)),
     Commit(CommitRequest),
-    /// The id of a joint commit, and the number of its decision unless it is aborted.
-    Decide((CommitId, Option<u64>)),
+    /// Aborts a joint commit. No server of cluster level 4 sends a number.
+    Abort((CommitId, Option<u64>)),
     Fence((TableVersion, CommitId)),
     /// Makes all replicas keep the recent changes of a table.
     Watch(TableVersion),
@@ -74,8 +87,6 @@ pub(crate) enum Request {
     Found((u64, bool)),
     /// Asks the root's leader what has become of a joint commit or a fence.
     Outcome(CommitId),
-
-    // The following are only sent from cluster level 4 on.
     Prepare((CommitRequest, Preparation)),
     Apply(Vec<Decision>),
     /// The cut takes the place of the pinning's freshness and decision. The answer is a [`ReadReply`].
@@ -151,7 +162,7 @@ pub(crate) enum Query {
     Trees,
     /// The first entries of a range.
     Entries((TreeId, KeyRange)),
-    /// A field, and how many documents may be read. Only sent from cluster level 4 on.
+    /// A field, and how many documents may be read.
     Survey((FieldPath, u64)),
 }
 
@@ -172,7 +183,7 @@ pub(crate) struct Page {
 pub(crate) struct CommitRequest {
     pub(crate) view: u64,
     pub(crate) tables: Vec<(TableVersion, Vec<StoredRow>)>,
-    /// If it is set, the rows are only prepared.
+    /// Set exactly in a [`Request::Prepare`].
     pub(crate) joint: Option<CommitId>,
     pub(crate) passes_fences: bool,
 }
@@ -181,7 +192,7 @@ pub(crate) struct CommitRequest {
 #[derive(Clone, Copy)]
 pub(crate) struct FollowRequest {
     pub(crate) id: u64,
-    pub(crate) group: u64,
+    pub(crate) group: GroupId,
     pub(crate) table: TableId,
     /// An index in the group's Raft log.
     pub(crate) after: u64,
@@ -214,9 +225,10 @@ byte_form_of_choice! {
     Frame {
         Raft(it) = 0, Call(it) = 1, Reply(it) = 2, Probe(it) = 3, Lost(it) = 4, Abandon(it) = 5, Release(it) = 6,
         EndHolds(it) = 7, Thaw(it) = 8, Report(it) = 9, Follow(it) = 10, Changes(it) = 11, LastChanges(it) = 12,
+        LogEnds(it) = 13, Inquire = 14, Testimony(it) = 15,
     }
     Request {
-        Write(it) = 0, Read(it) = 1, Next(it) = 2, Validate(it) = 3, Commit(it) = 4, Decide(it) = 5, Fence(it) = 6,
+        Write(it) = 0, Read(it) = 1, Next(it) = 2, Validate(it) = 3, Commit(it) = 4, Abort(it) = 5, Fence(it) = 6,
         Watch(it) = 7, Load(it) = 8, Progress(it) = 9, Join = 10, Found(it) = 11, Outcome(it) = 12,
         Prepare(it) = 13, Apply(it) = 14, ReadAt(it) = 15, Barrier(it) = 16, Pause(it) = 17, KeepRows(it) = 18,
         Arrival(it) = 19,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use photondb_base::GroupId;
 use photondb_storage::Statistics;
 
 use crate::groups::Groups;
@@ -9,8 +10,7 @@ use crate::groups::Groups;
 /// An engine of this server beside that of the root.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum GroupEngine {
-    Data { group: u64 },
-    OwnLog { group: u64 },
+    Data { group: GroupId },
     SharedLog,
 }
 
@@ -31,12 +31,10 @@ impl Groups {
         let mut tally = self.tally.lock();
 
         let mut engines = BTreeMap::new();
-        let keepers = self.keepers.read().clone();
+        let keepers = self.host.keepers.read().clone();
         for (group, keeper) in keepers {
             let Some(hosted) = keeper.hosted() else { continue };
-            let log =
-                if hosted.log.is_shared() { GroupEngine::SharedLog } else { GroupEngine::OwnLog { group } };
-            engines.entry(log).or_insert_with(|| hosted.log.statistics());
+            engines.entry(GroupEngine::SharedLog).or_insert_with(|| hosted.log.statistics());
             engines.insert(GroupEngine::Data { group }, hosted.store.disk.statistics());
         }
 
@@ -108,7 +106,7 @@ mod tests {
     #[test]
     fn sizes_follow_the_engines_and_counters_never_fall() {
         let engine = |data_bytes, cache_hits| Statistics { data_bytes, cache_hits, ..Statistics::default() };
-        let group = GroupEngine::Data { group: 1 };
+        let group = GroupEngine::Data { group: GroupId(1) };
         let root = engine(1, 1);
         let mut tally = Tally::default();
 

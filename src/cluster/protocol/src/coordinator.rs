@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use photondb_base::GroupId;
 use photondb_storage::{Batch, Purpose, Snapshot};
 use photondb_table::TableError;
 
@@ -25,18 +26,18 @@ pub trait Coordinator {
     async fn log(&self, batch: Batch) -> Result<()>;
 
     /// Asks some groups at the same time to [apply](crate::leader::apply) decisions. Returns for each whether it needs them no more.
-    async fn send_decisions(&self, decisions: &[(u64, Vec<Decision>)]) -> Vec<bool>;
+    async fn send_decisions(&self, decisions: &[(GroupId, Vec<Decision>)]) -> Vec<bool>;
 
     /// Asks some groups to [abort](crate::leader::abort) a commit. Does not wait.
-    fn abort(&self, commit: CommitId, groups: &[u64]);
+    fn abort(&self, commit: CommitId, groups: &[GroupId]);
 }
 
 /// Prepares a commit in some groups, which are in ascending order. `ask` sends the requests to some of them at the same time.
 pub async fn prepare(
     coordinator: &impl Coordinator,
-    groups: &[u64],
+    groups: &[GroupId],
     first_round: Preparation,
-    ask: impl AsyncFn(CommitId, &[u64], Preparation) -> Vec<Result<Vote>>,
+    ask: impl AsyncFn(CommitId, &[GroupId], Preparation) -> Vec<Result<Vote>>,
 ) -> Result<CommitId> {
     for preparation in [first_round, Preparation::Ordered] {
         // Each round has its own id, so that a late abort of the first cannot end the second.
@@ -72,7 +73,7 @@ fn is_unanimous(votes: &[Result<Vote>]) -> bool {
 }
 
 /// Adds the decision about a prepared commit to a batch of the root.
-pub fn decide(coordinator: &impl Coordinator, commit: CommitId, groups: &[u64], batch: &mut Batch) {
+pub fn decide(coordinator: &impl Coordinator, commit: CommitId, groups: &[GroupId], batch: &mut Batch) {
     DecisionLog::add(batch, commit, groups);
 
     // Each reader sends the remaining decisions, so they should not wait for `tidy`. That reports it if they are unreadable.
@@ -82,7 +83,7 @@ pub fn decide(coordinator: &impl Coordinator, commit: CommitId, groups: &[u64], 
 }
 
 /// Sends some groups the decisions that they have not acknowledged.
-pub async fn announce(coordinator: &impl Coordinator, groups: &[u64]) -> Result<()> {
+pub async fn announce(coordinator: &impl Coordinator, groups: &[GroupId]) -> Result<()> {
     let log = DecisionLog::load(coordinator.root().as_ref())?;
     let mut lacking = Vec::new();
     for &group in groups {
@@ -103,7 +104,7 @@ pub async fn announce(coordinator: &impl Coordinator, groups: &[u64]) -> Result<
 }
 
 /// Repeats the announcements to the groups that can be reached, and removes applied decisions. Must be called about once a second.
-pub async fn tidy(coordinator: &impl Coordinator, is_reachable: impl Fn(u64) -> bool) -> Result<()> {
+pub async fn tidy(coordinator: &impl Coordinator, is_reachable: impl Fn(GroupId) -> bool) -> Result<()> {
     let log = DecisionLog::load(coordinator.root().as_ref())?;
     let lagging = coordinator.ledger(|ledger| ledger.lagging_groups(&log));
     let reachable: Vec<_> = lagging.into_iter().filter(|group| is_reachable(*group)).collect();

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use photondb_base::GroupId;
 use photondb_storage::{Batch, Direction, KeyRange, Operation, Snapshot, TreeId, last_pushed, pushed_number};
 
 use crate::records::maintenance;
@@ -16,7 +17,7 @@ pub struct DecisionLog(Vec<Entry>);
 
 struct Entry {
     decision: Decision,
-    groups: Vec<u64>,
+    groups: Vec<GroupId>,
 }
 
 impl DecisionLog {
@@ -37,12 +38,12 @@ impl DecisionLog {
     }
 
     /// Adds the decision about a commit that all its groups have prepared. It takes effect if the root logs the batch.
-    pub fn add(batch: &mut Batch, commit: CommitId, groups: &[u64]) {
+    pub fn add(batch: &mut Batch, commit: CommitId, groups: &[GroupId]) {
         batch.push(DECISIONS, &encoded(&(commit, groups.to_vec())));
     }
 
     /// The decision that an operation in the log of the root makes, if it does, with its groups.
-    pub fn made_by(operation: &Operation) -> Result<Option<(Decision, Vec<u64>)>> {
+    pub fn made_by(operation: &Operation) -> Result<Option<(Decision, Vec<GroupId>)>> {
         let Operation::Put { tree: DECISIONS, key, value } = operation else { return Ok(None) };
         let (commit, groups) = decoded(value.clone())?;
         Ok(Some((Decision { number: pushed_number(key), commit }, groups)))
@@ -56,7 +57,7 @@ impl DecisionLog {
     }
 
     /// Those that concern a group.
-    pub fn of_group(&self, group: u64) -> Decisions {
+    pub fn of_group(&self, group: GroupId) -> Decisions {
         let entries = self.0.iter().filter(|entry| entry.groups.contains(&group));
         Decisions {
             through: self.0.last().map_or(0, |entry| entry.decision.number),
@@ -74,7 +75,7 @@ impl DecisionLog {
 pub struct Ledger {
     running: BTreeSet<CommitId>,
     /// For each group, the number up to which it has applied its decisions.
-    applied: BTreeMap<u64, u64>,
+    applied: BTreeMap<GroupId, u64>,
 }
 
 impl Ledger {
@@ -97,21 +98,21 @@ impl Ledger {
         self.applied.clear();
     }
 
-    pub(crate) fn on_applied(&mut self, group: u64, through: u64) {
+    pub(crate) fn on_applied(&mut self, group: GroupId, through: u64) {
         let applied = self.applied.entry(group).or_default();
         *applied = through.max(*applied);
     }
 
-    pub(crate) fn has_applied(&self, group: u64, decision: Decision) -> bool {
+    pub(crate) fn has_applied(&self, group: GroupId, decision: Decision) -> bool {
         self.applied.get(&group).is_some_and(|applied| *applied >= decision.number)
     }
 
-    fn lacking(&self, entry: &Entry) -> impl Iterator<Item = u64> {
+    fn lacking(&self, entry: &Entry) -> impl Iterator<Item = GroupId> {
         entry.groups.iter().copied().filter(|group| !self.has_applied(*group, entry.decision))
     }
 
     /// The groups that have not acknowledged all their decisions.
-    pub(crate) fn lagging_groups(&self, log: &DecisionLog) -> BTreeSet<u64> {
+    pub(crate) fn lagging_groups(&self, log: &DecisionLog) -> BTreeSet<GroupId> {
         log.0.iter().flat_map(|entry| self.lacking(entry)).collect()
     }
 

@@ -1,4 +1,4 @@
-//! The protocols between Raft groups: calls, commits, reads of one moment, moves, placement, and the log of a backup.
+//! The protocols between Raft groups: calls, commits, views, moves, placement, and the log of a backup.
 //! `docs/decisions/049-commits-across-groups.md` describes the first four, and argues why they are right.
 //!
 //! State is kept in plain machines, such as [`Participant`], [`Ledger`] and [`call::Call`]. Sequences of steps are `async` functions
@@ -10,8 +10,10 @@
 //! * A joint commit takes effect exactly if the root has logged its decision.
 //! * Nothing that a prepared commit has read or written changes until it is applied or aborted.
 //! * A group applies decisions in the order of their numbers, and the root keeps each until all its groups have applied it.
+//! * A view has no half transaction.
 //! * No answer reveals a state that is later than that of a barrier.
 //! * A table switches to another home only while its source is fenced, and its target has all rows.
+//! * A replica does not vote before its server has asked the others whether it has forgotten anything.
 //!
 //! Does not know about: threads, clocks, files, networks, queries.
 
@@ -21,9 +23,11 @@
 mod answer;
 mod barrier;
 pub mod call;
+pub mod commit;
 pub mod coordinator;
 mod decisions;
 mod footprint;
+pub mod inquiry;
 pub mod leader;
 mod locks;
 pub mod log_merge;
@@ -35,8 +39,12 @@ pub mod placement;
 mod prepared;
 pub mod records;
 pub mod row_log;
+pub mod session;
 mod state;
 pub mod table_move;
+pub mod view;
+
+use photondb_base::GroupId;
 
 pub use answer::{Answer, Declined};
 pub use decisions::{DecisionLog, Ledger};
@@ -48,6 +56,6 @@ pub use participant::Participant;
 pub use state::{GroupState, History, Pin};
 
 /// The group of all servers, which has the catalog and the decisions.
-pub const ROOT_GROUP: u64 = 0;
+pub const ROOT_GROUP: GroupId = GroupId(0);
 
 type Result<T, E = photondb_table::TableError> = std::result::Result<T, E>;

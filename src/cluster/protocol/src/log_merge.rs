@@ -11,7 +11,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use photondb_base::{BrokenInvariant, TableId, invariant};
+use photondb_base::{BrokenInvariant, GroupId, TableId, invariant};
 use photondb_storage::{Batch, TreeId};
 use photondb_table::TableError;
 
@@ -38,7 +38,7 @@ impl From<BrokenInvariant> for MergeError {
 /// The row logs between two cuts.
 pub trait RowLogs {
     /// The next entries of a group, with their indexes. Empty at its end.
-    fn read(&mut self, group: u64) -> Result<Vec<(u64, RowEntry)>, TableError>;
+    fn read(&mut self, group: GroupId) -> Result<Vec<(u64, RowEntry)>, TableError>;
 }
 
 /// Where the documents of a partitioned table are.
@@ -47,7 +47,7 @@ pub struct Home {
     /// Their tree.
     pub tree: TreeId,
     /// The groups.
-    pub groups: Vec<u64>,
+    pub groups: Vec<GroupId>,
 }
 
 /// What a record of the root means for the groups.
@@ -58,11 +58,11 @@ pub struct RootRecord {
     /// The version that it gives the catalog.
     pub catalog: Option<u64>,
     /// Its decisions, each with its groups.
-    pub decisions: Vec<(Decision, Vec<u64>)>,
+    pub decisions: Vec<(Decision, Vec<GroupId>)>,
     /// The tables that it stores or drops, with their homes afterwards.
     pub homes: Vec<(TableId, Option<Home>)>,
     /// If it stores a cut, the index of each group there.
-    pub cut: Vec<(u64, u64)>,
+    pub cut: Vec<(GroupId, u64)>,
 }
 
 /// An item of the merged log.
@@ -83,10 +83,10 @@ pub enum Step {
 /// the record itself is the next item. After the last one, it takes the [rest](Merge::rest).
 pub struct Merge<L> {
     logs: L,
-    queues: BTreeMap<u64, Queue>,
+    queues: BTreeMap<GroupId, Queue>,
     homes: BTreeMap<TableId, Home>,
     /// The groups of each tree in `homes`.
-    groups_of: BTreeMap<TreeId, Vec<u64>>,
+    groups_of: BTreeMap<TreeId, Vec<GroupId>>,
     catalog: u64,
     record: RootRecord,
     joint_rows: Batch,
@@ -108,7 +108,7 @@ impl Queue {
     fn get(
         &mut self,
         position: usize,
-        group: u64,
+        group: GroupId,
         logs: &mut impl RowLogs,
     ) -> Result<Option<&(u64, RowEntry)>> {
         if position == self.entries.len() && !self.has_ended {
@@ -122,7 +122,7 @@ impl Queue {
 
 impl<L: RowLogs> Merge<L> {
     /// Starts at a cut with a version of the catalog and its homes. `groups` are all that are a home at any time of the merge.
-    pub fn new(logs: L, groups: BTreeSet<u64>, catalog: u64, homes: BTreeMap<TableId, Home>) -> Self {
+    pub fn new(logs: L, groups: BTreeSet<GroupId>, catalog: u64, homes: BTreeMap<TableId, Home>) -> Self {
         Self {
             logs,
             queues: groups.into_iter().map(|group| (group, Queue::default())).collect(),
@@ -165,7 +165,7 @@ impl<L: RowLogs> Merge<L> {
     }
 
     /// Moves the rows of a joint commit from the entry that has applied them to the record with its decision.
-    fn take_joint_rows(&mut self, decision: Decision, group: u64) -> Result<()> {
+    fn take_joint_rows(&mut self, decision: Decision, group: GroupId) -> Result<()> {
         let queue = self.queues.entry(group).or_default();
         let mut position = 0;
         let rows = loop {
@@ -196,7 +196,7 @@ impl<L: RowLogs> Merge<L> {
     }
 
     /// Makes all changes of a tree in its former home precede the record that ends it.
-    fn require_last_rows(&mut self, tree: TreeId, group: u64) -> Result<()> {
+    fn require_last_rows(&mut self, tree: TreeId, group: GroupId) -> Result<()> {
         let queue = self.queues.entry(group).or_default();
         for position in 0.. {
             let Some((index, entry)) = queue.get(position, group, &mut self.logs)? else { break };
@@ -293,13 +293,18 @@ impl<L: RowLogs> Merge<L> {
     }
 }
 
-fn check_is_logged(is_logged: bool, decision: Decision, group: u64) -> Result<(), BrokenInvariant> {
+fn check_is_logged(is_logged: bool, decision: Decision, group: GroupId) -> Result<(), BrokenInvariant> {
     invariant!(is_logged, "group {group} has applied decision {} before the next cut", decision.number);
     Ok(())
 }
 
 /// Leaves out the rows of a table that was dropped, or has another home.
-fn add_rows(batch: &mut Batch, rows: Vec<RowChange>, group: u64, groups_of: &BTreeMap<TreeId, Vec<u64>>) {
+fn add_rows(
+    batch: &mut Batch,
+    rows: Vec<RowChange>,
+    group: GroupId,
+    groups_of: &BTreeMap<TreeId, Vec<GroupId>>,
+) {
     for (tree, key, value) in rows {
         if groups_of.get(&tree).is_some_and(|groups| groups.contains(&group)) {
             match value {

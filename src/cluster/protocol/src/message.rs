@@ -92,8 +92,6 @@ pub enum Preparation {
     Parallel,
     /// After the groups with lower ids, so it may wait.
     Ordered,
-    /// The same as the only commit of the group, which servers below cluster level 4 can finish.
-    Sole,
 }
 
 /// The answer to a request to prepare, unless that has failed.
@@ -124,7 +122,7 @@ byte_form_of_fields! {
 
 byte_form_of_choice! {
     Cut { Newest = 0, AtDecision = 1, AtBarrier = 2, LoggedNewest = 3, LoggedAtDecision = 4, Reserving(it) = 5 }
-    Preparation { Parallel = 0, Ordered = 1, Sole = 2 }
+    Preparation { Parallel = 0, Ordered = 1 }
     Vote { Prepared = 0, Blocked = 1 }
 }
 

@@ -1,7 +1,7 @@
 //! How a group stores its prepared commits.
 //!
-//! Each is one entry of [`PREPARED`], under its id. A *sole* commit, from below cluster level 4, has an entry there for each row
-//! instead, under its position, and its id is in [`PROGRESS`].
+//! Each is one entry of [`PREPARED`], under its id. A *sole* commit, which a release before cluster level 4 may have left, has an
+//! entry there for each row instead, under its position, and its id is in [`PROGRESS`].
 
 use std::collections::BTreeMap;
 
@@ -10,28 +10,19 @@ use photondb_storage::{Batch, Direction, KeyRange, Operation, Purpose, Snapshot,
 use photondb_table::StoredRow;
 
 use crate::Result;
-use crate::message::{CommitId, Preparation, TableRows, encoded};
+use crate::message::{CommitId, TableRows, encoded};
 use crate::records::{PROGRESS, maintenance, progress, stored};
 
 const PREPARED: TreeId = TreeId(14);
 const SOLE_COMMIT: &[u8] = b"prepared";
 
 /// The batch that stores a commit.
-pub(crate) fn store(commit: CommitId, tables: Vec<TableRows>, preparation: Preparation) -> Batch {
+pub(crate) fn store(commit: CommitId, tables: Vec<TableRows>) -> Batch {
     let mut batch = maintenance();
     if tables.iter().flat_map(|(_, rows)| rows).any(|(_, document)| document.is_some()) {
         batch.set_purpose(Purpose::Adding);
     }
-
-    if preparation == Preparation::Sole {
-        batch.put(PROGRESS, SOLE_COMMIT, encoded(&commit));
-        let rows = tables.into_iter().flat_map(|(table, rows)| rows.into_iter().map(move |row| (table, row)));
-        for (position, row) in (0_u64..).zip(rows) {
-            batch.put(PREPARED, position.to_be_bytes(), encoded(&row));
-        }
-    } else {
-        batch.put(PREPARED, commit.0.to_be_bytes(), encoded(&tables));
-    }
+    batch.put(PREPARED, commit.0.to_be_bytes(), encoded(&tables));
     batch
 }
 
@@ -94,4 +85,36 @@ pub(crate) fn remove(trees: &dyn Snapshot, commit: CommitId, batch: &mut Batch) 
         batch.delete(PREPARED, commit.0.to_be_bytes());
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use photondb_storage::{Engine, MemoryEngine};
+
+    use super::*;
+
+    #[test]
+    fn a_sole_commit_of_an_earlier_release_is_found_and_removed() {
+        let commit = CommitId(7);
+        let deletions: Vec<StoredRow> =
+            vec![(Bytes::from_static(b"a"), None), (Bytes::from_static(b"b"), None)];
+        let mut batch = Batch::new();
+        batch.put(PROGRESS, SOLE_COMMIT, encoded(&commit));
+        for (position, row) in (0_u64..).zip(&deletions) {
+            batch.put(PREPARED, position.to_be_bytes(), encoded(&(TableId(1), row.clone())));
+        }
+        let engine = MemoryEngine::new();
+        engine.commit(batch).unwrap();
+
+        let trees = engine.snapshot();
+        assert_eq!(list(trees.as_ref()).unwrap(), [commit]);
+        assert_eq!(rows(trees.as_ref(), [commit].into_iter()).unwrap(), [(TableId(1), deletions)]);
+
+        let mut removal = Batch::new();
+        remove(trees.as_ref(), commit, &mut removal).unwrap();
+        engine.commit(removal).unwrap();
+        assert!(list(engine.snapshot().as_ref()).unwrap().is_empty());
+        assert_eq!(engine.snapshot().count(PREPARED, &KeyRange::all()).unwrap(), 0);
+    }
 }

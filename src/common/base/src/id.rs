@@ -1,6 +1,7 @@
 //! Typed ids: numbers with a type for each kind of thing.
 
 use std::fmt;
+use std::ops::Range;
 
 macro_rules! numeric_id {
     ($(#[$doc:meta])* $name:ident) => {
@@ -25,6 +26,39 @@ numeric_id! {
     /// A position in the write-ahead log. A state at this position contains everything up to and
     /// including it. Positions grow and are never reused.
     LogPosition
+}
+
+numeric_id! {
+    /// A Raft group. The root has the id 0, and each shard of a partitioned table has another one.
+    GroupId
+}
+
+/// Groups with consecutive ids, in ascending order.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GroupRange(Range<u64>);
+
+impl GroupRange {
+    /// `count` groups, beginning with `first`.
+    pub fn new(first: GroupId, count: u64) -> Self {
+        Self(first.0..first.0 + count)
+    }
+
+    /// Whether a group is one of them.
+    pub fn contains(&self, group: &GroupId) -> bool {
+        self.0.contains(&group.0)
+    }
+}
+
+impl Iterator for GroupRange {
+    type Item = GroupId;
+
+    fn next(&mut self) -> Option<GroupId> {
+        self.0.next().map(GroupId)
+    }
+
+    fn size_hint(&self) -> (usize, Option<usize>) {
+        self.0.size_hint()
+    }
 }
 
 macro_rules! uuid_id {

@@ -3,11 +3,10 @@
 //! Such a table stays open on every server, with empty trees. That provides its keys, index methods, defaults and
 //! identities, and evaluates the writes of transactions.
 
-use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use photondb_base::{IndexId, LogPositions, TableId};
+use photondb_base::{GroupId, GroupRange, IndexId, LogPositions, TableId};
 use photondb_datum::{Datum, Text, key};
 use photondb_storage::{Batch, Snapshot};
 use twox_hash::XxHash3_128;
@@ -68,7 +67,7 @@ pub struct PartitionLayout {
     /// What is hashed.
     pub by: PartitionBy,
     /// The id of the first group. The others have the next ones.
-    pub first: u64,
+    pub first: GroupId,
     /// The number of groups.
     pub count: u64,
     /// Rises with each change of the table's settings.
@@ -83,22 +82,22 @@ pub struct Arrival {
     /// Distinguishes it from all other moves.
     pub attempt: u64,
     /// The first group of the former home.
-    pub source: u64,
+    pub source: GroupId,
 }
 
 impl Arrival {
     /// The source of a table that was not partitioned.
-    pub const FROM_ROOT: u64 = 0;
+    pub const FROM_ROOT: GroupId = GroupId(0);
 }
 
 impl PartitionLayout {
     /// The ids of the groups.
-    pub fn groups(&self) -> Range<u64> {
-        self.first..self.first + self.count
+    pub fn groups(&self) -> GroupRange {
+        GroupRange::new(self.first, self.count)
     }
 
     /// The group of an encoded primary key. This is a part of the stored format.
-    pub fn group_of(&self, encoded: &[u8]) -> u64 {
+    pub fn group_of(&self, encoded: &[u8]) -> GroupId {
         let prefix = || key::decode(encoded).ok()?.as_array()?.get(0);
         match (self.by == PartitionBy::Prefix).then(prefix).flatten() {
             Some(prefix) => self.group_of_prefix(&prefix),
@@ -107,12 +106,12 @@ impl PartitionLayout {
     }
 
     /// The group of all array keys with a first element, if the table is partitioned by that.
-    pub fn group_of_prefix(&self, prefix: &Datum) -> u64 {
+    pub fn group_of_prefix(&self, prefix: &Datum) -> GroupId {
         self.group_of_bytes(&key::encode_long_primary(prefix).unwrap_or_default())
     }
 
-    fn group_of_bytes(&self, bytes: &[u8]) -> u64 {
-        self.first + XxHash3_128::oneshot(bytes) as u64 % self.count.max(1)
+    fn group_of_bytes(&self, bytes: &[u8]) -> GroupId {
+        GroupId(self.first.0 + XxHash3_128::oneshot(bytes) as u64 % self.count.max(1))
     }
 }
 
@@ -207,10 +206,10 @@ pub trait Partitions: Send + Sync {
     fn read_home(&self, root: &dyn Snapshot, table: TableId) -> Result<bool>;
 
     /// Executes an encoded [`WriteOp`](crate::WriteOp) in each of some groups.
-    fn write(&self, table: &PartitionedTable, parts: Vec<(u64, Bytes)>) -> Vec<Result<PartSummary>>;
+    fn write(&self, table: &PartitionedTable, parts: Vec<(GroupId, Bytes)>) -> Vec<Result<PartSummary>>;
 
     /// The same for one group, without blocking. It is tried once.
-    fn forward(&self, table: &PartitionedTable, group: u64, op: Bytes) -> ForwardedWrite;
+    fn forward(&self, table: &PartitionedTable, group: GroupId, op: Bytes) -> ForwardedWrite;
 
     /// Sends the changes after the returned view to a subscriber, until the other result is dropped.
     fn subscribe(
@@ -265,12 +264,6 @@ pub trait PartitionView: Send + Sync {
     /// Pins the groups of a table at positions of their logs, and returns these. They must not have been read before.
     fn pin(&self, table: &PartitionedTable) -> Result<LogPositions>;
 
-    /// Whether its groups and the root had their states at the same moment.
-    fn is_moment(&self) -> bool;
-
-    /// Whether it may lack a joint commit that came before a write which it has in the same group.
-    fn is_in_doubt(&self) -> bool;
-
     /// The documents with some encoded keys.
     fn get(&self, table: &PartitionedTable, keys: &[Bytes]) -> Result<Vec<Option<Datum>>>;
 
@@ -306,6 +299,13 @@ pub trait PartitionView: Send + Sync {
 
     /// Whether nothing that was read has changed. With `only_new`, reads that an earlier such call has accepted are ignored.
     fn validate(&self, only_new: bool) -> Result<bool>;
+
+    /// Whether the reads of a transaction that has written nothing belong together. `is_root_unchanged` validates those of the root.
+    fn validate_read_only(
+        &self,
+        uses_root: bool,
+        is_root_unchanged: &dyn Fn() -> Result<bool>,
+    ) -> Result<bool>;
 
     /// A view for the next attempt of a transaction. Other writers wait at the tables and groups that this one has read.
     fn holding(&self) -> Arc<dyn PartitionView>;

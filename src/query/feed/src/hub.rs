@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
-use photondb_base::{LogPositions, TableId};
+use photondb_base::{GroupId, LogPositions, TableId};
 use photondb_datum::Datum;
 use photondb_plan::feed::{FeedIdentity, FileOwner, Squash, Wake};
 use photondb_reql::ReqlError;
@@ -26,7 +26,7 @@ use crate::routes::{Routes, Wakes, remove_point, under};
 pub(crate) struct Hubs {
     context: Arc<FeedContext>,
     /// By their tables, and their groups if they follow only one.
-    hubs: Mutex<HashMap<(TableId, Option<u64>), HubSlot>>,
+    hubs: Mutex<HashMap<(TableId, Option<GroupId>), HubSlot>>,
 }
 
 /// Locked while its hub subscribes. That can wait for a group which the other hubs do not need.
@@ -58,7 +58,7 @@ struct Members {
 
 /// Receives the changes of the table.
 struct ChangeRouter {
-    partition: Option<u64>,
+    partition: Option<GroupId>,
     state: Mutex<RouterState>,
 }
 
@@ -102,7 +102,7 @@ impl Hubs {
     }
 
     /// The group that has all keys of a feed, if there is one.
-    fn partition(&self, table: TableId, interest: &Interest) -> Result<Option<u64>, TableError> {
+    fn partition(&self, table: TableId, interest: &Interest) -> Result<Option<GroupId>, TableError> {
         let shards = &self.context.shards;
         match interest {
             Interest::Point(key) => shards.partition_of(table, key),
@@ -120,7 +120,7 @@ impl Hubs {
         }
     }
 
-    fn hub(&self, table: TableId, partition: Option<u64>) -> Result<Arc<Hub>, ReqlError> {
+    fn hub(&self, table: TableId, partition: Option<GroupId>) -> Result<Arc<Hub>, ReqlError> {
         let slot = Arc::clone(self.hubs.lock().entry((table, partition)).or_default());
         let mut current = slot.lock();
         if let Some(hub) = current.upgrade().filter(|hub| hub.router.state.lock().closed.is_none()) {
@@ -228,7 +228,7 @@ impl Subscriber for ChangeRouter {
         }
     }
 
-    fn partition(&self) -> Option<u64> {
+    fn partition(&self) -> Option<GroupId> {
         self.partition
     }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use photondb_base::GroupId;
 use photondb_catalog::{ShardConfig, State, Table};
 use photondb_datum::Datum;
 use photondb_reql::ReqlError;
@@ -50,7 +51,7 @@ impl Sources {
             for set in table.partitioning.sets() {
                 for (id, shard) in set.groups().zip(&set.shards) {
                     let group = groups.entry(id).or_insert(Group {
-                        position: id - set.first,
+                        position: id.0 - set.first.0,
                         shard,
                         tables: Vec::new(),
                         is_home: false,
@@ -65,7 +66,13 @@ impl Sources {
 }
 
 impl Group<'_> {
-    fn describe(&self, id: u64, progress: &GroupProgress, state: &State, format: IdentifierFormat) -> Datum {
+    fn describe(
+        &self,
+        id: GroupId,
+        progress: &GroupProgress,
+        state: &State,
+        format: IdentifierFormat,
+    ) -> Datum {
         let GroupProgress { leader, term, members, rows, bytes } = progress;
         let wanted = &self.shard.replicas;
         let has_members =
@@ -96,7 +103,7 @@ impl Group<'_> {
         Datum::object([
             ("bytes", reported(*bytes)),
             ("db", self.tables.first().map_or(Datum::Null, |table| database_label(state, table, format))),
-            ("id", number(id)),
+            ("id", number(id.0)),
             ("leader", leader.as_ref().map_or(Datum::Null, label)),
             (
                 "ready_replicas",
@@ -151,14 +158,14 @@ pub(super) fn describe_replica_move(
     let info = Datum::object([
         ("db", database_label(state, table, format)),
         ("destination_server", to.clone()),
-        ("group", number(job.group)),
+        ("group", number(job.group.0)),
         ("reason", if state.is_connected(job.from) { "balancing" } else { "healing" }.into()),
         ("source_server", from.clone()),
         ("table", table_label(table, format)),
     ]);
     Some(Datum::object([
         ("duration_sec", Datum::Number(job.duration.as_secs_f64())),
-        ("id", Datum::array([Datum::from(REPLICA_MOVE), number(job.group)])),
+        ("id", Datum::array([Datum::from(REPLICA_MOVE), number(job.group.0)])),
         ("info", info),
         ("servers", Datum::array([from, to])),
         ("type", REPLICA_MOVE.into()),

@@ -5,7 +5,7 @@ use std::error::Error;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use photondb_base::{LogPosition, TableId, TreeId};
+use photondb_base::{GroupId, LogPosition, TableId, TreeId};
 use photondb_protocol::log_merge::{Home, Merge, MergeError, RootRecord, RowLogs, Step};
 use photondb_protocol::records::Records;
 use photondb_protocol::row_log::{self, ROW_LOG, RowEntry};
@@ -15,6 +15,7 @@ use photondb_storage::commit_time::stamped_time_ms;
 use photondb_storage::{Batch, Direction, Engine, KeyRange, Operation, Snapshot, StorageError};
 
 use super::catalog::{Catalog, ROOT_TABLE};
+use super::deletes::RestoredToken;
 use super::tables::{KEYS, Rows, TABLES, decode_row, with_absent};
 use super::world::{GROUPS, World};
 use super::{GroupMistake, Result};
@@ -40,13 +41,13 @@ struct Record {
 
 /// Applies the entries of a replica as the store of a server does.
 pub(super) struct Follower {
-    group: u64,
+    group: GroupId,
     /// The last entry of the root.
     applied: Mutex<Option<Batch>>,
 }
 
 impl Follower {
-    pub(super) fn new(group: u64) -> Arc<Self> {
+    pub(super) fn new(group: GroupId) -> Arc<Self> {
         Arc::new(Self { group, applied: Mutex::default() })
     }
 
@@ -88,7 +89,7 @@ impl BatchFollower for Follower {
 }
 
 /// They only get their numbers when they are applied.
-fn new_decisions(before: &dyn Snapshot, after: &dyn Snapshot) -> Result<Vec<(Decision, Vec<u64>)>> {
+fn new_decisions(before: &dyn Snapshot, after: &dyn Snapshot) -> Result<Vec<(Decision, Vec<GroupId>)>> {
     let known = DecisionLog::last_in(before)?;
     let mut decisions = Vec::new();
     let mut cursor = after.range(DECISIONS, KeyRange::all(), Direction::Forward);
@@ -107,10 +108,10 @@ fn homes(catalog: &Catalog) -> BTreeMap<TableId, Home> {
 }
 
 /// The row logs between two cuts, in pages of one entry.
-struct Logs(BTreeMap<u64, std::vec::IntoIter<(u64, RowEntry)>>);
+struct Logs(BTreeMap<GroupId, std::vec::IntoIter<(u64, RowEntry)>>);
 
 impl RowLogs for Logs {
-    fn read(&mut self, group: u64) -> Result<Vec<(u64, RowEntry)>> {
+    fn read(&mut self, group: GroupId) -> Result<Vec<(u64, RowEntry)>> {
         Ok(self.0.get_mut(&group).and_then(Iterator::next).into_iter().collect())
     }
 }
@@ -121,20 +122,27 @@ struct Restore<'a> {
     /// The final rows of the cluster.
     last: &'a Rows,
     rows: Rows,
+    token: RestoredToken,
     catalog: u64,
     homes: BTreeMap<TableId, Home>,
 }
 
 impl Backup {
-    pub(super) fn add_cut(&mut self, root: u64, groups: Vec<u64>) {
-        self.cuts.insert((root, groups));
+    pub(super) fn add_cut(&mut self, root: u64, indexes: Vec<u64>) {
+        self.cuts.insert((root, indexes));
     }
 
     /// Restores all increments. `groups` are the final trees of [`GROUPS`].
     pub(super) fn check(&self, world: &World, groups: &[Arc<dyn Snapshot>], last: &Rows) -> Checked {
         let first = Catalog::first();
-        let mut restore =
-            Restore { world, last, rows: Rows::new(), catalog: first.version, homes: homes(&first) };
+        let mut restore = Restore {
+            world,
+            last,
+            rows: Rows::new(),
+            token: RestoredToken::default(),
+            catalog: first.version,
+            homes: homes(&first),
+        };
 
         let mut start = (0, vec![0; GROUPS.len()]);
         for end in self.cuts.iter().cloned().chain([(u64::MAX, vec![u64::MAX; GROUPS.len()])]) {
@@ -216,13 +224,15 @@ impl Restore<'_> {
     fn apply(&mut self, batch: Batch) -> Checked {
         let mut has_changed = false;
         for operation in batch.into_operations() {
-            if let Operation::Put { tree, value, .. } = operation
+            if !self.token.apply(&operation)
+                && let Operation::Put { tree, value, .. } = operation
                 && TABLES.iter().any(|table| table.tree() == tree)
             {
                 self.rows.extend([decode_row(value)]);
                 has_changed = true;
             }
         }
+        self.token.check()?;
         if !has_changed {
             return Ok(());
         }

@@ -5,6 +5,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use photondb_base::GroupId;
 use photondb_catalog::ServerId;
 use photondb_protocol::call::{Action, Call, Event, Route};
 use photondb_protocol::{Answer, Declined};
@@ -26,13 +27,13 @@ type Request = Rc<dyn Fn(Rc<Replica>) -> Boxed<'static, Answer<Body>>>;
 /// The receiver of a request.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Address {
-    pub(super) group: u64,
+    pub(super) group: GroupId,
     /// `None` for the group's leader.
     pub(super) server: Option<u64>,
 }
 
 impl Address {
-    pub(super) fn leader(group: u64) -> Self {
+    pub(super) fn leader(group: GroupId) -> Self {
         Self { group, server: None }
     }
 }
@@ -48,7 +49,7 @@ struct Exchange {
 
 struct GroupRoute<'a> {
     host: &'a Host,
-    group: u64,
+    group: GroupId,
 }
 
 impl Route for GroupRoute<'_> {
@@ -68,14 +69,14 @@ impl Route for GroupRoute<'_> {
 }
 
 impl Host {
-    pub(super) fn knows_leader(&self, group: u64) -> bool {
+    pub(super) fn knows_leader(&self, group: GroupId) -> bool {
         GroupRoute { host: self, group }.server().is_some()
     }
 
     /// Sends a request that can be repeated to the leader of a group.
     pub(super) fn ask<T: 'static>(
         &self,
-        group: u64,
+        group: GroupId,
         answer: impl AsyncFn(Rc<Replica>) -> Answer<T> + 'static,
     ) -> Boxed<'_, Result<T>> {
         self.call(Address::leader(group), Access::AtLeader, answer)
@@ -133,7 +134,7 @@ impl Host {
         }
     }
 
-    fn send_request(&self, to: u64, group: u64, request: Request) -> Rc<Exchange> {
+    fn send_request(&self, to: u64, group: GroupId, request: Request) -> Rc<Exchange> {
         let id = self.world.executor.next_number();
         let exchange = Rc::new(Exchange { id, caller: self.number, ..Exchange::default() });
         let sent = Rc::clone(&exchange);

@@ -1,14 +1,15 @@
 //! The workload: random transactions, plain writes and readers.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
 use photondb_protocol::leader::{self, Leader};
-use photondb_protocol::{Answer, Cut, ROOT_GROUP};
+use photondb_protocol::{Answer, ROOT_GROUP};
 use photondb_router::Access;
 use photondb_storage::{Batch, Fork};
-use photondb_table::TableError;
+use photondb_table::{ReadMode, TableError, ViewKind};
 
 use super::calls::Address;
 use super::catalog::{ROOT_TABLE, SPREAD_TABLE};
@@ -20,7 +21,7 @@ use super::term::Term;
 use super::transactions::{self, Plan, Read};
 use super::view::View;
 use super::world::{SERVERS, World};
-use super::{GroupMistake, Result};
+use super::{GroupMistake, Result, deletes};
 use crate::Step;
 
 /// The longest pauses of clients.
@@ -68,6 +69,13 @@ pub(super) fn begin_burst(world: &World) {
     let keys = if world.one_in(3) { world.choose(&TABLES).keys() } else { 0..KEYS };
     let spread = Duration::from_millis(world.choose(&[3, 30, 150]));
 
+    if world.one_in(3) {
+        deletes::begin(world, spread);
+    }
+    for _ in 0..world.below(3) {
+        begin_at_any_server(world, spread, &keys);
+    }
+
     for _ in 0..3 + world.below(8) {
         if world.one_in(2) {
             begin_transaction(world, spread, any_plan(world, &keys));
@@ -88,7 +96,7 @@ pub(super) fn begin_burst(world: &World) {
             );
         } else {
             let readers = [Reader::Moment, Reader::Moment, Reader::Lazy, Reader::Lazy, Reader::Feed];
-            let reader = if host.is_upgraded() { world.choose(&readers) } else { Reader::Lazy };
+            let reader = world.choose(&readers);
             let pause_max = Duration::from_millis(world.choose(&[1, 30, 1500]));
             Rc::clone(&host).begin(
                 "a read",
@@ -97,6 +105,30 @@ pub(super) fn begin_burst(world: &World) {
             );
         }
     }
+}
+
+/// Starts a transaction or a short statement that does not need the root's leader.
+fn begin_at_any_server(world: &World, delay_max: Duration, keys: &Range<u64>) {
+    let Some(host) = world.host(world.choose(&SERVERS)) else { return };
+    let own = Rc::clone(&host);
+    let key = any_key(world, keys);
+    if world.one_in(3) {
+        let kind = world.choose(&[ViewKind::OneGroup, ViewKind::Read(ReadMode::Single)]);
+        return host.begin(
+            "a short read",
+            delay_max,
+            Box::pin(async move { read_briefly(&own, kind, key).await }),
+        );
+    }
+
+    let plan = if world.one_in(3) {
+        Plan { reads: Vec::new(), writes: [(key, 0)].into(), pause_max: QUICK }
+    } else {
+        let reads = (0..3).map(|_| Read::Key(any_key(world, keys))).collect();
+        Plan { reads, writes: BTreeMap::new(), pause_max: world.choose(&[QUICK, SLOW]) }
+    };
+    let transaction = async move { transactions::run_at_follower(&own, &plan).await };
+    host.begin("a transaction at a follower", delay_max, Box::pin(transaction));
 }
 
 /// Starts a transaction for each row of the root. They can share an entry, and only their reads conflict.
@@ -213,23 +245,25 @@ pub(super) async fn read(host: &Rc<Host>, reader: Reader, pause_max: Duration) -
     let world = &host.world;
     let called = world.now_us();
     let mut view = match reader {
-        Reader::Moment => View::moment(host).await?,
-        Reader::Lazy => View::lazy(host, Cut::AtDecision).await?,
+        Reader::Moment => View::moment(host, ViewKind::Snapshot).await?,
+        Reader::Lazy => View::lazy(host, ViewKind::Snapshot).await?,
         Reader::Feed => View::for_feed(host).await?,
     };
     let opened = world.now_us();
+    view.opens_tables_late = world.one_in(3);
 
     let mut rows = Rows::new();
     let result = read_tables(&mut view, pause_max, &mut rows).await;
     world.note(
         host.number,
-        format_args!("view {}, {reader:?}, called at {called}: {result:?}", view.id.number),
+        format_args!("view {}, {reader:?}, called at {called}: {result:?}", view.number()),
     );
     if reader == Reader::Moment {
         world.judge.borrow_mut().add_moment(called..opened, &rows);
     }
     world.judge.borrow_mut().add_snapshot(called, rows);
     result?;
+    deletes::find_token(&mut view, called).await?;
 
     let mut summary = world.summary.borrow_mut();
     match reader {
@@ -237,6 +271,30 @@ pub(super) async fn read(host: &Rc<Host>, reader: Reader, pause_max: Duration) -
         Reader::Lazy => summary.lazy_reads += 1,
         Reader::Feed => summary.feeds += 1,
     }
+    Ok(())
+}
+
+/// Reads the table of a key with one statement. [`ViewKind::OneGroup`] only reads the group of that key, and promises one moment.
+async fn read_briefly(host: &Rc<Host>, kind: ViewKind, key: u64) -> Result<()> {
+    let world = &host.world;
+    let called = world.now_us();
+    let mut view = View::lazy(host, kind).await?;
+    world.sleep_up_to(Duration::from_millis(world.choose(&[1, 30]))).await;
+
+    let table = Table::of(key);
+    let home = view.home(table)?;
+    let is_wanted = |other: &u64| kind != ViewKind::OneGroup || home.group_of(*other) == home.group_of(key);
+    let keys: Vec<_> = table.keys().filter(is_wanted).collect();
+    let mut rows = view.read(table, Query::Keys(keys.clone())).await?.rows;
+    for key in keys {
+        rows.entry(key).or_default();
+    }
+
+    if kind == ViewKind::OneGroup {
+        world.judge.borrow_mut().add_moment(called..world.now_us(), &rows);
+    }
+    world.judge.borrow_mut().add_snapshot(called, rows);
+    world.summary.borrow_mut().short_reads += 1;
     Ok(())
 }
 
@@ -267,7 +325,7 @@ async fn read_tables(view: &mut View, pause_max: Duration, seen: &mut Rows) -> R
 async fn filter(view: &mut View, table: Table, length: u64) -> Result<Rows> {
     let query = Query::Lengths(length..length + 1);
     let candidates = if view.host.world.makes(GroupMistake::ReadNewestIndex) {
-        View::lazy(&view.host, Cut::Newest).await?.read(table, query).await?
+        View::lazy(&view.host, ViewKind::Write).await?.read(table, query).await?
     } else {
         view.read(table, query).await?
     };

@@ -1,10 +1,11 @@
 //! Simulates five servers with the root and three further groups. They run the steps of `photondb-protocol`, on real replicas and
-//! tables. This module takes the place of `photondb-groups`: it implements the traits of that protocol by tasks in virtual time.
+//! tables. This module implements the traits of that protocol by tasks in virtual time, as `photondb-groups` does by threads.
 
 mod backup;
 mod calls;
 mod catalog;
 mod clients;
+mod deletes;
 mod executor;
 mod faults;
 mod healing;
@@ -13,7 +14,9 @@ mod judge;
 mod moves;
 mod proposals;
 mod replica;
+mod restore;
 mod root;
+mod session;
 mod store;
 mod tables;
 mod term;
@@ -56,6 +59,8 @@ pub enum GroupMistake {
     MergeByTime,
     /// A backup does not wait for the record of a move before it takes changes from the new home.
     MergeAcrossMoves,
+    /// The replicas of a server vote although it has started from an old snapshot.
+    TrustRestoredDisks,
 }
 
 /// The parameters of a run with groups.
@@ -84,10 +89,12 @@ pub struct GroupSummary {
     pub local_commits: u64,
     /// Commits with a decision.
     pub joint_commits: u64,
-    /// Those of them below cluster level 4.
-    pub sole_commits: u64,
     /// Transactions that have reserved their tables.
     pub reserved_commits: u64,
+    /// Transactions of servers that do not lead the root.
+    pub follower_transactions: u64,
+    /// Transactions that have deleted a row.
+    pub deletions: u64,
     /// Transactions that have only read, and were validated.
     pub validations: u64,
     /// Batches that were joined behind one with a push.
@@ -96,6 +103,8 @@ pub struct GroupSummary {
     pub moments: u64,
     /// Reads that have pinned each group when they reached it.
     pub lazy_reads: u64,
+    /// Statements that have read one table, in one group or with one request to each.
+    pub short_reads: u64,
     /// Snapshots for feeds.
     pub feeds: u64,
     /// Reads of a table that had moved since their view began.
@@ -106,6 +115,10 @@ pub struct GroupSummary {
     pub increments: u64,
     /// States at which its restore could end.
     pub restored_states: u64,
+    /// Times that servers were started from old snapshots of their disks.
+    pub restores: u64,
+    /// Groups that have then refused to elect a leader.
+    pub halted_groups: u64,
 }
 
 /// Simulates a cluster with groups. Returns the first error.
@@ -129,10 +142,11 @@ async fn scenario(world: &Rc<World>) -> Result<(), String> {
     healing::wait_until_settled(world).await?;
 
     let faults = faults::selection(world);
-    let upgrade_at = if world.one_in(4) { world.below(BURSTS) } else { 0 };
+    let snapshots_at = world.one_in(4).then(|| world.below(BURSTS));
+    let mut snapshots = None;
     for burst in 0..BURSTS {
-        if burst == upgrade_at {
-            world.spawn(async |world| world.raise_level().await);
+        if Some(burst) == snapshots_at {
+            snapshots = Some(restore::Snapshots::of_some_servers(world));
         }
         if world.one_in(4) {
             moves::begin(world);
@@ -148,5 +162,8 @@ async fn scenario(world: &Rc<World>) -> Result<(), String> {
         world.sleep_up_to(Duration::from_millis(1200)).await;
     }
 
+    if let Some(snapshots) = snapshots {
+        restore::run(world, snapshots).await?;
+    }
     healing::check(world).await
 }

@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use photondb_base::Random;
+use photondb_base::{GroupId, Random};
 use photondb_protocol::coordinator::{self, Coordinator};
 use photondb_protocol::leader::{self, Leader};
 use photondb_protocol::{CommitId, Decision, Ledger, ROOT_GROUP};
@@ -44,8 +44,8 @@ impl Coordinator for RootLeader {
         self.0.log(&[], batch, None).await.map(drop)
     }
 
-    async fn send_decisions(&self, decisions: &[(u64, Vec<Decision>)]) -> Vec<bool> {
-        let send = async |(group, decisions): (u64, Vec<Decision>)| {
+    async fn send_decisions(&self, decisions: &[(GroupId, Vec<Decision>)]) -> Vec<bool> {
+        let send = async |(group, decisions): (GroupId, Vec<Decision>)| {
             let host = Rc::clone(&self.0.host);
             let sent = async move {
                 let applied = host
@@ -65,7 +65,7 @@ impl Coordinator for RootLeader {
         join_all(decisions.iter().cloned().map(send)).await
     }
 
-    fn abort(&self, commit: CommitId, groups: &[u64]) {
+    fn abort(&self, commit: CommitId, groups: &[GroupId]) {
         for &group in groups {
             let host = Rc::clone(&self.0.host);
             self.0.host.spawn(async move {

@@ -1,23 +1,22 @@
-//! Transactions, which the root's leader evaluates, validates and commits.
+//! Transactions. This evaluates them, and stores their rows in the root. `photondb_protocol::commit` ends them in the groups.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
+use std::rc::Rc;
 use std::time::Duration;
 
+use photondb_protocol::commit::{self, Committed, Writes};
 use photondb_protocol::coordinator::{self, Coordinator};
-use photondb_protocol::leader::{self, Changes, Leader, Reads};
-use photondb_protocol::{CommitId, Cut, Preparation, ROOT_GROUP, TableVersion, Vote};
-use photondb_router::Access;
+use photondb_protocol::leader::{Leader, Reads};
+use photondb_protocol::{ROOT_GROUP, TableRows};
 use photondb_storage::Batch;
-use photondb_table::{StoredRow, TableError};
+use photondb_table::{StoredRow, TableError, ViewKind};
 
-use super::catalog::ROOT_TABLE;
-use super::executor::join_all;
+use super::Result;
+use super::host::Host;
 use super::root::RootLeader;
 use super::tables::{Query, Rows, Table, with_absent};
-use super::term::unrepeated;
 use super::view::View;
-use super::{GroupMistake, Result};
 use crate::Step;
 
 /// What a transaction does.
@@ -38,83 +37,69 @@ pub(super) enum Read {
     LongerThan(u64),
 }
 
-/// How an attempt gets its states.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Start {
-    AtDecision,
-    Newest,
-    Moment,
-    Reserving,
-}
-
 struct Attempt<'a> {
-    root: &'a RootLeader,
     plan: &'a Plan,
-    start: Start,
-    view: View,
+    view: &'a mut View,
     steps: Vec<Step>,
     written: Rows,
 }
 
-impl Plan {
-    fn tables(&self) -> BTreeSet<Table> {
-        let read = self
-            .reads
-            .iter()
-            .map(|(Read::Key(key) | Read::LongerThan(key) | Read::Range(Range { start: key, .. }))| key);
-        read.chain(self.writes.keys()).map(|key| Table::of(*key)).collect()
-    }
-}
-
-/// Runs a transaction. After a conflict, it may be repeated with a reservation.
+/// Runs a transaction at the root's leader.
 pub(super) async fn run(root: &RootLeader, plan: &Plan) -> Result<()> {
-    let host = &root.0.host;
-    let start = if host.is_upgraded() && host.world.one_in(6) {
-        Start::Moment
-    } else {
-        host.world.choose(&[Start::AtDecision, Start::Newest])
-    };
-
-    match attempt(root, plan, start).await {
-        Err(TableError::Conflict | TableError::Moved) if host.is_upgraded() && host.world.one_in(2) => {
-            // A slow one would leave the other clients little to do.
-            let plan = Plan { pause_max: plan.pause_max / 10, ..plan.clone() };
-            attempt(root, &plan, Start::Reserving).await?;
-            host.world.summary.borrow_mut().reserved_commits += 1;
-            Ok(())
-        }
-        result => result,
-    }
+    run_at(&root.0.host, Some(root), plan).await
 }
 
-async fn attempt(root: &RootLeader, plan: &Plan, start: Start) -> Result<()> {
-    let host = &root.0.host;
+/// Runs a transaction at any server. It fails if it writes, and uses more than one group.
+pub(super) async fn run_at_follower(host: &Rc<Host>, plan: &Plan) -> Result<()> {
+    run_at(host, None, plan).await?;
+    host.world.summary.borrow_mut().follower_transactions += 1;
+    Ok(())
+}
+
+/// After a conflict, the transaction may be repeated in the way that ends starvation.
+async fn run_at(host: &Rc<Host>, root: Option<&RootLeader>, plan: &Plan) -> Result<()> {
     let world = &host.world;
     let called = world.now_us();
-    let view = match start {
-        Start::AtDecision => View::lazy(host, Cut::AtDecision).await?,
-        Start::Newest | Start::Reserving => View::lazy(host, Cut::Newest).await?,
-        Start::Moment => View::moment(host).await?,
-    };
-
-    let mut attempt = Attempt { root, plan, start, view, steps: Vec::new(), written: Rows::new() };
-    if start == Start::Reserving {
-        attempt.reserve().await?;
-    }
-    attempt.evaluate().await?;
-
-    let position = world.judge.borrow_mut().begin(called, std::mem::take(&mut attempt.steps));
-    let result = if !plan.writes.is_empty() {
-        attempt.commit().await
-    } else if start == Start::Moment {
-        Ok(())
+    let mut view = if world.one_in(6) {
+        View::moment(host, ViewKind::Transaction).await?
     } else {
-        attempt.finish_reading().await
+        View::lazy(host, world.choose(&[ViewKind::Transaction, ViewKind::Write])).await?
     };
-    world.note(
-        host.number,
-        format_args!("transaction {position}, view {}, {start:?}: {result:?}", attempt.view.id.number),
-    );
+    view.opens_tables_late = world.one_in(3);
+
+    match attempt(&mut view, root, plan, called).await {
+        Err(TableError::Conflict | TableError::Moved) if world.one_in(2) => {}
+        result => return result,
+    }
+
+    // A slow one would leave the other clients little to do.
+    let plan = Plan { pause_max: plan.pause_max / 10, ..plan.clone() };
+    // It is still the same transaction for its client, so it may take effect at any time since the first call.
+    if root.is_none() && plan.writes.is_empty() {
+        return attempt(&mut View::moment(host, ViewKind::Transaction).await?, root, &plan, called).await;
+    }
+    let mut reserved = View::from(commit::reserve(&view.state).await);
+    drop(view);
+    attempt(&mut reserved, root, &plan, called).await?;
+    world.summary.borrow_mut().reserved_commits += 1;
+    Ok(())
+}
+
+async fn attempt(view: &mut View, root: Option<&RootLeader>, plan: &Plan, called: u64) -> Result<()> {
+    let host = Rc::clone(&view.host);
+    let world = &host.world;
+    let mut attempt = Attempt { plan, view, steps: Vec::new(), written: Rows::new() };
+    attempt.evaluate().await?;
+    let Attempt { view, steps, written, .. } = attempt;
+
+    let position = world.judge.borrow_mut().begin(called, steps);
+    let result = if written.is_empty() {
+        finish_reading(view).await
+    } else {
+        let rows = written.iter().map(|(key, row)| (Table::of(*key), *key, row.stored(*key)));
+        store(view, root, rows.collect()).await
+    };
+    world.note(host.number, format_args!("transaction {position}, view {}: {result:?}", view.number()));
     world.judge.borrow_mut().end(position, &result, world.now_us());
     result
 }
@@ -124,28 +109,13 @@ fn conflict_unless(is_valid: bool) -> Result<()> {
 }
 
 impl Attempt<'_> {
-    async fn reserve(&mut self) -> Result<()> {
-        let mut tables = BTreeMap::<u64, Vec<_>>::new();
-        for table in self.plan.tables().into_iter().filter(|table| *table != ROOT_TABLE) {
-            for group in self.view.home(table)?.groups {
-                tables.entry(group).or_default().push(table.id());
-            }
-        }
-
-        // In ascending order, like the commits that wait.
-        for (group, tables) in tables {
-            self.view.pin_groups(&[group], Cut::Reserving(tables)).await?;
-        }
-        Ok(())
-    }
-
     async fn evaluate(&mut self) -> Result<()> {
-        let world = &self.root.0.host.world;
+        let world = Rc::clone(&self.view.host.world);
         for read in &self.plan.reads {
             let rows = self.read(read).await?;
             self.steps.extend(rows.into_iter().map(|(key, row)| Step::Read { key, list: row.list }));
             if world.one_in(8) {
-                self.validate_groups(Reads::New).await?;
+                conflict_unless(commit::validate(&self.view.state, Reads::New).await?)?;
             }
             world.sleep_up_to(self.plan.pause_max).await;
         }
@@ -183,138 +153,70 @@ impl Attempt<'_> {
         }
         Ok(rows)
     }
+}
 
-    /// Those that it has read, without the root.
-    fn groups(&self) -> Vec<u64> {
-        self.view.groups_read.iter().copied().filter(|group| *group != ROOT_GROUP).collect()
+async fn finish_reading(view: &View) -> Result<()> {
+    if view.state.read_groups().is_empty() {
+        return Ok(());
     }
+    let is_root_unchanged =
+        || Ok(view.root.read_set().validate(view.host.root().store.newest().trees.as_ref())?);
+    conflict_unless(commit::validate_read_only(&view.state, view.uses_root, is_root_unchanged).await?)
+}
 
-    async fn validate_groups(&self, which: Reads) -> Result<()> {
-        let id = self.view.id;
-        let validate = |group| {
-            self.view.host.call(self.view.address(group), Access::Pinned, async move |replica| {
-                leader::validate(&*replica.term()?, id, &*replica.pin(id)?, which).await
-            })
-        };
-        let answers = join_all(self.groups().into_iter().map(validate)).await;
-        answers.into_iter().try_for_each(|is_valid| conflict_unless(is_valid?))
+/// Commits some rows, each with its table and its key. `root` is `None` at a follower.
+pub(super) async fn store(
+    view: &mut View,
+    root: Option<&RootLeader>,
+    rows: Vec<(Table, u64, StoredRow)>,
+) -> Result<()> {
+    let mut by_group = BTreeMap::<_, Vec<_>>::new();
+    for (table, key, row) in rows {
+        by_group.entry((view.home(table)?.group_of(key), table)).or_default().push(row);
     }
-
-    /// Ends a transaction that has written nothing, and whose states need not be of one moment.
-    async fn finish_reading(&self) -> Result<()> {
-        let View { host, groups_read, is_in_doubt, root, .. } = &self.view;
-        if groups_read.len() == 1 && !is_in_doubt {
-            return Ok(());
-        }
-        self.validate_groups(Reads::All).await?;
-
-        unrepeated(self.root.0.confirm().await)?;
-        conflict_unless(root.read_set().validate(self.root.root().as_ref())?)?;
-
-        // The copy that a move leaves behind never shows a change.
-        let newest = host.catalog()?;
-        for table in self.plan.tables() {
-            conflict_unless(self.view.home(table)? == *newest.home(table))?;
-        }
-        host.world.summary.borrow_mut().validations += 1;
-        Ok(())
-    }
-
-    fn rows_for(&self, group: u64) -> Result<Vec<(TableVersion, Vec<StoredRow>)>> {
-        let mut tables = Vec::new();
-        for table in self.plan.tables() {
-            let home = self.view.home(table)?;
-            let rows = self.written.range(table.keys()).filter(|(key, _)| home.group_of(**key) == group);
-            let rows: Vec<_> = rows.map(|(key, row)| row.stored(*key)).collect();
-            if !rows.is_empty() {
-                tables.push((home.version_of(table), rows));
-            }
-        }
-        Ok(tables)
-    }
-
-    async fn commit(&self) -> Result<()> {
-        match self.groups()[..] {
-            [] => self.commit_in_root(Batch::new()).await?,
-            [group] if !self.view.groups_read.contains(&ROOT_GROUP) => self.commit_in_group(group).await?,
-            _ => return self.commit_jointly().await,
-        }
-        self.view.host.world.summary.borrow_mut().local_commits += 1;
-        Ok(())
-    }
-
-    async fn commit_in_root(&self, batch: Batch) -> Result<()> {
-        let rows: Vec<_> =
-            self.rows_for(ROOT_GROUP)?.into_iter().map(|(table, rows)| (table.id, rows)).collect();
-        conflict_unless(self.root.0.log(&rows, batch, Some(self.view.root.clone())).await?)
-    }
-
-    async fn commit_in_group(&self, group: u64) -> Result<()> {
-        let view = self.view.id;
-        let tables = self.rows_for(group)?;
-        let stored = self.view.host.call(self.view.address(group), Access::Write, async move |replica| {
-            let pin = replica.pin(view)?;
-            leader::commit(
-                &*replica.term()?,
-                &Changes { view, pin: &pin, tables: &tables, passes_fences: false },
-            )
-            .await
-        });
-        stored.await
-    }
-
-    async fn prepare(&self, group: u64, commit: CommitId, preparation: Preparation) -> Result<Vote> {
-        let host = &self.view.host;
-        let view = self.view.id;
-        let tables = self.rows_for(group)?;
-        let passes_fences = tables.is_empty() && host.world.makes(GroupMistake::PassFencesWithReads);
-
-        // A lost vote leaves nothing unknown, because the commit is then never decided.
-        let vote = host.call(self.view.address(group), Access::Pinned, async move |replica| {
-            let pin = replica.pin(view)?;
-            let changes = Changes { view, pin: &pin, tables: &tables, passes_fences };
-            leader::prepare(&*replica.term()?, commit, &changes, preparation).await
-        });
-        vote.await
-    }
-
-    async fn commit_jointly(&self) -> Result<()> {
-        let host = &self.view.host;
-        let groups = self.groups();
-        let first_round = if !host.is_upgraded() {
-            Preparation::Sole
-        } else if groups.len() == 1 || self.start == Start::Reserving {
-            Preparation::Ordered
+    let mut writes = Writes { uses_root: view.uses_root, ..Writes::default() };
+    let mut root_rows = Vec::new();
+    for ((group, table), rows) in by_group {
+        if group == ROOT_GROUP {
+            root_rows.push((table.id(), rows));
         } else {
-            Preparation::Parallel
-        };
-
-        let ask = async |commit, some: &[u64], preparation| {
-            join_all(some.iter().map(|group| self.prepare(*group, commit, preparation))).await
-        };
-        let commit = coordinator::prepare(self.root, &groups, first_round, ask).await?;
-        host.world.preempt().await;
-
-        let mut batch = Batch::new();
-        coordinator::decide(self.root, commit, &groups, &mut batch);
-        let decided = self.commit_in_root(batch).await;
-        self.root.ledger(|ledger| ledger.end(commit));
-        if decided.as_ref().is_err_and(|error| !error.is_outcome_unknown()) {
-            self.root.abort(commit, &groups);
+            writes.rows.entry(group).or_default().push((view.home(table)?.version_of(table), rows));
         }
-        decided?;
-
-        let root = self.root.clone();
-        host.spawn(async move {
-            // Only while an announcement is late do readers need the rows of prepared commits.
-            let world = &root.0.host.world;
-            world.sleep_up_to(Duration::from_millis(world.choose(&[1, 1, 20, 300]))).await;
-            root.0.host.check_error("an announcement", coordinator::announce(&root, &groups).await);
-        });
-
-        let mut summary = host.world.summary.borrow_mut();
-        summary.joint_commits += 1;
-        summary.sole_commits += u64::from(first_round == Preparation::Sole);
-        Ok(())
     }
+
+    let world = &view.host.world;
+    let leader = || root.cloned().ok_or_else(|| TableError::unavailable("It needs the leader of the root."));
+    if view.state.read_groups().is_empty() {
+        store_in_root(view, &leader()?, &root_rows, Batch::new()).await?;
+        world.summary.borrow_mut().local_commits += 1;
+        return Ok(());
+    }
+    let Committed::Prepared(commit, groups) = commit::commit(&view.state, &writes, leader).await? else {
+        world.summary.borrow_mut().local_commits += 1;
+        return Ok(());
+    };
+    world.preempt().await;
+
+    let root = leader()?;
+    let mut batch = Batch::new();
+    coordinator::decide(&root, commit, &groups, &mut batch);
+    let decided = store_in_root(view, &root, &root_rows, batch).await;
+    root.ledger(|ledger| ledger.end(commit));
+    if decided.as_ref().is_err_and(|error| !error.is_outcome_unknown()) {
+        root.abort(commit, &groups);
+    }
+    decided?;
+
+    view.host.spawn(async move {
+        // Only while an announcement is late do readers need the rows of prepared commits.
+        let world = &root.0.host.world;
+        world.sleep_up_to(Duration::from_millis(world.choose(&[1, 1, 20, 300]))).await;
+        root.0.host.check_error("an announcement", coordinator::announce(&root, &groups).await);
+    });
+    world.summary.borrow_mut().joint_commits += 1;
+    Ok(())
+}
+
+async fn store_in_root(view: &View, root: &RootLeader, rows: &[TableRows], batch: Batch) -> Result<()> {
+    conflict_unless(root.0.log(rows, batch, Some(view.root.clone())).await?)
 }

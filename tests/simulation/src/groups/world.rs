@@ -1,6 +1,6 @@
 //! What outlives the processes: time, chance, disks, the network, and the notes of the judge.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::fmt;
@@ -8,12 +8,13 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use photondb_base::{ManualClock, Random, SeededRandom};
+use photondb_base::{GroupId, ManualClock, Random, SeededRandom};
 use photondb_protocol::ROOT_GROUP;
 use photondb_storage::Cut;
 
 use super::backup::Backup;
 use super::catalog::Catalog;
+use super::deletes::TokenMoves;
 use super::executor::{Executor, OUTSIDE};
 use super::host::Host;
 use super::judge::Judge;
@@ -26,7 +27,7 @@ use crate::trace::Trace;
 
 pub(super) const SERVERS: [u64; 5] = [1, 2, 3, 4, 5];
 /// The groups beside the root.
-pub(super) const GROUPS: [u64; 3] = [1, 2, 3];
+pub(super) const GROUPS: [GroupId; 3] = [GroupId(1), GroupId(2), GroupId(3)];
 /// The servers of the root and of each group.
 pub(super) const MEMBERS: [&[u64]; 4] = [&SERVERS, &[1, 2, 3], &[3, 4, 5], &[2, 4, 5]];
 
@@ -45,15 +46,14 @@ pub(super) struct World {
     /// What each server adds to the time of the messages that it sends or receives.
     pub(super) latencies: BTreeMap<u64, Duration>,
     pub(super) judge: RefCell<Judge>,
+    pub(super) token_moves: RefCell<TokenMoves>,
     pub(super) backup: RefCell<Backup>,
     pub(super) summary: RefCell<GroupSummary>,
     pub(super) trace: RefCell<Trace>,
     /// Each running operation and each failure holds a clone.
     pub(super) activity: Rc<()>,
-    /// The servers up to this number know that the cluster has level 4.
-    pub(super) upgraded_through: Cell<u64>,
     /// By server and group.
-    disks: RefCell<BTreeMap<(u64, u64), Server>>,
+    pub(super) disks: RefCell<BTreeMap<(u64, GroupId), Server>>,
     hosts: RefCell<BTreeMap<u64, Rc<Host>>>,
     mistake: Option<GroupMistake>,
     verdict: RefCell<Option<Result<(), String>>>,
@@ -72,11 +72,11 @@ impl World {
             last_arrivals: RefCell::default(),
             latencies: latencies.into(),
             judge: RefCell::default(),
+            token_moves: RefCell::default(),
             backup: RefCell::default(),
             summary: RefCell::default(),
             trace: RefCell::new(Trace::new(run.is_verbose)),
             activity: Rc::default(),
-            upgraded_through: Cell::new(0),
             disks: RefCell::default(),
             hosts: RefCell::default(),
             mistake: run.mistake,
@@ -149,30 +149,23 @@ impl World {
         self.executor.spawn_at(OUTSIDE, self.executor.now(), Box::pin(async move { task(world).await }));
     }
 
-    pub(super) async fn raise_level(&self) {
-        for server in SERVERS {
-            self.sleep_up_to(Duration::from_millis(20)).await;
-            self.upgraded_through.set(server);
-        }
-    }
-
     pub(super) fn host(&self, server: u64) -> Option<Rc<Host>> {
         self.hosts.borrow().get(&server).cloned()
     }
 
-    pub(super) fn replicas(&self, group: u64) -> Vec<Rc<Replica>> {
+    pub(super) fn replicas(&self, group: GroupId) -> Vec<Rc<Replica>> {
         self.hosts.borrow().values().filter_map(|host| host.replica(group)).collect()
     }
 
     /// The term of any server that takes itself for the leader of a group.
-    pub(super) fn leader(&self, group: u64) -> Option<Rc<Term>> {
+    pub(super) fn leader(&self, group: GroupId) -> Option<Rc<Term>> {
         let terms: Vec<_> = self.replicas(group).iter().filter_map(|replica| replica.term().ok()).collect();
         if terms.is_empty() { None } else { Some(self.choose(&terms)) }
     }
 
     /// Writes the first state of all replicas, and starts the servers.
     pub(super) fn found(self: &Rc<Self>) -> Result<(), Box<dyn Error>> {
-        for (group, members) in (ROOT_GROUP..).zip(MEMBERS) {
+        for (group, members) in (0..).map(GroupId).zip(MEMBERS) {
             let first = Server::new(1, &self.random, None);
             replica::found(&first, &self.clock, members, Catalog::first_batch(group))?;
 
@@ -190,9 +183,13 @@ impl World {
         let host = Host::start(self, server);
         self.hosts.borrow_mut().insert(server, Rc::clone(&host));
 
-        for (&(_, group), disks) in self.disks.borrow_mut().range_mut((server, 0)..(server + 1, 0)) {
+        for (&(_, group), disks) in
+            self.disks.borrow_mut().range_mut((server, ROOT_GROUP)..(server + 1, ROOT_GROUP))
+        {
+            disks.verdict = host.inquiry.borrow().first_verdict(group);
             disks.start(&self.clock, self.random.next_u64(), LOG_BYTES_MAX)?;
             let process = disks.process.take().ok_or("the replica has not started")?;
+            host.inquiry.borrow_mut().note_opened(group, 0, &process.node.status());
             host.add(Replica::start(&host, group, process)?);
         }
         Ok(())
@@ -208,6 +205,9 @@ impl World {
     }
 
     pub(super) fn change_disks(&self, server: u64, change: impl Fn(&mut Server)) {
-        self.disks.borrow_mut().range_mut((server, 0)..(server + 1, 0)).for_each(|(_, disks)| change(disks));
+        self.disks
+            .borrow_mut()
+            .range_mut((server, ROOT_GROUP)..(server + 1, ROOT_GROUP))
+            .for_each(|(_, disks)| change(disks));
     }
 }

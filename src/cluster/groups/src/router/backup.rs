@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use photondb_base::LogPosition;
+use photondb_base::{GroupId, LogPosition};
 use photondb_catalog::{PartitionedTrees, gather_partitions, may_have_partitions};
 use photondb_protocol::TableVersion;
 use photondb_storage::{
@@ -17,6 +17,7 @@ use super::cuts::CUTS;
 use super::view::View;
 use super::{Router, increment};
 use crate::Result;
+use crate::blocking::run;
 
 pub(super) fn failure(error: impl std::fmt::Display) -> StorageError {
     StorageError::Io {
@@ -38,43 +39,39 @@ pub(super) fn read_failure(error: TableError) -> StorageError {
 
 impl ExternalTrees for Router {
     fn exist(&self) -> bool {
-        may_have_partitions(self.groups.env.root_snapshot().as_ref())
-            && !self.groups.load_directory().groups.is_empty()
+        may_have_partitions(self.peers.env.root_snapshot().as_ref())
+            && !self.peers.load_directory().groups.is_empty()
     }
 
     fn gather(&self, engine: &dyn Engine) -> Result<Option<Gathered>, StorageError> {
         if !self.exist() {
             return Ok(None);
         }
-        let is_cut = self.groups.makes_cuts();
+        let is_cut = self.cuts.makes_cuts();
         let view = Arc::new(if is_cut {
-            self.groups.cut_for_base(engine).map_err(read_failure)?
+            self.cuts.cut_for_base(engine).map_err(read_failure)?
         } else {
-            View::new(&self.groups, ViewKind::Snapshot, engine.snapshot())
+            View::new(&self.peers, ViewKind::Snapshot, engine.snapshot())
         });
 
-        let (mut changes, tables) = gather_partitions(view.root.as_ref()).map_err(failure)?;
+        let (mut changes, tables) = gather_partitions(view.state.root().as_ref()).map_err(failure)?;
         changes.drop_tree(CUTS);
         let groups: BTreeSet<_> = tables.iter().flat_map(|table| table.layout.groups()).collect();
-        view.pin_groups(None, groups.into_iter()).map_err(read_failure)?;
+        run(view.state.pin(groups)).map_err(read_failure)?;
 
         let mut trees = Vec::new();
         for table in tables {
             trees.extend(merged_trees(&view, &table).map_err(read_failure)?);
         }
-        Ok(Some(Gathered { snapshot: Arc::clone(&view.root), changes, trees, is_cut }))
+        Ok(Some(Gathered { snapshot: Arc::clone(view.state.root()), changes, trees, is_cut }))
     }
 
     fn cut(&self, engine: &dyn Engine) -> Result<CutResult<LogPosition>, StorageError> {
-        self.groups.cut(engine).map_err(read_failure)
+        self.cuts.cut(engine).map_err(read_failure)
     }
 
     fn is_unchanged_since(&self, engine: &dyn Engine, cut: LogPosition) -> bool {
-        if self.groups.exist() {
-            self.groups.is_unchanged_since(engine, cut)
-        } else {
-            cut == engine.applied()
-        }
+        if self.peers.exist() { self.cuts.is_unchanged_since(engine, cut) } else { cut == engine.applied() }
     }
 
     fn changes(
@@ -83,10 +80,10 @@ impl ExternalTrees for Router {
         after: LogMark,
         end: LogMark,
     ) -> Result<CutResult<Option<MergedLog>>, StorageError> {
-        if !self.groups.may_exist() {
+        if !self.peers.may_exist() {
             return Ok(Ok(None));
         }
-        increment::open(&self.groups, engine, after, end).map_err(read_failure)
+        increment::open(&self.cuts, engine, after, end).map_err(read_failure)
     }
 }
 
@@ -118,7 +115,7 @@ struct MergedTree {
 }
 
 struct Input {
-    group: u64,
+    group: GroupId,
     rest: KeyRange,
     entries: VecDeque<(Bytes, Bytes)>,
 }

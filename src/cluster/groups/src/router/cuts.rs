@@ -3,37 +3,34 @@
 //! The root's leader logs each cut after it has taken it. So whichever server continues a backup finds its start in the log.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use photondb_base::{LogPosition, SystemClock, TableId};
+use parking_lot::Mutex;
+use photondb_base::{GroupId, LogPosition, SystemClock, TableId};
 use photondb_catalog::{Table, gather_rows, stored_state, stored_version};
 use photondb_protocol::log_merge::Home;
 use photondb_protocol::records::maintenance;
-use photondb_protocol::{Cut, decoded, encoded};
+use photondb_protocol::{Cut, decoded, encoded, moment};
 use photondb_replica::Replica;
 use photondb_storage::commit_time::commit_time_ms;
-use photondb_storage::{CutResult, Engine, Operation, Snapshot, TreeId};
+use photondb_storage::{CutResult, Engine, LogMark, Operation, Snapshot, TreeId};
 use photondb_table::{ByteForm, ByteFormError, ByteReader, ByteWriter, TableError, byte_form_of_fields};
 
-use super::moment::pin_logged;
-use super::view::View;
+use super::session::ServerSession;
+use super::view::{View, ViewState};
 use crate::Result;
+use crate::blocking::run;
 use crate::calls::{Call, Target};
-use crate::director::moves::failure;
-use crate::directory::Directory;
-use crate::groups::Groups;
+use crate::directory::{Directory, failure};
 use crate::message::Request;
+use crate::peers::Peers;
 
 /// The tree of the root with the last cut.
 pub(super) const CUTS: TreeId = TreeId(15);
 const LAST: &[u8] = b"cut";
 /// A group keeps at least so much of its row log, however many share a server.
 const ROW_LOG_BYTES_MIN: u64 = 16 << 20;
-
-const BELOW_LEVEL: &str =
-    "increments across partitions need cluster level 4; see `photondb cluster finish-upgrade`";
 
 /// A cut, as the root logs it.
 #[derive(Clone, Default)]
@@ -52,7 +49,7 @@ pub(crate) struct StoredCut {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct GroupPosition {
-    pub(super) group: u64,
+    pub(super) group: GroupId,
     pub(super) epoch: u64,
     pub(super) index: u64,
 }
@@ -63,8 +60,8 @@ pub(super) struct StoredHome {
     tree: TreeId,
     /// That of the documents, and those of the indexes.
     pub(super) row_trees: Vec<TreeId>,
-    first: u64,
-    end: u64,
+    first: GroupId,
+    end: GroupId,
 }
 
 byte_form_of_fields! {
@@ -75,18 +72,18 @@ byte_form_of_fields! {
 
 impl StoredHome {
     pub(super) fn of(table: &Table) -> Option<Self> {
-        let Range { start, end } = table.partitioning.home.as_ref()?.groups();
+        let home = table.partitioning.home.as_ref()?;
         Some(Self {
             table: table.id,
             tree: table.tree,
             row_trees: table.row_trees().collect(),
-            first: start,
-            end,
+            first: home.first,
+            end: GroupId(home.first.0 + home.shards.len() as u64),
         })
     }
 
     pub(super) fn home(&self) -> Home {
-        Home { tree: self.tree, groups: (self.first..self.end).collect() }
+        Home { tree: self.tree, groups: (self.first.0..self.end.0).map(GroupId).collect() }
     }
 }
 
@@ -104,13 +101,13 @@ impl StoredCut {
         }
     }
 
-    pub(super) fn position_of(&self, group: u64) -> Option<GroupPosition> {
+    pub(super) fn position_of(&self, group: GroupId) -> Option<GroupPosition> {
         self.groups.iter().copied().find(|position| position.group == group)
     }
 }
 
 /// The last cut that this server has logged.
-pub(crate) struct LastCut {
+struct LastCut {
     /// Of the root's state, in this server's log.
     position: LogPosition,
     stored: StoredCut,
@@ -123,31 +120,42 @@ impl LastCut {
     }
 }
 
-impl Groups {
+/// Takes the cuts of one server.
+pub(super) struct Cuts {
+    pub(super) peers: Arc<Peers>,
+    /// Locked while a cut is taken.
+    last_cut: Mutex<Option<LastCut>>,
+    /// The start of an increment whose logs do not fit together, and the reason.
+    pub(super) broken_increment: Mutex<Option<(LogMark, String)>>,
+}
+
+impl Cuts {
+    pub(super) fn new(peers: &Arc<Peers>) -> Self {
+        Self { peers: Arc::clone(peers), last_cut: Mutex::default(), broken_increment: Mutex::default() }
+    }
+
     /// Whether this server can take a cut.
     pub(super) fn makes_cuts(&self) -> bool {
-        self.has_parallel_commits() && self.director().is_ok()
+        self.peers.root_leader().is_ok()
     }
 
     /// The position of a cut with all writes so far, for an increment.
-    pub(super) fn cut(self: &Arc<Self>, engine: &dyn Engine) -> Result<CutResult<LogPosition>> {
+    pub(super) fn cut(&self, engine: &dyn Engine) -> Result<CutResult<LogPosition>> {
         let mut last = self.last_cut.lock();
         let root = engine.snapshot();
-        if !self.may_exist() || self.directory_of(root.as_ref())?.groups.is_empty() {
+        if !self.peers.may_exist() || self.directory_of(root.as_ref())?.groups.is_empty() {
             *last = None;
             self.forget_cut(root.as_ref())?;
             return Ok(Ok(root.position()));
         }
-        if !self.has_parallel_commits() {
-            return Ok(Err(BELOW_LEVEL.to_owned()));
-        }
         // An error, and no reason for a full backup: the term may only be beginning.
-        self.director()?;
+        self.peers.root_leader()?;
 
         // An idle cluster would otherwise log one cut after the other.
         let (view, stored) = self.take_cut(engine)?;
-        let is_same =
-            |last: &&LastCut| last.has_all_of(view.root.as_ref()) && last.stored.groups == stored.groups;
+        let is_same = |last: &&LastCut| {
+            last.has_all_of(view.state.root().as_ref()) && last.stored.groups == stored.groups
+        };
         if let Some(same) = last.as_ref().filter(is_same) {
             return Ok(Ok(same.position));
         }
@@ -155,12 +163,12 @@ impl Groups {
     }
 
     /// A cut for a full backup, after which all groups keep their row logs.
-    pub(super) fn cut_for_base(self: &Arc<Self>, engine: &dyn Engine) -> Result<View> {
+    pub(super) fn cut_for_base(&self, engine: &dyn Engine) -> Result<View> {
         let mut last = self.last_cut.lock();
-        self.keep_rows(engine, self.cut_groups(&self.load_directory()))?;
+        keep_rows(&self.peers, engine, self.cut_groups(&self.peers.load_directory()))?;
 
         let (view, mut stored) = self.take_cut(engine)?;
-        stored.prelude = gather_rows(view.root.as_ref()).map_err(failure)?.seal()?;
+        stored.prelude = gather_rows(view.state.root().as_ref()).map_err(failure)?.seal()?;
         *last = Some(self.log_cut(&view, stored)?);
         Ok(view)
     }
@@ -168,8 +176,9 @@ impl Groups {
     /// Whether no server has reported a change since the cut at a position.
     pub(super) fn is_unchanged_since(&self, engine: &dyn Engine, position: LogPosition) -> bool {
         let Some(last) = self.last_cut.try_lock() else { return false };
-        let is_at =
-            |at: &GroupPosition| self.leader(at.group).is_some_and(|(_, report)| report.last.1 <= at.index);
+        let is_at = |at: &GroupPosition| {
+            self.peers.leader(at.group).is_some_and(|(_, report)| report.last.1 <= at.index)
+        };
         last.as_ref().is_some_and(|last| {
             last.position == position
                 && last.has_all_of(engine.snapshot().as_ref())
@@ -177,31 +186,8 @@ impl Groups {
         })
     }
 
-    /// Makes some groups keep their row logs, if the root keeps its log for increments. Those of a server share as much again.
-    pub(crate) fn keep_rows(
-        self: &Arc<Self>,
-        root: &dyn Engine,
-        groups: impl IntoIterator<Item = u64>,
-    ) -> Result<()> {
-        if root.history_bytes() == 0 || !self.has_parallel_commits() {
-            return Ok(());
-        }
-
-        let mut replicas = BTreeMap::<_, u64>::new();
-        let directory = self.directory();
-        for server in directory.groups.values().flat_map(|config| &config.shard.replicas) {
-            *replicas.entry(server).or_default() += 1;
-        }
-        let share = root.history_bytes() / replicas.into_values().max().unwrap_or(1);
-
-        let request = Request::KeepRows(share.max(ROW_LOG_BYTES_MIN));
-        let calls: Vec<_> =
-            groups.into_iter().map(|group| Call::new(group, Target::Leader, &request)).collect();
-        self.call_all::<()>(&calls).into_iter().try_for_each(|result| result.map(drop))
-    }
-
     fn directory_of(&self, root: &dyn Snapshot) -> Result<Arc<Directory>> {
-        let newest = self.load_directory();
+        let newest = self.peers.load_directory();
         if stored_version(root).map_err(failure)? == newest.version() {
             return Ok(newest);
         }
@@ -210,20 +196,20 @@ impl Groups {
     }
 
     /// All homes. A group that only receives a move has no rows yet, so a cut does not wait for it.
-    fn cut_groups(&self, directory: &Directory) -> Vec<u64> {
+    fn cut_groups(&self, directory: &Directory) -> Vec<GroupId> {
         let groups = directory.groups.iter().filter(|(group, config)| {
-            config.tables.iter().any(|(_, attempt)| *attempt == 0) || self.leader(**group).is_some()
+            config.tables.iter().any(|(_, attempt)| *attempt == 0) || self.peers.leader(**group).is_some()
         });
         groups.map(|(group, _)| *group).collect()
     }
 
-    fn take_cut(self: &Arc<Self>, engine: &dyn Engine) -> Result<(View, StoredCut)> {
-        let paused = || self.cut_groups(&self.load_directory()).into_iter().collect();
-        pin_logged(self, &paused, &|| Ok(engine.snapshot()), |view| {
+    fn take_cut(&self, engine: &dyn Engine) -> Result<(View, StoredCut)> {
+        let paused = || self.cut_groups(&self.peers.load_directory()).into_iter().collect();
+        let pin = async |view: &mut ViewState| {
             let time_ms = commit_time_ms(&SystemClock::default());
-            let directory = self.directory_of(view.root.as_ref())?;
-            view.catalog = directory.version();
-            match view.pin_groups_at(&Cut::LoggedAtDecision, None, self.cut_groups(&directory).into_iter()) {
+            let directory = self.directory_of(view.root().as_ref())?;
+            view.require_catalog(directory.version());
+            match view.pin_at(&Cut::LoggedAtDecision, None, self.cut_groups(&directory)).await {
                 // A group has been removed meanwhile.
                 Err(TableError::Moved) => return Err(TableError::Conflict),
                 pinned => pinned?,
@@ -232,24 +218,28 @@ impl Groups {
             let position = |(group, index)| GroupPosition { group, epoch: directory.epoch(group), index };
             let tables = directory.state.iter().flat_map(|state| state.partitioned_tables());
             Ok(StoredCut {
-                root_index: Replica::index_of(view.root.as_ref())?,
+                root_index: Replica::index_of(view.root().as_ref())?,
                 time_ms,
                 catalog: directory.version(),
                 groups: view.indexes().into_iter().map(position).collect(),
                 homes: tables.filter_map(|table| StoredHome::of(table)).collect(),
                 prelude: Bytes::new(),
             })
-        })
+        };
+
+        let origin = ServerSession::origin(&self.peers, None);
+        let (view, stored) = run(moment::logged(&origin, &paused, &|| Ok(engine.snapshot()), pin))?;
+        Ok((view.into(), stored))
     }
 
     /// Tells the retired groups that no backup waits for them any more, when no other group is left for a further cut.
     fn forget_cut(&self, root: &dyn Snapshot) -> Result<()> {
-        if let Ok(director) = self.director()
+        if let Ok(leader) = self.peers.root_leader()
             && root.get(CUTS, LAST)?.is_some()
         {
             let mut batch = maintenance();
             batch.delete(CUTS, LAST);
-            director.root.engine.commit(batch)?;
+            leader.engine.commit(batch)?;
         }
         Ok(())
     }
@@ -257,7 +247,29 @@ impl Groups {
     fn log_cut(&self, view: &View, stored: StoredCut) -> Result<LastCut> {
         let mut batch = maintenance();
         batch.put(CUTS, LAST, encoded(&stored));
-        self.director()?.root.engine.commit(batch)?;
-        Ok(LastCut { position: view.root.position(), stored })
+        self.peers.root_leader()?.engine.commit(batch)?;
+        Ok(LastCut { position: view.state.root().position(), stored })
     }
+}
+
+/// Makes some groups keep their row logs, if the root keeps its log for increments. Those of a server share as much again.
+pub(crate) fn keep_rows(
+    peers: &Arc<Peers>,
+    root: &dyn Engine,
+    groups: impl IntoIterator<Item = GroupId>,
+) -> Result<()> {
+    if root.history_bytes() == 0 {
+        return Ok(());
+    }
+
+    let mut replicas = BTreeMap::<_, u64>::new();
+    let directory = peers.directory();
+    for server in directory.groups.values().flat_map(|config| &config.shard.replicas) {
+        *replicas.entry(server).or_default() += 1;
+    }
+    let share = root.history_bytes() / replicas.into_values().max().unwrap_or(1);
+
+    let request = Request::KeepRows(share.max(ROW_LOG_BYTES_MIN));
+    let calls: Vec<_> = groups.into_iter().map(|group| Call::new(group, Target::Leader, &request)).collect();
+    peers.call_all::<()>(&calls).into_iter().try_for_each(|result| result.map(drop))
 }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::iter::Take;
 use std::sync::Arc;
 
-use photondb_base::TableId;
+use photondb_base::{GroupId, TableId};
 use photondb_catalog::{CatalogChange, Table};
 use photondb_protocol::log_merge::{Merge, MergeError, RootRecord, RowLogs, Step};
 use photondb_protocol::row_log::{self, Extent, ROW_LOG, RowEntry};
@@ -20,20 +20,20 @@ use photondb_storage::{
 use photondb_table::TableError;
 
 use super::backup::{failure, read_failure};
-use super::cuts::{CUTS, StoredCut, StoredHome};
+use super::cuts::{CUTS, Cuts, StoredCut, StoredHome};
 use super::view::View;
-use crate::Result;
-use crate::director::moves;
-use crate::groups::Groups;
+use crate::blocking::run;
+use crate::peers::Peers;
+use crate::{Result, directory};
 
 /// The changes between two marks. `None` if no table was partitioned meanwhile.
 pub(super) fn open(
-    groups: &Arc<Groups>,
+    cuts: &Arc<Cuts>,
     engine: &dyn Engine,
     after: LogMark,
     end: LogMark,
 ) -> Result<CutResult<Option<MergedLog>>> {
-    if let Some((_, reason)) = groups.broken_increment.lock().as_ref().filter(|(start, _)| *start == after) {
+    if let Some((_, reason)) = cuts.broken_increment.lock().as_ref().filter(|(start, _)| *start == after) {
         return Ok(Err(reason.clone()));
     }
 
@@ -55,7 +55,7 @@ pub(super) fn open(
     let Some(last) = last else {
         return Ok(Err("the partitions have no cut at the end of the log".to_owned()));
     };
-    let logs = match GroupLogs::pin(groups, survey.epochs.keys().copied(), &start, &last)? {
+    let logs = match GroupLogs::pin(&cuts.peers, survey.epochs.keys().copied(), &start, &last)? {
         Ok(logs) => logs,
         Err(reason) => return Ok(Err(reason)),
     };
@@ -63,7 +63,7 @@ pub(super) fn open(
     let homes = start.homes.iter().map(|stored| (stored.table, stored.home())).collect();
     let prelude = Batch::unseal(&start.prelude).filter(|batch| !batch.is_empty());
     Ok(Ok(Some(Box::new(Increment {
-        groups: Arc::clone(groups),
+        cuts: Arc::clone(cuts),
         after,
         prelude: prelude.map(|batch| MergedChange::External { time_ms: start.time_ms, batch }),
         records: records()?,
@@ -108,7 +108,7 @@ struct Survey {
     index: u64,
     homes: BTreeSet<TableId>,
     /// The groups that have been a home so far.
-    epochs: BTreeMap<u64, u64>,
+    epochs: BTreeMap<GroupId, u64>,
 }
 
 impl Survey {
@@ -124,7 +124,7 @@ impl Survey {
     fn note(&mut self, record: &LogEntry) -> Result<CutResult<()>> {
         for operation in operations(record)? {
             self.index = applied_index(&operation).unwrap_or(self.index);
-            match CatalogChange::of(&operation).map_err(moves::failure)? {
+            match CatalogChange::of(&operation).map_err(directory::failure)? {
                 Some(CatalogChange::Table(table)) => {
                     if let Err(reason) = self.note_table(&table) {
                         return Ok(Err(reason));
@@ -161,17 +161,17 @@ impl Survey {
 /// The row logs of the groups that have changed between two cuts.
 struct GroupLogs {
     view: View,
-    unread: BTreeMap<u64, KeyRange>,
+    unread: BTreeMap<GroupId, KeyRange>,
 }
 
 impl GroupLogs {
     fn pin(
-        groups: &Arc<Groups>,
-        needed: impl Iterator<Item = u64>,
+        peers: &Arc<Peers>,
+        needed: impl Iterator<Item = GroupId>,
         start: &StoredCut,
         end: &StoredCut,
     ) -> Result<CutResult<Self>> {
-        let mut logs = Self { view: View::newest(groups), unread: BTreeMap::new() };
+        let mut logs = Self { view: View::newest(peers), unread: BTreeMap::new() };
         let mut starts = BTreeMap::new();
         for group in needed {
             let after = start.position_of(group).map_or(0, |at| at.index);
@@ -186,7 +186,7 @@ impl GroupLogs {
             }
         }
 
-        match logs.view.pin_groups_at(&Cut::LoggedNewest, None, starts.keys().copied()) {
+        match run(logs.view.state.pin_at(&Cut::LoggedNewest, None, starts.keys().copied())) {
             Err(TableError::Moved) => {
                 return Ok(Err("some partitions have been removed with their logs".to_owned()));
             }
@@ -206,7 +206,7 @@ impl GroupLogs {
 }
 
 impl RowLogs for GroupLogs {
-    fn read(&mut self, group: u64) -> Result<Vec<(u64, RowEntry)>> {
+    fn read(&mut self, group: GroupId) -> Result<Vec<(u64, RowEntry)>> {
         let Some(unread) = self.unread.get_mut(&group) else { return Ok(Vec::new()) };
         let entries = self.view.entries(group, ROW_LOG, unread)?.into_iter();
         Ok(entries.map(|(key, value)| row_log::decode(&key, value)).collect::<Result<_, _>>()?)
@@ -214,7 +214,7 @@ impl RowLogs for GroupLogs {
 }
 
 struct Increment {
-    groups: Arc<Groups>,
+    cuts: Arc<Cuts>,
     after: LogMark,
     prelude: Option<MergedChange>,
     records: Take<LogHistory>,
@@ -277,7 +277,7 @@ impl Increment {
                 record.cut.extend(cut.groups.iter().map(|at| (at.group, at.index)));
             }
 
-            match CatalogChange::of(&operation).map_err(moves::failure)? {
+            match CatalogChange::of(&operation).map_err(directory::failure)? {
                 Some(CatalogChange::Version(version)) => record.catalog = Some(version),
                 Some(CatalogChange::Dropped(table)) => record.homes.push((table, None)),
                 Some(CatalogChange::Table(table)) if table.partitioning.is_used() => {
@@ -330,7 +330,7 @@ impl Iterator for Increment {
                     broken.promise()
                 );
                 tracing::error!("{reason}");
-                *self.groups.broken_increment.lock() = Some((self.after, reason.clone()));
+                *self.cuts.broken_increment.lock() = Some((self.after, reason.clone()));
                 failure(reason)
             }
         });

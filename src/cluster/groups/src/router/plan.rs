@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use bytes::Bytes;
+use photondb_base::GroupId;
 use photondb_table::{DatumRange, DocumentSet, PartitionBy, PartitionLayout, ReadOp, Source, TableError};
 
 use crate::Result;
@@ -14,7 +15,7 @@ use crate::ranked::select;
 
 /// The part of a read for one group.
 pub(super) struct Part {
-    pub(super) group: u64,
+    pub(super) group: GroupId,
     /// Without a snapshot.
     pub(super) op: ReadOp,
     /// The positions of its keys in the list of the whole read.
@@ -49,7 +50,7 @@ pub(super) fn divide(layout: PartitionLayout, op: &ReadOp) -> Result<Vec<Part>> 
 pub(crate) fn by_group<'a>(
     layout: PartitionLayout,
     keys: impl Iterator<Item = &'a Bytes>,
-) -> BTreeMap<u64, Vec<usize>> {
+) -> BTreeMap<GroupId, Vec<usize>> {
     let mut groups = BTreeMap::<_, Vec<_>>::new();
     for (position, key) in keys.enumerate() {
         groups.entry(layout.group_of(key)).or_default().push(position);
@@ -58,7 +59,7 @@ pub(crate) fn by_group<'a>(
 }
 
 /// The groups with the rows of a source. `None` for all.
-fn groups_of(layout: PartitionLayout, source: &Source) -> Option<BTreeSet<u64>> {
+fn groups_of(layout: PartitionLayout, source: &Source) -> Option<BTreeSet<GroupId>> {
     match source {
         Source::Primary(range) => Some([group_of_range(layout, range)?].into()),
         Source::Within(within) => groups_of(layout, &within.source).or_else(|| {
@@ -75,7 +76,7 @@ fn groups_of(layout: PartitionLayout, source: &Source) -> Option<BTreeSet<u64>> 
     }
 }
 
-fn group_of_range(layout: PartitionLayout, range: &DatumRange) -> Option<u64> {
+fn group_of_range(layout: PartitionLayout, range: &DatumRange) -> Option<GroupId> {
     let (Bound::Included(left) | Bound::Excluded(left), Bound::Included(right) | Bound::Excluded(right)) =
         (&range.left, &range.right)
     else {

@@ -1,271 +1,86 @@
-//! A state of the groups, as one read, one snapshot or one transaction sees it.
+//! Turns the reads and the commit of a statement into queries for the groups. `photondb_protocol::view` decides which states they see.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::ops::Bound;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use photondb_base::{IndexId, LogId, LogPosition, LogPositions, TableId};
-use photondb_catalog::{ServerId, stored_partitions, stored_version};
+use photondb_base::{GroupId, IndexId, LogId, LogPosition, LogPositions, TableId};
+use photondb_catalog::ServerId;
 use photondb_datum::Datum;
-use photondb_protocol::{Cut, DecisionLog, TableVersion, decoded, encoded};
+use photondb_protocol::commit::{self, Committed, Writes};
+use photondb_protocol::leader::Reads;
+use photondb_protocol::view::{self, TableHome};
+use photondb_protocol::{TableVersion, decoded};
 use photondb_storage::{KeyRange, Snapshot, TreeId};
 use photondb_table::{
     ByteForm, Commit, DatumRange, JointCommit, NarrowOp, Narrowed, Overlay, PartitionView, PartitionedTable,
-    Partitions, ReadMode, ReadOp, RivalScope, ShardStream, Source, StoredRow, SurveyOp, TableError, Types,
-    ViewKind,
+    ReadOp, RivalScope, ShardStream, Source, StoredRow, SurveyOp, Types, ViewKind,
 };
 
 use crate::Result;
-use crate::calls::{Call, Target};
-use crate::director::moves::failure;
-use crate::environment::Lane;
-use crate::groups::{Groups, Lease};
-use crate::message::{Frame, Freshness, Page, Pinning, Query, ReadReply, ReadRequest, Request};
+use crate::blocking::run;
+use crate::message::{Page, Query};
+use crate::peers::Peers;
 
-use super::moment::{self, Extent};
+use super::decisions::{Joint, RootCoordinator, Running};
+use super::merge;
 use super::plan::{by_group, divide};
-use super::{commit, merge};
+use super::session::ServerSession;
+
+/// The states that a view has pinned.
+pub(super) type ViewState = view::View<ServerSession>;
 
 pub(crate) struct View {
-    pub(super) groups: Arc<Groups>,
-    kind: ViewKind,
-    /// Has its decisions, and the homes of its tables.
-    pub(super) root: Arc<dyn Snapshot>,
-    pub(super) root_term: Option<u64>,
-    /// The version of the catalog that its groups must have followed.
-    pub(super) catalog: u64,
-    /// `None` if the groups keep nothing, because it is read once.
-    lease: Option<Lease>,
-    /// How a group is pinned when it is first read. Only leaders follow this; other targets provide what they have applied.
-    cut: Cut,
-    target: Target,
-    pins: Mutex<BTreeMap<u64, Pinned>>,
-    /// The groups in which it has a barrier, a pause or a reservation, with their servers.
-    pub(super) holds: Mutex<BTreeMap<u64, ServerId>>,
-    /// The groups that were pinned at one moment with `root`.
-    pub(super) moment: Option<Extent>,
-    /// Takes over if the first read of a [`ViewKind::OneGroup`] was in doubt.
-    replacement: OnceLock<Box<Self>>,
-    tables: Mutex<BTreeMap<TableId, PartitionedTable>>,
+    pub(super) peers: Arc<Peers>,
+    pub(super) state: ViewState,
     /// The first rows of a transaction's last scan. It often writes them next, and then need not fetch them again.
     scanned: Mutex<HashMap<(TableId, Bytes), Datum>>,
 }
 
-/// The state that a server keeps for a view.
-#[derive(Clone, Copy)]
-struct Pinned {
-    server: ServerId,
-    index: u64,
-    is_read: bool,
-    is_in_doubt: bool,
-}
-
-/// Fails unless a table is in these groups in a snapshot of the root. Rows that a move has copied carry no decision, so another
-/// home could show half a transaction.
-pub(super) fn check_home(root: &dyn Snapshot, table: &PartitionedTable) -> Result<()> {
-    let home = stored_partitions(root, table.id).map_err(failure)?;
-    if home.is_some_and(|home| home.groups().contains(&table.layout.first)) {
-        Ok(())
-    } else {
-        Err(TableError::Moved)
+impl From<ViewState> for View {
+    fn from(state: ViewState) -> Self {
+        Self { peers: Arc::clone(&state.session().peers), state, scanned: Mutex::default() }
     }
 }
 
 impl View {
-    pub(crate) fn new(groups: &Arc<Groups>, kind: ViewKind, root: Arc<dyn Snapshot>) -> Self {
-        let lease = (!matches!(kind, ViewKind::Read(_))).then(|| groups.lease());
-        Self {
-            groups: Arc::clone(groups),
-            kind,
-            root,
-            root_term: None,
-            // A later read may concern any table.
-            catalog: if lease.is_some() { groups.env.catalog_version() } else { 0 },
-            lease,
-            cut: if kind == ViewKind::Write { Cut::Newest } else { Cut::AtDecision },
-            target: if kind == ViewKind::Read(ReadMode::Outdated) { Target::Nearest } else { Target::Leader },
-            pins: Mutex::default(),
-            holds: Mutex::default(),
-            moment: None,
-            replacement: OnceLock::new(),
-            tables: Mutex::default(),
-            scanned: Mutex::default(),
-        }
-    }
-
-    pub(super) fn in_root_term(mut self, root_term: Option<u64>) -> Self {
-        self.root_term = root_term;
-        self
+    /// A view that is only read.
+    pub(crate) fn new(peers: &Arc<Peers>, kind: ViewKind, root: Arc<dyn Snapshot>) -> Self {
+        ViewState::new(&ServerSession::origin(peers, None), kind, root).into()
     }
 
     /// The newest state of each group.
-    pub(super) fn newest(groups: &Arc<Groups>) -> Self {
-        let mut view = Self::new(groups, ViewKind::Snapshot, groups.env.root_snapshot());
-        view.cut = Cut::Newest;
-        view
+    pub(super) fn newest(peers: &Arc<Peers>) -> Self {
+        ViewState::newest(&ServerSession::origin(peers, None)).into()
     }
 
     /// What one server has applied.
-    pub(crate) fn of_replica(groups: &Arc<Groups>, server: ServerId) -> Self {
-        let mut view = Self::newest(groups);
-        view.target = Target::Server(server);
-        view
-    }
-
-    pub(super) fn id(&self) -> u64 {
-        self.lease.as_ref().map_or(0, |lease| lease.id)
-    }
-
-    fn records_reads(&self) -> bool {
-        matches!(self.kind, ViewKind::Transaction | ViewKind::Write)
-    }
-
-    /// Must precede each read of a table.
-    fn enter(&self, table: &PartitionedTable) -> Result<()> {
-        let mut tables = self.tables.lock();
-        if tables.get(&table.id).is_none_or(|known| known.layout.first != table.layout.first) {
-            check_home(self.root.as_ref(), table)?;
-            tables.insert(table.id, table.clone());
-        }
-        Ok(())
+    pub(crate) fn of_replica(peers: &Arc<Peers>, server: ServerId) -> Self {
+        ViewState::of_replica(&ServerSession::origin(peers, None), server).into()
     }
 
     /// Runs a query about a table in each of some groups. Returns the results with their servers.
     pub(super) fn ask<T: ByteForm>(
         &self,
         table: &PartitionedTable,
-        queries: &[(u64, Query)],
+        queries: &[(GroupId, Query)],
     ) -> Result<Vec<(ServerId, T)>> {
-        let version = Some(table.into());
-        if self.lease.is_none() && queries.len() == 1 {
-            return self.ask_at(&Cut::Newest, version, queries);
-        }
-        if let Some(replacement) = self.replacement.get() {
-            return replacement.ask(table, queries);
-        }
-
-        self.enter(table)?;
-        let groups = || queries.iter().map(|(group, _)| *group);
-        if let Some(lost) =
-            groups().find(|group| self.moment.as_ref().is_some_and(|it| it.left_out.contains(group)))
-        {
-            // This reports the outage. If that has ended, only a new moment can include the group.
-            Self::newest(&self.groups).pin_groups(None, [lost].into_iter())?;
-            return Err(TableError::Conflict);
-        }
-        if self.records_reads() && queries.iter().any(|(_, query)| query.runs_program()) {
+        let home = TableHome::from(table);
+        if self.state.records_reads() && queries.iter().any(|(_, query)| query.runs_program()) {
             // A query can catch the error of a program, whose reads must be validated nevertheless.
-            self.pin_groups(version, groups())?;
+            let groups: Vec<_> = queries.iter().map(|(group, _)| *group).collect();
+            run(self.state.pin_table(&home, &groups))?;
         }
 
-        let may_be_replaced = self.kind == ViewKind::OneGroup && self.pins.lock().is_empty();
-        let answers = self.ask_at(&self.cut, version, queries)?;
-        if may_be_replaced && self.is_in_doubt() {
-            let extent = || Extent { included: groups().collect(), ..Extent::default() };
-            let root = || Ok(self.groups.env.root_snapshot());
-            let replacement = moment::take(&self.groups, ViewKind::Snapshot, &extent, &root)?;
-            return self.replacement.get_or_init(|| Box::new(replacement)).ask(table, queries);
-        }
-        Ok(answers)
-    }
-
-    /// Runs queries, and pins the groups that are not pinned yet at `cut`.
-    pub(super) fn ask_at<T: ByteForm>(
-        &self,
-        cut: &Cut,
-        table: Option<TableVersion>,
-        queries: &[(u64, Query)],
-    ) -> Result<Vec<(ServerId, T)>> {
-        let mut pins = self.pins.lock();
-        let is_pinning = queries.iter().any(|(group, _)| !pins.contains_key(group));
-        let log = if is_pinning { DecisionLog::load(self.root.as_ref())? } else { DecisionLog::default() };
-        let sends_decisions =
-            is_pinning && self.target == Target::Leader && self.groups.has_parallel_commits();
-
-        let mut calls = Vec::with_capacity(queries.len());
-        for (group, query) in queries {
-            pins.entry(*group).and_modify(|pinned| pinned.is_read = true);
-            let keeper = pins.get(group).map(|pinned| pinned.server);
-            let decisions = log.of_group(*group);
-            let read = ReadRequest {
-                view: self.lease.as_ref().map(|lease| lease.id),
-                pinning: keeper.is_none().then(|| self.pinning(cut, decisions.through)),
-                table,
-                query: encoded(query),
-            };
-
-            let request = if sends_decisions {
-                Request::ReadAt((read, cut.clone(), decisions))
-            } else {
-                Request::Read(read)
-            };
-            let server = keeper.or_else(|| self.holds.lock().get(group).copied());
-            calls.push(Call::new(*group, server.map_or(self.target, Target::Server), &request));
-        }
-
-        // No other thread may pin the same group meanwhile.
-        let mut pins = is_pinning.then_some(pins);
-        let replies = if sends_decisions {
-            self.groups.call_all::<ReadReply>(&calls)
-        } else {
-            self.call_without_decisions(&calls)
-        };
-        if sends_decisions && matches!(cut, Cut::AtDecision | Cut::LoggedAtDecision) {
-            self.check_catalog(replies.iter().flatten().map(|(_, reply)| reply.catalog).max().unwrap_or(0))?;
-        }
-
-        for ((group, _), reply) in queries.iter().zip(&replies) {
-            if let (Some(lease), Some(pins), Ok((server, reply))) = (&self.lease, &mut pins, reply) {
-                lease.holders.lock().insert(*server);
-                pins.entry(*group).or_insert(Pinned {
-                    server: *server,
-                    index: reply.index,
-                    is_read: table.is_some(),
-                    is_in_doubt: reply.is_in_doubt,
-                });
-            }
-        }
-        replies
-            .into_iter()
-            .map(|reply| reply.and_then(|(server, reply)| Ok((server, decoded(reply.result)?))))
-            .collect()
-    }
-
-    /// Fails if a group has followed a later catalog than that of the view. A table may have arrived there, and a commit needs no
-    /// decision to change it together with another one of the group. The view would see only that other half.
-    fn check_catalog(&self, followed: u64) -> Result<()> {
-        let has_it =
-            |root: &dyn Snapshot| Ok::<_, TableError>(stored_version(root).map_err(failure)? >= followed);
-        if has_it(self.root.as_ref())? {
-            return Ok(());
-        }
-
-        // An emergency repair can set the catalog back.
-        let is_lost = self.groups.catch_up_with_root() && !has_it(self.groups.env.root_snapshot().as_ref())?;
-        if is_lost { Ok(()) } else { Err(TableError::Conflict) }
-    }
-
-    fn call_without_decisions(&self, calls: &[Call]) -> Vec<Result<(ServerId, ReadReply)>> {
-        let convert =
-            |(server, (index, result))| (server, ReadReply { index, is_in_doubt: false, catalog: 0, result });
-        self.groups.call_all::<(u64, Bytes)>(calls).into_iter().map(|reply| reply.map(convert)).collect()
-    }
-
-    fn pinning(&self, cut: &Cut, last_decision: u64) -> Pinning {
-        let freshness = match cut {
-            _ if self.target != Target::Leader => Freshness::Outdated,
-            Cut::Reserving(_) => Freshness::Held,
-            _ => Freshness::Current,
-        };
-        let decided = matches!(cut, Cut::AtDecision | Cut::LoggedAtDecision).then_some(last_decision);
-        Pinning { freshness, decided, catalog: self.catalog, records_reads: self.records_reads() }
+        let answers = run(self.state.read(&home, queries))?;
+        answers.into_iter().map(|(server, result)| Ok((server, decoded(result)?))).collect()
     }
 
     /// Notes the first pages of a scan.
     pub(super) fn note_scanned<'a>(&self, table: TableId, pages: impl Iterator<Item = &'a Page>) {
-        if self.records_reads() {
+        if self.state.records_reads() {
             let rows = pages.flat_map(|page| &page.rows).filter(|row| !row.is_evaluated);
             *self.scanned.lock() = rows
                 .filter_map(|row| Some(((table, row.key.clone()), row.results.first()?.clone())))
@@ -276,69 +91,29 @@ impl View {
     fn values<T: ByteForm>(
         &self,
         table: &PartitionedTable,
-        queries: impl Iterator<Item = (u64, Query)>,
+        queries: impl Iterator<Item = (GroupId, Query)>,
     ) -> Result<Vec<T>> {
         Ok(self.ask(table, &queries.collect::<Vec<_>>())?.into_iter().map(|(_, value)| value).collect())
     }
 
-    pub(super) fn pin_groups(
-        &self,
-        table: Option<TableVersion>,
-        groups: impl Iterator<Item = u64>,
-    ) -> Result<()> {
-        self.pin_groups_at(&self.cut, table, groups)
-    }
-
-    pub(super) fn pin_groups_at(
-        &self,
-        cut: &Cut,
-        table: Option<TableVersion>,
-        groups: impl Iterator<Item = u64>,
-    ) -> Result<()> {
-        let missing: Vec<_> = groups
-            .filter(|group| !self.pins.lock().contains_key(group))
-            .map(|group| (group, Query::Nothing))
-            .collect();
-        if missing.is_empty() { Ok(()) } else { self.ask_at::<()>(cut, table, &missing).map(drop) }
-    }
-
     /// The trees of a group, with their numbers of entries. It must have `table`, if that is given.
-    pub(crate) fn trees(&self, group: u64, table: Option<TableVersion>) -> Result<Vec<(TreeId, u64)>> {
-        Ok(self.ask_at(&self.cut, table, &[(group, Query::Trees)])?.swap_remove(0).1)
+    pub(crate) fn trees(&self, group: GroupId, table: Option<TableVersion>) -> Result<Vec<(TreeId, u64)>> {
+        decoded(run(self.state.read_trees(group, table, &Query::Trees))?)
     }
 
     /// The first entries of a range, which then begins after them. Empty at its end.
     pub(crate) fn entries(
         &self,
-        group: u64,
+        group: GroupId,
         tree: TreeId,
         range: &mut KeyRange,
     ) -> Result<Vec<(Bytes, Bytes)>> {
-        let entries: Vec<(Bytes, Bytes)> =
-            self.ask_at(&self.cut, None, &[(group, Query::Entries((tree, range.clone())))])?.swap_remove(0).1;
+        let query = Query::Entries((tree, range.clone()));
+        let entries: Vec<(Bytes, Bytes)> = decoded(run(self.state.read_trees(group, None, &query))?)?;
         if let Some((last, _)) = entries.last() {
             range.start = Bound::Excluded(last.clone());
         }
         Ok(entries)
-    }
-
-    /// The index of the pinned state of each group.
-    pub(super) fn indexes(&self) -> BTreeMap<u64, u64> {
-        self.pins.lock().iter().map(|(group, pinned)| (*group, pinned.index)).collect()
-    }
-
-    pub(super) fn read_tables(&self) -> Vec<PartitionedTable> {
-        self.tables.lock().values().cloned().collect()
-    }
-
-    /// The groups that have been read, with the servers that keep their states.
-    pub(super) fn read_groups(&self) -> BTreeMap<u64, Target> {
-        self.pins
-            .lock()
-            .iter()
-            .filter(|(_, pinned)| pinned.is_read)
-            .map(|(group, pinned)| (*group, Target::Server(pinned.server)))
-            .collect()
     }
 
     fn sum(&self, table: &PartitionedTable, op: &ReadOp, query: fn(ReadOp) -> Query) -> Result<u64> {
@@ -351,35 +126,17 @@ impl View {
     }
 }
 
-impl Drop for View {
-    fn drop(&mut self) {
-        self.end_holds();
-    }
-}
-
 impl PartitionView for View {
     fn root(&self) -> Arc<dyn Snapshot> {
-        Arc::clone(&self.root)
+        Arc::clone(self.state.root())
     }
 
     fn pin(&self, table: &PartitionedTable) -> Result<LogPositions> {
-        self.enter(table)?;
-        let cut = if matches!(self.cut, Cut::Newest) { Cut::LoggedNewest } else { Cut::LoggedAtDecision };
-        self.pin_groups_at(&cut, Some(table.into()), table.layout.groups())?;
-
         let mut positions = LogPositions::default();
-        for (group, index) in self.indexes().range(table.layout.groups()) {
-            positions.raise(LogId(*group), LogPosition(*index));
+        for (group, index) in run(self.state.pin_positions(&table.into()))? {
+            positions.raise(LogId(group.0), LogPosition(index));
         }
         Ok(positions)
-    }
-
-    fn is_moment(&self) -> bool {
-        self.moment.as_ref().is_some_and(|extent| self.pins.lock().keys().eq(&extent.included))
-    }
-
-    fn is_in_doubt(&self) -> bool {
-        self.pins.lock().values().any(|pinned| pinned.is_in_doubt)
     }
 
     fn get(&self, table: &PartitionedTable, keys: &[Bytes]) -> Result<Vec<Option<Datum>>> {
@@ -416,7 +173,7 @@ impl PartitionView for View {
     fn estimate(&self, table: &PartitionedTable, op: &ReadOp) -> Result<u64> {
         match &op.source {
             Source::Primary(DatumRange { left: Bound::Unbounded, right: Bound::Unbounded }) => {
-                Ok(super::Router::new(&self.groups, None).sizes(table).rows)
+                Ok(self.peers.sizes(table).rows)
             }
             Source::PrimaryKeys(keys) => Ok(keys.len() as u64),
             _ => self.sum(table, op, Query::Estimate),
@@ -440,10 +197,6 @@ impl PartitionView for View {
     }
 
     fn survey(&self, table: &PartitionedTable, op: &SurveyOp) -> Result<Option<Types>> {
-        if !self.groups.has_parallel_commits() {
-            return Ok(None);
-        }
-
         let queries =
             table.layout.groups().map(|group| (group, Query::Survey((op.path.clone(), op.rows_max))));
         let parts = self.values::<Option<Types>>(table, queries)?;
@@ -482,26 +235,50 @@ impl PartitionView for View {
     }
 
     fn groups_read(&self) -> usize {
-        self.pins.lock().values().filter(|pinned| pinned.is_read).count()
+        self.state.read_groups().len()
     }
 
     fn validate(&self, only_new: bool) -> Result<bool> {
         // A later read of these rows must reach their groups, to be among the new ones.
         self.scanned.lock().clear();
-        commit::validate(self, only_new)
+        run(commit::validate(&self.state, if only_new { Reads::New } else { Reads::All }))
+    }
+
+    fn validate_read_only(
+        &self,
+        uses_root: bool,
+        is_root_unchanged: &dyn Fn() -> Result<bool>,
+    ) -> Result<bool> {
+        run(commit::validate_read_only(&self.state, uses_root, is_root_unchanged))
     }
 
     fn holding(&self) -> Arc<dyn PartitionView> {
-        Arc::new(commit::reserve(self))
+        Arc::new(Self::from(run(commit::reserve(&self.state))))
     }
 
     fn end_holds(&self) {
-        for server in std::mem::take(&mut *self.holds.lock()).into_values() {
-            self.groups.send(server, Lane::Calls, Frame::EndHolds(self.id()));
-        }
+        self.state.end_holds();
     }
 
     fn commit(&self, commit: Commit) -> Result<Option<Box<dyn JointCommit>>> {
-        commit::commit(self, &commit)
+        let peers = &self.peers;
+        match run(commit::commit(&self.state, &writes_of(&commit), || Ok(RootCoordinator(peers))))? {
+            Committed::InGroup => Ok(None),
+            Committed::Prepared(id, prepared) => {
+                Ok(Some(Box::new(Joint { running: Running { peers: Arc::clone(peers), id }, prepared })))
+            }
+        }
     }
+}
+
+fn writes_of(commit: &Commit) -> Writes {
+    let mut writes =
+        Writes { uses_root: commit.uses_root, passes_fences: commit.passes_fences, ..Writes::default() };
+    for (table, rows) in &commit.tables {
+        for (group, positions) in by_group(table.layout, rows.iter().map(|(key, _)| key)) {
+            let rows = positions.into_iter().map(|position| rows[position].clone()).collect();
+            writes.rows.entry(group).or_default().push((table.into(), rows));
+        }
+    }
+    writes
 }

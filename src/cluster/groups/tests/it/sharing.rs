@@ -13,7 +13,7 @@ const SHARDS: usize = 6;
 fn databases_share_groups_once_a_server_has_many() {
     let server = Server::start(None);
     let names: Vec<_> = (0..12).map(|number| format!("tenant_{number}")).collect();
-    let mut sets = BTreeMap::<u64, Vec<_>>::new();
+    let mut sets = BTreeMap::<_, Vec<_>>::new();
     for (name, rows) in names.iter().zip(1..) {
         drop(server.catalog.edit().create_database(name).expect("a database"));
         let table = server.create_table(name, "first", SHARDS);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use photondb_base::TableId;
+use photondb_base::{BrokenInvariant, TableId, invariant};
 use photondb_storage::{Batch, Fork, Purpose, ReadSet};
 use photondb_table::{StoredRow, TableError};
 
@@ -103,10 +103,23 @@ pub async fn write<T>(
     // A leader that is cut off would leave the outcome unknown.
     leader.confirm().await?;
     let answer = evaluate_and_log.await;
+
+    // A deposed leader applies the changes of its successor, which its locks do not hold back.
+    if let Err(broken) = check_version_stayed(&leader.records(), table)
+        && leader.confirm().await.is_ok()
+    {
+        return Err(leader.stop(broken));
+    }
     drop(lock);
 
     wait_until_visible(leader).await;
     answer
+}
+
+fn check_version_stayed(records: &Records, table: TableVersion) -> Result<(), BrokenInvariant> {
+    let is_logged = records.served(table.id).is_ok_and(|record| record.version == table.version);
+    invariant!(is_logged, "a table keeps its version {} while a write holds its lock", table.version);
+    Ok(())
 }
 
 /// Whether nothing that a transaction has read has changed.
@@ -158,10 +171,7 @@ pub async fn prepare(
     preparation: Preparation,
 ) -> Answer<Vote> {
     let rows = changes.rows();
-    let claim = match preparation {
-        Preparation::Parallel | Preparation::Ordered => Claim::Joint(changes.footprint(leader, &rows)?),
-        Preparation::Sole => Claim::WholeGroup,
-    };
+    let claim = Claim::Joint(changes.footprint(leader, &rows)?);
     let lock = Lock::request(leader, Some(changes.view), claim);
     if preparation == Preparation::Parallel && !lock.cannot_deadlock() {
         return Ok(Vote::Blocked);
@@ -171,7 +181,7 @@ pub async fn prepare(
 
     changes.check_tables(&leader.newest().records)?;
     leader.confirm().await?;
-    if !log(leader, &[], prepared::store(commit, rows, preparation), Some(changes.fork()?)).await? {
+    if !log(leader, &[], prepared::store(commit, rows), Some(changes.fork()?)).await? {
         return Err(TableError::Conflict.into());
     }
 

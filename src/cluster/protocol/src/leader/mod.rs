@@ -16,7 +16,7 @@ use photondb_table::LocalShards;
 pub use self::commits::{Changes, Reads, commit, prepare, validate, write};
 pub use self::lock::{Lock, lock_group};
 pub use self::moves::{Load, fence, lift_fences, load};
-pub use self::reads::{abandon, pause, pin, pin_settled, set_barrier};
+pub use self::reads::{abandon, pause, pin, set_barrier};
 pub use self::settlement::{abort, apply, resolve};
 use crate::records::Records;
 use crate::{Answer, CommitId, Decisions, Declined, GroupState, Participant, Result, TableRows};

@@ -82,21 +82,6 @@ pub async fn pin(leader: &impl Leader, reader: ViewId, cut: &Cut, decisions: &De
     Ok(with_decided(leader, state, decisions)?)
 }
 
-/// The same below cluster level 4, where a reader only names its last decision, if any. So it waits for the prepared commit.
-pub async fn pin_settled(leader: &impl Leader, through: Option<u64>) -> Answer<Pin> {
-    leader.confirm().await?;
-    let undecided = prepared::list(leader.newest().trees.as_ref())?;
-    settle(leader, &undecided).await?;
-    let state = at_decision(leader, through.unwrap_or(u64::MAX))?;
-
-    // The level has been raised meanwhile. The reader would miss a decision that was applied together with a later one.
-    if through.is_some() && prepared::list(state.trees.as_ref())?.len() > 1 {
-        return Err(TableError::Conflict.into());
-    }
-    wait_until_visible(leader).await;
-    Ok(Pin::of(state))
-}
-
 fn at_decision(leader: &impl Leader, through: u64) -> Result<GroupState> {
     let newest = leader.newest();
     if newest.decided <= through {

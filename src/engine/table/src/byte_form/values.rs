@@ -4,7 +4,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use photondb_base::{IndexId, LogId, LogPosition, LogPositions, TableId, TreeId};
+use photondb_base::{GroupId, IndexId, LogId, LogPosition, LogPositions, TableId, TreeId};
 use photondb_datum::{Datum, Text};
 
 use super::{ByteForm, ByteFormError, ByteReader, ByteWriter};
@@ -205,7 +205,7 @@ macro_rules! byte_form_of_ids {
     )+};
 }
 
-byte_form_of_ids! { TableId, IndexId, TreeId, LogId, LogPosition }
+byte_form_of_ids! { GroupId, TableId, IndexId, TreeId, LogId, LogPosition }
 
 impl ByteForm for LogPositions {
     fn write(&self, out: &mut ByteWriter) -> Option<()> {

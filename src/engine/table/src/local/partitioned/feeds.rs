@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
 use photondb_base::platform::Instant;
-use photondb_base::{IndexId, LogPositions, TableId};
+use photondb_base::{GroupId, IndexId, LogPositions, TableId};
 
 use super::{NOT_LOCAL, REROUTE_PAUSE, REROUTE_TIMEOUT, Result};
 use crate::local::LocalShards;
@@ -58,7 +58,7 @@ impl Subscriber for Relay {
 }
 
 /// A table as if it had only one of its groups. That serves to follow or pin the group, but not to find keys.
-fn narrowed(table: &PartitionedTable, group: u64) -> Result<PartitionedTable> {
+fn narrowed(table: &PartitionedTable, group: GroupId) -> Result<PartitionedTable> {
     if !table.layout.groups().contains(&group) {
         return Err(TableError::Moved);
     }
@@ -165,7 +165,7 @@ impl LocalShards {
     }
 
     /// The same for one group of a table.
-    pub(crate) fn pinned_in(&self, table: TableId, group: u64) -> Result<ReadSnapshot> {
+    pub(crate) fn pinned_in(&self, table: TableId, group: GroupId) -> Result<ReadSnapshot> {
         let whole = self.table(table)?.partitioned().ok_or(TableError::Moved)?;
         self.with_positions(&[narrowed(&whole, group)?], &|| Ok(self.context.snapshot()))
     }

@@ -8,6 +8,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
+use photondb_base::TableId;
 use photondb_datum::Datum;
 use photondb_storage::{Acknowledgement, Batch, Durability, Fork, KeyRange, ReadSet, Snapshot, TreeId};
 
@@ -60,6 +62,8 @@ fn is_read_in(state: &TableState, reads: &ReadSet) -> bool {
 #[derive(Clone, Default)]
 pub(super) struct Reach {
     view: OnceLock<Arc<dyn PartitionView>>,
+    /// The tables that were read in that view.
+    read_tables: Arc<Mutex<BTreeSet<TableId>>>,
     /// Whether it only serves one write, which is routed again if its table moves.
     is_one_write: bool,
     /// Whether its caller has frozen the table.
@@ -79,6 +83,7 @@ impl Reach {
         self.end_holds();
         Self {
             view: OnceLock::new(),
+            read_tables: Arc::default(),
             is_snapshot: self.is_snapshot.clone(),
             needs_moment: self.needs_moment.clone(),
             has_torn_reads: OnceLock::new(),
@@ -180,6 +185,11 @@ impl Transaction {
         self.used.lock().values().any(|table| table.is_partitioned())
     }
 
+    /// Whether this attempt has read from a group. Each write does.
+    pub fn has_read_partitions(&self) -> bool {
+        self.partitions.used().is_some()
+    }
+
     /// Moves it to one moment of the root and all partitions. It must not have read anything. After an error, it pins each partition
     /// at its first read.
     pub fn pin_partitions(&self) -> Result<()> {
@@ -216,11 +226,12 @@ impl Transaction {
         Ok(if has_read_more { fork.read_set() } else { reads })
     }
 
-    /// A partitioned table that it has used, and that another one has frozen. Its groups refuse even commits that have only read it.
+    /// A partitioned table that this attempt has read, and that another one has frozen. Its groups would refuse the commit.
     pub(super) fn fenced_table(&self) -> Option<Arc<OpenTable>> {
-        self.partitions.used()?;
-        let used: Vec<_> = self.used.lock().values().cloned().collect();
-        used.into_iter()
+        let read = self.partitions.read_tables.lock().clone();
+        let tables: Vec<_> = read.iter().filter_map(|id| self.used.lock().get(id).cloned()).collect();
+        tables
+            .into_iter()
             .find(|table| table.is_partitioned() && table.is_frozen() && self.is_frozen_by_others(table))
     }
 
@@ -253,6 +264,7 @@ impl Transaction {
         read: impl FnOnce(&dyn PartitionView, &PartitionedTable) -> Result<T>,
     ) -> Result<T> {
         let table = state.partitioned().ok_or_else(|| self.conflict())?;
+        self.partitions.read_tables.lock().insert(table.id);
         self.noting_conflict(read(self.view()?.as_ref(), &table))
     }
 
@@ -428,10 +440,9 @@ impl Transaction {
     /// The states of groups that were pinned one after the other only belong together if all are still current.
     pub(super) fn validate_read_only(&self, fork: &Fork) -> Result<()> {
         let Some(view) = self.partitions.used() else { return Ok(()) };
-        let is_valid = view.is_moment()
-            || self.partitions.is_snapshot.get().is_some()
-            || view.groups_read() == 1 && !view.is_in_doubt() && !self.uses_root(&fork.read_set())
-            || view.validate(false)? && fork.read_set().validate(self.shards.context.snapshot().as_ref())?;
+        let is_root_unchanged = || Ok(fork.read_set().validate(self.shards.context.snapshot().as_ref())?);
+        let is_valid = self.partitions.is_snapshot.get().is_some()
+            || view.validate_read_only(self.uses_root(&fork.read_set()), &is_root_unchanged)?;
         view.end_holds();
         if is_valid {
             return Ok(());
