@@ -26,6 +26,9 @@ pub trait OpenWork {
     /// Moves it to the newest rows and definitions. Returns a row of its own that does not fit them.
     fn refresh(&self) -> Result<Option<RefusedRow>>;
 
+    /// Moves it to a state of the groups that has the tables which it has just given to them. Fails if it is bound to an earlier one.
+    fn include_new_partitions(&self) -> Result<()>;
+
     /// Makes the other writers of some tables wait until it ends, and moves it to their newest rows.
     fn hold(&self, tables: &[TableId]) -> Result<()>;
 

@@ -4,8 +4,12 @@
 //! The commit applies them to the stored metadata, in the batch that has the rows of the transaction. So others see all of
 //! it at one moment, and a rollback or a crash has nothing to restore.
 //!
-//! Two things reach the engine before the commit. The contents of new tables and indexes go to [reserved trees](trees). New
-//! fields of existing documents are noted as leftovers. Both are removed unless the commit claims them.
+//! Four things reach the engine before the commit, and are removed unless the commit claims them:
+//! * The contents of new tables and indexes, in [reserved trees](trees).
+//! * New fields of existing documents, noted as leftovers.
+//! * New indexes of partitioned tables, as their [pending](crate::Partitioning::pending) ones. A branch holds such a table until
+//!   it has withdrawn them, so all pending indexes of a table belong to one branch.
+//! * Copies of partitioned tables, as staged tables, because only a stored table has groups.
 
 mod pending;
 mod trees;
@@ -36,6 +40,8 @@ pub struct BranchSavepoint {
     commands: usize,
     held: usize,
     added: usize,
+    announced: usize,
+    staged: usize,
 }
 
 impl CatalogBranch {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
-use photondb_base::TableId;
+use photondb_base::{BrokenInvariant, TableId, invariant};
 use photondb_datum::Text;
 use photondb_storage::Batch;
 use photondb_table::{Acknowledgement, LocalShards, TableError, Tables, Transaction, WritePause};
@@ -16,9 +16,10 @@ use super::{BranchSavepoint, Result};
 use crate::catalog::Catalog;
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
-use crate::model::Table;
+use crate::model::{Index, Table};
 use crate::partitions::{PartitionStep, set_pending};
 use crate::principal::Principal;
+use crate::staging::is_staged;
 use crate::state::State;
 
 /// So many trees are reserved at once, because each reservation is a command of the stored catalog.
@@ -45,12 +46,40 @@ struct Log {
     held: Vec<TableId>,
     /// The fields that it has written to the stored documents of tables.
     added: Vec<(TableId, Vec<Text>)>,
-    /// The partitioned tables to which it has given pending indexes.
-    announced: HashSet<TableId>,
+    /// The pending indexes that it has given to partitioned tables.
+    announced: Vec<(TableId, Arc<Index>)>,
+    /// The staged tables that it has created in the stored catalog.
+    staged: Vec<TableId>,
     /// The versions of the private tables that are open.
     followed: HashMap<TableId, Option<Arc<Table>>>,
     /// Whether the commit has been stored, or may have been.
     is_stored: bool,
+}
+
+impl Log {
+    /// The pending indexes of a table, if only the first `count` announcements remain.
+    fn pending(&self, table: TableId, count: usize) -> Vec<Arc<Index>> {
+        let of_table = self.announced.iter().take(count).filter(|(id, _)| *id == table);
+        of_table.map(|(_, index)| Arc::clone(index)).collect()
+    }
+
+    /// Checks the state that its commit is about to store.
+    fn check_commit(&self, current: &State, committed: &State) -> std::result::Result<(), BrokenInvariant> {
+        // The commit pauses the served tables that it changes. Its rows would wait for that pause, unless they pass private ones.
+        for id in current.changed_tables(committed).into_iter().filter_map(|(old, _)| Some(old?.id)) {
+            invariant!(self.followed.contains_key(&id), "a commit only changes private tables, not {id}");
+        }
+
+        for (id, index) in &self.announced {
+            let stored = current.table_by_id(*id);
+            invariant!(
+                stored.is_none_or(|table| table.partitioning.pending.iter().any(|it| it.id == index.id)),
+                "the index {} of the table {id} is pending until its transaction ends",
+                index.id
+            );
+        }
+        Ok(())
+    }
 }
 
 /// A command with what it has read from the state, so that it has the same result on a newer one.
@@ -70,7 +99,8 @@ impl Pending {
             trees_end: 0,
             held: Vec::new(),
             added: Vec::new(),
-            announced: HashSet::new(),
+            announced: Vec::new(),
+            staged: Vec::new(),
             followed: HashMap::new(),
             is_stored: false,
         };
@@ -87,7 +117,13 @@ impl Pending {
 
     pub(super) fn savepoint(&self) -> BranchSavepoint {
         let log = self.log.lock();
-        BranchSavepoint { commands: log.commands.len(), held: log.held.len(), added: log.added.len() }
+        BranchSavepoint {
+            commands: log.commands.len(),
+            held: log.held.len(),
+            added: log.added.len(),
+            announced: log.announced.len(),
+            staged: log.staged.len(),
+        }
     }
 
     pub(crate) fn hold(&self, tables: &[TableId]) -> Result<()> {
@@ -117,6 +153,25 @@ impl Pending {
             self.parent.set_leftovers(table, [stored.leftovers(), &fields].concat())?;
         }
         self.log.lock().added.push((table, fields));
+        Ok(())
+    }
+
+    /// Creates a staged table in the stored catalog, where it gets groups. The branch holds it from its first change on.
+    pub(crate) fn stage(&self, own: &Catalog, id: TableId, creation: Command) -> Result<()> {
+        // A command can take effect and still report an error.
+        self.log.lock().staged.push(id);
+        self.parent.edit().execute(creation)?;
+        self.refresh(own)
+    }
+
+    /// Drops the staged tables after the first `kept` ones, unless a commit has published them.
+    fn drop_staged(&self, log: &mut Log, kept: usize) -> Result<()> {
+        while let Some(&id) = log.staged.iter().skip(kept).next_back() {
+            if self.parent.state().table_by_id(id).is_some_and(|table| is_staged(&table.name)) {
+                drop(self.parent.edit().drop_table_by_id(id)?);
+            }
+            log.staged.pop();
+        }
         Ok(())
     }
 
@@ -174,11 +229,13 @@ impl Pending {
             };
 
             // Dropped ones stay, because a return to a savepoint can bring them back.
-            let mut pending = stored.partitioning.pending.clone();
+            let earlier = log.announced.len();
+            let pending = log.pending(table.id, earlier);
             let known: HashSet<_> = stored.indexes.values().chain(&pending).map(|index| index.id).collect();
-            pending.extend(table.indexes.values().filter(|index| !known.contains(&index.id)).cloned());
-            if pending != stored.partitioning.pending {
-                log.announced.insert(table.id);
+            let added = table.indexes.values().filter(|index| !known.contains(&index.id));
+            log.announced.extend(added.map(|index| (table.id, Arc::clone(index))));
+            if log.announced.len() > earlier {
+                let pending = log.pending(table.id, log.announced.len());
                 self.parent.partition_step(PartitionStep::SetPending(table.id, pending))?;
                 has_announced = true;
             }
@@ -186,9 +243,16 @@ impl Pending {
         Ok(has_announced)
     }
 
-    fn withdraw_indexes(&self, tables: HashSet<TableId>) -> Result<()> {
-        for table in tables {
-            self.parent.partition_step(PartitionStep::SetPending(table, Vec::new()))?;
+    /// Withdraws the indexes after the first `kept` announcements. This must precede the release of their tables, whose next
+    /// holder announces its own.
+    fn withdraw_indexes(&self, log: &mut Log, kept: usize) -> Result<()> {
+        while let Some(&(table, _)) = log.announced.iter().skip(kept).next_back() {
+            let pending = log.pending(table, kept);
+            let state = self.parent.state();
+            if state.table_by_id(table).is_some_and(|stored| stored.partitioning.pending != pending) {
+                self.parent.partition_step(PartitionStep::SetPending(table, pending))?;
+            }
+            log.announced.pop();
         }
         Ok(())
     }
@@ -257,6 +321,14 @@ impl Pending {
         let log = &mut *self.log.lock();
         log.commands.truncate(savepoint.commands);
         self.rebuild(own, log)?;
+
+        // No private table uses these any more.
+        self.drop_staged(log, savepoint.staged)?;
+        self.withdraw_indexes(log, savepoint.announced)?;
+        if log.base.version != self.parent.state().version {
+            self.rebuild(own, log)?;
+        }
+
         while log.added.len() > savepoint.added
             && let Some((table, fields)) = log.added.last().cloned()
         {
@@ -321,9 +393,11 @@ impl Pending {
             }
             kept.extend(new.into_iter().flat_map(|table| table.trees()));
         }
-        for table in &log.announced {
+
+        for (table, _) in &log.announced {
             set_pending(&mut edit, *table, Vec::new());
         }
+        self.parent.engine.poison().enforce(log.check_commit(current, &edit.state))?;
         end_reservations(&mut edit.batch, &log.used_trees, &kept);
         Ok(edit)
     }
@@ -332,7 +406,6 @@ impl Pending {
         drop(self.tables.settle());
         let mut log = self.log.lock();
         let used_trees = std::mem::take(&mut log.used_trees);
-        let announced = std::mem::take(&mut log.announced);
         let is_stored = log.is_stored;
         drop(log);
 
@@ -342,9 +415,11 @@ impl Pending {
         } else {
             self.roll_back_to(own, BranchSavepoint::default()).and(self.parent.drop_trees(&used_trees))
         };
-        // If the commit is stored after all, these indexes are no longer pending.
-        let undone = undone.and(self.withdraw_indexes(announced));
-        self.release(std::mem::take(&mut self.log.lock().held));
+
+        // If the commit is stored after all, nothing is staged or pending any more.
+        let log = &mut *self.log.lock();
+        let undone = undone.and(self.drop_staged(log, 0)).and(self.withdraw_indexes(log, 0));
+        self.release(std::mem::take(&mut log.held));
         undone
     }
 }

@@ -49,8 +49,15 @@ impl Staging<'_> {
                 column.default = None;
             }
         }
-        self.editor.stage_table(draft.id, &draft.table.schema, options).map_err(catalog_error)?;
+
+        let original = draft.old.as_ref().map(|old| old.id);
+        self.editor.stage_table(draft.id, &draft.table.schema, options, original).map_err(catalog_error)?;
         self.tables.push(draft.id);
+        if let Some(work) = draft.host.open_work()
+            && draft.host.catalog().state().is_partitioned(draft.id)
+        {
+            work.include_new_partitions()?;
+        }
         fill(draft)
     }
 }

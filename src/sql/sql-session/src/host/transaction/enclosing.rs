@@ -7,7 +7,7 @@ use photondb_base::TableId;
 use photondb_catalog::{BranchSavepoint, CatalogBranch, Table};
 use photondb_exec::{HeldMemory, StatementTables};
 use photondb_sql_schema::{OpenWork, ViewRows, catalog_error};
-use photondb_sql_value::Result;
+use photondb_sql_value::{Error, Result, SqlState};
 use photondb_table::{Acknowledgement, RefusedRow, Savepoint, Transaction};
 
 use super::OpenTransaction;
@@ -136,6 +136,15 @@ impl OpenWork for Enclosing<'_> {
 
     fn refresh(&self) -> Result<Option<RefusedRow>> {
         Ok(self.transaction.progress.lock().try_advance(self.runner)?.map(|(_, row)| row))
+    }
+
+    fn include_new_partitions(&self) -> Result<()> {
+        if !self.runner.facts.settings.is_read_committed() && self.fork().has_read_partitions() {
+            let message = "a table cannot be rewritten across partitions after a transaction above READ COMMITTED has used partitioned rows";
+            let hint = "Run the migration at READ COMMITTED, or begin it with this statement.";
+            return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_hint(hint));
+        }
+        self.current().map(drop)
     }
 
     fn hold(&self, tables: &[TableId]) -> Result<()> {
