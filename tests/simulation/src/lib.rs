@@ -4,12 +4,14 @@
 //!
 //! The servers run the code of `photondb-replica` that real ones run. Only its threads are replaced. [`run_shards`] does
 //! the same for `photondb-sharding`, [`run_groups`] for `photondb-protocol`, and [`run_replicas`] for `photondb-sync`.
+//! [`run_definitions`] runs the transactions of `photondb-catalog`.
 //!
 //! Invariants: a seed determines a whole run. A run uses no threads and no real time.
 //!
 //! Does not know about: how the servers elect a leader and replicate changes.
 
 mod clients;
+mod definitions;
 mod disaster;
 mod disk_work;
 mod faults;
@@ -33,6 +35,7 @@ use std::any::Any;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+pub use definitions::{DefinitionSummary, run_definitions};
 pub use groups::{GroupMistake, GroupRun, GroupSummary, run_groups};
 pub use history::{History, Operation, Outcome};
 pub use placement::{PlacementMistake, PlacementSummary, run_placement};

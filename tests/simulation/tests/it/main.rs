@@ -2,6 +2,7 @@
 
 mod catalog_leases;
 mod clusters;
+mod definitions;
 mod groups;
 mod placement;
 mod replicas;
