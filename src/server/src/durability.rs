@@ -6,6 +6,7 @@ mod sync_watch;
 use std::time::{Duration, Instant};
 
 use photondb_base::LogPosition;
+use photondb_base::progress::{Subject, WorkKind};
 use photondb_exec::has_written;
 use photondb_reql::{RUN_AGAIN, Reason, ReqlError, final_error};
 use photondb_storage::{Acknowledgement, Engine, Seen, StagedWrite, StorageError, WhenReached};
@@ -89,6 +90,9 @@ async fn wait_durable(database: &OpenDatabase, position: LogPosition) -> Result<
             && engine.applied() == position
             && began.elapsed() <= DIRECT_SYNC_MAX
     };
+    let work = process.tracker.begin(WorkKind::Commit, Subject::Server);
+    work.waits_for("the disk to sync the log");
+
     // In a cluster, this thread may have to carry the messages that end the waiting.
     if !engine.is_replicated()
         && hard.take_turn()

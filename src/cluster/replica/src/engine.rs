@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc;
 
-use photondb_base::inline_budget;
+use photondb_base::{inline_budget, progress};
 use photondb_storage::{
     BATCH_BYTES_MAX, Batch, Engine, Headroom, Health, LogHistory, LogMark, LogPosition, LogRecords,
     MemoryLoan, ReadSet, ScrubReport, Snapshot, StagedWrite, Statistics, StorageError, WhenReached,
@@ -18,6 +18,9 @@ use crate::replica::Replica;
 
 /// Room for what replicas add to a batch.
 const ADDED_BYTES_MAX: usize = 64 * 1024;
+
+/// What a write waits for until it is applied.
+const REPLICATION: &str = "a majority of the replicas to store it";
 
 /// Kept until an admitted batch is applied, or has failed.
 pub type Permit = Box<dyn Send>;
@@ -72,6 +75,7 @@ impl ReplicatedEngine {
         let Some(admission) = self.admission_of(batch) else { return Ok(None) };
         let (admitted, permit) = mpsc::sync_channel(1);
         admission.admit(Box::new(move |permit| drop(admitted.send(permit))));
+        let _waiting = progress::waiting_for("the end of the other servers' leases of the metadata");
         permit.recv().map(Some).map_err(|_| StorageError::LeadershipLost)
     }
 
@@ -129,6 +133,7 @@ impl Engine for ReplicatedEngine {
         inline_budget::before_waiting()?;
         let (done, applied) = mpsc::sync_channel(1);
         self.propose(batch, Box::new(move |result| drop(done.send(result))));
+        let _waiting = progress::waiting_for(REPLICATION);
         applied.recv().unwrap_or(Err(StorageError::LeadershipLost))
     }
 
@@ -144,6 +149,7 @@ impl Engine for ReplicatedEngine {
         if !self.replica.propose_if(proposal, Box::new(move |result| drop(done.send(result))), reads)? {
             return Ok(None);
         }
+        let _waiting = progress::waiting_for(REPLICATION);
         applied.recv().unwrap_or(Err(StorageError::LeadershipLost)).map(Some)
     }
 

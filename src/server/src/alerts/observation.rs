@@ -12,12 +12,15 @@ use crate::issues;
 use crate::records::RecordKind;
 
 /// The types of issues that each server has for itself.
-const OF_MACHINE: [&str; 7] = [
+const OF_MACHINE: [&str; 10] = [
     "damaged_data",
     "disk_nearly_full",
+    "diverged_replica",
     "failed_checkpoint",
     "foreign_cluster",
     "refused_write",
+    "restored_replica",
+    "stuck_work",
     "too_little_memory",
     "writing_stopped",
 ];

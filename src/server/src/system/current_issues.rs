@@ -12,7 +12,7 @@ use photondb_system::Availability;
 use uuid::Uuid;
 
 use super::{Sources, SystemTable, database_label, table_label};
-use crate::issues::{Issue, issues};
+use crate::issues::{Issue, issues, shared_with_peers};
 
 /// Maximum number of tables with an issue of their own. Their common cause is another issue.
 const TABLES_MAX: usize = 100;
@@ -29,7 +29,14 @@ impl SystemTable for CurrentIssues {
     }
 
     fn rows(&self, format: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
-        Ok(rows(&self.0, format))
+        let mut all = rows(&self.0, format);
+        all.extend(self.0.rows_of_peers(self.name(), format));
+        Ok(all)
+    }
+
+    fn own_rows(&self, _: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
+        let server = Uuid::from_u128(self.0.catalog.state().server().id.0);
+        Ok(shared_with_peers(&self.0).into_iter().map(|issue| describe(server, issue)).collect())
     }
 }
 
@@ -67,7 +74,11 @@ fn describe(server: Uuid, issue: Issue) -> Datum {
         let field = info.iter().find(|(name, _)| names.contains(name));
         field.and_then(|(_, value)| value.as_str()).unwrap_or_default().to_owned()
     });
-    let id = Uuid::new_v5(&server, [kind, &subject.join("\0")].join("\0").as_bytes());
+    let mut name = [kind, &subject.join("\0")].join("\0");
+    for (_, value) in info.iter().filter(|(field, _)| ["group", "work"].contains(field)) {
+        name.push_str(&format!("\0{value:?}"));
+    }
+    let id = Uuid::new_v5(&server, name.as_bytes());
     row(id, kind, is_critical, description, Datum::object(info))
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use photondb_base::inline_budget;
+use photondb_base::{inline_budget, progress};
 use photondb_storage::StorageError;
 
 use super::table::OpenTable;
@@ -38,6 +38,7 @@ impl OpenTable {
     #[cold]
     pub(super) fn wait_until_thawed(&self) -> Result<(), TableError> {
         inline_budget::before_waiting().map_err(StorageError::from)?;
+        let _waiting = progress::waiting_for("a definition or a move that holds the table");
         while self.is_frozen() {
             TableError::check_cancelled()?;
             std::thread::sleep(WAIT_INTERVAL);

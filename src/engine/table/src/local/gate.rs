@@ -1,10 +1,16 @@
 //! The gate of a table, through which writes and index builds pass.
 
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use photondb_base::progress;
 
 use super::in_flight::InFlight;
+use crate::error::TableError;
+
+/// Interval at which a statement that waits for the end of a pause checks whether it was cancelled.
+const CANCEL_CHECK_PERIOD: Duration = Duration::from_millis(50);
 
 /// Separates writes from changes of the table's state. A write thus sees the same state from its
 /// first read to its commit.
@@ -21,7 +27,7 @@ pub(crate) struct Gate {
 }
 
 impl Gate {
-    /// Enters the gate to write. Waits while writes are held back.
+    /// Enters the gate for background work. Waits while writes are held back.
     pub(crate) fn enter(&self) -> RwLockReadGuard<'_, ()> {
         loop {
             let shared = self.lock.read();
@@ -29,7 +35,17 @@ impl Gate {
                 return shared;
             }
             drop(shared);
-            self.wait_until_resumed();
+            self.sit_out_pause();
+        }
+    }
+
+    /// Like [`Gate::enter`] for a statement, which may be cancelled meanwhile.
+    pub(crate) fn enter_unless_cancelled(&self) -> Result<RwLockReadGuard<'_, ()>, TableError> {
+        loop {
+            if let Some(shared) = self.enter_unless_paused() {
+                return Ok(shared);
+            }
+            self.wait_until_resumed()?;
         }
     }
 
@@ -40,7 +56,11 @@ impl Gate {
 
     /// Enters the gate to write, unless writes are held back.
     pub(crate) fn enter_unless_paused(&self) -> Option<RwLockReadGuard<'_, ()>> {
-        Some(self.lock.read()).filter(|_| !self.is_paused())
+        let shared = self.lock.try_read().unwrap_or_else(|| {
+            let _waiting = progress::waiting_for("other work that needs the table for itself");
+            self.lock.read()
+        });
+        if self.is_paused() { None } else { Some(shared) }
     }
 
     /// Like [`Gate::close`], unless writes are held back.
@@ -53,14 +73,25 @@ impl Gate {
         self.is_paused.load(Ordering::Acquire)
     }
 
-    /// Waits while writes are held back.
-    pub(crate) fn wait_until_resumed(&self) {
+    /// Waits while writes are held back, unless the statement of this thread is cancelled.
+    pub(crate) fn wait_until_resumed(&self) -> Result<(), TableError> {
+        let _waiting = progress::waiting_for("a definition that has paused the table");
+        let mut paused = self.paused.lock();
+        while self.is_paused() {
+            TableError::check_cancelled()?;
+            self.resumed.wait_for(&mut paused, CANCEL_CHECK_PERIOD);
+        }
+        Ok(())
+    }
+
+    fn sit_out_pause(&self) {
         let mut paused = self.paused.lock();
         self.resumed.wait_while(&mut paused, |()| self.is_paused());
     }
 
     /// Waits until no write is running. No write starts until the returned guard is dropped.
     pub(crate) fn close(&self) -> RwLockWriteGuard<'_, ()> {
+        let _waiting = progress::waiting_for("the running writes of the table");
         let alone = self.lock.write();
         self.in_flight.wait_for_all();
         alone
@@ -74,7 +105,7 @@ impl Gate {
                 return alone;
             }
             drop(alone);
-            self.wait_until_resumed();
+            self.sit_out_pause();
         }
     }
 

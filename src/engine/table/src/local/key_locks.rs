@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::{Condvar, Mutex};
+use photondb_base::progress;
 use rustc_hash::FxHashMap;
 
 /// The memory for this many keys is kept after a large transaction.
@@ -49,6 +50,7 @@ impl KeyLocks {
             }
         }
         if let Some(request) = request {
+            let _waiting = progress::waiting_for("an earlier write of the same rows");
             request.granted.wait_while(&mut queues, |_| request.missing.load(Ordering::Relaxed) > 0);
         }
         LockedKeys { locks: Arc::clone(self), hashes }

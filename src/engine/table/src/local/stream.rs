@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 use photondb_base::Clock;
 use photondb_base::LogPosition;
+use photondb_base::progress::Tracker;
 use photondb_datum::Datum;
 use photondb_storage::cold::has_cold_stubs;
 use photondb_storage::{Engine, Entries, Snapshot};
@@ -35,6 +36,7 @@ pub(crate) struct StreamContext {
     pub(crate) remote_subscribers: OnceLock<Arc<dyn RemoteSubscribers>>,
     /// Set if this server belongs to a cluster.
     pub(crate) partitions: OnceLock<Arc<dyn crate::Partitions>>,
+    pub(crate) tracker: OnceLock<Arc<Tracker>>,
     pub(crate) columns: Arc<ColumnCache>,
 }
 

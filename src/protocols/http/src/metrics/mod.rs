@@ -79,6 +79,7 @@ fn collect(shared: &Shared, principal: Option<&Principal>) -> Result<String, Htt
         storage::backups(&database, &mut families);
         storage::issues(&database, &mut families);
         storage::issue_types(&database, &mut families);
+        storage::stuck_work(&database, &mut families);
         cluster::collect(&database, &mut families);
         groups::collect(&database, &reader, &mut families);
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use photondb_base::progress::WorkKind;
 use photondb_datum::Datum;
 use photondb_server::EngineStatistics;
 use photondb_server::backups::TrialStatus;
@@ -195,6 +196,20 @@ pub(super) fn issue_types(database: &OpenDatabase, families: &mut Families) {
             "Issues that this server sees, by their type in the table `current_issues`.",
             &[("critical", &is_critical.to_string()), ("type", &kind)],
             count,
+        );
+    }
+}
+
+/// Adds how long each kind of work has been stuck.
+pub(super) fn stuck_work(database: &OpenDatabase, families: &mut Families) {
+    let stuck = database.sources.process.tracker.stuck();
+    for kind in WorkKind::ALL {
+        let longest = stuck.iter().filter(|stuck| stuck.kind == kind).map(|stuck| stuck.duration).max();
+        families.gauge(
+            "photondb_stuck_work_seconds",
+            "How long work of this server has made no progress; 0 unless it is stuck.",
+            &[("work", kind.name())],
+            longest.unwrap_or_default().as_secs_f64(),
         );
     }
 }
