@@ -4,12 +4,14 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use photondb_base::TableId;
+use photondb_base::{GroupId, TableId};
 use photondb_catalog::ServerId;
 use photondb_table::TableSizes;
 
+use crate::director::ReplicaMoveStatus;
 use crate::director::moves::RunningMove;
 use crate::groups::Groups;
+use crate::host::keeper::Keeper;
 
 /// A group, according to the latest reports.
 #[derive(Clone, Debug, Default)]
@@ -37,31 +39,48 @@ pub struct MoveStatus {
     pub error: Option<String>,
 }
 
-/// A replica that automatic sharding or a user is moving to another server.
+/// A replica of this server that neither votes nor serves, because that could lose writes.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct ReplicaMoveStatus {
+pub struct HaltStatus {
     /// Its group.
-    pub group: u64,
-    /// The server that loses it.
-    pub from: ServerId,
-    /// The server that gets it.
-    pub to: ServerId,
-    /// The time since this leader has noticed the move.
-    pub duration: Duration,
+    pub group: GroupId,
+    /// The database and the name of one of its tables.
+    pub table: String,
+    /// Whether it has writes that its leader lacks. Otherwise, it has forgotten writes, and waits for a leader.
+    pub has_diverged: bool,
 }
 
 impl Groups {
+    /// The replicas of this server that are halted.
+    pub fn halted_replicas(&self) -> Vec<HaltStatus> {
+        let directory = self.peers.directory();
+        let keepers = self.host.keepers.read().clone();
+        let describe = |(group, keeper): (GroupId, Arc<Keeper>)| {
+            let has_diverged = keeper.has_diverged();
+            let has_forgotten = keeper.hosted().is_some_and(|hosted| hosted.has_forgotten());
+            let is_halted = has_diverged || has_forgotten && self.peers.leader(group).is_none();
+            let table = directory.table_name(group)?;
+            is_halted.then_some(HaltStatus { group, table, has_diverged })
+        };
+        keepers.into_iter().filter_map(describe).collect()
+    }
+
+    /// The groups whose replicas this server keeps failing to copy or to open.
+    pub fn failing_replicas(&self) -> Vec<GroupId> {
+        let keepers = self.host.keepers.read();
+        keepers.iter().filter(|(_, keeper)| keeper.is_failing()).map(|(group, _)| *group).collect()
+    }
+
     /// The moves of replicas, if this server leads a cluster with automatic sharding.
     pub fn replica_moves(&self) -> Vec<ReplicaMoveStatus> {
-        self.director().map(|director| director.replica_moves(self)).unwrap_or_default()
+        self.director().map(|director| director.replica_moves(&self.peers)).unwrap_or_default()
     }
 
     /// The state of a group.
-    pub fn status(&self, group: u64) -> GroupStatus {
-        match self.leader(group) {
+    pub fn status(&self, group: GroupId) -> GroupStatus {
+        match self.peers.leader(group) {
             None => GroupStatus {
-                members: self.replicas(group).iter().map(|(server, _)| (*server, false)).collect(),
+                members: self.peers.replicas(group).iter().map(|(server, _)| (*server, false)).collect(),
                 ..GroupStatus::default()
             },
             Some((leader, report)) => GroupStatus {

@@ -185,6 +185,11 @@ impl Driver {
             Input::Full(is_full) => self.node.set_full(is_full),
             Input::OnReserve(is_on_reserve) => self.node.is_on_reserve = is_on_reserve,
             Input::Copied { to, ok } => self.node.copied(to, ok),
+            Input::SuspendVote(number) => self.node.suspend_vote(number),
+            Input::Verify(verdict) => {
+                self.node.verify(verdict).map_err(End::Failed)?;
+                *self.shared.status.lock() = self.node.status();
+            }
             Input::Resign => self.node.resign(),
             Input::EndTerm(term) => self.node.end_term(term),
             Input::Priority(priority) => self.node.set_priority(priority),

@@ -84,7 +84,7 @@ pub use node::{Node, NodeOptions, Ready, Refusal, TICK};
 pub use priority::Priority;
 pub use progress::{Follower, Role, Status};
 pub use reads::Lease;
-pub use recovery::check_log;
+pub use recovery::{Verdict, check_log};
 pub use repair::{Repair, begin_log};
 pub use replica::{Links, Replica, ReplicaOptions, Upkeep};
 pub use save::Save;

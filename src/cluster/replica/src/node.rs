@@ -141,13 +141,8 @@ impl Node {
             ..Config::default()
         };
         let logger = slog::Logger::root(slog::Discard, slog::o!());
-        let mut raft = RawNode::new(&config, stored, &logger)?;
-        if members.by_number.len() == 1 && members.by_number.contains_key(&options.number) {
-            // A single server need not wait for the election timeout.
-            raft.campaign()?;
-        }
-        Ok(Self {
-            raft,
+        let mut node = Self {
+            raft: RawNode::new(&config, stored, &logger)?,
             elections: Elections::new(options.seed),
             options,
             now: Duration::ZERO,
@@ -173,7 +168,9 @@ impl Node {
             resigned: 0,
             out: Ready::default(),
             poison: engine.poison().clone(),
-        })
+        };
+        node.verify(options.verdict)?;
+        Ok(node)
     }
 
     /// Must be called every [`TICK`], with the time since any fixed moment. After a pause, a single call is
@@ -181,6 +178,9 @@ impl Node {
     pub fn tick(&mut self, now: Duration) {
         self.now = now;
         self.ticks += 1;
+        if self.recovery.is_unverified {
+            return;
+        }
         let raft = &mut self.raft.raft;
         // The library would draw the timeout from the system.
         self.elections.note_leader(raft.leader_id);

@@ -33,6 +33,14 @@ pub struct Status {
     pub is_elected: bool,
     /// Whether it has lost entries that it may have acknowledged. It only votes for servers that have them.
     pub has_forgotten: bool,
+    /// Whether a leader has revealed such a loss since the start. This stays set after it has caught up.
+    pub was_restored: bool,
+    /// Whether it waits for a [`Verdict`](crate::Verdict).
+    pub is_unverified: bool,
+    /// The last entry of its log at the start. `None` if it had no usable log, or already knew of a loss.
+    pub opened: Option<u64>,
+    /// The last committed entry that is durable in its log. No crash makes the log end before that.
+    pub kept: u64,
     /// Whether it has stopped with [`ReplicaError::Diverged`](crate::ReplicaError::Diverged).
     pub has_diverged: bool,
     /// All servers.

@@ -3,6 +3,8 @@
 //! Raft assumes that a server keeps what it has acknowledged. One that has forgotten entries finds out at its start, if its
 //! log does not fit its data, or from the heartbeats, which name the last entry that it has acknowledged. It then stores
 //! a *floor*. Until its log has reached the floor again, it is no candidate, and only votes for servers that have.
+//!
+//! Without a leader, a replica cannot find out by itself. So it may start with a pending [`Verdict`], which its server supplies.
 
 use bytes::Bytes;
 use photondb_storage::{Batch, Engine};
@@ -20,12 +22,31 @@ use crate::save::Save;
 
 /// The key of the floor.
 const FLOOR: &[u8] = b"floor";
+/// The key that marks a floor from a [`Verdict`]. Such a floor also holds for the only voter.
+const RESTORED: &[u8] = b"restored";
 /// The floor of a server that has lost its log, until a leader reaches it.
 const UNKNOWN: EntryId = EntryId { index: u64::MAX, term: u64::MAX };
+
+/// What a server has found out about the files with which a replica has started.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// Nothing yet. The replica ignores all messages, and starts no election.
+    Pending,
+    /// Nobody knows of anything that they lack.
+    Intact,
+    /// They may lack acknowledged entries. The replica votes again when it has caught up with a leader.
+    Restored,
+}
 
 /// What a server knows about the history of its directory.
 #[derive(Default)]
 pub(crate) struct Recovery {
+    /// See [`Status::is_unverified`](crate::Status::is_unverified).
+    pub(crate) is_unverified: bool,
+    /// See [`Status::opened`](crate::Status::opened).
+    pub(crate) opened: Option<u64>,
+    /// See [`Status::was_restored`](crate::Status::was_restored).
+    pub(crate) was_restored: bool,
     /// No entry that this server has acknowledged is later. `None` if it has forgotten none.
     floor: Option<EntryId>,
     /// Whether this server and a leader have committed different entries.
@@ -44,7 +65,10 @@ fn floor_batch(trees: LogTrees, floor: Option<EntryId>) -> Batch {
     let mut batch = Batch::new();
     match floor {
         Some(floor) => batch.put(trees.state, FLOOR, floor.encode()),
-        None => batch.delete(trees.state, FLOOR),
+        None => {
+            batch.delete(trees.state, FLOOR);
+            batch.delete(trees.state, RESTORED);
+        }
     }
     batch
 }
@@ -80,6 +104,7 @@ pub(crate) fn open_log(
     let stored_floor =
         snapshot.get(trees.state, FLOOR)?.map(|floor| EntryId::decode(&floor).unwrap_or(UNKNOWN));
     let is_copy = snapshot.get(trees.state, COPY_REQUESTED)?.is_some();
+    let is_restored = snapshot.get(trees.state, RESTORED)?.is_some();
     let voters = voters(members);
     let (log, lost) = match RaftLog::read(engine, trees, members.conf_state())? {
         stored if voters == [own] => (Some(log_of_only_voter(stored, applied)?), None),
@@ -91,7 +116,7 @@ pub(crate) fn open_log(
         },
     };
     // A repair has given up what the only voter had lost before.
-    let floor = stored_floor.max(lost).filter(|_| voters != [own]);
+    let floor = stored_floor.max(lost).filter(|_| voters != [own] || is_restored);
     if floor != stored_floor {
         engine.wait_durable(engine.append(floor_batch(trees, floor))?)?;
     }
@@ -100,7 +125,14 @@ pub(crate) fn open_log(
             "the data and the replication log of this server do not belong together, or the log is lost. It catches up with the leader"
         );
     }
-    let recovery = Recovery { floor, has_new_copy: is_copy && log.is_none(), ..Recovery::default() };
+    let recovery = Recovery {
+        is_unverified: true,
+        opened: log.as_ref().filter(|_| floor.is_none()).map(|log| log.last().index),
+        floor,
+        has_new_copy: is_copy && log.is_none(),
+        has_explained_waiting: is_restored,
+        ..Recovery::default()
+    };
     if let Some(log) = log {
         return Ok((log, recovery));
     }
@@ -115,9 +147,37 @@ impl Node {
         self.recovery.floor.is_some()
     }
 
+    /// Acts on a verdict. [`Verdict::Restored`] may also follow [`Verdict::Intact`].
+    pub fn verify(&mut self, verdict: Verdict) -> Result<(), ReplicaError> {
+        match verdict {
+            Verdict::Pending => {}
+            Verdict::Intact => {
+                let was_unverified = std::mem::take(&mut self.recovery.is_unverified);
+                let is_alone = self.members.by_number.keys().eq([&self.options.number]);
+                if was_unverified && is_alone && !self.has_forgotten() {
+                    // A single server need not wait for the election timeout.
+                    self.raft.campaign()?;
+                }
+            }
+            Verdict::Restored => {
+                self.recovery.is_unverified = false;
+                self.recovery.floor = Some(UNKNOWN);
+                // Whoever gives the verdict also explains it.
+                self.recovery.has_explained_waiting = true;
+                self.abstain();
+
+                let mut batch = floor_batch(self.options.log_trees, self.recovery.floor);
+                batch.put(self.options.log_trees.state, RESTORED, []);
+                self.save_durably(batch, Vec::new());
+            }
+        }
+        Ok(())
+    }
+
     /// Compares a message with the history of this server. Returns whether Raft may handle it.
     pub(crate) fn check_history(&mut self, message: &mut Message) -> bool {
         match message.msg_type {
+            _ if self.recovery.is_unverified => false,
             MessageType::MsgRequestVote | MessageType::MsgRequestPreVote => self.may_vote_for(message),
             MessageType::MsgTimeoutNow => !self.has_forgotten(),
             MessageType::MsgHeartbeatResponse if message.term == self.raft.raft.term => {
@@ -190,6 +250,7 @@ impl Node {
             return;
         }
         if !self.has_forgotten() {
+            self.recovery.was_restored = true;
             tracing::warn!(
                 "the directory of this server is older than what it has acknowledged, as after a restored snapshot. It catches up with the leader"
             );

@@ -20,6 +20,7 @@ use crate::priority::Priority;
 use crate::progress::{Role, Status};
 use crate::proposals::{Done, Proposal, Proposals};
 use crate::reads::Lease;
+use crate::recovery::Verdict;
 use crate::repair::Repair;
 use crate::runner::{Caller, Runner};
 
@@ -150,6 +151,7 @@ pub(crate) enum Input {
     },
     Add(Member),
     Remove(u64),
+    SuspendVote(u64),
     Update(u64, Member),
     Saved(u64),
     Applied(Applied),
@@ -162,6 +164,7 @@ pub(crate) enum Input {
         to: u64,
         ok: bool,
     },
+    Verify(Verdict),
     Resign,
     EndTerm(u64),
     Priority(Priority),
@@ -212,17 +215,18 @@ impl Replica {
 
     /// Starts the replica of a member.
     pub fn start(options: ReplicaOptions) -> Result<Self, ReplicaError> {
-        Self::start_with(options, Upkeep::default())
+        Self::start_with(options, Upkeep::default(), Verdict::Intact)
     }
 
-    /// The same with another upkeep.
-    pub fn start_with(options: ReplicaOptions, upkeep: Upkeep) -> Result<Self, ReplicaError> {
+    /// The same with another upkeep, and with a verdict that may be pending.
+    pub fn start_with(options: ReplicaOptions, upkeep: Upkeep, verdict: Verdict) -> Result<Self, ReplicaError> {
         let ReplicaOptions { number, engine, log, links, log_bytes_max, priority, timeout_factor } = options;
         let seed = SystemRandom::default().next_u64();
         let mut node = NodeOptions {
             priority,
             timeout_factor,
             log_trees: log.trees(),
+            verdict,
             ..NodeOptions::new(number, seed)
         };
         node.log_bytes_max = node.log_bytes_max.min(upkeep.kept_bytes_max);
@@ -335,6 +339,11 @@ impl Replica {
         self.send(Input::Remove(number));
     }
 
+    /// See [`Node::suspend_vote`](crate::Node::suspend_vote).
+    pub fn suspend_vote(&self, number: u64) {
+        self.send(Input::SuspendVote(number));
+    }
+
     /// Changes the name or the address of a server. Only the leader can do that.
     pub fn update(&self, number: u64, member: Member) {
         self.send(Input::Update(number, member));
@@ -351,6 +360,11 @@ impl Replica {
         if self.shared.has_unannounced.load(Ordering::Acquire) {
             self.send(Input::Announce);
         }
+    }
+
+    /// See [`Node::verify`](crate::Node::verify).
+    pub fn verify(&self, verdict: Verdict) {
+        self.send(Input::Verify(verdict));
     }
 
     /// Changes the priority of this server.

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use photondb_base::{BrokenInvariant, GroupId, invariant};
 use photondb_storage::StorageError;
 
 use crate::Result;
@@ -15,11 +16,13 @@ const SHARED: &str = "shared";
 const LOG_PREFIX: &str = "log";
 /// An empty folder in the place of a log, whose entries are lost.
 const LOST_LOG: &str = "log-lost";
+/// With an epoch, an empty folder beside data that has committed other entries than the leader of that epoch.
+const DIVERGED_PREFIX: &str = "diverged-";
 
 pub(crate) struct GroupFiles(PathBuf);
 
 impl GroupFiles {
-    pub(crate) fn new(folder: &Path, group: u64) -> Self {
+    pub(crate) fn new(folder: &Path, group: GroupId) -> Self {
         Self(folder.join(group.to_string()))
     }
 
@@ -33,11 +36,11 @@ impl GroupFiles {
     }
 
     /// The groups that have a folder.
-    pub(crate) fn list(folder: &Path) -> Vec<u64> {
+    pub(crate) fn list(folder: &Path) -> Vec<GroupId> {
         std::fs::read_dir(folder)
             .into_iter()
             .flatten()
-            .filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok())
+            .filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok().map(GroupId))
             .collect()
     }
 
@@ -77,6 +80,25 @@ impl GroupFiles {
         self.0.join(LOST_LOG).exists()
     }
 
+    /// Records that the data has diverged, until it is set aside or [`GroupFiles::forget_divergence`].
+    pub(super) fn note_divergence(&self, epoch: u64) -> Result<()> {
+        self.create(self.divergence_path(epoch)).map(drop)
+    }
+
+    /// The epoch in which the data has diverged.
+    pub(super) fn divergence(&self) -> Option<u64> {
+        let mut entries = std::fs::read_dir(&self.0).ok()?.flatten();
+        entries.find_map(|entry| entry.file_name().to_str()?.strip_prefix(DIVERGED_PREFIX)?.parse().ok())
+    }
+
+    pub(super) fn forget_divergence(&self) -> Result<()> {
+        self.divergence().map_or(Ok(()), |epoch| self.remove(&self.divergence_path(epoch)))
+    }
+
+    fn divergence_path(&self, epoch: u64) -> PathBuf {
+        self.0.join(format!("{DIVERGED_PREFIX}{epoch}"))
+    }
+
     fn logs(&self) -> impl Iterator<Item = PathBuf> {
         let entries = std::fs::read_dir(&self.0).into_iter().flatten().flatten();
         entries
@@ -98,7 +120,8 @@ impl GroupFiles {
         let paths: Vec<_> = self.data().into_iter().chain(self.log_engines()).collect();
         let parent = self.0.parent().unwrap_or(&self.0);
         let label = self.0.file_name().unwrap_or_default().to_string_lossy();
-        self.checked(photondb_storage::set_aside(&paths, parent, &label))
+        self.checked(photondb_storage::set_aside(&paths, parent, &label))?;
+        self.forget_divergence()
     }
 
     /// An empty folder for new trees.
@@ -109,15 +132,26 @@ impl GroupFiles {
 
     /// Replaces the data by the copy. Both must be closed.
     pub(super) fn use_copy(&self) -> Result<()> {
-        self.remove(&self.0.join(DATA))?;
+        self.remove_data()?;
         self.checked(std::fs::rename(self.0.join(COPY), self.0.join(DATA)))?;
         self.sync()
     }
 
     pub(super) fn remove_all(&self) -> Result<()> {
-        self.remove(&self.0.join(DATA))?;
+        self.remove_data()?;
         self.remove_logs(None)?;
         if self.0.exists() { self.checked(std::fs::remove_dir_all(&self.0)) } else { Ok(()) }
+    }
+
+    fn remove_data(&self) -> Result<()> {
+        // No engine is open that could be stopped, and the keeper logs the error.
+        self.checked(self.check_dispensable().map_err(std::io::Error::other))?;
+        self.remove(&self.0.join(DATA))
+    }
+
+    fn check_dispensable(&self) -> Result<(), BrokenInvariant> {
+        invariant!(self.divergence().is_none(), "data that has diverged is set aside, and never deleted");
+        Ok(())
     }
 
     fn create(&self, path: PathBuf) -> Result<PathBuf> {

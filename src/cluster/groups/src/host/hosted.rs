@@ -8,14 +8,14 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
-use photondb_base::TableId;
+use photondb_base::{GroupId, TableId};
 use photondb_catalog::{ServerId, ShardConfig};
 use photondb_protocol::leader::Leader;
 use photondb_protocol::records::{EPOCH, progress};
 use photondb_protocol::{Answer, Declined, Participant, ViewId};
 use photondb_replica::{
     FollowedEngine, Links, Member, Members, Priority, Replica, ReplicaError, ReplicaOptions, Role, Status,
-    Upkeep, is_about_leadership,
+    Upkeep, Verdict, is_about_leadership,
 };
 use photondb_storage::Engine;
 use photondb_table::{Shards, TableError};
@@ -25,12 +25,13 @@ use crate::Result;
 use crate::blocking::run;
 use crate::environment::Lane;
 use crate::gossip::{Figures, GroupReport, MemberReport};
-use crate::groups::Groups;
+use crate::host::Host;
 use crate::host::files::GroupFiles;
 use crate::host::logs::{Membership, OpenLog, lost_log};
 use crate::host::store::Store;
 use crate::host::term::Term;
 use crate::message::Frame;
+use crate::peers::Peers;
 
 /// The Raft log that a leader keeps in memory for a replica that is away, and for one that copies the data.
 const LOG_BYTES: usize = 16 << 20;
@@ -53,14 +54,16 @@ pub(crate) struct Hosted {
     pub(crate) log: OpenLog,
     pub(crate) replica: Arc<Replica>,
     pub(super) links: Arc<GroupLinks>,
+    /// A copy of [`Status::has_forgotten`], which is cheap enough for each read.
+    has_forgotten: AtomicBool,
     term: RwLock<Option<Arc<Term>>>,
     figures: Mutex<Figures>,
     failed_handover: Mutex<Option<Instant>>,
 }
 
 pub(super) struct GroupLinks {
-    groups: Weak<Groups>,
-    id: u64,
+    peers: Weak<Peers>,
+    id: GroupId,
     epoch: u64,
     /// The servers by their numbers.
     servers: RwLock<BTreeMap<u64, ServerId>>,
@@ -74,18 +77,18 @@ impl Links for GroupLinks {
     fn send(&self, to: u64, messages: Vec<Bytes>) {
         // A replica ignores messages for other numbers.
         let server = self.servers.read().get(&to).copied().or_else(|| *self.stranger.lock());
-        let Some((groups, server)) = self.groups.upgrade().zip(server) else { return };
+        let Some((peers, server)) = self.peers.upgrade().zip(server) else { return };
         let (leadership, entries): (Vec<_>, Vec<_>) =
             messages.into_iter().partition(|message| is_about_leadership(message));
         for (lane, messages) in [(Lane::Leadership, leadership), (Lane::Entries, entries)] {
             if !messages.is_empty() {
-                groups.send(server, lane, Frame::Raft((self.id, self.epoch, messages)));
+                peers.send(server, lane, Frame::Raft((self.id, self.epoch, messages)));
             }
         }
     }
 
     fn role_changed(&self, _: Role) {
-        self.groups.upgrade().iter().for_each(|groups| groups.wake());
+        self.peers.upgrade().iter().for_each(|peers| peers.wake());
     }
 
     fn is_behind(&self) {
@@ -122,19 +125,19 @@ pub(super) fn identity(disk: &dyn Engine, server: ServerId) -> Result<Option<(u6
 
 impl Hosted {
     /// Starts the replica in a folder. `None` if it has no data, or this server is no member there.
-    pub(super) fn open(groups: &Arc<Groups>, id: u64, files: &GroupFiles) -> Result<Option<Self>> {
+    pub(super) fn open(host: &Arc<Host>, id: GroupId, files: &GroupFiles) -> Result<Option<Self>> {
         let Some(path) = files.data() else { return Ok(None) };
-        let disk = groups.env.open_engine(&path)?;
-        let Some((epoch, number)) = identity(disk.as_ref(), groups.own)? else {
+        let disk = host.peers.env.open_engine(&path)?;
+        let Some((epoch, number)) = identity(disk.as_ref(), host.peers.own)? else {
             return Ok(disk.shut_down().map(|()| None)?);
         };
-        let log = OpenLog::open(groups, files, Membership { group: id, epoch, number })?;
-        let store = Store::open(groups, id, Arc::clone(&disk))?;
+        let log = OpenLog::open(host, files, Membership { group: id, epoch, number })?;
+        let store = Store::open(&host.peers, id, Arc::clone(&disk))?;
         let servers = RwLock::new(servers(&Replica::members_in(disk.as_ref()).map_err(failure)?));
         let engine = Arc::new(FollowedEngine::new(disk));
         engine.set_read_replica(Some(Arc::clone(&store) as _));
         let links = Arc::new(GroupLinks {
-            groups: Arc::downgrade(groups),
+            peers: Arc::downgrade(&host.peers),
             id,
             epoch,
             servers,
@@ -149,11 +152,12 @@ impl Hosted {
             links: Arc::clone(&links) as _,
             log_bytes_max: LOG_BYTES_DURING_COPY,
             priority: Priority::Voter,
-            timeout_factor: groups.env.timeout_factor(),
+            timeout_factor: host.peers.env.timeout_factor(),
         };
         // Feeds and current reads use the leader, so no client waits until a follower applies an entry.
         let upkeep = Upkeep { kept_bytes_max: LOG_BYTES, announcement_delay: None };
-        let replica = match Replica::start_with(options, upkeep) {
+        let verdict = host.inquiry.lock().first_verdict(id);
+        let replica = match Replica::start_with(options, upkeep, verdict) {
             Ok(replica) => Arc::new(replica),
             Err(error) => {
                 // A repair opens the data again.
@@ -162,7 +166,10 @@ impl Hosted {
                 return Err(failure(error));
             }
         };
+        let status = replica.status();
+        host.inquiry.lock().note_opened(id, epoch, &status);
         Ok(Some(Self {
+            has_forgotten: AtomicBool::new(status.has_forgotten),
             epoch,
             number,
             store,
@@ -177,9 +184,31 @@ impl Hosted {
 
     /// Stops the replica. The engines stay open.
     pub(super) fn stop(&self) {
+        self.stop_replicating();
+        self.store.reader.shut_down();
+    }
+
+    /// The same, but reads that have begun can continue.
+    pub(super) fn stop_replicating(&self) {
         self.replica.stop();
         self.end_term();
-        self.store.reader.shut_down();
+    }
+
+    /// Whether it lacks writes that it has acknowledged, so that it must not serve.
+    pub(crate) fn has_forgotten(&self) -> bool {
+        self.has_forgotten.load(Ordering::Acquire)
+    }
+
+    /// Passes on what the inquiry of this server has found out.
+    pub(super) fn follow_inquiry(&self, host: &Host) {
+        let Some(verdict) = host.inquiry.lock().take_verdict(self.store.id) else { return };
+        if verdict == Verdict::Restored {
+            tracing::warn!(
+                group = self.store.id.0,
+                "the directory of this server is older than what it has acknowledged. Its replica of a partition neither votes nor serves until it has caught up with a leader"
+            );
+        }
+        self.replica.verify(verdict);
     }
 
     pub(crate) fn receive(&self, from: ServerId, messages: Vec<Bytes>) {
@@ -223,14 +252,15 @@ impl Hosted {
     }
 
     /// Adds a server that the catalog wants. It is declined until that has taken effect.
-    pub(super) fn admit(&self, groups: &Groups, server: ServerId) -> Answer<()> {
+    pub(super) fn admit(&self, host: &Host, server: ServerId) -> Answer<()> {
         let members = Replica::members_in(self.store.disk.as_ref()).map_err(failure)?;
         if let Some(number) = members.named(&server.to_string()) {
             // From now on, the log is kept for its copy.
             self.replica.copied(number, false);
             return Ok(());
         }
-        if groups
+        if host
+            .peers
             .directory()
             .groups
             .get(&self.store.id)
@@ -242,13 +272,14 @@ impl Hosted {
     }
 
     /// Follows the role that Raft gives this replica. `last_term` is the last one that it has begun.
-    pub(super) fn follow_role(&self, groups: &Arc<Groups>, last_term: &mut u64) -> Result<()> {
+    pub(super) fn follow_role(&self, host: &Arc<Host>, last_term: &mut u64) -> Result<()> {
         let status = self.replica.status();
+        self.has_forgotten.store(status.has_forgotten, Ordering::Release);
         *self.links.servers.write() =
             servers(&Replica::members_in(self.store.disk.as_ref()).map_err(failure)?);
         if self.term().is_some_and(|term| status.role != (Role::Leader { term: term.number })) {
             self.end_term();
-            groups.report();
+            host.report();
         }
         if let Role::Leader { term } = status.role
             && term > *last_term
@@ -261,19 +292,19 @@ impl Hosted {
                 Term::begin(&self.replica, &self.store, term).inspect_err(|_| self.replica.end_term(term))?,
             );
             self.measure();
-            groups.report();
-            tracing::info!(group = self.store.id, term, "this server leads a partition");
+            host.report();
+            tracing::info!(group = self.store.id.0, term, "this server leads a partition");
         }
         Ok(())
     }
 
     /// The work that is due about twice a second.
-    pub(super) fn maintain(&self, groups: &Arc<Groups>, shard: &ShardConfig) -> Answer<()> {
+    pub(super) fn maintain(&self, host: &Arc<Host>, shard: &ShardConfig) -> Answer<()> {
         self.store.trim();
-        self.replica.set_full(groups.env.disk_full());
-        self.replica.set_priority(match shard.primary == groups.own {
+        self.replica.set_full(host.peers.env.disk_full());
+        self.replica.set_priority(match shard.primary == host.peers.own {
             true => Priority::Preferred,
-            false if shard.nonvoting.contains(&groups.own) => Priority::Nonvoting,
+            false if shard.nonvoting.contains(&host.peers.own) => Priority::Nonvoting,
             false => Priority::Voter,
         });
         let Some(term) = self.term() else { return Ok(()) };
@@ -285,13 +316,13 @@ impl Hosted {
             .into_iter()
             .for_each(|number| self.replica.remove(number));
         let is_running = |view: ViewId| {
-            groups.kept.contains((view.server, view.number, self.store.id))
-                && groups.gossip.read().is_connected(view.server)
+            host.kept.contains((view.server, view.number, self.store.id))
+                && host.peers.gossip.read().is_connected(view.server)
         };
         term.update(|participant| participant.end_reservations(|view| !is_running(view)));
 
         // A leader that cannot settle its commits, as on a full disk, must still be able to leave.
-        drop(term.resolve(groups));
+        drop(term.resolve(&host.peers));
         let may_try =
             self.failed_handover.lock().is_none_or(|failed| failed.elapsed() > HANDOVER_RETRY_PAUSE);
         if term.update(|participant| participant.is_ending())
@@ -301,7 +332,7 @@ impl Hosted {
             self.end_term();
             return Ok(());
         }
-        term.lift_fences(groups)?;
+        term.lift_fences(&host.peers)?;
         term.end_idle_watches()
     }
 

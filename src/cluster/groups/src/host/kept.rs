@@ -5,20 +5,21 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use photondb_base::GroupId;
 use photondb_catalog::ServerId;
 use photondb_protocol::{Answer, Declined, Pin};
 use photondb_table::{Budget, TableError};
 
 use crate::Result;
-use crate::groups::Groups;
 use crate::message::Page;
+use crate::peers::Peers;
 use crate::ranked::RankedStream;
 
 /// What a server has used is released when it has been silent for so long.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 
 /// The server that uses something, its id there, and the group.
-pub(super) type Key = (ServerId, u64, u64);
+pub(super) type Key = (ServerId, u64, GroupId);
 
 #[derive(Clone)]
 pub(super) enum Item {
@@ -52,6 +53,10 @@ impl Kept {
         self.0.lock().contains_key(&key)
     }
 
+    pub(super) fn has_any_of(&self, group: GroupId) -> bool {
+        self.0.lock().keys().any(|(_, _, own)| *own == group)
+    }
+
     pub(super) fn pin(&self, key: Key) -> Result<Arc<Pin>> {
         match self.0.lock().get(&key) {
             Some((_, Item::Pin(pin))) => Ok(Arc::clone(pin)),
@@ -66,16 +71,19 @@ impl Kept {
         Ok(stream.lock().next_page(budget)?)
     }
 
-    pub(crate) fn retain(&self, is_kept: impl Fn(ServerId, u64, u64) -> bool) {
+    pub(crate) fn retain(&self, is_kept: impl Fn(ServerId, u64, GroupId) -> bool) {
         self.0.lock().retain(|(server, id, group), _| is_kept(*server, *id, *group));
     }
 
     pub(crate) fn release(&self, server: ServerId, id: u64) {
-        self.0.lock().extract_if((server, id, 0)..=(server, id, u64::MAX), |_, _| true).for_each(drop);
+        self.0
+            .lock()
+            .extract_if((server, id, GroupId(0))..=(server, id, GroupId(u64::MAX)), |_, _| true)
+            .for_each(drop);
     }
 
-    pub(crate) fn expire(&self, groups: &Groups) {
-        let gossip = groups.gossip.read();
+    pub(crate) fn expire(&self, peers: &Peers) {
+        let gossip = peers.gossip.read();
         self.0
             .lock()
             .retain(|(server, ..), (since, _)| gossip.silence(*server).min(since.elapsed()) < SILENCE_MAX);

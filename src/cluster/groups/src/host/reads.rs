@@ -15,11 +15,10 @@ use photondb_table::{
     DocumentSet, NarrowOp, NearestOp, ReadMode, ReadOp, ReadSnapshot, Shards, Source, SurveyOp, TableError,
 };
 
-use crate::groups::Groups;
+use crate::host::Host;
 use crate::host::hosted::Hosted;
 use crate::host::kept::Item;
 use crate::host::store::Store;
-use crate::host::term::Term;
 use crate::message::{Freshness, Pinning, Query, ReadReply, ReadRequest};
 use crate::ranked::{RankedStream, Scan};
 use crate::{Result, blocking};
@@ -27,11 +26,11 @@ use crate::{Result, blocking};
 /// Size after which a page of raw entries is full.
 const PAGE_BYTES: usize = 1 << 20;
 
-/// The state that a reader wants. Below cluster level 4, its pinning says that instead.
+/// The state that a reader wants. `None` for one that accepts outdated states.
 type Wanted<'a> = Option<(&'a Cut, &'a Decisions)>;
 
 pub(super) fn answer(
-    groups: &Groups,
+    host: &Host,
     hosted: &Hosted,
     from: ServerId,
     request: ReadRequest,
@@ -43,12 +42,12 @@ pub(super) fn answer(
     let mut pin = match request.pinning {
         Some(pinning) => {
             if pinning.freshness == Freshness::Held {
-                groups.kept.insert_unless_pinned(key, Item::Reserving);
+                host.kept.insert_unless_pinned(key, Item::Reserving);
             }
-            let pin = new_pin(groups, hosted, view, pinning, request.table, wanted)?;
+            let pin = new_pin(host, hosted, view, pinning, request.table, wanted)?;
             Arc::new(if pinning.records_reads { pin.recording_reads() } else { pin })
         }
-        None => groups.kept.pin(key)?,
+        None => host.kept.pin(key)?,
     };
 
     let query = decoded_with(request.query, store.reader.evaluator().as_ref())?;
@@ -56,7 +55,7 @@ pub(super) fn answer(
     check(&pin)?;
     if request.view.is_some()
         && request.pinning.is_some()
-        && let Some(first) = groups.kept.insert_unless_pinned(key, Item::Pin(Arc::clone(&pin)))
+        && let Some(first) = host.kept.insert_unless_pinned(key, Item::Pin(Arc::clone(&pin)))
     {
         check(&first)?;
         pin = first;
@@ -64,7 +63,7 @@ pub(super) fn answer(
 
     let table = request.table.map_or(TableId(0), |table| table.id);
     let result = run(store, &pin, table, query, |id, stream| {
-        groups.kept.insert((from, id, store.id), Item::Stream(Arc::new(Mutex::new(stream))))
+        host.kept.insert((from, id, store.id), Item::Stream(Arc::new(Mutex::new(stream))))
     });
 
     Ok(ReadReply {
@@ -92,7 +91,7 @@ fn check_table(pin: &Pin, table: TableVersion, query: &Query) -> Answer<()> {
 }
 
 fn new_pin(
-    groups: &Groups,
+    host: &Host,
     hosted: &Hosted,
     view: ViewId,
     pinning: Pinning,
@@ -101,31 +100,28 @@ fn new_pin(
 ) -> Answer<Pin> {
     let store = &hosted.store;
     if pinning.freshness == Freshness::Outdated
-        && table.is_none_or(|table| store.records().served(table.id).is_ok())
+        && table.is_none_or(|table| !hosted.has_forgotten() && store.records().served(table.id).is_ok())
     {
         return Ok(Pin::of(store.newest()));
     }
 
     let term = hosted.term().ok_or(Declined::Retry)?;
-    term.catch_up(groups, table, pinning.catalog)?;
-    match blocking::run(pin_current(&term, view, pinning, wanted)) {
+    term.catch_up(&host.peers, table, pinning.catalog)?;
+    let Some((cut, decisions)) = wanted else {
+        // A current state without the reader's decisions could have half a transaction.
+        if pinning.freshness != Freshness::Outdated {
+            return Err(TableError::Conflict.into());
+        }
+        return blocking::run(leader::pin(&*term, view, &Cut::Newest, &Decisions::default()));
+    };
+    match blocking::run(leader::pin(&*term, view, cut, decisions)) {
+        // After an emergency repair of the root, no reader will ever have the group's last decision.
         Err(Declined::Failed(_))
-            if pinning.decided.is_some() && groups.has_lost_decision(store.newest().decided) =>
+            if pinning.decided.is_some() && host.peers.has_lost_decision(store.newest().decided) =>
         {
-            blocking::run(leader::pin_settled(&*term, None))
+            blocking::run(leader::pin(&*term, view, &Cut::LoggedNewest, decisions))
         }
         pin => pin,
-    }
-}
-
-async fn pin_current(term: &Term, view: ViewId, pinning: Pinning, wanted: Wanted<'_>) -> Answer<Pin> {
-    match wanted {
-        Some((cut, decisions)) => leader::pin(term, view, cut, decisions).await,
-        None if pinning.freshness == Freshness::Held => {
-            let all_tables = term.store.records().tables.keys().copied().collect();
-            leader::pin(term, view, &Cut::Reserving(all_tables), &Decisions::default()).await
-        }
-        None => leader::pin_settled(term, pinning.decided).await,
     }
 }
 

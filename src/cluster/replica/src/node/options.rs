@@ -2,6 +2,7 @@
 
 use crate::log_store::LogTrees;
 use crate::priority::Priority;
+use crate::recovery::Verdict;
 
 /// Options of a node.
 #[derive(Clone, Copy, Debug)]
@@ -22,6 +23,8 @@ pub struct NodeOptions {
     pub timeout_factor: f64,
     /// Where the log is in its engine.
     pub log_trees: LogTrees,
+    /// What is known about its files at the start.
+    pub verdict: Verdict,
 }
 
 impl NodeOptions {
@@ -37,6 +40,7 @@ impl NodeOptions {
             priority: Priority::Voter,
             timeout_factor: 1.0,
             log_trees: LogTrees::ALONE,
+            verdict: Verdict::Intact,
         }
     }
 

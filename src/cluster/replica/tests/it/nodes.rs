@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use photondb_replica::{Applier, LogTrees, Node, NodeOptions, Replica, ReplicaError, Role, Status, TICK};
+use photondb_replica::{
+    Applier, LogTrees, Node, NodeOptions, Replica, ReplicaError, Role, Status, TICK, Verdict,
+};
 use photondb_storage::{Batch, Engine, KeyRange, MemoryEngine};
 use protobuf::Message as _;
 use raft::eraftpb::{Message, MessageType};
@@ -38,6 +40,8 @@ pub struct Cluster {
     pub asked_to_copy: Vec<u64>,
     pub failures: Vec<(u64, ReplicaError)>,
     pub timeout_factor: f64,
+    /// Whether nodes start with a pending verdict.
+    pub is_in_doubt: bool,
     pub spare_log_bytes_max: Option<usize>,
     pub ticks: u32,
     pub written: u64,
@@ -77,6 +81,7 @@ impl Cluster {
             log_bytes_max: LOG_BYTES_MAX,
             spare_log_bytes_max: self.spare_log_bytes_max.unwrap_or(usize::MAX),
             timeout_factor: self.timeout_factor,
+            verdict: if self.is_in_doubt { Verdict::Pending } else { Verdict::Intact },
             ..NodeOptions::new(number, number)
         };
         let node = Node::open(options, data.as_ref(), log.as_ref()).expect("a node");

@@ -1,7 +1,7 @@
 //! Nodes that return far behind, or with less than they have acknowledged.
 
 use photondb_replica::Role;
-use photondb_replica::{Node, NodeOptions, ReplicaError};
+use photondb_replica::{Node, NodeOptions, ReplicaError, Verdict};
 
 use crate::nodes::{Cluster, Disks, LONG, empty};
 
@@ -36,6 +36,54 @@ fn replaced_entries_of_a_restored_leader_are_not_applied() {
         cluster.write(9);
         cluster.assert_complete(1, 12);
     }
+}
+
+#[test]
+fn a_restored_majority_elects_nobody() {
+    let mut cluster = Cluster { is_in_doubt: true, ..Cluster::new() };
+    let old = [2, 3].map(|number| (number, cluster.snapshot(number)));
+    cluster.write(5);
+    cluster.stop(1);
+    for (number, disks) in old {
+        cluster.restore(number, disks);
+    }
+    cluster.run(LONG);
+    assert_eq!(cluster.leader(), None, "the verdict is pending");
+
+    for number in [2, 3] {
+        cluster.node(number).verify(Verdict::Restored).expect("it is accepted");
+    }
+    cluster.run(1);
+
+    // The verdict outlasts a restart.
+    cluster.is_in_doubt = false;
+    (1..=3).for_each(|number| cluster.start(number));
+    cluster.run(LONG);
+    assert_eq!((cluster.leader(), cluster.documents(1)), (None, 6));
+}
+
+#[test]
+fn a_leader_that_turns_out_to_be_restored_steps_down_and_catches_up() {
+    let mut cluster = Cluster::new();
+    cluster.node(1).verify(Verdict::Restored).expect("it is accepted");
+    cluster.run(LONG);
+    assert_ne!(cluster.leader().expect("a leader").0, 1);
+    cluster.write(1);
+    cluster.assert_complete(1, 2);
+}
+
+#[test]
+fn the_only_voter_does_not_lead_after_it_was_restored() {
+    let mut cluster = Cluster { is_in_doubt: true, ..Cluster::founded() };
+    cluster.start(1);
+    cluster.node(1).verify(Verdict::Restored).expect("it is accepted");
+    cluster.run(LONG);
+    assert_eq!(cluster.leader(), None);
+
+    cluster.start(1);
+    cluster.node(1).verify(Verdict::Intact).expect("it is accepted");
+    cluster.run(LONG);
+    assert_eq!((cluster.leader(), cluster.status(1).has_forgotten), (None, true));
 }
 
 #[test]

@@ -1,0 +1,257 @@
+//! Finds out whether a server has started from an old snapshot of its disk, before its replicas vote.
+//!
+//! Raft reveals a forgotten entry only through a leader. Restored replicas that are a majority of their group would elect each other
+//! first. So each server keeps telling the others how far its logs reach, and they remember that as [`Witness`]es. After a start, its
+//! [`Inquiry`] asks them. If any log is shorter than a witness remembers, all its replicas count as restored, because the last
+//! reports may not have arrived.
+//!
+//! Witnesses keep nothing on disk. If all of them have restarted too, a restored server passes for one that was merely away.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use photondb_base::GroupId;
+use photondb_catalog::ServerId;
+use photondb_replica::{Status, Verdict};
+use photondb_table::{ByteForm, ByteFormError, ByteReader, ByteWriter, byte_form_of_fields};
+
+use crate::ROOT_GROUP;
+
+/// How long an inquiry waits for the remaining witnesses after a majority has answered.
+const PATIENCE: Duration = Duration::from_secs(1);
+
+/// How far the log of a replica reaches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LogEnd {
+    group: GroupId,
+    /// With the number, this identifies the log. A repair begins a later one, and so does a server that joins a group again.
+    epoch: u64,
+    number: u64,
+    index: u64,
+}
+
+byte_form_of_fields! {
+    LogEnd { group, epoch, number, index }
+}
+
+impl LogEnd {
+    /// What a running replica promises to keep. `None` before its verdict, because witnesses must keep the evidence until then.
+    pub fn kept(group: GroupId, epoch: u64, status: &Status) -> Option<Self> {
+        (!status.is_unverified).then_some(Self { group, epoch, number: status.own, index: status.kept })
+    }
+
+    fn is_before(&self, other: &Self) -> bool {
+        (self.epoch, self.number, self.index) < (other.epoch, other.number, other.index)
+    }
+}
+
+/// What a server remembers of the logs of the others.
+#[derive(Default)]
+pub struct Witness(BTreeMap<ServerId, BTreeMap<GroupId, LogEnd>>);
+
+impl Witness {
+    /// Notes a report. It may leave out replicas that are still being opened.
+    pub fn note(&mut self, server: ServerId, ends: &[LogEnd]) {
+        self.0.entry(server).or_default().extend(ends.iter().map(|end| (end.group, *end)));
+    }
+
+    /// The answer to the inquiry of a server.
+    pub fn testify(&self, server: ServerId) -> Vec<LogEnd> {
+        self.0.get(&server).into_iter().flat_map(BTreeMap::values).copied().collect()
+    }
+
+    /// Forgets the groups that no longer exist.
+    pub fn forget(&mut self, is_gone: impl Fn(GroupId) -> bool) {
+        for ends in self.0.values_mut() {
+            ends.retain(|group, _| *group == ROOT_GROUP || !is_gone(*group));
+        }
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    AwaitingMajority,
+    AwaitingRest { since: Duration },
+    Closed,
+}
+
+/// What a server finds out about the files that it has started with.
+pub struct Inquiry {
+    own: ServerId,
+    phase: Phase,
+    /// The groups with such files, and the verdict that each replica has been given.
+    inherited: BTreeMap<GroupId, Verdict>,
+    /// The ends of their logs, and of that of the root, at the start.
+    opened: BTreeMap<GroupId, LogEnd>,
+    testimony: BTreeMap<ServerId, Vec<LogEnd>>,
+    is_restored: bool,
+}
+
+impl Inquiry {
+    /// Begins for a server that has files of some groups.
+    pub fn new(own: ServerId, groups: impl IntoIterator<Item = GroupId>) -> Self {
+        let inherited: BTreeMap<_, _> = groups.into_iter().map(|group| (group, Verdict::Pending)).collect();
+        let phase = if inherited.is_empty() { Phase::Closed } else { Phase::AwaitingMajority };
+        Self {
+            own,
+            phase,
+            inherited,
+            opened: BTreeMap::new(),
+            testimony: BTreeMap::new(),
+            is_restored: false,
+        }
+    }
+
+    /// The verdict with which a replica starts.
+    pub fn first_verdict(&self, group: GroupId) -> Verdict {
+        self.inherited.get(&group).copied().unwrap_or(Verdict::Intact)
+    }
+
+    /// Notes that a replica has started.
+    pub fn note_opened(&mut self, group: GroupId, epoch: u64, status: &Status) {
+        if let Some(index) = status.opened
+            && (group == ROOT_GROUP || self.inherited.contains_key(&group))
+        {
+            self.opened.entry(group).or_insert(LogEnd { group, epoch, number: status.own, index });
+            self.compare();
+        }
+    }
+
+    /// Notes the answer of a witness.
+    pub fn note_testimony(&mut self, witness: ServerId, ends: Vec<LogEnd>) {
+        // Later answers can reflect the reports of this process.
+        if !self.is_closed() {
+            self.testimony.insert(witness, ends);
+            self.compare();
+        }
+    }
+
+    /// Must be called regularly, with the state of this server's replica of the root. Returns the witnesses to ask now.
+    pub fn step(&mut self, root: &Status, now: Duration) -> Vec<ServerId> {
+        self.note_opened(ROOT_GROUP, 0, root);
+        self.is_restored |= root.was_restored;
+
+        let mut silent = BTreeSet::new();
+        let mut voters = 0;
+        let mut silent_voters = 0;
+        for (member, votes) in root.members.by_number.values() {
+            let server = ServerId(member.id.as_u128());
+            voters += usize::from(*votes);
+            if server != self.own && !self.testimony.contains_key(&server) {
+                silent.insert(server);
+                silent_voters += usize::from(*votes);
+            }
+        }
+
+        self.phase = match self.phase {
+            _ if silent.is_empty() => Phase::Closed,
+            Phase::AwaitingMajority if 2 * silent_voters < voters => Phase::AwaitingRest { since: now },
+            Phase::AwaitingRest { since } if now.saturating_sub(since) >= PATIENCE => Phase::Closed,
+            phase => phase,
+        };
+        if self.is_closed() { Vec::new() } else { silent.into_iter().collect() }
+    }
+
+    /// Does without witnesses, because the cluster has none yet. The root's leader may still reveal a loss.
+    pub fn close(&mut self) {
+        self.phase = Phase::Closed;
+    }
+
+    /// Whether the witnesses have been heard. Only then may this server report its logs to them.
+    pub fn is_closed(&self) -> bool {
+        self.phase == Phase::Closed
+    }
+
+    /// The verdict that a running replica has to be given now, if it has changed.
+    pub fn take_verdict(&mut self, group: GroupId) -> Option<Verdict> {
+        let given = *self.inherited.get(&group)?;
+        if self.is_restored {
+            // From now on, the replica remembers that itself.
+            self.inherited.remove(&group);
+            return Some(Verdict::Restored);
+        }
+        if given == Verdict::Pending && self.is_closed() {
+            self.inherited.insert(group, Verdict::Intact);
+            return Some(Verdict::Intact);
+        }
+        None
+    }
+
+    /// Notes that the files of a group were removed, or that a repair has accepted them as they are.
+    pub fn exempt(&mut self, group: GroupId) {
+        self.inherited.remove(&group);
+    }
+
+    fn compare(&mut self) {
+        let is_lost = |end: &LogEnd| self.opened.get(&end.group).is_some_and(|opened| opened.is_before(end));
+        self.is_restored |= self.testimony.values().flatten().any(is_lost);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use photondb_replica::{Member, Members};
+
+    use super::*;
+
+    const OWN: ServerId = ServerId(1);
+    const FIRST: GroupId = GroupId(1);
+    const SECOND: GroupId = GroupId(2);
+
+    /// A replica in a cluster of five, whose log has not grown since its start.
+    fn status(index: u64) -> Status {
+        let member = |number: u64| {
+            let id = format!("{number:032x}").parse().expect("a UUID");
+            (number, (Member { id, name: String::new(), address: String::new() }, true))
+        };
+        let members = Members { by_number: (1..=5).map(member).collect(), ..Members::default() };
+        Status { own: 1, members, opened: Some(index), kept: index, ..Status::default() }
+    }
+
+    fn inquiry() -> Inquiry {
+        let mut inquiry = Inquiry::new(OWN, [FIRST, SECOND]);
+        inquiry.note_opened(FIRST, 0, &status(10));
+        inquiry.note_opened(SECOND, 0, &status(10));
+        inquiry
+    }
+
+    fn remembered(index: u64) -> Vec<LogEnd> {
+        let mut witness = Witness::default();
+        witness.note(OWN, LogEnd::kept(FIRST, 0, &status(index)).as_slice());
+        witness.testify(OWN)
+    }
+
+    #[test]
+    fn replicas_wait_for_a_majority_and_briefly_for_the_rest() {
+        let mut inquiry = inquiry();
+        inquiry.note_testimony(ServerId(2), remembered(10));
+        inquiry.step(&status(1), Duration::ZERO);
+        assert_eq!(inquiry.step(&status(1), 9 * PATIENCE), [3, 4, 5].map(ServerId));
+
+        inquiry.note_testimony(ServerId(3), Vec::new());
+        inquiry.step(&status(1), 10 * PATIENCE);
+        assert_eq!(inquiry.take_verdict(FIRST), None);
+        assert_eq!(inquiry.step(&status(1), 11 * PATIENCE), []);
+
+        inquiry.note_testimony(ServerId(4), remembered(11));
+        assert_eq!([FIRST, FIRST].map(|group| inquiry.take_verdict(group)), [Some(Verdict::Intact), None]);
+    }
+
+    #[test]
+    fn a_loss_in_one_group_concerns_all() {
+        let mut inquiry = inquiry();
+        inquiry.note_testimony(ServerId(2), remembered(11));
+        assert_eq!([FIRST, SECOND].map(|group| inquiry.take_verdict(group)), [Some(Verdict::Restored); 2]);
+        assert_eq!([FIRST, GroupId(3)].map(|group| inquiry.take_verdict(group)), [None; 2]);
+    }
+
+    #[test]
+    fn a_loss_in_the_root_overturns_a_verdict() {
+        let mut inquiry = inquiry();
+        inquiry.close();
+        assert_eq!(inquiry.take_verdict(FIRST), Some(Verdict::Intact));
+        inquiry.exempt(SECOND);
+        inquiry.step(&Status { was_restored: true, ..status(1) }, Duration::ZERO);
+        assert_eq!([FIRST, SECOND].map(|group| inquiry.take_verdict(group)), [Some(Verdict::Restored), None]);
+    }
+}
