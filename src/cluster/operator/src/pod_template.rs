@@ -64,5 +64,5 @@ fn merge_items(items: &mut Vec<Value>, changes: &[Value], key: &str, combine: fn
 
 /// A hash in hexadecimal digits.
 pub(crate) fn digest(value: &Value) -> String {
-    Sha256::digest(value.to_string())[..16].iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&Sha256::digest(value.to_string())[..16])
 }

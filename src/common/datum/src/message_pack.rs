@@ -3,6 +3,7 @@
 
 use photondb_base::limits::{ARRAY_SIZE_DEFAULT_MAX, VALUE_BYTES_MAX};
 use photondb_base::stack::descend;
+use rmp::{Marker, decode, encode};
 
 use crate::datum::Datum;
 use crate::error::DatumError;
@@ -22,12 +23,12 @@ pub fn write(datum: &Datum, out: &mut Vec<u8>) -> Result<(), DatumError> {
 
 /// Appends the header of a map with `fields` fields. Names and values must follow.
 pub fn write_map(fields: usize, out: &mut Vec<u8>) {
-    write_length(fields, [0x80, 16], None, [0xde, 0xdf], out);
+    appended(encode::write_map_len(out, fields as u32));
 }
 
 /// Appends the header of an array with `items` elements.
 pub fn write_array(items: usize, out: &mut Vec<u8>) {
-    write_length(items, [0x90, 16], None, [0xdc, 0xdd], out);
+    appended(encode::write_array_len(out, items as u32));
 }
 
 /// Appends a string.
@@ -37,43 +38,24 @@ pub fn write_text(text: &str, out: &mut Vec<u8>) {
 
 /// Appends a number. Whole numbers take as few bytes as possible.
 pub fn write_number(number: f64, out: &mut Vec<u8>) {
-    if number.fract() != 0.0 || number.abs() > EXACT_MAX || (number == 0.0 && number.is_sign_negative()) {
-        out.push(0xcb);
-        out.extend_from_slice(&number.to_be_bytes());
-        return;
-    }
-    let integer = number as i64;
-    match integer {
-        0..=0x7f => out.push(integer as u8),
-        -32..=-1 => out.push(integer as i8 as u8),
-        _ => match (i8::try_from(integer), i16::try_from(integer), i32::try_from(integer)) {
-            (Ok(small), ..) => out.extend_from_slice(&[0xd0, small as u8]),
-            (_, Ok(small), _) => {
-                out.push(0xd1);
-                out.extend_from_slice(&small.to_be_bytes());
-            }
-            (_, _, Ok(small)) => {
-                out.push(0xd2);
-                out.extend_from_slice(&small.to_be_bytes());
-            }
-            _ => {
-                out.push(0xd3);
-                out.extend_from_slice(&integer.to_be_bytes());
-            }
-        },
+    let is_negative_zero = number == 0.0 && number.is_sign_negative();
+    if number.fract() != 0.0 || number.abs() > EXACT_MAX || is_negative_zero {
+        appended(encode::write_f64(out, number));
+    } else if number > f64::from(u32::MAX) {
+        // Clients in languages without unsigned integers read this form as an ordinary number.
+        appended(encode::write_i64(out, number as i64));
+    } else {
+        appended(encode::write_sint(out, number as i64));
     }
 }
 
 fn write_ref(value: DatumRef<'_>, out: &mut Vec<u8>) -> Result<(), DatumError> {
     match value {
-        DatumRef::Null => out.push(0xc0),
-        DatumRef::Bool(value) => out.push(if value { 0xc3 } else { 0xc2 }),
+        DatumRef::Null => appended(encode::write_nil(out)),
+        DatumRef::Bool(value) => appended(encode::write_bool(out, value)),
         DatumRef::Number(number) => write_number(number, out),
         DatumRef::String(bytes) => write_bytes_of_text(bytes, out),
-        DatumRef::Binary(bytes) => {
-            write_length(bytes.len(), [0, 0], Some(0xc4), [0xc5, 0xc6], out);
-            out.extend_from_slice(bytes);
-        }
+        DatumRef::Binary(bytes) => appended(encode::write_bin(out, bytes)),
         DatumRef::Array(items) => {
             write_array(items.len(), out);
             descend(items.depth(), || items.iter().try_for_each(|item| write_ref(item, out)))?;
@@ -94,27 +76,12 @@ fn write_ref(value: DatumRef<'_>, out: &mut Vec<u8>) -> Result<(), DatumError> {
 }
 
 fn write_bytes_of_text(bytes: &[u8], out: &mut Vec<u8>) {
-    write_length(bytes.len(), [0xa0, 32], Some(0xd9), [0xda, 0xdb], out);
+    appended(encode::write_str_len(out, bytes.len() as u32));
     out.extend_from_slice(bytes);
 }
 
-/// Writes a marker with a length. `short` is the marker that contains short lengths, and the first
-/// length that is too long for it. The other markers are followed by one, two or four bytes. Values
-/// are much smaller than 4 GiB.
-fn write_length(length: usize, short: [u8; 2], one: Option<u8>, more: [u8; 2], out: &mut Vec<u8>) {
-    let [marker, end] = short;
-    match (length, one) {
-        (length, _) if length < usize::from(end) => out.push(marker | length as u8),
-        (length @ ..=0xff, Some(one)) => out.extend_from_slice(&[one, length as u8]),
-        (length @ ..=0xffff, _) => {
-            out.push(more[0]);
-            out.extend_from_slice(&(length as u16).to_be_bytes());
-        }
-        (length, _) => {
-            out.push(more[1]);
-            out.extend_from_slice(&(length as u32).to_be_bytes());
-        }
-    }
+fn appended<T, E>(result: Result<T, E>) {
+    debug_assert!(result.is_ok(), "writing to a vector cannot fail");
 }
 
 /// Parses a single value directly into packed form. The recursion needs stack for the nesting, as
@@ -136,7 +103,7 @@ pub fn parse_within(bytes: &[u8], packed_bytes_max: usize) -> Result<Datum, Mess
 
 /// Whether some bytes begin with an array.
 pub fn is_array(bytes: &[u8]) -> bool {
-    matches!(bytes.first(), Some(0x90..=0x9f | 0xdc | 0xdd))
+    matches!(first_marker(bytes), Ok(Marker::FixArray(_) | Marker::Array16 | Marker::Array32))
 }
 
 /// Bytes that are not a valid MessagePack value.
@@ -170,6 +137,10 @@ pub enum MessagePackError {
 
 type Read<T> = std::result::Result<T, MessagePackError>;
 
+fn first_marker(bytes: &[u8]) -> Read<Marker> {
+    bytes.first().copied().map(Marker::from_u8).ok_or(MessagePackError::Short)
+}
+
 struct Reader<'a> {
     rest: &'a [u8],
     packed_bytes_max: usize,
@@ -180,26 +151,20 @@ impl<'a> Reader<'a> {
         if writer.open_depth() > NESTING_DEPTH_MAX {
             return Err(DatumError::NestingTooDeep { max: NESTING_DEPTH_MAX }.into());
         }
-        let marker = self.take(1)?[0];
-        match marker {
-            0xc0 => writer.null(),
-            0xc2 | 0xc3 => writer.bool(marker == 0xc3),
-            0xc4..=0xc6 => {
-                let length = self.length(1 << (marker - 0xc4))?;
+        match first_marker(self.rest)? {
+            Marker::Null => {
+                self.read(decode::read_nil)?;
+                writer.null();
+            }
+            Marker::False | Marker::True => writer.bool(self.read(decode::read_bool)?),
+            Marker::Bin8 | Marker::Bin16 | Marker::Bin32 => {
+                let length = self.read(decode::read_bin_len)?;
                 writer.binary(self.take(length)?);
             }
-            0xa0..=0xbf | 0xd9..=0xdb => writer.string(self.text(marker)?),
-            0x90..=0x9f => self.items(usize::from(marker & 0x0f), writer)?,
-            0xdc | 0xdd => {
-                let length = self.length(2 << (marker - 0xdc))?;
-                self.items(length, writer)?;
-            }
-            0x80..=0x8f => self.fields(usize::from(marker & 0x0f), writer)?,
-            0xde | 0xdf => {
-                let length = self.length(2 << (marker - 0xde))?;
-                self.fields(length, writer)?;
-            }
-            _ => writer.number(self.number(marker)?),
+            Marker::FixStr(_) | Marker::Str8 | Marker::Str16 | Marker::Str32 => writer.string(self.text()?),
+            Marker::FixArray(_) | Marker::Array16 | Marker::Array32 => self.items(writer)?,
+            Marker::FixMap(_) | Marker::Map16 | Marker::Map32 => self.fields(writer)?,
+            marker => writer.number(self.number(marker)?),
         }
         if writer.packed_bytes() > self.packed_bytes_max {
             return Err(MessagePackError::TooLarge(self.packed_bytes_max));
@@ -207,23 +172,20 @@ impl<'a> Reader<'a> {
         Ok(writer.check_copied()?)
     }
 
-    fn number(&mut self, marker: u8) -> Read<f64> {
+    fn number(&mut self, marker: Marker) -> Read<f64> {
         let number = match marker {
-            0xca => f64::from(f32::from_be_bytes(self.array()?)),
-            0xcb => f64::from_be_bytes(self.array()?),
-            0x00..=0x7f => f64::from(marker),
-            0xe0..=0xff => f64::from(marker as i8),
-            0xcc..=0xcf => self.unsigned(1 << (marker - 0xcc))? as f64,
-            0xd0 => f64::from(i8::from_be_bytes(self.array()?)),
-            0xd1 => f64::from(i16::from_be_bytes(self.array()?)),
-            0xd2 => f64::from(i32::from_be_bytes(self.array()?)),
-            0xd3 => i64::from_be_bytes(self.array()?) as f64,
-            _ => return Err(MessagePackError::Marker(marker)),
+            Marker::F32 => f64::from(self.read(decode::read_f32)?),
+            Marker::F64 => self.read(decode::read_f64)?,
+            _ => decode::read_int(&mut self.rest).map_err(|error| match error {
+                decode::NumValueReadError::TypeMismatch(marker) => MessagePackError::Marker(marker.to_u8()),
+                _ => MessagePackError::Short,
+            })?,
         };
         if number.is_finite() { Ok(number) } else { Err(DatumError::NonFiniteNumber(number).into()) }
     }
 
-    fn items(&mut self, length: usize, writer: &mut Writer) -> Read<()> {
+    fn items(&mut self, writer: &mut Writer) -> Read<()> {
+        let length = self.read(decode::read_array_len)? as usize;
         if length > ARRAY_SIZE_DEFAULT_MAX {
             return Err(DatumError::ArrayTooLarge { max: ARRAY_SIZE_DEFAULT_MAX }.into());
         }
@@ -235,46 +197,36 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    fn fields(&mut self, length: usize, writer: &mut Writer) -> Read<()> {
+    fn fields(&mut self, writer: &mut Writer) -> Read<()> {
+        let length = self.read(decode::read_map_len)?;
         let refused = |error| match error {
             DatumError::DuplicateKey(name) => MessagePackError::Duplicate(name),
             other => other.into(),
         };
         writer.begin_object();
         for _ in 0..length {
-            let name = match self.take(1)?[0] {
-                marker @ (0xa0..=0xbf | 0xd9..=0xdb) => self.text(marker)?,
-                _ => return Err(MessagePackError::Name),
-            };
-            writer.unique_key(name).map_err(refused)?;
+            writer.unique_key(self.text()?).map_err(refused)?;
             self.value(writer)?;
         }
         writer.end_object(Duplicates::Reject, Literals::Refused).map_err(refused)
     }
 
-    fn text(&mut self, marker: u8) -> Read<&'a str> {
-        let length = match marker {
-            0xa0..=0xbf => usize::from(marker & 0x1f),
-            _ => self.length(1 << (marker - 0xd9))?,
-        };
+    /// Reads a string. Only the name of a field can turn out to be something else.
+    fn text(&mut self) -> Read<&'a str> {
+        let length = decode::read_str_len(&mut self.rest).map_err(|error| match error {
+            decode::ValueReadError::TypeMismatch(_) => MessagePackError::Name,
+            _ => MessagePackError::Short,
+        })?;
         std::str::from_utf8(self.take(length)?).map_err(|_| MessagePackError::Utf8)
     }
 
-    /// Reads a length that takes `bytes` bytes.
-    fn length(&mut self, bytes: usize) -> Read<usize> {
-        Ok(self.unsigned(bytes)? as usize)
+    /// Calls the decoder for the next marker, which can only fail at the end of the input.
+    fn read<T, E>(&mut self, decoder: impl FnOnce(&mut &'a [u8]) -> Result<T, E>) -> Read<T> {
+        decoder(&mut self.rest).map_err(|_| MessagePackError::Short)
     }
 
-    fn unsigned(&mut self, bytes: usize) -> Read<u64> {
-        Ok(self.take(bytes)?.iter().fold(0, |number, byte| number << 8 | u64::from(*byte)))
-    }
-
-    fn array<const N: usize>(&mut self) -> Read<[u8; N]> {
-        self.take(N)?.try_into().map_err(|_| MessagePackError::Short)
-    }
-
-    fn take(&mut self, bytes: usize) -> Read<&'a [u8]> {
-        let (taken, rest) = self.rest.split_at_checked(bytes).ok_or(MessagePackError::Short)?;
+    fn take(&mut self, bytes: u32) -> Read<&'a [u8]> {
+        let (taken, rest) = self.rest.split_at_checked(bytes as usize).ok_or(MessagePackError::Short)?;
         self.rest = rest;
         Ok(taken)
     }
@@ -319,6 +271,7 @@ mod tests {
             "32768",
             "-32769",
             "2147483648",
+            "4294967296",
             "9007199254740991",
             "1.5",
             "1e300",
@@ -351,7 +304,7 @@ mod tests {
         let mut bytes = Vec::new();
         write(&of_json(r#"{"a":[1,-1,300,"xy",null,true,0.5]}"#), &mut bytes).expect("it can be written");
         let expected = [
-            0x81, 0xa1, b'a', 0x97, 0x01, 0xff, 0xd1, 0x01, 0x2c, 0xa2, b'x', b'y', 0xc0, 0xc3, 0xcb, 0x3f,
+            0x81, 0xa1, b'a', 0x97, 0x01, 0xff, 0xcd, 0x01, 0x2c, 0xa2, b'x', b'y', 0xc0, 0xc3, 0xcb, 0x3f,
             0xe0, 0, 0, 0, 0, 0, 0,
         ];
         assert_eq!(bytes, expected);

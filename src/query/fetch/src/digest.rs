@@ -154,15 +154,11 @@ impl Challenge {
 
     fn hash(&self, bytes: &[u8]) -> String {
         match self.algorithm {
-            Algorithm::Md5 => hexadecimal(&Md5::digest(bytes)),
-            Algorithm::Sha256 => hexadecimal(&Sha256::digest(bytes)),
-            Algorithm::Sha512Of256 => hexadecimal(&Sha512_256::digest(bytes)),
+            Algorithm::Md5 => hex::encode(Md5::digest(bytes)),
+            Algorithm::Sha256 => hex::encode(Sha256::digest(bytes)),
+            Algorithm::Sha512Of256 => hex::encode(Sha512_256::digest(bytes)),
         }
     }
-}
-
-fn hexadecimal(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 fn quote(text: &str) -> String {

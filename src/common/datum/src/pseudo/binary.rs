@@ -1,7 +1,8 @@
 //! Binary data as base64.
 
 use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use base64::alphabet;
+use base64::engine::general_purpose::{GeneralPurpose, NO_PAD, STANDARD};
 use bytes::Bytes;
 
 use super::REQL_TYPE;
@@ -55,50 +56,24 @@ pub fn decode_base64(text: &str) -> Result<Vec<u8>, BinaryError> {
     if let Ok(bytes) = STANDARD.decode(text) {
         return Ok(bytes);
     }
-    decode_lenient(text)
-}
 
-fn decode_lenient(text: &str) -> Result<Vec<u8>, BinaryError> {
-    let mut out = Vec::with_capacity(text.len() / 4 * 3 + 3);
-    let (mut group, mut filled, mut padded) = (0u32, 0u32, false);
-    for character in text.chars() {
-        if matches!(character, '\r' | '\n' | ' ' | '\t') {
-            continue;
-        }
-        if character == '=' {
-            padded = true;
-            continue;
-        }
-        if padded {
-            return Err(BinaryError::AfterPadding);
-        }
-        group = group << 6 | sextet(character)?;
-        filled += 1;
-        if filled == 4 {
-            out.extend_from_slice(&group.to_be_bytes()[1..]);
-            (group, filled) = (0, 0);
-        }
-    }
-    match filled {
-        0 => {}
-        1 => return Err(BinaryError::Length),
-        _ => {
-            let bytes = (group << (6 * (4 - filled))).to_be_bytes();
-            out.extend_from_slice(&bytes[1..filled as usize]);
-        }
-    }
-    Ok(out)
-}
+    // RethinkDB ignores white space, the length of the padding, and the unused bits of the last digit.
+    const UNPADDED: GeneralPurpose =
+        GeneralPurpose::new(&alphabet::STANDARD, NO_PAD.with_decode_allow_trailing_bits(true));
+    let text: String = text.split(['\r', '\n', ' ', '\t']).collect();
+    let (digits, padding) = text.split_once('=').unwrap_or((&text, ""));
+    let decoded = UNPADDED.decode(digits);
 
-fn sextet(character: char) -> Result<u32, BinaryError> {
-    Ok(match character {
-        'A'..='Z' => character as u32 - 'A' as u32,
-        'a'..='z' => character as u32 - 'a' as u32 + 26,
-        '0'..='9' => character as u32 - '0' as u32 + 52,
-        '+' => 62,
-        '/' => 63,
-        _ => return Err(BinaryError::Character(character)),
-    })
+    // It reports the first mistake in the text.
+    if decoded.is_err()
+        && let Some(character) = digits.chars().find(|digit| !alphabet::STANDARD.as_str().contains(*digit))
+    {
+        return Err(BinaryError::Character(character));
+    }
+    if padding.contains(|character| character != '=') {
+        return Err(BinaryError::AfterPadding);
+    }
+    decoded.map_err(|_| BinaryError::Length)
 }
 
 /// Converts the object form to binary data.
@@ -142,6 +117,9 @@ mod tests {
         assert_eq!(decode_base64("Zm9vYg").unwrap(), b"foob");
         assert_eq!(decode_base64(" Zm 9v\nYg = =").unwrap(), b"foob");
         assert_eq!(decode_base64("Zg=g"), Err(BinaryError::AfterPadding));
+        assert_eq!(decode_base64("Zm9vYh===").unwrap(), b"foob");
+        assert_eq!(decode_base64("aéc!=x"), Err(BinaryError::Character('é')));
+        assert_eq!(decode_base64("Z=g"), Err(BinaryError::AfterPadding));
         assert_eq!(decode_base64("Z"), Err(BinaryError::Length));
         assert_eq!(decode_base64("ab!c"), Err(BinaryError::Character('!')));
     }

@@ -1,7 +1,9 @@
 //! The `long double` of x86, in which Redis computes `INCRBYFLOAT`. With doubles, 0.1 + 0.2 would not print as 0.3.
 
+use num_bigint::BigUint;
+
 use super::literal::Literal;
-use super::natural::{Natural, Unrounded, shift_to_nearest};
+use super::rounding::{Unrounded, shift_to_nearest};
 
 const PRECISION: u32 = 64;
 /// The exponents of the lowest bit of the smallest number, and of the largest.
@@ -65,9 +67,7 @@ impl Extended {
     /// A finite number, without an exponent and without zeros at the end of its fraction.
     pub(crate) fn print(self) -> String {
         let magnitude = if self.exponent >= 0 {
-            let mut whole = Natural::of(self.mantissa);
-            whole.shift_left(self.exponent.unsigned_abs());
-            whole.into_decimal()
+            (BigUint::from(self.mantissa) << self.exponent).to_string()
         } else {
             let unit = 10u128.pow(PLACES);
             let scaled = shift_to_nearest(u128::from(self.mantissa) * unit, self.exponent.unsigned_abs());

@@ -1,6 +1,8 @@
 //! The syntax of floating-point numbers in C, except for NaN, which Redis refuses everywhere.
 
-use super::natural::{Natural, Unrounded};
+use num_bigint::BigUint;
+
+use super::rounding::Unrounded;
 
 /// Length in bytes from which a number is not converted digit by digit, which takes quadratic time. It is Redis's limit.
 pub(super) const EXACT_TEXT_BYTES_MAX: usize = 5 * 1024;
@@ -39,8 +41,8 @@ impl<'a> Literal<'a> {
         (!whole.is_empty() || !fraction.is_empty()).then_some(literal)
     }
 
-    fn digits(&self) -> impl Iterator<Item = u64> + '_ {
-        let value = |digit: &u8| char::from(*digit).to_digit(self.radix).map(u64::from);
+    fn digits(&self) -> impl Iterator<Item = u8> + '_ {
+        let value = |digit: &u8| char::from(*digit).to_digit(self.radix).map(|value| value as u8);
         self.whole.iter().chain(self.fraction).filter_map(value)
     }
 
@@ -57,12 +59,11 @@ impl<'a> Literal<'a> {
         if self.text.len() >= EXACT_TEXT_BYTES_MAX {
             return None;
         }
-        let mut digits = Natural::default();
-        self.digits().for_each(|digit| digits.multiply_add(self.radix.into(), digit));
+        let digits = BigUint::from_radix_be(&self.digits().collect::<Vec<_>>(), self.radix)?;
         let places = self.fraction.len() as i32;
         Some(match self.radix {
-            16 => digits.times_two_to(self.exponent - 4 * places),
-            _ => digits.times_ten_to(self.exponent.clamp(-EXPONENT_MAX, EXPONENT_MAX) - places),
+            16 => Unrounded::times_two_to(&digits, self.exponent - 4 * places),
+            _ => Unrounded::times_ten_to(digits, self.exponent.clamp(-EXPONENT_MAX, EXPONENT_MAX) - places),
         })
     }
 

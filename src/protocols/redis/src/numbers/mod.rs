@@ -2,7 +2,7 @@
 
 mod extended;
 mod literal;
-mod natural;
+mod rounding;
 mod shortest;
 
 pub(crate) use extended::Extended;

@@ -5,7 +5,7 @@
 
 use std::sync::LazyLock;
 
-use super::natural::Natural;
+use super::rounding::Unrounded;
 use super::{integer_text, write_integer};
 
 /// The decimal exponents of the scales: the first one, the distance between them, and their number.
@@ -19,7 +19,7 @@ const FRACTION_BITS_MAX: i32 = 60;
 /// Powers of ten, as a mantissa of 64 bits and a binary exponent.
 static SCALES: LazyLock<Vec<(u64, i32)>> = LazyLock::new(|| {
     let scale = |position| {
-        let power = Natural::of(1).times_ten_to(SCALE_FIRST + SCALE_STEP * position);
+        let power = Unrounded::times_ten_to(1u8.into(), SCALE_FIRST + SCALE_STEP * position);
         let (mantissa, exponent) = power.round(64, i32::MIN / 2);
         (mantissa << mantissa.leading_zeros(), exponent - mantissa.leading_zeros() as i32)
     };

@@ -24,20 +24,14 @@ impl Digest {
     /// Reads 40 hexadecimal digits in either case.
     pub(super) fn parse(text: &[u8]) -> Option<Self> {
         let mut digest = Self::default();
-        if text.len() != 2 * digest.0.len() {
-            return None;
-        }
-        for (position, &digit) in text.iter().enumerate() {
-            let byte = &mut digest.0[position / 2];
-            *byte = *byte << 4 | char::from(digit).to_digit(16)? as u8;
-        }
+        hex::decode_to_slice(text, &mut digest.0).ok()?;
         Some(digest)
     }
 }
 
 impl fmt::Display for Digest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+        f.write_str(&hex::encode(self.0))
     }
 }
 

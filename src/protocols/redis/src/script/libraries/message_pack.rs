@@ -1,6 +1,9 @@
 //! The library `cmsgpack`. Like that of Redis, it knows neither binary data nor extensions.
 
+use std::fmt::Display;
+
 use mlua::{Lua, LuaString, MultiValue, Result, Table, Value};
+use rmp::{Marker, decode, encode};
 
 use super::{Arguments, DEPTH_MAX, RESULTS_MAX, define, number_of, to_integer};
 use crate::script::budget::{self, Output};
@@ -8,23 +11,8 @@ use crate::script::errors::fail;
 
 /// Tables below this depth are packed as nil, as in Redis.
 const PACKED_DEPTH_MAX: usize = 16;
-const NIL: u8 = 0xC0;
-const FALSE: u8 = 0xC2;
-const TRUE: u8 = 0xC3;
-const FLOAT: u8 = 0xCA;
-const DOUBLE: u8 = 0xCB;
-/// The first of the markers whose number has 1, 2, 4 and 8 bytes.
-const UNSIGNED: u8 = 0xCC;
-const SIGNED: u8 = 0xD0;
-/// The first of the markers whose length has 1, 2 and 4 bytes.
-const STRING: u8 = 0xD9;
-/// The first of the markers whose length has 2 and 4 bytes.
-const ARRAY: u8 = 0xDC;
-const MAP: u8 = 0xDE;
-/// The markers that contain the length.
-const SHORT_MAP: u8 = 0x80;
-const SHORT_ARRAY: u8 = 0x90;
-const SHORT_STRING: u8 = 0xA0;
+/// A marker, and the longest number that follows one.
+const HEADER_BYTES_MAX: usize = 9;
 
 pub(super) fn install(lua: &Lua, library: &Table) -> Result<()> {
     define(lua, library, "pack", pack)?;
@@ -46,22 +34,21 @@ fn pack(arguments: &Arguments<'_>) -> Result<LuaString> {
 
 fn pack_value(value: &Value, depth: usize, output: &mut Output) -> Result<()> {
     match (value, number_of(value)) {
-        (_, Some(number)) if to_integer(number) as f64 == number => pack_integer(number as i64, output),
-        (_, Some(number)) if f64::from(number as f32) == number => {
-            pack_marked(FLOAT, (number as f32).to_bits().into(), 4, output)
+        (_, Some(number)) if to_integer(number) as f64 == number => {
+            push(output, |out| encode::write_sint(out, number as i64))
         }
-        (_, Some(number)) => pack_marked(DOUBLE, number.to_bits(), 8, output),
-        (Value::Boolean(flag), _) => output.push(&[if *flag { TRUE } else { FALSE }]),
+        (_, Some(number)) if f64::from(number as f32) == number => {
+            push(output, |out| encode::write_f32(out, number as f32))
+        }
+        (_, Some(number)) => push(output, |out| encode::write_f64(out, number)),
+        (Value::Boolean(flag), _) => push(output, |out| encode::write_bool(out, *flag)),
         (Value::String(text), _) => {
             let text = text.as_bytes();
-            match text.len() {
-                length @ 0..32 => output.push(&[SHORT_STRING | length as u8])?,
-                length => pack_unsigned(STRING, 1, length as u64, output)?,
-            }
+            push(output, |out| encode::write_str_len(out, text.len() as u32))?;
             output.push(&text)
         }
         (Value::Table(table), _) if depth < PACKED_DEPTH_MAX => pack_table(table, depth + 1, output),
-        _ => output.push(&[NIL]),
+        _ => push(output, |out| encode::write_nil(out)),
     }
 }
 
@@ -74,42 +61,27 @@ fn pack_table(table: &Table, depth: usize, output: &mut Output) -> Result<()> {
         last_index = last_index.max(key.as_integer().filter(|index| *index > 0).unwrap_or(i64::MAX));
         budget::spend(1)
     })?;
-    let is_array = last_index == count;
-    match count {
-        0..16 => output.push(&[if is_array { SHORT_ARRAY } else { SHORT_MAP } | count as u8])?,
-        _ => pack_unsigned(if is_array { ARRAY } else { MAP }, 2, count as u64, output)?,
-    }
-    if is_array {
+    if last_index == count {
+        push(output, |out| encode::write_array_len(out, count as u32))?;
         return (1..=count).try_for_each(|index| pack_value(&table.raw_get(index)?, depth, output));
     }
+    push(output, |out| encode::write_map_len(out, count as u32))?;
     table.for_each(|key: Value, value: Value| {
         pack_value(&key, depth, output)?;
         pack_value(&value, depth, output)
     })
 }
 
-fn pack_integer(number: i64, output: &mut Output) -> Result<()> {
-    match number {
-        -32..128 => output.push(&[number as u8]),
-        128.. => pack_unsigned(UNSIGNED, 1, number as u64, output),
-        _ => {
-            let doublings = (0..3).take_while(|doublings| number < -1 << ((8 << doublings) - 1)).count();
-            pack_marked(SIGNED + doublings as u8, number as u64, 1 << doublings, output)
-        }
-    }
-}
-
-/// Uses the first marker of a series whose width suffices.
-fn pack_unsigned(mut marker: u8, mut width: usize, number: u64, output: &mut Output) -> Result<()> {
-    while width < 8 && number >> (8 * width) != 0 {
-        (marker, width) = (marker + 1, 2 * width);
-    }
-    pack_marked(marker, number, width, output)
-}
-
-fn pack_marked(marker: u8, bits: u64, width: usize, output: &mut Output) -> Result<()> {
-    output.push(&[marker])?;
-    output.push(&bits.to_be_bytes()[8 - width..])
+/// Appends what an encoder writes, within the budget of the script.
+fn push<T, E: Display>(
+    output: &mut Output,
+    encoder: impl FnOnce(&mut &mut [u8]) -> std::result::Result<T, E>,
+) -> Result<()> {
+    let mut header = [0; HEADER_BYTES_MAX];
+    let mut free = &mut header[..];
+    encoder(&mut free).map_err(mlua::Error::runtime)?;
+    let length = HEADER_BYTES_MAX - free.len();
+    output.push(&header[..length])
 }
 
 /// With a limit or an offset, the first result is the next offset, or -1 at the end.
@@ -147,45 +119,47 @@ struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     fn value(&mut self, depth: usize) -> Result<Value> {
-        let marker = self.unsigned(1)? as u8;
-        let length = match marker {
-            SHORT_MAP..SHORT_STRING => u64::from(marker & 0x0F),
-            SHORT_STRING..NIL => u64::from(marker & 0x1F),
-            STRING..ARRAY => self.unsigned(1 << (marker - STRING))?,
-            ARRAY..=0xDF => self.unsigned(2 << (marker & 1))?,
-            _ => return self.scalar(marker),
-        };
+        let marker = self.rest.first().copied().map(Marker::from_u8).ok_or_else(|| self.cut_off())?;
         match marker {
-            SHORT_STRING..ARRAY => self.lua.create_string(self.take(length as usize)?).map(Value::String),
-            _ => self.table(length, matches!(marker, SHORT_MAP..SHORT_ARRAY | MAP..), depth + 1),
+            Marker::Null => self.read(decode::read_nil).map(|()| Value::Nil),
+            Marker::False | Marker::True => self.read(decode::read_bool).map(Value::Boolean),
+            Marker::FixStr(_) | Marker::Str8 | Marker::Str16 | Marker::Str32 => {
+                let length = self.read(decode::read_str_len)? as usize;
+                let text = self.rest.split_off(..length).ok_or_else(|| self.cut_off())?;
+                budget::spend_bytes(length)?;
+                self.lua.create_string(text).map(Value::String)
+            }
+            Marker::FixArray(_) | Marker::Array16 | Marker::Array32 => {
+                let length = self.read(decode::read_array_len)?;
+                self.table(length, false, depth + 1)
+            }
+            Marker::FixMap(_) | Marker::Map16 | Marker::Map32 => {
+                let length = self.read(decode::read_map_len)?;
+                self.table(length, true, depth + 1)
+            }
+            _ => self.number(marker).map(Value::Number),
         }
     }
 
-    fn scalar(&mut self, marker: u8) -> Result<Value> {
-        let number = match marker {
-            NIL => return Ok(Value::Nil),
-            FALSE | TRUE => return Ok(Value::Boolean(marker == TRUE)),
-            0..0x80 | 0xE0.. => f64::from(marker as i8),
-            FLOAT => f32::from_bits(self.unsigned(4)? as u32).into(),
-            DOUBLE => f64::from_bits(self.unsigned(8)?),
-            UNSIGNED..SIGNED => self.unsigned(1 << (marker - UNSIGNED))? as i64 as f64,
-            SIGNED..=0xD3 => {
-                let width = 1 << (marker - SIGNED);
-                let unused_bits = 64 - 8 * width;
-                ((self.unsigned(width)? << unused_bits) as i64 >> unused_bits) as f64
-            }
-            _ => return Err(fail(self.lua, "Bad data format in input.")),
-        };
-        Ok(Value::Number(number))
+    fn number(&mut self, marker: Marker) -> Result<f64> {
+        match marker {
+            Marker::F32 => self.read(decode::read_f32).map(f64::from),
+            Marker::F64 => self.read(decode::read_f64),
+            // Redis reads these bits as a signed number.
+            Marker::U64 => self.read(decode::read_u64).map(|bits| bits as i64 as f64),
+            Marker::FixPos(_) | Marker::U8 | Marker::U16 | Marker::U32 => self.read(decode::read_int),
+            Marker::FixNeg(_) | Marker::I8 | Marker::I16 | Marker::I32 | Marker::I64 => self.read(decode::read_int),
+            _ => Err(fail(self.lua, "Bad data format in input.")),
+        }
     }
 
-    fn table(&mut self, length: u64, is_map: bool, depth: usize) -> Result<Value> {
+    fn table(&mut self, length: u32, is_map: bool, depth: usize) -> Result<Value> {
         if depth > DEPTH_MAX {
             return Err(fail(self.lua, "Too many nested data structures in input."));
         }
         let table = self.lua.create_table()?;
         for index in 1..=length {
-            let key = if is_map { self.value(depth)? } else { Value::Number(index as f64) };
+            let key = if is_map { self.value(depth)? } else { Value::Number(index.into()) };
             let value = self.value(depth)?;
             if key.is_nil() || key.as_number().is_some_and(f64::is_nan) {
                 return Err(fail(
@@ -198,12 +172,13 @@ impl<'a> Reader<'a> {
         Ok(Value::Table(table))
     }
 
-    fn unsigned(&mut self, width: usize) -> Result<u64> {
-        Ok(self.take(width)?.iter().fold(0, |number, &byte| number << 8 | u64::from(byte)))
+    /// Calls the decoder for the next marker, which can only fail at the end of the input.
+    fn read<T, E>(&mut self, decoder: impl FnOnce(&mut &'a [u8]) -> std::result::Result<T, E>) -> Result<T> {
+        let value = decoder(&mut self.rest).map_err(|_| self.cut_off())?;
+        budget::spend_bytes(HEADER_BYTES_MAX).map(|()| value)
     }
 
-    fn take(&mut self, length: usize) -> Result<&'a [u8]> {
-        let taken = self.rest.split_off(..length).ok_or_else(|| fail(self.lua, "Missing bytes in input."))?;
-        budget::spend_bytes(length).map(|()| taken)
+    fn cut_off(&self) -> mlua::Error {
+        fail(self.lua, "Missing bytes in input.")
     }
 }
