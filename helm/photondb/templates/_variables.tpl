@@ -76,9 +76,7 @@
 {{- end }}
 {{- with $ports.resp }}
 - {name: PHOTONDB_RESP_PORT, value: "{{ . }}"}
-{{- if $.Values.resp.spread }}
-- {name: PHOTONDB_RESP_SPREAD, value: "true"}
-{{- end }}
+- {name: PHOTONDB_RESP_SPREAD, value: "{{ $.Values.resp.spread }}"}
 {{- end }}
 {{- with $ports.fluxion }}
 - {name: PHOTONDB_FLUXION_PORT, value: "{{ . }}"}

@@ -27,7 +27,7 @@ const COMMANDS: [&str; 6] = [
 
 /// The large collections have as many members as the plan has documents.
 pub(super) fn compare_sizes(plan: &Plan) -> Result<(), LoadError> {
-    let (server, _folder) = start(&[OPEN_RESP, "--resp-spread"])?;
+    let (server, _folder) = start(&[OPEN_RESP])?;
     let port = announced_port(&server, "Redis")?;
     let target = Target { ports: vec![port], processes: Processes::new(vec![server.process_id()]) };
     let mut client = Client::connect(port)?;

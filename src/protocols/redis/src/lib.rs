@@ -56,7 +56,7 @@ pub fn register(process: &ProcessState) {
     process.accept_internal_sessions(DATABASE);
     process.leader_calls.register(ANNOUNCEMENTS, Arc::<Hub>::clone(&hub));
     let limits = Arc::clone(&process.protocol_limits);
-    let shared = Shared { hub, limits, conditions: Arc::clone(&process.conditions), ..Shared::default() };
+    let shared = Shared { hub, limits, ..Shared::default() };
     let commands = Arc::new(Commands(shared));
     process.procedures.register(IMPORT, Arc::new(Import(Arc::clone(&commands))));
     process.procedures.register(RESP, commands);

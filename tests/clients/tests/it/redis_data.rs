@@ -34,7 +34,7 @@ const READS: [&str; 19] = [
 ];
 
 fn start(folder: &Path) -> (Server, RespClient) {
-    let arguments = ["--resp-port=0", "--resp-spread"].map(str::to_owned).into();
+    let arguments = vec!["--resp-port=0".to_owned()];
     let server = Server::start_with(folder, &ServerOptions { arguments, ..ServerOptions::default() })
         .expect("it starts");
     let client = RespClient::connect(server.resp_port().expect("a port")).expect("a connection");

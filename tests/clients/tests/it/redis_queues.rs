@@ -9,7 +9,7 @@ use photondb_test_support::{Cluster, JavascriptClient, PythonClient, Script, Ser
 
 /// Longer than the scripts' own limit, at which they end their workers.
 const TIMEOUT: Duration = Duration::from_secs(600);
-const ARGUMENTS: [&str; 3] = ["--resp-port", "0", "--resp-spread"];
+const ARGUMENTS: [&str; 2] = ["--resp-port", "0"];
 const PYTHON_FOLDER: &str = "redis-queues-py-8.2.1-5.7.0-3.1.0-2.2.1-5.2.20-4.3.2-4.3.0";
 const PYTHON_PACKAGES: [&str; 8] = [
     "redis==8.2.1",

@@ -1,7 +1,5 @@
 //! The primary keys under which keys are stored.
 
-use std::fmt::Write;
-
 use bytes::Bytes;
 use photondb_datum::key::LONG_KEY_BYTES_MAX;
 use photondb_datum::{Datum, DatumRef, Text};
@@ -55,10 +53,7 @@ pub(crate) fn id_of(key: &Bytes) -> Datum {
     if length == key.len() {
         return id;
     }
-    let mut hash = String::with_capacity(HASH_CHARACTERS);
-    for byte in Sha256::digest(key) {
-        write!(hash, "{byte:02x}").unwrap_or_default();
-    }
+    let hash = hex::encode(Sha256::digest(key));
     match id.as_str() {
         Some(text) => {
             let end = (0..=length).rfind(|end| text.is_char_boundary(*end)).unwrap_or(0);

@@ -16,10 +16,10 @@ pub(crate) const REDIS_STRING_BYTES_MAX: usize = 512 << 20;
 pub(crate) const PACKED_BYTES_MAX: usize = 1 << 20;
 /// Maximum number of its elements, as in every array of a document.
 pub(crate) const PACKED_ELEMENTS_MAX: usize = 100_000;
-/// Maximum size of these elements with `--resp-spread`, in bytes.
+/// Size of these elements in bytes up to which only their number makes a collection spread.
 pub(crate) const SMALL_PACKED_BYTES_MAX: usize = 16 << 10;
-/// Number of packed elements from which a server recommends that flag.
-pub(crate) const SPREAD_HINT_ELEMENTS_MIN: usize = 1000;
+/// A higher `--resp-spread` raises that size to so many bytes for each member that it allows.
+pub(crate) const PACKED_MEMBER_BYTES: usize = 128;
 /// Number of removed elements from which a spread collection may be rebuilt from the others.
 pub(crate) const REBUILD_ROWS_MIN: usize = 1000;
 /// Maximum number of rows that one step of the sweeper deletes.

@@ -21,7 +21,6 @@ mod stream;
 mod walk;
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 use parking_lot::RwLock;
@@ -29,7 +28,7 @@ use photondb_datum::key::PRIMARY_KEY_BYTES_MAX;
 use photondb_datum::{Datum, ObjectBuilder, Text};
 use photondb_reql::ErrorKind;
 use photondb_server::procedures::{DocumentTable, Documents, Durability, Permission, TableSetup};
-use photondb_server::{Conditions, ProtocolLimits};
+use photondb_server::ProtocolLimits;
 use sha2::{Digest, Sha256};
 
 pub(crate) use collection::{Collection, Elements};
@@ -63,9 +62,6 @@ pub(crate) struct Shared {
     pub(crate) scripts: crate::script::Cache,
     pub(crate) hub: Arc<Hub>,
     pub(crate) limits: Arc<RwLock<ProtocolLimits>>,
-    pub(crate) conditions: Arc<Conditions>,
-    /// Whether an issue has recommended `--resp-spread`.
-    pub(crate) has_hinted: AtomicBool,
 }
 
 /// A bucket during one call.

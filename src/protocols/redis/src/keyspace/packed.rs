@@ -7,6 +7,7 @@ use bytes::Bytes;
 use hashbrown::{DefaultHashBuilder, HashSet, HashTable};
 use photondb_datum::packed::Writer;
 use photondb_datum::{ArrayRef, Datum, DatumRef};
+use photondb_server::ProtocolLimits;
 
 use super::Keyspace;
 use super::entry::{Entry, Kind, Slot, VALUE};
@@ -41,6 +42,11 @@ pub(crate) trait Payload: Clone {
     /// Puts elements into the order that Redis has for them, if it has one.
     fn arrange(_elements: &mut [(Bytes, Self)]) {}
 
+    /// The number of these elements that counts towards the threshold for spreading.
+    fn counted(elements: &[(Bytes, Self)]) -> usize {
+        elements.len()
+    }
+
     /// Its length in a reply, if that varies much.
     fn bytes(&self) -> usize {
         0
@@ -59,11 +65,15 @@ impl Payload for () {
     }
 
     fn arrange(elements: &mut [(Bytes, Self)]) {
-        if elements.len() <= SORTED_INTEGERS_MAX
-            && elements.iter().all(|(member, ())| parse_integer(member).is_some())
-        {
+        if are_sorted_integers(elements) {
             elements.sort_by_key(|(member, ())| parse_integer(member));
         }
+    }
+
+    fn counted(elements: &[(Bytes, Self)]) -> usize {
+        // Rows are not in numerical order, so the default threshold must leave all such sets packed.
+        const INTEGERS_PER_MEMBER: usize = SORTED_INTEGERS_MAX / ProtocolLimits::RESP_SPREAD_MEMBERS_DEFAULT;
+        if are_sorted_integers(elements) { elements.len().div_ceil(INTEGERS_PER_MEMBER) } else { elements.len() }
     }
 
     fn read(_: &Entry, _: DatumRef<'_>) -> Result<Self, Reply> {
@@ -73,6 +83,10 @@ impl Payload for () {
     fn write(&self, member: &[u8], writer: &mut Writer) {
         write_bytes(member, writer);
     }
+}
+
+fn are_sorted_integers(elements: &[(Bytes, ())]) -> bool {
+    elements.len() <= SORTED_INTEGERS_MAX && elements.iter().all(|(member, ())| parse_integer(member).is_some())
 }
 
 impl Payload for Bytes {
@@ -301,7 +315,7 @@ impl Slot {
         keyspace: &mut Keyspace<'_>,
         elements: &[Bytes],
     ) -> Result<Option<Datum>, Reply> {
-        self.pack(keyspace, elements, Bytes::len, |element, writer| write_bytes(element, writer))
+        self.pack(keyspace, elements, elements.len(), Bytes::len, |element, writer| write_bytes(element, writer))
     }
 
     pub(super) fn pack_members<P: Payload>(
@@ -310,13 +324,14 @@ impl Slot {
         elements: &[(Bytes, P)],
     ) -> Result<Option<Datum>, Reply> {
         let bytes = |(member, payload): &(Bytes, P)| member.len() + payload.bytes();
-        self.pack(keyspace, elements, bytes, |(member, payload), writer| payload.write(member, writer))
+        self.pack(keyspace, elements, P::counted(elements), bytes, |(member, payload), writer| payload.write(member, writer))
     }
 
     fn pack<E>(
         &self,
         keyspace: &mut Keyspace<'_>,
         elements: &[E],
+        counted: usize,
         bytes: impl Fn(&E) -> usize,
         write: impl Fn(&E, &mut Writer),
     ) -> Result<Option<Datum>, Reply> {
@@ -324,7 +339,7 @@ impl Slot {
         let old_bytes = self.entry.as_ref().map_or(0, |entry| entry.value().packed_bytes());
         let bytes_max = old_bytes.max(PACKED_BYTES_MAX);
         let bytes_min = elements.iter().map(bytes).sum();
-        if bytes_min > bytes_max || !keyspace.may_pack(elements.len(), bytes_min)? {
+        if bytes_min > bytes_max || !keyspace.may_pack(counted, bytes_min)? {
             return Ok(None);
         }
         spend(elements.len())?;

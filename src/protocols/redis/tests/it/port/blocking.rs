@@ -92,21 +92,6 @@ fn waiters_are_served_before_the_writer_can_take_their_elements_back() {
 }
 
 #[test]
-fn a_long_queue_in_one_document_raises_an_issue() {
-    const ISSUES: &str =
-        "r.db('rethinkdb').table('current_issues').filter({type: 'large_redis_collection'})('description')";
-    let fixture = Fixture::start();
-    let mut client = fixture.connect();
-    client.check(&[("RPUSH jobs a", ":1")]);
-    assert_eq!(fixture.reql(ISSUES), "[]");
-
-    for _ in 0..20 {
-        client.ask(&format!("RPUSH jobs{}", " job".repeat(1000)));
-    }
-    assert!(fixture.reql(ISSUES).contains("--resp-spread"));
-}
-
-#[test]
 fn a_client_that_has_left_or_lost_its_rights_takes_nothing() {
     let fixture = Fixture::start();
     drop(blocked(&fixture, ["BLPOP l 0"]));
@@ -165,7 +150,7 @@ fn all_readers_and_one_consumer_of_each_group_get_a_new_entry() {
 fn eight_workers_take_each_job_once() {
     const JOBS: usize = 800;
     let fixture = Fixture::start();
-    fixture.spread_above(Some(4));
+    fixture.spread_above(4);
     let workers = ["0", "0", "0", "0", "0", "0.001", "0.001", "0.002"].map(|timeout| {
         let mut client = fixture.connect();
         thread::spawn(move || {

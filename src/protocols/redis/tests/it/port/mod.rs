@@ -94,7 +94,7 @@ impl Fixture {
         self.admin.context().process.protocol_limits.write().script_duration_max = duration_max;
     }
 
-    fn spread_above(&self, members: Option<usize>) {
+    fn spread_above(&self, members: usize) {
         self.admin.context().process.protocol_limits.write().resp_spread_members = members;
     }
 

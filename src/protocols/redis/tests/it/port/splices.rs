@@ -15,6 +15,7 @@ fn value_of(fixture: &Fixture, key: &str) -> String {
 #[test]
 fn one_member_changes_a_long_collection_as_several_do() {
     let fixture = Fixture::start();
+    fixture.spread_above(1000);
     let mut client = fixture.connect();
     let random = SeededRandom::new(1);
     let scores = ["-inf", "-1.5", "-0", "0", "2", "2", "1e300", "inf"];

@@ -11,7 +11,7 @@ const TABLE: &str = "r.db('keys').table('default')";
 
 fn spreading() -> (Fixture, RespClient) {
     let fixture = Fixture::start();
-    fixture.spread_above(Some(0));
+    fixture.spread_above(0);
     let client = fixture.connect();
     (fixture, client)
 }
@@ -31,8 +31,42 @@ fn strings(reply: &str) -> Vec<String> {
 }
 
 #[test]
-fn by_default_reql_sees_the_value_up_to_one_mebibyte() {
+fn by_default_a_collection_is_spread_above_128_members_or_16_kibibytes() {
     let fixture = Fixture::start();
+    let mut client = fixture.connect();
+    let is_packed = |key: &str| fixture.reql(&format!("{TABLE}.get('{key}').hasFields('value')")) == "true";
+
+    for (command, times, one_more) in [("RPUSH l", 1, "x"), ("SADD s", 1, "x"), ("HSET h", 2, "x y"), ("ZADD z", 2, "1 x")] {
+        let key = &command[command.len() - 1..];
+        fill(&mut client, command, 128, times);
+        assert!(is_packed(key), "{command}");
+        client.ask(&format!("{command} {one_more}"));
+        assert!(!is_packed(key), "{command}");
+    }
+
+    assert_eq!(client.call(&["RPUSH", "long", &"x".repeat(16_000)]), ":1");
+    assert!(is_packed("long"));
+    assert_eq!(client.call(&["RPUSH", "long", &"x".repeat(1000)]), ":2");
+    assert!(!is_packed("long"));
+}
+
+#[test]
+fn a_set_of_up_to_512_integers_keeps_its_order() {
+    let fixture = Fixture::start();
+    let mut client = fixture.connect();
+    fill(&mut client, "SADD s", 511, 1);
+    client.check(&[("SADD s -1", ":1")]);
+    let ascending: Vec<_> = (-1..511).map(|number| number.to_string()).collect();
+    assert_eq!(strings(&client.ask("SMEMBERS s")), ascending);
+
+    client.check(&[("SADD s 511", ":1")]);
+    assert_eq!(fixture.reql(&format!("{TABLE}.get('s')('$spread')('count')")), "513");
+}
+
+#[test]
+fn with_the_highest_threshold_reql_sees_the_value_up_to_one_mebibyte() {
+    let fixture = Fixture::start();
+    fixture.spread_above(100_000);
     let mut client = fixture.connect();
     let large = "x".repeat(600_000);
     fill(&mut client, "RPUSH l", 2000, 1);

@@ -11,7 +11,7 @@ use super::Fixture;
 const SEED_VARIABLE: &str = "PHOTONDB_REDIS_SEED";
 const COMMANDS_PER_ROUND: usize = 600;
 /// The rounds take turns with these numbers of members, above which collections are spread.
-const THRESHOLDS: [Option<usize>; 4] = [None, Some(0), Some(4), Some(128)];
+const THRESHOLDS: [usize; 4] = [100_000, 0, 4, 128];
 
 /// In their compact form, hashes keep the order of their fields, and cursors have one page. `hz` makes timeouts quick.
 const REDIS_OPTIONS: [&str; 4] = [
@@ -144,7 +144,7 @@ fn compare(version: &str) {
         let threshold = THRESHOLDS[seed as usize % THRESHOLDS.len()];
         fixture.spread_above(threshold);
         let [here, there] =
-            [&mut ours, &mut theirs].map(|client| replies(client, &requests, threshold.is_some()));
+            [&mut ours, &mut theirs].map(|client| replies(client, &requests, threshold < 100_000));
         let both = here.into_iter().zip(there);
         // Later differences of a round may only follow from its first.
         if let Some((request, (ours, theirs))) =
