@@ -14,7 +14,8 @@
   import { toasts } from "../lib/toasts.svelte";
   import { isDocument } from "../lib/values";
   import { editing } from "../table/editing.svelte";
-  import { DETECTED, parametersOf, tableNameOf, withAdvice, type Advice, type FileMessage, type Preview } from "./file";
+  import EncodingChoice from "./EncodingChoice.svelte";
+  import { DETECTED, parametersOf, tableNameOf, withAdvice, withOption, type Advice, type FileMessage, type Preview } from "./file";
   import FileNotice from "./FileNotice.svelte";
   import ReadingOptions from "./ReadingOptions.svelte";
 
@@ -78,6 +79,7 @@
   const described = $derived(preview?.columns ?? []);
   const columns = $derived(described.length > 0 ? described.map(({ name }) => name) : rankColumns(rows, primaryKey));
   const databases = $derived(catalog.databases.filter((name) => session.may("config", { database: name })));
+  const needsEncoding = $derived(failure?.advice.some(({ settings }) => settings.some(({ parameter, value }) => parameter === "encoding" && value === undefined)) ?? false);
   let abort = new AbortController();
 
   function address(parameters: Record<string, string>): string {
@@ -101,7 +103,7 @@
     const isFirstLook = preview === null && failure === null;
     isLooking = true;
     try {
-      const path = address({ preview: "true", partial: String(isPartial) });
+      const path = address({ preview: "true", partial: String(isPartial), new_table: String(isNew) });
       preview = await upload<Preview>(path, ANY_FILE, isPartial ? file.slice(0, HEAD_BYTES) : file, () => {}, signal);
       failure = null;
     } catch (error) {
@@ -128,17 +130,24 @@
     void start();
   }
 
+  async function createTable(): Promise<void> {
+    const needed = preview?.needed_columns ?? [];
+    const options: Document = { primaryKey };
+    // Documents do not keep the order of their fields.
+    if (described.length > 0) options["data"] = { column_order: columns };
+    if (needed.length > 0) options["columns"] = needed;
+    await run(reql`r.db(${database}).tableCreate(${table}, ${options})`);
+    // By default, SQL would only show the declared columns.
+    if (needed.length > 0) await run(reql`r.db(${database}).table(${table}).config().update({sql: {infers_columns: true}})`);
+    await catalog.load();
+  }
+
   async function start(): Promise<void> {
     failure = null;
     sent = 0;
     abort = new AbortController();
     try {
-      if (isNew) {
-        // Documents do not keep the order of their fields.
-        const options = described.length > 0 ? { primaryKey, data: { column_order: columns } } : { primaryKey };
-        await run(reql`r.db(${database}).tableCreate(${table}, ${options as Document})`);
-        await catalog.load();
-      }
+      if (isNew) await createTable();
       const done = await upload<Summary>(address({ conflict }), ANY_FILE, file, (part) => (sent = part), abort.signal);
       summary = done;
       editing.refresh();
@@ -196,6 +205,9 @@
       </label>
     {/if}
     {#if failure}<FileNotice message={failure} isError onfollow={follow} />{/if}
+    {#if !summary && sent === null && (needsEncoding || "encoding" in reading.options)}
+      <EncodingChoice {file} chosen={reading.options["encoding"]} onchoose={(encoding) => (reading = withOption(reading, "encoding", encoding))} />
+    {/if}
     {#if summary}
       {@const imported = plural(summary.inserted + summary.replaced + summary.unchanged, "document")}
       <p class="notice" class:info={summary.errors === 0} role="status">

@@ -26,7 +26,7 @@
   const JSON_FORMATS = ["json", "ndjson"];
   const CONTROLS: Control[] = [
     { parameter: "format", label: "Format", choices: [["csv", "CSV"], ["json", "JSON"], ["ndjson", "NDJSON"], ["geojson", "GeoJSON"], ["xlsx", "Excel workbook"], ["parquet", "Parquet"]] },
-    { parameter: "encoding", label: "Encoding", placeholder: "detected, or e.g. windows-1250", formats: ["csv", "geojson", ...JSON_FORMATS] },
+    { parameter: "encoding", label: "Encoding", placeholder: "UTF-8, or e.g. iso-8859-2", formats: ["csv", "geojson", ...JSON_FORMATS] },
     { parameter: "fields", label: "Only these fields", placeholder: "all, or e.g. id,name" },
     { parameter: "from_line", label: "Start at line", placeholder: "1", isLine: true },
     { parameter: "sheet", label: "Sheet", placeholder: "its name or number", formats: ["xlsx"] },

@@ -30,6 +30,8 @@ export interface Preview {
   documents: Json[];
   /** The columns of a tabular file with their types. */
   columns: { name: string; type: string }[];
+  /** The columns that a new table has to declare to keep all digits. */
+  needed_columns: { name: string; type: string }[];
   note_details?: FileMessage[];
   format: string;
   /** The sheet of a workbook. */

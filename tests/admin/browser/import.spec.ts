@@ -96,6 +96,29 @@ test("advice leads to the controls of the dialog", async ({ page, request }) => 
   expect(await query(request, 'r.db("test").table("parts").get("b")')).toEqual({ id: "b", version: 1.1, stock: 7 });
 });
 
+test("an encoding is chosen by how the text looks", async ({ page, request }) => {
+  expectComplaint(/400/);
+  const dialog = await choose(page, "names.csv", Buffer.from("id,name\n1,Erd\xf5s\n", "latin1"));
+  await expect(dialog.getByRole("button", { name: "Import", exact: true })).toBeDisabled();
+  await expect(dialog.getByRole("radio", { name: "Erdõs Western European", exact: true })).toBeVisible();
+  await expectAccessible(page, "encodings of an import");
+  await dialog.getByRole("radio", { name: "Erdős Central European" }).check();
+  await expect(dialog.getByRole("grid")).toContainText("Erdős");
+  await page.setViewportSize({ width: 375, height: 700 });
+  await expectFits(page, "encodings of an import");
+  await dialog.getByRole("button", { name: "Import", exact: true }).click();
+  await expect(dialog).toBeHidden();
+  expect(await query(request, 'r.table("names").get(1)("name")')).toBe("Erdős");
+});
+
+test("a new table declares the columns that keep all digits", async ({ page, request }) => {
+  const dialog = await choose(page, "ticks.csv", "id,at\n1,2024-01-01T10:00:00.123456Z\n");
+  await expect(dialog.getByRole("note")).toContainText("declares at as timestamptz");
+  await dialog.getByRole("button", { name: "Import", exact: true }).click();
+  await expect(dialog).toBeHidden();
+  expect(await query(request, 'r.table("ticks").get(1)("at")')).toMatchObject({ epoch_time: 1704103200.123456 });
+});
+
 test("the preview compares a file with an existing table", async ({ page, request }) => {
   await query(request, 'r.db("test").tableCreate("shirts")');
   await query(request, 'r.db("test").table("shirts").insert({id: 1, size: "XL"})');

@@ -195,7 +195,7 @@ def other_forms_of_mongodb():
     says("no types", imported("plain.json", "--key-field", "k")[1], "--pkey _id", "`k` gets no keys")
     dates = [{"$date": {"$numberLong": MOMENT.timestamp() * 1000}}, {"$date": str(MOMENT)}]
     Path("loose.json").write_text(json.dumps({"id": 1, "at": dates, "x": {"$numberDecimal": "-inf"}}))
-    check("loose spellings", imported("loose.json", "--extended-json")[0], [{"id": 1, "at": [MOMENT, MOMENT], "x": None}])
+    check("loose spellings", imported("loose.json", "--extended-json")[0], [{"id": 1, "at": [MOMENT, MOMENT], "x": "-Infinity"}])
     Path("a.bson").write_bytes(bson.encode({"_id": 1}))
     refused(["a.bson"], "bsondump")
     Path("shell.json").write_text('{_id: ObjectId("65a1b2c3d4e5f60718293a4b")}')
@@ -281,6 +281,11 @@ def parquet_values():
     check("values", documents, [{"id": 1, "bool": True, "decimal": 1.5, "bytes": b"abcd", "nested": [True], "pair": [1, 2],
                                  "float": 2**31, "json": [str(2**60 + 1), 1], "scalar": str(2**64 - 1)}])
     says("long integers in JSON", messages, "more digits than ReQL holds: 2")
+    fine = {"at": pa.array([1_000_000_001], pa.timestamp("ns", "UTC")), "top": [float("inf")],
+            "in": pa.array([{"at": -1}], pa.struct([("at", pa.timestamp("us"))]))}
+    pq.write_table(pa.table({"id": [1], **fine}), "fine.parquet")
+    check("all digits", imported("fine.parquet")[0],
+          [{"id": 1, "at": "1970-01-01T00:00:01.000000001Z", "top": "Infinity", "in": {"at": "1969-12-31T23:59:59.999999Z"}}])
     rows = [{"id": 1, "zip": "01234", "code": "01", "month": "01"}, {"id": 2, "zip": "12345", "code": "1", "month": "12"},
             {"id": 3, "zip": None, "code": "2", "month": "12"}]
     pq.write_to_dataset(pa.Table.from_pylist(rows), "parts", partition_cols=["zip", "code", "month"])

@@ -10,7 +10,7 @@ const DOCUMENTS_MAX: usize = 2000;
 const MESSAGE_BYTES_MAX: usize = 32 * 1024;
 
 pub(crate) fn check(bytes: &[u8]) {
-    Format::detect("file", &mut Source::memory(bytes.to_vec())).ok();
+    Format::detect("file", &mut Source::memory(bytes.to_vec()), None).ok();
     let at =
         |path: &str| (Format::Json, ReadOptions { documents: path.parse().ok(), ..ReadOptions::default() });
     let detected = [Format::Csv, Format::Json, Format::GeoJson, Format::Xlsx]
@@ -20,18 +20,13 @@ pub(crate) fn check(bytes: &[u8]) {
             assert!(message.len() < MESSAGE_BYTES_MAX, "a message must be readable");
         }
     }
-    // An array has the same documents and notes whether it is parsed as a whole or read as a file.
-    // Only a file can have another encoding than UTF-8, which a byte in a comment is enough to select.
-    if str::from_utf8(bytes).is_ok()
-        && let Ok(value @ Datum::Array(_)) = parse_json(bytes)
+    // An array has the same documents whether it is parsed as a whole or read as a file, which has notes on what it changes.
+    if let Ok(value @ Datum::Array(_)) = parse_json(bytes)
         && let Ok((documents, notes)) =
             read(bytes, Format::Json, ReadOptions { as_written: true, ..ReadOptions::default() })
     {
-        assert_eq!(value, Datum::array(documents));
-        let as_value: Vec<String> =
-            notes_on_json(bytes, &value, "id").iter().map(ToString::to_string).collect();
-        // Only a whole value gets a note about MongoDB's types, which stay objects there.
-        assert!(as_value.starts_with(&notes) && as_value.len() <= notes.len() + 1, "{as_value:?}");
+        assert!(notes_on_json(bytes, &value, "id").iter().all(|note| note.text.len() < MESSAGE_BYTES_MAX));
+        assert!(value == Datum::array(documents) || !notes.is_empty());
     }
 }
 

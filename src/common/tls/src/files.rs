@@ -112,7 +112,7 @@ impl TlsFiles {
 fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
     let bytes = std::fs::read(path).map_err(|source| TlsError::Read { path: path.to_owned(), source })?;
     // Some editors begin a file with a byte order mark, which would hide the first section.
-    Ok(bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes).to_vec())
+    Ok(encoding_rs::UTF_8.decode(&bytes).0.as_bytes().to_vec())
 }
 
 /// Reads the first private key of a PEM file.

@@ -6,9 +6,6 @@ use photondb_datum::{Datum, Object};
 
 use crate::error::ArchiveError;
 
-/// Text editors may add it.
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
-
 /// A table as described by its `.info` member.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TableDescription {
@@ -48,7 +45,6 @@ impl TableDescription {
 
     /// Parses the content of a `.info` file or member. `member` is its name for errors.
     pub fn parse(member: &str, text: &[u8]) -> Result<Self, ArchiveError> {
-        let text = text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text);
         let parsed = keeping_microseconds(|| json::parse(text, ParseLimits::default()));
         let datum = parsed.map_err(|error| ArchiveError::member(member, error.to_string()))?;
         match datum {

@@ -12,7 +12,6 @@ const READ_BYTES: usize = 256 * 1024;
 const NOTE_BYTES_MAX: usize = 64 * 1024;
 /// Precedes each document in JSON text sequences (RFC 7464).
 const RECORD_SEPARATOR: u8 = 0x1e;
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// Finds the documents in a JSON array, or in a sequence of JSON objects with or without line
 /// breaks. The text arrives in parts. Comments, the code fences of Markdown and commas without a
@@ -164,9 +163,6 @@ impl Splitter {
 
     /// Moves to the next document.
     pub fn advance(&mut self) -> Result<Step, ArchiveError> {
-        if !self.pass_byte_order_mark() {
-            return Ok(Step::Incomplete);
-        }
         loop {
             let blank = |byte: &&u8| matches!(**byte, b' ' | b'\t' | b'\r' | b'\n' | RECORD_SEPARATOR);
             self.pass(self.unread().iter().take_while(blank).count());
@@ -217,17 +213,6 @@ impl Splitter {
             };
             return Err(self.error(format!("expected {wanted}, found `{}`", byte.escape_ascii())));
         }
-    }
-
-    /// Returns false if more text is needed to recognise a byte order mark.
-    fn pass_byte_order_mark(&mut self) -> bool {
-        if self.bytes_read() > 0 || self.unread().is_empty() {
-            return true;
-        }
-        if self.unread().starts_with(BYTE_ORDER_MARK) {
-            self.pass(BYTE_ORDER_MARK.len());
-        }
-        self.at_end || !BYTE_ORDER_MARK.starts_with(self.unread())
     }
 
     fn end(&self) -> Result<Step, ArchiveError> {

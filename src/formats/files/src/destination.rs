@@ -4,8 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use photondb_datum::Datum;
 
-use crate::Description;
-use crate::declared::DeclaredColumns;
+use crate::declared::{DeclaredColumn, DeclaredColumns};
 use crate::message::{Message, excerpt};
 
 /// Size in bytes at which a sample is complete, even if it has few documents.
@@ -30,7 +29,7 @@ impl Destination {
         Self { primary_key: primary_key.to_owned(), ..Self::default() }
     }
 
-    /// A table that will be created with the [columns that the file needs](Description::needed_columns).
+    /// A table that will be created with the [columns that the file needs](crate::Description::needed_columns).
     pub fn planned(primary_key: &str) -> Self {
         Self { is_planned: true, ..Self::new(primary_key) }
     }
@@ -51,10 +50,10 @@ impl Destination {
         &self.columns
     }
 
-    /// The columns that the table has when it receives a file.
-    pub(crate) fn columns_with(&self, file: &Description) -> DeclaredColumns {
+    /// The columns that the table has when it receives a file that needs these.
+    pub(crate) fn columns_with(&self, needed: &[DeclaredColumn]) -> DeclaredColumns {
         let mut columns = self.columns.clone();
-        for column in file.needed_columns.iter().filter(|_| self.is_planned) {
+        for column in needed.iter().filter(|_| self.is_planned) {
             columns.add(column.clone());
         }
         columns

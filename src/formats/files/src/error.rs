@@ -89,16 +89,6 @@ impl FileError {
         matches!(self, Self::Io { source, .. } if source.kind() == io::ErrorKind::WouldBlock)
     }
 
-    /// Whether another encoding may resolve the error.
-    pub(crate) fn is_of_encoding(&self) -> bool {
-        let Self::Line { message, .. } = self else { return false };
-        message
-            .advice
-            .iter()
-            .flat_map(|advice| &advice.settings)
-            .any(|set| set.option == OptionName::Encoding)
-    }
-
     /// An error on a line.
     pub fn line(name: &str, line: u64, text: impl Into<String>) -> Self {
         Self::advised(name, line, Message::new(text))

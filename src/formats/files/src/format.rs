@@ -6,7 +6,7 @@ use crate::error::FileError;
 use crate::json::are_features;
 use crate::message::{Advice, Message, OptionName};
 use crate::source::Source;
-use crate::text::{Encoding, Transcoder};
+use crate::text::Encoding;
 
 /// The arrangement of documents in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -118,21 +118,12 @@ impl Format {
     }
 
     /// Detects the format from the start of the content. `name` is the name of the source for errors.
-    pub fn detect(name: &str, source: &mut Source) -> Result<Self, FileError> {
+    pub fn detect(name: &str, source: &mut Source, encoding: Option<Encoding>) -> Result<Self, FileError> {
         let (head, _) = source.head().map_err(|error| FileError::reading(name, error))?;
         if let Some((_, format, _)) = SIGNATURES.iter().find(|(signature, ..)| head.starts_with(signature)) {
             return Ok(*format);
         }
-        refuse_binary(name, &head)?;
-        let mut text = Vec::new();
-        let encoding = Encoding::of_head(&head);
-        if encoding == Encoding::UTF_8 {
-            // The characters that decide are the same in all code pages.
-            text.extend_from_slice(head.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&head));
-        } else {
-            Transcoder::new(encoding).push(&head, false, &mut text).ok();
-        }
-        let text = String::from_utf8_lossy(&text);
+        let text = Encoding::for_file(name, &head, encoding)?.sample(&head);
         let text = text.trim_start();
         if text.is_empty() {
             return Err(FileError::whole(name, "the file is empty"));

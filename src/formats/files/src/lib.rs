@@ -1,17 +1,17 @@
-//! Reading documents from CSV, JSON, NDJSON, GeoJSON and `.xlsx` files, and text files in any encoding.
+//! Reading documents from CSV, JSON, NDJSON, GeoJSON and `.xlsx` files, and text files.
 //!
 //! * [`Rows`] reads the documents of a file, each with its line. The command line, HTTP and the
 //!   admin interface all use it.
 //! * [`Source`] provides the bytes of a file, a stream, a [`Pipe`] or memory. It decompresses gzip.
 //! * [`Message`] is a note or an error. Each interface writes its advice in its own [`Syntax`].
-//! * [`Encoding`] detects the encoding of a text. [`Transcoder`] and [`TextReader`] convert it to
-//!   UTF-8.
+//! * [`decode`] turns bytes into text. [`Transcoder`] and [`TextReader`] do so in parts.
 //! * [`DeclaredColumns`] converts the values of columns that a table declares, for imports and exports.
 //! * [`write_record`] writes a row of CSV.
 //!
 //! Invariants: nothing is guessed silently. If the content of a file is ambiguous, the error names
 //! the line and the option that resolves it. [`Description`] and [`Rows::notes`] report what was
-//! detected. Different cells never become the same number unless an option says so. Time is linear
+//! detected. No digit is dropped, and different cells never become the same number, unless an option or a declared
+//! column says so. Text in another encoding is refused before the first document, unless it is in a pipe. Time is linear
 //! in the length of the file. Memory is bounded by a few rows, however long the file is, and by the
 //! distinct texts of a workbook.
 //!
@@ -52,7 +52,9 @@ pub use partition::{partition_keys, text_partition_keys};
 pub use pipe::Pipe;
 pub use source::{Seekable, Source};
 pub use table::{DateOrder, DecimalMark, Delimiter, is_formula, write_record};
-pub use text::{Encoding, EncodingError, TextReader, Transcoder, open_unicode, read_text, read_text_of};
+pub use text::{
+    Encoding, EncodingError, TextReader, Transcoder, decode, open_unicode, read_text, read_text_of,
+};
 pub use value::{ColumnType, TypeList, TypedColumn};
 pub use workbook::{FINE_TIME_FORMAT, serial_of_time};
 
@@ -63,7 +65,7 @@ use table::TableRows;
 /// Options for reading a file. Everything that is not set is detected.
 #[derive(Clone, Debug, Default)]
 pub struct ReadOptions {
-    /// The encoding of the text.
+    /// The encoding of a text without a byte order mark. By default, it is UTF-8.
     pub encoding: Option<Encoding>,
     /// The separator between the cells of a table.
     pub delimiter: Option<Delimiter>,
@@ -110,7 +112,7 @@ pub struct ReadOptions {
     pub from_line: Option<u64>,
     /// The table that receives the documents.
     pub destination: Option<Destination>,
-    /// Whether `NaN` and `Infinity` in JSON are errors, instead of becoming null.
+    /// Whether `NaN` and `Infinity` in JSON are errors, instead of becoming null and strings.
     pub refuses_non_finite: bool,
     /// Maximum length of a JSON document or a row in bytes.
     pub document_bytes_max: Option<usize>,
@@ -259,7 +261,8 @@ impl Rows {
             }
         };
         let destination = options.destination.as_ref().filter(|_| !options.as_written);
-        let columns = destination.map(|destination| destination.columns_with(reader.description()));
+        let columns =
+            destination.map(|destination| destination.columns_with(&reader.description().needed_columns));
         Ok(Self {
             name: name.to_owned(),
             conversion: columns.filter(|columns| !columns.is_empty()).map(Conversion::new),

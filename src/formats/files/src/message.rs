@@ -137,11 +137,6 @@ impl Advice {
     pub(crate) fn extended_json() -> Self {
         Self::new(OptionName::ExtendedJson, SettingValue::On, "convert them")
     }
-
-    /// Suggests that the user names the encoding.
-    pub(crate) fn other_encoding() -> Self {
-        Self::new(OptionName::Encoding, SettingValue::Placeholder("NAME"), "choose another encoding")
-    }
 }
 
 /// A note or an error.

@@ -12,9 +12,11 @@ use flate2::read::MultiGzDecoder;
 use photondb_base::Cancel;
 use photondb_seal::TemporaryFile;
 
+use crate::pipe::Pipe;
+
 /// The first bytes of a gzip stream.
 const GZIP: [u8; 2] = [0x1f, 0x8b];
-/// Length of the start of a file from which its format and encoding are detected, in bytes.
+/// Length of the start of a file from which its format is detected, in bytes.
 pub(crate) const HEAD_BYTES: usize = 256 * 1024;
 /// Number of bytes read at once for a checksum.
 const PART_BYTES: usize = 256 * 1024;
@@ -29,6 +31,8 @@ type Input = Box<dyn Read + Send>;
 /// Provides the bytes of a file. Decompresses gzip.
 pub struct Source {
     kind: Kind,
+    /// Whether reading must not wait for the end of the content.
+    is_pipe: bool,
     bytes_read: Arc<AtomicU64>,
     cancel: Cancel,
 }
@@ -44,7 +48,7 @@ enum Kind {
 }
 
 impl Source {
-    /// Number of bytes that a [`Pipe`](crate::Pipe) should contain when it is opened, so that detection
+    /// Number of bytes that a [`Pipe`] should contain when it is opened, so that detection
     /// gives the same result as for a file. Compression may add a few bytes to the head.
     pub const DETECTION_BYTES: usize = HEAD_BYTES + HEAD_BYTES / 8;
 
@@ -64,6 +68,15 @@ impl Source {
         Ok(Self { kind: Kind::Stream(Some(input)), ..source })
     }
 
+    /// Bytes that are still arriving. JSON is read from them at once, without a first pass.
+    pub fn pipe(pipe: Pipe) -> io::Result<Self> {
+        Ok(Self { is_pipe: true, ..Self::stream(pipe)? })
+    }
+
+    pub(crate) fn is_pipe(&self) -> bool {
+        self.is_pipe
+    }
+
     /// Bytes in memory.
     pub fn memory(bytes: impl Into<Bytes>) -> Self {
         Self::new(Kind::Memory(bytes.into()))
@@ -78,7 +91,7 @@ impl Source {
     }
 
     fn new(kind: Kind) -> Self {
-        Self { kind, bytes_read: Arc::default(), cancel: Cancel::default() }
+        Self { kind, is_pipe: false, bytes_read: Arc::default(), cancel: Cancel::default() }
     }
 
     /// Makes every read fail once the flag is set.

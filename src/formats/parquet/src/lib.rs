@@ -1,7 +1,7 @@
 //! Reading the rows of Parquet files as documents, for [`photondb_files::enable_parquet`], and writing them
 //! with a [`ParquetWriter`].
 //!
-//! Invariants: a value that the table cannot hold exactly gets a note, and all numbers of a column get one
+//! Invariants: a value that the table cannot hold exactly becomes a string, and all numbers or times of a column get one
 //! type. Memory is bounded by a batch of rows. A damaged file is an error, also where the decoder panics.
 //!
 //! Does not know about: servers, how tables are read and written, storages.
@@ -173,7 +173,7 @@ fn stored_columns(footer: &Footer, options: &ReadOptions, sparse: &[Datum]) -> V
 struct Findings {
     description: Description,
     notes: Vec<Message>,
-    /// The primitive columns of which all numbers become strings.
+    /// The primitive columns of which all values become strings.
     text_leaves: HashSet<ColumnPath>,
 }
 
@@ -188,21 +188,19 @@ impl Findings {
             needed.filter(|_| options.destination.as_ref().is_some_and(Destination::is_planned))
         {
             column.receiver = Receiver::NeededColumn;
-            self.notes.push(Message::new(format!(
-                "the table declares `{name}` as {needed}, which keeps all digits"
-            )));
+            self.notes.push(DeclaredColumn::new(name, needed).needed_note());
         } else if column.receiver == Receiver::Field {
             let paths = column.leaves.iter().map(|leaf| leaf.path());
             let is_text = options.text_columns.contains(name);
             let long: Vec<ColumnPath> =
-                paths.filter(|path| is_text || survey.long_numbers.contains(path)).cloned().collect();
+                paths.filter(|path| is_text || survey.is_inexact(path)).cloned().collect();
             if !long.is_empty() {
                 let remedy = needed.map(|needed| format!("; declare it as {needed} to calculate with them"));
                 self.notes.push(Message::new(format!(
-                    "`{name}` has numbers with more digits than ReQL holds, so all of them are imported as strings{}",
+                    "`{name}` has values with more digits than ReQL holds, so all of them are imported as strings{}",
                     remedy.unwrap_or_default()
                 )));
-                kind = if kind == "number" { "string" } else { kind };
+                kind = if matches!(kind, "number" | "time") { "string" } else { kind };
             }
             self.text_leaves.extend(long);
         }

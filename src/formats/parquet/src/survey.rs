@@ -26,10 +26,10 @@ const UNSIGNED_DIGITS: u32 = 20;
 /// The primitive columns that have such values.
 #[derive(Default)]
 pub struct Survey {
-    pub long_numbers: HashSet<ColumnPath>,
+    long_numbers: HashSet<ColumnPath>,
     fine_times: HashSet<ColumnPath>,
     /// Those with times that not even a declared column can hold.
-    distant_times: HashSet<ColumnPath>,
+    unstorable_times: HashSet<ColumnPath>,
 }
 
 impl Survey {
@@ -69,10 +69,10 @@ impl Survey {
                 }
             }
             (DataType::Timestamp(unit, _), [leaf]) => {
-                let times = present().filter_map(|at| Some(timestamp_microseconds(array, at, *unit)?.0));
-                for microseconds in times.filter(|microseconds| microseconds % 1000 != 0) {
-                    let is_storable = exact_epoch_seconds(microseconds).is_some();
-                    let found = if is_storable { &mut self.fine_times } else { &mut self.distant_times };
+                let times = present().filter_map(|at| timestamp_microseconds(array, at, *unit));
+                for (microseconds, is_rounded) in times.filter(|time| time.1 || time.0 % 1000 != 0) {
+                    let is_storable = !is_rounded && exact_epoch_seconds(microseconds).is_some();
+                    let found = if is_storable { &mut self.fine_times } else { &mut self.unstorable_times };
                     if !found.contains(leaf.path()) {
                         found.insert(leaf.path().clone());
                     }
@@ -95,10 +95,17 @@ impl Survey {
         Ok(())
     }
 
+    /// Whether a primitive column has values that ReQL cannot hold.
+    pub fn is_inexact(&self, path: &ColumnPath) -> bool {
+        [&self.long_numbers, &self.fine_times, &self.unstorable_times]
+            .iter()
+            .any(|paths| paths.contains(path))
+    }
+
     /// The type with which a table must declare a column to keep its values. `None` if it need not, or cannot.
     pub fn needed_type(&self, field: &Field, leaves: &[ColumnDescPtr]) -> Option<ColumnType> {
         let path = leaves.first()?.path();
-        let has_fine_times = self.fine_times.contains(path) && !self.distant_times.contains(path);
+        let has_fine_times = self.fine_times.contains(path) && !self.unstorable_times.contains(path);
         if !has_fine_times && !self.long_numbers.contains(path) {
             return None;
         }

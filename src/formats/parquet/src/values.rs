@@ -17,7 +17,7 @@ use photondb_datum::{Datum, NonFinite, ObjectBuilder, Text};
 use photondb_files::{Message, Occurrences, exact_number, quote_long_integers, rounded_time};
 use photondb_sql_value::datetime::DAY_US;
 use photondb_sql_value::stored::{MAX_EXACT_INTEGER, to_datum};
-use photondb_sql_value::{Json, Kind, Value};
+use photondb_sql_value::{FixedEnvironment, Json, Kind, Value, to_text};
 use uuid::Uuid;
 
 use crate::footer::take_leaves;
@@ -52,7 +52,7 @@ pub struct Converter {
     has_declared_numbers: bool,
     /// Whether the JSON in the file was written from values of ReQL.
     has_own_json: bool,
-    /// The primitive columns of which all numbers become strings.
+    /// The primitive columns of which all values become strings.
     text_leaves: HashSet<ColumnPath>,
     /// The receiver of the column that is being converted.
     pub receiver: Receiver,
@@ -118,7 +118,7 @@ impl Converter {
             DataType::Date64 => {
                 time(array.as_primitive::<Date64Type>().value(at) as f64 / 1000.0, TIME_ZONE_UTC)
             }
-            DataType::Timestamp(unit, _) => self.timestamp(array, at, *unit)?,
+            DataType::Timestamp(unit, _) => self.timestamp(array, at, *unit, leaves)?,
             // Arrow cannot print the end of the day, which SQL allows.
             DataType::Time64(TimeUnit::Microsecond)
                 if array.as_primitive::<Time64MicrosecondType>().value(at) == DAY_US =>
@@ -160,12 +160,11 @@ impl Converter {
 
     /// DuckDB writes `infinity` as the highest number of days or ticks, and `-infinity` as its negative.
     fn infinite_time(&mut self, ticks: i64) -> Datum {
-        if self.receiver == Receiver::DeclaredColumn {
-            let infinity = if ticks < 0 { NonFinite::NegativeInfinity } else { NonFinite::Infinity };
-            return Datum::from(infinity.name());
+        let infinity = if ticks < 0 { NonFinite::NegativeInfinity } else { NonFinite::Infinity };
+        if !self.receiver.is_exact() {
+            self.infinite_times.add(self.line, || infinity.name().to_owned());
         }
-        self.infinite_times.add(self.line, || "infinity".to_owned());
-        Datum::Null
+        Datum::from(infinity.name())
     }
 
     fn float(&mut self, number: f64) -> Datum {
@@ -176,7 +175,7 @@ impl Converter {
             return Datum::from(special.name());
         }
         self.non_finite.add(self.line, || number.to_string());
-        Datum::Null
+        if number.is_nan() { Datum::Null } else { Datum::from(special.name()) }
     }
 
     fn exact(&mut self, text: String) -> Datum {
@@ -188,14 +187,23 @@ impl Converter {
         })
     }
 
-    fn timestamp(&mut self, array: &dyn Array, at: usize, unit: TimeUnit) -> Result<Datum, String> {
+    fn timestamp(
+        &mut self,
+        array: &dyn Array,
+        at: usize,
+        unit: TimeUnit,
+        leaves: &[ColumnDescPtr],
+    ) -> Result<Datum, String> {
         let Some((microseconds, is_rounded)) = timestamp_microseconds(array, at, unit) else {
             let (ticks, _) = ticks_and_factor(array, at, unit);
-            if ticks.saturating_abs() < i64::MAX && self.receiver == Receiver::DeclaredColumn {
+            if ticks.saturating_abs() < i64::MAX {
                 return Err("the time is out of range".to_owned());
             }
             return Ok(self.infinite_time(ticks));
         };
+        if self.is_text(leaves) {
+            return timestamp_text(array, at, unit, microseconds);
+        }
         let example = || format!("{} seconds since 1970", microseconds as f64 / 1e6);
         if !self.receiver.is_exact() {
             if is_rounded || microseconds % 1000 != 0 {
@@ -245,8 +253,11 @@ impl Converter {
         let notes = [
             self.long_numbers
                 .note("numbers with more digits than ReQL holds", "these are imported as strings"),
-            self.non_finite.note("numbers that are not finite", "these are imported as null"),
-            self.infinite_times.note("times that are not finite", "these are imported as null"),
+            self.non_finite.note(
+                "numbers that are not finite",
+                "NaN is imported as null, and the infinities as strings",
+            ),
+            self.infinite_times.note("times that are not finite", "these are imported as strings"),
             self.nanoseconds.note("times with digits below a microsecond", "these are rounded"),
             self.fine_times.note("times with digits below a millisecond", "these are rounded"),
         ];
@@ -287,6 +298,20 @@ pub fn timestamp_microseconds(array: &dyn Array, at: usize, unit: TimeUnit) -> O
     }
     let fraction = ((ticks.rem_euclid(1_000_000_000) + 500) / 1000).min(999_999);
     Some((ticks.div_euclid(1_000_000_000) * 1_000_000 + fraction, ticks % 1000 != 0))
+}
+
+/// A timestamp in ISO 8601, with all decimals of its unit.
+fn timestamp_text(array: &dyn Array, at: usize, unit: TimeUnit, microseconds: i64) -> Result<Datum, String> {
+    let fraction = microseconds.rem_euclid(1_000_000);
+    let second = Value::Timestamp(microseconds.saturating_sub(fraction));
+    let second = to_text(&second, Kind::Timestamp.into(), &FixedEnvironment::default());
+    let second = second.map_err(|error| error.message().to_owned())?.replacen(' ', "T", 1);
+    Ok(Datum::string(match unit {
+        TimeUnit::Nanosecond => {
+            format!("{second}.{:09}Z", ticks_and_factor(array, at, unit).0.rem_euclid(1_000_000_000))
+        }
+        _ => format!("{second}.{fraction:06}Z"),
+    }))
 }
 
 /// A timestamp in its own unit, and the microseconds of that unit, or 1 if it is finer.

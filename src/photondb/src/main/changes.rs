@@ -154,7 +154,7 @@ fn read_position(path: &Path) -> Result<Option<String>, CommandError> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         read => read.map_err(CommandError::file("read", path))?,
     };
-    match String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').trim() {
+    match photondb_files::decode(&bytes, None).unwrap_or_default().trim() {
         text if ChangePosition::parse(text).is_some() => Ok(Some(text.to_owned())),
         _ => Err(CommandError::Refused(format!(
             "{} does not contain one position in UTF-8; without this file, the command starts at --since",

@@ -79,11 +79,11 @@ fn first_line(text: &str) -> String {
     text.split(['\r', '\n']).next().unwrap_or_default().to_owned()
 }
 
-/// Decodes UTF-8 or UTF-16, with or without a byte order mark, as written by text editors and
-/// PowerShell.
+/// Decodes UTF-8, or UTF-16 with a byte order mark, as PowerShell writes it.
 fn decoded(bytes: &[u8], is_last: bool) -> io::Result<String> {
     let mut text = Vec::new();
-    let decoded = Transcoder::new(Encoding::of_head(bytes)).push(bytes, is_last, &mut text);
+    let decoded = Encoding::choose(bytes, None)
+        .and_then(|encoding| Transcoder::new(encoding).push(bytes, is_last, &mut text));
     decoded.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
     String::from_utf8(text).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
 }
@@ -112,5 +112,6 @@ mod tests {
             "word"
         );
         assert!(decoded(b"p\xe4ss", true).is_err(), "a code page is unknown");
+        assert!(decoded(&utf_16("word"), true).is_err(), "so is UTF-16 without a mark");
     }
 }

@@ -41,7 +41,7 @@ fn exports_and_dumps_are_not_converted() {
 
 #[test]
 fn parquet_files() {
-    run(&["parquet", "parquet_values"], 11);
+    run(&["parquet", "parquet_values"], 12);
 }
 
 #[test]

@@ -53,7 +53,7 @@ class Imports(ServerTest):
         duck().sql(f"COPY ({row}) TO '{self.folder}/parts' (FORMAT parquet, PARTITION_BY (y, city, code))")
         done = self.photondb("import", "--table", "t", "-f", *self.folder.glob("parts/**/*.parquet"))
         nested = {"spans": ["P14M2DT3.5S"], "u": UUID, "j": {"k": [1]}}
-        expected = {"id": 1, "y": 2024, "city": "a/b c", "code": "007", "t": None, "d": None, "s": nested}
+        expected = {"id": 1, "y": 2024, "city": "a/b c", "code": "007", "t": "Infinity", "d": "-Infinity", "s": nested}
         self.assertEqual(self.documents("t"), [expected])
         self.assertIn("times that are not finite: 2", done.stderr)
 

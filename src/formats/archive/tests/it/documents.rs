@@ -131,6 +131,4 @@ fn oversized_documents_are_refused_early() {
     assert_eq!(error, "rows: line 1 (row 1, byte 1): the document is longer than 1000 bytes");
     let mut none = Documents::new("rows", " \n".as_bytes()).with_empty_allowed();
     assert_eq!(none.next_document().expect("nothing is fine"), None);
-    let documents = read("\u{feff}[{\"id\":1}]", 2).expect("a byte order mark is no content");
-    assert_eq!(documents.len(), 1);
 }

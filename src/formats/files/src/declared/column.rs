@@ -8,7 +8,7 @@ use photondb_sql_value::{FixedEnvironment, Kind, Numeric, Type, Value, parse_tex
 use photondb_table::{ColumnType, ScalarType};
 
 use crate::json::quote_numbers;
-use crate::message::excerpt;
+use crate::message::{Message, excerpt};
 use crate::table::{DateOrder, WrittenTime};
 
 /// SQL would replace these words by the time of the import.
@@ -63,6 +63,14 @@ impl DeclaredColumn {
             }
         }
         Some(column)
+    }
+
+    /// The note that a new table gets this column for the sake of its values.
+    pub fn needed_note(&self) -> Message {
+        Message::new(format!(
+            "the table declares `{}` as {}, which keeps all digits",
+            self.name, self.column_type
+        ))
     }
 
     /// Whether its values, or their elements, are strings of characters.

@@ -7,14 +7,16 @@ use photondb_archive::{Splitter, Step};
 use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::{Datum, DatumError, Text};
 
-use super::exact::{has_field, with_exact_values, with_exact_values_of_file};
+use super::digits::{LongIntegers, NumberSurvey, has_long_number, quote_infinities};
+use super::exact::{has_field, rewrite, with_exact_values, with_exact_values_of_file, with_long_numbers};
 use super::extended::{ExtendedJson, has_non_finite, unconverted_note};
 use super::features::{FeatureFilter, are_features};
 use super::geometry::Geometries;
 use super::path::{DocumentPath, PathFilter};
-use super::scan::{begins_with_mongodb_key, extended_json_type, has_more_values, rounded_number};
+use super::scan::{begins_with_mongodb_key, extended_json_type, has_more_values};
 use super::tidy::{Tidied, tidy, tidy_with};
 use super::wrapper;
+use crate::declared::DeclaredColumn;
 use crate::destination::{Destination, type_name};
 use crate::error::FileError;
 use crate::message::{Advice, Message, Occurrences, OptionName, SettingValue, excerpt, limited};
@@ -45,10 +47,12 @@ pub struct JsonDocuments {
     may_be_wrapper: bool,
     /// Number of documents so far.
     count: u64,
-    /// Whole numbers that lost precision.
-    rounded: Occurrences,
-    /// Numbers that JSON cannot express.
+    /// Numbers that became strings, because a double cannot hold them.
+    long_numbers: Occurrences,
+    /// Documents in which `NaN` became null.
     non_finite: Occurrences,
+    /// Finds the columns that a new table needs, in a first pass.
+    survey: Option<NumberSurvey>,
     /// Converts MongoDB's Extended JSON, unless documents are imported as they are written.
     extended: Option<ExtendedJson>,
     /// Whether the user has said that the text is from MongoDB.
@@ -122,7 +126,8 @@ impl JsonDocuments {
                 && options.documents.is_none()
                 && first_bracket == Some(&b'{'),
             count: 0,
-            rounded: Occurrences::default(),
+            long_numbers: Occurrences::default(),
+            survey: None,
             non_finite: Occurrences::default(),
             extended: (!is_as_written).then(|| ExtendedJson::new(options.extended_json)),
             is_extended_requested: options.extended_json,
@@ -139,6 +144,28 @@ impl JsonDocuments {
             wrapper: None,
             mismatches: BTreeMap::new(),
         }
+    }
+
+    /// Makes it find the [`Self::needed_columns`]. Documents that are imported as they are written need none.
+    pub fn with_survey(self) -> Self {
+        Self { survey: self.extended.is_some().then(NumberSurvey::default), ..self }
+    }
+
+    /// The columns with which a new table keeps the numbers of the documents so far.
+    pub fn needed_columns(&self) -> Vec<DeclaredColumn> {
+        // The types of MongoDB are objects until they are converted.
+        let survey = self.survey.as_ref().filter(|_| !self.is_from_mongodb);
+        let found = survey.zip(self.destination.as_ref());
+        found.map(|(survey, table)| survey.columns(table.primary_key())).unwrap_or_default()
+    }
+
+    /// Reads the documents for a table that also has these columns.
+    pub fn with_columns(mut self, needed: &[DeclaredColumn]) -> Self {
+        self.destination = self.destination.take().map(|table| {
+            let columns = table.columns_with(needed);
+            table.with_columns(columns)
+        });
+        self
     }
 
     /// Adds a part of the text.
@@ -240,7 +267,8 @@ impl JsonDocuments {
     fn open_wrapper(&mut self, HeldWrapper { row, mut text, path }: HeldWrapper) {
         self.wrapper = Some(wrapper::opened_note(&path));
         self.may_be_wrapper = false;
-        self.rounded = Occurrences::default();
+        self.long_numbers = Occurrences::default();
+        self.survey = self.survey.take().map(|_| NumberSurvey::default());
         self.non_finite = Occurrences::default();
         self.extended = Some(ExtendedJson::new(self.is_extended_requested));
         self.unconverted = None;
@@ -272,6 +300,9 @@ impl JsonDocuments {
             self.is_from_mongodb = self.count == 0 && begins_with_mongodb_key(text)
                 || kind.is_some() && has_field(text, MONGODB_KEY);
             self.unconverted = self.unconverted.or(kind.filter(|_| !self.is_from_mongodb));
+        }
+        if let Some(survey) = &mut self.survey {
+            survey.add(text);
         }
         let exact = match self.destination.as_ref().map(Destination::columns) {
             Some(columns) if columns.is_empty() => Cow::Borrowed(text),
@@ -335,14 +366,34 @@ impl JsonDocuments {
             let text = format!("the document has more than {values_max} values");
             return Err(FileError::line(&self.name, line, text));
         }
-        if let Some(number) = rounded_number(text) {
-            self.rounded.add(line, || number.to_owned());
+
+        let column =
+            |name: &str| self.destination.as_ref()?.columns().for_field(name, |other| has_field(text, other));
+        let is_geometry = |name: &str| self.geometries.is_some() && matches!(name, "geometry" | "bbox");
+        let long_integers = if self.extended.is_some() { LongIntegers::All } else { LongIntegers::Rounded };
+        let mut exact = Cow::Borrowed(text);
+        if has_long_number(text) {
+            exact = rewrite(text, |name, value| match column(name) {
+                Some(column) if self.is_as_written && column.has_json() => with_long_numbers(value),
+                None if !is_geometry(name) => {
+                    long_integers.quote(value, |number| self.long_numbers.add(line, || number.to_owned()))
+                }
+                _ => None,
+            });
         }
+
         let limits = ParseLimits { array_size_max: usize::MAX, ..ParseLimits::default() };
-        match json::parse(text, limits) {
+        match json::parse(&exact, limits) {
             Err(DatumError::Json { .. }) => {}
-            parsed => return parsed.map_err(|error| self.error(text, &error)),
+            parsed => return parsed.map_err(|error| self.error(&exact, &error)),
         }
+
+        let text = &*rewrite(&exact, |name, value| {
+            if self.refuses_non_finite || column(name).is_some_and(|column| column.is_enforced) {
+                return None;
+            }
+            quote_infinities(value, |name| self.long_numbers.add(line, || name.to_owned()))
+        });
         let Tidied { text: tidied, non_finite } = tidy(text);
         let document = json::parse(&tidied, limits).map_err(|error| self.error(&tidied, &error))?;
         if non_finite.is_some() && self.destination.as_ref().is_some_and(|table| !table.columns().is_empty())
@@ -353,7 +404,8 @@ impl JsonDocuments {
         }
         match non_finite {
             Some(number) if self.refuses_non_finite => {
-                let advice = Advice::set(OptionName::Format, Format::Json.name(), "import it as null");
+                let advice =
+                    Advice::set(OptionName::Format, Format::Json.name(), "import it as null or a string");
                 let message = Message::new(format!("JSON cannot express `{number}`")).with(advice);
                 return Err(FileError::advised(&self.name, line, message));
             }
@@ -393,7 +445,7 @@ impl JsonDocuments {
     /// Messages about results that users may not expect.
     pub fn notes(&self) -> Vec<Message> {
         let notes = [
-            self.rounded.note("documents with rounded integers", "write them as strings to keep them exact"),
+            self.long_numbers.note("numbers that ReQL cannot hold", "these are imported as strings"),
             self.non_finite
                 .note("documents with numbers that JSON cannot express", "these are imported as null"),
             self.wrapper.clone(),

@@ -16,10 +16,10 @@ use crate::exact::exact_number;
 /// The field of a time that has its seconds.
 const EPOCH_TIME: &[u8] = b"epoch_time";
 /// The field that marks the times, binary data and geometries of ReQL.
-const PSEUDO_TYPE: &[u8] = b"$reql_type$";
+pub(super) const PSEUDO_TYPE: &[u8] = b"$reql_type$";
 
 /// The fields of a document, or of the documents in an array: the name with its quotes, and where the value is.
-fn fields(text: &[u8]) -> impl Iterator<Item = (&[u8], Range<usize>)> {
+pub(super) fn fields(text: &[u8]) -> impl Iterator<Item = (&[u8], Range<usize>)> {
     let mut lexer = Lexer::default();
     let mut depth = 0_usize;
     let mut field_depth = 1;
@@ -60,7 +60,7 @@ pub fn quote_numbers(text: &[u8], mut is_quoted: impl FnMut(&str) -> bool) -> Ve
 }
 
 /// Replaces words of a JSON text: its numbers, `true` and whatever else is neither a string nor punctuation.
-fn replace_words(text: &[u8], mut replace: impl FnMut(&[u8]) -> Option<Vec<u8>>) -> Vec<u8> {
+pub(super) fn replace_words(text: &[u8], mut replace: impl FnMut(&[u8]) -> Option<Vec<u8>>) -> Vec<u8> {
     let mut replaced = Vec::with_capacity(text.len() + 1);
     let mut lexer = Lexer::default();
     let mut word_start = 0;
@@ -80,11 +80,11 @@ fn replace_words(text: &[u8], mut replace: impl FnMut(&[u8]) -> Option<Vec<u8>>)
     replaced
 }
 
-fn in_quotes(word: &[u8]) -> Vec<u8> {
+pub(super) fn in_quotes(word: &[u8]) -> Vec<u8> {
     [b"\"", word, b"\""].concat()
 }
 
-fn as_number(word: &[u8]) -> Option<&str> {
+pub(super) fn as_number(word: &[u8]) -> Option<&str> {
     let begins_with_digit = word.strip_prefix(b"-").unwrap_or(word).first()?.is_ascii_digit();
     str::from_utf8(word).ok().filter(|word| begins_with_digit && word.parse::<f64>().is_ok())
 }
@@ -119,7 +119,7 @@ pub(super) fn with_exact_values_of_file<'a>(text: &'a [u8], columns: &DeclaredCo
 }
 
 /// A JSON value whose numbers that no double holds have the form in which SQL stores them. `None` if there is none.
-fn with_long_numbers(value: &[u8]) -> Option<Vec<u8>> {
+pub(super) fn with_long_numbers(value: &[u8]) -> Option<Vec<u8>> {
     // The fields of a time or a point must stay numbers.
     if !may_lose_digits(value) || memmem::find(value, PSEUDO_TYPE).is_some() {
         return None;
@@ -146,7 +146,8 @@ fn with_quoted_non_finite(value: &[u8]) -> Option<Vec<u8>> {
     (replaced != value).then_some(replaced)
 }
 
-fn rewrite(text: &[u8], replace: impl Fn(&str, &[u8]) -> Option<Vec<u8>>) -> Cow<'_, [u8]> {
+/// Replaces the values of fields, except strings.
+pub(super) fn rewrite(text: &[u8], mut replace: impl FnMut(&str, &[u8]) -> Option<Vec<u8>>) -> Cow<'_, [u8]> {
     let mut out = Vec::new();
     let mut copied = 0;
     for (name, range) in fields(text) {

@@ -1,7 +1,7 @@
 //! Converting MongoDB's Extended JSON: the canonical, the relaxed and the legacy mode.
 
 use photondb_datum::pseudo::{TIME_ZONE_UTC, decode_base64, parse_iso8601, time};
-use photondb_datum::{Datum, Object};
+use photondb_datum::{Datum, NonFinite, Object};
 use uuid::Uuid;
 
 use super::exact::quote_numbers;
@@ -24,7 +24,7 @@ pub struct ExtendedJson {
     unconverted: Occurrences,
 }
 
-/// Whether a value that is not converted yet contains a number that would become null.
+/// Whether a value that is not converted yet contains a number that is not finite.
 pub fn has_non_finite(value: &Datum) -> bool {
     match value {
         Datum::Array(items) => items.iter().any(|item| has_non_finite(&item)),
@@ -123,7 +123,12 @@ impl ExtendedJson {
         let Some(text) = inner.as_str() else { return inner.as_number().map(Datum::Number) };
         if is_non_finite(text) {
             self.non_finite.add(self.line, || text.to_owned());
-            return Some(Datum::Null);
+            let infinity = text
+                .parse()
+                .ok()
+                .filter(|number: &f64| number.is_infinite())
+                .and_then(NonFinite::from_number);
+            return Some(infinity.map_or(Datum::Null, |infinity| Datum::from(infinity.name())));
         }
         parse(text).or_else(|| {
             text.parse::<f64>().ok()?;
@@ -155,7 +160,10 @@ impl ExtendedJson {
             converted.map(|note| note.with(Advice::as_written("keep the objects"))),
             self.long_numbers
                 .note("numbers with more digits than ReQL holds", "these are imported as strings"),
-            self.non_finite.note("numbers that are not finite", "these are imported as null"),
+            self.non_finite.note(
+                "numbers that are not finite",
+                "NaN is imported as null, and the infinities as strings",
+            ),
             self.unconverted.note("values of MongoDB for which ReQL has no type", "these stay objects"),
             self.invalid.note("values that are not valid in MongoDB's Extended JSON", "these stay objects"),
         ];

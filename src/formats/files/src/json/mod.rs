@@ -1,5 +1,6 @@
 //! Reading documents from JSON files in any supported arrangement.
 
+mod digits;
 mod documents;
 mod exact;
 mod extended;
@@ -22,12 +23,15 @@ pub use features::are_features;
 pub use path::DocumentPath;
 pub use scan::{has_more_values, rounded_number};
 
+use crate::declared::DeclaredColumn;
+use crate::destination::Destination;
 use crate::error::FileError;
 use crate::format::refuse_other_language;
-use crate::message::Message;
+use crate::message::{Advice, Message, OptionName, excerpt};
 use crate::source::Source;
 use crate::text::{Encoding, TextReader, Transcoder};
 use crate::{Description, Format, ReadOptions, Row, RowReader};
+use digits::{NUMBER_TAIL_BYTES, has_long_number};
 use documents::{JsonDocuments, NextRow};
 use tidy::Tidied;
 
@@ -41,11 +45,10 @@ pub struct JsonRows {
     buffer: Vec<u8>,
     documents: JsonDocuments,
     description: Description,
-    encoding_note: Option<Message>,
 }
 
 impl JsonRows {
-    /// Opens a source. `name` is its name for errors.
+    /// Opens a source. `name` is its name for errors. Unless it is a pipe, the whole text is checked first.
     pub fn open(
         name: &str,
         source: &mut Source,
@@ -53,23 +56,56 @@ impl JsonRows {
         options: &ReadOptions,
     ) -> Result<Self, FileError> {
         let reading = |error| FileError::reading(name, error);
-        let encoding = Encoding::find(name, source, options.encoding)?;
         let (head, _) = source.head().map_err(reading)?;
+        let encoding = Encoding::for_file(name, &head, options.encoding)?;
         let mut text = Vec::new();
-        // Errors in the encoding are reported later, when the text is read.
-        Transcoder::new(encoding).push(&head, false, &mut text).ok();
+        Transcoder::new(encoding).push(&head, false, &mut text).map_err(|error| error.of_file(name))?;
         if !text.trim_ascii_start().starts_with(b"{") && !text.trim_ascii_start().starts_with(b"[") {
             refuse_other_language(name, &String::from_utf8_lossy(&text))?;
         }
-        Ok(Self {
+
+        let start = |input, documents| Self {
             name: name.to_owned(),
-            input: TextReader::new(source.open().map_err(reading)?, encoding),
+            input: TextReader::new(input, encoding),
             buffer: vec![0; READ_BYTES],
-            documents: JsonDocuments::new(name, format, &text, options),
-            encoding_note: encoding.note().filter(|_| options.encoding.is_none()),
+            documents,
             description: Description { encoding: encoding.name(), ..Description::default() },
-        })
+        };
+        let mut needed_columns = Vec::new();
+        if !source.is_pipe() {
+            source.keep().map_err(reading)?;
+            let input = TextReader::new(source.open_uncounted().map_err(reading)?, encoding);
+            let has_long_numbers = check_text(input).map_err(reading)?;
+            if has_long_numbers && options.destination.as_ref().is_some_and(Destination::is_planned) {
+                let documents = JsonDocuments::new(name, format, &text, options).with_survey();
+                needed_columns = start(source.open_uncounted().map_err(reading)?, documents).survey();
+                needed_columns.retain(|column| options.wants(&column.name));
+            }
+        }
+
+        let documents = JsonDocuments::new(name, format, &text, options).with_columns(&needed_columns);
+        let mut rows = start(source.open().map_err(reading)?, documents);
+        rows.description.needed_columns = needed_columns;
+        Ok(rows)
     }
+
+    /// The columns that a new table needs. An error ends the survey; it recurs when the documents are read.
+    fn survey(mut self) -> Vec<DeclaredColumn> {
+        while let Ok(Some(_)) = self.next_row() {}
+        self.documents.needed_columns()
+    }
+}
+
+/// Reads a text to its end, which fails if it is invalid in its encoding. Returns whether it may have long numbers.
+fn check_text(mut input: impl Read) -> std::io::Result<bool> {
+    let mut part = Vec::new();
+    let mut has_long_numbers = false;
+    while input.by_ref().take(READ_BYTES as u64).read_to_end(&mut part)? > 0 {
+        has_long_numbers = has_long_numbers || has_long_number(&part);
+        // A number may continue in the next part.
+        part.drain(..part.len().saturating_sub(NUMBER_TAIL_BYTES));
+    }
+    Ok(has_long_numbers)
 }
 
 impl RowReader for JsonRows {
@@ -98,23 +134,20 @@ impl RowReader for JsonRows {
     }
 
     fn notes(&self) -> Vec<Message> {
-        self.documents.notes().into_iter().chain(self.encoding_note.clone()).collect()
+        let declared = self.description.needed_columns.iter().map(DeclaredColumn::needed_note);
+        declared.chain(self.documents.notes()).collect()
     }
 }
 
 /// The notes for a text that [`parse_json`] has read as `value`, and that is stored as it is written.
-/// Quick checks rule them out for nearly all texts, so that these are not read twice.
 /// `primary_key` is that of the table which receives the documents.
 pub fn notes_on_json(text: &[u8], value: &Datum, primary_key: &str) -> Vec<Message> {
     let mut notes = Vec::new();
-    if rounded_number(text).is_some() {
-        let options = ReadOptions { as_written: true, ..ReadOptions::default() };
-        // Without the head of the text, features and wrappers are not looked for.
-        let mut documents = JsonDocuments::new("", Format::Json, b"", &options);
-        documents.push(&mut text.to_vec());
-        documents.finish();
-        while let Ok(NextRow::Row(_)) = documents.next_row() {}
-        notes = documents.notes();
+    if let Some(number) = rounded_number(text) {
+        let advice = Advice::set(OptionName::Format, Format::Json.name(), "import them as strings");
+        notes.push(
+            Message::new(format!("the text has rounded integers, such as {}", excerpt(number))).with(advice),
+        );
     }
     if let Some(kind) = scan::extended_json_type(text) {
         notes.push(extended::unconverted_note(kind));

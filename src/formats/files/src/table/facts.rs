@@ -11,30 +11,13 @@ use crate::message::excerpt;
 
 /// Cells with more values are not parsed as JSON, which takes much more memory than their text.
 const CELL_VALUES_MAX: usize = 1_000_000;
-/// Cells that represent a missing value in columns that do not contain text. ReQL has no infinite
-/// numbers.
-const MISSING: [&str; 18] = [
-    "n/a",
-    "na",
-    "nan",
-    "-",
-    "--",
-    "\u{2013}",
-    "\u{2014}",
-    "\\n",
-    "nil",
-    "none",
-    ".",
-    "#nv",
-    "inf",
-    "+inf",
-    "-inf",
-    "infinity",
-    "+infinity",
-    "-infinity",
-];
+/// Cells that represent a missing value in columns that do not contain text.
+const MISSING: [&str; 12] =
+    ["n/a", "na", "nan", "-", "--", "\u{2013}", "\u{2014}", "\\n", "nil", "none", ".", "#nv"];
 /// Maximum length of these texts in bytes.
-const MISSING_BYTES_MAX: usize = 9;
+const MISSING_BYTES_MAX: usize = 4;
+/// Number of decimals of a second that a declared column holds beyond the milliseconds.
+const MICROSECOND_DIGITS: usize = 3;
 
 /// A cell with its line.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -134,6 +117,10 @@ pub struct ColumnFacts {
     pub short_year: Example,
     /// A time with digits below a millisecond that are not zero.
     pub fine_time: Example,
+    /// Whether a time has such digits below a microsecond.
+    pub has_nanoseconds: bool,
+    /// A cell such as `inf`. It does not count among the values, because it fits numbers as well as times.
+    pub infinite: Example,
     /// The spellings of the numbers with a decimal point and with a decimal comma.
     spellings: [Option<Box<Spellings>>; 2],
     /// The sums of the numbers, interpreted with a decimal point and with a decimal comma.
@@ -166,6 +153,8 @@ impl Default for ColumnFacts {
             imprecise: None,
             short_year: None,
             fine_time: None,
+            has_nanoseconds: false,
+            infinite: None,
             spellings: [None, None],
             sums: [0.0; 2],
             least: f64::INFINITY,
@@ -189,6 +178,10 @@ impl ColumnFacts {
             Sample::keep(&mut self.missing_sample, cell, line);
             return;
         }
+        if is_infinite(cell) {
+            Sample::keep(&mut self.infinite, cell, line);
+            return;
+        }
         self.values += 1;
         if truth(cell).is_some() {
             self.truths += 1;
@@ -201,6 +194,7 @@ impl ColumnFacts {
             }
             if !time.lost_digits.is_empty() {
                 Sample::keep(&mut self.fine_time, cell, line);
+                self.has_nanoseconds |= time.lost_digits.len() > MICROSECOND_DIGITS;
             }
         } else if is_structure(cell) {
             self.structures += 1;
@@ -283,6 +277,11 @@ pub fn is_missing(cell: &str) -> bool {
     let is_error = cell.starts_with('#') && cell.ends_with(['!', '?']) || cell.eq_ignore_ascii_case("#n/a");
     is_error
         || cell.len() <= MISSING_BYTES_MAX && MISSING.iter().any(|missing| cell.eq_ignore_ascii_case(missing))
+}
+
+fn is_infinite(cell: &str) -> bool {
+    let unsigned = cell.strip_prefix(['+', '-']).unwrap_or(cell);
+    unsigned.eq_ignore_ascii_case("inf") || unsigned.eq_ignore_ascii_case("infinity")
 }
 
 fn is_structure(cell: &str) -> bool {

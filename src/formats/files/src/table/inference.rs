@@ -101,12 +101,7 @@ impl Conventions {
             return Ok((Reading::Truth, None));
         }
         if facts.structures == facts.values {
-            let note = facts.rounded.as_ref().map(|sample| {
-                let text =
-                    format!("`{name}` contains integers that are rounded, first on line {}", sample.line);
-                Message::new(text).with(Advice::keep_text(name))
-            });
-            return Ok((Reading::Json, note));
+            return Ok((Reading::Json, None));
         }
         if facts.are_dates() {
             return Ok(match self.date_order(name, facts)? {
@@ -295,14 +290,9 @@ fn likely_code(facts: &ColumnFacts, has_decimal_commas: bool) -> Option<&Sample>
 
 /// The note about a cell whose spelling may mean something, and is lost in a number.
 fn lost_spelling(name: &str, facts: &ColumnFacts, mark: DecimalMark) -> Option<Message> {
-    let suspicion = facts.spellings(mark).and_then(|spellings| spellings.suspicion(true));
-    let (sample, doubt) = match (suspicion, facts.imprecise.as_deref()) {
-        (_, Some(sample)) => (sample, "has more digits than a number can hold"),
-        (Some(Suspicion::TrailingZero(sample)), _) => {
-            (sample, "loses its last zero, which matters in a version")
-        }
-        (Some(Suspicion::Likely(sample) | Suspicion::Possible(sample)), _) => (sample, "could be a code"),
-        (None, None) => return None,
+    let (sample, doubt) = match facts.spellings(mark)?.suspicion(true)? {
+        Suspicion::TrailingZero(sample) => (sample, "loses its last zero, which matters in a version"),
+        Suspicion::Likely(sample) | Suspicion::Possible(sample) => (sample, "could be a code"),
     };
     let text =
         format!("`{name}` is imported as numbers, but `{}` on line {} {doubt}", sample.text, sample.line);

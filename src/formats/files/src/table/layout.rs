@@ -267,11 +267,27 @@ fn find_separator(head: Head<'_>) -> u8 {
         let (width, count) = usual_width(&rows);
         // Rounded, so that a title or a truncated row does not decide.
         let share = count * 1000 / rows.len().max(1);
-        if width > 1 && (share, width) > (best.0, best.1) {
-            best = (share, width, separator);
+        let score = (share, width).max(score_below_names(&rows));
+        if score.1 > 1 && score > (best.0, best.1) {
+            best = (score.0, score.1, separator);
         }
     }
     best.2
+}
+
+/// How many rows in 1,000 fit below the first row with several cells, if these are names, and its width. Unlike [`usual_width`], this
+/// allows for an optional last column, whose cells are empty or left out.
+fn score_below_names(rows: &[Record]) -> (usize, usize) {
+    let Some(start) = rows.iter().position(|row| extent(row) > 1) else { return (0, 0) };
+    let width = rows[start].len();
+    if filled(&rows[start]) < width || !are_names(&rows[start]) {
+        return (0, 0);
+    }
+
+    let fitting = rows[start..].iter().filter(|row| (2..=width).contains(&row.len())).count();
+    // A separator with which all rows have all cells is more likely.
+    let is_ragged = rows[start..].iter().any(|row| row.len() != width);
+    ((fitting * 1000 / rows.len()).saturating_sub(usize::from(is_ragged)), width)
 }
 
 /// Whether the first column contains names of rows and has no name itself, as in files of R: the
@@ -458,6 +474,9 @@ mod tests {
         for (text, separator) in [
             ("id,name\n1,a;b\n2,c;d\n", ','),
             ("id;name;price\n1;a;1,5\n2;b;2,5\n", ';'),
+            ("id;price;note\n1;1,5;\n2;2,5;ok\n3;3,5;\n4;4,5;ok\n", ';'),
+            ("id;price;note\n1;1,5\n2;2,5;ok\n3;3,5\n4;4,5;ok\n", ';'),
+            ("Prices\nid;price;note\n1;1,5;\n2;2,5;ok\n3;3,5;\n4;4,5;ok\n5;5,5;\n", ';'),
             ("id\tname\n1\ta, b\n", '\t'),
             ("id|name\n1|a\n", '|'),
             ("name\nAnn\nBob\n", ','),

@@ -10,6 +10,7 @@ mod meaning;
 mod moment;
 mod names;
 mod number;
+mod precision;
 mod records;
 mod sheet;
 mod spelling;
@@ -24,7 +25,7 @@ use photondb_datum::{Datum, ObjectBuilder};
 pub use column::is_formula;
 pub use layout::is_total_label;
 pub use moment::{DAYS_TO_1904, DateOrder, WrittenTime, serial_time};
-pub use number::{DecimalMark, is_exact};
+pub use number::{DecimalMark, has_digits, is_exact};
 pub use records::Delimiter;
 pub use sheet::{ErrorCell, quote_sheet_text};
 pub use write::write_record;
@@ -33,6 +34,7 @@ use crate::error::FileError;
 use crate::message::{Message, limited};
 use crate::source::Source;
 use crate::text::Encoding;
+use crate::value::ColumnType;
 use crate::{Description, ExportedCells, ReadOptions, Row, RowReader};
 use column::{Column, Reading, TimeNumber, literal, without_text_mark};
 use records::Record;
@@ -57,28 +59,19 @@ pub struct TableRows {
 impl TableRows {
     /// Examines a source. `name` is its name for errors.
     pub fn open(name: &str, source: &mut Source, options: &ReadOptions) -> Result<Self, FileError> {
+        let (head, _) = source.head().map_err(|error| FileError::reading(name, error))?;
+        let encoding = Encoding::for_file(name, &head, options.encoding)?;
         source.keep().map_err(|error| FileError::reading(name, error))?;
-        let encoding = Encoding::find(name, source, options.encoding)?;
         let edited = edited(name, source, options)?;
         let as_edited = ReadOptions { exported: None, is_export: true, ..options.clone() };
         let options = if edited.is_some() { &as_edited } else { options };
-        let survey = match Survey::new(name, source, encoding, options, edited.is_some()) {
-            // The start of the file only contained ASCII characters, so it looked like UTF-8.
-            Err(error)
-                if options.encoding.is_none() && encoding == Encoding::UTF_8 && error.is_of_encoding() =>
-            {
-                let encoding = Encoding::find_in_whole_text(name, source)?;
-                Survey::new(name, source, encoding, options, edited.is_some())?
-            }
-            other => other?,
-        };
-        let Survey { table, facts, mut notes } = survey;
+        let Survey { table, facts, mut notes } =
+            Survey::new(name, source, encoding, options, edited.is_some())?;
         let (columns, column_notes) = typing::columns(name, source, &table, &facts, options, edited)?;
         let empty = table.names.iter().zip(&facts).filter(|(_, facts)| facts.values == 0);
         let empty_columns = empty.map(|(name, _)| name.clone()).collect();
         drop(facts);
         notes.extend(column_notes);
-        notes.extend(table.encoding.note().filter(|_| options.encoding.is_none()));
         let described = columns.iter().zip(&table.unused).filter(|(_, is_unused)| !**is_unused);
         let description = Description {
             encoding: table.encoding.name(),
@@ -129,10 +122,21 @@ impl TableRows {
         let mut description =
             Description { encoding: table.encoding.name(), sheet: Some(sheet), ..Description::default() };
         let mut type_notes = Vec::new();
-        for (position, column) in columns.iter().enumerate().filter(|(position, _)| !table.unused[*position])
+        for (position, column) in
+            columns.iter_mut().enumerate().filter(|(position, _)| !table.unused[*position])
         {
-            let (kind, note) =
+            let (mut kind, mut note) =
                 types[position].describe(column, &facts[position], options.destination.as_ref());
+            if column.reading == Reading::Literal && kind == ColumnType::Time.name() {
+                let mut times = Column {
+                    reading: Reading::Time(DateOrder::DayFirst, TimeNumber::Days),
+                    ..column.clone()
+                };
+                if let Some(kept) = precision::keep_values(name, &mut times, &facts[position], &options)? {
+                    (kind, note) = (times.type_name(), Some(kept));
+                    *column = times;
+                }
+            }
             description.columns.push((column.name.to_string(), kind));
             type_notes.extend(note);
         }
@@ -154,9 +158,12 @@ impl TableRows {
         source: &mut Source,
         table: Table,
         columns: Vec<Column>,
-        description: Description,
+        mut description: Description,
         notes: Vec<Message>,
     ) -> Result<Self, FileError> {
+        let undeclared = columns.iter().zip(&table.declared).filter(|(_, declared)| declared.is_none());
+        let needed = undeclared.filter_map(|(column, _)| Some(column.declared.as_ref()?.column.clone()));
+        description.needed_columns = needed.collect();
         Ok(Self {
             name: name.to_owned(),
             records: table.records(source.open().map_err(|error| FileError::reading(name, error))?),

@@ -161,7 +161,7 @@ pub fn is_exact(digits: &str) -> bool {
 }
 
 /// Whether printing a value gives the digits from which it was parsed.
-fn has_digits(value: f64, mantissa: &str) -> bool {
+pub fn has_digits(value: f64, mantissa: &str) -> bool {
     if mantissa.len() <= EXACT_DIGITS
         && (value.is_normal() || !mantissa.contains(|digit| matches!(digit, '1'..='9')))
     {

@@ -71,6 +71,8 @@ pub struct Record {
     cells: Vec<(usize, bool)>,
     /// The line on which the record begins, from 1.
     pub line: u64,
+    /// Whether the text ends in the record, without a line break.
+    pub is_unterminated: bool,
 }
 
 impl Record {
@@ -210,6 +212,7 @@ impl<R: Read> Records<R> {
             return Ok(false);
         }
         record.line = self.line;
+        record.is_unterminated = false;
         while self.read_cell(&mut text, record)? {
             if record.len() >= CELLS_MAX {
                 let text = format!("the row has more than {CELLS_MAX} cells");
@@ -229,6 +232,7 @@ impl<R: Read> Records<R> {
                 if place == Place::Quoted {
                     return Err(self.unclosed(quoted.line));
                 }
+                record.is_unterminated = true;
                 break false;
             };
             match place {

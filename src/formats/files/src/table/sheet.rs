@@ -5,10 +5,9 @@ use photondb_datum::pseudo::{TIME_ZONE_UTC, parse_iso8601};
 
 use super::column::{Column, Reading};
 use super::facts::{ColumnFacts, Example, Sample};
-use super::inference::{serial_dates_note, time_notes};
+use super::inference::serial_dates_note;
 use super::layout::is_total_label;
 use super::meaning::is_redundant;
-use super::moment::DateOrder;
 use super::records::Record;
 use super::survey::{FileRecords, Table};
 use crate::destination::{Destination, type_name};
@@ -125,7 +124,8 @@ impl CellTypes {
             return (column.type_name(), None);
         }
         let name = excerpt(&column.name);
-        let conversion = if facts.missing > 0 || facts.code.is_some() || facts.rounded.is_some() {
+        let has_odd_cells = facts.missing > 0 || facts.infinite.is_some();
+        let conversion = if has_odd_cells || facts.code.is_some() || facts.rounded.is_some() {
             None
         } else if facts.are_numbers()
             || facts.with_unit == facts.values && is_redundant(&column.name, &facts.unit)
@@ -153,9 +153,6 @@ impl CellTypes {
             (Some((kind, first)), None) if kind == ColumnType::String.name() && conversion.is_some() => {
                 let text = format!("`{name}` is text, because the workbook stores `{}` as text", first.text);
                 (kind, Some(Message { text, advice: Vec::from_iter(conversion) }))
-            }
-            (Some((kind, _)), None) if kind == ColumnType::Time.name() && facts.fine_time.is_some() => {
-                (kind, time_notes(&column.name, facts, DateOrder::DayFirst).next())
             }
             (Some((kind, _)), None) => {
                 let dates =

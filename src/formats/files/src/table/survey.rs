@@ -441,18 +441,26 @@ impl OddRecords {
         skipped.chain(imported.into_iter().flatten()).chain(joined.map(|note| note.with(Advice::no_quotes())))
     }
 
-    /// The note about a last row that alone lacks cells. A single cell has its own note.
-    fn cut_off(&self, last: &Record, table: &Table) -> Option<Message> {
+    /// Fails if the file ends in the middle of a row. A last row that alone lacks cells, but has its line break, gets a note.
+    fn check_last(
+        &self,
+        last: &Record,
+        table: &Table,
+        facts: &[ColumnFacts],
+    ) -> Result<Option<Message>, FileError> {
         let columns = table.names.len();
-        let has_note = !self.lone_cells.is_empty() || table.skipped.contains(&last.line);
-        if self.short_rows != 1 || last.len() >= columns || has_note {
-            return None;
+        // A single cell is a remark and has its own note, unless it continues a column of numbers.
+        let is_remark = !self.lone_cells.is_empty() && !facts.first().is_some_and(ColumnFacts::are_numbers);
+        if self.short_rows != 1 || last.len() >= columns || is_remark || table.skipped.contains(&last.line) {
+            return Ok(None);
         }
-        Some(Message::new(format!(
-            "line {} is the last row, and has only {} of {columns} cells: imported, although the file may be cut off",
-            last.line,
-            last.len()
-        )))
+
+        let cells = format!("only {} of {columns} cells", last.len());
+        if last.is_unterminated && !table.all_rows {
+            let message = Message::new(format!("the file seems to be cut off: its last row has {cells}"));
+            return Err(FileError::advised(&table.name, last.line, message.with(all_rows("import the row"))));
+        }
+        Ok(Some(Message::new(format!("line {} is the last row, and has {cells}: imported", last.line))))
     }
 }
 
@@ -494,7 +502,9 @@ fn collect(
         (first, last) => first.iter().chain(last).for_each(|record| add(&mut facts, record)),
     }
     notes.extend(odd.notes());
-    notes.extend(last.and_then(|last| odd.cut_off(&last, table)));
+    if let Some(last) = last.or(first) {
+        notes.extend(odd.check_last(&last, table, &facts)?);
+    }
     Ok(facts)
 }
 

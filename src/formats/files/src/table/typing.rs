@@ -2,13 +2,14 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::collisions::{CollisionSearch, Searched, Verdict};
+use super::collisions::{CollisionSearch, Verdict};
 use super::column::{Column, Reading};
 use super::declared::{DeclaredCells, kind_of};
 use super::facts::ColumnFacts;
 use super::inference::{Ambiguity, Conventions, short_year_note, time_notes};
 use super::meaning::is_redundant;
 use super::number::DecimalMark;
+use super::precision::keep_values;
 use super::records::Record;
 use super::spelling::Spellings;
 use super::survey::Table;
@@ -62,7 +63,12 @@ pub fn columns(
     let mut choices = choices
         .collect::<Result<Vec<Choice>, Ambiguity>>()
         .map_err(|Ambiguity { line, message }| FileError::advised(name, line, message))?;
-    let searched: Vec<Option<Searched>> =
+    for (choice, facts) in choices.iter_mut().zip(facts).filter(|(choice, _)| !choice.column.is_given) {
+        if let Some(note) = keep_values(name, &mut choice.column, facts, options)? {
+            choice.notes = vec![note];
+        }
+    }
+    let searched: Vec<Option<DecimalMark>> =
         choices.iter().zip(facts).map(|(choice, facts)| choice.searched(facts)).collect();
     if searched.iter().any(Option::is_some) {
         let verdicts = search_collisions(name, source, table, searched)?;
@@ -96,7 +102,7 @@ fn search_collisions(
     name: &str,
     source: &mut Source,
     table: &Table,
-    searched: Vec<Option<Searched>>,
+    searched: Vec<Option<DecimalMark>>,
 ) -> Result<Vec<Verdict>, FileError> {
     let mut search = CollisionSearch::new(searched);
     let mut record = Record::default();
@@ -255,44 +261,29 @@ fn missing_cells(name: &str, facts: &ColumnFacts) -> Option<Message> {
 }
 
 impl Choice {
-    /// How a detected column is read, if two of its cells may have the same value.
-    fn searched(&self, facts: &ColumnFacts) -> Option<Searched> {
-        match self.column.reading {
-            _ if self.column.is_given => None,
-            Reading::Number(mark) => {
-                let may_collide =
-                    facts.spellings(mark).is_some_and(Spellings::may_collide) || facts.imprecise.is_some();
-                may_collide.then_some(Searched::Numbers(mark))
-            }
-            Reading::Time(order, _) => facts.fine_time.is_some().then_some(Searched::Times(order)),
-            _ => None,
-        }
+    /// The decimal mark of a detected column, if two of its cells may be the same number.
+    fn searched(&self, facts: &ColumnFacts) -> Option<DecimalMark> {
+        let Reading::Number(mark) = self.column.reading else { return None };
+        let may_collide = facts.spellings(mark).is_some_and(Spellings::may_collide);
+        (may_collide && !self.column.is_given).then_some(mark)
     }
 
     fn apply(&mut self, verdict: Verdict) {
         let name = self.column.name.as_str();
-        let (kind, purpose, doubt) = match self.column.reading {
-            Reading::Time(..) => (ColumnType::Time, "round them to milliseconds", "times that are rounded"),
-            _ => (ColumnType::Number, "import numbers", "numbers in several spellings"),
-        };
         match verdict {
             Verdict::Distinct => {}
             Verdict::Collision(first, second) => {
                 let text = format!(
-                    "`{name}` is text because `{}` on line {} and `{}` on line {} would be the same {}",
-                    first.text,
-                    first.line,
-                    second.text,
-                    second.line,
-                    kind.name()
+                    "`{name}` is text because `{}` on line {} and `{}` on line {} would be the same number",
+                    first.text, first.line, second.text, second.line
                 );
-                let advice = Advice::column_type(name, kind, purpose);
+                let advice = Advice::column_type(name, ColumnType::Number, "import numbers");
                 self.notes = vec![Message::new(text).with(advice)];
                 self.column.reading = Reading::Text;
             }
             Verdict::Unknown => {
                 let text = format!(
-                    "`{name}` has {doubt}, and too many to check that different cells stay different"
+                    "`{name}` has numbers in several spellings, and too many to check that different cells stay different"
                 );
                 self.notes.push(Message::new(text).with(Advice::keep_text(name)));
             }

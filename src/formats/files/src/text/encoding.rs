@@ -1,22 +1,37 @@
-//! Detecting the encoding of a text.
+//! The encoding of a text: the given one, else that of its byte order mark, else UTF-8. It is never guessed.
 
+use std::borrow::Cow;
 use std::str::FromStr;
 
-use encoding_rs::{UTF_8, UTF_16BE, UTF_16LE};
+use encoding_rs::UTF_8;
+use thiserror::Error;
 
-use super::code_page::CodePages;
 use crate::error::FileError;
 use crate::format::refuse_binary;
-use crate::message::{Advice, Message};
-use crate::source::Source;
+use crate::message::{Advice, Message, OptionName, SettingValue};
 
 /// A text encoding, with the names of the WHATWG Encoding Standard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Encoding(pub(super) &'static encoding_rs::Encoding);
 
-/// In UTF-16 text, at least one in this many characters is below 256, because of line breaks,
-/// separators and digits.
-const UTF_16_SHARE: usize = 12;
+/// Why bytes are not text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+pub enum EncodingError {
+    /// A line is invalid in the encoding.
+    #[error("line {line} is not {} text", .encoding.name())]
+    Invalid {
+        /// The encoding.
+        encoding: Encoding,
+        /// The line, from 1.
+        line: u64,
+    },
+    /// UTF-16 without a mark can be valid UTF-8, in which it would have other characters.
+    #[error("the text has zero bytes, so it is binary, or UTF-16 without a byte order mark")]
+    ZeroBytes,
+    /// The text contradicts the given encoding.
+    #[error("the text begins with the byte order mark of {}", .0.name())]
+    OtherMark(Encoding),
+}
 
 impl Encoding {
     /// UTF-8.
@@ -27,58 +42,72 @@ impl Encoding {
         self.0.name()
     }
 
-    /// Whether it is a legacy code page instead of Unicode.
-    pub fn is_code_page(self) -> bool {
-        ![UTF_8, UTF_16LE, UTF_16BE].contains(&self.0)
-    }
-
-    /// The encoding that a byte order mark specifies.
-    pub fn of_mark(head: &[u8]) -> Option<Self> {
-        encoding_rs::Encoding::for_bom(head).map(|(encoding, _)| Self(encoding))
-    }
-
-    /// The encoding if the start of a text makes it certain: by a byte order mark, or by the
-    /// positions of zero bytes. Otherwise UTF-8.
-    pub fn of_head(head: &[u8]) -> Self {
-        Self::of_mark(head).or_else(|| utf_16(head)).unwrap_or(Self::UTF_8)
-    }
-
-    /// The note that a code page was detected, which is never certain.
-    pub(crate) fn note(self) -> Option<Message> {
-        let text = format!("the file is read as {}", self.name());
-        self.is_code_page().then(|| Message::new(text).with(Advice::other_encoding()))
-    }
-
-    /// The encoding of a source, unless one is `given`. Fails for files that are not text. `name` is
-    /// the name of the source for errors. The code page of Western Europe is only used if no other
-    /// one would be as plausible.
-    pub(crate) fn find(name: &str, source: &mut Source, given: Option<Self>) -> Result<Self, FileError> {
-        let (head, is_whole) = source.head().map_err(|error| FileError::reading(name, error))?;
-        refuse_binary(name, &head)?;
-        if let Some(given) = given {
-            return Ok(given);
+    /// The encoding of a text that begins with `head`.
+    pub fn choose(head: &[u8], given: Option<Self>) -> Result<Self, EncodingError> {
+        let marked = encoding_rs::Encoding::for_bom(head).map(|(encoding, _)| Self(encoding));
+        match (given, marked) {
+            (Some(given), Some(marked)) if given != marked => Err(EncodingError::OtherMark(marked)),
+            (Some(encoding), _) | (None, Some(encoding)) => Ok(encoding),
+            (None, None) if first_line(head).contains(&0) => Err(EncodingError::ZeroBytes),
+            (None, None) => Ok(Self::UTF_8),
         }
-        let encoding = Self::of_head(&head);
-        if encoding != Self::UTF_8 || is_utf_8(&head, is_whole) {
-            return Ok(encoding);
-        }
-        let mut pages = CodePages::new();
-        pages.feed(&head, is_whole);
-        pages.encoding(name)
     }
 
-    /// Detects the encoding from the whole text, for files whose start looked like UTF-8.
-    pub(crate) fn find_in_whole_text(name: &str, source: &mut Source) -> Result<Self, FileError> {
-        let reading = |error| FileError::reading(name, error);
-        let mut input = source.open().map_err(reading)?;
-        let (mut pages, mut part) = (CodePages::new(), vec![0; 64 * 1024]);
-        loop {
-            let count = input.read(&mut part).map_err(reading)?;
-            pages.feed(part.get(..count).unwrap_or_default(), count == 0);
-            if count == 0 {
-                return pages.encoding(name);
+    /// The same for a file, which may be of a binary format. `name` is its name for errors.
+    pub(crate) fn for_file(name: &str, head: &[u8], given: Option<Self>) -> Result<Self, FileError> {
+        refuse_binary(name, head)?;
+        Self::choose(head, given).map_err(|error| error.of_file(name))
+    }
+
+    /// The start of a text, from which its format is detected. Invalid bytes are replaced.
+    pub(crate) fn sample(self, head: &[u8]) -> Cow<'_, str> {
+        self.0.decode_with_bom_removal(head).0
+    }
+}
+
+/// Converts a whole text, and removes its byte order mark.
+pub fn decode(bytes: &[u8], given: Option<Encoding>) -> Result<Cow<'_, str>, EncodingError> {
+    let encoding = Encoding::choose(bytes, given)?;
+    let (text, is_invalid) = encoding.0.decode_with_bom_removal(bytes);
+    if is_invalid {
+        let valid = text.split(char::REPLACEMENT_CHARACTER).next().unwrap_or_default();
+        return Err(EncodingError::Invalid { encoding, line: valid.matches('\n').count() as u64 + 1 });
+    }
+    Ok(text)
+}
+
+/// The first line, with both bytes that its line break would have in UTF-16.
+fn first_line(head: &[u8]) -> &[u8] {
+    memchr::memchr(b'\n', head).and_then(|end| head.get(..end + 2)).unwrap_or(head)
+}
+
+impl EncodingError {
+    /// The line, from 1.
+    pub fn line(self) -> u64 {
+        match self {
+            Self::Invalid { line, .. } => line,
+            Self::ZeroBytes | Self::OtherMark(_) => 1,
+        }
+    }
+
+    pub(crate) fn of_file(self, name: &str) -> FileError {
+        let other = Advice::new(OptionName::Encoding, SettingValue::Placeholder("NAME"), "name its encoding");
+        let message = match self {
+            Self::Invalid { encoding, .. } if encoding == Encoding::UTF_8 => {
+                Message::new("the text is not UTF-8, but may be in an older encoding such as windows-1252")
+                    .with(other)
             }
-        }
+            Self::Invalid { encoding, .. } => {
+                Message::new(format!("the text is not {}", encoding.name())).with(other)
+            }
+            Self::ZeroBytes => Message::new(self.to_string()).with(other),
+            Self::OtherMark(marked) => Message::new(self.to_string()).with(Advice::set(
+                OptionName::Encoding,
+                marked.name().to_ascii_lowercase(),
+                "",
+            )),
+        };
+        FileError::advised(name, self.line(), message)
     }
 }
 
@@ -96,50 +125,25 @@ impl FromStr for Encoding {
     }
 }
 
-fn is_utf_8(head: &[u8], is_whole: bool) -> bool {
-    match std::str::from_utf8(head) {
-        Ok(_) => true,
-        // The last character may be incomplete.
-        Err(error) => error.error_len().is_none() && !is_whole,
-    }
-}
-
-/// Detects UTF-16 without a byte order mark: one byte of each pair is often zero, and the other one
-/// never.
-fn utf_16(head: &[u8]) -> Option<Encoding> {
-    let zeros = |offset: usize| head.iter().skip(offset).step_by(2).filter(|byte| **byte == 0).count();
-    let (first, second) = (zeros(0), zeros(1));
-    let often = |count: usize| count > 0 && count * UTF_16_SHARE >= head.len() / 2;
-    match (first, second) {
-        (0, second) if often(second) && head.len().is_multiple_of(2) => Some(Encoding(UTF_16LE)),
-        (first, 0) if often(first) && head.len().is_multiple_of(2) => Some(Encoding(UTF_16BE)),
-        _ => None,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn encoded(text: &str, wide: bool, big_endian: bool) -> Vec<u8> {
-        match (wide, big_endian) {
-            (false, _) => text.as_bytes().to_vec(),
-            (true, false) => text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
-            (true, true) => text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
-        }
-    }
-
     #[test]
-    fn encoding_is_detected_by_marks_and_zeros() {
-        for text in ["id,name\n1,Ann\n", "号,名前\n1,山田\n2,鈴木\n"] {
-            for (wide, big, name) in
-                [(false, false, "UTF-8"), (true, false, "UTF-16LE"), (true, true, "UTF-16BE")]
-            {
-                assert_eq!(Encoding::of_head(&encoded(text, wide, big)).name(), name, "{text}");
-                assert_eq!(Encoding::of_head(&encoded(&format!("\u{feff}{text}"), wide, big)).name(), name);
+    fn utf_16_needs_its_mark_or_its_name() {
+        for text in ["id,name\n1,Ann\n", "名前\n山田\n"] {
+            let units: [fn(u16) -> [u8; 2]; 2] = [u16::to_le_bytes, u16::to_be_bytes];
+            for (name, unit) in ["utf-16le", "utf-16be"].into_iter().zip(units) {
+                let wide = |text: &str| text.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
+                let marked = wide(&format!("\u{feff}{text}"));
+                let encoding: Encoding = name.parse().expect("known");
+                assert_eq!(decode(&marked, None).as_deref(), Ok(text));
+                assert_eq!(decode(&wide(text), Some(encoding)).as_deref(), Ok(text));
+                assert_eq!(decode(&wide(text), None), Err(EncodingError::ZeroBytes));
+                assert_eq!(decode(&marked, Some(Encoding::UTF_8)), Err(EncodingError::OtherMark(encoding)));
             }
         }
-        assert_eq!(Encoding::of_head(b"id,name\n1,Ann\0\n2,Bob\n").name(), "UTF-8", "a single NUL");
+        assert!(decode(b"id,name\n1,Ann\0\n", None).is_ok(), "a value may have a zero byte");
     }
 
     #[test]

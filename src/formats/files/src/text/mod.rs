@@ -1,11 +1,10 @@
-//! Converting text in any common encoding to UTF-8.
+//! Converting bytes to text.
 
-mod code_page;
 mod encoding;
 mod reader;
 
-pub use encoding::Encoding;
-pub use reader::{EncodingError, TextReader, Transcoder};
+pub use encoding::{Encoding, EncodingError, decode};
+pub use reader::{TextReader, Transcoder};
 
 use std::io::Read;
 use std::path::Path;
@@ -21,7 +20,8 @@ pub fn open_unicode(name: &str, source: &mut Source) -> Result<impl Read + use<>
     source.keep().map_err(reading)?;
     let (head, _) = source.head().map_err(reading)?;
     refuse_binary(name, &head)?;
-    Ok(TextReader::new(source.open().map_err(reading)?, Encoding::of_head(&head)))
+    let encoding = Encoding::choose(&head, None).map_err(|error| not_unicode(name, error))?;
+    Ok(TextReader::new(source.open().map_err(reading)?, encoding))
 }
 
 /// Reads a small text file, such as a configuration file.
@@ -34,14 +34,13 @@ pub fn read_text(path: &Path) -> Result<String, FileError> {
 /// Like [`read_text`], for any source. `name` is its name for errors.
 pub fn read_text_of(name: &str, mut source: Source) -> Result<String, FileError> {
     let reading = |error| FileError::reading(name, error);
-    source.keep().map_err(reading)?;
-    let text = Encoding::find(name, &mut source, None).and_then(|encoding| {
-        let reader = TextReader::new(source.open().map_err(reading)?, encoding);
-        std::io::read_to_string(reader).map_err(reading)
-    });
-    // The commands that read such files have no option for the encoding.
-    text.map_err(|error| match error.line_number() {
-        Some(line) => FileError::line(name, line, "the text is not UTF-8: save the file as UTF-8"),
-        None => error,
-    })
+    let mut bytes = Vec::new();
+    source.open().and_then(|mut input| input.read_to_end(&mut bytes)).map_err(reading)?;
+    refuse_binary(name, &bytes)?;
+    decode(&bytes, None).map(String::from).map_err(|error| not_unicode(name, error))
+}
+
+/// The error for commands that have no option for the encoding.
+fn not_unicode(name: &str, error: EncodingError) -> FileError {
+    FileError::line(name, error.line(), "the text is not UTF-8: save the file as UTF-8")
 }

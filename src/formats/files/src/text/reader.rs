@@ -3,32 +3,11 @@
 use std::io::{self, Read};
 
 use encoding_rs::{Decoder, DecoderResult};
-use thiserror::Error;
 
-use super::encoding::Encoding;
-use crate::error::FileError;
-use crate::message::{Advice, Message};
+use super::encoding::{Encoding, EncodingError};
 
 /// Number of bytes read at once.
 const READ_BYTES: usize = 64 * 1024;
-
-/// A part of a text that is invalid in its encoding.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("line {line} is not {encoding} text", encoding = .encoding.name())]
-pub struct EncodingError {
-    /// The encoding.
-    pub encoding: Encoding,
-    /// The line, from 1.
-    pub line: u64,
-}
-
-impl EncodingError {
-    pub(crate) fn of_file(self, name: &str) -> FileError {
-        let encoding = self.encoding.name();
-        let message = Message::new(format!("the text is not {encoding}")).with(Advice::other_encoding());
-        FileError::advised(name, self.line, message)
-    }
-}
 
 /// Converts text to UTF-8 in parts. Removes the byte order mark.
 pub struct Transcoder {
@@ -54,13 +33,13 @@ impl Transcoder {
                 self.decoder.decode_to_utf8_without_replacement(part, space, is_last);
             out.truncate(start + written);
             let new = out.get(start..).unwrap_or_default();
-            self.lines += new.iter().filter(|byte| **byte == b'\n').count() as u64;
+            self.lines += memchr::memchr_iter(b'\n', new).count() as u64;
             part = part.get(read..).unwrap_or_default();
             match result {
                 DecoderResult::InputEmpty => return Ok(()),
                 DecoderResult::OutputFull => {}
                 DecoderResult::Malformed(..) => {
-                    return Err(EncodingError { encoding: self.encoding, line: self.lines + 1 });
+                    return Err(EncodingError::Invalid { encoding: self.encoding, line: self.lines + 1 });
                 }
             }
         }
@@ -119,6 +98,7 @@ impl<R: Read> Read for TextReader<R> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::error::FileError;
 
     #[test]
     fn texts_are_converted_to_utf_8() {

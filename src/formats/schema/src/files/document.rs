@@ -23,26 +23,10 @@ pub(super) const EXACT_INTEGER_MAX: u64 = 1 << 53;
 
 /// Decodes a file. It is UTF-8, or UTF-16 with a byte order mark, as PowerShell writes it.
 pub fn text_of_file(path: &str, bytes: &[u8]) -> Result<String, Mistake> {
-    let invalid = |before: &str| {
-        Mistake::new(path, before.matches('\n').count() + 1, "This is not Unicode. Save the file as UTF-8.")
-    };
-    let unit: fn([u8; 2]) -> u16 = match bytes {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        _ => {
-            return String::from_utf8(bytes.to_vec()).map_err(|error| {
-                invalid(&String::from_utf8_lossy(&bytes[..error.utf8_error().valid_up_to()]))
-            });
-        }
-    };
-
-    let (pairs, rest) = bytes.as_chunks::<2>();
-    let mut text = String::new();
-    for character in char::decode_utf16(pairs.iter().copied().map(unit)) {
-        let character = character.map_err(|_| invalid(&text))?;
-        text.push(character);
-    }
-    if rest.is_empty() { Ok(text) } else { Err(invalid(&text)) }
+    let text = photondb_files::decode(bytes, None).map_err(|error| {
+        Mistake::new(path, error.line() as usize, "This is not Unicode. Save the file as UTF-8.")
+    })?;
+    Ok(text.into_owned())
 }
 
 /// Where the parts of a file are. A *place* is a path such as `columns[2].type`.
@@ -104,7 +88,7 @@ impl Document {
         }
 
         // A function of several lines must not differ between checkouts on Windows and elsewhere.
-        let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
+        let text = text.replace("\r\n", "\n").replace('\r', "\n");
         let mut converter = Converter {
             line_ends: text.match_indices('\n').map(|(offset, _)| offset).collect(),
             source: Source { file: path.to_owned(), lines: BTreeMap::new() },

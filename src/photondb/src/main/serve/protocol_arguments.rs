@@ -110,9 +110,10 @@ impl ProtocolArguments {
                     path: path.clone(),
                     source,
                 };
-                let text = std::fs::read_to_string(path).map_err(unreadable)?;
-                // Editors add a byte order mark and a line break.
-                text.trim_start_matches('\u{feff}').trim().to_owned()
+                let text = std::fs::read(path).and_then(|bytes| {
+                    photondb_files::decode(&bytes, None).map(String::from).map_err(io::Error::other)
+                });
+                text.map_err(unreadable)?.trim().to_owned()
             }
         };
         if key.is_empty() { Err(ServeError::FluxionWithoutKey) } else { Ok(key) }

@@ -31,7 +31,7 @@ pub(super) enum Payload {
 /// Name, schema and description of a parameter in the query string.
 type QueryParameter = (&'static str, fn() -> Value, &'static str);
 
-pub(super) const QUERY_PARAMETERS: [QueryParameter; 43] = [
+pub(super) const QUERY_PARAMETERS: [QueryParameter; 44] = [
     ("purge", || json!({"type":"boolean"}), "Whether to erase at once, instead of after 30 days."),
     (
         "filter",
@@ -87,6 +87,11 @@ pub(super) const QUERY_PARAMETERS: [QueryParameter; 43] = [
     ("from_line", || json!({"type":"integer","minimum":1}), "The first line of the file to import."),
     ("preview", || json!({"type":"boolean"}), "Whether to return the first documents without inserting."),
     ("partial", || json!({"type":"boolean"}), "Whether the body of a preview is only the start of a file."),
+    (
+        "new_table",
+        || json!({"type":"boolean"}),
+        "Whether a preview is for a table that gets its `needed_columns`.",
+    ),
     ("query", || json!({"type":"string"}), "A changefeed as ReQL, or as a term in its JSON form."),
     ("db", || json!({"type":"string"}), "The default database."),
     ("search", || json!({"type":"string"}), "A part of the uid or the e-mail address."),
@@ -163,6 +168,7 @@ const INSERT_PARAMETERS: &[&str] = &[
     "from_line",
     "preview",
     "partial",
+    "new_table",
 ];
 const TABLE_FILE: Payload = Payload::Text("text/csv");
 const ANY_FILE: Payload = Payload::Bytes("application/octet-stream");

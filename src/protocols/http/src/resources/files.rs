@@ -7,7 +7,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use photondb_datum::Datum;
 use photondb_files::{
-    DeclaredColumns, Destination, Encoding, Format, Message, ReadOptions, Rows, Transcoder, has_more_values,
+    DeclaredColumns, Destination, Format, Message, ReadOptions, Rows, decode, has_more_values,
     may_lose_digits, notes_on_json, parse_json, with_exact_values,
 };
 use photondb_reql::TermType;
@@ -48,7 +48,7 @@ impl Import<'_> {
         respond(StatusCode::OK, &summary?)
     }
 
-    /// Inserts JSON that is not one value in Unicode: several documents, a code page, gzip, or an
+    /// Inserts JSON that is not one value: several documents, gzip, or an
     /// array that is too long. As for other JSON, nothing is inserted if any part is invalid.
     pub(super) async fn run_for_json(&self, bytes: Bytes) -> Result<Response, HttpError> {
         self.check_unrestricted()?;
@@ -88,8 +88,11 @@ impl Import<'_> {
     fn destination(&self) -> Destination {
         let state = self.shared.metadata();
         let principal = self.caller.principal();
-        Destination::new(&self.path.primary_key(&state, &principal))
-            .with_columns(self.path.columns(&state, &principal))
+        let primary_key = self.path.primary_key(&state, &principal);
+        if self.parameters.new_table {
+            return Destination::planned(&primary_key);
+        }
+        Destination::new(&primary_key).with_columns(self.path.columns(&state, &principal))
     }
 
     /// Reads some documents of the table, with the permissions of the caller.
@@ -137,11 +140,15 @@ fn described(documents: Vec<Datum>, rows: &Rows) -> Datum {
         .columns
         .iter()
         .map(|(name, kind)| Datum::object([("name", text(name)), ("type", text(kind))]));
+    let needed = description.needed_columns.iter().map(|column| {
+        Datum::object([("name", text(&column.name)), ("type", Datum::string(column.column_type.to_string()))])
+    });
     let separator =
         description.separator.map(|separator| ("separator", Datum::string(separator.to_string())));
     let fields = [
         ("documents", Datum::array(documents)),
         ("columns", Datum::array(columns)),
+        ("needed_columns", Datum::array(needed)),
         ("encoding", text(description.encoding)),
         ("notes", Datum::array([])),
         ("format", text(rows.format().name())),
@@ -158,15 +165,10 @@ pub(super) fn json_text<'a>(
     bytes: &'a [u8],
     columns: impl FnOnce() -> DeclaredColumns,
 ) -> Result<Cow<'a, [u8]>, HttpError> {
-    let encoding = charset(headers)?.unwrap_or_else(|| Encoding::of_head(bytes));
-    let text = if encoding == Encoding::UTF_8 {
-        // The parser checks the characters.
-        Cow::Borrowed(bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes))
-    } else {
-        let mut text = Vec::new();
-        let pushed = Transcoder::new(encoding).push(bytes, true, &mut text);
-        pushed.map_err(|error| HttpError::bad_request(format!("The document cannot be read: {error}.")))?;
-        Cow::Owned(text)
+    let text = match decode(bytes, charset(headers)?) {
+        Ok(Cow::Borrowed(text)) => Cow::Borrowed(text.as_bytes()),
+        Ok(Cow::Owned(text)) => Cow::Owned(text.into_bytes()),
+        Err(error) => return Err(HttpError::bad_request(format!("The document cannot be read: {error}."))),
     };
     if has_more_values(&text, BODY_VALUES_MAX) {
         return Err(HttpError::too_large(format!("The body has more than {BODY_VALUES_MAX} values.")));

@@ -72,6 +72,9 @@ pub(super) struct InsertParameters {
     /// Whether the body of a preview is only the start of the file.
     #[serde(default)]
     pub partial: bool,
+    /// Whether a preview is for a table that will be created with the columns that the file needs.
+    #[serde(default)]
+    pub new_table: bool,
 }
 
 impl InsertParameters {
@@ -115,8 +118,8 @@ impl InsertParameters {
 
     /// Returns the options for reading the file.
     pub(super) fn read(&self, headers: &HeaderMap) -> Result<ReadOptions, HttpError> {
-        if self.partial && !self.preview {
-            return Err(HttpError::bad_request("`partial` can only be used with `preview`."));
+        if (self.partial || self.new_table) && !self.preview {
+            return Err(HttpError::bad_request("`partial` and `new_table` can only be used with `preview`."));
         }
         let list =
             |text: &Option<String>| text.iter().flat_map(|text| text.split(',')).map(str::to_owned).collect();

@@ -22,7 +22,7 @@ const BATCH_ROWS_MAX: usize = 1000;
 const BATCH_BYTES_MAX: usize = 1024 * 1024;
 /// Maximum number of bytes that wait for the reader.
 const READ_AHEAD_BYTES_MAX: usize = 16 * 1024 * 1024;
-/// How long a full batch of lines waits for more of the body, from which the encoding is detected.
+/// How long a full batch of lines waits for more of the body, from which the format is detected.
 const DETECTION_WAIT: Duration = Duration::from_secs(1);
 /// How long the rest of a refused body is awaited.
 const DISCARD_WAIT: Duration = Duration::from_secs(5);
@@ -60,7 +60,8 @@ impl Upload {
     }
 
     /// Detects the format unless it is given, and opens the file. A table is received completely,
-    /// because it is read several times. JSON may have any length. `is_partial` says that the body is
+    /// because it is read several times. So is JSON of a known length within the limit, to check its encoding
+    /// before the first insert. Other JSON is read while it arrives, and may have any length. `is_partial` says that the body is
     /// only the start of a file that is too large to be sent whole.
     pub(super) async fn open(
         &mut self,
@@ -73,7 +74,10 @@ impl Upload {
             Some(format) => format,
             None => {
                 let mut source = self.piped(&Pipe::default(), &head)?;
-                work(move || Format::detect(NAME, &mut source)).await?.map_err(|error| refused(&error))?
+                let encoding = options.encoding;
+                work(move || Format::detect(NAME, &mut source, encoding))
+                    .await?
+                    .map_err(|error| refused(&error))?
             }
         };
         let mut source = if !format.is_streamed() {
@@ -82,13 +86,18 @@ impl Upload {
             }
             self.receive_rest(&mut head).await?;
             Source::memory(head).with_cancel(self.cancel.clone())
+        } else if !is_partial && self.is_within_limit(head.len()) {
+            while let Some(part) = self.next_part(Instant::now() + BODY_TIMEOUT).await? {
+                head.extend_from_slice(&part);
+            }
+            Source::memory(head).with_cancel(self.cancel.clone())
         } else {
             self.piped(&self.pipe, &head)?
         };
         work(move || Rows::open(NAME, &mut source, format, &options)).await?.map_err(|error| refused(&error))
     }
 
-    /// Receives enough of the body to detect its format and encoding.
+    /// Receives enough of the body to detect its format.
     async fn head(&mut self) -> Result<Vec<u8>, HttpError> {
         let mut head = Vec::new();
         let mut lines = 0;
@@ -109,6 +118,12 @@ impl Upload {
         Ok(head)
     }
 
+    /// Whether the body is known to fit into memory, after so many of its bytes were received.
+    fn is_within_limit(&self, received: usize) -> bool {
+        let rest = if self.is_complete { Some(0) } else { self.body.size_hint().upper() };
+        rest.is_some_and(|rest| rest.saturating_add(received as u64) <= BODY_BYTES_MAX as u64)
+    }
+
     async fn receive_rest(&mut self, bytes: &mut Vec<u8>) -> Result<(), HttpError> {
         let deadline = Instant::now() + BODY_TIMEOUT;
         while self.body.size_hint().lower().saturating_add(bytes.len() as u64) <= BODY_BYTES_MAX as u64 {
@@ -126,7 +141,7 @@ impl Upload {
         if self.is_complete {
             pipe.close();
         }
-        Ok(Source::stream(pipe.clone()).map_err(unreadable)?.with_cancel(self.cancel.clone()))
+        Ok(Source::pipe(pipe.clone()).map_err(unreadable)?.with_cancel(self.cancel.clone()))
     }
 
     /// Reads the next documents. The reader moves to a worker thread and back.

@@ -70,7 +70,22 @@ async fn json_is_accepted_in_other_encodings() {
     let wrong =
         post(&fixture, "", "application/x-ndjson", b"{\"id\": \"\xc3\xa9\"}\n{\"id\": \"\xff\"}\n".to_vec())
             .await;
-    assert!(wrong.text.contains("line 2: `\u{fffd}` is not UTF-8"), "{}", wrong.text);
+    assert!(wrong.text.contains("line 2: the text is not UTF-8"), "{}", wrong.text);
+    fixture.stop().await;
+}
+
+#[tokio::test]
+async fn a_code_page_is_refused_before_the_first_insert() {
+    let fixture = Fixture::start().await;
+    fixture.result("r.tableCreate('t')").await;
+    let filler = format!("{{\"text\": \"{}\"}}\n", "a".repeat(400)).repeat(1001);
+    let body = [filler.as_bytes(), b"{\"id\": \"Erd\xf5s\"}\n"].concat();
+    let refused = post(&fixture, "", "application/x-ndjson", body.clone()).await;
+    assert!(refused.text.contains("line 1002") && refused.text.contains("?encoding=NAME"), "{refused:?}");
+    assert_eq!(fixture.result("r.table('t').count()").await, json!(0));
+
+    post(&fixture, "?encoding=windows-1250", "application/x-ndjson", body).await;
+    assert_eq!(fixture.result("r.table('t').get('Erdős')").await, json!({ "id": "Erdős" }));
     fixture.stop().await;
 }
 

@@ -87,7 +87,7 @@ fn json_is_read_from_a_pipe_while_it_arrives() {
         let pipe = Pipe::default();
         let mut parts = bytes.chunks(7);
         pipe.push(parts.next().expect("a part"));
-        let mut source = Source::stream(pipe.clone()).expect("opens");
+        let mut source = Source::pipe(pipe.clone()).expect("opens");
         let mut rows = Rows::open("f", &mut source, Format::Ndjson, &ReadOptions::default()).expect("opens");
         let mut documents = Vec::new();
         loop {

@@ -65,8 +65,6 @@ fn spellings_that_codes_share_get_a_note() {
         (["(212)", "(415)"], "[-212,-415]", "could be a code"),
         (["1 200", "35"], "[1200,35]", "could be a code"),
         (["1.5", "2E3"], "[1.5,2000]", "could be a code"),
-        (["0.5", "3.14159265358979323846"], "[0.5,3.141592653589793]", "more digits"),
-        (["[1]", "[1234567890123456789]"], "[[1],[1234567890123456789]]", "rounded"),
     ] {
         let (values, notes) = column(&cells, &ReadOptions::default());
         assert_eq!(values, json(expected));
@@ -100,46 +98,6 @@ fn years_with_two_digits_get_one_note() {
         );
     }
     assert_eq!(column(&["24/01/2015", "2015-01-24", "24 Jan 2015"], &ReadOptions::default()).1, "");
-}
-
-#[test]
-fn times_that_rounding_would_merge_stay_text() {
-    for cells in [
-        ["2024-01-01T10:00:00.123456Z", "2024-01-01T10:00:00.123457Z"],
-        ["2024-01-01T10:00:00.123Z", "2024-01-01T10:00:00.123000001Z"],
-        ["2024-01-01 23:59:59.9996", "2024-01-01 23:59:59.999"],
-        ["2024-01-01T10:00:00.1231Z", "2024-01-01T11:00:00.1232+01:00"],
-    ] {
-        let (values, notes) = column(&cells, &ReadOptions::default());
-        assert_eq!(values, Datum::array(cells.map(Datum::from)));
-        assert_eq!(notes.lines().count(), 1, "{notes}");
-        assert!(notes.contains("on line 3 would be the same time; use types=auto,v:time"), "{notes}");
-        let (values, notes) = column(&cells, &typed("auto,v:time"));
-        assert!(values.as_array().into_iter().flatten().all(|value| value.is_time()), "{cells:?}");
-        assert!(notes.contains("rounded to milliseconds"), "{notes}");
-    }
-}
-
-#[test]
-fn only_dropped_digits_of_times_get_a_note() {
-    for (cells, line) in [
-        (["2024-01-01T10:00:00.123Z", "2024-01-01T10:00:00.124456Z"], Some(3)),
-        (["2024-01-01T10:00:00.123456Z", "2024-01-01T10:00:00.123456Z"], Some(2)),
-        (["2024-01-01T10:00:00.1234Z", "2024-01-01 11:00:00.123400+01:00"], Some(2)),
-        (["2024-01-01T10:00:00.123000Z", "2024-01-01T10:00:00.123Z"], None),
-        (["31.12.2024 10:00:00", "31.12.2024 10:00:00.5+0130"], None),
-    ] {
-        let (values, notes) = column(&cells, &ReadOptions::default());
-        assert!(values.as_array().into_iter().flatten().all(|value| value.is_time()), "{cells:?}");
-        let expected = line.map(|line: usize| {
-            format!(
-                "`v` is rounded to milliseconds, so smaller digits are dropped, first in `{}` on line {line}; \
-                 use types=auto,v:string to keep the text",
-                cells[line - 2]
-            )
-        });
-        assert_eq!(notes, expected.unwrap_or_default());
-    }
 }
 
 /// Reads a table with the names `a`, `b` and `c`. Returns the number of documents and the notes.
@@ -247,7 +205,7 @@ fn ordinary_values_keep_their_meaning() {
     ] {
         assert_eq!(Datum::array(read(text.as_bytes()).expect(text).0), json(expected));
     }
-    let (times, _) = column(&["9999-12-31 23:59:59.999999"], &ReadOptions::default());
+    let (times, _) = column(&["9999-12-31 23:59:59.999999"], &typed("v:time"));
     assert_eq!(times, Datum::array([photondb_datum::pseudo::time(253_402_300_799.999, "+00:00")]));
 }
 
@@ -313,7 +271,8 @@ fn other_kinds_of_files_are_refused_by_name() {
         (b"\x28\xb5\x2f\xfd\x00", "only gzip"),
         (&tar, "tar archive"),
     ] {
-        let detected = Format::detect("f", &mut Source::memory(bytes.to_vec())).expect_err(kind).to_string();
+        let detected =
+            Format::detect("f", &mut Source::memory(bytes.to_vec()), None).expect_err(kind).to_string();
         assert!(detected.contains(kind), "{detected}");
         for format in [Format::Csv, Format::Json] {
             assert_eq!(read_with(bytes, format, &ReadOptions::default()), Err(detected.clone()));
@@ -390,11 +349,23 @@ fn stray_quotes_get_a_note_and_can_be_ordinary_characters() {
 }
 
 #[test]
-fn a_last_row_that_alone_is_short_gets_a_note() {
+fn a_file_that_ends_in_the_middle_of_a_row_is_refused() {
+    let all = ReadOptions { all_rows: true, ..ReadOptions::default() };
+    for (last, cells) in [("3,pi", 2), ("3", 1)] {
+        let text = format!("id,part,n\n1,bolt,3\n2,nut,4\n{last}");
+        let error = read(text.as_bytes()).expect_err(last);
+        assert!(
+            error.contains(&format!(
+                "line 4: the file seems to be cut off: its last row has only {cells} of 3"
+            ))
+        );
+        assert!(error.contains("use all_rows"), "{error}");
+        assert_eq!(read_with(text.as_bytes(), Format::Csv, &all).expect(last).0.len(), 3);
+    }
+
     let notes = |text: &str| read(text.as_bytes()).expect(text).1.concat();
     assert!(
-        notes("id,part,n\n1,bolt,3\n2,nut,4\n3,pi")
-            .starts_with("line 4 is the last row, and has only 2 of 3")
+        notes("id,part,n\n1,bolt,3\n3,pipe\n").starts_with("line 3 is the last row, and has only 2 of 3")
     );
-    assert_eq!(notes("id,part,n\n1,bolt,3\n2,nut\n3,nail,5\n4,pipe\n"), "");
+    assert_eq!(notes("id,part,n\n1,bolt,3\n2,nut\n3,nail,5\n4,pipe"), "");
 }

@@ -2,12 +2,13 @@
 //! Reading returns the same documents, or an error that explains what to do.
 
 mod declared;
+mod digits;
 mod limits;
 mod losses;
 mod wrappers;
 
 use photondb_datum::Datum;
-use photondb_files::{Encoding, Format, ReadOptions, Rows, Source};
+use photondb_files::{Format, ReadOptions, Rows, Source};
 
 const PEOPLE: &str = include_str!("../../samples/people.csv");
 
@@ -78,9 +79,7 @@ fn all_common_formats_yield_the_same_documents() {
         ("as it is", PEOPLE.into()),
         ("a byte-order mark", format!("\u{feff}{PEOPLE}").into()),
         ("UTF-16 with a mark", utf_16(&format!("\u{feff}{PEOPLE}"))),
-        ("UTF-16 without a mark", utf_16(PEOPLE)),
         ("tabs in UTF-16, as Excel's Unicode text", utf_16(&format!("\u{feff}{}", separated("\t")))),
-        ("Windows-1252", PEOPLE.chars().map(|character| character as u8).collect()),
         ("semicolons", semicolons.clone().into()),
         ("tabs", separated("\t").into()),
         ("bars", separated("|").into()),
@@ -205,15 +204,43 @@ fn ambiguous_values_are_errors_with_line_and_option() {
         let error = read(text.as_bytes()).expect_err(text);
         parts.iter().for_each(|part| assert!(error.contains(part), "{text:?}: {error}"));
     }
-    let cyrillic = b"id,name\n1,\xcc\xee\xf1\xea\xe2\xe0\n";
-    let error = read(cyrillic).expect_err("a code page");
-    assert!(
-        error.contains("f: line 2: the text is not UTF-8") && error.contains("encoding=windows-1251"),
-        "{error}"
-    );
-    let options = ReadOptions { encoding: "windows-1251".parse().ok(), ..ReadOptions::default() };
-    let (documents, _) = read_with(cyrillic, Format::Csv, &options).expect("reads");
-    assert_eq!(documents, [json("{\"id\":1,\"name\":\"Москва\"}")]);
+}
+
+#[test]
+fn other_encodings_must_be_named_and_are_refused_before_the_first_document() {
+    let filler = 20_000;
+    for (format, start, row, end) in [
+        (Format::Csv, "name\n", "a name in plain ASCII\n", ""),
+        (Format::Ndjson, "", "{\"name\":\"ASCII\"}\n", "\"}"),
+    ] {
+        for (label, name) in [("windows-1250", "Erdős"), ("windows-1252", "Köln"), ("shift_jis", "東京")]
+        {
+            let field = if format == Format::Csv { "" } else { "{\"name\":\"" };
+            let text = format!("{start}{}{field}{name}{end}\n", row.repeat(filler));
+            let bytes =
+                encoding_rs::Encoding::for_label(label.as_bytes()).expect("known").encode(&text).0.to_vec();
+
+            let mut stream = Source::stream(std::io::Cursor::new(bytes.clone())).expect("opens");
+            let error = Rows::open("f", &mut stream, format, &ReadOptions::default()).err().expect(label);
+            assert_eq!(error.line_number(), Some(text.lines().count() as u64));
+            assert!(error.to_string().contains("use encoding=NAME"), "{error}");
+
+            let named = ReadOptions { encoding: label.parse().ok(), ..ReadOptions::default() };
+            let (documents, _) = read_with(&bytes, format, &named).expect(label);
+            assert_eq!(documents[filler].get("name"), Some(Datum::from(name)));
+        }
+    }
+    assert!(read(&utf_16(PEOPLE)).expect_err("no mark").contains("use encoding=NAME"));
+}
+
+#[test]
+fn a_european_table_may_have_an_optional_last_column() {
+    let text = "id;name;price;since;note\n1;Müller;11,50;31.12.2024;ok\n2;Lee;8,00;15.01.2025;\n3;Ng;1,25;01.02.2025;\n";
+    for text in [text.to_owned(), text.replace(";\n", "\n")] {
+        let (documents, _) = read(text.as_bytes()).expect("reads");
+        let column = |name| Datum::array(documents.iter().filter_map(|document| document.get(name)));
+        assert_eq!([column("price"), column("note")], [json("[11.5,8,1.25]"), json(r#"["ok"]"#)]);
+    }
 }
 
 #[test]
@@ -311,19 +338,12 @@ fn json_in_every_common_form() {
         ("[{\"id\": 1, // a comment }\n \"name\": \"Zoë\",},{\"id\":2}]".to_owned(), Format::Json),
     ] {
         let marked = format!("\u{feff}{text}");
-        for bytes in [
-            text.clone().into_bytes(),
-            marked.clone().into_bytes(),
-            utf_16(&marked),
-            utf_16(&text),
-            packed(&text),
-        ] {
+        for bytes in [text.clone().into_bytes(), marked.clone().into_bytes(), utf_16(&marked), packed(&text)]
+        {
             let found = read_with(&bytes, format, &ReadOptions::default()).map(|(documents, _)| documents);
             assert_eq!(found, Ok(expected.clone()), "{text}");
         }
     }
-    let rounded = read_with(b"{\"id\":12345678901234567890}", Format::Json, &ReadOptions::default());
-    assert!(rounded.expect("reads").1[0].contains("first on line 1 (12345678901234567890)"));
     let (documents, notes) =
         read_with(b"{\"id\":1}\n{\"id\":2,\"n\":NaN}", Format::Ndjson, &ReadOptions::default())
             .expect("reads");
@@ -362,5 +382,4 @@ fn format_follows_from_the_file_name() {
     ] {
         assert_eq!(Format::of_name(name), format, "{name}");
     }
-    assert_eq!(Encoding::of_mark(b"\xff\xfea\0").map(Encoding::name), Some("UTF-16LE"));
 }

@@ -27,7 +27,7 @@ pub struct Script {
 }
 
 impl Script {
-    /// Starts reading the standard input, in any common encoding.
+    /// Starts reading the standard input.
     pub fn open() -> Result<Self, CommandError> {
         let (sender, reads) = sync_channel(READS_AHEAD_MAX);
         let read = move || {
@@ -68,7 +68,7 @@ impl Script {
 /// Sends the lines of the standard input. Those that arrive together are sent together.
 fn send_lines(sender: &SyncSender<Lines>) -> io::Result<()> {
     let mut input = io::stdin().lock();
-    let encoding = Encoding::of_head(input.fill_buf()?);
+    let encoding = Encoding::choose(input.fill_buf()?, None).map_err(io::Error::other)?;
     let mut input = BufReader::new(TextReader::new(input, encoding));
     let mut lines = Vec::new();
     while let Some(line) = (&mut input).lines().next() {

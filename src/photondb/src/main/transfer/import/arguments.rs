@@ -37,12 +37,12 @@ Examples:
 The database and the table are created if they do not exist. Use --force or --conflict to write to
 an existing table. Values are read as the types of its declared columns, and CSV as SQL's COPY reads it.
 
-CSV files can be separated by commas, semicolons, tabs or `|`, and have any common encoding. A column
+CSV files can be separated by commas, semicolons, tabs or `|`. A column
 has the type number, bool, time or json if all of its cells fit, and otherwise string. Codes stay
 strings, as do columns in which different cells would be the same number. Empty cells are omitted.
 Columns that --types does not mention are strings; `--types auto,...` detects their types instead.
 If a value is ambiguous, such as 12/11/2024, nothing is imported, and the error message
-names the line and the option to set.
+names the line and the option to set. Text that is not UTF-8 needs a byte order mark or --encoding.
 
 The cells of .xlsx workbooks, the values in exports of MongoDB and the columns of Parquet files keep
 their types. Each feature of a GeoJSON collection becomes a document.
@@ -101,9 +101,9 @@ pub struct ImportArguments {
     #[arg(long, value_name = "FORMAT", requires = "file")]
     pub(super) format: Option<Format>,
 
-    /// Encoding of the text, such as windows-1252 or utf-16le; detected by default
+    /// Encoding of the text, such as windows-1252 or shift_jis; by default that of a byte order mark, or else UTF-8
     #[arg(long, value_name = "NAME", requires = "file")]
-    encoding: Option<Encoding>,
+    pub(super) encoding: Option<Encoding>,
 
     /// Primary key of the table, if it is created; by default that in TABLE.info next to the file, `_id` for an
     /// export of MongoDB, or `id`
@@ -144,7 +144,7 @@ pub struct ImportArguments {
     #[arg(long, value_name = "ORDER", requires = "file")]
     dates: Option<DateOrder>,
 
-    /// Also import the rows of a CSV file or a sheet that contain units, totals or comments
+    /// Also import the rows of a CSV file or a sheet that contain units, totals or comments, and a last row that is cut off
     #[arg(long, requires = "file")]
     all_rows: bool,
 

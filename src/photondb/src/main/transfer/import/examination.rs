@@ -73,9 +73,12 @@ impl Findings {
     /// Gives a new table the columns that its files need.
     fn declare(&self, target: &mut Target) {
         let was_free = target.columns.is_empty();
-        for column in &self.needed {
+        // A column whose type differs between the files is text.
+        let has_one_type = |name: &str| self.types.get(name).is_none_or(|kinds| kinds.len() == 1);
+        for column in self.needed.iter().filter(|column| has_one_type(&column.name)) {
             // Another file may have other digits.
-            let is_open = self.files_with_documents > 1 && column.has_decimals();
+            let has_decimals = |other: &DeclaredColumn| other.name == column.name && other.has_decimals();
+            let is_open = self.files_with_documents > 1 && self.needed.iter().any(has_decimals);
             let scalar = if is_open { ScalarType::UnconstrainedNumeric } else { column.column_type.scalar };
             target
                 .columns

@@ -268,7 +268,7 @@ fn format_and_source(arguments: &ImportArguments, file: &Path) -> Result<(Format
     let mut source = rows::source(file)?;
     let format = match arguments.format.or_else(|| directory::format_of(file)) {
         Some(format) => format,
-        None => Format::detect(&file.display().to_string(), &mut source)?,
+        None => Format::detect(&file.display().to_string(), &mut source, arguments.encoding)?,
     };
     arguments.check(format)?;
     Ok((format, source))
