@@ -3,9 +3,11 @@
 mod automatic;
 mod backups;
 mod claims;
+mod comparison;
 mod definitions;
 mod feeds;
 mod isolation;
+mod restarts;
 mod single_writes;
 
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,26 +1,28 @@
 //! Merges the rows of several groups, and those of a transaction, into the order of one table.
 
 use std::collections::VecDeque;
+use std::ops::Bound;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use photondb_base::inline_budget;
+use photondb_base::{GroupId, inline_budget};
 use photondb_catalog::ServerId;
 use photondb_datum::Datum;
 use photondb_storage::{Direction, StorageError};
 use photondb_table::{
-    Budget, Flow, NearestOp, Overlay, PartitionedTable, ReadOp, Row, RowMachine, RowOrder, ShardStream,
-    Source, TableError, WithinOp,
+    Budget, DatumRange, Flow, NearestOp, Overlay, PartitionedTable, ReadOp, Row, RowMachine, RowOrder,
+    ShardStream, Source, TableError, ViewKind, WithinOp,
 };
 
 use crate::Result;
 use crate::calls::{Call, Target};
-use crate::groups::Lease;
 use crate::message::{Page, Query, Request};
+use crate::peers::Lease;
 use crate::ranked::{RankedRow, RankedStream, Scan};
 use crate::router::view::View;
 
-use photondb_datum::key::encode_secondary_bound;
+use photondb_datum::key::{self, encode_primary, encode_secondary_bound};
 
 use super::plan::divide;
 
@@ -31,6 +33,9 @@ const PAGE_ROWS_MAX: usize = 8192;
 const PAGES_BYTES: usize = 2 << 20;
 /// A batch ends after so many rows, even if they have no results.
 const BATCH_ROWS_MAX: usize = 16_384;
+/// A read that keeps losing its streams gives up when it has returned no row for so long.
+const RESUMPTION_TIME_MAX: Duration = Duration::from_secs(20);
+const RESUMPTION_PAUSE: Duration = Duration::from_millis(50);
 
 pub(super) fn open(
     view: &View,
@@ -63,7 +68,10 @@ pub(super) fn open(
             } else {
                 program.clone().filter(|_| order == Some(RowOrder::Kept))
             };
-            Merged::open(view, table, ReadOp { program: sent, ..op }, is_aggregate, overlay)?
+            let op = ReadOp { program: sent, ..op };
+            let may_resume = matches!(view.state.kind(), ViewKind::Read(_)) && overlay.is_none();
+            let bookmark = may_resume.then(|| Bookmark::new(view.state.kind(), table, &op, is_aggregate));
+            Merged { bookmark, ..Merged::open(view, table, op, is_aggregate, overlay)? }
         }
     };
     Ok(Box::new(MergedStream {
@@ -173,7 +181,7 @@ impl Order {
 }
 
 enum Origin {
-    Group(u64, ServerId),
+    Group(GroupId, ServerId),
     Transaction(Box<RankedStream>),
     Ended,
 }
@@ -183,8 +191,80 @@ struct Input {
     rows: VecDeque<(Bytes, RankedRow)>,
 }
 
+/// How far a read without a snapshot has come. If a server loses its stream, the read continues there, in a newer state.
+struct Bookmark {
+    kind: ViewKind,
+    table: PartitionedTable,
+    op: ReadOp,
+    is_aggregate: bool,
+    /// The last row that was returned, without its results.
+    last: Option<(Bytes, RankedRow)>,
+    /// When the streams were lost, if no row has followed.
+    lost_at: Option<Instant>,
+}
+
+impl Bookmark {
+    fn new(kind: ViewKind, table: &PartitionedTable, op: &ReadOp, is_aggregate: bool) -> Self {
+        Self { kind, table: table.clone(), op: op.clone(), is_aggregate, last: None, lost_at: None }
+    }
+
+    /// Moves on to a row. Returns false if a lost stream has returned it already.
+    fn advance(&mut self, order: Order, next: &(Bytes, RankedRow)) -> bool {
+        if self.lost_at.is_some() && self.last.as_ref().is_some_and(|last| order.compare(next, last).is_le())
+        {
+            return false;
+        }
+        let (index_key, row) = next;
+        let rank = RankedRow { value: row.value.clone(), key: row.key.clone(), results: Vec::new(), ..*row };
+        self.last = Some((index_key.clone(), rank));
+        self.lost_at = None;
+        true
+    }
+
+    /// A read with all rows after the last one, and few before it. `None` if their order does not tell which these are.
+    fn remainder(&self) -> Option<ReadOp> {
+        let Some((_, last)) = &self.last else { return Some(self.op.clone()) };
+        if self.is_aggregate {
+            return None;
+        }
+        let mut op = self.op.clone();
+        narrow(&mut op.source, op.direction, last).then_some(op)
+    }
+}
+
+/// Lets a source begin at a row, as far as bounds can express that. Returns whether the source has the order of ranks.
+fn narrow(source: &mut Source, direction: Direction, row: &RankedRow) -> bool {
+    let begin_at = |range: &mut DatumRange, value: Option<Datum>| match (value, direction) {
+        (Some(value), Direction::Forward) => range.left = Bound::Included(value),
+        (Some(value), Direction::Backward) => range.right = Bound::Included(value),
+        (None, _) => {}
+    };
+    match source {
+        Source::Primary(range) => {
+            begin_at(range, key::decode(&row.key).ok().filter(|key| encode_primary(key).is_ok()));
+        }
+        Source::Index { ranges, .. } => {
+            if let Some(range) = ranges.get_mut(row.position) {
+                begin_at(range, row.value.clone().filter(|value| encode_secondary_bound(value).is_ok()));
+            }
+        }
+        Source::PrimaryKeys(_) | Source::StoredKeys(_) | Source::Search { .. } => {}
+        Source::Within(within) => return narrow(&mut within.source, direction, row),
+        Source::RawIndex { .. } | Source::Nearest(_) => return false,
+    }
+    true
+}
+
+/// Whether a server has lost a stream, or is closing the replica with it.
+fn is_lost_stream(error: &TableError) -> bool {
+    matches!(error, TableError::Conflict | TableError::Moved | TableError::Cancelled)
+        || error.is_unavailable()
+}
+
 struct Merged {
     lease: Lease,
+    /// `None` if it reads a snapshot, which ends with the servers that keep it.
+    bookmark: Option<Bookmark>,
     inputs: Vec<Input>,
     order: Order,
     overlay: Option<Arc<dyn Overlay>>,
@@ -208,7 +288,7 @@ impl Merged {
         let rows_max =
             crate::ranked::list_length(&op.source).unwrap_or(0).clamp(FIRST_PAGE_ROWS, PAGE_ROWS_MAX);
         let budget = Budget { rows_max, bytes_max: PAGES_BYTES / parts.len().max(1) };
-        let lease = view.groups.lease();
+        let lease = view.peers.lease();
         let scan =
             |op, positions| Scan { op, primary_key: table.primary_key.clone(), positions, is_aggregate };
         let queries: Vec<_> = parts
@@ -217,7 +297,8 @@ impl Merged {
             .collect();
         let pages = view.ask::<Page>(table, &queries)?;
         view.note_scanned(table.id, pages.iter().map(|(_, page)| page));
-        let mut merged = Self { lease, inputs: Vec::new(), order, overlay: overlay.clone(), budget };
+        let mut merged =
+            Self { lease, bookmark: None, inputs: Vec::new(), order, overlay: overlay.clone(), budget };
         for ((group, _), (server, page)) in queries.iter().zip(pages) {
             merged.lease.holders.get_mut().extend(page.has_more.then_some(server));
             merged.inputs.push(Input { origin: Origin::Group(*group, server), rows: VecDeque::new() });
@@ -282,26 +363,53 @@ impl Merged {
                 Origin::Ended => {}
             }
         }
-        for (number, result) in asked.into_iter().zip(self.lease.groups.call_all(&calls)) {
-            match result {
-                Err(TableError::Conflict) => {
-                    return Err(TableError::unavailable(
-                        "Cannot perform read: the server of a partition has failed, so the remaining rows are lost. Run the query again.",
-                    ));
-                }
-                result => self.add(number, result?.1)?,
-            }
+        for (number, result) in asked.into_iter().zip(self.lease.peers.call_all(&calls)) {
+            self.add(number, result?.1)?;
         }
         Ok(())
     }
 
-    fn next(&mut self) -> Result<Option<RankedRow>> {
-        while self.needs_pages() {
-            self.fetch()?;
+    /// Opens the rest of the read after `error` has ended a stream. All groups begin again, so that the rest has no half transaction.
+    fn resume(&mut self, mut error: TableError) -> Result<()> {
+        while is_lost_stream(&error)
+            && let Some(bookmark) = &mut self.bookmark
+            && bookmark.lost_at.get_or_insert_with(Instant::now).elapsed() < RESUMPTION_TIME_MAX
+            && let Some(op) = bookmark.remainder()
+        {
+            TableError::check_cancelled()?;
+            let peers = &self.lease.peers;
+            let view = View::new(peers, bookmark.kind, peers.env.root_snapshot());
+            match Self::open(&view, &bookmark.table, op, bookmark.is_aggregate, None) {
+                Ok(rest) => {
+                    *self = Self { bookmark: self.bookmark.take(), ..rest };
+                    return Ok(());
+                }
+                Err(TableError::Conflict) => error = TableError::Conflict,
+                Err(error) => return Err(error),
+            }
+            peers.blocking(|| std::thread::sleep(RESUMPTION_PAUSE));
         }
-        let open = self.inputs.iter_mut().filter(|input| !input.rows.is_empty());
-        let first = open.min_by(|left, right| self.order.compare(&left.rows[0], &right.rows[0]));
-        Ok(first.and_then(|input| input.rows.pop_front()).map(|(_, row)| row))
+
+        Err(match error {
+            TableError::Conflict => TableError::unavailable(
+                "Cannot perform read: the server of a partition has failed, so the remaining rows are lost. Run the query again.",
+            ),
+            other => other,
+        })
+    }
+
+    fn next(&mut self) -> Result<Option<RankedRow>> {
+        loop {
+            while self.needs_pages() {
+                self.fetch().or_else(|error| self.resume(error))?;
+            }
+            let open = self.inputs.iter_mut().filter(|input| !input.rows.is_empty());
+            let first = open.min_by(|left, right| self.order.compare(&left.rows[0], &right.rows[0]));
+            let Some(next) = first.and_then(|input| input.rows.pop_front()) else { return Ok(None) };
+            if self.bookmark.as_mut().is_none_or(|bookmark| bookmark.advance(self.order, &next)) {
+                return Ok(Some(next.1));
+            }
+        }
     }
 }
 
