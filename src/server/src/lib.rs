@@ -33,6 +33,7 @@ mod disclosure;
 pub mod durability;
 mod error;
 mod forwarded_query;
+mod halted_replicas;
 pub mod handles;
 mod history;
 pub mod issues;
@@ -43,6 +44,7 @@ pub mod limits;
 mod listener;
 pub mod live_queries;
 mod log_book;
+mod member_issues;
 pub mod metrics;
 mod peers;
 mod permits;
@@ -58,6 +60,7 @@ mod server;
 mod slow_queries;
 mod sockets;
 pub mod sql_text;
+mod stuck_work;
 mod subscribers;
 pub mod sync;
 mod system;
@@ -75,7 +78,10 @@ pub use jobs::{Job, JobGuard, Jobs};
 pub use known_queries::{run_known, run_unknown};
 pub use listener::{AllowedNetworks, BoundListener, Listener};
 pub use log_book::{LogBook, LogMessage};
-pub use peers::{BackfillJob, GroupProgress, MoveJob, Peers, ReplicaMoveJob, ReplicaProgress};
+pub use peers::{
+    BackfillJob, GroupProgress, HaltCause, HaltedReplica, Margin, MoveJob, Peers, ReplicaMoveJob,
+    ReplicaProgress,
+};
 pub use photondb_exec::{RestrictedLimits, client_network};
 pub use photondb_storage::Statistics as EngineStatistics;
 pub use photondb_system::ShardState;

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::time::{Duration, SystemTime};
 
-use photondb_base::{IdentifierFormat, TableId};
+use photondb_base::{GroupId, IdentifierFormat, TableId};
 use photondb_catalog::{ClusterMember, Principal, ServerId, State, Table};
 use photondb_datum::Datum;
 use photondb_storage::Statistics;
@@ -52,6 +52,24 @@ pub struct GroupProgress {
     pub bytes: u64,
 }
 
+/// A replica of this server that neither votes nor serves.
+pub struct HaltedReplica {
+    /// Its group.
+    pub group: GroupId,
+    /// A table of that group, as `db.table`.
+    pub table: String,
+    /// Why.
+    pub cause: HaltCause,
+}
+
+/// Why a replica is halted.
+pub enum HaltCause {
+    /// It has forgotten writes, and its group has no leader.
+    Restored,
+    /// It has committed writes that its leader lacks.
+    Diverged,
+}
+
 /// A table that this server is moving to other groups.
 pub struct MoveJob {
     /// The table.
@@ -67,13 +85,23 @@ pub struct MoveJob {
 /// A replica of a group that moves to another server.
 pub struct ReplicaMoveJob {
     /// The group.
-    pub group: u64,
+    pub group: GroupId,
     /// The server that loses it.
     pub from: ServerId,
     /// The server that gets it.
     pub to: ServerId,
     /// How long it has been running.
     pub duration: Duration,
+}
+
+/// How many failures the replicas of the root, of a group or of a shard survive.
+pub struct Margin {
+    /// What they store, for messages.
+    pub data: String,
+    /// The names of their servers.
+    pub servers: Vec<String>,
+    /// How many further servers can fail, whichever they are. `None` if too few run already.
+    pub spare: Option<usize>,
 }
 
 /// Reaches the other servers of a cluster.
@@ -105,14 +133,22 @@ pub trait Peers: Send + Sync {
     fn shards(&self, state: &State, table: &Table) -> Vec<ShardState>;
 
     /// The state of a group. Does not block.
-    fn group(&self, _id: u64) -> GroupProgress {
+    fn group(&self, _id: GroupId) -> GroupProgress {
         GroupProgress::default()
+    }
+
+    /// The replicas of this server that are halted. Does not block.
+    fn halted_replicas(&self) -> Vec<HaltedReplica> {
+        Vec::new()
     }
 
     /// Adds this server's replicas of other groups to the figures of the root's engine.
     fn storage_statistics(&self, root: Statistics) -> Statistics {
         root
     }
+
+    /// The margins of all data, if this server leads. May block.
+    fn margins(&self, state: &State) -> Vec<Margin>;
 
     /// The moves of this server.
     fn moves(&self) -> Vec<MoveJob> {

@@ -120,7 +120,8 @@ impl World {
             }
             // The operator of such a cluster loses no disks, because there may be a single voter.
             Fault::Replace | Fault::Restore | Fault::Disaster if self.run.seed % 5 == 4 => {
-                self.change_priority(victim)
+                self.change_priority(victim);
+                self.suspend_votes(&all);
             }
             Fault::Replace => {
                 if self.can_lose_server() {
@@ -142,6 +143,13 @@ impl World {
         let priority = priorities[self.random.below(priorities.len() as u64) as usize];
         if let Some(process) = self.process(number) {
             process.node.set_priority(priority);
+        }
+    }
+
+    /// The leader gives up the servers that it does not reach at this moment.
+    fn suspend_votes(&mut self, all: &[u64]) {
+        if let Some(process) = self.leader().and_then(|leader| self.process(leader)) {
+            all.iter().for_each(|number| process.node.suspend_vote(*number));
         }
     }
 

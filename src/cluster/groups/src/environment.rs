@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use photondb_catalog::{Catalog, ServerId, State};
+use photondb_protocol::placement::ServerReport;
 use photondb_replica::Status;
 use photondb_storage::{Engine, Snapshot, StorageError};
 use photondb_table::LocalShards;
@@ -54,6 +55,11 @@ pub trait Environment: Send + Sync {
 
     /// Why writes have to be refused, if the disk is full.
     fn disk_full(&self) -> Option<StorageError>;
+
+    /// What a server has last told the root's leader about its disk and its replicas.
+    fn server_report(&self, _server: ServerId) -> ServerReport {
+        ServerReport::default()
+    }
 
     /// What the election timeouts are multiplied by.
     fn timeout_factor(&self) -> f64;

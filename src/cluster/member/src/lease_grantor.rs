@@ -4,11 +4,12 @@ use std::sync::{Arc, OnceLock, Weak, mpsc};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, RwLock};
+use photondb_base::{BrokenInvariant, invariant};
 use photondb_catalog::{AUTH_DATABASE, Catalog, State};
 use photondb_mesh::Mesh;
 use photondb_replica::{Admission, LeaseHolders, Permit, Replica};
 use photondb_server::records::{RECORDS, RecordKind};
-use photondb_storage::{Batch, Engine, Operation, StorageError, TreeId};
+use photondb_storage::{Batch, Engine, Operation, Poison, StorageError, TreeId};
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -27,6 +28,8 @@ const RECALL_PAUSE: Duration = Duration::from_millis(100);
 pub(crate) struct LeaseGrantor {
     mesh: Arc<Mesh>,
     runtime: Handle,
+    /// That of the root's data.
+    poison: Poison,
     /// The origin of the times in `holders`.
     begun: Instant,
     holders: Arc<Mutex<LeaseHolders>>,
@@ -49,6 +52,7 @@ impl LeaseGrantor {
         Ok(Arc::new(Self {
             mesh: Arc::clone(mesh),
             runtime: Handle::current(),
+            poison: replica.engine().poison().clone(),
             begun: Instant::now(),
             holders: Arc::new(Mutex::new(holders)),
             requested: Mutex::new(is_in_use.then(Instant::now)),
@@ -133,6 +137,7 @@ impl Admission for LeaseGrantor {
             let mesh = Arc::clone(&self.mesh);
             recalls.spawn_on(async move { timeout(until - now, recall(&mesh, member)).await }, &self.runtime);
         }
+        let (begun, poison) = (self.begun, self.poison.clone());
         self.runtime.spawn(async move {
             while let Some(ended) = recalls.join_next().await {
                 match ended {
@@ -141,7 +146,9 @@ impl Admission for LeaseGrantor {
                     Err(_stopping) => return,
                 }
             }
-            admitted(Box::new(change));
+            if poison.enforce(change.check_unleased(begun.elapsed())).is_ok() {
+                admitted(Box::new(change));
+            }
         });
     }
 }
@@ -168,6 +175,13 @@ async fn recall(mesh: &Mesh, member: u64) -> u64 {
 
 /// Prevents new leases until it is dropped.
 struct Change(Arc<Mutex<LeaseHolders>>);
+
+impl Change {
+    fn check_unleased(&self, now: Duration) -> Result<(), BrokenInvariant> {
+        invariant!(!self.0.lock().is_held(now), "the catalog changes only while no follower holds a lease");
+        Ok(())
+    }
+}
 
 impl Drop for Change {
     fn drop(&mut self) {

@@ -2,9 +2,10 @@
 //! do not understand.
 
 use bytes::Bytes;
-use photondb_base::{IdentifierFormat, TableId};
+use photondb_base::{GroupId, IdentifierFormat, TableId};
 use photondb_catalog::{Server, ServerId};
 use photondb_datum::{Datum, Text, packed};
+use photondb_protocol::placement::ServerReport;
 use photondb_server::records::RecordChange;
 use uuid::Uuid;
 
@@ -58,6 +59,8 @@ pub(crate) const STORED: &[u8] = &[1];
 pub(crate) const NOT_STORED: &[u8] = &[0];
 
 const ENCRYPTED: &str = "encrypted";
+const FAILING_GROUPS: &str = "failing_groups";
+const ROOM_BYTES: &str = "room_bytes";
 const KIND: &str = "kind";
 const SETTINGS: &str = "settings";
 const ROWS: &str = "rows";
@@ -124,16 +127,29 @@ impl PeerRequest {
         }
     }
 
-    /// The answer to [`PeerRequest::Settings`]. [`Server::decode`] ignores the additional field.
-    pub(crate) fn encode_settings(server: &Server, is_encrypted: bool) -> Vec<u8> {
-        let settings = server.encode().to_vec();
-        match packed::decode(Bytes::copy_from_slice(&settings)) {
-            Ok(Datum::Object(fields)) if is_encrypted => {
-                packed::encode(&Datum::Object(fields.with(Text::from_static(ENCRYPTED), Datum::Bool(true))))
-                    .to_vec()
-            }
-            _ => settings,
-        }
+    /// The answer to [`PeerRequest::Settings`]. [`Server::decode`] ignores the additional fields.
+    pub(crate) fn encode_settings(server: &Server, is_encrypted: bool, report: &ServerReport) -> Vec<u8> {
+        let settings = server.encode();
+        let Ok(Datum::Object(fields)) = packed::decode(settings.clone()) else { return settings.to_vec() };
+
+        let number = |number: u64| Datum::Number(number as f64);
+        let failing = Datum::array(report.failing.iter().map(|group| number(group.0)));
+        let fields = fields
+            .with(Text::from_static(ENCRYPTED), Datum::Bool(is_encrypted))
+            .with(Text::from_static(FAILING_GROUPS), failing)
+            .with(Text::from_static(ROOM_BYTES), report.room_bytes.map_or(Datum::Null, number));
+        packed::encode(&Datum::Object(fields)).to_vec()
+    }
+
+    /// The report in that answer. That of 0.1.5 has none.
+    pub(crate) fn server_report(answer: Bytes) -> ServerReport {
+        let Ok(settings) = packed::decode(answer) else { return ServerReport::default() };
+        let whole = |value: &Datum| Some(value.as_number()? as u64);
+        let failing = match settings.get(FAILING_GROUPS) {
+            Some(Datum::Array(groups)) => groups.to_vec().iter().filter_map(whole).map(GroupId).collect(),
+            _ => Vec::new(),
+        };
+        ServerReport { silence: None, room_bytes: settings.get(ROOM_BYTES).as_ref().and_then(whole), failing }
     }
 
     /// Whether that answer comes from an encrypted server. Versions without the field cannot encrypt.
@@ -170,6 +186,19 @@ fn about_query(kind: &'static str, id: &Uuid) -> Datum {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn settings_carry_the_report_for_placement() {
+        let server = Server { name: "ann".into(), ..Server::default() };
+        let report = ServerReport { silence: None, room_bytes: Some(5 << 40), failing: vec![GroupId(17)] };
+        let answer = Bytes::from(PeerRequest::encode_settings(&server, false, &report));
+        assert_eq!(Server::decode(&answer).ok(), Some(server.clone()));
+        assert!(!PeerRequest::is_encrypted(answer.clone()));
+
+        let read = PeerRequest::server_report(answer);
+        assert_eq!((read.room_bytes, read.failing), (report.room_bytes, report.failing));
+        assert_eq!(PeerRequest::server_report(server.encode()).room_bytes, None);
+    }
 
     #[test]
     fn requests_are_read_as_written() {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use photondb_catalog::{ServerId, State};
 use photondb_protocol::maintenance::{Quorum, ReplicaSet};
+use photondb_server::Margin;
 
 use crate::peer_monitor::PeerMonitor;
 
@@ -51,4 +52,14 @@ pub(crate) fn replica_sets(peers: &PeerMonitor, state: &State) -> Vec<ReplicaSet
     let mut seen = BTreeSet::new();
     sets.retain(|set| seen.insert((set.quorum, set.servers.clone(), set.current.clone())));
     sets
+}
+
+/// See [`Peers::margins`](photondb_server::Peers::margins).
+pub(crate) fn margins(peers: &PeerMonitor, state: &State) -> Vec<Margin> {
+    // The report of a group can be older than the loss of one of its servers.
+    let is_running =
+        |name: &str| state.members().iter().any(|member| member.is_connected && member.name.as_str() == name);
+    let margin =
+        |set: ReplicaSet| Margin { spare: set.spare(is_running), data: set.name, servers: set.servers };
+    replica_sets(peers, state).into_iter().map(margin).collect()
 }

@@ -39,11 +39,23 @@ impl ReplicaSet {
         }
     }
 
-    fn stop_obstacle(&self, server: &str, is_healthy: &impl Fn(&str) -> bool) -> Option<String> {
-        let (contributors, needed) = match self.quorum {
+    /// How many further servers can fail, whichever they are. `None` if too few run already.
+    pub fn spare(&self, is_running: impl Fn(&str) -> bool) -> Option<usize> {
+        let (contributors, needed) = self.contributors();
+        let running = contributors.iter().filter(|name| self.current.contains(name) && is_running(name));
+        running.count().checked_sub(needed)
+    }
+
+    /// The servers that count, and how many of them must run.
+    fn contributors(&self) -> (&[String], usize) {
+        match self.quorum {
             Quorum::Majority => (&self.servers, self.servers.len() / 2 + 1),
             Quorum::One => (&self.current, 1),
-        };
+        }
+    }
+
+    fn stop_obstacle(&self, server: &str, is_healthy: &impl Fn(&str) -> bool) -> Option<String> {
+        let (contributors, needed) = self.contributors();
         if !contributors.iter().any(|name| name == server) {
             return None;
         }

@@ -43,6 +43,11 @@ impl LeaseHolders {
         self.until.remove(&member);
     }
 
+    /// Whether any lease has neither ended nor been recalled.
+    pub fn is_held(&self, now: Duration) -> bool {
+        self.until.values().any(|until| *until > now)
+    }
+
     /// Notes that a change is applied, or has failed.
     pub fn end_change(&mut self) {
         self.changes -= 1;

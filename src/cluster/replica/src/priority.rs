@@ -69,16 +69,30 @@ impl Node {
                 if !self.votes(number) {
                     self.change(ConfChangeType::AddNode, number, Vec::new());
                 }
-            } else if !self.members.nonvoting.contains(&number) && self.has_quorum_without(number, &followers)
-            {
-                let change_type = ConfChangeType::AddLearnerNode;
-                self.propose_change(ConfChange {
-                    change_type,
-                    node_id: number,
-                    id: NONVOTING_CHANGE,
-                    ..ConfChange::default()
-                });
+            } else if !self.members.nonvoting.contains(&number) {
+                self.take_vote(number, &followers);
             }
+        }
+    }
+
+    /// Takes the vote from a server that does not answer this leader. It gets the vote back when it has caught up.
+    pub fn suspend_vote(&mut self, number: u64) {
+        let followers = self.followers();
+        let is_silent = followers.iter().any(|follower| follower.number == number && !follower.is_connected);
+        if is_silent && self.votes(number) {
+            self.take_vote(number, &followers);
+        }
+    }
+
+    /// Does nothing if the other voters could not commit afterwards.
+    fn take_vote(&mut self, number: u64, followers: &[Follower]) {
+        if self.has_quorum_without(number, followers) {
+            self.propose_change(ConfChange {
+                change_type: ConfChangeType::AddLearnerNode,
+                node_id: number,
+                id: NONVOTING_CHANGE,
+                ..ConfChange::default()
+            });
         }
     }
 

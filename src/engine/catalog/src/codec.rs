@@ -280,11 +280,13 @@ fn dependent_record(view: &DependentView) -> Datum {
 
 pub(crate) fn shard_record(shard: &ShardConfig) -> Datum {
     let servers = |ids: &[ServerId]| Datum::array(ids.iter().map(|id| uuid(id.0)));
-    Datum::object([
+    let fields = [
         ("primary", uuid(shard.primary.0)),
         ("replicas", servers(&shard.replicas)),
         ("nonvoting", servers(&shard.nonvoting)),
-    ])
+    ];
+    let request = shard.request.as_ref().map(|request| ("request", request.record()));
+    Datum::object(fields.into_iter().chain(request))
 }
 
 pub(crate) fn read_header(fields: &Fields<'_>) -> Result<State> {
@@ -499,6 +501,7 @@ pub(crate) fn read_shard(fields: &Fields<'_>) -> Result<ShardConfig> {
         nonvoting: servers("nonvoting")?,
         primary: ServerId(fields.uuid("primary")?),
         replicas: servers("replicas")?,
+        request: fields.find("request").map(crate::Replicas::read).transpose()?.map(Arc::new),
     })
 }
 

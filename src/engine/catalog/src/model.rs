@@ -223,7 +223,7 @@ pub enum WriteAcks {
 }
 
 /// The servers on which a shard of a table is placed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ShardConfig {
     /// The server with the primary replica.
     pub primary: ServerId,
@@ -231,6 +231,8 @@ pub struct ShardConfig {
     pub replicas: Vec<ServerId>,
     /// Those with a non-voting replica.
     pub nonvoting: Vec<ServerId>,
+    /// The replicas that were asked for each tag, if it is a partition and tags were named. Healing may depart from them for a while.
+    pub request: Option<Arc<crate::Replicas>>,
 }
 
 /// A table's write hook.

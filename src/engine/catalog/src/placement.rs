@@ -7,10 +7,12 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use photondb_datum::Text;
+use photondb_datum::{Datum, DatumRef, Text};
 
 use crate::error::CatalogError;
 use crate::model::{Server, ServerId, ShardConfig, Table};
+use crate::record::Fields;
+use crate::server_record::read_tags;
 use crate::state::State;
 
 /// Maximum number of shards of a table, as in RethinkDB.
@@ -34,7 +36,7 @@ const VOTING_COST: u64 = COST_UNIT;
 const COST_UNIT: u64 = 1 << 20;
 
 /// Number of replicas of each shard on servers with certain tags, including primaries.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Replicas {
     counts: BTreeMap<Text, usize>,
     /// The tag of the servers for primary replicas, if specified.
@@ -73,11 +75,6 @@ impl Replicas {
         self.used().map(|(tag, _)| tag).find(|tag| server.tags.contains(tag))
     }
 
-    /// The tags that have replicas.
-    fn used(&self) -> impl Iterator<Item = (&Text, usize)> {
-        self.counts.iter().map(|(tag, count)| (tag, *count)).filter(|(_, count)| *count > 0)
-    }
-
     /// Checks that the tags for primary and non-voting replicas have replicas.
     fn check(&self) -> Result<(), CatalogError> {
         let count = |tag: &Text| self.counts.get(tag).copied();
@@ -88,6 +85,118 @@ impl Replicas {
             Some(tag) => Err(CatalogError::NoNonvotingReplicas(tag.to_string())),
             None => Ok(()),
         }
+    }
+}
+
+/// How far the servers of a shard are from the replicas that were asked for. Less is better.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Shortfall {
+    /// The replicas that tags lack.
+    pub replicas: usize,
+    /// The replicas that lead or vote against the request, or fail to.
+    pub roles: usize,
+}
+
+impl Replicas {
+    /// The tag of the servers for primary replicas.
+    fn leading_tag(&self) -> Option<&Text> {
+        let tags = || self.used().map(|(tag, _)| tag);
+        let default_tag = tags().find(|tag| tag.as_str() == DEFAULT_TAG).or_else(|| tags().next());
+        self.primary_tag.as_ref().or(default_tag)
+    }
+
+    /// The form that a shard [keeps](ShardConfig::request), in which equal requests are equal. `None` if any server will do.
+    pub(crate) fn as_request(&self) -> Option<Arc<Self>> {
+        if self.used().all(|(tag, _)| tag.as_str() == DEFAULT_TAG) {
+            return None;
+        }
+        let counts: BTreeMap<_, _> = self.used().map(|(tag, count)| (tag.clone(), count)).collect();
+        let nonvoting_tags = counts.keys().filter(|tag| self.nonvoting_tags.contains(tag)).cloned().collect();
+        Some(Arc::new(Self { counts, primary_tag: self.leading_tag().cloned(), nonvoting_tags }))
+    }
+
+    /// The tags that have replicas, with their numbers.
+    pub fn used(&self) -> impl Iterator<Item = (&Text, usize)> {
+        self.counts.iter().map(|(tag, count)| (tag, *count)).filter(|(_, count)| *count > 0)
+    }
+
+    pub(crate) fn record(&self) -> Datum {
+        let tags = self.used().flat_map(|(tag, count)| std::iter::repeat_n(tag.clone(), count));
+        Datum::object([
+            ("nonvoting", Datum::array(self.nonvoting_tags.iter().cloned().map(Datum::String))),
+            ("primary", self.primary_tag.clone().map_or(Datum::Null, Datum::String)),
+            ("tags", Datum::array(tags.map(Datum::String))),
+        ])
+    }
+
+    pub(crate) fn read(record: DatumRef<'_>) -> Result<Self, CatalogError> {
+        let fields = Fields::of(record);
+        let nonvoting_tags = read_tags(&fields, "nonvoting")?;
+        let primary_tag = fields.field("primary")?.as_str().map(Text::from);
+
+        let mut counts = BTreeMap::new();
+        for tag in read_tags(&fields, "tags")? {
+            *counts.entry(tag).or_default() += 1;
+        }
+        Ok(Self { counts, primary_tag, nonvoting_tags })
+    }
+}
+
+impl State {
+    /// The replicas of a shard on servers with a tag.
+    pub fn replicas_with_tag(&self, shard: &ShardConfig, tag: &Text) -> usize {
+        shard.replicas.iter().filter(|server| self.has_tag(**server, tag)).count()
+    }
+
+    /// Compares the servers of a shard with a request.
+    pub fn shortfall(&self, shard: &ShardConfig, request: &Replicas) -> Shortfall {
+        let lacking =
+            request.used().map(|(tag, count)| count.saturating_sub(self.replicas_with_tag(shard, tag)));
+        let has_other_vote = |server: &&ServerId| {
+            let wants_no_vote = request.nonvoting_tags.iter().any(|tag| self.has_tag(**server, tag));
+            wants_no_vote != shard.nonvoting.contains(server)
+        };
+        let has_other_primary = request.leading_tag().is_some_and(|tag| !self.has_tag(shard.primary, tag));
+        Shortfall {
+            replicas: lacking.sum(),
+            roles: shard.replicas.iter().filter(has_other_vote).count() + usize::from(has_other_primary),
+        }
+    }
+
+    /// The same if one of its replicas were on another server. Without a request, nothing is lacking.
+    pub fn shortfall_after(
+        &self,
+        shard: &ShardConfig,
+        request: Option<&Replicas>,
+        from: ServerId,
+        to: ServerId,
+    ) -> Shortfall {
+        let Some(request) = request else { return Shortfall::default() };
+        let mut changed = shard.clone();
+        changed.replace(from, to);
+        self.shortfall(&changed, request)
+    }
+
+    /// Lets the replicas of a shard lead and vote as a request says.
+    pub fn assign_roles(&self, shard: &mut ShardConfig, request: &Replicas) {
+        let may_lead =
+            |server: &ServerId| request.leading_tag().is_some_and(|tag| self.has_tag(*server, tag));
+        let mut leaders = [shard.primary].into_iter().chain(shard.replicas.iter().copied()).filter(may_lead);
+        let primary = leaders.next().unwrap_or(shard.primary);
+
+        let wants_no_vote = |server: &ServerId| {
+            *server != primary && request.nonvoting_tags.iter().any(|tag| self.has_tag(*server, tag))
+        };
+        shard.nonvoting = shard.replicas.iter().copied().filter(wants_no_vote).collect();
+        shard.primary = primary;
+    }
+
+    fn has_tag(&self, server: ServerId, tag: &Text) -> bool {
+        self.server_by_id(server).is_some_and(|server| server.tags.contains(tag))
+    }
+
+    pub(crate) fn is_full(&self, server: ServerId) -> bool {
+        self.member(server).is_some_and(|member| member.is_full)
     }
 }
 
@@ -205,17 +314,15 @@ pub(crate) fn place(
     if shards == 0 {
         return Err(CatalogError::NoShards);
     }
-    let Some((first_tag, _)) = replicas.used().next() else { return Err(CatalogError::NoReplicas) };
+    let (Some(_), Some(primary_tag)) = (replicas.used().next(), replicas.leading_tag()) else {
+        return Err(CatalogError::NoReplicas);
+    };
     if shards > SHARDS_MAX {
         return Err(CatalogError::TooManyShards { max: SHARDS_MAX });
     }
     replicas.check()?;
     let servers = servers_by_tag(state, replicas)?;
-    let is_default = |(tag, _): &(&Text, usize)| tag.as_str() == DEFAULT_TAG;
-    let default_tag = replicas.used().find(is_default).map_or(first_tag, |(tag, _)| tag);
-    let primary_tag = replicas.primary_tag.as_ref().unwrap_or(default_tag);
-    let empty = ShardConfig { primary: ServerId::default(), replicas: Vec::new(), nonvoting: Vec::new() };
-    let mut placement = vec![empty; shards];
+    let mut placement = vec![ShardConfig::default(); shards];
     for (tag, mut count) in replicas.used() {
         let with_tag = servers.get(tag).map(Vec::as_slice).unwrap_or_default();
         if with_tag.len() < count {
@@ -249,7 +356,8 @@ pub(crate) fn place(
     Ok(placement)
 }
 
-/// The connected servers with each tag that has replicas. No server may have two of them.
+/// The connected servers with each tag that has replicas. No server may have two of them. Full ones are left out if
+/// the others suffice.
 ///
 /// With automatic sharding, missing servers make up the number if the others are a majority. They return, or are replaced.
 fn servers_by_tag<'a>(
@@ -278,6 +386,9 @@ fn servers_by_tag<'a>(
                 return Err(CatalogError::TagsOverlap { tag, other, server });
             }
         }
+        if servers.iter().filter(|server| !state.is_full(server.id)).count() >= count {
+            servers.retain(|server| !state.is_full(server.id));
+        }
         by_tag.insert(tag.clone(), servers);
     }
     Ok(by_tag)
@@ -296,6 +407,15 @@ impl ShardConfig {
     pub fn sort(&mut self) {
         self.replicas.sort_unstable_by_key(|server| Reverse(*server));
         self.nonvoting.sort_unstable_by_key(|server| Reverse(*server));
+    }
+
+    /// Whether two lists of shards have the same servers in the same roles, whatever was asked for.
+    pub fn have_same_servers(first: &[Self], second: &[Self]) -> bool {
+        let is_same = |(first, second): (&Self, &Self)| {
+            (first.primary, &first.replicas, &first.nonvoting)
+                == (second.primary, &second.replicas, &second.nonvoting)
+        };
+        first.len() == second.len() && first.iter().zip(second).all(is_same)
     }
 
     /// The servers with a voting replica.
@@ -326,7 +446,8 @@ impl State {
             if nonvoting.len() == replicas.len() {
                 nonvoting.clear();
             }
-            ShardConfig { primary: shard.primary, replicas, nonvoting }.with_primary(shard.primary)
+            ShardConfig { primary: shard.primary, replicas, nonvoting, request: shard.request.clone() }
+                .with_primary(shard.primary)
         };
         table.shards.iter().map(place).collect()
     }
@@ -353,7 +474,7 @@ impl State {
             return shard.clone();
         }
         let own = self.server().id;
-        let alone = ShardConfig { primary: own, replicas: vec![own], nonvoting: Vec::new() };
+        let alone = ShardConfig { primary: own, replicas: vec![own], ..ShardConfig::default() };
         if shard.replicas.iter().all(is_lost) {
             return alone;
         }

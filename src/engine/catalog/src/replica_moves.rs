@@ -1,5 +1,6 @@
 //! Moving the replicas of sharded tables when servers leave or join a cluster.
 
+use std::cell::LazyCell;
 use std::sync::Arc;
 
 use photondb_base::TableId;
@@ -48,17 +49,20 @@ pub(crate) fn apply(edit: &mut Edit, id: TableId, moves: &ReplicaMoves) -> Resul
 }
 
 impl State {
-    /// Tags keep the rows of a partitioned table off other servers, so it only moves to those that are like one of its own.
+    /// Whether the tags of a table allow its rows on a server.
     pub(crate) fn may_store(&self, table: &crate::Table, server: &Server) -> bool {
-        let mut own = table
-            .shards
-            .iter()
-            .flat_map(|shard| &shard.replicas)
-            .filter_map(|id| self.server_by_id(*id))
-            .peekable();
-        table.partitioning.by.is_none()
-            || own.peek().is_none()
-            || own.any(|own| own.tags.iter().all(|tag| server.tags.contains(tag)))
+        table.partitioning.by.is_none() || self.may_take(&table.shards, server)
+    }
+
+    /// Tags keep the rows of partitions off other servers. So a replica only moves to a server with a tag that was asked for, or
+    /// without a request, to one that is like one of their own.
+    pub fn may_take(&self, shards: &[ShardConfig], server: &Server) -> bool {
+        if let Some(request) = shards.first().and_then(|shard| shard.request.as_ref()) {
+            return request.tag_of(server).is_some();
+        }
+        let own = shards.iter().flat_map(|shard| &shard.replicas).filter_map(|id| self.server_by_id(*id));
+        let mut own = own.peekable();
+        own.peek().is_none() || own.any(|own| own.tags.iter().all(|tag| server.tags.contains(tag)))
     }
 
     /// Whether a server can expect replicas of partitions that no group names yet: those of a removed server, or those
@@ -114,6 +118,7 @@ fn moved(state: &State, table: &crate::Table, moves: &ReplicaMoves) -> Vec<Shard
     let staying =
         state.servers().map(AsRef::as_ref).filter(|server: &&Server| !moves.leaving.contains(&server.id));
     let targets: Vec<&Server> = staying.filter(is_ready).collect();
+    let request = LazyCell::new(|| table.partitioning.by.and_then(|_| state.request_of(&table.shards)));
     for number in 0..shards.len() {
         for from in shards[number].replicas.clone() {
             let known = state.server_by_id(from);
@@ -123,10 +128,19 @@ fn moved(state: &State, table: &crate::Table, moves: &ReplicaMoves) -> Vec<Shard
             let free = targets.iter().filter(|server| !shards[number].replicas.contains(&server.id));
             let free = free.filter(|server| state.may_store(table, server));
             let has_other_tags = |server: &Server| known.is_some_and(|from| from.tags != server.tags);
-            if let Some(to) =
-                free.min_by_key(|server| (has_other_tags(server), load(&shards, server.id), server.id))
-            {
+            let rank = |server: &Server| {
+                let shortfall = state.shortfall_after(&shards[number], request.as_deref(), from, server.id);
+                (
+                    state.is_full(server.id),
+                    shortfall,
+                    has_other_tags(server),
+                    load(&shards, server.id),
+                    server.id,
+                )
+            };
+            if let Some(to) = free.min_by_key(|server| rank(server)) {
                 shards[number].replace(from, to.id);
+                state.keep_request(&mut shards, request.as_ref());
             }
         }
     }

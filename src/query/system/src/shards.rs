@@ -64,7 +64,7 @@ impl<'a> ServerNames<'a> {
             )));
         }
         fields.finish()?;
-        let mut shard = ShardConfig { primary, replicas, nonvoting };
+        let mut shard = ShardConfig { primary, replicas, nonvoting, request: None };
         shard.sort();
         Ok(shard)
     }

@@ -183,7 +183,9 @@ impl TableConfig {
             allows_long_keys: row.long_keys && !table.long_keys,
             durability: row.durability.filter(|durability| *durability != table.durability),
             write_acks: row.write_acks.filter(|acks| *acks != table.write_acks),
-            shards: row.shards.filter(|shards| *shards != state.placement(table)),
+            shards: row
+                .shards
+                .filter(|shards| !ShardConfig::have_same_servers(shards, &state.placement(table))),
             partition: (row.partition != table.partitioning.by).then_some(row.partition),
             data: (row.data != table.data).then_some(row.data),
             ttl: (row.ttl.as_ref() != ttl).then_some(row.ttl),

@@ -22,6 +22,7 @@ use photondb_table::{Shard, ShardMap};
 
 use feeds::Changed;
 use network::Wires;
+pub(crate) use server::NoFunctions;
 use server::{INDEX, Server, index_of};
 
 const TABLE: TableId = TableId(1);

@@ -81,7 +81,7 @@ impl Server {
     }
 }
 
-struct NoFunctions;
+pub(crate) struct NoFunctions;
 
 impl Evaluator for NoFunctions {
     fn index_function(&self, _stored: &[u8]) -> Result<Arc<dyn IndexFunction>, RowError> {

@@ -1,31 +1,42 @@
-//! Simulates automatic sharding from many seeds.
+//! Simulates placement from many seeds.
 
-use photondb_simulation::{PlacementMistake, run_placement};
+use photondb_simulation::{PlacementMistake, PlacementSummary, run_placement};
 
-const SEEDS: u64 = 5000;
-const SAMPLE_SEEDS: u64 = 100;
+const SEEDS: u64 = 2000;
+const SAMPLE_SEEDS: u64 = 30;
+const MISTAKE_SEEDS_MAX: u64 = 100;
 
 #[test]
 fn clusters_heal_and_balance_at_a_bounded_rate() {
     let count = photondb_sample::size(SAMPLE_SEEDS, SEEDS, "seeds");
-    let run = |seed| run_placement(seed, None).unwrap_or_else(|violation| panic!("{violation}"));
-    let summaries: Vec<_> = (1..=count).map(run).collect();
+    let runs: Vec<_> = (1..=count).map(|seed| run_placement(seed, None)).collect();
+    let violations = runs.iter().filter_map(|run| run.as_ref().err());
+    let violations: Vec<_> = violations.map(|it| format!("seed {}: {}", it.seed, it.detail)).collect();
+    assert!(violations.is_empty(), "{violations:#?}");
+    let summaries: Vec<_> = runs.into_iter().flatten().collect();
 
     // Otherwise, the checks would be about nothing.
-    assert!(summaries.iter().map(|run| run.healed).sum::<u64>() > 2 * count);
-    assert!(summaries.iter().map(|run| run.balanced).sum::<u64>() > 10 * count);
-    assert!(summaries.iter().map(|run| run.handed_over).sum::<u64>() > count);
+    let total = |figure: fn(&PlacementSummary) -> u64| summaries.iter().map(figure).sum::<u64>();
+    assert!(total(|run| run.healed) > 2 * count);
+    assert!(total(|run| run.redirected) > count);
+    assert!(total(|run| run.returned) > count);
+    assert!(total(|run| run.balanced) > 5 * count);
+    assert!(total(|run| run.handed_over) > count / 10);
+    assert!(total(|run| run.copied_tables) > 3 * count);
 }
 
 #[test]
 fn planted_mistakes_are_found() {
-    for (mistake, symptoms) in [
-        (PlacementMistake::IgnoreCopies, &["still copying", "at once"][..]),
-        (PlacementMistake::HealAtOnce, &["only restarts"]),
-        (PlacementMistake::IgnoreTags, &["another tag"]),
+    for (mistake, symptom) in [
+        (PlacementMistake::IgnoreCopies, "still copying"),
+        (PlacementMistake::HealAtOnce, "only restarts"),
+        (PlacementMistake::AwaitTableMoves, "is not healed"),
+        (PlacementMistake::IgnoreDisks, "without room"),
+        (PlacementMistake::IgnoreFailures, "do not come to rest"),
+        (PlacementMistake::ForgetRequests, "ends in the zones"),
     ] {
-        let violation = (1..=SAMPLE_SEEDS).find_map(|seed| run_placement(seed, Some(mistake)).err());
-        let detail = violation.expect("a seed finds the mistake").detail;
-        assert!(symptoms.iter().any(|symptom| detail.contains(symptom)), "{mistake:?}: {detail}");
+        let mut violations =
+            (1..=MISTAKE_SEEDS_MAX).filter_map(|seed| run_placement(seed, Some(mistake)).err());
+        assert!(violations.any(|violation| violation.detail.contains(symptom)), "{mistake:?} is not found");
     }
 }

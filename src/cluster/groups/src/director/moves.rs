@@ -12,26 +12,31 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use photondb_base::{Cancel, TableId};
-use photondb_catalog::{CatalogError, GroupSet, PartitionStep, ServerId, ShapeLock, ShardConfig, Table};
+use photondb_base::progress::{Subject, Work, WorkKind};
+use photondb_base::{Cancel, GroupId, TableId};
+use photondb_catalog::{
+    Catalog, CatalogError, GroupSet, PartitionStep, ServerId, ShapeLock, ShardConfig, Table,
+};
 use photondb_datum::Datum;
 use photondb_protocol::leader::Load;
+use photondb_protocol::placement::{Destination, begin_move, has_majority};
 use photondb_protocol::table_move::{self, Mover};
 use photondb_storage::Batch;
 use photondb_table::{
-    Budget, Change, CloseReason, DatumRange, LocalShards, PartitionedTable, Partitions, ReadOp, Shards,
-    Source, StoredRow, Subscriber, TableError, Tables, WritePause,
+    Budget, Change, CloseReason, DatumRange, LocalShards, PartitionedTable, ReadOp, Shards, Source,
+    StoredRow, Subscriber, TableError, Tables, WritePause,
 };
 
 use crate::Result;
 use crate::blocking;
 use crate::calls::{Call, Target};
+use crate::directory::failure;
 use crate::environment::RootLeader;
-use crate::groups::Groups;
 use crate::message::Request;
+use crate::peers::Peers;
+use crate::router::{cuts, index_progress};
 
-use super::{Destination, Director, is_at};
-use crate::Router;
+use super::Director;
 
 /// The rows that are copied together.
 const BATCH: Budget = Budget { rows_max: 2048, bytes_max: 2 << 20 };
@@ -39,25 +44,18 @@ const BATCH: Budget = Budget { rows_max: 2048, bytes_max: 2 << 20 };
 const BATCHES_PER_SCAN: usize = 16;
 /// How long new groups may take until their replicas are ready.
 const FOUNDING_TIMEOUT: Duration = Duration::from_secs(45);
-/// Pause after the first failed attempt. It doubles up to the second time.
-const RETRY_PAUSE: Duration = Duration::from_millis(500);
-const RETRY_PAUSE_MAX: Duration = Duration::from_secs(16);
 const POLL: Duration = Duration::from_millis(20);
 
+/// The move of a table, through all its attempts.
 pub(crate) struct RunningMove {
-    pub(super) destination: Destination,
-    pub(super) cancel: Cancel,
+    table: TableId,
+    work: Work,
+    /// That of the last attempt.
+    cancel: Mutex<Cancel>,
     pub(crate) begun: Instant,
     pub(crate) rows_copied: AtomicU64,
     /// Why the last attempt has failed.
     pub(crate) error: Mutex<Option<String>>,
-}
-
-pub(crate) fn failure(error: CatalogError) -> TableError {
-    match error {
-        CatalogError::Table(error) => error,
-        other => TableError::unavailable(other.to_string()),
-    }
 }
 
 fn wait_until(mut condition: impl FnMut() -> Result<bool>) -> Result<()> {
@@ -69,89 +67,97 @@ fn wait_until(mut condition: impl FnMut() -> Result<bool>) -> Result<()> {
 }
 
 impl RunningMove {
-    pub(super) fn start(
-        groups: &Arc<Groups>,
-        director: &Arc<Director>,
-        table: TableId,
-        destination: Destination,
-    ) -> Arc<Self> {
-        let running = Arc::new(Self {
-            destination,
-            cancel: Cancel::default(),
+    pub(super) fn new(catalog: &Catalog, table: TableId) -> Arc<Self> {
+        Arc::new(Self {
+            table,
+            work: catalog.tracker().begin(WorkKind::Move, Subject::Table(table)),
+            cancel: Mutex::default(),
             begun: Instant::now(),
             rows_copied: AtomicU64::new(0),
             error: Mutex::default(),
-        });
-        let own = Arc::clone(&running);
-        let director = Arc::clone(director);
-        groups.spawn("table-move", move |groups| {
+        })
+    }
+
+    pub(super) fn cancel(&self) {
+        self.cancel.lock().cancel();
+    }
+
+    /// Runs an attempt on a thread of its own, which reports its end to the schedule.
+    pub(super) fn begin_attempt(
+        self: &Arc<Self>,
+        peers: &Arc<Peers>,
+        director: &Arc<Director>,
+        destination: Destination,
+        shares_targets: bool,
+    ) {
+        let cancel = Cancel::default();
+        *self.cancel.lock() = cancel.clone();
+        let (own, director) = (Arc::clone(self), Arc::clone(director));
+        peers.spawn("table-move", move |peers| {
+            let _entered = own.work.enter();
+            let attempt =
+                || cancel.scope(|| own.attempt(peers, &director.root, &destination, shares_targets));
             // A panic is logged, and the director begins again.
-            drop(catch_unwind(AssertUnwindSafe(|| {
-                own.cancel.scope(|| own.run(groups, &director.root, table))
-            })));
-            director.moves.lock().remove(&table);
+            let result = catch_unwind(AssertUnwindSafe(attempt)).unwrap_or_else(|_| {
+                Err(TableError::unavailable("The log of the cluster's leader says why."))
+            });
+
+            if let Err(error) = &result {
+                drop(director.root.catalog.partition_step(PartitionStep::Cancel(own.table)));
+                if !cancel.is_cancelled() {
+                    own.note_failure(error);
+                }
+            }
+            director.end_attempt(own.table, &result);
         });
-        running
     }
 
-    fn run(&self, groups: &Arc<Groups>, root: &RootLeader, table: TableId) {
-        let mut pause = RETRY_PAUSE;
-        while let Err(error) = self.attempt(groups, root, table) {
-            drop(root.catalog.partition_step(PartitionStep::Cancel(table)));
-            if self.cancel.is_cancelled() {
-                return;
-            }
-            if self.error.lock().replace(error.to_string()) != Some(error.to_string()) {
-                tracing::warn!(%table, %error, "a table cannot be moved; trying again");
-            }
-            let failed_at = Instant::now();
-            drop(wait_until(|| Ok(failed_at.elapsed() > pause)));
-            pause = RETRY_PAUSE_MAX.min(2 * pause);
+    fn note_failure(&self, error: &TableError) {
+        // The error may quote a row.
+        self.work.waits_for("its next attempt; the table `jobs` says why the last one has failed");
+        if self.error.lock().replace(error.to_string()) != Some(error.to_string()) {
+            tracing::warn!(table = %self.table, %error, "a table cannot be moved; trying again");
         }
     }
 
-    fn attempt(&self, groups: &Arc<Groups>, root: &RootLeader, id: TableId) -> Result<()> {
+    fn attempt(
+        &self,
+        peers: &Arc<Peers>,
+        root: &RootLeader,
+        destination: &Destination,
+        shares_targets: bool,
+    ) -> Result<()> {
         TableError::check_cancelled()?;
-        let state = root.catalog.state();
-        let partitioning = &state.table_by_id(id).ok_or(TableError::NoTable(id))?.partitioning;
-        if partitioning.moving.is_some() {
-            // An earlier leader has begun it, and its notes are lost.
-            return root.catalog.partition_step(PartitionStep::Cancel(id)).map(drop).map_err(failure);
-        }
-        if is_at(partitioning.home.as_ref(), &self.destination) {
+        let id = self.table;
+        let Some((before, after)) =
+            begin_move(&root.catalog, id, destination, shares_targets).map_err(failure)?
+        else {
             return Ok(());
-        }
-        let shards = self.destination.clone().map(|(_, shards)| shards).unwrap_or_default();
-        if !shards.iter().all(|shard| has_majority(shard, |server| state.is_connected(server))) {
-            return Err(TableError::unavailable("Too few of the servers for its partitions are connected."));
-        }
-        let shares_targets = self.error.lock().is_none();
-        let (before, after) = root
-            .catalog
-            .partition_step(PartitionStep::Begin { table: id, shards, shares_targets })
-            .map_err(failure)?;
+        };
         let table = after.table_by_id(id).ok_or(TableError::NoTable(id))?;
-        groups.load_directory();
+        peers.load_directory();
         match table.partitioning.target() {
             Some(target) => {
-                prepare_groups(groups, root, target, !before.has_allocated(target.first))?;
-                groups.keep_rows(root.engine.as_ref(), target.groups())?;
+                self.work.waits_for("the replicas of its new groups");
+                prepare_groups(peers, root, target, !before.has_allocated(target.first))?;
+                cuts::keep_rows(peers, root.engine.as_ref(), target.groups())?;
             }
             None => root.tables.reset_trees(id)?,
         }
-        let source = groups.root_tables()?;
+        let source = peers.root_tables()?;
         let notes = Arc::new(Notes(Mutex::new(Some(BTreeSet::new()))));
         let mut subscription = source.subscribe(id, Arc::clone(&notes) as _)?;
         subscription.take_snapshot();
         self.rows_copied.store(0, Ordering::Relaxed);
         let mut copy = TableCopy {
-            groups,
+            peers,
             root,
             source,
             table,
             notes,
             rest: DatumRange::all(),
-            copied: &self.rows_copied,
+            running: self,
+            indexed_rows: 0,
             loads: 0,
             shape: None,
         };
@@ -161,19 +167,15 @@ impl RunningMove {
     }
 }
 
-pub(crate) fn has_majority(shard: &ShardConfig, counts: impl Fn(ServerId) -> bool) -> bool {
-    2 * shard.voting().filter(|server| counts(*server)).count() > shard.voting().count()
-}
-
 /// Founds the groups of a set that `is_new`, and waits until all their connected servers have a replica.
-fn prepare_groups(groups: &Arc<Groups>, root: &RootLeader, set: &GroupSet, is_new: bool) -> Result<()> {
+fn prepare_groups(peers: &Arc<Peers>, root: &RootLeader, set: &GroupSet, is_new: bool) -> Result<()> {
     let is_connected = |server: ServerId| root.catalog.state().is_connected(server);
-    let found = |(group, shard): (u64, &ShardConfig)| {
+    let found = |(group, shard): (GroupId, &ShardConfig)| {
         let founder = [shard.primary].into_iter().chain(shard.voting()).find(|server| is_connected(*server));
         Call::new(group, Target::Server(founder.unwrap_or(shard.primary)), &Request::Found((0, true)))
     };
     let calls: Vec<_> = set.groups().zip(&set.shards).filter(|_| is_new).map(found).collect();
-    for result in groups.call_all::<()>(&calls) {
+    for result in peers.call_all::<()>(&calls) {
         result.map_err(|error| match error {
             TableError::Conflict => TableError::unavailable("A server for its partitions does not answer."),
             other => other,
@@ -182,7 +184,7 @@ fn prepare_groups(groups: &Arc<Groups>, root: &RootLeader, set: &GroupSet, is_ne
     let begun = Instant::now();
     let mut led_at = begun;
     wait_until(|| {
-        let reports: Option<Vec<_>> = set.groups().map(|group| groups.leader(group)).collect();
+        let reports: Option<Vec<_>> = set.groups().map(|group| peers.leader(group)).collect();
         if reports.is_some() {
             led_at = Instant::now();
         }
@@ -217,7 +219,7 @@ impl Subscriber for Notes {
 
 /// One attempt to copy a table.
 struct TableCopy<'a> {
-    groups: &'a Arc<Groups>,
+    peers: &'a Arc<Peers>,
     root: &'a RootLeader,
     /// The read replica, whose subscribers do not slow writers down.
     source: Arc<LocalShards>,
@@ -226,7 +228,9 @@ struct TableCopy<'a> {
     notes: Arc<Notes>,
     /// The keys that the scan has yet to reach.
     rest: DatumRange,
-    copied: &'a AtomicU64,
+    running: &'a RunningMove,
+    /// How far the build of the index was that it has last waited for.
+    indexed_rows: u64,
     loads: u64,
     /// Keeps the columns from changing, once all rows have been scanned.
     shape: Option<ShapeLock<'a>>,
@@ -256,7 +260,7 @@ impl Mover for TableCopy<'_> {
                 self.rest.left = Bound::Excluded(last);
             }
 
-            self.copied.fetch_add(documents.len() as u64, Ordering::Relaxed);
+            self.running.rows_copied.fetch_add(documents.len() as u64, Ordering::Relaxed);
             self.load(self.keyed(documents)?)?;
             if !has_more {
                 self.shape = Some(self.root.catalog.lock_shape(self.table.id).map_err(failure)?);
@@ -335,6 +339,9 @@ impl TableCopy<'_> {
 
     fn load(&mut self, rows: Vec<StoredRow>) -> Result<()> {
         TableError::check_cancelled()?;
+        if !rows.is_empty() {
+            self.running.work.advance();
+        }
         let Some(target) = target_of(self.table) else {
             return if rows.is_empty() {
                 Ok(())
@@ -357,14 +364,14 @@ impl TableCopy<'_> {
                 &Request::Load(Load { table: (&target).into(), attempt, number: self.loads, rows }),
             )
         };
-        self.groups
+        self.peers
             .call_all::<()>(&parts.into_iter().map(call).collect::<Vec<_>>())
             .into_iter()
             .try_for_each(|result| result.map(drop))
     }
 
     /// Whether no index is being built, and the target has those that the source has.
-    fn has_indexes(&self, table: &Table) -> Result<bool> {
+    fn has_indexes(&mut self, table: &Table) -> Result<bool> {
         let layout = table.layout();
         for index in layout.indexes.iter().map(|index| index.id).chain(layout.expiry.map(|expiry| expiry.id))
         {
@@ -373,9 +380,15 @@ impl TableCopy<'_> {
                 continue;
             }
             if let Some(target) = target_of(table).filter(|_| progress.ready) {
-                progress = Router::new(self.groups, None).index_progress(&target, index)?;
+                progress = index_progress(self.peers, &target, index)?;
             }
             if !progress.ready {
+                if std::mem::replace(&mut self.indexed_rows, progress.rows_processed)
+                    != progress.rows_processed
+                {
+                    self.running.work.advance();
+                }
+                self.running.work.waits_for("the build of an index");
                 return progress.error.map_or(Ok(false), |error| Err(TableError::unavailable(error)));
             }
         }

@@ -1,23 +1,36 @@
 //! Automatic sharding: rebuilds the replicas of lost servers, and gives each server its share.
 //!
-//! `photondb_protocol::placement` chooses the moves. This describes the cluster to it, and logs them in the catalog.
+//! `photondb_protocol::placement` chooses and logs the moves. This describes the cluster to it, and reports what is under way.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use photondb_catalog::{
-    CatalogError, GroupSet, PartitionStep, ReplicaMoves, Server, ServerId, ShardConfig, State,
-};
-use photondb_protocol::placement::{Candidate, Cluster, Condition, Group, Presence, ReplicaMove};
+use photondb_base::GroupId;
+use photondb_base::progress::{Subject, WorkKind};
+use photondb_catalog::{CatalogError, ServerId, ShardConfig, State};
+use photondb_protocol::placement::{self, Observation, Obstacle, Round, ServerReport};
 
 use super::Director;
+use crate::blocking::now;
 use crate::gossip::{GroupReport, SILENCE_MAX};
-use crate::groups::Groups;
-use crate::status::ReplicaMoveStatus;
+use crate::peers::Peers;
 
-/// Each move makes the transactions on its tables start again, so a round has only a few.
-const MOVES_PER_ROUND: usize = 4;
+/// What an entry of an index is assumed to take.
+const INDEX_ENTRY_BYTES: u64 = 32;
+
+/// A replica that automatic sharding or a user is moving to another server.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ReplicaMoveStatus {
+    /// Its group.
+    pub group: GroupId,
+    /// The server that loses it.
+    pub from: ServerId,
+    /// The server that gets it.
+    pub to: ServerId,
+    /// The time since this leader has noticed the move.
+    pub duration: Duration,
+}
 
 /// The members of a group that the catalog no longer names.
 fn surplus<'a>(report: &'a GroupReport, shard: &'a ShardConfig) -> impl Iterator<Item = ServerId> + 'a {
@@ -27,62 +40,54 @@ fn surplus<'a>(report: &'a GroupReport, shard: &'a ShardConfig) -> impl Iterator
 
 impl Director {
     /// Begins the next moves of replicas. Must be called about once a second.
-    pub(super) fn heal_and_balance(&self, groups: &Groups) -> Result<(), CatalogError> {
+    pub(super) fn heal_and_balance(&self, peers: &Peers) -> Result<(), CatalogError> {
         let state = self.root.catalog.state();
-        let Some(settings) = state.automatic_sharding() else { return Ok(()) };
-        self.note_replacements(groups);
+        if state.automatic_sharding().is_none() {
+            self.blocked_healings.lock().clear();
+            return Ok(());
+        }
+        self.note_replacements(peers);
 
-        // A new leader has yet to hear from the others, and a removal moves replicas by itself.
-        if self.begun.elapsed() < SILENCE_MAX || !self.leaving.lock().is_empty() {
+        // A new leader has yet to hear from the others.
+        if self.begun.elapsed() < SILENCE_MAX {
             return Ok(());
         }
 
-        let mut cluster = describe(groups, &state, settings.heal_after);
-        for _ in 0..MOVES_PER_ROUND {
-            let Some(next) = cluster.next_move() else { break };
-            self.log_move(&state, &mut cluster, next)?;
-        }
-        self.relieve_lost_servers(&state, &cluster)
-    }
-
-    /// Names other servers in the settings of unpartitioned tables, which `wait` would otherwise never find ready.
-    fn relieve_lost_servers(&self, state: &State, cluster: &Cluster) -> Result<(), CatalogError> {
-        let lost = cluster.servers.iter().filter(|(_, server)| server.presence == Presence::Lost);
-        let moves = ReplicaMoves { leaving: lost.map(|(id, _)| *id).collect(), balances: false };
-        if moves.leaving.is_empty() {
-            return Ok(());
-        }
-
-        for table in state.tables().filter(|table| table.is_on_all_servers()) {
-            self.root.catalog.move_replicas(table.id, &moves)?;
-        }
-        Ok(())
-    }
-
-    fn log_move(&self, state: &State, cluster: &mut Cluster, next: ReplicaMove) -> Result<(), CatalogError> {
-        let shards =
-            |cluster: &Cluster| cluster.sets[next.set].iter().map(|group| group.shard.clone()).collect();
-        let before = shards(cluster);
-        cluster.apply(next);
-        let first = cluster.sets[next.set][0].id;
-        self.root.catalog.partition_step(PartitionStep::Rearrange {
-            first,
-            before,
-            after: shards(cluster),
-        })?;
+        let (catalog, poison) = (&self.root.catalog, self.root.engine.poison());
+        let Round { moves, obstacles } =
+            self.healer.lock().round(catalog, poison, &observe(peers, &state), &self.leaving())?;
 
         let name = |id| state.server_by_id(id).map(|server| server.name.to_string()).unwrap_or_default();
-        let group = first + next.shard as u64;
-        tracing::info!(group, from = name(next.from), to = name(next.to), reason = ?next.reason, "a partition moves");
+        for next in moves {
+            tracing::info!(group = next.group.0, from = name(next.from), to = name(next.to), reason = ?next.reason, "a partition moves");
+        }
+        self.note_obstacles(&obstacles);
         Ok(())
     }
 
-    fn note_replacements(&self, groups: &Groups) {
-        let directory = groups.directory();
+    fn note_obstacles(&self, obstacles: &[(GroupId, Obstacle)]) {
+        let mut blocked = self.blocked_healings.lock();
+        if self.has_ended.load(Ordering::Acquire) {
+            return;
+        }
+
+        blocked.retain(|group, _| obstacles.iter().any(|(other, _)| other == group));
+        for (group, obstacle) in obstacles {
+            let begin = || self.root.catalog.tracker().begin(WorkKind::Healing, Subject::Group(*group));
+            blocked.entry(*group).or_insert_with(begin).waits_for(match obstacle {
+                Obstacle::NoLeader => "a majority of the group's replicas",
+                Obstacle::NoServer => "a further server that the tags of its tables allow",
+                Obstacle::NoRoom => "a server with room for the replica",
+            });
+        }
+    }
+
+    fn note_replacements(&self, peers: &Peers) {
+        let directory = peers.directory();
         let mut known = self.replacing_since.lock();
         known.retain(|group, _| directory.groups.contains_key(group));
         for (group, config) in &directory.groups {
-            let Some((_, report)) = groups.leader(*group) else { continue };
+            let Some((_, report)) = peers.leader(*group) else { continue };
             if surplus(&report, &config.shard).next().is_some() {
                 known.entry(*group).or_insert_with(Instant::now);
             } else {
@@ -92,11 +97,11 @@ impl Director {
     }
 
     /// The groups that are replacing a member.
-    pub(crate) fn replica_moves(&self, groups: &Groups) -> Vec<ReplicaMoveStatus> {
-        let directory = groups.directory();
-        let describe = |(group, since): (&u64, &Instant)| {
+    pub(crate) fn replica_moves(&self, peers: &Peers) -> Vec<ReplicaMoveStatus> {
+        let directory = peers.directory();
+        let describe = |(group, since): (&GroupId, &Instant)| {
             let shard = &directory.groups.get(group)?.shard;
-            let (_, report) = groups.leader(*group)?;
+            let (_, report) = peers.leader(*group)?;
             let from = surplus(&report, shard).next()?;
 
             // The newest member has the highest number, and one that has not joined yet has none.
@@ -114,64 +119,29 @@ impl Director {
     }
 }
 
-fn describe(groups: &Groups, state: &State, heal_after: Duration) -> Cluster {
-    let candidate = |server: &Arc<Server>| {
-        let mut tags: Vec<_> = server.tags.iter().map(ToString::to_string).collect();
-        tags.sort_unstable();
-        (server.id, Candidate { tags, presence: presence(groups, state, server.id, heal_after) })
-    };
-    let servers: BTreeMap<_, _> = state.servers().map(candidate).collect();
-
-    let mut sets = BTreeMap::<u64, &Arc<GroupSet>>::new();
-    let mut moving = BTreeSet::new();
-    for table in state.partitioned_tables() {
-        let is_moving =
-            state.is_moving(table) || table.partitioning.sets().any(|set| set.shards != table.shards);
-        for set in table.partitioning.sets() {
-            sets.insert(set.first, set);
-            moving.extend(is_moving.then_some(set.first));
-        }
+fn observe(peers: &Peers, state: &State) -> Observation {
+    let mut observation = Observation { now: now(), ..Observation::default() };
+    for server in state.servers() {
+        // This server cannot tell what was before its own start.
+        let silence = peers.gossip.read().silence(server.id).min(peers.started_at.elapsed());
+        let silence = (silence >= SILENCE_MAX).then_some(silence);
+        observation.servers.insert(server.id, ServerReport { silence, ..peers.env.server_report(server.id) });
     }
 
-    let describe_set = |set: &Arc<GroupSet>| {
-        let describe_group = |(id, shard): (u64, &ShardConfig)| {
-            let report = groups.leader(id).filter(|_| !moving.contains(&set.first));
-            let condition =
-                report.map_or(Condition::Blocked, |(_, report)| condition(&report, shard, &servers));
-            Group { id, shard: shard.clone(), condition }
-        };
-        set.groups().zip(&set.shards).map(describe_group).collect()
-    };
-    let sets = sets.into_values().map(describe_set).collect();
-    Cluster { servers, sets }
-}
-
-fn presence(groups: &Groups, state: &State, server: ServerId, heal_after: Duration) -> Presence {
-    // This server cannot tell what was before its own start.
-    let silence = groups.gossip.read().silence(server).min(groups.started_at.elapsed());
-    if silence < SILENCE_MAX && state.member(server).is_some_and(|member| member.is_ready) {
-        Presence::Ready
-    } else if silence > heal_after && !state.is_connected(server) {
-        Presence::Lost
-    } else {
-        Presence::Away
+    for group in peers.directory().groups.keys() {
+        let Some((_, report)) = peers.leader(*group) else { continue };
+        let members = report.members.iter().map(|member| placement::Member {
+            server: ServerId(member.server),
+            votes: member.votes,
+            is_ready: member.is_ready,
+        });
+        let sizes = report
+            .figures
+            .iter()
+            .map(|(_, sizes)| sizes.document_bytes + INDEX_ENTRY_BYTES * sizes.index_entries);
+        observation
+            .groups
+            .insert(*group, placement::GroupReport { members: members.collect(), bytes: sizes.sum() });
     }
-}
-
-fn condition(
-    report: &GroupReport,
-    shard: &ShardConfig,
-    servers: &BTreeMap<ServerId, Candidate>,
-) -> Condition {
-    let is_present = |server: &ServerId| servers.get(server).is_some_and(|it| it.presence == Presence::Ready);
-    let lacking =
-        shard.replicas.iter().copied().filter(|server| is_present(server) && !report.is_ready(*server));
-    let receivers: Vec<_> = lacking.collect();
-    if !receivers.is_empty() {
-        Condition::Copying(receivers)
-    } else if surplus(report, shard).next().is_some() {
-        Condition::Shrinking
-    } else {
-        Condition::Settled
-    }
+    observation
 }

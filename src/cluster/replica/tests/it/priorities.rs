@@ -50,6 +50,33 @@ fn a_vote_is_only_given_up_if_a_quorum_remains() {
 }
 
 #[test]
+fn a_lost_server_has_no_vote_until_it_returns() {
+    let mut cluster = Cluster::new();
+    cluster.node(1).add(&member(4));
+    cluster.run(1);
+    cluster.restore(4, Disks { data: cluster.snapshot(1).data, log: empty() });
+    cluster.run(LONG);
+    cluster.node(1).suspend_vote(3);
+    cluster.run(2);
+    assert_eq!(voters(&cluster, 1), [1, 2, 3, 4], "it still answers");
+
+    cluster.stop(3);
+    cluster.run(LONG);
+    cluster.node(1).suspend_vote(3);
+    cluster.run(LONG);
+    assert_eq!(voters(&cluster, 1), [1, 2, 4]);
+
+    cluster.stop(2);
+    cluster.write(1);
+    cluster.run(LONG);
+    cluster.assert_complete(4, 2);
+
+    cluster.start(3);
+    cluster.run(LONG);
+    assert_eq!(voters(&cluster, 1), [1, 2, 3, 4]);
+}
+
+#[test]
 fn the_log_is_not_kept_for_a_lost_nonvoting_server() {
     let mut cluster = Cluster::new();
     cluster.node(3).set_priority(Priority::Nonvoting);

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use photondb_base::DatabaseId;
+use photondb_base::{DatabaseId, GroupId};
 use photondb_datum::Text;
 
-use crate::{DEFAULT_TAG, Replicas, ServerId, ShardConfig, State, Table};
+use crate::{DEFAULT_TAG, Replicas, ServerId, ShardConfig, Shortfall, State, Table};
 
 /// Beyond so many groups on a server, databases share theirs. That leaves room for tables with other shards and replicas.
 const UNSHARED_GROUPS_MAX: usize = 16;
@@ -27,7 +27,7 @@ impl State {
     /// database come first. The others only follow if a server would have too many groups.
     pub fn sharing_tables(&self, database: DatabaseId, shards: &[ShardConfig]) -> Vec<&Arc<Table>> {
         let sets = self.partitioned_tables().flat_map(|table| table.partitioning.sets());
-        let sets: BTreeMap<u64, &[ShardConfig]> =
+        let sets: BTreeMap<GroupId, &[ShardConfig]> =
             sets.map(|set| (set.first, set.shards.as_slice())).collect();
         let counts = group_counts(sets.into_values().chain([shards]));
         let is_crowded = shards
@@ -38,7 +38,7 @@ impl State {
             self.partitioned_tables().filter(|table| is_crowded || table.database == database).collect();
         // New databases go to the groups with the fewest tables.
         let first_group = |table: &Table| table.partitioning.home.as_ref().map(|home| home.first);
-        let mut table_counts = BTreeMap::<Option<u64>, usize>::new();
+        let mut table_counts = BTreeMap::<Option<GroupId>, usize>::new();
         for table in &tables {
             *table_counts.entry(first_group(table)).or_default() += 1;
         }
@@ -55,7 +55,7 @@ impl State {
     }
 
     /// Replaces the shards that were `chosen` for some replicas by those of one of the [sharing tables](Self::sharing_tables), if these
-    /// fit as well. `current` are the shards that the table is meant to leave.
+    /// fit as well. `current` are the shards that the table is meant to leave. The result keeps the [request](ShardConfig::request).
     pub fn shared_shards(
         &self,
         database: DatabaseId,
@@ -70,6 +70,9 @@ impl State {
                 .collect()
         };
         let wanted = shape(&chosen);
+        let request = replicas.as_request().filter(|_| self.is_upgraded());
+        let keeps_request = |shards: &[ShardConfig]| request.is_none() || self.request_of(shards) == request;
+
         // Asking for the same shape again spreads a table over the present servers, which the groups of others would not do.
         let is_spread = shape(current) == wanted;
         let others = self.sharing_tables(database, &chosen).into_iter().filter(|other| {
@@ -77,8 +80,40 @@ impl State {
                 && other.shards != current
                 && (other.database == database || !is_spread)
         });
-        let shared = others.map(|other| &other.shards).find(|shards| shape(shards) == wanted);
-        shared.cloned().unwrap_or_else(|| self.evened_out(chosen, replicas))
+        let mut fitting = others.map(|other| &other.shards).filter(|shards| shape(shards) == wanted);
+        if let Some(shared) = fitting.find(|shards| keeps_request(shards)) {
+            return shared.clone();
+        }
+
+        let mut shards = self.evened_out(chosen, replicas);
+        // Only storing the request would make the table leave the groups that it shares.
+        if request.is_some() && keeps_request(current) && ShardConfig::have_same_servers(&shards, current) {
+            return current.to_vec();
+        }
+        shards.iter_mut().for_each(|shard| shard.request.clone_from(&request));
+        shards
+    }
+
+    /// The request that some shards keep. Those whose servers were named, or chosen by 0.1.5, have the one that their tags suggest.
+    pub fn request_of(&self, shards: &[ShardConfig]) -> Option<Arc<Replicas>> {
+        if let Some(request) = &shards.first()?.request {
+            return Some(Arc::clone(request));
+        }
+
+        // No request gives only some replicas of a tag a vote, but `table_config` can.
+        let suggested = self.replicas_like(shards, None).as_request()?;
+        shards
+            .iter()
+            .all(|shard| self.shortfall(shard, &suggested) == Shortfall::default())
+            .then_some(suggested)
+    }
+
+    /// Stores the [request](Self::request_of) of some shards after their servers have changed, if these no longer suggest it.
+    pub fn keep_request(&self, shards: &mut [ShardConfig], request: Option<&Arc<Replicas>>) {
+        let Some(request) = request.filter(|_| self.is_upgraded()) else { return };
+        if shards.iter().any(|shard| self.shortfall(shard, request) != Shortfall::default()) {
+            shards.iter_mut().for_each(|shard| shard.request = Some(Arc::clone(request)));
+        }
     }
 
     /// Moves secondary replicas between servers with the same tag, until no move makes their numbers more equal.
@@ -115,12 +150,23 @@ impl State {
         })
     }
 
-    /// The replicas for a request that names no tags. They keep the tags that the `current` shards were evidently placed by.
+    /// The replicas for a request that names no tags. They keep the tags that the `current` shards were asked for, or evidently
+    /// placed by.
     pub fn replicas_like(&self, current: &[ShardConfig], count: Option<usize>) -> Replicas {
         let Some(first) = current.first() else {
             return Replicas::count(count.unwrap_or_else(|| self.default_partition_replicas()));
         };
         let count = count.unwrap_or(first.replicas.len());
+        if let Some(request) = &first.request {
+            match request.used().collect::<Vec<_>>()[..] {
+                [(tag, _)] => return Replicas::by_tag([(tag.clone(), count)]),
+                ref counts if counts.iter().map(|(_, count)| count).sum::<usize>() == count => {
+                    return Replicas::clone(request);
+                }
+                _ => {}
+            }
+        }
+
         let tags = |server| {
             self.server_by_id(server)
                 .into_iter()

@@ -391,6 +391,7 @@ fn partitions_keep_the_replicas_that_were_asked_for_each_tag() {
     };
     assert_eq!(place(&wanted)[0].request, None, "0.1.5 would drop it");
 
+    SERVERS.into_iter().for_each(|(name, ..)| upgrade(&server, name));
     catalog.raise_level().unwrap();
     assert_eq!(place(&replicas("2"))[0].request, None);
     let shards = place(&wanted);
@@ -411,6 +412,6 @@ fn partitions_keep_the_replicas_that_were_asked_for_each_tag() {
     let stand_in = [ServerId(2), ServerId(3)].into_iter().find(|id| !healed.replicas.contains(id)).unwrap();
     healed.replace(east, stand_in);
     assert_eq!(state.shortfall(&healed, &wanted).replicas, 1);
-    assert_eq!(state.shortfall_after(&healed, stand_in, east), Shortfall::default());
+    assert_eq!(state.shortfall_after(&healed, Some(&wanted), stand_in, east), Shortfall::default());
     assert_eq!(state.replicas_like(&[healed], None), wanted);
 }

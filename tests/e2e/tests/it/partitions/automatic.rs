@@ -87,6 +87,13 @@ fn a_lost_server_is_replaced_and_a_new_one_gets_its_share() {
         &json!(0),
     );
 
+    // Three voters survive another failure, which four with a lost one would not.
+    wait_for(
+        site.server(1),
+        "r.db('rethinkdb').table('replication').filter({votes: true}).count()",
+        &json!(3),
+    );
+
     // The settings of unpartitioned tables may have named the lost server, too.
     let unready =
         "r.db('rethinkdb').table('table_status').count(table => table('status')('all_replicas_ready').not())";

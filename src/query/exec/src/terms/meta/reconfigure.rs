@@ -231,7 +231,7 @@ impl Outcome {
             self.config_changes.push(change(old, described_table(call, Some(&new))?));
             return Ok(());
         }
-        let moved = call.env.query()?.catalog().placement(table) != shards;
+        let moved = !ShardConfig::have_same_servers(&call.env.query()?.catalog().placement(table), &shards);
         let old_status = status(call, table)?;
         let edit = TableEdit { shards: Some(shards), partition: Some(by), ..TableEdit::default() };
         let applied = call.env.query()?.edit_catalog().configure_table(table.id, edit)?;
