@@ -323,11 +323,6 @@ pub enum CatalogError {
     /// An upgrade cannot be finished, because of the server with this name.
     #[error("The server `{0}` runs an earlier version, or cannot be reached.")]
     NotUpgraded(String),
-    /// A feature cannot be used before the upgrade of the cluster is finished.
-    #[error(
-        "{0} need all servers to have this version. When they do, run `photondb cluster finish-upgrade`."
-    )]
-    NeedsUpgrade(&'static str),
     /// An existing document does not meet proposed declarations.
     #[error("The declarations were not changed. {0}")]
     Violated(RefusedRow),

@@ -1,14 +1,12 @@
 //! Row rules as a part of the metadata.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use photondb_base::TableId;
-use photondb_catalog::{CatalogError, CatalogOptions, Rules, TableEdit};
+use photondb_catalog::{CatalogError, Rules, TableEdit};
 use photondb_datum::Datum;
-use photondb_storage::MemoryEngine;
 
-use crate::support::{Server, new_server, open};
+use crate::support::{Server, new_server};
 
 fn set_owner(server: &Server, table: TableId) -> Result<(), CatalogError> {
     let rules = Rules::parse(&Datum::object([("owner", Datum::from("a"))]), "id").unwrap();
@@ -36,18 +34,4 @@ fn a_start_builds_an_unfinished_hidden_index() {
     }
     assert!(is_ready(&server));
     assert_eq!(server.reopened(3).catalog.state().unsettled_tables().count(), 0);
-}
-
-#[test]
-fn a_cluster_refuses_rules_until_its_upgrade_is_finished() {
-    let member = photondb_catalog::Server {
-        name: "old".into(),
-        tags: vec!["default".into()],
-        level: 1,
-        ..Default::default()
-    };
-    let options = CatalogOptions { member: Some(member), ..CatalogOptions::default() };
-    let server = open(Arc::new(MemoryEngine::new()), 1, options);
-    let refused = set_owner(&server, server.create_table("t")).unwrap_err();
-    assert!(refused.to_string().starts_with("Row rules need all servers to have this version."), "{refused}");
 }

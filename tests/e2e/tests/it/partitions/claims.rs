@@ -7,7 +7,7 @@ use photondb_test_support::Server;
 use super::{Site, run};
 use crate::reql::{Ask, connect};
 
-/// Groups test the first two conditions. The last one has no byte form, like all of them during an upgrade.
+/// Groups test the first two conditions. The last one has no byte form.
 const SELECTIONS: [&str; 3] = [
     "filter({state: 'new'}).orderBy('id').limit(1)",
     "getAll('new', {index: 'state'}).limit(1)",
