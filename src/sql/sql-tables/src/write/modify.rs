@@ -171,7 +171,8 @@ impl Modification {
                 && destination.checked(destination.stored.get(&key))? != Some(current)
             {
                 return Err(access_error(TableError::Conflict)
-                    .with_detail("Earlier parts of the statement are committed."));
+                    .with_detail("Earlier parts of the statement are committed.")
+                    .with_hint("Run it again only for the rows that it has not changed yet."));
             }
             keys.push(key);
             selected.push(row.as_slice());
