@@ -171,7 +171,7 @@ fn a_wrong_password_is_an_error() {
 fn transactions_are_repeated_after_a_failover_unless_their_commit_was_sent() {
     let begun = || Ok(Datum::object([("generated_keys", Datum::array([Datum::from("id")]))]));
     let lost = || Err(ReqlError::op_indeterminate("The leader has failed."));
-    let conflict = Err(ReqlError::op_failed("Transaction conflict: the leader has changed."));
+    let conflict = Err(ReqlError::conflict("the leader has changed."));
     let (insert, query, delete, update) = ("[1,[56,", "[1,7,", "[1,[54,", "[1,[53,");
     let script = [
         (insert, lost()),

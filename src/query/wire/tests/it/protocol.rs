@@ -189,7 +189,9 @@ fn oversized_queries_are_answered_and_end_the_connection() {
     assert!(server.is_closed());
     let text = String::from_utf8_lossy(&output[8..]);
     assert!(
-        text.contains(r#"{"t":16,"r":["Query size (1001) greater than maximum (1000)."],"b":[]}"#),
+        text.contains(
+            r#"{"t":16,"r":["Query size (1001) greater than maximum (1000)."],"b":[],"reason":"other"}"#
+        ),
         "{text}"
     );
 }

@@ -75,30 +75,33 @@ fn a_changed_answer_is_a_conflict() {
 #[test]
 fn a_statement_that_commits_in_parts_does_not_starve() {
     let (server, mut first, mut second) = bank();
-    run(&mut first, "INSERT INTO accounts SELECT n, 100 FROM generate_series(5, 4000) n");
+    run(&mut first, "INSERT INTO accounts SELECT n, 100 FROM generate_series(5, 2000) n");
     run(&mut first, "SET photondb.atomic = off");
     let mut connection = server.server.connect().expect("a connection");
     let is_over = AtomicBool::new(false);
     let (updated, added) = scope(|scope| {
         let rival = scope.spawn(|| {
             let add =
-                "r.table('accounts').get(1).update(row => ({sum: row('sum').add(1)}), {durability: 'soft'})";
+                "r.table('accounts').getAll(r.args(r.range(20).map(n => n.mul(100).add(1)).coerceTo('array')))
+                .update(row => ({sum: row('sum').add(1)}), {durability: 'soft'})";
             let ast = photondb_reql::text::TextQuery::parse(add).expect("ReQL").ast;
             let term = String::from_utf8(photondb_reql::encode(&ast, ast.root())).expect("JSON");
             let mut added = 0;
             while !is_over.load(Ordering::Relaxed) {
                 connection.value(&term).expect("a write");
-                added += 1;
+                added += 20;
             }
             added
         });
-        let updated = (0..3).try_for_each(|_| first.batch_execute("UPDATE accounts SET sum = sum + 1"));
+        let upsert = "INSERT INTO accounts SELECT n, 0 FROM generate_series(1, 2000) n
+            ON CONFLICT (id) DO UPDATE SET sum = accounts.sum + 1";
+        let updated = (0..2).try_for_each(|_| first.batch_execute(upsert));
         is_over.store(true, Ordering::Relaxed);
         (updated, rival.join().expect("no panic"))
     });
 
     updated.expect("no conflict");
-    assert_eq!(run(&mut second, "SELECT sum(sum) FROM accounts"), (4000 * 103 + added).to_string());
+    assert_eq!(run(&mut second, "SELECT sum(sum) FROM accounts"), (2000 * 102 + added).to_string());
 }
 
 #[test]
