@@ -90,7 +90,7 @@ fn documents_without_declarations_survive_binary_formats() {
     exchange.write(
         "in.ndjson",
         r#"{"id": 1, "n": 1.5, "s": "=1+1", "any": [1, {"$oid": "x"}], "at": {"$reql_type$": "TIME", "epoch_time": 5.25, "timezone": "+00:00"}}
-           {"id": 2, "n": 4611686018427387904, "any": "007", "ok": true}"#,
+           {"id": 2, "n": 4.611686018427388e18, "any": "007", "ok": true}"#,
     );
     exchange.run("import -f in.ndjson --table t");
     let documents = |table: &str| exchange.run(&format!("query r.table('{table}').orderBy('id')"));
