@@ -72,6 +72,11 @@ impl CatalogBranch {
         self.savepoint().commands > 0
     }
 
+    /// Whether it has written fields to stored documents, which a rollback has to remove.
+    pub fn has_added_fields(&self) -> bool {
+        self.savepoint().added > 0
+    }
+
     /// Whether others may be waiting for it.
     pub fn holds_tables(&self) -> bool {
         self.savepoint().held > 0

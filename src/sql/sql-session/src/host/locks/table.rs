@@ -269,6 +269,19 @@ impl LockSet {
         }
     }
 
+    /// A set with its locks on tables that belongs to no session, and so excludes its own session too.
+    pub(in crate::host) fn detached_table_locks(&self) -> Self {
+        let detached = self.table.new_set(None, self.holder.process_id, self.holder.transaction);
+        let State { queues, sets, .. } = &mut *self.table.state.lock();
+        let held = sets.get(&self.holder.set).into_iter().flatten();
+        let on_tables: Vec<Lock> =
+            held.filter(|lock| matches!(lock.target, Target::Table(_))).copied().collect();
+        for lock in on_tables {
+            queues.entry(lock.target).or_default().grant(sets, &detached.holder, lock);
+        }
+        detached
+    }
+
     /// Releases all locks but the first `count`. An `heir` of the same session gets them instead of the waiters.
     pub(in crate::host) fn keep_first(&self, count: usize, heir: Option<&Self>) {
         loop {

@@ -281,9 +281,11 @@ impl Drop for Progress {
     fn drop(&mut self) {
         let Some(branch) = self.branch.take() else { return };
         let locks = Arc::clone(&self.locks);
+        // Otherwise, the next statement of this session could write rows that still have the fields which are being removed.
+        let table_locks = branch.has_added_fields().then(|| locks.detached_table_locks());
         let abandon = move || {
             branch.abandon();
-            drop(locks);
+            drop((locks, table_locks));
         };
         match Runtime::try_current() {
             Ok(runtime) => drop(runtime.spawn_blocking(abandon)),
