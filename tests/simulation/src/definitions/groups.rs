@@ -258,11 +258,7 @@ impl PartitionView for View {
 
     fn end_holds(&self) {}
 
-    fn validate_read_only(
-        &self,
-        _: bool,
-        _: &dyn Fn() -> Result<bool>,
-    ) -> Result<bool> {
+    fn validate_read_only(&self, _: bool, _: &dyn Fn() -> Result<bool>) -> Result<bool> {
         Ok(true)
     }
 

@@ -65,6 +65,19 @@ fn check_migrations(site: &Site) {
     assert_eq!(count(&mut other, "SELECT count(*) FROM names"), 9);
 }
 
+/// The copy of a table gets its groups within the transaction, so a snapshot that was read before cannot show it.
+fn check_serializable_rewrite(site: &Site) {
+    let mut client = site.sql(1);
+    let begin = "BEGIN ISOLATION LEVEL SERIALIZABLE";
+    let rewrite = "ALTER TABLE people ALTER code TYPE bigint USING code + 100";
+    assert_eq!(state_of(&mut client, &format!("{begin}; SELECT count(*) FROM people; {rewrite}")), "0A000");
+    client.batch_execute("ROLLBACK").expect("it ends");
+
+    let migration = format!("{begin}; {rewrite}; UPDATE people SET code = 0 WHERE code = 107; COMMIT");
+    client.batch_execute(&migration).expect("the third migration");
+    assert_eq!(count(&mut client, "SELECT code FROM people WHERE id = 7"), 0);
+}
+
 /// Each transaction first reads the parent for its foreign key, and then waits for the lock on that row.
 fn check_counter_of_children(site: &Site) {
     let table = "CREATE TABLE visits (id serial PRIMARY KEY, person int REFERENCES people) WITH (partition = 'key', shards = 3, replicas = 3)";
@@ -134,6 +147,7 @@ fn unique_values_hold_through_migrations_moves_and_failovers() {
     let _turn = crate::cluster_turn();
     let mut site = Site::start(3);
     check_migrations(&site);
+    check_serializable_rewrite(&site);
     check_counter_of_children(&site);
     check_racing_writers(&mut site);
 }
