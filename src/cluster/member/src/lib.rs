@@ -15,6 +15,7 @@
 //! Does not know about: the protocols of its listeners, apart from the frames of drivers; the command line.
 
 mod backend;
+mod contacts;
 mod disk;
 mod error;
 

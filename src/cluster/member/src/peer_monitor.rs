@@ -1,6 +1,6 @@
 //! Watches the peers of a member, and keeps the catalog's list of servers current while it leads.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::mpsc::RecvTimeoutError;
@@ -32,6 +32,7 @@ use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
 use tokio::time::{interval, timeout};
 use uuid::Uuid;
 
+use crate::contacts::{Contacts, SILENCE_MAX};
 use crate::lease_grantor::LeaseGrantor;
 use crate::lease_holder::LeaseHolder;
 use crate::minority::Minority;
@@ -48,8 +49,6 @@ const CHECK_PERIOD: Duration = Duration::from_millis(250);
 const POLL_PERIOD: Duration = Duration::from_secs(1);
 /// How long a query waits for the answers of other servers.
 const ANSWERS_TIMEOUT: Duration = Duration::from_secs(2);
-/// A server that has not been heard of for so long counts as lost.
-const SILENCE_MAX: Duration = Duration::from_millis(2500);
 
 /// The peers of a member.
 pub(crate) struct PeerMonitor {
@@ -83,35 +82,6 @@ struct Leading {
     leases: Arc<LeaseGrantor>,
 }
 
-/// When other servers were last heard of.
-struct Contacts {
-    heard: BTreeMap<ServerId, Instant>,
-    /// The servers that have asked this one since its last round of requests.
-    askers: BTreeSet<ServerId>,
-    /// Since when there has always been a connection to another server.
-    since: SystemTime,
-    started_at: Instant,
-}
-
-impl Contacts {
-    fn hear(&mut self, server: ServerId) {
-        if !self.heard.is_empty() && self.reached().next().is_none() {
-            self.since = SystemTime::now();
-        }
-        self.heard.insert(server, Instant::now());
-    }
-
-    /// This server cannot tell what was before its own start.
-    fn silence(&self, server: ServerId) -> Duration {
-        self.heard.get(&server).unwrap_or(&self.started_at).elapsed()
-    }
-
-    fn reached(&self) -> impl Iterator<Item = ServerId> {
-        let recent = self.heard.iter().filter(|(_, heard)| heard.elapsed() < SILENCE_MAX);
-        recent.map(|(server, _)| *server)
-    }
-}
-
 impl PeerMonitor {
     /// Must be called within the runtime of the mesh.
     pub(crate) fn new(
@@ -129,12 +99,7 @@ impl PeerMonitor {
             mesh: Arc::clone(mesh),
             replica: Arc::clone(replica),
             runtime: Handle::current(),
-            contacts: Mutex::new(Contacts {
-                heard: BTreeMap::new(),
-                askers: BTreeSet::new(),
-                since: SystemTime::now(),
-                started_at: Instant::now(),
-            }),
+            contacts: Mutex::new(Contacts::new()),
             reports: Mutex::default(),
             leading: Mutex::default(),
             lease: LeaseHolder::new(),
