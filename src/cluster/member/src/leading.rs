@@ -37,6 +37,8 @@ const WRITE_ROUNDS_MAX: usize = 3;
 const WRITE_POLL: Duration = Duration::from_millis(2);
 /// How long it waits for another server to take over.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long the handover waits for queries that have been told to end.
+const QUERY_END_TIMEOUT: Duration = Duration::from_secs(2);
 /// Interval at which it checks whether other servers are still there.
 const CHECK_PERIOD: Duration = Duration::from_millis(20);
 
@@ -149,7 +151,9 @@ pub(crate) async fn hand_over(replica: &Replica, mesh: &Mesh, leading: &Leading,
         // No other server can take over.
         else => {}
     }
-    leading.drivers.stop().await;
+
+    // A query may wait for a prepared commit that only the next leader can settle, so it must not hold the handover up.
+    drop(timeout(QUERY_END_TIMEOUT, leading.drivers.stop()).await);
     if voters == 1 {
         return;
     }

@@ -139,9 +139,11 @@ pub(super) fn begin_in_root(world: &World) {
     }
 }
 
-/// Starts a transaction and a reader that will still use the former home of a table after its switch.
+/// Starts transactions and a reader that will still use the former home of a table after its switch.
 pub(super) fn begin_before_switch(host: &Rc<Host>, table: Table) {
     begin_transaction(&host.world, QUICK, dependent_write(&host.world, table, ROOT_TABLE, SLOW));
+    let reads = vec![Read::Range(table.keys()), Read::Range(SPREAD_TABLE.keys())];
+    begin_transaction(&host.world, QUICK, Plan { reads, writes: BTreeMap::new(), pause_max: SLOW });
 
     let own = Rc::clone(host);
     Rc::clone(host).begin("a read", QUICK, Box::pin(async move { read(&own, Reader::Lazy, SLOW).await }));
@@ -279,7 +281,7 @@ async fn read_briefly(host: &Rc<Host>, kind: ViewKind, key: u64) -> Result<()> {
     let world = &host.world;
     let called = world.now_us();
     let mut view = View::lazy(host, kind).await?;
-    world.sleep_up_to(Duration::from_millis(world.choose(&[1, 30]))).await;
+    world.sleep_up_to(Duration::from_millis(world.choose(&[1, 30, 300]))).await;
 
     let table = Table::of(key);
     let home = view.home(table)?;

@@ -32,8 +32,10 @@ fn transactions_across_groups_are_strictly_serializable() {
     expect("writes", 10.0, |run| run.writes);
     expect("local commits", 5.0, |run| run.local_commits);
     expect("joint commits", 5.0, |run| run.joint_commits);
-    expect("sole commits", 0.1, |run| run.sole_commits);
     expect("reserved commits", 2.0, |run| run.reserved_commits);
+    expect("transactions at followers", 2.0, |run| run.follower_transactions);
+    expect("deletions", 0.5, |run| run.deletions);
+    expect("short reads", 1.0, |run| run.short_reads);
     expect("validations", 1.0, |run| run.validations);
     expect("joined batches", 0.5, |run| run.joined_batches);
     expect("moments", 5.0, |run| run.moments);
@@ -43,6 +45,8 @@ fn transactions_across_groups_are_strictly_serializable() {
     expect("moves", 0.5, |run| run.moves);
     expect("increments", 2.0, |run| run.increments);
     expect("restored states", 20.0, |run| run.restored_states);
+    expect("restores", 0.1, |run| run.restores);
+    expect("halted groups", 0.02, |run| run.halted_groups);
 }
 
 #[test]
@@ -67,17 +71,17 @@ fn assert_found(mistake: GroupMistake, known_seed: u64, symptom: &str) {
 
 #[test]
 fn a_snapshot_that_follows_a_moved_table_is_found() {
-    assert_found(GroupMistake::ReadNewestHome, 4, "half of transaction");
+    assert_found(GroupMistake::ReadNewestHome, 44, "half of transaction");
 }
 
 #[test]
 fn a_snapshot_with_states_from_both_sides_of_a_move_is_found() {
-    assert_found(GroupMistake::IgnoreLaterMoves, 27, "half of transaction");
+    assert_found(GroupMistake::IgnoreLaterMoves, 6, "half of transaction");
 }
 
 #[test]
 fn reads_that_are_validated_behind_a_fence_are_found() {
-    assert_found(GroupMistake::PassFencesWithReads, 4, "Cycle");
+    assert_found(GroupMistake::PassFencesWithReads, 3, "Cycle");
 }
 
 #[test]
@@ -92,12 +96,12 @@ fn a_filter_with_the_index_of_another_view_is_found() {
 
 #[test]
 fn a_validation_that_ends_at_a_push_is_found() {
-    assert_found(GroupMistake::ValidateUntilPush, 11, "Cycle");
+    assert_found(GroupMistake::ValidateUntilPush, 1, "Cycle");
 }
 
 #[test]
 fn a_decision_that_is_forgotten_too_early_is_found() {
-    assert_found(GroupMistake::ForgetDecisionsEarly, 11, "LostAppend");
+    assert_found(GroupMistake::ForgetDecisionsEarly, 39, "LostAppend");
 }
 
 #[test]
@@ -112,5 +116,10 @@ fn a_backup_that_orders_joint_commits_by_time_is_found() {
 
 #[test]
 fn a_backup_that_does_not_wait_for_a_move_is_found() {
-    assert_found(GroupMistake::MergeAcrossMoves, 1, "restored backup");
+    assert_found(GroupMistake::MergeAcrossMoves, 53, "restored backup");
+}
+
+#[test]
+fn restored_servers_that_elect_each_other_are_found() {
+    assert_found(GroupMistake::TrustRestoredDisks, 11, "without acknowledged entries");
 }
