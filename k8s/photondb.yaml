@@ -192,7 +192,7 @@ spec:
   template:
     metadata:
       labels:
-        photondb/checksum: "0d8df81206db71a329915bf69d2c45d0"
+        photondb/checksum: "20ba4752e7537631dc88c8f966528d1e"
         app.kubernetes.io/name: photondb
         app.kubernetes.io/instance: photondb
         app.kubernetes.io/version: "0.2.0"
@@ -263,10 +263,10 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 2
-          # Only a server that hangs is restarted. The exit code 2 comes from an older image that lacks the command.
+          # Only a server that hangs is restarted.
           livenessProbe:
             exec:
-              command: [bash, -c, "photondb cluster alive || { (($? == 2)) && : <>/dev/tcp/127.0.0.1/28015; }"]
+              command: [photondb, cluster, alive]
             periodSeconds: 15
             timeoutSeconds: 10
             failureThreshold: 4

@@ -201,7 +201,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   # The pod of a job cannot be changed, so other settings make another job.
-  name: photondb-placeholder-restore-f20dedc9
+  name: photondb-placeholder-restore-ba437f78
   labels:
     app.kubernetes.io/name: photondb
     app.kubernetes.io/instance: photondb-placeholder

@@ -11,8 +11,8 @@ use std::time::Duration;
 pub struct ProtocolLimits {
     /// CPU time of a script.
     pub script_duration_max: Duration,
-    /// Number of members above which a collection of Redis gets a row for each. With `None`, that only happens above 1 MiB.
-    pub resp_spread_members: Option<usize>,
+    /// Number of members above which a collection of Redis gets a row for each.
+    pub resp_spread_members: usize,
     /// Size of a request to a tree, in bytes.
     pub tree_request_bytes_max: Option<usize>,
     /// Size of the result of a read, in bytes.
@@ -27,11 +27,16 @@ pub struct ProtocolLimits {
     pub tree_memory_bytes_max: Option<usize>,
 }
 
+impl ProtocolLimits {
+    /// Up to this size, Redis keeps the order of the fields of a hash.
+    pub const RESP_SPREAD_MEMBERS_DEFAULT: usize = 128;
+}
+
 impl Default for ProtocolLimits {
     fn default() -> Self {
         Self {
             script_duration_max: Duration::from_secs(5),
-            resp_spread_members: None,
+            resp_spread_members: Self::RESP_SPREAD_MEMBERS_DEFAULT,
             tree_request_bytes_max: None,
             tree_read_bytes_max: None,
             tree_values_written_max: None,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use photondb_base::{ManualClock, Random, SeededRandom};
-use photondb_replica::{Applier, Committed, Node, NodeOptions, ReplicaError, Save};
+use photondb_replica::{Applier, Committed, Node, NodeOptions, ReplicaError, Save, Verdict};
 use photondb_storage::{Cut, DiskEngine, Engine, LogPosition, OpenOptions, SimulatedDisk, StorageError};
 
 use crate::world::Mistake;
@@ -33,6 +33,8 @@ pub(crate) struct Server {
     pub(crate) is_copying: bool,
     /// Whether it was restored from a snapshot, and has not caught up since.
     pub(crate) is_restored: bool,
+    /// The verdict with which its node starts.
+    pub(crate) verdict: Verdict,
     /// Microseconds of its clock in a second.
     speed: u64,
 }
@@ -84,6 +86,7 @@ impl Server {
             has_data: false,
             is_copying: false,
             is_restored: false,
+            verdict: Verdict::Intact,
             speed: 1_000_000 - DRIFT_MAX + random.below(2 * DRIFT_MAX),
         }
     }
@@ -111,6 +114,7 @@ impl Server {
             log_bytes_max,
             spare_log_bytes_max: log_bytes_max / 2,
             log_bytes_during_copy_max: log_bytes_max * 20,
+            verdict: self.verdict,
             ..NodeOptions::new(self.number, seed)
         };
         self.process = Some(Process {

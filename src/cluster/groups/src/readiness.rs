@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use photondb_base::GroupId;
 use photondb_catalog::{ServerId, ShardConfig};
 
 use crate::gossip::{GroupReport, MemberReport};
@@ -30,7 +31,7 @@ pub struct GroupReadiness {
 /// A group as this server sees it.
 pub struct GroupHealth {
     /// Its id.
-    pub id: u64,
+    pub id: GroupId,
     /// The database and the name of one of its tables.
     pub table: String,
     /// The servers that vote.
@@ -46,7 +47,7 @@ pub struct GroupHealth {
 #[derive(Default)]
 struct Progress {
     /// For each group, the end of its leader's log after this server had joined. It stays, because writes may never pause.
-    goals: BTreeMap<u64, u64>,
+    goals: BTreeMap<GroupId, u64>,
     reached_at: Option<Instant>,
     /// Since when this server is due for replicas that no group names yet.
     unplaced_since: Option<Instant>,
@@ -63,9 +64,9 @@ impl GroupReadiness {
         if !self.groups.may_exist() {
             return true;
         }
-        let directory = self.groups.load_directory();
+        let directory = self.groups.peers.load_directory();
         let Some(state) = &directory.state else { return false };
-        let own = self.groups.own;
+        let own = self.groups.peers.own;
         let now = Instant::now();
         let mut progress = self.progress.lock();
 
@@ -97,7 +98,7 @@ impl GroupReadiness {
         if !self.groups.may_exist() {
             return Vec::new();
         }
-        let directory = self.groups.load_directory();
+        let directory = self.groups.peers.load_directory();
         let Some(state) = &directory.state else { return Vec::new() };
 
         let mut survey = Vec::new();
@@ -109,11 +110,11 @@ impl GroupReadiness {
                 voters: config.shard.voting().collect(),
                 current: Vec::new(),
                 last_index: None,
-                applied: self.groups.hosted(*id).map(|hosted| hosted.replica.status().applied),
+                applied: self.groups.host.hosted(*id).map(|hosted| hosted.replica.status().applied),
             };
 
             // While replicas move, the voters differ from those in the settings.
-            if let Some((_, leader)) = self.groups.leader(*id) {
+            if let Some((_, leader)) = self.groups.peers.leader(*id) {
                 let voters = leader.members.iter().filter(|member| member.votes);
                 health.voters = voters.map(|member| ServerId(member.server)).collect();
                 health.current =
@@ -125,10 +126,12 @@ impl GroupReadiness {
         survey
     }
 
-    fn check_group(&self, group: u64, shard: &ShardConfig, goals: &mut BTreeMap<u64, u64>) -> bool {
+    fn check_group(&self, group: GroupId, shard: &ShardConfig, goals: &mut BTreeMap<GroupId, u64>) -> bool {
         let earlier_goal = goals.remove(&group);
-        let Some((_, leader)) = self.groups.leader(group) else { return self.lacks_quorum(group, shard) };
-        let Some(hosted) = self.groups.hosted(group) else { return false };
+        let Some((_, leader)) = self.groups.peers.leader(group) else {
+            return self.lacks_quorum(group, shard);
+        };
+        let Some(hosted) = self.groups.host.hosted(group) else { return false };
 
         let status = hosted.replica.status();
         let has_joined = hosted.epoch == leader.epoch
@@ -146,13 +149,13 @@ impl GroupReadiness {
     }
 
     /// Whether waiting for the leader of a group is in vain.
-    fn lacks_quorum(&self, group: u64, shard: &ShardConfig) -> bool {
+    fn lacks_quorum(&self, group: GroupId, shard: &ShardConfig) -> bool {
         // An elected server leads as soon as enough others have copied its data.
-        if self.groups.replicas(group).iter().any(|(_, report)| report.is_elected) {
+        if self.groups.peers.replicas(group).iter().any(|(_, report)| report.is_elected) {
             return false;
         }
 
-        let gossip = self.groups.gossip.read();
+        let gossip = self.groups.peers.gossip.read();
         let running = shard.voting().filter(|server| gossip.is_connected(*server)).count();
         let patience = if 2 * running > shard.voting().count() { ELECTION_TIME } else { REPORT_TIME };
         gossip.outage(group) > patience

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use photondb_base::GroupId;
 use photondb_datum::Datum;
 use photondb_groups::GroupHealth;
 use photondb_mesh::{Heartbeat, Leader, Readiness};
@@ -149,7 +150,7 @@ impl ReadinessMonitor {
         }
     }
 
-    fn has_stuck_group(&self, survey: &[GroupHealth], progress: &mut BTreeMap<u64, Progress>) -> bool {
+    fn has_stuck_group(&self, survey: &[GroupHealth], progress: &mut BTreeMap<GroupId, Progress>) -> bool {
         let mut earlier = std::mem::take(progress);
         for group in survey.iter().filter(|group| group.voters.contains(&self.backend.peers.own_id())) {
             let Some(goal) = group.last_index else { continue };

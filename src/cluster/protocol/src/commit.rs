@@ -8,7 +8,7 @@ use photondb_table::{StoredRow, TableError, ViewKind};
 
 use crate::coordinator::{self, Coordinator};
 use crate::leader::Reads;
-use crate::session::{Part, Session};
+use crate::session::{Part, Session, Shared};
 use crate::view::{View, check_complete};
 use crate::{CommitId, Cut, Preparation, Result, TableVersion};
 

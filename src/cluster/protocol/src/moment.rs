@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use photondb_base::GroupId;
 use photondb_table::{RootSnapshots, TableError, ViewKind};
 
-use crate::session::Session;
+use crate::session::{Session, Shared};
 use crate::view::View;
 use crate::{BarrierRequest, Cut, Result};
 

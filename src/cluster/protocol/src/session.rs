@@ -1,6 +1,7 @@
 //! What the steps of a [view](crate::view) need from the server that runs it.
 
 use std::collections::BTreeSet;
+use std::ops::DerefMut;
 use std::sync::Arc;
 
 use photondb_base::{BrokenInvariant, GroupId, TableId};
@@ -11,6 +12,12 @@ use photondb_table::{StoredRow, TableError};
 use crate::leader::Reads;
 use crate::{BarrierRequest, CommitId, Cut, Decisions, Preparation, Result, TableVersion, Vote};
 
+/// A value that the reads of one view share. No step keeps it locked while it waits.
+pub trait Shared<T>: Default {
+    /// Gives access to it.
+    fn lock(&self) -> impl DerefMut<Target = T>;
+}
+
 /// The way of one view to the root and the groups. The groups keep its states under one id, until it is dropped.
 ///
 /// Methods with several requests send them at the same time, and return one result for each, in their order.
@@ -19,6 +26,8 @@ pub trait Session: Sized {
     type Query;
     /// What it answers.
     type Output;
+    /// How the reads of a view share its notes.
+    type Shared<T: Default>: Shared<T>;
 
     /// The session of another view on the same server.
     fn open(&self, keeping: Keeping) -> Self;

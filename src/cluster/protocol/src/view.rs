@@ -3,14 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
-use parking_lot::Mutex;
 use photondb_base::{BrokenInvariant, GroupId, TableId, invariant};
 use photondb_catalog::ServerId;
 use photondb_storage::Snapshot;
 use photondb_table::{PartitionedTable, ReadMode, TableError, ViewKind};
 
 use crate::moment::{self, Extent};
-use crate::session::{GroupRead, Keeping, PinRequest, Reply, Session, Target};
+use crate::session::{GroupRead, Keeping, PinRequest, Reply, Session, Shared, Target};
 use crate::{Cut, DecisionLog, Result, TableVersion};
 
 /// A table, and the groups in which a reader looks for it.
@@ -39,14 +38,14 @@ pub struct View<S: Session> {
     /// How a group is pinned when it is first read. Only leaders follow this; other targets provide what they have applied.
     cut: Cut,
     target: Target,
-    pins: Mutex<BTreeMap<GroupId, Pinned>>,
+    pins: S::Shared<BTreeMap<GroupId, Pinned>>,
     /// The groups in which it has a barrier, a pause or a reservation, with their servers.
-    pub(crate) holds: Mutex<BTreeMap<GroupId, ServerId>>,
+    pub(crate) holds: S::Shared<BTreeMap<GroupId, ServerId>>,
     /// The groups that were pinned at one moment with `root`.
     pub(crate) moment: Option<Extent>,
     /// Takes over if the first read of a [`ViewKind::OneGroup`] was in doubt.
     replacement: OnceLock<Box<Self>>,
-    tables: Mutex<BTreeMap<TableId, TableHome>>,
+    tables: S::Shared<BTreeMap<TableId, TableHome>>,
 }
 
 /// The state that a server keeps for a view.
@@ -77,11 +76,11 @@ impl<S: Session> View<S> {
             catalog: if keeping == Keeping::States { origin.newest_catalog() } else { 0 },
             cut: if kind == ViewKind::Write { Cut::Newest } else { Cut::AtDecision },
             target: if kind == ViewKind::Read(ReadMode::Outdated) { Target::Nearest } else { Target::Leader },
-            pins: Mutex::default(),
-            holds: Mutex::default(),
+            pins: Default::default(),
+            holds: Default::default(),
             moment: None,
             replacement: OnceLock::new(),
-            tables: Mutex::default(),
+            tables: Default::default(),
         }
     }
 

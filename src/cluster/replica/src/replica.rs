@@ -219,7 +219,11 @@ impl Replica {
     }
 
     /// The same with another upkeep, and with a verdict that may be pending.
-    pub fn start_with(options: ReplicaOptions, upkeep: Upkeep, verdict: Verdict) -> Result<Self, ReplicaError> {
+    pub fn start_with(
+        options: ReplicaOptions,
+        upkeep: Upkeep,
+        verdict: Verdict,
+    ) -> Result<Self, ReplicaError> {
         let ReplicaOptions { number, engine, log, links, log_bytes_max, priority, timeout_factor } = options;
         let seed = SystemRandom::default().next_u64();
         let mut node = NodeOptions {

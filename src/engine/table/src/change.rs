@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use photondb_base::{IndexId, LogId, LogPosition, LogPositions, TableId};
+use photondb_base::{GroupId, IndexId, LogId, LogPosition, LogPositions, TableId};
 use photondb_datum::{Datum, Text};
 
 use crate::error::TableError;
@@ -59,7 +59,7 @@ pub trait Subscriber: Send + Sync {
     fn flushed(&self, _file: &FlushedFile) {}
 
     /// The group whose changes are enough, if the table is partitioned. The others then need not be available.
-    fn partition(&self) -> Option<u64> {
+    fn partition(&self) -> Option<GroupId> {
         None
     }
 

@@ -57,7 +57,7 @@ pub enum TableError {
         /// The limit.
         max: usize,
     },
-    /// The query was cancelled during a long search.
+    /// The query was cancelled during a long search or a wait.
     #[error("the search was cancelled")]
     Cancelled,
     /// Something that a transaction depends on has changed since it began. It has written nothing.

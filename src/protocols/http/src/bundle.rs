@@ -89,6 +89,5 @@ fn respond(path: &str, headers: &HeaderMap) -> Result<Response, HttpError> {
 /// compressed responses.
 fn tag(file: &EmbeddedFile) -> String {
     let hash = file.metadata.sha256_hash();
-    let hex: String = hash.iter().take(16).map(|byte| format!("{byte:02x}")).collect();
-    format!("W/\"{hex}\"")
+    format!("W/\"{}\"", hex::encode(&hash[..16]))
 }

@@ -18,7 +18,7 @@ use thiserror::Error;
 
 use super::port_key::ID_PREFIX;
 use super::store::{AuthStore, KEYS, run_here};
-use super::{hex, now_ms, random_bytes};
+use super::{now_ms, random_bytes};
 use crate::system::Sources;
 
 const PREFIX: &str = "pdb_";
@@ -196,8 +196,8 @@ impl NewKey {
 
     /// Returns the text of a new key, and its row.
     fn generate(self, is_restricted: bool) -> (String, Datum) {
-        let id = hex(&random_bytes::<ID_BYTES>());
-        let key = format!("{PREFIX}{id}_{}", hex(&random_bytes::<SECRET_BYTES>()));
+        let id = hex::encode(random_bytes::<ID_BYTES>());
+        let key = format!("{PREFIX}{id}_{}", hex::encode(random_bytes::<SECRET_BYTES>()));
         let verifier = ScramCredentials::derive(&key, random_bytes(), ITERATIONS);
         let binary = |bytes: &[u8]| Datum::Binary(Bytes::copy_from_slice(bytes));
         let utc = |ms: u64| time(ms as f64 / 1000.0, "+00:00");

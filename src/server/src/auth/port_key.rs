@@ -14,7 +14,6 @@ use photondb_reql::ReqlError;
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
-use super::hex;
 use super::store::KEYS;
 use crate::access::ClientPlace;
 use crate::context::Context;
@@ -66,7 +65,7 @@ impl MasterKeys {
 impl PortKey {
     /// The id of its row. Because it is a hash, the time of a search reveals nothing about other keys.
     pub(super) fn id(&self) -> String {
-        format!("{ID_PREFIX}{}:{}", self.protocol, hex(&Sha256::digest(self.text.as_bytes())))
+        format!("{ID_PREFIX}{}:{}", self.protocol, hex::encode(Sha256::digest(self.text.as_bytes())))
     }
 
     /// What it allows. `None` if it does not exist, or its row is malformed.

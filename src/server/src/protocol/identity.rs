@@ -8,7 +8,7 @@ use photondb_datum::{Datum, Text};
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
-use crate::auth::{Lease, PortKey, hex};
+use crate::auth::{Lease, PortKey};
 
 const KEY: u8 = 1;
 const TOKEN: u8 = 2;
@@ -104,7 +104,7 @@ impl Identity {
     /// For a login with a password, a text that changes with the password and is no credential.
     pub fn password_version(&self) -> Option<String> {
         let Proof::Password(fingerprint) = &self.proof else { return None };
-        Some(hex(&Sha256::digest(fingerprint)))
+        Some(hex::encode(Sha256::digest(fingerprint)))
     }
 
     /// The form in which servers exchange and store it. It must not reach clients. Only that of a password can be read

@@ -56,7 +56,7 @@ impl SystemTable for PluginsTable {
                     ]),
                 ),
                 ("runtime", Datum::from(plugin.kind.name())),
-                ("sha256", Datum::string(plugin.hash.map(|byte| format!("{byte:02x}")).concat())),
+                ("sha256", Datum::string(hex::encode(plugin.hash))),
                 ("used_by", Datum::array(used_by.map(describe))),
             ];
             manifest_with(plugin, fields)

@@ -1,6 +1,6 @@
 //! The catalog in the root, reduced to the groups of each table.
 
-use photondb_base::TreeId;
+use photondb_base::{GroupId, TreeId};
 use photondb_protocol::records::{self, LOADED, PROGRESS, RECORDS, Records, TABLE, TableRecord, maintenance};
 use photondb_protocol::{ROOT_GROUP, TableVersion, decoded, encoded};
 use photondb_storage::{Batch, Snapshot};
@@ -25,7 +25,7 @@ pub(super) const MOVING_TABLES: [Table; 2] = [Table(2), Table(3)];
 /// The groups that share the rows of a table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Home {
-    pub(super) groups: Vec<u64>,
+    pub(super) groups: Vec<GroupId>,
     /// The version of the catalog that first named it. This is also the table's version there, and the attempt of its move.
     pub(super) version: u64,
 }
@@ -47,7 +47,7 @@ byte_form_of_fields! {
 }
 
 impl Home {
-    pub(super) fn group_of(&self, key: u64) -> u64 {
+    pub(super) fn group_of(&self, key: u64) -> GroupId {
         self.groups[key as usize % self.groups.len()]
     }
 
@@ -58,13 +58,13 @@ impl Home {
 
 impl Catalog {
     pub(super) fn first() -> Self {
-        let homes = [vec![ROOT_GROUP], GROUPS.to_vec(), vec![1], vec![2, 3]];
+        let homes = [vec![ROOT_GROUP], GROUPS.to_vec(), GROUPS[..1].to_vec(), GROUPS[1..].to_vec()];
         let tables = homes.map(|groups| Placement { home: Home { groups, version: 1 }, target: None });
         Self { version: 1, tables: tables.into() }
     }
 
     /// What a group has when it is founded.
-    pub(super) fn first_batch(group: u64) -> Batch {
+    pub(super) fn first_batch(group: GroupId) -> Batch {
         let catalog = Self::first();
         let mut batch = catalog.changes_for(group, &Records::default());
         if group == ROOT_GROUP {
@@ -92,7 +92,7 @@ impl Catalog {
     }
 
     /// What a group must log to follow this catalog.
-    pub(super) fn changes_for(&self, group: u64, records: &Records) -> Batch {
+    pub(super) fn changes_for(&self, group: GroupId, records: &Records) -> Batch {
         let mut batch = maintenance();
         if records.catalog >= self.version {
             return batch;
@@ -121,7 +121,7 @@ impl Catalog {
         batch
     }
 
-    fn record(&self, table: Table, group: u64) -> Option<TableRecord> {
+    fn record(&self, table: Table, group: GroupId) -> Option<TableRecord> {
         let Placement { home, target } = &self.tables[table.0 as usize];
         if home.groups.contains(&group) {
             return Some(TableRecord { layout: table.layout(), version: home.version, attempt: 0 });

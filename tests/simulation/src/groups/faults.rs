@@ -3,6 +3,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use photondb_base::GroupId;
 use photondb_protocol::leader::Leader;
 use photondb_replica::Node;
 use photondb_storage::{Batch, TreeId};
@@ -66,7 +67,7 @@ pub(super) fn begin(world: &Rc<World>, fault: Fault) {
 }
 
 async fn run(world: &Rc<World>, fault: Fault) {
-    let leader = world.leader(world.below(MEMBERS.len() as u64));
+    let leader = world.leader(GroupId(world.below(MEMBERS.len() as u64)));
     let other = world.choose(&SERVERS);
     let victim = match &leader {
         Some(term) if !world.one_in(4) => term.host.number,
@@ -109,7 +110,7 @@ async fn run(world: &Rc<World>, fault: Fault) {
         Fault::Full => {
             let servers = if world.one_in(3) { SERVERS.to_vec() } else { vec![victim] };
             servers.iter().for_each(|server| world.change_disks(*server, |disks| disks.set_full(true)));
-            (0..MEMBERS.len() as u64).for_each(|group| log_ballast(world, group));
+            (0..MEMBERS.len() as u64).for_each(|group| log_ballast(world, GroupId(group)));
             until_over.await;
             servers.iter().for_each(|server| world.change_disks(*server, |disks| disks.set_full(false)));
         }
@@ -127,7 +128,7 @@ async fn run(world: &Rc<World>, fault: Fault) {
 }
 
 /// Uses up the space that the files of a group already have. The small rows would rarely do that.
-fn log_ballast(world: &World, group: u64) {
+fn log_ballast(world: &World, group: GroupId) {
     let Some(term) = world.leader(group) else { return };
     let mut batch = Batch::new();
     batch.put(BALLAST, "ballast", vec![7; BALLAST_BYTES]);

@@ -5,6 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use photondb_base::GroupId;
 use photondb_protocol::leader::Leader;
 use photondb_protocol::{DecisionLog, Participant, ROOT_GROUP};
 use photondb_storage::{KeyRange, Snapshot};
@@ -68,7 +69,7 @@ fn check_settled(world: &World) -> Checked {
     Ok(())
 }
 
-fn check_group(world: &World, group: u64) -> Checked {
+fn check_group(world: &World, group: GroupId) -> Checked {
     let term = world.leader(group).ok_or("has no leader")?;
     let state = term.newest();
     let replicas = world.replicas(group);
@@ -103,7 +104,7 @@ async fn use_all_rows(world: &World) -> Checked {
 }
 
 /// The trees of a group, which must be the same on all its replicas.
-fn agreed_trees(world: &World, group: u64) -> Checked<Arc<dyn Snapshot>> {
+fn agreed_trees(world: &World, group: GroupId) -> Checked<Arc<dyn Snapshot>> {
     let trees = world.leader(group).ok_or("a group has no leader")?.newest().trees;
     let expected = content(trees.as_ref())?;
     for replica in world.replicas(group) {

@@ -6,13 +6,17 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use photondb_base::GroupId;
 use photondb_catalog::ServerId;
+use photondb_protocol::inquiry::{Inquiry, LogEnd, Witness};
 use photondb_protocol::{Ledger, ROOT_GROUP};
-use photondb_replica::TICK;
+use photondb_replica::{TICK, Verdict};
 
+use super::GroupMistake;
 use super::replica::Replica;
-use super::world::{SERVERS, World};
+use super::world::{GROUPS, SERVERS, World};
 
+const INQUIRY_PERIOD: Duration = Duration::from_millis(100);
 const GOSSIP_PERIOD: Duration = Duration::from_millis(400);
 /// The views of a server end when it has been silent for so long.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
@@ -36,10 +40,12 @@ pub(super) struct Host {
     /// The ids of the requests that it is answering.
     pub(super) requests: RefCell<BTreeSet<u64>>,
     /// By group.
-    pub(super) reports: RefCell<BTreeMap<u64, Report>>,
+    pub(super) reports: RefCell<BTreeMap<GroupId, Report>>,
     /// How far its time of day is ahead. This can jump.
     pub(super) skew_us: Cell<u64>,
-    replicas: RefCell<BTreeMap<u64, Rc<Replica>>>,
+    pub(super) inquiry: RefCell<Inquiry>,
+    witness: RefCell<Witness>,
+    replicas: RefCell<BTreeMap<GroupId, Rc<Replica>>>,
     heard: RefCell<BTreeMap<u64, Duration>>,
     started: Duration,
     /// Milliseconds of its clock in a second.
@@ -57,6 +63,7 @@ pub(super) fn server_number(id: ServerId) -> u64 {
 
 impl Host {
     pub(super) fn start(world: &Rc<World>, number: u64) -> Rc<Self> {
+        let has_files = |group: &GroupId| world.disks.borrow().contains_key(&(number, *group));
         let host = Rc::new(Self {
             world: Rc::clone(world),
             number,
@@ -65,6 +72,8 @@ impl Host {
             requests: RefCell::default(),
             reports: RefCell::default(),
             skew_us: Cell::new(world.below(10_000)),
+            inquiry: RefCell::new(Inquiry::new(server_id(number), GROUPS.into_iter().filter(has_files))),
+            witness: RefCell::default(),
             replicas: RefCell::default(),
             heard: RefCell::default(),
             started: world.executor.now(),
@@ -73,6 +82,7 @@ impl Host {
         });
         host.spawn(Rc::clone(&host).keep_ticking());
         host.spawn(Rc::clone(&host).keep_gossiping());
+        host.spawn(Rc::clone(&host).keep_inquiring());
         host
     }
 
@@ -86,17 +96,12 @@ impl Host {
         self.replicas.borrow_mut().insert(replica.group, replica);
     }
 
-    pub(super) fn replica(&self, group: u64) -> Option<Rc<Replica>> {
+    pub(super) fn replica(&self, group: GroupId) -> Option<Rc<Replica>> {
         self.replicas.borrow().get(&group).cloned()
     }
 
     pub(super) fn root(&self) -> Rc<Replica> {
         self.replica(ROOT_GROUP).expect("each running server has the root")
-    }
-
-    /// Whether it knows that the cluster has level 4.
-    pub(super) fn is_upgraded(&self) -> bool {
-        self.number <= self.world.upgraded_through.get()
     }
 
     pub(super) fn now(&self) -> Duration {
@@ -116,7 +121,7 @@ impl Host {
     }
 
     /// Sends a message of Raft. It can be lost, overtaken or duplicated.
-    pub(super) fn send_raft(&self, to: u64, group: u64, message: &Bytes) {
+    pub(super) fn send_raft(&self, to: u64, group: GroupId, message: &Bytes) {
         let Some(receiver) = self.world.host(to).and_then(|host| host.replica(group)) else { return };
         for at in self.arrivals(to, message) {
             let receiver = Rc::clone(&receiver);
@@ -168,6 +173,42 @@ impl Host {
         }
     }
 
+    async fn keep_inquiring(self: Rc<Self>) {
+        loop {
+            let witnesses = self.inquiry.borrow_mut().step(&self.root().status(), self.now());
+            witnesses.into_iter().for_each(|witness| self.inquire(server_number(witness)));
+            self.replicas.borrow().values().for_each(|replica| self.pass_on_verdict(replica));
+            self.sleep(INQUIRY_PERIOD).await;
+        }
+    }
+
+    fn inquire(&self, witness: u64) {
+        let own = self.number;
+        let testify = move |host: Rc<Self>| {
+            let ends = host.witness.borrow().testify(server_id(own));
+            let note =
+                move |host: Rc<Self>| host.inquiry.borrow_mut().note_testimony(server_id(witness), ends);
+            host.send(own, Box::new(note));
+        };
+        self.send(witness, Box::new(testify));
+    }
+
+    fn pass_on_verdict(&self, replica: &Replica) {
+        let Some(mut verdict) = self.inquiry.borrow_mut().take_verdict(replica.group) else { return };
+        self.world.note(self.number, format_args!("finds group {} {verdict:?}", replica.group));
+        if verdict == Verdict::Restored
+            && !self.world.disks.borrow()[&(self.number, replica.group)].is_restored
+        {
+            replica.fail("its intact disks count as restored");
+        }
+        if self.world.makes(GroupMistake::TrustRestoredDisks) {
+            verdict = Verdict::Intact;
+        }
+        if let Err(error) = replica.drive(|node| node.verify(verdict)) {
+            replica.fail(&error.to_string());
+        }
+    }
+
     async fn keep_gossiping(self: Rc<Self>) {
         loop {
             self.sleep(GOSSIP_PERIOD).await;
@@ -184,15 +225,24 @@ impl Host {
         let term = |replica: &Rc<Replica>| Some((replica.group, replica.term().ok()?.number));
         let terms: Rc<[_]> = self.replicas.borrow().values().filter_map(term).collect();
         let views = Rc::new(self.views.borrow().clone());
+        let end = |replica: &Rc<Replica>| LogEnd::kept(replica.group, 0, &replica.status());
+        let is_closed = self.inquiry.borrow().is_closed();
+        let ends: Rc<[_]> =
+            if is_closed { self.replicas.borrow().values().filter_map(end).collect() } else { Rc::default() };
 
         for to in SERVERS {
             let terms = Rc::clone(&terms);
             let views = Rc::clone(&views);
-            self.send(to, Box::new(move |receiver| receiver.on_gossip(from, &terms, &views)));
+            let ends = Rc::clone(&ends);
+            let receive = move |receiver: Rc<Self>| {
+                receiver.witness.borrow_mut().note(server_id(from), &ends);
+                receiver.on_gossip(from, &terms, &views);
+            };
+            self.send(to, Box::new(receive));
         }
     }
 
-    fn on_gossip(&self, server: u64, terms: &[(u64, u64)], views: &BTreeSet<u64>) {
+    fn on_gossip(&self, server: u64, terms: &[(GroupId, u64)], views: &BTreeSet<u64>) {
         let mut reports = self.reports.borrow_mut();
         for &(group, term) in terms {
             if reports.get(&group).is_none_or(|known| known.term <= term) {

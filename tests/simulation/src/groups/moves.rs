@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
+use photondb_base::GroupId;
 use photondb_protocol::coordinator::Coordinator;
 use photondb_protocol::leader::{self, Leader, Load};
 use photondb_protocol::records::maintenance;
@@ -112,7 +113,7 @@ impl Move {
         let rows = self.read(Cut::Newest, Query::Keys(keys)).await?;
         self.loads += 1;
 
-        let load = |&group: &u64| {
+        let load = |&group: &GroupId| {
             let rows = rows.iter().filter(|(key, _)| self.target.group_of(**key) == group);
             let load = Load {
                 table: self.target.version_of(self.table),
@@ -169,7 +170,7 @@ impl Mover for Move {
         let fence = Fence { root: self.root.clone(), id };
 
         let table = self.table.id();
-        let set = |&group: &u64| {
+        let set = |&group: &GroupId| {
             self.host.ask(group, async move |replica| leader::fence(&*replica.term()?, table, id).await)
         };
         join_all(self.source.groups.iter().map(set)).await.into_iter().collect::<Result<()>>()?;

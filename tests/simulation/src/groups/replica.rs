@@ -7,10 +7,10 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use photondb_base::ManualClock;
+use photondb_base::{GroupId, ManualClock};
 use photondb_protocol::leader::Leader;
 use photondb_protocol::{Answer, Declined, Participant, Pin, ViewId};
-use photondb_replica::{Applier, Committed, FollowedEngine, Node, Refusal, ReplicaError, Role, Save};
+use photondb_replica::{Applier, Committed, FollowedEngine, Node, Refusal, ReplicaError, Role, Save, Status};
 use photondb_storage::commit_time::stamp;
 use photondb_storage::{Batch, Engine, ReadSet, StorageError};
 use photondb_table::TableError;
@@ -30,7 +30,7 @@ use crate::world::{RETRY_US, SYNC_US, member};
 
 pub(super) struct Replica {
     pub(super) host: Rc<Host>,
-    pub(super) group: u64,
+    pub(super) group: GroupId,
     pub(super) store: Store,
     /// Notified after each applied entry, confirmation, change of the role, and outcome of a proposal.
     pub(super) progressed: Signal,
@@ -92,7 +92,11 @@ fn disk_full() -> StorageError {
 }
 
 impl Replica {
-    pub(super) fn start(host: &Rc<Host>, group: u64, process: Process) -> Result<Rc<Self>, Box<dyn Error>> {
+    pub(super) fn start(
+        host: &Rc<Host>,
+        group: GroupId,
+        process: Process,
+    ) -> Result<Rc<Self>, Box<dyn Error>> {
         let Process { node, engine, log, .. } = process;
         let follower = Follower::new(group);
         let followed = FollowedEngine::new(Arc::clone(&engine));
@@ -159,6 +163,10 @@ impl Replica {
         if let Ok(term) = self.term() {
             term.update(|participant| participant.end_reservations(has_ended));
         }
+    }
+
+    pub(super) fn status(&self) -> Status {
+        self.node.borrow().status()
     }
 
     pub(super) fn is_full(&self) -> bool {

@@ -2,13 +2,14 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
+use std::ops::DerefMut;
 use std::rc::Rc;
 use std::sync::Arc;
 
 use photondb_base::{BrokenInvariant, GroupId, TableId};
 use photondb_catalog::ServerId;
 use photondb_protocol::leader::{self, Changes, Reads};
-use photondb_protocol::session::{GroupRead, Keeping, Part, PinRequest, Reply, Session, Target};
+use photondb_protocol::session::{GroupRead, Keeping, Part, PinRequest, Reply, Session, Shared, Target};
 use photondb_protocol::{Answer, BarrierRequest, CommitId, Pin, Preparation, ViewId, Vote};
 use photondb_router::Access;
 use photondb_storage::{Fork, Snapshot};
@@ -163,9 +164,20 @@ pub(super) fn find(fork: &Fork, table: Table, query: &Query) -> Result<Found> {
     Ok(Found { rows, passed_over })
 }
 
+/// Panics where a server could deadlock.
+#[derive(Default)]
+pub(super) struct Borrowed<T>(std::cell::RefCell<T>);
+
+impl<T: Default> Shared<T> for Borrowed<T> {
+    fn lock(&self) -> impl DerefMut<Target = T> {
+        self.0.borrow_mut()
+    }
+}
+
 impl Session for HostSession {
     type Query = (Table, Query);
     type Output = Found;
+    type Shared<T: Default> = Borrowed<T>;
 
     fn open(&self, keeping: Keeping) -> Self {
         Self::new(&self.host, keeping)

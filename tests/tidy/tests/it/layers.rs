@@ -107,7 +107,8 @@ fn the_core_has_no_async_functions() {
         if is_core && source.has_extension("rs") {
             let found = source.text.lines().position(|line| {
                 let code = line.split("//").next().unwrap_or_default();
-                code.contains("async fn") || code.contains(".await")
+                let mut after_awaits = code.split(".await").skip(1);
+                code.contains("async fn") || after_awaits.any(|rest| !rest.starts_with(char::is_alphanumeric))
             });
             assert!(found.is_none(), "{}:{} is asynchronous", source.path, found.unwrap_or_default() + 1);
         }

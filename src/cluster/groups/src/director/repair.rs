@@ -4,19 +4,20 @@ use std::sync::Arc;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use photondb_base::GroupId;
 use photondb_catalog::{PartitionStep, ServerId, Table};
 use photondb_table::TableError;
 
 use crate::Result;
 use crate::calls::Target;
-use crate::directory::{Directory, GroupConfig};
+use crate::directory::{Directory, GroupConfig, failure};
 use crate::gossip::GroupReport;
-use crate::groups::Groups;
+use crate::host::files::GroupFiles;
 use crate::host::keeper::Keeper;
 use crate::message::Request;
+use crate::peers::Peers;
 
 use super::Director;
-use super::moves::failure;
 
 /// A group counts as lost when it has had no leader for so long. Elections and first reports take less.
 const OUTAGE_MIN: Duration = Duration::from_secs(6);
@@ -36,16 +37,22 @@ pub enum Departure {
 }
 
 impl Director {
-    fn is_lost(&self, groups: &Groups, group: u64) -> bool {
-        groups.gossip.read().outage(group).min(self.begun.elapsed()) > OUTAGE_MIN
+    fn is_lost(&self, peers: &Peers, group: GroupId) -> bool {
+        peers.gossip.read().outage(group).min(self.begun.elapsed()) > OUTAGE_MIN
     }
 
     /// Lets a group continue with the newest replica that is connected, with one that has lost its log, or else without rows.
-    fn repair(&self, groups: &Arc<Groups>, group: u64, config: &GroupConfig, may_erase: bool) -> Result<()> {
-        let newest = groups.replicas(group).pop();
+    fn repair(
+        &self,
+        peers: &Arc<Peers>,
+        group: GroupId,
+        config: &GroupConfig,
+        may_erase: bool,
+    ) -> Result<()> {
+        let newest = peers.replicas(group).pop();
         let epoch = newest.as_ref().map_or(config.epoch, |(_, report)| report.epoch) + 1;
         let found = |server, may_be_empty| {
-            groups
+            peers
                 .call::<()>(group, Target::Server(server), &Request::Found((epoch, may_be_empty)))
                 .map(|()| server)
         };
@@ -54,9 +61,9 @@ impl Director {
             found(server, may_erase)?
         } else {
             // A replica that does not run sends no report, but may still have its data.
-            let candidates = connected_voters(groups, config);
-            let founder = candidates.first().copied().unwrap_or(groups.own);
-            let mut attempts = candidates.into_iter().chain([groups.own]).map(|server| found(server, false));
+            let candidates = connected_voters(peers, config);
+            let founder = candidates.first().copied().unwrap_or(peers.own);
+            let mut attempts = candidates.into_iter().chain([peers.own]).map(|server| found(server, false));
 
             // A server that has not answered may have founded the group, and no second one must do that.
             let is_refusal =
@@ -68,23 +75,24 @@ impl Director {
             }
         };
         self.root.catalog.partition_step(PartitionStep::SetEpoch(group, epoch)).map_err(failure)?;
-        tracing::warn!(group, %server, "a partition without a quorum was repaired");
+        tracing::warn!(group = group.0, %server, "a partition without a quorum was repaired");
         let begun = Instant::now();
-        while groups.leader(group).is_none() && begun.elapsed() < OUTAGE_MIN {
+        while peers.leader(group).is_none() && begun.elapsed() < OUTAGE_MIN {
             sleep(POLL);
         }
         Ok(())
     }
 
-    fn is_orphan(&self, groups: &Arc<Groups>, group: u64) -> bool {
-        let members = groups.members();
+    fn is_orphan(&self, peers: &Arc<Peers>, group: GroupId) -> bool {
+        let members = peers.members();
         // A removal waits for the groups, so only a repair leaves a single server with an orphan.
         let is_repaired = members.len() == 1;
-        let Some((server, report)) = groups.replicas(group).pop() else {
-            let is_gathered =
-                is_repaired && self.is_lost(groups, group) && Groups::is_stored(&groups.folder, group);
+        let Some((server, report)) = peers.replicas(group).pop() else {
+            let is_gathered = is_repaired
+                && self.is_lost(peers, group)
+                && GroupFiles::new(&self.host.folder, group).data().is_some();
             // A cluster of one looks the same if its replica has lost the log, and then a repair loses writes.
-            return is_gathered && !Keeper::of(groups, group).is_damaged(groups);
+            return is_gathered && !Keeper::of(&self.host, group).is_damaged(&self.host);
         };
         let voters: Vec<_> = report
             .members
@@ -93,30 +101,26 @@ impl Director {
             .map(|member| ServerId(member.server))
             .collect();
         // Of two voters, both have every committed entry.
-        let has_all = voters.len() == 2 && voters.contains(&server) && self.is_lost(groups, group);
+        let has_all = voters.len() == 2 && voters.contains(&server) && self.is_lost(peers, group);
         2 * voters.iter().filter(|voter| members.contains(voter)).count() <= voters.len()
             && (has_all || is_repaired)
     }
 
     /// Repairs the groups whose quorum has left the cluster, if that loses nothing, or if the operator has repaired the root.
-    pub(super) fn repair_orphans(&self, groups: &Arc<Groups>) {
+    pub(super) fn repair_orphans(&self, peers: &Arc<Peers>) {
         for (group, config) in
-            groups.directory().groups.iter().filter(|(group, _)| groups.leader(**group).is_none())
+            peers.directory().groups.iter().filter(|(group, _)| peers.leader(**group).is_none())
         {
-            if self.is_orphan(groups, *group)
-                && let Err(error) = self.repair(groups, *group, config, false)
+            if self.is_orphan(peers, *group)
+                && let Err(error) = self.repair(peers, *group, config, false)
             {
-                tracing::warn!(group, %error, "a partition without a quorum cannot be repaired");
+                tracing::warn!(group = group.0, %error, "a partition without a quorum cannot be repaired");
             }
         }
     }
-}
 
-impl Groups {
-    /// Moves the replicas of a server away. The root's leader calls it repeatedly, until that is done.
-    pub fn evacuate(&self, server: ServerId) -> Departure {
-        let Ok(director) = self.director() else { return Departure::Waiting };
-        let state = director.root.catalog.state();
+    pub(crate) fn evacuate(&self, peers: &Peers, server: ServerId) -> Departure {
+        let state = self.root.catalog.state();
         if let Some(table) =
             state.partitioned_tables().find(|table| state.lacks_tagged_successor(table, server))
         {
@@ -129,19 +133,19 @@ impl Groups {
         let directory = Directory::of(state);
         let mut departure = Departure::Possible;
         for (group, config) in &directory.groups {
-            let leader = self.leader(*group);
+            let leader = peers.leader(*group);
             let has_server = |(_, report): &(ServerId, Arc<GroupReport>)| {
                 report.members.iter().any(|member| member.server == server.0)
             };
             let is_member =
-                leader.as_ref().map_or_else(|| self.replicas(*group).iter().any(has_server), has_server);
+                leader.as_ref().map_or_else(|| peers.replicas(*group).iter().any(has_server), has_server);
             if !is_member && !config.shard.replicas.contains(&server) {
                 continue;
             }
             if leader.is_some() {
                 departure = Departure::Waiting;
-            } else if director.is_lost(self, *group) {
-                director.leaving.lock().remove(&server);
+            } else if self.is_lost(peers, *group) {
+                self.leaving.lock().remove(&server);
                 let table = directory.table_name(*group).unwrap_or_default();
                 return Departure::Refused(format!(
                     "A partition of the table `{table}` has no quorum. Start its servers, or continue without them with `reconfigure({{emergencyRepair: 'unsafe_rollback'}})`."
@@ -150,30 +154,34 @@ impl Groups {
                 return Departure::Waiting;
             }
         }
-        director.leaving.lock().insert(server, Instant::now());
+        self.leaving.lock().insert(server, Instant::now());
         departure
     }
 
-    /// Repairs the groups of a table that have no quorum. Returns whether there are any. Blocks.
-    pub fn repair(self: &Arc<Self>, table: &Table, may_erase: bool, is_dry_run: bool) -> Result<bool> {
-        let director = self.director()?;
+    pub(crate) fn repair_table(
+        &self,
+        peers: &Arc<Peers>,
+        table: &Table,
+        may_erase: bool,
+        is_dry_run: bool,
+    ) -> Result<bool> {
         let all = || table.partitioning.home.iter().flat_map(|home| home.groups());
         // A leader that has just failed still has its report.
         sleep(2 * crate::gossip::REPORT_PERIOD);
         while all().any(|group| {
-            self.gossip.read().outage(group) > 2 * crate::gossip::REPORT_PERIOD
-                && !director.is_lost(self, group)
+            peers.gossip.read().outage(group) > 2 * crate::gossip::REPORT_PERIOD
+                && !self.is_lost(peers, group)
         }) {
             TableError::check_cancelled()?;
             sleep(POLL);
         }
-        let directory = self.directory();
-        let is_lost = |group: &u64| all().any(|own| own == *group) && director.is_lost(self, *group);
+        let directory = peers.directory();
+        let is_lost = |group: &GroupId| all().any(|own| own == *group) && self.is_lost(peers, *group);
         let mut lost: Vec<_> = directory.groups.iter().filter(|(group, _)| is_lost(group)).collect();
 
-        let has_replica = |group: u64| !self.replicas(group).is_empty();
-        let is_gone = |(group, config): &(&u64, &GroupConfig)| {
-            !has_replica(**group) && connected_voters(self, config).is_empty()
+        let has_replica = |group: GroupId| !peers.replicas(group).is_empty();
+        let is_gone = |(group, config): &(&GroupId, &GroupConfig)| {
+            !has_replica(**group) && connected_voters(peers, config).is_empty()
         };
         if !may_erase && lost.iter().any(is_gone) {
             return Err(TableError::unavailable(NO_REPLICA));
@@ -183,15 +191,14 @@ impl Groups {
         lost.sort_by_cached_key(|(group, _)| has_replica(**group));
         if !is_dry_run {
             for (group, config) in &lost {
-                director.repair(self, **group, config, may_erase)?;
+                self.repair(peers, **group, config, may_erase)?;
             }
         }
         Ok(!lost.is_empty())
     }
 }
 
-fn connected_voters(groups: &Groups, config: &GroupConfig) -> Vec<ServerId> {
-    let is_connected =
-        |server: &ServerId| *server == groups.own || groups.gossip.read().is_connected(*server);
+fn connected_voters(peers: &Peers, config: &GroupConfig) -> Vec<ServerId> {
+    let is_connected = |server: &ServerId| *server == peers.own || peers.gossip.read().is_connected(*server);
     config.shard.voting().filter(is_connected).collect()
 }

@@ -17,14 +17,15 @@ use photondb_table::{
 };
 
 use crate::blocking::run;
-use crate::groups::Groups;
+use crate::host::kept::Kept;
 use crate::host::leader::RootOfTerm;
 use crate::host::term::Term;
 use crate::message::CommitRequest;
+use crate::peers::Peers;
 
 impl Term {
-    pub(super) fn write(&self, groups: &Groups, table: TableVersion, op: Bytes) -> Answer<PartSummary> {
-        self.catch_up(groups, Some(table), 0)?;
+    pub(super) fn write(&self, peers: &Peers, table: TableVersion, op: Bytes) -> Answer<PartSummary> {
+        self.catch_up(peers, Some(table), 0)?;
         let op: WriteOp = decoded_with(op, self.writer.evaluator().as_ref())?;
         let keys = keys_of(&op, &self.store.records().served(table.id)?.layout);
         run(leader::write(self, table, keys, async { self.evaluate(op) }))
@@ -60,49 +61,51 @@ impl Term {
     /// Stores the rows of a transaction, or prepares them if the request names a joint commit.
     pub(super) fn commit(
         &self,
-        groups: &Arc<Groups>,
+        peers: &Arc<Peers>,
+        kept: &Kept,
         from: ServerId,
         request: &CommitRequest,
-        preparation: Preparation,
+        preparation: Option<Preparation>,
     ) -> Answer<Vote> {
         for (table, _) in &request.tables {
-            self.catch_up(groups, Some(*table), 0)?;
+            self.catch_up(peers, Some(*table), 0)?;
         }
-        let pin = groups.kept.pin((from, request.view, self.store.id))?;
+        let pin = kept.pin((from, request.view, self.store.id))?;
         let view = ViewId { server: from, number: request.view };
         let changes =
             Changes { view, pin: &pin, tables: &request.tables, passes_fences: request.passes_fences };
-        let attempt = || match request.joint {
-            Some(commit) => run(leader::prepare(self, commit, &changes, preparation)),
-            None => run(leader::commit(self, &changes)).map(|()| Vote::Prepared),
+        let attempt = || match (request.joint, preparation) {
+            (Some(commit), Some(preparation)) => run(leader::prepare(self, commit, &changes, preparation)),
+            (None, None) => run(leader::commit(self, &changes)).map(|()| Vote::Prepared),
+            _ => Err(TableError::Conflict.into()),
         };
 
         match attempt() {
             // The owner of a fence does not wait until it is lifted, and a transaction has only a few attempts.
             Err(Declined::Failed(TableError::Moved)) => {
                 leader::abandon(self, view);
-                self.lift_fences(groups).map_err(|_| TableError::Moved)?;
+                self.lift_fences(peers).map_err(|_| TableError::Moved)?;
                 attempt()
             }
             answer => answer,
         }
     }
 
-    pub(super) fn resolve(&self, groups: &Arc<Groups>) -> Answer<()> {
-        run(leader::resolve(self, &RootOfTerm { groups, term: self }))
+    pub(super) fn resolve(&self, peers: &Arc<Peers>) -> Answer<()> {
+        run(leader::resolve(self, &RootOfTerm { peers, term: self }))
     }
 
-    pub(super) fn fence(&self, groups: &Groups, table: TableVersion, id: CommitId) -> Answer<()> {
-        self.catch_up(groups, Some(table), 0)?;
+    pub(super) fn fence(&self, peers: &Peers, table: TableVersion, id: CommitId) -> Answer<()> {
+        self.catch_up(peers, Some(table), 0)?;
         run(leader::fence(self, table.id, id))
     }
 
-    pub(crate) fn lift_fences(&self, groups: &Arc<Groups>) -> Answer<()> {
-        run(leader::lift_fences(self, &RootOfTerm { groups, term: self }))
+    pub(crate) fn lift_fences(&self, peers: &Arc<Peers>) -> Answer<()> {
+        run(leader::lift_fences(self, &RootOfTerm { peers, term: self }))
     }
 
-    pub(super) fn load(&self, groups: &Groups, request: Load) -> Answer<()> {
-        self.catch_up(groups, Some(request.table), 0)?;
+    pub(super) fn load(&self, peers: &Peers, request: Load) -> Answer<()> {
+        self.catch_up(peers, Some(request.table), 0)?;
         run(leader::load(self, request))
     }
 }

@@ -12,8 +12,8 @@ use photondb_protocol::{
 use photondb_storage::{Batch, Fork, StorageError};
 use photondb_table::LocalShards;
 
-use crate::groups::Groups;
 use crate::host::term::Term;
+use crate::peers::Peers;
 use crate::{Result, blocking};
 
 /// Interval at which a waiting request tests its condition again.
@@ -116,33 +116,33 @@ impl Leader for Term {
 
 /// The way from a term to the root.
 pub(super) struct RootOfTerm<'a> {
-    pub(super) groups: &'a Arc<Groups>,
+    pub(super) peers: &'a Arc<Peers>,
     pub(super) term: &'a Term,
 }
 
 impl RootOfTerm<'_> {
     fn catch_up(&self) -> Answer<()> {
-        if self.groups.env.catch_up() { Ok(()) } else { Err(Declined::Retry) }
+        if self.peers.env.catch_up() { Ok(()) } else { Err(Declined::Retry) }
     }
 }
 
 impl Root for RootOfTerm<'_> {
     async fn outcomes(&self, commits: &[CommitId]) -> Vec<Result<Option<u64>>> {
-        self.groups.ask_outcomes(commits)
+        self.peers.ask_outcomes(commits)
     }
 
     async fn current_decisions(&self) -> Answer<Decisions> {
         self.catch_up()?;
-        Ok(DecisionLog::load(self.groups.env.root_snapshot().as_ref())?.of_group(self.term.store.id))
+        Ok(DecisionLog::load(self.peers.env.root_snapshot().as_ref())?.of_group(self.term.store.id))
     }
 
     async fn follow_current_catalog(&self) -> Answer<()> {
         self.catch_up()?;
-        let directory = self.groups.load_directory();
+        let directory = self.peers.load_directory();
         if directory.config(self.term.store.id).is_none() {
             // The group is about to be removed, and keeps its fences until then.
             return Err(Declined::Retry);
         }
-        self.term.follow(self.groups, &directory)
+        self.term.follow(self.peers, &directory)
     }
 }

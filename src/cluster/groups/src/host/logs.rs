@@ -1,19 +1,20 @@
 //! The Raft logs of this server's groups. They share one engine, so that one sync serves all of them.
 //!
-//! Until a cluster has level 4, its servers may return to a version that expects each log in the folder of its group. Such a log
-//! moves into the shared engine when its replica is next opened.
+//! Releases before cluster level 4 kept each log in the folder of its group. Such a log moves
+//! into the shared engine when its replica is next opened.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
+use photondb_base::GroupId;
 use photondb_protocol::encoded;
 use photondb_replica::{LogStore, LogTrees, upgrade_log};
 use photondb_storage::{Batch, Direction, Engine, KeyRange, Statistics, StorageError};
 use photondb_table::TableError;
 
 use crate::Result;
-use crate::groups::Groups;
+use crate::host::Host;
 use crate::host::files::GroupFiles;
 use crate::host::hosted::failure;
 
@@ -27,7 +28,7 @@ const MOVED_BYTES: usize = 1 << 20;
 /// A member of a group. A server that is removed and added again is another one, and so is one after a repair.
 #[derive(Clone, Copy)]
 pub(super) struct Membership {
-    pub(super) group: u64,
+    pub(super) group: GroupId,
     pub(super) epoch: u64,
     pub(super) number: u64,
 }
@@ -69,14 +70,8 @@ pub(super) fn lost_log() -> TableError {
 
 impl OpenLog {
     /// Opens or creates the log of a member. Those that this server has had as other members of the group are removed.
-    pub(super) fn open(groups: &Groups, files: &GroupFiles, member: Membership) -> Result<Self> {
-        // These files prove the level, even if a crash has set this server's copy of the root back.
-        let has_shared = GroupFiles::shared(&groups.folder).exists() || files.has_lost_log();
-        if !has_shared && !groups.has_parallel_commits() {
-            return Self::open_alone(groups, files, member);
-        }
-
-        let log = Self::open_shared(groups, member.group)?;
+    pub(super) fn open(host: &Host, files: &GroupFiles, member: Membership) -> Result<Self> {
+        let log = Self::open_shared(host, member.group)?;
         let identity = encoded(&(member.epoch, member.number));
         let state = log.store.trees().state;
         let is_moving_in = files.has_log(member.epoch, member.number);
@@ -88,7 +83,7 @@ impl OpenLog {
         if is_moving_in || log.engine().snapshot().get(state, MEMBER)?.as_ref() != Some(&identity) {
             log.clear()?;
             if is_moving_in {
-                log.copy_from(&Self::open_alone(groups, files, member)?)?;
+                log.copy_from(&Self::open_alone(host, files, member)?)?;
             }
             let mut batch = Batch::new();
             batch.put(state, MEMBER, identity);
@@ -102,38 +97,32 @@ impl OpenLog {
     }
 
     /// Removes the log of a group, which must be closed.
-    pub(super) fn remove(groups: &Groups, files: &GroupFiles, group: u64) -> Result<()> {
-        if GroupFiles::shared(&groups.folder).exists() {
-            Self::open_shared(groups, group)?.clear()?;
+    pub(super) fn remove(host: &Host, files: &GroupFiles, group: GroupId) -> Result<()> {
+        if GroupFiles::shared(&host.folder).exists() {
+            Self::open_shared(host, group)?.clear()?;
         }
         files.remove_logs(None)
     }
 
-    fn open_alone(groups: &Groups, files: &GroupFiles, member: Membership) -> Result<Self> {
-        let engine = groups.env.open_engine(&files.log(member.epoch, member.number)?)?;
+    fn open_alone(host: &Host, files: &GroupFiles, member: Membership) -> Result<Self> {
+        let engine = host.peers.env.open_engine(&files.log(member.epoch, member.number)?)?;
         upgrade_log(engine.as_ref()).map_err(failure)?;
         Ok(Self { store: LogStore::new(engine), shared: None, is_closed: AtomicBool::new(false) })
     }
 
-    fn open_shared(groups: &Groups, group: u64) -> Result<Self> {
-        let mut open = groups.logs.open.lock();
+    fn open_shared(host: &Host, group: GroupId) -> Result<Self> {
+        let mut open = host.logs.open.lock();
         let engine = match &mut *open {
             Some(engine) => engine,
-            closed => {
-                closed.insert(SharedEngine { store: LogStore::new(open_or_replace(groups)?), users: 0 })
-            }
+            closed => closed.insert(SharedEngine { store: LogStore::new(open_or_replace(host)?), users: 0 }),
         };
         engine.users += 1;
 
         Ok(Self {
-            store: engine.store.beside(LogTrees::numbered(group)),
-            shared: Some((Arc::clone(&groups.logs), GroupFiles::shared(&groups.folder))),
+            store: engine.store.beside(LogTrees::numbered(group.0)),
+            shared: Some((Arc::clone(&host.logs), GroupFiles::shared(&host.folder))),
             is_closed: AtomicBool::new(false),
         })
-    }
-
-    pub(crate) fn is_shared(&self) -> bool {
-        self.shared.is_some()
     }
 
     pub(crate) fn statistics(&self) -> Statistics {
@@ -203,46 +192,47 @@ pub(super) fn close_engine(engine: &dyn Engine) -> Result<()> {
 }
 
 /// The groups that have a log in the shared engine.
-fn groups_in(engine: &dyn Engine) -> Result<Vec<u64>> {
+fn groups_in(engine: &dyn Engine) -> Result<Vec<GroupId>> {
     let trees = engine.snapshot().trees()?;
     // The first trees only have the format.
-    let mut groups: Vec<u64> = trees
+    let mut groups: Vec<GroupId> = trees
         .into_iter()
         .filter_map(|(tree, _)| LogTrees::number_of(tree))
         .filter(|group| *group > 0)
+        .map(GroupId)
         .collect();
     groups.dedup();
     Ok(groups)
 }
 
 /// Opens the shared engine. A damaged one is set aside, and then each replica is treated as if its own log were damaged.
-fn open_or_replace(groups: &Groups) -> Result<Arc<dyn Engine>> {
-    match open_engine(groups) {
+fn open_or_replace(host: &Host) -> Result<Arc<dyn Engine>> {
+    match open_engine(host) {
         Err(error) if is_damage(&error) => {
             tracing::error!(%error, "the Raft log of the partitions is damaged. Those with other replicas are copied again");
             // First, because a replica must never take a new log for the one that it has written.
-            for group in GroupFiles::list(&groups.folder) {
-                GroupFiles::new(&groups.folder, group).note_lost_log()?;
+            for group in GroupFiles::list(&host.folder) {
+                GroupFiles::new(&host.folder, group).note_lost_log()?;
             }
-            GroupFiles::shared(&groups.folder).set_aside()?;
-            open_engine(groups)
+            GroupFiles::shared(&host.folder).set_aside()?;
+            open_engine(host)
         }
         opened => opened,
     }
 }
 
-fn open_engine(groups: &Groups) -> Result<Arc<dyn Engine>> {
-    let engine = groups.env.open_engine(&GroupFiles::shared(&groups.folder).shared_log()?)?;
+fn open_engine(host: &Host) -> Result<Arc<dyn Engine>> {
+    let engine = host.peers.env.open_engine(&GroupFiles::shared(&host.folder).shared_log()?)?;
     upgrade_log(engine.as_ref()).map_err(failure)?;
 
     // A crash can leave the log of a group that was removed. A missing folder alone does not prove that: it may be put back.
-    let stored = GroupFiles::list(&groups.folder);
-    let directory = groups.directory();
-    let is_removed = |group: &u64| directory.is_gone(*group) && !stored.contains(group);
+    let stored = GroupFiles::list(&host.folder);
+    let directory = host.peers.directory();
+    let is_removed = |group: &GroupId| directory.is_gone(*group) && !stored.contains(group);
     let mut batch = Batch::new();
     for group in groups_in(engine.as_ref())?.into_iter().filter(is_removed) {
-        batch.drop_tree(LogTrees::numbered(group).entries);
-        batch.drop_tree(LogTrees::numbered(group).state);
+        batch.drop_tree(LogTrees::numbered(group.0).entries);
+        batch.drop_tree(LogTrees::numbered(group.0).state);
     }
     if !batch.is_empty() {
         engine.append(batch)?;

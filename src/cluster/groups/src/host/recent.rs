@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use photondb_base::{LogId, LogPosition, TableId};
+use photondb_base::{GroupId, LogId, LogPosition, TableId};
 use photondb_catalog::ServerId;
 use photondb_datum::{Datum, packed};
 use photondb_protocol::records::Records;
@@ -98,7 +98,7 @@ impl RecentChanges {
     /// The changes in a batch that is about to be applied, without their position.
     pub(super) fn collect(
         &self,
-        group: u64,
+        group: GroupId,
         engine: &dyn Engine,
         batch: &Batch,
     ) -> Result<Vec<Change>, StorageError> {
@@ -125,7 +125,7 @@ impl RecentChanges {
             if old.is_some() || new.is_some() {
                 changes.push(Change {
                     table,
-                    log: LogId(group),
+                    log: LogId(group.0),
                     position: LogPosition(0),
                     key: Bytes::copy_from_slice(&key),
                     old,

@@ -18,10 +18,10 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use crate::Result;
-use crate::groups::Groups;
 use crate::host::commits::keys_of;
 use crate::host::leader::CHECK_PERIOD;
 use crate::host::term::Term;
+use crate::peers::Peers;
 
 /// Longer requests take too long to evaluate on a thread that carries messages.
 pub(crate) const REQUEST_BYTES_MAX: usize = 32 * 1024;
@@ -33,7 +33,7 @@ impl Term {
     /// [`Term::write`] for a task. `None` if it needs a thread.
     pub(super) async fn write_as_task(
         &self,
-        groups: &Groups,
+        peers: &Peers,
         table: TableVersion,
         op: Bytes,
     ) -> Answer<Option<PartSummary>> {
@@ -52,7 +52,7 @@ impl Term {
         }
 
         let keys = keys_of(&op, &self.store.records().served(table.id)?.layout);
-        leader::write(&TermInTask { term: self, groups }, table, keys, self.evaluate_and_stage(op)).await
+        leader::write(&TermInTask { term: self, peers }, table, keys, self.evaluate_and_stage(op)).await
     }
 
     async fn evaluate_and_stage(&self, op: WriteOp) -> Answer<Option<PartSummary>> {
@@ -78,7 +78,7 @@ async fn reached(register: impl FnOnce(WhenReached)) -> Result<(), StorageError>
 /// A term whose waits suspend the caller.
 struct TermInTask<'a> {
     term: &'a Term,
-    groups: &'a Groups,
+    peers: &'a Peers,
 }
 
 impl TermInTask<'_> {
@@ -89,7 +89,7 @@ impl TermInTask<'_> {
         {
             return self.term.change(&mut participant, change);
         }
-        self.groups.blocking(|| self.term.change(&mut self.term.participant.lock(), change))
+        self.peers.blocking(|| self.term.change(&mut self.term.participant.lock(), change))
     }
 }
 

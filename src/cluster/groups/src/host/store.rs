@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 
 use parking_lot::{Mutex, RwLock};
-use photondb_base::{LogPosition, SystemClock, TableId};
+use photondb_base::{GroupId, LogPosition, SystemClock, TableId};
 use photondb_catalog::ServerId;
 use photondb_protocol::records::{DECIDED, PROGRESS, RECORDS, Records, progress};
 use photondb_protocol::{GroupState, History, row_log};
@@ -14,19 +14,19 @@ use photondb_table::{LocalShards, LocalShardsOptions, TableLayout, TableLayouts,
 use crate::Result;
 use crate::blocking::now;
 use crate::environment::Lane;
-use crate::groups::Groups;
 use crate::host::recent::RecentChanges;
-use crate::message::{ChangeBatch, FollowRequest, Frame};
+use crate::message::{FollowRequest, Frame};
+use crate::peers::Peers;
 
 pub(crate) struct Store {
-    pub(super) id: u64,
+    pub(super) id: GroupId,
     pub(crate) disk: Arc<dyn Engine>,
     /// Reads the tables in any [`GroupState`].
     pub(super) reader: LocalShards,
     records: Arc<CurrentRecords>,
     /// Locked while an entry is applied.
     applied: Mutex<Applied>,
-    groups: Weak<Groups>,
+    peers: Weak<Peers>,
 }
 
 #[derive(Default)]
@@ -49,8 +49,8 @@ struct Applied {
 }
 
 impl Store {
-    pub(super) fn open(groups: &Arc<Groups>, id: u64, disk: Arc<dyn Engine>) -> Result<Arc<Self>> {
-        let evaluator = Arc::clone(groups.root_tables()?.evaluator());
+    pub(super) fn open(peers: &Arc<Peers>, id: GroupId, disk: Arc<dyn Engine>) -> Result<Arc<Self>> {
+        let evaluator = Arc::clone(peers.root_tables()?.evaluator());
         let reader = LocalShards::new(
             Arc::clone(&disk),
             evaluator,
@@ -64,7 +64,7 @@ impl Store {
             reader,
             records: Arc::default(),
             applied: Mutex::default(),
-            groups: Arc::downgrade(groups),
+            peers: Arc::downgrade(peers),
         };
         store.reader.open_when_used(Arc::clone(&store.records) as _);
         store.reload(&mut store.applied.lock(), true, true)?;
@@ -139,13 +139,9 @@ impl Store {
             return;
         }
         for (server, batch, is_last) in applied.recent.take_answers(applied.index, applied.decided) {
-            let Some(groups) = self.groups.upgrade() else { return };
-            let frame = match is_last {
-                false => Frame::Changes(batch),
-                true if groups.has_parallel_commits() => Frame::LastChanges(batch),
-                true => Frame::Changes(ChangeBatch { changes: None, ..batch }),
-            };
-            groups.send(server, Lane::Calls, frame);
+            let Some(peers) = self.peers.upgrade() else { return };
+            let frame = if is_last { Frame::LastChanges(batch) } else { Frame::Changes(batch) };
+            peers.send(server, Lane::Calls, frame);
         }
     }
 

@@ -22,8 +22,8 @@ use tokio::sync::Notify;
 use crate::Result;
 use crate::blocking::{now, run};
 use crate::directory::{Directory, GroupConfig};
-use crate::groups::Groups;
 use crate::host::store::Store;
+use crate::peers::Peers;
 
 pub(crate) struct Term {
     pub(super) number: u64,
@@ -100,22 +100,22 @@ impl Term {
     }
 
     /// Follows the catalog until the group is not behind the sender of a request. The caller holds no lock.
-    pub(super) fn catch_up(&self, groups: &Groups, table: Option<TableVersion>, catalog: u64) -> Answer<()> {
+    pub(super) fn catch_up(&self, peers: &Peers, table: Option<TableVersion>, catalog: u64) -> Answer<()> {
         let is_current = || self.has_caught_up(table, catalog);
         if is_current() {
             return Ok(());
         }
-        let follow = || self.follow(groups, &groups.load_directory()).map_err(|_| Declined::Retry);
+        let follow = || self.follow(peers, &peers.load_directory()).map_err(|_| Declined::Retry);
         follow()?;
         match is_current() {
             true => Ok(()),
-            false if groups.env.catch_up() => follow(),
+            false if peers.env.catch_up() => follow(),
             false => Err(Declined::Retry),
         }
     }
 
     /// Logs the layouts of a directory, and serves them.
-    pub(super) fn follow(&self, groups: &Groups, directory: &Directory) -> Answer<()> {
+    pub(super) fn follow(&self, peers: &Peers, directory: &Directory) -> Answer<()> {
         let is_followed = || self.followed.load(Ordering::Acquire) >= directory.version();
         let Some(config) = directory.config(self.store.id).filter(|_| !is_followed()) else {
             return Ok(());
@@ -123,7 +123,7 @@ impl Term {
         let records = self.store.records();
         // An earlier leader knew more than this server, unless a repair has set the catalog back.
         if records.catalog > directory.version()
-            && !(groups.env.catch_up() && groups.load_directory().version() == directory.version())
+            && !(peers.env.catch_up() && peers.load_directory().version() == directory.version())
         {
             return Ok(());
         }
@@ -229,19 +229,19 @@ impl Term {
 
     pub(super) fn index_progress(
         &self,
-        groups: &Groups,
+        peers: &Peers,
         table: TableVersion,
         index: IndexId,
     ) -> Answer<IndexProgress> {
-        self.catch_up(groups, Some(table), 0)?;
+        self.catch_up(peers, Some(table), 0)?;
         let _editing = self.editing.lock();
         let progress = self.writer.index_progress(table.id, index)?;
         self.record_built(&[table.id])?;
         Ok(progress)
     }
 
-    pub(super) fn watch(&self, groups: &Groups, table: TableVersion) -> Answer<()> {
-        self.catch_up(groups, Some(table), 0)?;
+    pub(super) fn watch(&self, peers: &Peers, table: TableVersion) -> Answer<()> {
+        self.catch_up(peers, Some(table), 0)?;
         let _editing = self.editing.lock();
         let records = self.store.records();
         records.served(table.id)?;
@@ -254,9 +254,9 @@ impl Term {
         run(self.confirm())
     }
 
-    pub(super) fn arrival(&self, groups: &Groups, table: TableVersion, attempt: u64) -> Answer<Option<u64>> {
+    pub(super) fn arrival(&self, peers: &Peers, table: TableVersion, attempt: u64) -> Answer<Option<u64>> {
         // The table may have moved on already, so the group need not know it any more.
-        self.catch_up(groups, Some(table), 0)?;
+        self.catch_up(peers, Some(table), 0)?;
         Ok(self.store.with_recent(|recent| recent.arrival(table.id, attempt)))
     }
 

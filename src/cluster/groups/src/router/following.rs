@@ -9,14 +9,14 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
-use photondb_base::{Cancel, LogId, LogPosition, LogPositions, TableId};
+use photondb_base::{BrokenInvariant, Cancel, GroupId, LogId, LogPosition, LogPositions, TableId, invariant};
 use photondb_catalog::ServerId;
-use photondb_table::{CloseReason, GroupSubscription, PartitionedTable, Subscriber, TableError};
+use photondb_table::{Change, CloseReason, GroupSubscription, PartitionedTable, Subscriber, TableError};
 
 use crate::Result;
 use crate::environment::Lane;
-use crate::groups::Groups;
 use crate::message::{ChangeBatch, FollowRequest, Frame, Request};
+use crate::peers::Peers;
 
 /// A request is repeated after this time, because it or its answer may be lost.
 const REPEAT_PERIOD: Duration = Duration::from_secs(1);
@@ -25,8 +25,35 @@ const SILENCE_MAX: Duration = Duration::from_secs(20);
 const CHECK_PERIOD: Duration = Duration::from_millis(100);
 const ARRIVAL_POLL: Duration = Duration::from_millis(5);
 
+/// The subscriptions of this server, by their ids.
+#[derive(Default)]
+pub(crate) struct Followings(Mutex<BTreeMap<u64, (TableId, Weak<Following>)>>);
+
+impl Followings {
+    pub(super) fn of_table(&self, table: TableId) -> Vec<Arc<Following>> {
+        let all = self.0.lock();
+        let of_table = all.values().filter(|(followed, _)| *followed == table);
+        of_table.filter_map(|(_, following)| following.upgrade()).collect()
+    }
+
+    /// See [`Following::receive`].
+    pub(crate) fn deliver(&self, batch: ChangeBatch, is_last: bool) {
+        let following = self.0.lock().get(&batch.request.id).and_then(|(_, following)| following.upgrade());
+        if let Some(following) = following {
+            following.receive(batch, is_last);
+        }
+    }
+
+    /// See [`Following::check`].
+    pub(crate) fn check(&self) {
+        let all: Vec<_> = self.0.lock().values().filter_map(|(_, following)| following.upgrade()).collect();
+        all.iter().for_each(|following| following.check());
+    }
+}
+
 pub(crate) struct Following {
-    groups: Arc<Groups>,
+    followings: Arc<Followings>,
+    peers: Arc<Peers>,
     own: Weak<Self>,
     id: u64,
     table: TableId,
@@ -49,7 +76,7 @@ enum Phase {
 struct Progress {
     phase: Phase,
     /// The groups of the current home that may have further changes.
-    cursors: BTreeMap<u64, Cursor>,
+    cursors: BTreeMap<GroupId, Cursor>,
     /// The attempt of the move that has brought the table there.
     arrival: u64,
     /// The last positions in the groups that the table has left.
@@ -69,9 +96,9 @@ struct Cursor {
 }
 
 impl Cursor {
-    fn after(groups: &Groups, group: u64, index: u64) -> Self {
+    fn after(peers: &Peers, group: GroupId, index: u64) -> Self {
         let epoch =
-            groups.leader(group).map_or_else(|| groups.directory().epoch(group), |(_, report)| report.epoch);
+            peers.leader(group).map_or_else(|| peers.directory().epoch(group), |(_, report)| report.epoch);
         Self { index, wanted: 0, epoch, asked: None, answered_at: Instant::now() }
     }
 }
@@ -83,33 +110,36 @@ fn arrival_of(table: &PartitionedTable) -> u64 {
 impl Following {
     /// Follows a table after some positions.
     pub(super) fn start(
-        groups: &Arc<Groups>,
+        peers: &Arc<Peers>,
+        followings: &Arc<Followings>,
         table: &PartitionedTable,
         positions: &LogPositions,
         subscriber: Arc<dyn Subscriber>,
     ) -> Arc<Self> {
-        let cursor = |group| (group, Cursor::after(groups, group, positions.get(LogId(group)).0));
+        let cursor = |group| (group, Cursor::after(peers, group, positions.get(LogId(group.0)).0));
         let cursors = table.layout.groups().map(cursor).collect();
-        let following = Self::register(groups, table.id, cursors, arrival_of(table), subscriber);
+        let following = Self::register(peers, followings, table.id, cursors, arrival_of(table), subscriber);
         following.check();
         following
     }
 
     /// Follows a table that has just left the root.
     pub(super) fn from_arrival(
-        groups: &Arc<Groups>,
+        peers: &Arc<Peers>,
+        followings: &Arc<Followings>,
         table: &PartitionedTable,
         subscriber: Arc<dyn Subscriber>,
     ) -> Arc<Self> {
-        let following = Self::register(groups, table.id, BTreeMap::new(), 0, subscriber);
+        let following = Self::register(peers, followings, table.id, BTreeMap::new(), 0, subscriber);
         following.follow_move(table);
         following
     }
 
     fn register(
-        groups: &Arc<Groups>,
+        peers: &Arc<Peers>,
+        followings: &Arc<Followings>,
         table: TableId,
-        cursors: BTreeMap<u64, Cursor>,
+        cursors: BTreeMap<GroupId, Cursor>,
         arrival: u64,
         subscriber: Arc<dyn Subscriber>,
     ) -> Arc<Self> {
@@ -121,27 +151,27 @@ impl Following {
             departed_at: Instant::now(),
         };
         let following = Arc::new_cyclic(|own| Self {
-            groups: Arc::clone(groups),
+            followings: Arc::clone(followings),
+            peers: Arc::clone(peers),
             own: Weak::clone(own),
-            id: groups.new_id(),
+            id: peers.new_id(),
             table,
             subscriber,
             progress: Mutex::new(progress),
             advanced: Condvar::new(),
             next_homes: Mutex::default(),
         });
-        groups.followings.lock().insert(following.id, (table, Arc::downgrade(&following)));
+        followings.0.lock().insert(following.id, (table, Arc::downgrade(&following)));
         following
     }
 
-    fn ask(&self, group: u64, cursor: &mut Cursor, waits: bool) {
+    fn ask(&self, group: GroupId, cursor: &mut Cursor, waits: bool) {
         // After a repair, the same indexes mean other entries.
-        if let Some((leader, _)) =
-            self.groups.leader(group).filter(|(_, report)| report.epoch == cursor.epoch)
+        if let Some((leader, _)) = self.peers.leader(group).filter(|(_, report)| report.epoch == cursor.epoch)
         {
             cursor.asked = Some((leader, Instant::now()));
             let request = FollowRequest { id: self.id, group, table: self.table, after: cursor.index, waits };
-            self.groups.send(leader, Lane::Calls, Frame::Follow(request));
+            self.peers.send(leader, Lane::Calls, Frame::Follow(request));
         }
     }
 
@@ -153,8 +183,8 @@ impl Following {
         }
 
         // A repair may have lost delivered changes. Waiting on would leave the feed silent while others write.
-        let is_repaired = |(group, cursor): (&u64, &Cursor)| {
-            self.groups.leader(*group).is_some_and(|(_, report)| report.epoch > cursor.epoch)
+        let is_repaired = |(group, cursor): (&GroupId, &Cursor)| {
+            self.peers.leader(*group).is_some_and(|(_, report)| report.epoch > cursor.epoch)
         };
         if progress.cursors.iter().any(is_repaired) {
             return self.close(&mut progress, "a partition was repaired");
@@ -166,7 +196,7 @@ impl Following {
         }
 
         for (group, cursor) in &mut progress.cursors {
-            let leader = self.groups.leader(*group).map(|(leader, _)| leader);
+            let leader = self.peers.leader(*group).map(|(leader, _)| leader);
             if cursor.asked.is_none_or(|(server, at)| Some(server) != leader || at.elapsed() > REPEAT_PERIOD)
             {
                 self.ask(*group, cursor, false);
@@ -189,8 +219,8 @@ impl Following {
         // Rights that were taken away before these changes must be known, and later snapshots must contain them.
         let has_changes = changes.as_ref().is_some_and(|changes| !changes.is_empty());
         if has_changes
-            && (self.groups.env.has_guarded_feeds() || self.groups.lacks_decision(decided))
-            && !self.groups.env.catch_up()
+            && (self.peers.env.has_guarded_feeds() || self.peers.lacks_decision(decided))
+            && !self.peers.env.catch_up()
         {
             return;
         }
@@ -206,11 +236,16 @@ impl Following {
             _ => return,
         };
 
+        if let Err(broken) = check_continues(cursor.index, request.after, until, &changes) {
+            tracing::error!(%broken, "changefeeds are given up");
+            return self.close(&mut progress, "the changes of a partition are out of order");
+        }
+
         let delivered = std::mem::replace(&mut cursor.index, until);
         cursor.answered_at = Instant::now();
         if is_last {
             progress.cursors.remove(&request.group);
-            progress.former.raise(LogId(request.group), LogPosition(until));
+            progress.former.raise(LogId(request.group.0), LogPosition(until));
             progress.departed_at = Instant::now();
         } else {
             self.ask(request.group, cursor, cursor.wanted <= until);
@@ -238,7 +273,7 @@ impl Following {
         drop(progress);
 
         let request = Request::Arrival(((&home).into(), arrival_of(&home)));
-        let starts = self.groups.call_each::<Option<u64>>(home.layout, &request);
+        let starts = self.peers.call_each::<Option<u64>>(home.layout, &request);
         let starts = starts.ok().and_then(|starts| starts.into_iter().collect::<Option<Vec<_>>>());
 
         let mut progress = self.progress.lock();
@@ -249,7 +284,7 @@ impl Following {
         progress.phase = Phase::Following;
         progress.arrival = arrival_of(&home);
         for (group, index) in home.layout.groups().zip(starts) {
-            let mut cursor = Cursor::after(&self.groups, group, index);
+            let mut cursor = Cursor::after(&self.peers, group, index);
             self.ask(group, &mut cursor, false);
             progress.cursors.insert(group, cursor);
         }
@@ -257,17 +292,17 @@ impl Following {
 
     /// Waits until the subscriber has the changes up to some positions, or knows that it has ended.
     pub(super) fn wait_for(&self, positions: &LogPositions) -> Result<()> {
-        let is_behind = |(group, cursor): (&u64, &Cursor)| cursor.index < positions.get(LogId(*group)).0;
+        let is_behind = |(group, cursor): (&GroupId, &Cursor)| cursor.index < positions.get(LogId(group.0)).0;
         let mut progress = self.progress.lock();
         for (group, cursor) in
             progress.cursors.iter_mut().filter(|(group, cursor)| is_behind((group, cursor)))
         {
-            cursor.wanted = cursor.wanted.max(positions.get(LogId(*group)).0);
+            cursor.wanted = cursor.wanted.max(positions.get(LogId(group.0)).0);
             self.ask(*group, cursor, false);
         }
         while progress.cursors.iter().any(is_behind) {
-            check_waiting(&self.groups)?;
-            self.groups.env.block(&mut || {
+            check_waiting(&self.peers)?;
+            self.peers.env.block(&mut || {
                 self.advanced.wait_for(&mut progress, CHECK_PERIOD);
             });
         }
@@ -285,23 +320,27 @@ impl GroupSubscription for Following {
     fn follow_move(&self, table: &PartitionedTable) {
         self.next_homes.lock().push_back(table.clone());
         let own = Weak::clone(&self.own);
-        self.groups.in_background(move |_| own.upgrade().iter().for_each(|following| following.arrive()));
+        self.peers.in_background(move |_| own.upgrade().iter().for_each(|following| following.arrive()));
     }
 }
 
 impl Drop for Following {
     fn drop(&mut self) {
-        self.groups.followings.lock().remove(&self.id);
+        self.followings.0.lock().remove(&self.id);
     }
 }
 
 /// Waits until all subscriptions of a table are in its present home. Returns their last positions in former ones.
-pub(super) fn wait_for_arrival(groups: &Groups, table: &PartitionedTable) -> Result<LogPositions> {
+pub(super) fn wait_for_arrival(
+    peers: &Peers,
+    followings: &Followings,
+    table: &PartitionedTable,
+) -> Result<LogPositions> {
     let Some(arrival) = table.layout.arrival else { return Ok(LogPositions::default()) };
     loop {
         // Looked up anew each time, because a subscription that has been given up never arrives.
         let all =
-            groups.followings_of(table.id).into_iter().try_fold(LogPositions::default(), |all, following| {
+            followings.of_table(table.id).into_iter().try_fold(LogPositions::default(), |all, following| {
                 Some(all.max(&following.positions_before(arrival.attempt)?))
             });
         if let Some(positions) = all {
@@ -309,19 +348,25 @@ pub(super) fn wait_for_arrival(groups: &Groups, table: &PartitionedTable) -> Res
         }
 
         photondb_base::inline_budget::before_waiting().map_err(photondb_storage::StorageError::from)?;
-        check_waiting(groups)?;
-        groups.blocking(|| sleep(ARRIVAL_POLL));
+        check_waiting(peers)?;
+        peers.blocking(|| sleep(ARRIVAL_POLL));
     }
 }
 
-fn check_waiting(groups: &Groups) -> Result<()> {
-    if groups.is_stopped() || Cancel::is_current_cancelled() { Err(TableError::Cancelled) } else { Ok(()) }
+/// Checks the changes after an index and `until` another one, before those beyond `delivered` are passed on.
+fn check_continues(
+    delivered: u64,
+    after: u64,
+    until: u64,
+    changes: &[Change],
+) -> Result<(), BrokenInvariant> {
+    invariant!(after <= delivered, "a feed skips no entry between {delivered} and {after}");
+    invariant!(delivered <= until, "a feed does not go back from entry {delivered} to {until}");
+    let positions = changes.iter().map(|change| change.position.0);
+    invariant!(positions.chain([until]).is_sorted(), "the changes up to entry {until} are in order");
+    Ok(())
 }
 
-impl Groups {
-    pub(super) fn followings_of(&self, table: TableId) -> Vec<Arc<Following>> {
-        let followings = self.followings.lock();
-        let of_table = followings.values().filter(|(followed, _)| *followed == table);
-        of_table.filter_map(|(_, following)| following.upgrade()).collect()
-    }
+fn check_waiting(peers: &Peers) -> Result<()> {
+    if peers.is_stopped() || Cancel::is_current_cancelled() { Err(TableError::Cancelled) } else { Ok(()) }
 }

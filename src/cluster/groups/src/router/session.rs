@@ -1,6 +1,7 @@
 //! Provides the steps of views and commits in `photondb-protocol` with the root and the calls of this server.
 
 use std::collections::BTreeSet;
+use std::ops::DerefMut;
 use std::sync::Arc;
 use std::time::SystemTime;
 
@@ -8,7 +9,7 @@ use bytes::Bytes;
 use photondb_base::{BrokenInvariant, GroupId, TableId};
 use photondb_catalog::{ServerId, stored_partitions, stored_version};
 use photondb_protocol::leader::Reads;
-use photondb_protocol::session::{GroupRead, Keeping, Part, PinRequest, Reply, Session};
+use photondb_protocol::session::{GroupRead, Keeping, Part, PinRequest, Reply, Session, Shared};
 use photondb_protocol::{BarrierRequest, CommitId, Cut, Decisions, Preparation, Vote, encoded};
 use photondb_router::LEADER_TIMEOUT;
 use photondb_storage::Snapshot;
@@ -109,10 +110,21 @@ fn pinning(pin: &PinRequest) -> Pinning {
     Pinning { freshness, decided, catalog: pin.catalog, records_reads: pin.records_reads }
 }
 
+/// The parts of a query may read on several threads.
+#[derive(Default)]
+pub(crate) struct Locked<T>(parking_lot::Mutex<T>);
+
+impl<T: Default> Shared<T> for Locked<T> {
+    fn lock(&self) -> impl DerefMut<Target = T> {
+        self.0.lock()
+    }
+}
+
 impl Session for ServerSession {
     type Query = Query;
     /// In its byte form.
     type Output = Bytes;
+    type Shared<T: Default> = Locked<T>;
 
     fn open(&self, keeping: Keeping) -> Self {
         let lease = (keeping == Keeping::States).then(|| self.peers.lease());

@@ -54,6 +54,21 @@ async fn the_form_of_an_accent_does_not_matter() {
 }
 
 #[tokio::test]
+async fn a_stored_hash_of_a_decomposed_accent_matches_both_forms() {
+    let world = World::new().await;
+    let key = (Table::Accounts, world.member("ann@example.com").await.user.uid);
+    // The first releases hashed the bytes that were sent.
+    let stored =
+        json!({"rounds": 1000, "salt": "salt", "hash": "ZiZdlVP1-rZ8t0CuhUIyht83zcrM2D1r3JEOZn2Gi7c"});
+    world.host.rows.lock().get_mut(&key).expect("an account")["password"] = stored;
+
+    for password in ["ren\u{e9}e's secret", "rene\u{301}e's secret"] {
+        world.log_in("ann@example.com", password).await.expect("the same password");
+    }
+    assert!(world.log_in("ann@example.com", "renee's secret").await.is_err());
+}
+
+#[tokio::test]
 async fn imported_accounts_keep_their_uids_and_passwords() {
     let world = World::with_mail().await;
     let hash = bcrypt::hash(PASSWORD, 4).expect("a hash");

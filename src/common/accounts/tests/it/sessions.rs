@@ -1,6 +1,6 @@
 //! Sessions, refresh tokens and signing keys.
 
-use photondb_accounts::{AccountError, Manager};
+use photondb_accounts::{AccountError, Manager, Table};
 use serde_json::json;
 
 use crate::support::{CLIENT, World, assert_fails, from};
@@ -122,6 +122,27 @@ async fn a_session_survives_the_restore_of_any_backup_and_still_notices_theft() 
         assert_fails(world.refresh(&tokens[age]).await, "has ended");
         assert_fails(world.refresh(&next).await, "has ended");
     }
+}
+
+#[tokio::test]
+async fn a_stored_session_without_a_number_goes_on() {
+    let world = World::new().await;
+    let mut used = world.guest().await;
+    let family = used.refresh_token.split_once('.').expect("two parts").0.to_owned();
+    used.refresh_token = format!("{family}.used");
+
+    // The first releases stored the hashes of the secret `used`, and of its HMAC of the salt.
+    for (_, session) in world.host.rows.lock().iter_mut().filter(|((table, _), _)| *table == Table::Sessions)
+    {
+        session["previous"] = json!({"hash": "-DkWE1UJH82eM_Vx4LEcYCF6UAn5lz52nBPXhY2xYsw", "salt": "salt"});
+        session["current"] = json!("QnDVBaFw7paiC7E0rOu5AeqGJgW77bubnTNa0-H20oM");
+    }
+
+    let salted = world.refresh(&used).await.expect("the last answer again");
+    assert_eq!(salted.refresh_token, format!("{family}.ja7R80Eja23az0JCHJasvb38nUporyP_yW_e3loUbYI"));
+    let numbered = world.refresh(&salted).await.expect("the session goes on");
+    assert!(numbered.refresh_token.starts_with(&format!("{family}.1_")));
+    assert_fails(world.refresh(&used).await, "has ended");
 }
 
 #[tokio::test]

@@ -6,5 +6,6 @@ mod directory;
 mod failure;
 mod placement;
 mod rules;
+mod stuck;
 mod support;
 mod when_used;

@@ -18,6 +18,7 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use photondb_base::inline_budget;
+use photondb_base::progress::{Entered, Subject, WorkKind};
 use photondb_datum::Datum;
 use photondb_storage::{Acknowledgement, Durability, Engine, Purpose, StorageError};
 
@@ -39,6 +40,7 @@ use super::unique::{Latched, ValueLatches};
 use crate::error::TableError;
 use crate::function::WriteFunction;
 use crate::limits::{RETURN_CHANGES_ROWS_MAX, WRITE_CHUNK_ROWS_MAX};
+use crate::shards::Tables;
 use crate::triggers::{Fired, Triggers};
 use crate::violation::RefusedRow;
 use crate::write::{ChangePair, Conflict, ReturnChanges, Verb, WriteKind, WriteOp, WriteSummary};
@@ -235,10 +237,18 @@ impl<'a> Writer<'a> {
             match self.latched_rows(tasks)? {
                 Outcome::Written => return Ok(()),
                 Outcome::NeedTransaction => return self.chunk_with_foreign_keys(tasks),
-                Outcome::Frozen => self.table.wait_until_thawed()?,
+                Outcome::Frozen => {
+                    let _work = self.track();
+                    self.table.wait_until_thawed()?;
+                }
                 Outcome::Partitioned => return self.chunk_in_partitions(tasks),
             }
         }
+    }
+
+    /// Lists this write as running work. Only those that have to wait pay for that.
+    fn track(&self) -> Option<Entered> {
+        Some(self.shards?.tracker().begin(WorkKind::Commit, Subject::Table(self.table.id)).enter())
     }
 
     /// Writes some rows while holding their latches.
@@ -268,12 +278,14 @@ impl<'a> Writer<'a> {
             inline_budget::before_waiting().map_err(StorageError::from)?;
         }
         let table = self.table;
-        let _shared = match table.gate.try_enter() {
+        let entered = table.gate.try_enter();
+        let _work = if entered.is_none() || self.engine.is_replicated() { self.track() } else { None };
+        let _shared = match entered {
             Some(shared) => shared,
             None => {
                 // A transaction can keep the gate closed for long.
                 inline_budget::before_waiting().map_err(StorageError::from)?;
-                table.gate.enter()
+                table.gate.enter_unless_cancelled()?
             }
         };
         let _owner =

@@ -4,6 +4,7 @@ use std::fs;
 use std::process::Command;
 use std::time::Duration;
 
+use photondb_base::GroupId;
 use photondb_datum::Datum;
 use photondb_datum::key::encode_long_primary;
 use photondb_table::{PartitionBy, PartitionLayout};
@@ -73,8 +74,10 @@ fn group_without_a_quorum_blocks_neither_a_start_nor_the_feeds_of_other_keys() {
     wait_until_caught_up(ann);
     wait_until_caught_up(bob);
 
-    let layout = PartitionLayout { by: PartitionBy::Key, first: 0, count: 2, version: 0, arrival: None };
-    let is_at_ann = |id: &u32| layout.group_of(&encode_long_primary(&Datum::from(*id)).expect("a key")) == 0;
+    let layout =
+        PartitionLayout { by: PartitionBy::Key, first: GroupId(0), count: 2, version: 0, arrival: None };
+    let is_at_ann =
+        |id: &u32| layout.group_of(&encode_long_primary(&Datum::from(*id)).expect("a key")) == layout.first;
     let id = (0..100).find(is_at_ann).expect("a key of the first group");
     for (points, selection) in (0_u32..).zip(["get", "getAll"]) {
         let mut connection = bob.connect().expect("a connection");

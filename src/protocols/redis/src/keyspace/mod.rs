@@ -27,8 +27,8 @@ use parking_lot::RwLock;
 use photondb_datum::key::PRIMARY_KEY_BYTES_MAX;
 use photondb_datum::{Datum, ObjectBuilder, Text};
 use photondb_reql::ErrorKind;
-use photondb_server::procedures::{DocumentTable, Documents, Durability, Permission, TableSetup};
 use photondb_server::ProtocolLimits;
+use photondb_server::procedures::{DocumentTable, Documents, Durability, Permission, TableSetup};
 use sha2::{Digest, Sha256};
 
 pub(crate) use collection::{Collection, Elements};

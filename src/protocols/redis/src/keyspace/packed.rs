@@ -73,7 +73,11 @@ impl Payload for () {
     fn counted(elements: &[(Bytes, Self)]) -> usize {
         // Rows are not in numerical order, so the default threshold must leave all such sets packed.
         const INTEGERS_PER_MEMBER: usize = SORTED_INTEGERS_MAX / ProtocolLimits::RESP_SPREAD_MEMBERS_DEFAULT;
-        if are_sorted_integers(elements) { elements.len().div_ceil(INTEGERS_PER_MEMBER) } else { elements.len() }
+        if are_sorted_integers(elements) {
+            elements.len().div_ceil(INTEGERS_PER_MEMBER)
+        } else {
+            elements.len()
+        }
     }
 
     fn read(_: &Entry, _: DatumRef<'_>) -> Result<Self, Reply> {
@@ -86,7 +90,8 @@ impl Payload for () {
 }
 
 fn are_sorted_integers(elements: &[(Bytes, ())]) -> bool {
-    elements.len() <= SORTED_INTEGERS_MAX && elements.iter().all(|(member, ())| parse_integer(member).is_some())
+    elements.len() <= SORTED_INTEGERS_MAX
+        && elements.iter().all(|(member, ())| parse_integer(member).is_some())
 }
 
 impl Payload for Bytes {
@@ -315,7 +320,9 @@ impl Slot {
         keyspace: &mut Keyspace<'_>,
         elements: &[Bytes],
     ) -> Result<Option<Datum>, Reply> {
-        self.pack(keyspace, elements, elements.len(), Bytes::len, |element, writer| write_bytes(element, writer))
+        self.pack(keyspace, elements, elements.len(), Bytes::len, |element, writer| {
+            write_bytes(element, writer)
+        })
     }
 
     pub(super) fn pack_members<P: Payload>(
@@ -324,7 +331,9 @@ impl Slot {
         elements: &[(Bytes, P)],
     ) -> Result<Option<Datum>, Reply> {
         let bytes = |(member, payload): &(Bytes, P)| member.len() + payload.bytes();
-        self.pack(keyspace, elements, P::counted(elements), bytes, |(member, payload), writer| payload.write(member, writer))
+        self.pack(keyspace, elements, P::counted(elements), bytes, |(member, payload), writer| {
+            payload.write(member, writer)
+        })
     }
 
     fn pack<E>(

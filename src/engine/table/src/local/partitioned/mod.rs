@@ -59,7 +59,7 @@ impl OpenTable {
         // A table or an index that is dropped or moved meanwhile would look empty.
         if self.gate.is_paused() {
             inline_budget::before_waiting().map_err(StorageError::from)?;
-            self.gate.wait_until_resumed();
+            self.gate.wait_until_resumed()?;
         }
         self.check_open()?;
         let since = self.local_since.load(Ordering::Acquire);

@@ -30,7 +30,7 @@ impl LocalShards {
         rows.sort_by_key(|(table, _)| *table);
         let tables: Vec<_> = rows.iter().map(|(id, _)| self.table(*id)).collect::<Result<_>>()?;
         tables.iter().try_for_each(|table| self.builder.record_stale(table))?;
-        let gates = pass_gates(tables.iter(), |table| table.gate.enter_unless_paused());
+        let gates = pass_gates(tables.iter(), |table| table.gate.enter_unless_paused())?;
         let trees = fork.snapshot();
         let mut changes = Vec::new();
         for (table, (_, rows)) in tables.iter().zip(rows) {

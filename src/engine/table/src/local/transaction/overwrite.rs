@@ -24,7 +24,7 @@ impl LocalShards {
         let mut tables = ids.iter().map(|id| self.table(*id)).collect::<Result<Vec<_>, _>>()?;
         tables.sort_by_key(|table| table.id);
         tables.iter().try_for_each(|table| self.builder.record_stale(table))?;
-        let gates = pass_gates(tables.iter(), |table| table.gate.close_unless_paused());
+        let gates = pass_gates(tables.iter(), |table| table.gate.close_unless_paused())?;
         let Overwrite { rows, mut batch } = prepare()?;
         let snapshot = self.engine().snapshot();
         let mut changes = BTreeMap::new();

@@ -148,7 +148,9 @@ impl<'a> Reader<'a> {
             // Redis reads these bits as a signed number.
             Marker::U64 => self.read(decode::read_u64).map(|bits| bits as i64 as f64),
             Marker::FixPos(_) | Marker::U8 | Marker::U16 | Marker::U32 => self.read(decode::read_int),
-            Marker::FixNeg(_) | Marker::I8 | Marker::I16 | Marker::I32 | Marker::I64 => self.read(decode::read_int),
+            Marker::FixNeg(_) | Marker::I8 | Marker::I16 | Marker::I32 | Marker::I64 => {
+                self.read(decode::read_int)
+            }
             _ => Err(fail(self.lua, "Bad data format in input.")),
         }
     }

@@ -36,7 +36,9 @@ fn by_default_a_collection_is_spread_above_128_members_or_16_kibibytes() {
     let mut client = fixture.connect();
     let is_packed = |key: &str| fixture.reql(&format!("{TABLE}.get('{key}').hasFields('value')")) == "true";
 
-    for (command, times, one_more) in [("RPUSH l", 1, "x"), ("SADD s", 1, "x"), ("HSET h", 2, "x y"), ("ZADD z", 2, "1 x")] {
+    for (command, times, one_more) in
+        [("RPUSH l", 1, "x"), ("SADD s", 1, "x"), ("HSET h", 2, "x y"), ("ZADD z", 2, "1 x")]
+    {
         let key = &command[command.len() - 1..];
         fill(&mut client, command, 128, times);
         assert!(is_packed(key), "{command}");

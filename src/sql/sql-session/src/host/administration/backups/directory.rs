@@ -215,7 +215,7 @@ fn checksum(path: &Path, cancel: &Cancel) -> Result<(u64, String)> {
         let part = reader.fill_buf().map_err(io_error)?;
         let length = part.len();
         if length == 0 {
-            return Ok((bytes, hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect()));
+            return Ok((bytes, hex::encode(hash.finalize())));
         }
         hash.update(part);
         reader.consume(length);
