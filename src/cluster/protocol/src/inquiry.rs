@@ -85,6 +85,8 @@ pub struct Inquiry {
     opened: BTreeMap<GroupId, LogEnd>,
     testimony: BTreeMap<ServerId, Vec<LogEnd>>,
     is_restored: bool,
+    /// See [`Inquiry::waive`].
+    is_waived: bool,
 }
 
 impl Inquiry {
@@ -99,6 +101,7 @@ impl Inquiry {
             opened: BTreeMap::new(),
             testimony: BTreeMap::new(),
             is_restored: false,
+            is_waived: false,
         }
     }
 
@@ -152,9 +155,16 @@ impl Inquiry {
         if self.is_closed() { Vec::new() } else { silent.into_iter().collect() }
     }
 
-    /// Does without witnesses, because the cluster has none yet. The root's leader may still reveal a loss.
-    pub fn close(&mut self) {
-        self.phase = Phase::Closed;
+    /// Lets the replicas run without witnesses, because the catalog says that the cluster has none yet.
+    ///
+    /// That catalog may be from an old snapshot itself. So the inquiry stays open, and a later testimony overturns the verdicts.
+    pub fn waive(&mut self) {
+        self.is_waived = true;
+    }
+
+    /// Whether the replicas no longer wait for their verdicts.
+    pub fn has_verdicts(&self) -> bool {
+        self.is_waived || self.is_closed()
     }
 
     /// Whether the witnesses have been heard. Only then may this server report its logs to them.
@@ -170,7 +180,7 @@ impl Inquiry {
             self.inherited.remove(&group);
             return Some(Verdict::Restored);
         }
-        if given == Verdict::Pending && self.is_closed() {
+        if given == Verdict::Pending && self.has_verdicts() {
             self.inherited.insert(group, Verdict::Intact);
             return Some(Verdict::Intact);
         }
@@ -246,9 +256,20 @@ mod tests {
     }
 
     #[test]
+    fn a_snapshot_from_before_the_upgrade_is_found_afterwards() {
+        let mut inquiry = inquiry();
+        inquiry.waive();
+        assert_eq!(inquiry.take_verdict(FIRST), Some(Verdict::Intact));
+
+        assert_eq!(inquiry.step(&status(1), 9 * PATIENCE), [2, 3, 4, 5].map(ServerId));
+        inquiry.note_testimony(ServerId(2), remembered(11));
+        assert_eq!(inquiry.take_verdict(FIRST), Some(Verdict::Restored));
+    }
+
+    #[test]
     fn a_loss_in_the_root_overturns_a_verdict() {
         let mut inquiry = inquiry();
-        inquiry.close();
+        inquiry.waive();
         assert_eq!(inquiry.take_verdict(FIRST), Some(Verdict::Intact));
         inquiry.exempt(SECOND);
         inquiry.step(&Status { was_restored: true, ..status(1) }, Duration::ZERO);

@@ -101,18 +101,20 @@ impl Host {
         let root = self.peers.env.root_status();
         let has_witnesses = self.has_witnesses();
         let mut inquiry = self.inquiry.lock();
-        let was_closed = inquiry.is_closed();
+        let had_verdicts = inquiry.has_verdicts();
         if !has_witnesses {
-            inquiry.close();
+            inquiry.waive();
         }
         let witnesses = inquiry.step(&root, now());
-        let has_ended = inquiry.is_closed() && !was_closed;
+        let has_new_verdicts = inquiry.has_verdicts() && !had_verdicts;
         drop(inquiry);
 
-        for witness in witnesses {
-            self.peers.send(witness, Lane::Leadership, Frame::Inquire);
+        if has_witnesses {
+            for witness in witnesses {
+                self.peers.send(witness, Lane::Leadership, Frame::Inquire);
+            }
         }
-        if has_ended {
+        if has_new_verdicts {
             self.peers.wake();
         }
     }
