@@ -89,6 +89,7 @@ impl World {
             })
         };
         if self.has_leader(group)
+            && !replicas.iter().any(|server| self.lags(*server))
             && replicas.iter().any(|server| self.is_lost(*server) && has_successor(server))
         {
             return Err(format!("group {id} is not healed").into());

@@ -164,7 +164,8 @@ impl World {
             true => group.shard.replicas.clone(),
             false => group.members.iter().copied().collect(),
         };
-        let member = |server| Member { server, votes: true, is_ready: self.is_up(server) };
+        let member =
+            |server| Member { server, votes: true, is_ready: self.is_up(server) && !self.lags(server) };
         GroupReport { members: servers.into_iter().map(member).collect(), bytes: group.bytes() }
     }
 }

@@ -112,6 +112,8 @@ struct World {
     random: SeededRandom,
     mistake: Option<PlacementMistake>,
     round: u64,
+    /// While there are failures, the replicas of this server run and vote, but do not catch up.
+    laggard: Option<ServerId>,
     tables: Arc<LocalShards>,
     catalog: Arc<Catalog>,
     servers: BTreeMap<ServerId, Server>,
@@ -168,6 +170,7 @@ impl World {
             random: SeededRandom::new(seed),
             mistake,
             round: 0,
+            laggard: seed.is_multiple_of(4).then_some(ServerId(2)),
             tables,
             catalog,
             servers: BTreeMap::new(),
@@ -193,6 +196,10 @@ impl World {
 
     fn is_up(&self, server: ServerId) -> bool {
         self.servers[&server].down.is_none()
+    }
+
+    fn lags(&self, server: ServerId) -> bool {
+        self.laggard == Some(server) && self.round < ROUNDS
     }
 
     fn has_leader(&self, group: &RaftGroup) -> bool {

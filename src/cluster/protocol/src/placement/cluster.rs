@@ -57,6 +57,14 @@ pub(super) struct Cluster<'a> {
 }
 
 impl Group<'_> {
+    /// The receivers of whole copies. A voter that lags is none, and on a full disk it can lag for ever.
+    pub(super) fn newcomers(&self) -> impl Iterator<Item = ServerId> {
+        self.receivers
+            .iter()
+            .copied()
+            .filter(|server| !self.report.is_some_and(|report| report.votes(*server)))
+    }
+
     /// Whether its members are those that the catalog names.
     pub(super) fn is_settled(&self) -> bool {
         let has_no_surplus = |report: &GroupReport| {

@@ -96,8 +96,8 @@ impl Cluster<'_> {
 
     /// Whether a server can take a further copy now, beside those of some groups.
     fn is_free(&self, server: ServerId, counts: fn(&Group<'_>) -> bool) -> bool {
-        let copies = || self.groups().filter(|group| counts(group)).flat_map(|group| &group.receivers);
-        copies().count() < COPIES_MAX && copies().filter(|it| **it == server).count() < COPIES_PER_SERVER_MAX
+        let copies = || self.groups().filter(|group| counts(group)).flat_map(Group::newcomers);
+        copies().count() < COPIES_MAX && copies().filter(|it| *it == server).count() < COPIES_PER_SERVER_MAX
     }
 
     /// Whether a server has room for so much, after the copies that are on their way to it.
