@@ -42,10 +42,10 @@ impl State {
         self.format_version >= FORMAT_VERSION_ACCESS && self.tables().any(|table| table.rules.is_some())
     }
 
-    /// The tables that may have indexes in an outdated format, if `newer` raises the level of an older release. The leader
+    /// The tables that may have indexes in an outdated format, if `newer` raises the level. The leader
     /// opens them at once to build these again, because it would never use those that only followers search.
     pub(crate) fn tables_to_reindex<'a>(&self, newer: &'a Self) -> impl Iterator<Item = &'a Arc<Table>> {
-        let is_raised = self.level < OLDEST_LEVEL && newer.level >= OLDEST_LEVEL;
+        let is_raised = self.level < newer.level;
         let tables = is_raised.then(|| newer.tables()).into_iter().flatten();
         tables.filter(|table| table.indexes.values().any(|index| matches!(index.kind, IndexKind::Named(_))))
     }
