@@ -199,8 +199,11 @@ pub fn check<S: Server>(server: &mut S, targets: &[Target], may_exist: bool) -> 
                  tables of that tree first, or choose other databases with --import"
             )));
         }
-        let is_saved_bucket = name.database == BUCKETS_DATABASE && target.description.is_some();
-        if is_saved_bucket && !target.is_unfinished && has_spread_collections(server, target)? {
+        // A single file has no description, and may be an export of the bucket all the same.
+        if name.database == BUCKETS_DATABASE
+            && !target.is_unfinished
+            && has_spread_collections(server, target)?
+        {
             return Err(S::refusal(format!(
                 "table {name} has streams or large collections of Redis, whose members cannot be mixed with saved ones; \
                  drop it first, or choose other tables with --import"

@@ -388,3 +388,17 @@ fn repeated_keys_are_noted_when_they_are_no_error() {
         fixture.command_with(folder.path(), &["import", "-f", "d.csv", "--table", "test.e", "--force"], "");
     assert!(ran.errors.contains("1 document had the key of an earlier line"), "{ran:?}");
 }
+
+#[test]
+fn a_file_is_not_mixed_into_the_spread_collections_of_redis() {
+    let (fixture, folder) = (Fixture::start(), tempfile::tempdir().expect("a folder"));
+    std::fs::write(folder.path().join("k.csv"), "id,value\na,b\n").expect("written");
+    let import = || {
+        fixture.command_with(folder.path(), &["import", "-f", "k.csv", "--table", "keys.k", "--force"], "")
+    };
+    assert!(import().output.starts_with("Imported 1 document"));
+
+    query(&fixture, "r.db('keys').table('k').insert({id: ['$owner', 1]})");
+    let ran = import();
+    assert!(ran.errors.contains("large collections of Redis"), "{ran:?}");
+}

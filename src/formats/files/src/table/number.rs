@@ -188,6 +188,9 @@ enum Sign {
 fn signed(text: &str) -> Option<(&str, Sign)> {
     let (digits, sign) = if let Some(rest) = text.strip_prefix('+') {
         (rest, Sign::Plus)
+    } else if let Some(rest) = text.strip_suffix(MINUS).filter(|rest| rest.ends_with([',', '.'])) {
+        // In a price such as `299,-`, the dash stands for the fraction.
+        (rest, Sign::None)
     } else if let Some(rest) = text.strip_prefix(MINUS).or_else(|| text.strip_suffix(MINUS)) {
         (rest, Sign::Minus)
     } else if let Some(rest) = text.strip_prefix('(').and_then(|rest| rest.strip_suffix(')')) {
@@ -303,6 +306,9 @@ mod tests {
             ("\u{2212}5", Some(-5.0), Some(-5.0)),
             ("(1,234.50)", Some(-1234.5), None),
             ("5.5-", Some(-5.5), None),
+            ("299,-", None, Some(299.0)),
+            ("1.299,-", None, Some(1299.0)),
+            ("1'299.-", Some(1299.0), None),
             ("1.25E+1", Some(12.5), None),
             ("1,25E+01", None, Some(12.5)),
             ("1e+300", Some(1e300), Some(1e300)),

@@ -28,7 +28,12 @@ pub(super) struct Head {
 impl Head {
     /// `None` unless the document is a head.
     pub(super) fn of(document: DatumRef<'_>) -> Option<Self> {
-        let state = document.get(SPREAD).filter(|_| document.get(VALUE).is_none())?;
+        let state = document.get(SPREAD)?;
+        // A copy through a format with columns, such as Parquet, turns the missing field into null.
+        if !matches!(document.get(VALUE), None | Some(DatumRef::Null)) {
+            return None;
+        }
+
         let number = |field| {
             let number = state.get(field)?.as_number()?;
             (0.0..=2f64.powi(53)).contains(&number).then_some(number as u64)

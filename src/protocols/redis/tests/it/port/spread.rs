@@ -53,6 +53,15 @@ fn by_default_a_collection_is_spread_above_128_members_or_16_kibibytes() {
 }
 
 #[test]
+fn a_null_value_beside_the_head_is_no_value() {
+    let (fixture, mut client) = spreading();
+    fill(&mut client, "RPUSH l", 3, 1);
+    fixture.reql(&format!("{TABLE}.get('l').update({{value: null}})"));
+    client.check(&[("RPUSH l 3", ":4")]);
+    assert_eq!(strings(&client.ask("LRANGE l 0 -1")), ["0", "1", "2", "3"]);
+}
+
+#[test]
 fn a_set_of_up_to_512_integers_keeps_its_order() {
     let fixture = Fixture::start();
     let mut client = fixture.connect();
