@@ -14,7 +14,6 @@ use photondb_catalog::ServerId;
 use photondb_protocol::call::{self, Action, Event, Route};
 pub(crate) use photondb_protocol::session::Target;
 use photondb_protocol::{Answer, CommitId, Declined, ROOT_GROUP, decoded, encoded};
-use photondb_replica::Role;
 use photondb_router::{Access, Refusal};
 use photondb_storage::StorageError;
 use photondb_table::{ByteForm, ByteReader, PartitionLayout, TableError};
@@ -340,13 +339,11 @@ impl Peers {
         if commits.is_empty() {
             return Vec::new();
         }
-        let status = self.env.root_status();
-        let number = if let Role::Follower { leader } = status.role { leader } else { status.own };
-        let Some((leader, _)) = status.members.by_number.get(&number) else {
+        let Some(leader) = self.leader_of_root() else {
             return commits.iter().map(|_| Err(TableError::Conflict)).collect();
         };
 
-        let target = Target::Server(ServerId(leader.id.as_u128()));
+        let target = Target::Server(leader);
         let calls: Vec<_> =
             commits.iter().map(|id| Call::new(ROOT_GROUP, target, &Request::Outcome(*id))).collect();
         self.call_all(&calls).into_iter().map(|result| Ok(result?.1)).collect()

@@ -31,6 +31,8 @@ pub(crate) struct Directory {
 pub(crate) struct GroupConfig {
     pub(crate) shard: ShardConfig,
     pub(crate) epoch: u64,
+    /// Whether tags say where its leader is.
+    pub(crate) is_placed_by_tags: bool,
     /// Each table with the attempt of its move to this group, or 0 if this is its home.
     pub(crate) tables: Vec<(Arc<Table>, u64)>,
 }
@@ -61,7 +63,12 @@ impl Directory {
             let target = partitioning.target().zip(partitioning.moving.as_ref().map(|moving| moving.attempt));
             for (set, attempt) in partitioning.home.iter().map(|home| (home, 0)).chain(target) {
                 for ((id, shard), epoch) in set.groups().zip(&set.shards).zip(&set.epochs) {
-                    let new = || GroupConfig { shard: shard.clone(), epoch: *epoch, tables: Vec::new() };
+                    let new = || GroupConfig {
+                        shard: shard.clone(),
+                        epoch: *epoch,
+                        is_placed_by_tags: state.request_of(&set.shards).is_some(),
+                        tables: Vec::new(),
+                    };
                     groups.entry(id).or_insert_with(new).tables.push((Arc::clone(table), attempt));
                 }
             }

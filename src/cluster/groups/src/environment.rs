@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use photondb_catalog::{Catalog, ServerId, State};
 use photondb_protocol::placement::ServerReport;
@@ -60,6 +61,15 @@ pub trait Environment: Send + Sync {
     fn server_report(&self, _server: ServerId) -> ServerReport {
         ServerReport::default()
     }
+
+    /// The round-trip time to another member, if it is connected.
+    fn round_trip(&self, server: ServerId) -> Option<Duration>;
+
+    /// What [`Environment::store_witness`] has last stored. Empty if that is lost.
+    fn stored_witness(&self) -> Vec<u8>;
+
+    /// Stores what this server remembers of the logs of the others. May block, and need not be durable.
+    fn store_witness(&self, notes: &[u8]);
 
     /// What the election timeouts are multiplied by.
     fn timeout_factor(&self) -> f64;

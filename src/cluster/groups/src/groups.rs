@@ -7,6 +7,7 @@ use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use photondb_base::{Cancel, GroupId};
 use photondb_catalog::{ServerId, Table};
+use photondb_protocol::inquiry::STORE_PERIOD;
 use photondb_protocol::{ViewId, decoded, leader};
 
 use crate::Result;
@@ -246,6 +247,13 @@ impl Groups {
                     groups.host.report();
                 }
                 std::thread::park_timeout(REPORT_PERIOD);
+            }
+        });
+        // A disk that hangs must not delay the reports.
+        self.spawn("groups-witness", |groups| {
+            while !groups.peers.is_stopped() {
+                std::thread::park_timeout(STORE_PERIOD);
+                groups.host.store_witness();
             }
         });
         self.spawn("groups-direct", |groups| {

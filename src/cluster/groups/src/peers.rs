@@ -12,6 +12,7 @@ use photondb_base::GroupId;
 use photondb_base::limits::THREAD_STACK_BYTES;
 use photondb_catalog::{ServerId, may_have_partitions};
 use photondb_protocol::{DecisionLog, Ledger, encoded};
+use photondb_replica::Role;
 use photondb_table::{LocalShards, PartitionedTable, TableError, TableSizes};
 
 use crate::Result;
@@ -227,6 +228,22 @@ impl Peers {
             .values()
             .map(|(member, _)| ServerId(member.id.as_u128()))
             .collect()
+    }
+
+    /// The server that leads the root, as far as this one knows.
+    pub(crate) fn leader_of_root(&self) -> Option<ServerId> {
+        let status = self.env.root_status();
+        let number = match status.role {
+            Role::Leader { .. } => status.own,
+            Role::Follower { leader } => leader,
+            Role::Unknown => return None,
+        };
+        status.members.by_number.get(&number).map(|(member, _)| ServerId(member.id.as_u128()))
+    }
+
+    /// `None` if a server is not connected.
+    pub(crate) fn round_trip(&self, server: ServerId) -> Option<Duration> {
+        if server == self.own { Some(Duration::ZERO) } else { self.env.round_trip(server) }
     }
 
     /// Whether the cluster has groups beside the root.

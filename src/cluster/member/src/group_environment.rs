@@ -1,6 +1,8 @@
 //! What a member provides for the Raft groups of partitioned tables.
 
 use std::collections::BTreeMap;
+use std::fs;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock, Weak, mpsc};
 use std::time::{Duration, Instant};
@@ -8,10 +10,10 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use photondb_catalog::{ServerId, State};
 use photondb_groups::{Environment, LOG_CACHE_BYTES, Lane};
-use photondb_mesh::{Mesh, Subject};
+use photondb_mesh::{MemberFiles, Mesh, Subject};
 use photondb_protocol::placement::ServerReport;
 use photondb_replica::{Replica, ReplicatedEngine, Role, Status};
-use photondb_seal::KeyRing;
+use photondb_seal::{KeyRing, private};
 use photondb_server::Workers;
 use photondb_storage::{DiskEngine, Engine, OpenOptions, RealDisk, ReservePolicy, Snapshot, StorageError};
 use photondb_table::LocalShards;
@@ -29,6 +31,8 @@ const NUMBERS_AGE_MAX: Duration = Duration::from_millis(250);
 /// A server has many such engines, so their logs are shorter than the root's.
 const CHECKPOINT_LOG_BYTES: u64 = 16 << 20;
 const SEGMENT_BYTES: u64 = 1 << 20;
+/// The file of a member with how far the logs of the others have reached.
+const WITNESS: &str = "witness";
 
 /// The numbers that the members have in the root. A removed server has none, and a repair changes them.
 pub(crate) struct MemberNumbers {
@@ -149,6 +153,26 @@ impl Environment for GroupEnvironment {
 
     fn server_report(&self, server: ServerId) -> ServerReport {
         self.backend().map(|backend| backend.peers.server_report(server)).unwrap_or_default()
+    }
+
+    fn round_trip(&self, server: ServerId) -> Option<Duration> {
+        let number =
+            self.numbers.find(|_, servers| Some(*servers.iter().rfind(|(_, id)| **id == server)?.0))?;
+        self.mesh.round_trip(number)
+    }
+
+    fn stored_witness(&self) -> Vec<u8> {
+        fs::read(MemberFiles::folder(&self.directory).join(WITNESS)).unwrap_or_default()
+    }
+
+    fn store_witness(&self, notes: &[u8]) {
+        let path = MemberFiles::folder(&self.directory).join(WITNESS);
+        let next = path.with_extension("new");
+        let written = private::create_file(&next).and_then(|mut file| file.write_all(notes));
+        if let Err(error) = written.and_then(|()| fs::rename(&next, &path)) {
+            // The earlier notes stay true, and a full disk is reported elsewhere.
+            tracing::debug!(%error, "the notes about the logs of other servers cannot be stored");
+        }
     }
 
     fn timeout_factor(&self) -> f64 {

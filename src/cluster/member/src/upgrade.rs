@@ -43,6 +43,7 @@ pub(crate) fn finish(catalog: &Catalog) -> Result<bool, CatalogError> {
     let has_changed = !catalog.state().is_upgraded() && catalog.raise_level()?.outcome;
     if has_changed {
         tracing::info!(level = LEVEL, "the upgrade of the cluster is finished");
+        catalog.rebuild_outdated();
     }
     Ok(has_changed)
 }

@@ -5,20 +5,24 @@
 //! [`Inquiry`] asks them. If any log is shorter than a witness remembers, all its replicas count as restored, because the last
 //! reports may not have arrived.
 //!
-//! Witnesses keep nothing on disk. If all of them have restarted too, a restored server passes for one that was merely away.
+//! Witnesses store their notes, because they may restart together with the restored server. Those need no sync: older notes are
+//! still true, and only miss a snapshot of the last seconds.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use bytes::Bytes;
 use photondb_base::GroupId;
 use photondb_catalog::ServerId;
 use photondb_replica::{Status, Verdict};
 use photondb_table::{ByteForm, ByteFormError, ByteReader, ByteWriter, byte_form_of_fields};
 
-use crate::ROOT_GROUP;
+use crate::{ROOT_GROUP, decoded, encoded};
 
 /// How long an inquiry waits for the remaining witnesses after a majority has answered.
 const PATIENCE: Duration = Duration::from_secs(1);
+/// A witness stores its notes at most so often.
+pub const STORE_PERIOD: Duration = Duration::from_secs(1);
 
 /// How far the log of a replica reaches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,22 +51,46 @@ impl LogEnd {
 
 /// What a server remembers of the logs of the others.
 #[derive(Default)]
-pub struct Witness(BTreeMap<ServerId, BTreeMap<GroupId, LogEnd>>);
+pub struct Witness {
+    ends: BTreeMap<ServerId, BTreeMap<GroupId, LogEnd>>,
+    has_news: bool,
+}
 
 impl Witness {
+    /// Continues with what [`Witness::take_news`] has returned. Other bytes, as a power failure can leave them, count as no notes.
+    pub fn stored(notes: Bytes) -> Self {
+        let mut witness = Self::default();
+        for (server, ends) in decoded::<Vec<(u128, Vec<LogEnd>)>>(notes).unwrap_or_default() {
+            witness.note(ServerId(server), &ends);
+        }
+        Self { has_news: false, ..witness }
+    }
+
     /// Notes a report. It may leave out replicas that are still being opened.
     pub fn note(&mut self, server: ServerId, ends: &[LogEnd]) {
-        self.0.entry(server).or_default().extend(ends.iter().map(|end| (end.group, *end)));
+        let known = self.ends.entry(server).or_default();
+        for end in ends {
+            self.has_news |= known.insert(end.group, *end) != Some(*end);
+        }
+    }
+
+    /// All notes, if they have to be stored again.
+    pub fn take_news(&mut self) -> Option<Bytes> {
+        if !std::mem::take(&mut self.has_news) {
+            return None;
+        }
+        let notes: Vec<_> = self.ends.keys().map(|server| (server.0, self.testify(*server))).collect();
+        Some(encoded(&notes))
     }
 
     /// The answer to the inquiry of a server.
     pub fn testify(&self, server: ServerId) -> Vec<LogEnd> {
-        self.0.get(&server).into_iter().flat_map(BTreeMap::values).copied().collect()
+        self.ends.get(&server).into_iter().flat_map(BTreeMap::values).copied().collect()
     }
 
     /// Forgets the groups that no longer exist.
     pub fn forget(&mut self, is_gone: impl Fn(GroupId) -> bool) {
-        for ends in self.0.values_mut() {
+        for ends in self.ends.values_mut() {
             ends.retain(|group, _| *group == ROOT_GROUP || !is_gone(*group));
         }
     }
@@ -245,6 +273,18 @@ mod tests {
 
         inquiry.note_testimony(ServerId(4), remembered(11));
         assert_eq!([FIRST, FIRST].map(|group| inquiry.take_verdict(group)), [Some(Verdict::Intact), None]);
+    }
+
+    #[test]
+    fn a_witness_remembers_after_a_restart() {
+        let mut witness = Witness::default();
+        witness.note(OWN, &remembered(11));
+        let mut restarted = Witness::stored(witness.take_news().expect("news"));
+        assert_eq!(restarted.testify(OWN), remembered(11));
+
+        restarted.note(OWN, &remembered(11));
+        assert_eq!([witness.take_news(), restarted.take_news()], [None, None]);
+        assert_eq!(Witness::stored(Bytes::from_static(&[0; 9])).testify(OWN), []);
     }
 
     #[test]

@@ -32,7 +32,7 @@ pub const EPOCH: &[u8] = b"epoch";
 /// The number of the last applied decision.
 pub const DECIDED: &[u8] = b"decided";
 /// The decisions that the last settlement has applied. The row log finds their rows by that.
-pub(crate) const SETTLED: &[u8] = b"settled";
+pub const SETTLED: &[u8] = b"settled";
 /// With the id of a table: the number of the last rows that its move has brought.
 pub const LOADED: u8 = b'l';
 

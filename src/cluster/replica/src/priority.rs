@@ -30,6 +30,8 @@ pub enum Priority {
     Voter = 2,
     /// It should lead whenever it can.
     Preferred = 3,
+    /// It should lead instead of a preferred server, because the work currently comes from its neighbourhood.
+    Attracting = 4,
 }
 
 impl Priority {
@@ -40,7 +42,7 @@ impl Priority {
 
     pub(crate) fn read_from(answer: &Message) -> Self {
         let is_sent = |priority: &Self| *priority as u64 == answer.log_term;
-        [Self::Nonvoting, Self::Preferred].into_iter().find(is_sent).unwrap_or_default()
+        [Self::Nonvoting, Self::Preferred, Self::Attracting].into_iter().find(is_sent).unwrap_or_default()
     }
 }
 
@@ -107,7 +109,8 @@ impl Node {
     pub(crate) fn current_priority(&self, number: u64) -> Priority {
         let peer = self.peers.get(&number).copied().unwrap_or_default();
         let is_ready = peer.steady_rounds > 0 && self.silence(number) < RECENT;
-        peer.priority.unwrap_or_default().min(if is_ready { Priority::Preferred } else { Priority::Voter })
+        let priority = peer.priority.unwrap_or_default();
+        if is_ready { priority } else { priority.min(Priority::Voter) }
     }
 
     /// A healthy voter with a higher priority than this leader.

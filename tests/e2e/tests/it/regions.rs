@@ -17,6 +17,8 @@ const FAR: Link = Link { delay: Duration::from_millis(40), lost: 0, is_cut: fals
 const CUT: Link = Link { is_cut: true, ..FAR };
 /// Keeps a busy machine from causing elections.
 const CALM: &str = "--cluster-timeout-factor=5";
+const USERS: usize = 4800;
+const THREE_GROUPS: &str = "WITH (partition = 'key', shards = 3, replicas = 3)";
 const OUTDATED_COUNT: &str = "r.table('t', {readMode: 'outdated'}).count()";
 
 struct Regions {
@@ -228,52 +230,83 @@ fn figures() {
     }
 }
 
-/// Updates a second of 24 clients, each of which finds its own rows by an index.
-fn update_rate(connect: impl Fn() -> postgres::Client, table: &str) -> f64 {
-    const WRITERS: usize = 24;
-    const DURATION: Duration = Duration::from_secs(10);
-    let clients: Vec<_> = (0..WRITERS).map(|_| connect()).collect();
+/// Three servers that are 40 ms apart, with SQL.
+fn start_with_sql() -> Regions {
+    let regions = Regions::start([&[CALM, "--postgres-port=0"]; 3]);
+    for number in 0..3 {
+        regions.connect(number, Link { delay: Duration::from_millis(20), ..FAR });
+    }
+    regions
+}
 
-    let begun = Instant::now();
+fn create_users(server: &Server, table: &str, settings: &str) {
+    for statement in [
+        format!("CREATE TABLE {table} (id int PRIMARY KEY, email text, logins int) {settings}"),
+        format!("CREATE INDEX ON {table} (email)"),
+        format!("INSERT INTO {table} SELECT g, 'user' || g, 0 FROM generate_series(0, {USERS} - 1) g"),
+    ] {
+        connect_sql(server).batch_execute(&statement).expect(&statement);
+    }
+}
+
+/// The number of updates that some clients make until `wait` returns. Each finds its own rows by an index.
+fn update_users(server: &Server, table: &str, writers: usize, wait: impl FnOnce()) -> u64 {
+    let is_over = AtomicBool::new(false);
     let write = |first: usize, mut client: postgres::Client| {
         let update = client
             .prepare(&format!("UPDATE {table} SET logins = logins + 1 WHERE email = $1"))
             .expect("a statement");
-        let users = (first..4800).step_by(WRITERS).cycle().take_while(|_| begun.elapsed() < DURATION);
+        let users = (first..USERS).step_by(writers).cycle().take_while(|_| !is_over.load(Ordering::Relaxed));
         users.map(|user| client.execute(&update, &[&format!("user{user}")]).expect("an update")).sum::<u64>()
     };
-    let updates: u64 = thread::scope(|scope| {
-        let writers: Vec<_> =
+
+    let clients: Vec<_> = (0..writers).map(|_| connect_sql(server)).collect();
+    thread::scope(|scope| {
+        let threads: Vec<_> =
             (0..).zip(clients).map(|(first, client)| scope.spawn(move || write(first, client))).collect();
-        writers.into_iter().map(|writer| writer.join().expect("a writer")).sum()
-    });
-    updates as f64 / begun.elapsed().as_secs_f64()
+        wait();
+        is_over.store(true, Ordering::Relaxed);
+        threads.into_iter().map(|thread| thread.join().expect("a writer")).sum()
+    })
+}
+
+/// Updates the partitioned table until one server leads all its groups. Returns the number of updates.
+fn gather_leaders(regions: &Regions) -> u64 {
+    let leaders = || run(regions.server(0), "r.db('rethinkdb').table('groups')('leader').distinct()");
+    let own = json!([regions.cluster.members[0].name]);
+    let mut are_gathered = false;
+    let updates =
+        update_users(regions.server(0), "parted", 3, || are_gathered = becomes(|| leaders() == own));
+    assert!(are_gathered, "{}", leaders());
+    updates
+}
+
+#[test]
+fn joint_commits_draw_the_leaders_of_their_groups_without_failing() {
+    let regions = start_with_sql();
+    create_users(regions.server(0), "parted", THREE_GROUPS);
+
+    let updates = gather_leaders(&regions);
+    assert_eq!(run(regions.server(1), "r.table('parted').sum('logins')"), json!(updates));
 }
 
 #[test]
 #[ignore = "long run"]
 fn joint_commit_figures() {
-    let regions = Regions::start([&[CALM, "--postgres-port=0"]; 3]);
-    for number in 0..3 {
-        regions.connect(number, Link { delay: Duration::from_millis(20), ..FAR });
-    }
-    let port = regions.server(0).postgres_port().expect("SQL is on");
-    let address = format!("host=127.0.0.1 port={port} user=admin dbname=test");
-    let connect = || postgres::Client::connect(&address, postgres::NoTls).expect("it connects");
+    const DURATION: Duration = Duration::from_secs(10);
+    let regions = start_with_sql();
+    let server = regions.server(0);
+    create_users(server, "whole", "");
+    create_users(server, "parted", THREE_GROUPS);
+    gather_leaders(&regions);
 
-    let tables = [("whole", ""), ("parted", "WITH (partition = 'key', shards = 3, replicas = 3)")];
-    let [whole, parted] = tables.map(|(table, settings)| {
-        for statement in [
-            format!("CREATE TABLE {table} (id int PRIMARY KEY, email text, logins int) {settings}"),
-            format!("CREATE INDEX ON {table} (email)"),
-            format!("INSERT INTO {table} SELECT g, 'user' || g, 0 FROM generate_series(0, 4799) g"),
-        ] {
-            connect().batch_execute(&statement).expect(&statement);
-        }
-        update_rate(connect, table)
-    });
-    println!(
-        "updates a second: {whole:.0} without partitions, {parted:.0} with them, a ratio of {:.2}",
-        parted / whole
-    );
+    for writers in [1, 24] {
+        let [whole, parted] = ["whole", "parted"].map(|table| {
+            update_users(server, table, writers, || thread::sleep(DURATION)) as f64 / DURATION.as_secs_f64()
+        });
+        println!(
+            "updates a second of {writers}: {whole:.1} without partitions, {parted:.1} with them, a ratio of {:.2}",
+            parted / whole
+        );
+    }
 }

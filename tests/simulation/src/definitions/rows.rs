@@ -7,7 +7,7 @@ use photondb_base::{ManualClock, TableId};
 use photondb_datum::Datum;
 use photondb_storage::Engine;
 use photondb_table::{
-    Conflict, Evaluator, IndexFunction, LocalShards, LocalShardsOptions, ReturnChanges, RowError, Verb,
+    Conflict, Evaluator, IndexFunction, LocalShards, LocalShardsOptions, ReturnChanges, RowError, Skip, Verb,
     WriteFunction, WriteHook, WriteKind, WriteOp,
 };
 
@@ -63,7 +63,7 @@ fn write(table: TableId, kind: WriteKind) -> WriteOp {
         kind,
         durability: None,
         return_changes: ReturnChanges::No,
-        ignore_write_hook: false,
+        skip: Skip::Nothing,
         now_seconds: 0.0,
         rules: None,
         revision: None,

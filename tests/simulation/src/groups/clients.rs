@@ -20,7 +20,7 @@ use super::tables::{KEYS, Query, Rows, TABLES, Table, stored_key, with_absent};
 use super::term::Term;
 use super::transactions::{self, Plan, Read};
 use super::view::View;
-use super::world::{SERVERS, World};
+use super::world::{GROUPS, SERVERS, World};
 use super::{GroupMistake, Result, deletes};
 use crate::Step;
 
@@ -72,6 +72,9 @@ pub(super) fn begin_burst(world: &World) {
     if world.one_in(3) {
         deletes::begin(world, spread);
     }
+    if world.one_in(10) {
+        begin_overtaken_read(world);
+    }
     for _ in 0..world.below(3) {
         begin_at_any_server(world, spread, &keys);
     }
@@ -114,11 +117,14 @@ fn begin_at_any_server(world: &World, delay_max: Duration, keys: &Range<u64>) {
     let key = any_key(world, keys);
     if world.one_in(3) {
         let kind = world.choose(&[ViewKind::OneGroup, ViewKind::Read(ReadMode::Single)]);
-        return host.begin(
-            "a short read",
-            delay_max,
-            Box::pin(async move { read_briefly(&own, kind, key).await }),
-        );
+        let read = async move {
+            let pause = async {
+                own.world.sleep_up_to(Duration::from_millis(own.world.choose(&[1, 30, 300]))).await;
+                Ok(())
+            };
+            read_briefly(&own, kind, key, pause).await
+        };
+        return host.begin("a short read", delay_max, Box::pin(read));
     }
 
     let plan = if world.one_in(3) {
@@ -129,6 +135,24 @@ fn begin_at_any_server(world: &World, delay_max: Duration, keys: &Range<u64>) {
     };
     let transaction = async move { transactions::run_at_follower(&own, &plan).await };
     host.begin("a transaction at a follower", delay_max, Box::pin(transaction));
+}
+
+/// Starts a statement in one group, which a joint commit and then a write there overtake.
+fn begin_overtaken_read(world: &World) {
+    let Some(term) = world.leader(ROOT_GROUP) else { return };
+    let host = Rc::clone(&term.host);
+    let first = SPREAD_TABLE.keys().start;
+    let same_group = first + GROUPS.len() as u64;
+
+    let own = Rc::clone(&host);
+    let overtake = async move {
+        let plan = Plan { reads: Vec::new(), writes: [(first, 1), (first + 1, -1)].into(), pause_max: QUICK };
+        transactions::run(&RootLeader(term), &plan).await?;
+        write(&own, same_group).await
+    };
+    let own = Rc::clone(&host);
+    let read = async move { read_briefly(&own, ViewKind::OneGroup, first, overtake).await };
+    host.begin("an overtaken read", QUICK, Box::pin(read));
 }
 
 /// Starts a transaction for each row of the root. They can share an entry, and only their reads conflict.
@@ -277,11 +301,17 @@ pub(super) async fn read(host: &Rc<Host>, reader: Reader, pause_max: Duration) -
 }
 
 /// Reads the table of a key with one statement. [`ViewKind::OneGroup`] only reads the group of that key, and promises one moment.
-async fn read_briefly(host: &Rc<Host>, kind: ViewKind, key: u64) -> Result<()> {
+/// `meanwhile` runs between its beginning and its read.
+async fn read_briefly(
+    host: &Rc<Host>,
+    kind: ViewKind,
+    key: u64,
+    meanwhile: impl Future<Output = Result<()>>,
+) -> Result<()> {
     let world = &host.world;
     let called = world.now_us();
     let mut view = View::lazy(host, kind).await?;
-    world.sleep_up_to(Duration::from_millis(world.choose(&[1, 30, 300]))).await;
+    meanwhile.await?;
 
     let table = Table::of(key);
     let home = view.home(table)?;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use photondb_base::GroupId;
 use photondb_catalog::ServerId;
-use photondb_protocol::inquiry::{Inquiry, LogEnd, Witness};
+use photondb_protocol::inquiry::{Inquiry, LogEnd, STORE_PERIOD, Witness};
 use photondb_protocol::{Ledger, ROOT_GROUP};
 use photondb_replica::{TICK, Verdict};
 
@@ -73,7 +73,9 @@ impl Host {
             reports: RefCell::default(),
             skew_us: Cell::new(world.below(10_000)),
             inquiry: RefCell::new(Inquiry::new(server_id(number), GROUPS.into_iter().filter(has_files))),
-            witness: RefCell::default(),
+            witness: RefCell::new(Witness::stored(
+                world.notes.borrow().get(&number).cloned().unwrap_or_default(),
+            )),
             replicas: RefCell::default(),
             heard: RefCell::default(),
             started: world.executor.now(),
@@ -83,6 +85,7 @@ impl Host {
         host.spawn(Rc::clone(&host).keep_ticking());
         host.spawn(Rc::clone(&host).keep_gossiping());
         host.spawn(Rc::clone(&host).keep_inquiring());
+        host.spawn(Rc::clone(&host).keep_storing_notes());
         host
     }
 
@@ -179,6 +182,15 @@ impl Host {
             witnesses.into_iter().for_each(|witness| self.inquire(server_number(witness)));
             self.replicas.borrow().values().for_each(|replica| self.pass_on_verdict(replica));
             self.sleep(INQUIRY_PERIOD).await;
+        }
+    }
+
+    async fn keep_storing_notes(self: Rc<Self>) {
+        loop {
+            self.sleep(STORE_PERIOD).await;
+            if let Some(notes) = self.witness.borrow_mut().take_news() {
+                self.world.notes.borrow_mut().insert(self.number, notes);
+            }
         }
     }
 

@@ -39,10 +39,12 @@ const BURSTS: u64 = 10;
 /// A rule that the simulated servers can break on purpose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GroupMistake {
-    /// A view looks for a table where the newest catalog has it, instead of that in its own snapshot.
+    /// A view accepts the home that a table has in the newest catalog, instead of that in its own snapshot.
     ReadNewestHome,
     /// A view that is no moment combines the former home of a table with states from after its move.
     IgnoreLaterMoves,
+    /// A statement in one group keeps a state that has a write, and lacks an earlier joint commit.
+    IgnoreDoubt,
     /// A group in which a transaction has only read ignores its fences.
     PassFencesWithReads,
     /// A reader of one moment sets no barriers, and pins each group at its first read.

@@ -1,4 +1,4 @@
-//! Servers that start from old snapshots of their disks, while the others keep running.
+//! Servers that start from old snapshots of their disks. The others keep running, or restart with them.
 //!
 //! A group whose majority was restored must refuse to elect a leader. There are no repairs here, so its newest files are put back.
 
@@ -13,8 +13,8 @@ use super::clients;
 use super::healing::wait_until_settled;
 use super::world::{GROUPS, SERVERS, World};
 
-/// Enough for several reports of each server.
-const REPORT_TIME: Duration = Duration::from_millis(1500);
+/// Enough for several reports of each server, and for the witnesses to store them.
+const REPORT_TIME: Duration = Duration::from_millis(2500);
 /// The groups are watched for so many periods, which is enough for several elections.
 const CHECKS: u32 = 120;
 const CHECK_PERIOD: Duration = Duration::from_millis(50);
@@ -42,9 +42,11 @@ impl Snapshots {
 
     /// Restarts the servers with these disks.
     async fn restart(self, world: &Rc<World>) -> Result<(), String> {
-        for server in &self.servers {
+        let stopped = if world.one_in(2) { SERVERS.to_vec() } else { self.servers.clone() };
+        for server in &stopped {
             world.crash(*server);
         }
+        world.notes.borrow_mut().retain(|server, _| !self.servers.contains(server));
         for (key, own) in world.disks.borrow_mut().iter_mut() {
             if let Some([data, log]) = self.disks.get(key).cloned() {
                 (own.data, own.log, own.is_restored) = (data, log, true);
@@ -53,7 +55,7 @@ impl Snapshots {
         }
 
         world.sleep_up_to(Duration::from_secs(4)).await;
-        self.servers.into_iter().try_for_each(|server| world.start(server)).map_err(|error| error.to_string())
+        stopped.into_iter().try_for_each(|server| world.start(server)).map_err(|error| error.to_string())
     }
 }
 

@@ -83,7 +83,7 @@ impl HostSession {
             let hides_moves = replica.host.world.makes(GroupMistake::IgnoreLaterMoves);
             let reply = Reply {
                 index: pin.state.index,
-                is_in_doubt: pin.is_in_doubt,
+                is_in_doubt: pin.is_in_doubt && !replica.host.world.makes(GroupMistake::IgnoreDoubt),
                 catalog: if hides_moves { 0 } else { pin.state.records.catalog },
                 result: result.unwrap_or_default(),
             };

@@ -108,8 +108,8 @@ impl View {
         let newest = self.host.catalog()?.home(table).clone();
         // Two sets of groups are the same or disjoint in a cluster, but not after two moves among the few here.
         let is_disjoint = newest.groups.iter().all(|group| !own.groups.contains(group));
-        let is_late = self.opens_tables_late || self.host.world.makes(GroupMistake::ReadNewestHome);
-        Ok(self.homes.entry(table).or_insert(if is_late && is_disjoint { newest } else { own }).clone())
+        let home = if self.opens_tables_late && is_disjoint { newest } else { own };
+        Ok(self.homes.entry(table).or_insert(home).clone())
     }
 
     pub(super) async fn read(&mut self, table: Table, query: Query) -> Result<Found> {

@@ -8,6 +8,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use photondb_base::{GroupId, ManualClock, Random, SeededRandom};
 use photondb_protocol::ROOT_GROUP;
 use photondb_storage::Cut;
@@ -54,6 +55,8 @@ pub(super) struct World {
     pub(super) activity: Rc<()>,
     /// By server and group.
     pub(super) disks: RefCell<BTreeMap<(u64, GroupId), Server>>,
+    /// What each server has stored as a witness.
+    pub(super) notes: RefCell<BTreeMap<u64, Bytes>>,
     hosts: RefCell<BTreeMap<u64, Rc<Host>>>,
     mistake: Option<GroupMistake>,
     verdict: RefCell<Option<Result<(), String>>>,
@@ -78,6 +81,7 @@ impl World {
             trace: RefCell::new(Trace::new(run.is_verbose)),
             activity: Rc::default(),
             disks: RefCell::default(),
+            notes: RefCell::default(),
             hosts: RefCell::default(),
             mistake: run.mistake,
             verdict: RefCell::default(),

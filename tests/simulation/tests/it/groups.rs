@@ -71,17 +71,22 @@ fn assert_found(mistake: GroupMistake, known_seed: u64, symptom: &str) {
 
 #[test]
 fn a_snapshot_that_follows_a_moved_table_is_found() {
-    assert_found(GroupMistake::ReadNewestHome, 44, "half of transaction");
+    assert_found(GroupMistake::ReadNewestHome, 481, "half of transaction");
 }
 
 #[test]
 fn a_snapshot_with_states_from_both_sides_of_a_move_is_found() {
-    assert_found(GroupMistake::IgnoreLaterMoves, 6, "half of transaction");
+    assert_found(GroupMistake::IgnoreLaterMoves, 16, "half of transaction");
+}
+
+#[test]
+fn a_statement_with_a_write_and_without_an_earlier_commit_is_found() {
+    assert_found(GroupMistake::IgnoreDoubt, 20, "Cycle");
 }
 
 #[test]
 fn reads_that_are_validated_behind_a_fence_are_found() {
-    assert_found(GroupMistake::PassFencesWithReads, 3, "Cycle");
+    assert_found(GroupMistake::PassFencesWithReads, 1, "Cycle");
 }
 
 #[test]
@@ -96,17 +101,17 @@ fn a_filter_with_the_index_of_another_view_is_found() {
 
 #[test]
 fn a_validation_that_ends_at_a_push_is_found() {
-    assert_found(GroupMistake::ValidateUntilPush, 1, "Cycle");
+    assert_found(GroupMistake::ValidateUntilPush, 12, "Cycle");
 }
 
 #[test]
 fn a_decision_that_is_forgotten_too_early_is_found() {
-    assert_found(GroupMistake::ForgetDecisionsEarly, 39, "LostAppend");
+    assert_found(GroupMistake::ForgetDecisionsEarly, 36, "LostAppend");
 }
 
 #[test]
 fn a_write_that_is_sent_twice_is_found() {
-    assert_found(GroupMistake::RepeatWrites, 8, "Duplicate");
+    assert_found(GroupMistake::RepeatWrites, 5, "Duplicate");
 }
 
 #[test]
@@ -116,10 +121,10 @@ fn a_backup_that_orders_joint_commits_by_time_is_found() {
 
 #[test]
 fn a_backup_that_does_not_wait_for_a_move_is_found() {
-    assert_found(GroupMistake::MergeAcrossMoves, 53, "restored backup");
+    assert_found(GroupMistake::MergeAcrossMoves, 225, "restored backup");
 }
 
 #[test]
 fn restored_servers_that_elect_each_other_are_found() {
-    assert_found(GroupMistake::TrustRestoredDisks, 11, "without acknowledged entries");
+    assert_found(GroupMistake::TrustRestoredDisks, 19, "without acknowledged entries");
 }

@@ -11,6 +11,7 @@ use parking_lot::{Mutex, RwLock};
 use photondb_base::{GroupId, TableId};
 use photondb_catalog::{ServerId, ShardConfig};
 use photondb_protocol::leader::Leader;
+use photondb_protocol::placement::{Attraction, Distances};
 use photondb_protocol::records::{EPOCH, progress};
 use photondb_protocol::{Answer, Declined, Participant, ViewId};
 use photondb_replica::{
@@ -22,7 +23,8 @@ use photondb_table::{Shards, TableError};
 use uuid::Uuid;
 
 use crate::Result;
-use crate::blocking::run;
+use crate::blocking::{now, run};
+use crate::directory::GroupConfig;
 use crate::environment::Lane;
 use crate::gossip::{Figures, GroupReport, MemberReport};
 use crate::host::Host;
@@ -59,6 +61,7 @@ pub(crate) struct Hosted {
     term: RwLock<Option<Arc<Term>>>,
     figures: Mutex<Figures>,
     failed_handover: Mutex<Option<Instant>>,
+    attraction: Mutex<Attraction>,
 }
 
 pub(super) struct GroupLinks {
@@ -179,6 +182,7 @@ impl Hosted {
             term: RwLock::default(),
             figures: Mutex::default(),
             failed_handover: Mutex::default(),
+            attraction: Mutex::default(),
         }))
     }
 
@@ -299,14 +303,11 @@ impl Hosted {
     }
 
     /// The work that is due about twice a second.
-    pub(super) fn maintain(&self, host: &Arc<Host>, shard: &ShardConfig) -> Answer<()> {
+    pub(super) fn maintain(&self, host: &Arc<Host>, config: &GroupConfig) -> Answer<()> {
+        let shard = &config.shard;
         self.store.trim();
         self.replica.set_full(host.peers.env.disk_full());
-        self.replica.set_priority(match shard.primary == host.peers.own {
-            true => Priority::Preferred,
-            false if shard.nonvoting.contains(&host.peers.own) => Priority::Nonvoting,
-            false => Priority::Voter,
-        });
+        self.replica.set_priority(self.priority(&host.peers, config));
         let Some(term) = self.term() else { return Ok(()) };
         self.measure();
         let status = self.replica.status();
@@ -334,6 +335,26 @@ impl Hosted {
         }
         term.lift_fences(&host.peers)?;
         term.end_idle_watches()
+    }
+
+    fn priority(&self, peers: &Peers, config: &GroupConfig) -> Priority {
+        let shard = &config.shard;
+        if shard.primary == peers.own {
+            return Priority::Preferred;
+        }
+        if shard.nonvoting.contains(&peers.own) {
+            return Priority::Nonvoting;
+        }
+        if config.is_placed_by_tags {
+            return Priority::Voter;
+        }
+
+        let distances = Distances {
+            root_leader: peers.leader_of_root().and_then(|server| peers.round_trip(server)),
+            primary: peers.round_trip(shard.primary),
+        };
+        let is_attracting = self.attraction.lock().step(self.store.traffic(), distances, now());
+        if is_attracting { Priority::Attracting } else { Priority::Voter }
     }
 
     fn measure(&self) {

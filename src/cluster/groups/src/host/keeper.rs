@@ -213,7 +213,7 @@ impl Keeper {
         // What fails here is tried again in a later round, or by the next leader.
         if progress.maintained_at.is_none_or(|last| last.elapsed() >= MAINTENANCE_PERIOD) {
             progress.maintained_at = Some(Instant::now());
-            drop(hosted.maintain(host, &config.shard));
+            drop(hosted.maintain(host, config));
         }
         // This thread must not wait for what only its own maintenance can end.
         if let Some(term) = hosted.term()

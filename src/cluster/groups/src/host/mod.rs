@@ -59,7 +59,7 @@ impl Host {
         Self {
             peers: Arc::clone(peers),
             inquiry: Mutex::new(Inquiry::new(peers.own, GroupFiles::list(&folder))),
-            witness: Mutex::default(),
+            witness: Mutex::new(Witness::stored(peers.env.stored_witness().into())),
             folder,
             keepers: RwLock::default(),
             kept: Kept::default(),
@@ -116,6 +116,14 @@ impl Host {
         }
         if has_new_verdicts {
             self.peers.wake();
+        }
+    }
+
+    /// Stores what this server has heard about the logs of the others. Only one thread may call it.
+    pub(crate) fn store_witness(&self) {
+        let news = self.witness.lock().take_news();
+        if let Some(notes) = news {
+            self.peers.env.store_witness(&notes);
         }
     }
 

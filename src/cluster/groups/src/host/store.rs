@@ -5,8 +5,9 @@ use std::sync::{Arc, Weak};
 use parking_lot::{Mutex, RwLock};
 use photondb_base::{GroupId, LogPosition, SystemClock, TableId};
 use photondb_catalog::ServerId;
-use photondb_protocol::records::{DECIDED, PROGRESS, RECORDS, Records, progress};
-use photondb_protocol::{GroupState, History, row_log};
+use photondb_protocol::placement::Traffic;
+use photondb_protocol::records::{DECIDED, PROGRESS, RECORDS, Records, SETTLED, progress};
+use photondb_protocol::{Decision, GroupState, History, row_log};
 use photondb_replica::{BatchFollower, Replica};
 use photondb_storage::{Batch, Engine, StorageError};
 use photondb_table::{LocalShards, LocalShardsOptions, TableLayout, TableLayouts, Tables};
@@ -42,6 +43,8 @@ impl TableLayouts for CurrentRecords {
 struct Applied {
     index: u64,
     decided: u64,
+    /// How many decisions it has applied since it was opened.
+    joint_commits: u64,
     history: History,
     recent: RecentChanges,
     /// The index of the state that a barrier has frozen.
@@ -109,6 +112,11 @@ impl Store {
         self.state(&self.applied.lock())
     }
 
+    pub(super) fn traffic(&self) -> Traffic {
+        let applied = self.applied.lock();
+        Traffic { entries: applied.index, joint_commits: applied.joint_commits }
+    }
+
     pub(super) fn earlier(&self, decision: u64) -> Option<GroupState> {
         self.applied.lock().history.through(decision)
     }
@@ -168,6 +176,10 @@ impl BatchFollower for Store {
         let position = engine.append(batch)?;
         self.reload(applied, has_records, has_progress)?;
         if let Some(before) = before {
+            if before.decided != applied.decided {
+                let settled: Option<Vec<Decision>> = progress(engine.snapshot().as_ref(), SETTLED)?;
+                applied.joint_commits += settled.map_or(0, |decisions| decisions.len() as u64);
+            }
             applied.history.note_entry(before, applied.decided, now());
         }
         applied.recent.add(changes, applied.index);

@@ -23,8 +23,8 @@ use photondb_storage::{
 use photondb_table::{
     Conflict, Evaluator, ForwardedWrite, GroupSubscription, IndexFunction, IndexProgress, LocalShards,
     LocalShardsOptions, PartSummary, PartitionBy, PartitionView, PartitionedTable, Partitions, ReadOp,
-    ReturnChanges, RootSnapshots, RowError, Shards, StoredRow, Subscriber, TableError, TableSizes, ViewKind,
-    WriteHook, WriteKind, WriteOp, WritePause, byte_form,
+    ReturnChanges, RootSnapshots, RowError, Shards, Skip, StoredRow, Subscriber, TableError, TableSizes,
+    ViewKind, WriteHook, WriteKind, WriteOp, WritePause, byte_form,
 };
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Handle, Runtime};
@@ -135,6 +135,16 @@ impl Environment for TestEnvironment {
     fn disk_full(&self) -> Option<StorageError> {
         None
     }
+
+    fn round_trip(&self, _: ServerId) -> Option<Duration> {
+        None
+    }
+
+    fn stored_witness(&self) -> Vec<u8> {
+        Vec::new()
+    }
+
+    fn store_witness(&self, _: &[u8]) {}
 
     fn timeout_factor(&self) -> f64 {
         1.0
@@ -470,7 +480,7 @@ pub fn insertion(table: TableId, id: i32) -> WriteOp {
         kind: WriteKind::Insert { documents: row(id).1.into_iter().collect(), conflict: Conflict::Error },
         durability: None,
         return_changes: ReturnChanges::No,
-        ignore_write_hook: false,
+        skip: Skip::Nothing,
         now_seconds: 0.0,
         rules: None,
         revision: None,

@@ -10,6 +10,7 @@
 //! * Nothing is balanced while a server is away, because it probably returns with its replicas.
 //! * Each balancing move makes the cluster more even, so they come to an end.
 
+mod attraction;
 mod cluster;
 mod healer;
 mod planner;
@@ -23,6 +24,7 @@ use std::time::Duration;
 use photondb_base::GroupId;
 use photondb_catalog::ServerId;
 
+pub use self::attraction::{Attraction, Distances, Traffic};
 pub use self::healer::{Healer, Round};
 pub use self::planner::{COPIES_MAX, COPIES_PER_SERVER_MAX, Obstacle, Reason, ReplicaMove};
 pub use self::schedule::{MoveOrder, MoveSchedule};

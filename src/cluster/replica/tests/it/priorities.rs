@@ -105,6 +105,21 @@ fn a_preferred_server_takes_over_after_ten_healthy_seconds_and_stays() {
 }
 
 #[test]
+fn a_preferred_leader_gives_way_for_as_long_as_another_server_attracts_the_work() {
+    let mut cluster = Cluster::new();
+    cluster.node(1).set_priority(Priority::Preferred);
+    cluster.node(3).set_priority(Priority::Attracting);
+    cluster.run(240);
+    assert_eq!(cluster.status(1).successor, Some(3));
+    cluster.node(1).resign();
+    cluster.run(240);
+    assert!(matches!(cluster.leader(), Some((3, _))) && cluster.status(3).successor.is_none());
+
+    cluster.node(3).set_priority(Priority::Voter);
+    assert_eq!(cluster.status(3).successor, Some(1));
+}
+
+#[test]
 fn a_preferred_leader_that_stops_chooses_another_preferred_server() {
     for other in [2, 3] {
         let mut cluster = Cluster::new();

@@ -83,10 +83,13 @@ fn the_only_replica_does_not_serve_an_old_snapshot_before_a_repair() {
     ask(&mut connect(site.server(1)), "r.table('t').wait()");
     run(site.server(1), "r.table('t').insert(r.range(300, 600).map(n => ({id: n})))");
 
-    restart(&mut site, 2, |_| {
-        fs::remove_dir_all(&directory).expect("removed");
-        fs::rename(&snapshot, &directory).expect("renamed");
-    });
+    // The witnesses restart, too.
+    for member in site.cluster.members.iter_mut().rev() {
+        member.server.take().expect("it runs").stop("TERM").expect("it stops");
+    }
+    fs::remove_dir_all(&directory).expect("removed");
+    fs::rename(&snapshot, &directory).expect("renamed");
+    site.cluster.members.iter_mut().for_each(|member| member.start().expect("it starts"));
     let halted = "r.db('rethinkdb').table('current_issues').filter({type: 'restored_replica'}).count()";
     let wait_for_issues = |count: u64| {
         eventually(|| {
