@@ -107,6 +107,12 @@ impl Database {
         &self.core.sources.process
     }
 
+    /// The components, for the checks of the command line.
+    #[doc(hidden)]
+    pub fn components(&self) -> Arc<photondb_server::database::OpenDatabase> {
+        self.core.components()
+    }
+
     /// What the system tables report on, such as the backups, for the command line.
     #[doc(hidden)]
     pub fn sources(&self) -> &Sources {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_base::IndexKind;
-use photondb_datum::{Datum, DatumRef, FieldLookup};
+use photondb_datum::{Datum, DatumRef, FieldLookup, Text};
 
 use crate::columns::{ColumnBatch, FieldPath};
 use crate::error::{ProgramError, RowError, TableError};
@@ -19,6 +19,16 @@ use crate::write::Verb;
 pub trait Evaluator: Send + Sync {
     /// Loads the function of an index.
     fn index_function(&self, stored: &[u8]) -> Result<Arc<dyn IndexFunction>, RowError>;
+
+    /// Whether the last release may have computed other values for the function of an index.
+    fn has_index_changed(&self, _stored: &[u8]) -> bool {
+        false
+    }
+
+    /// The same for the query of a view.
+    fn has_view_changed(&self, _query: &str) -> bool {
+        false
+    }
 
     /// Whether this server has indexes of a kind other than [`IndexKind::Ordered`], which tables
     /// implement themselves.
@@ -93,6 +103,17 @@ pub fn no_index_kind(kind: &IndexKind) -> RowError {
     })
 }
 
+/// Why the function of an index has no value for a document.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Omission {
+    /// A field is missing or null, as is usual in a sparse index.
+    Missing,
+    /// The function has raised an error with this message, perhaps to leave the document out.
+    Raised(String),
+    /// Any other error, with its message.
+    Failed(String),
+}
+
 /// The function of an index.
 pub trait IndexFunction: Send + Sync {
     /// The value of a document, from which the index's method makes entries. `None` if the function
@@ -102,8 +123,24 @@ pub trait IndexFunction: Send + Sync {
     /// build.
     fn value(&self, document: &Datum) -> Result<Option<Datum>, RowError>;
 
+    /// Why a document has no value, if a field of it has the wrong type. `None` for a missing or null field, and for an
+    /// error that the function raises to leave the document out.
+    fn type_error(&self, _document: &Datum) -> Option<RowError> {
+        None
+    }
+
+    /// Why [`value`](Self::value) has nothing for a document. `None` if it has a value, or knows no reasons.
+    fn omission(&self, _document: &Datum) -> Option<Omission> {
+        None
+    }
+
     /// The field whose value the function returns, if it does nothing else.
     fn field(&self) -> Option<&FieldLookup> {
+        None
+    }
+
+    /// The position of a field at the top of documents in the array that the function returns, if it is there unchanged.
+    fn position_of_field(&self, _field: &str) -> Option<usize> {
         None
     }
 
@@ -133,9 +170,31 @@ pub trait WriteFunction: Send + Sync {
         None
     }
 
+    /// Set if it is an update in the sense of SQL.
+    fn assignment(&self) -> Option<&dyn Assignment> {
+        None
+    }
+
+    /// Whether the rows that it deletes must be gone, even from a table that keeps deleted rows.
+    fn erases(&self) -> bool {
+        false
+    }
+
     /// The function in bytes, for [`Evaluator::write_function`]. See [`Program::encode`].
     fn encode(&self) -> Option<Vec<u8>> {
         None
+    }
+}
+
+/// An update in the sense of SQL, within a transaction. It fires triggers even if it changes nothing, and it may give its
+/// row another primary key. After a refusal, its statement must be undone.
+pub trait Assignment {
+    /// The columns that it sets. Empty for a whole document, which sets those that it changes.
+    fn columns(&self) -> &[Text];
+
+    /// Fields that a row loses with its old key, because the transaction has dropped their columns.
+    fn leftovers(&self) -> &[Text] {
+        &[]
     }
 }
 
@@ -155,6 +214,11 @@ pub trait ConflictFunction: Send + Sync {
 
     /// Whether a stored row is left alone, without a write hook or a new stamp.
     fn ignores_conflicts(&self) -> bool {
+        false
+    }
+
+    /// Whether it can return null, which deletes the stored row.
+    fn may_delete(&self) -> bool {
         false
     }
 
@@ -214,6 +278,12 @@ pub trait Program: Send + Sync {
     /// has found.
     fn reads_documents(&self) -> bool {
         true
+    }
+
+    /// Whether it has the same results for documents that lack all but some fields at their top. It asks `has` for each field
+    /// that it needs.
+    fn needs_only(&self, _has: &dyn Fn(&Text) -> bool) -> bool {
+        false
     }
 
     /// The fields that [`RowMachine::batch`] can use instead of documents. Only called for long scans.

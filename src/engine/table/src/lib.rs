@@ -83,7 +83,9 @@ mod change;
 mod change_log;
 pub mod cold;
 mod columns;
+mod constraints;
 mod declarations;
+mod deleted_rows;
 mod error;
 mod exact_sum;
 mod forwarded;
@@ -116,32 +118,35 @@ pub use change::{
 };
 pub use change_log::{ChangeLogLayout, ChangePosition, LoggedChange, LoggedVersion, Retention};
 pub use columns::{ColumnBatch, ColumnOptions, ColumnStatistics, FieldPath};
+pub use constraints::{CHECK_OF_SQL, Constraints, CopiedRows};
+pub use declarations::written_digits::{with_written_digits, written_digits};
 pub use declarations::{
     AccessLevel, Check, Column, ColumnDefault, ColumnType, Decimal, DeclarationError, DeclarationLayout,
     Declarations, DeclaringTable, Deferral, ForeignKey, KeyIndex, ReferencedTable, ReferentialAction,
     Referrer, STREAM_MEMORY_MB_MAX, ScalarType, TableName, TableType, UPDATED_COLUMN, USER_COLUMN, UniqueKey,
     updated_seconds,
 };
+pub use deleted_rows::{DeletedRows, Deleter, RowOwners};
 pub use error::{ProgramError, RemoteError, RemoteErrorKind, RowError, TableError, storage_reason};
 pub use exact_sum::ExactSum;
 pub use forwarded::{Forwarded, ForwardedWrite, PendingWrite, collect_forwarded};
 pub use function::{
-    CheckFunction, ConflictFunction, DefaultFunction, Evaluator, Flow, IndexFunction, Program, Row,
-    RowMachine, RowOrder, WriteCondition, WriteFunction, WriteHook, WriteHookContext, no_index_kind,
+    Assignment, CheckFunction, ConflictFunction, DefaultFunction, Evaluator, Flow, IndexFunction, Omission, Program,
+    Row, RowMachine, RowOrder, WriteCondition, WriteFunction, WriteHook, WriteHookContext, no_index_kind,
 };
 pub use index_method::{
     DocumentFilter, DocumentValues, IndexDefinition, IndexEntries, IndexEntry, IndexMatch, IndexMethod,
     IndexReader, IndexValue, StoredEntry,
 };
 pub use layout::{ExpiryLayout, IndexLayout, TableLayout, TableLayouts};
-pub use local::{Attempted, Precedence, Turn, repeat_after_conflicts};
+pub use local::{Attempted, CommitLocks, Precedence, Turn, repeat_after_conflicts};
 pub use local::{ChangeLog, ChangeLogExtent, ChangeLogSnapshot, LoggedChanges};
 pub use local::{Classifier, FieldCensus, FieldKinds, VALUE_KINDS};
 pub use local::{CommitHook, Deferrals, NestedStatement, RebaseError, RowLock, RowModes};
 pub use local::{
     DrawnIdentity, IndexChange, IndexUpkeep, LocalShards, LocalShardsOptions, Savepoint, StatementWrites,
     TableProblem, TableReport, Transaction, answer_scan, check_replacement, check_table, delete_sequences,
-    duplicate_key, observe_identities, primary_key_of,
+    duplicate_key, observe_identities, primary_key_of, take_drawn_identities,
 };
 pub use merge::{MergeRules, Versions};
 pub use outbox::{LocalWrite, Outbox, Overwrite, PrepareOverwrite};
@@ -159,10 +164,10 @@ pub use rollup::{RollupError, RollupRule};
 pub use rollup_setup::RollupSetup;
 pub use shard_map::{SHARD_MAPS, Shard, ShardMap};
 pub use shards::{
-    ComputedFields, IndexObserver, IndexProgress, KeyVisitor, RollupTargets, Shards, TableSizes,
+    ComputedFields, IndexFailures, IndexObserver, IndexProgress, KeyVisitor, RollupTargets, Shards, TableSizes,
     TableStatistics, Tables, WritePause,
 };
-pub use triggers::{Checked, Fired, RowChange, Triggers};
+pub use triggers::{Checked, Proposal, RowChange, Triggers};
 pub use types::{SurveyOp, Types};
 pub use view::{
     Aggregate, Contribution, GroupValue, ViewError, ViewInput, ViewLayout, ViewProgram, ViewTables,
@@ -170,5 +175,7 @@ pub use view::{
 };
 pub use violation::{BrokenReference, DuplicateKey, FailedCheck, RefusedRow, Violation};
 pub use visible_documents::{VISIBLE_DOCUMENTS_MAX, Visibility, VisibleDocuments};
-pub use write::{ChangePair, Conflict, OwnChecks, ReturnChanges, Verb, WriteKind, WriteOp, WriteSummary};
+pub use write::{
+    ChangePair, Conflict, OwnChecks, ReturnChanges, Skip, Verb, WriteKind, WriteOp, WriteSummary,
+};
 pub use write_rules::{Quota, WriteRules};

@@ -6,6 +6,7 @@
 use photondb_base::TableId;
 use photondb_datum::{Datum, Text};
 
+use crate::constraints::Constraints;
 use crate::error::TableError;
 use crate::violation::RefusedRow;
 use crate::write::Verb;
@@ -39,7 +40,8 @@ impl RowChange<'_> {
 
 /// The triggers of one statement, for all tables that it reaches. After a refusal, the statement must be undone.
 pub trait Triggers: Send + Sync {
-    /// Runs the triggers before a statement, unless they have run. The first row does so, too.
+    /// Begins a statement or the action of a foreign key, and runs the triggers before it unless they have run. The first row
+    /// does so, too.
     fn begin(&self, table: TableId, verb: Verb, assigned: Option<&[Text]>) -> Checked<()>;
 
     /// Runs the triggers before a change. Returns the row to store, or `None` to leave the stored one alone.
@@ -53,15 +55,22 @@ pub trait Triggers: Send + Sync {
 
     /// Runs the triggers that have waited.
     fn finish(&self) -> Checked<()>;
+
+    /// Whether a trigger may give a new row another primary key. Writers other than SQL rely on the one that they have given.
+    fn may_change_keys(&self) -> bool;
+
+    /// The constraints of the same tables.
+    fn constraints(&self) -> &dyn Constraints;
 }
 
-/// Who passes the rows of a write to its triggers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fired {
-    /// The table does, one by one.
-    ByTable,
-    /// The writer does, because triggers may change keys, and a change of a key takes two writes.
-    ByWriter,
+/// A row that may be inserted, unless it turns out to conflict with another one. The triggers before its insert have run.
+pub struct Proposal {
+    /// What to insert. The next insert of this row in the statement does not run those triggers again.
+    pub row: Datum,
+    /// The same with its generated columns. It has not passed the write hook, which still sees any update made from it.
+    pub excluded: Datum,
+    /// What the insert would store, and so has the keys that can conflict.
+    pub stored: Datum,
 }
 
 impl RefusedRow {
@@ -77,7 +86,7 @@ impl RefusedRow {
 /// The error for a write that cannot run the triggers of its table.
 pub(crate) fn not_fired() -> TableError {
     TableError::unavailable(
-        "The table has triggers or generated columns, which this write cannot run. They need a server that was built \
-         with `--features sql`, and a write through SQL, ReQL, HTTP, GraphQL or a replica.",
+        "The table has triggers or generated columns, or constraints of SQL, which this write cannot run. They need a \
+         server that was built with `--features sql`, and a write through SQL, ReQL, HTTP, GraphQL or a replica.",
     )
 }

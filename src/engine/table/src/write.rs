@@ -6,6 +6,7 @@ use photondb_base::TableId;
 use photondb_datum::Datum;
 use photondb_storage::{Acknowledgement, Durability};
 
+use crate::constraints::Constraints;
 use crate::error::RowError;
 use crate::function::{ConflictFunction, WriteFunction};
 use crate::violation::{RefusedRow, Violation};
@@ -22,8 +23,8 @@ pub struct WriteOp {
     pub durability: Option<Durability>,
     /// Whether to return old and new rows.
     pub return_changes: ReturnChanges,
-    /// Whether to bypass the write hook.
-    pub ignore_write_hook: bool,
+    /// The code of users that it bypasses.
+    pub skip: Skip,
     /// The time of the query for the write hook, in seconds since 1970.
     pub now_seconds: f64,
     /// What the writer may see and change. `None` for everything.
@@ -35,10 +36,42 @@ pub struct WriteOp {
     pub own_checks: Option<Arc<dyn OwnChecks>>,
 }
 
+/// The code of users that a write bypasses. Nothing bypasses a constraint.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Skip {
+    /// An ordinary write.
+    Nothing,
+    /// The write hook.
+    Hook,
+    /// The triggers.
+    Triggers,
+    /// Both, as with ReQL's option `ignore_write_hook`.
+    HookAndTriggers,
+}
+
+impl Skip {
+    /// Whether it includes the write hook.
+    #[inline]
+    pub fn hook(self) -> bool {
+        matches!(self, Self::Hook | Self::HookAndTriggers)
+    }
+
+    /// Whether it includes the triggers.
+    #[inline]
+    pub fn triggers(self) -> bool {
+        matches!(self, Self::Triggers | Self::HookAndTriggers)
+    }
+}
+
 /// Checks that a writer can judge better than the table, whose functions only know UTC and the present.
 pub trait OwnChecks: std::fmt::Debug + Send + Sync {
     /// Whether a row in its stored form passes a check. `None` leaves that check to the table.
     fn passes(&self, check: &str, row: &Datum) -> Option<Result<bool, RowError>>;
+
+    /// Evaluates the constraints of SQL for a write outside of a statement, to a table that no other session sees.
+    fn constraints(&self) -> Option<&dyn Constraints> {
+        None
+    }
 }
 
 /// The kind of a write.
@@ -110,7 +143,7 @@ pub struct WriteSummary {
     pub unchanged: u64,
     /// Number of deleted rows.
     pub deleted: u64,
-    /// Number of rows that did not exist and were not created.
+    /// Number of rows that did not exist and were not created, and of those that a trigger has skipped.
     pub skipped: u64,
     /// Number of refused rows.
     pub errors: u64,
@@ -126,6 +159,8 @@ pub struct WriteSummary {
     pub acknowledgement: Acknowledgement,
     /// The primary keys that defaults of columns have provided, in the order of their documents.
     pub generated_keys: Vec<Datum>,
+    /// The primary keys of the rows that a trigger has skipped. Their changes are null on both sides, as those of missing rows.
+    pub skipped_keys: Vec<Datum>,
 }
 
 impl WriteSummary {
@@ -159,12 +194,20 @@ impl WriteSummary {
         if !other.generated_keys.is_empty() {
             self.generated_keys.extend(other.generated_keys);
         }
-        for warning in other.warnings {
+        if !other.skipped_keys.is_empty() {
+            self.skipped_keys.extend(other.skipped_keys);
+        }
+        self.warn(other.warnings);
+        self.acknowledgement = self.acknowledgement.and(other.acknowledgement);
+    }
+
+    /// Adds the warnings that it lacks.
+    pub fn warn(&mut self, warnings: impl IntoIterator<Item = String>) {
+        for warning in warnings {
             if !self.warnings.contains(&warning) {
                 self.warnings.push(warning);
             }
         }
-        self.acknowledgement = self.acknowledgement.and(other.acknowledgement);
     }
 }
 

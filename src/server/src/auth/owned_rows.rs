@@ -1,17 +1,19 @@
-//! Deletes the rows that `owner` rules assign to a uid. Foreign keys hold after every step.
+//! Deletes the rows that `owner` rules assign to a uid. Foreign keys hold after every step, and triggers fire.
 
 use std::collections::HashSet;
 use std::ops::Bound;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
-use photondb_catalog::{Catalog, FieldKind, RuleField, State, Table};
+use photondb_base::Cancel;
+use photondb_catalog::{Catalog, FieldKind, Principal, RuleField, State, Table};
 use photondb_datum::key::encode_primary_in;
 use photondb_datum::{Datum, Text};
+use photondb_exec::{AccessError, StatementTables};
 use photondb_reql::ReqlError;
 use photondb_table::limits::CASCADE_BYTES_MAX;
 use photondb_table::{
-    Acknowledgement, Budget, DatumRange, Direction, Precedence, ReadOp, ReturnChanges, RowError, Shards,
-    Source, TableError, Transaction, Verb, WriteFunction, WriteKind, WriteOp,
+    Acknowledgement, Budget, DatumRange, Deleter, Direction, ReadOp, ReturnChanges, RowError, Shards, Skip,
+    Source, TableError, Transaction, Verb, WriteFunction, WriteKind, WriteOp, WriteSummary,
 };
 
 use super::now_ms;
@@ -38,7 +40,14 @@ pub(super) fn erase_owned(
             cleared_columns: None,
         })
     });
-    let owned: Vec<_> = owned.collect();
+
+    // A trigger may delete further rows, which are kept. So the deleted rows go last.
+    let (kept, owned): (Vec<_>, Vec<_>) = owned.partition(|rows| rows.table.holds_deleted_rows());
+    let outcome = delete_all(sources, owned);
+    outcome.and(delete_in_rounds(sources, kept))
+}
+
+fn delete_all(sources: &Sources, owned: Vec<OwnedRows>) -> Result<()> {
     let keys = owned.iter().flat_map(|rows| &rows.table.declarations().foreign_keys);
     let targets: HashSet<_> = keys.map(|key| key.table).collect();
     let (referenced, others): (Vec<_>, _) =
@@ -81,27 +90,47 @@ pub(super) fn owner_field<'a>(state: &'a State, table: &'a Table) -> Option<&'a 
 /// Deletes all rows in one statement, so they may refer to each other in chains and cycles.
 fn delete_together(sources: &Sources, tables: &[OwnedRows]) -> Result<()> {
     let Some(first) = tables.first() else { return Ok(()) };
-    let attempt = |transaction: &Transaction| -> Result<Acknowledgement> {
-        let mut statement = transaction.begin_statement(first.table.id, now_seconds());
-        statement.skip_triggers();
+    in_statement(sources, first, |transaction| {
         for rows in tables {
-            rows.for_each_write(sources, |op| {
+            rows.for_each_batch(sources, |keys| {
                 if transaction.memory_bytes() > CASCADE_BYTES_MAX {
                     return Err(failed("The rows are too large for one transaction."));
                 }
-                transaction.write(op).map_err(failed)?.first_error.map_or(Ok(()), |error| Err(failed(error)))
+                rows.check_changed(&transaction.write(rows.operation(keys)).map_err(failed)?)
             })?;
         }
-        statement.finish(false).map_err(failed)?.map_err(|error| failed(error.message))?;
-        transaction.commit().map_err(failed)
-    };
+        Ok(())
+    })
+}
 
-    let transaction = Arc::clone(&sources.shards).begin().ok_or_else(|| failed(TableError::ReadOnly))?;
-    let committed = Arc::new(transaction)
-        .repeat(Precedence::AfterConflicts, |transaction, _| transaction.attempted(attempt(transaction)));
+/// Commits some writes with their foreign keys and triggers, or none of them.
+fn in_statement<T>(
+    sources: &Sources,
+    first: &OwnedRows,
+    write: impl Fn(&Transaction) -> Result<T>,
+) -> Result<T> {
+    let executor =
+        sources.executor.get().and_then(Weak::upgrade).ok_or_else(|| failed(TableError::Cancelled))?;
+    let auth = Datum::object([("uid", Datum::String(first.uid.clone()))]);
+    let principal = Principal::embedded_admin().with_auth(auth);
+    let caller = executor.statement_caller(principal, Cancel::following_current(), None);
+
+    let statement = |tables: StatementTables| -> Result<T> {
+        let writes = tables.begin_erasure(first.table.id, &first.uid).map_err(|error| match error {
+            AccessError::Query(error) => error,
+            AccessError::Refused(row) => failed(row),
+        })?;
+        let written = write(tables.fork().ok_or_else(|| failed(TableError::ReadOnly))?)?;
+        writes.finish(false, Deleter::Erasure).map_err(failed)?.map_err(failed)?;
+        Ok(written)
+    };
+    let (written, acknowledgement) = caller.begin()?.repeat(&caller, true, |attempt, _| -> Result<_> {
+        let written = attempt.run(&caller, None, statement)??;
+        Ok((written, attempt.commit(&caller)?))
+    })??;
 
     // Other writers need not wait for the log.
-    wait(sources, committed.map_err(failed)??)
+    wait(sources, acknowledgement).map(|()| written)
 }
 
 /// Deletes rows in batches. A foreign key may keep some until others are gone, so the tables that fail are retried as long as
@@ -160,21 +189,68 @@ impl OwnedRows {
     /// Changes all rows that can be changed, and counts the deleted ones.
     fn change(&self, sources: &Sources, deleted: &mut u64) -> Result<()> {
         let mut refusal = None;
-        self.for_each_write(sources, |op| {
-            let summary = sources.shards.write(op).map_err(failed)?;
-            *deleted += summary.deleted;
-            refusal = refusal.take().or(summary.first_error);
-            wait(sources, summary.acknowledgement)
+        let runs_sql = self.catalog.state().may_fire_triggers(&self.table);
+        self.for_each_batch(sources, |keys| {
+            let outcome = if runs_sql {
+                self.change_with_triggers(sources, &keys, deleted)
+            } else {
+                let summary = sources.shards.write(self.operation(keys)).map_err(failed)?;
+                *deleted += summary.deleted;
+                wait(sources, summary.acknowledgement)?;
+                self.check_changed(&summary)
+            };
+            refusal = refusal.take().or(outcome.err());
+            Ok(())
         })?;
-        refusal.map_or(Ok(()), |error| Err(failed(error)))
+        refusal.map_or(Ok(()), Err)
     }
 
-    /// Passes a write for each batch of rows to `run`. Rows usually refer to earlier ones, so the last come first.
-    fn for_each_write(&self, sources: &Sources, mut run: impl FnMut(WriteOp) -> Result<()>) -> Result<()> {
+    /// A refused row must leave nothing of its triggers behind. So each half is tried alone, until that row is alone.
+    fn change_with_triggers(&self, sources: &Sources, keys: &[Datum], deleted: &mut u64) -> Result<()> {
+        TableError::check_cancelled().map_err(failed)?;
+        let written = in_statement(sources, self, |transaction| {
+            let summary = transaction.write(self.operation(keys.to_vec())).map_err(failed)?;
+            self.check_changed(&summary).map(|()| summary.deleted)
+        });
+        match written {
+            Err(_) if keys.len() > 1 => {
+                let (first, second) = keys.split_at(keys.len() / 2);
+                let outcome = self.change_with_triggers(sources, first, deleted);
+                outcome.and(self.change_with_triggers(sources, second, deleted))
+            }
+            written => written.map(|count| *deleted += count),
+        }
+    }
+
+    /// Fails if a write has left one of the rows as it was.
+    fn check_changed(&self, summary: &WriteSummary) -> Result<()> {
+        match &summary.first_error {
+            Some(error) => Err(failed(error)),
+            None if summary.skipped_keys.is_empty() => Ok(()),
+            None => Err(failed(format!("A trigger of table `{}` has kept a row.", self.table.name))),
+        }
+    }
+
+    fn operation(&self, keys: Vec<Datum>) -> WriteOp {
+        let verb = if self.cleared_columns.is_some() { Verb::Update } else { Verb::Delete };
+        WriteOp {
+            table: self.table.id,
+            kind: WriteKind::Replace { keys, function: Arc::new(self.clone()), verb },
+            durability: None,
+            return_changes: ReturnChanges::No,
+            skip: Skip::Hook,
+            now_seconds: now_seconds(),
+            rules: None,
+            revision: None,
+            own_checks: None,
+        }
+    }
+
+    /// Passes the keys of each batch of rows to `run`. Rows usually refer to earlier ones, so the last come first.
+    fn for_each_batch(&self, sources: &Sources, mut run: impl FnMut(Vec<Datum>) -> Result<()>) -> Result<()> {
         let Some(source) = rows_of(&self.table, &self.owner, &self.uid)? else { return Ok(()) };
         let read = ReadOp { direction: Direction::Backward, ..ReadOp::new(self.table.id, source) };
         let mut stream = sources.shards.read(read).map_err(failed)?;
-        let verb = if self.cleared_columns.is_some() { Verb::Update } else { Verb::Delete };
         let mut has_more = true;
         while has_more {
             TableError::check_cancelled().map_err(failed)?;
@@ -184,18 +260,7 @@ impl OwnedRows {
             if rows.is_empty() {
                 continue;
             }
-            let keys = rows.iter().filter_map(|row| row.get(&self.table.primary_key)).collect();
-            run(WriteOp {
-                table: self.table.id,
-                kind: WriteKind::Replace { keys, function: Arc::new(self.clone()), verb },
-                durability: None,
-                return_changes: ReturnChanges::No,
-                ignore_write_hook: true,
-                now_seconds: now_seconds(),
-                rules: None,
-                revision: None,
-                own_checks: None,
-            })?;
+            run(rows.iter().filter_map(|row| row.get(&self.table.primary_key)).collect())?;
         }
         Ok(())
     }
@@ -206,6 +271,10 @@ impl OwnedRows {
 }
 
 impl WriteFunction for OwnedRows {
+    fn erases(&self) -> bool {
+        true
+    }
+
     fn new_row(&self, old: &Datum) -> std::result::Result<Datum, RowError> {
         if self.catalog.state().user(&self.uid).is_some_and(|user| user.deleted_at_ms != self.deleted_at_ms) {
             return Err(RowError::new(format!("User `{}` has changed during the erasure.", self.uid)));

@@ -12,12 +12,12 @@ use photondb_sql_plan::{
 };
 use photondb_sql_value::budget::unlimited;
 use photondb_sql_value::{FixedEnvironment, Kind, Type, stored, to_text};
-use photondb_table::{self as declared, Column, ColumnDefault};
+use photondb_table::{self as declared, CHECK_OF_SQL, Column, ColumnDefault};
 
 use crate::described_indexes::describe_indexes;
 use crate::hidden_columns::{self, visible_declarations};
 use crate::index_formulas::add_formulas;
-use crate::notes::{CHECK_OF_SQL, Notes, REFUSING_DEFAULT, default_as_reql};
+use crate::notes::{Notes, REFUSING_DEFAULT, default_as_reql};
 use crate::routines::{described_functions, described_triggers};
 use crate::sequence::Sequence;
 use crate::types::column_type;
@@ -103,10 +103,13 @@ pub(crate) fn describe_with_columns(
     }
     if notes.view.is_some() || table.view.is_some() {
         described.kind = TableKind::MaterializedView;
+        described.is_live = table.view.is_some();
+        described.is_unpopulated = notes.view.as_ref().is_some_and(|view| view.is_unpopulated);
         described.definition = notes.view.as_ref().map(|view| view.query.clone());
     }
     described.triggers = described_triggers(state, table, notes);
-    described.runs_on_writes = table.declarations().has_triggers() && !table.sync.is_replica;
+    unlimited(|| crate::calls::convert_conditions(state, &mut described));
+    described.runs_on_writes = table.declarations().runs_sql() && !table.sync.is_replica;
     described.may_fire_triggers = state.may_fire_triggers(table);
     described.indexes = describe_indexes(table, notes, &described.columns);
     add_formulas(&mut described, table, notes);

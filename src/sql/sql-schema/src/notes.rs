@@ -17,9 +17,6 @@ use crate::versions::VersionNote;
 /// The beginning of the function that stands for a default which only SQL can compute.
 pub(crate) const REFUSING_DEFAULT: &str = "() => r.error";
 
-/// The function that stands for a check which only SQL can evaluate.
-pub(crate) const CHECK_OF_SQL: &str = "(_, row) => true";
-
 /// The notes of a table.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -186,6 +183,8 @@ pub(crate) enum IndexMethod {
     Text(Option<String>),
     /// With its metric.
     Vector(String),
+    /// It lists the lexemes of the parts that are a `tsvector`.
+    Lexemes,
     /// It has no entries.
     Empty,
 }
@@ -199,6 +198,9 @@ pub(crate) struct ViewNote {
     /// Whether a materialized one calls stored functions that may read tables. The catalog needs it for permissions.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub calls_functions: bool,
+    /// Whether a materialized one was created `WITH NO DATA`, and not refreshed since.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unpopulated: bool,
 }
 
 impl TypeNote {
@@ -244,7 +246,7 @@ impl Notes {
         self.runs_on_writes = self.triggers.iter().any(|trigger| trigger.state != TriggerState::Disabled)
             || self.columns.values().any(|column| column.generated.is_some())
             || self.indexes.values().any(|index| index.field_prefix.is_some())
-            || self.checks.values().any(|check| check.reql == CHECK_OF_SQL);
+            || self.checks.values().any(|check| check.reql == photondb_table::CHECK_OF_SQL);
         let text = serde_json::to_vec(self).map_err(|error| Error::internal(error.to_string()))?;
         let notes = json::parse(&text, json::ParseLimits::default());
         Ok(Some(notes.map_err(|error| Error::invalid_parameter(error.to_string()))?)

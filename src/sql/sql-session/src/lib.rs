@@ -31,6 +31,7 @@ use std::sync::Arc;
 
 use photondb_server::ProcessState;
 
+pub use host::verify_constraints;
 pub use limits::ConversionLimits;
 pub use photondb_sql_value::budget::set_allocation_counter;
 pub use reply::{CopyIn, Notice, Notification, Prepared, Reply, Tag};

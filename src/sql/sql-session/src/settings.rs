@@ -152,6 +152,14 @@ impl Settings {
         Self { parsed: Arc::new(ParsedSettings::new(&values)), defaults: Arc::clone(&values), values }
     }
 
+    /// The settings for the triggers that the erasure of a user's rows fires.
+    pub(crate) fn erasing(mut self, uid: &str) -> Self {
+        let mut values = Values::clone(&self.values);
+        values.insert("photondb.erased_user".to_owned(), uid.to_owned());
+        self.replace(values);
+        self
+    }
+
     /// Sets a value as `set_config` does, or resets it. After an error, nothing has changed.
     pub fn set(&mut self, name: &str, value: Option<&str>) -> Result<()> {
         if value.is_some_and(|value| value.len() > SETTINGS_BYTES_MAX) {

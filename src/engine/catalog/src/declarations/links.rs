@@ -66,7 +66,7 @@ impl State {
         self.format_version >= crate::codec::FORMAT_VERSION_ROUTINES
     }
 
-    /// Whether a write to a table can fire triggers: its own, or those of a table that the actions of foreign keys reach.
+    /// Whether a write to a table can need SQL for triggers or constraints: its own, or those of a table that the actions of foreign keys reach.
     pub fn may_fire_triggers(&self, table: &Table) -> bool {
         if !self.may_have_triggers() || table.sync.is_replica {
             return false;
@@ -79,7 +79,7 @@ impl State {
             let Some(declared) = self.table_by_id(*id).and_then(|table| table.declared.as_ref()) else {
                 continue;
             };
-            if declared.has_triggers() {
+            if declared.runs_sql() {
                 return true;
             }
             for referrer in &declared.referrers {

@@ -217,7 +217,7 @@ fn require_format(edit: &mut Edit, declarations: &Declarations) {
     if declarations.foreign_keys.iter().any(|key| key.deferral.is_some()) {
         edit.state.require_format(FORMAT_VERSION_DEFERRALS);
     }
-    if declarations.has_triggers()
+    if declarations.runs_sql()
         || ["functions", "triggers"].iter().any(|name| declarations.sql_note(name).is_some())
     {
         edit.state.require_format(FORMAT_VERSION_ROUTINES);
@@ -230,6 +230,7 @@ pub(crate) fn set_initial(edit: &mut Edit, table: &mut Table, definition: Defini
     if definition.declarations.is_empty() {
         return Ok(());
     }
+    crate::text_search::admit_columns(edit, &definition.declarations)?;
     require_format(edit, &definition.declarations);
     add_indexes(edit, table, definition.indexes, true)?;
     table.change_declared(|layout| layout.current = definition.declarations);
@@ -238,6 +239,7 @@ pub(crate) fn set_initial(edit: &mut Edit, table: &mut Table, definition: Defini
 
 /// Makes a proposal. It takes over the indexes of an earlier one, which can then no longer be confirmed.
 pub(crate) fn propose(edit: &mut Edit, id: TableId, definition: Definition) -> Result<()> {
+    crate::text_search::admit_columns(edit, &definition.declarations)?;
     require_format(edit, &definition.declarations);
     let mut table = Table::clone(edit.state.table_by_id(id).ok_or(CatalogError::TableGone)?);
     let mut indexes = table.proposal.take().map(|earlier| earlier.indexes).unwrap_or_default();
@@ -326,6 +328,7 @@ fn add_indexes(
             }
             return Err(CatalogError::IndexOfKey(name.to_string()));
         }
+        crate::text_search::admit_index(edit, &kind)?;
         // Numbers of trees are never used again, and are no random ids.
         let tree = edit.new_tree_beside(table.tree);
         let index =

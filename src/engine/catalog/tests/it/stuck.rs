@@ -8,7 +8,7 @@ use photondb_base::progress::{STUCK_AFTER, Subject, Tracker, WorkKind};
 use photondb_base::{Cancel, ManualClock};
 use photondb_catalog::{CatalogError, Principal, State, StateObserver};
 use photondb_datum::Datum;
-use photondb_table::{Conflict, ReadOp, ReturnChanges, Shards, TableError, Tables, WriteKind, WriteOp};
+use photondb_table::{Conflict, ReadOp, ReturnChanges, Shards, Skip, TableError, Tables, WriteKind, WriteOp};
 
 use crate::support::{Server, new_server};
 
@@ -43,7 +43,7 @@ fn a_write_to_a_paused_table_is_reported_and_can_be_cancelled() {
         kind: WriteKind::Insert { documents, conflict: Conflict::Error },
         durability: None,
         return_changes: ReturnChanges::No,
-        ignore_write_hook: false,
+        skip: Skip::Nothing,
         now_seconds: 0.0,
         rules: None,
         revision: None,

@@ -114,6 +114,14 @@ impl RealDisk {
         Ok(Arc::new(ScratchDisk::new(Arc::new(Self::locked(directory, keys, lock, true)?))))
     }
 
+    /// Opens a directory that must not change. All changes stay in memory.
+    pub fn open_unchanged(
+        directory: impl AsRef<Path>,
+        keys: Option<&KeyRing>,
+    ) -> Result<Arc<dyn Disk>, StorageError> {
+        Ok(Arc::new(ScratchDisk::new(Self::open_to_check(directory, keys)?)))
+    }
+
     pub(crate) fn locked(
         directory: &Path,
         keys: Option<&KeyRing>,

@@ -104,7 +104,7 @@ impl Source {
     }
 }
 
-/// A write with rules or a revision has no byte form.
+/// A write has no byte form if it has rules or a revision, or skips only one of the hook and the triggers.
 impl ByteForm for WriteOp {
     fn write(&self, out: &mut ByteWriter) -> Option<()> {
         let Self {
@@ -112,7 +112,7 @@ impl ByteForm for WriteOp {
             kind,
             durability,
             return_changes,
-            ignore_write_hook,
+            skip: skip @ (crate::Skip::Nothing | crate::Skip::HookAndTriggers),
             now_seconds,
             rules: None,
             revision: None,
@@ -125,7 +125,7 @@ impl ByteForm for WriteOp {
         kind.write(out)?;
         durability.write(out)?;
         return_changes.write(out)?;
-        ignore_write_hook.write(out)?;
+        skip.hook().write(out)?;
         now_seconds.write(out)
     }
 
@@ -135,7 +135,11 @@ impl ByteForm for WriteOp {
             kind: ByteForm::read(input)?,
             durability: ByteForm::read(input)?,
             return_changes: ByteForm::read(input)?,
-            ignore_write_hook: ByteForm::read(input)?,
+            skip: if <bool as ByteForm>::read(input)? {
+                crate::Skip::HookAndTriggers
+            } else {
+                crate::Skip::Nothing
+            },
             now_seconds: ByteForm::read(input)?,
             rules: None,
             revision: None,

@@ -45,15 +45,15 @@ impl DeclarationLayout {
         self.in_force().flat_map(|declarations| &declarations.foreign_keys)
     }
 
-    /// Whether its writes must fire triggers.
-    pub fn has_triggers(&self) -> bool {
-        self.in_force().any(Declarations::has_triggers)
+    /// Whether its writes need SQL, for triggers or for constraints.
+    pub fn runs_sql(&self) -> bool {
+        self.in_force().any(Declarations::runs_sql)
     }
 
     /// Whether it can refuse or change a write.
     pub fn concerns_writes(&self) -> bool {
         !self.referrers.is_empty()
-            || self.has_triggers()
+            || self.runs_sql()
             || self
                 .in_force()
                 .any(|known| known.table_type.is_some() || !known.beyond(&Declarations::NONE).is_empty())

@@ -8,6 +8,7 @@ mod layout;
 mod parse;
 mod table_type;
 mod value;
+pub(crate) mod written_digits;
 
 use photondb_base::TableId;
 use photondb_datum::{Datum, Text};
@@ -37,7 +38,7 @@ pub struct Declarations {
     pub unique_keys: Vec<UniqueKey>,
     /// Columns whose values are a key of some document.
     pub foreign_keys: Vec<ForeignKey>,
-    /// What only SQL needs to know about the table, such as comments. Only [one flag](Self::has_triggers) concerns writes.
+    /// What only SQL needs to know about the table, such as comments. Writes only look [whether they need SQL](Self::runs_sql).
     pub sql: Option<Datum>,
     /// Its type, if the server maintains some of its columns.
     pub table_type: Option<TableType>,
@@ -229,11 +230,6 @@ impl Declarations {
     /// A field of the setting `sql`.
     pub fn sql_note(&self, name: &str) -> Option<Datum> {
         self.sql.as_ref()?.get(name)
-    }
-
-    /// Whether SQL has to see each change of a row: for triggers, generated columns, or checks that only it can evaluate.
-    pub fn has_triggers(&self) -> bool {
-        self.sql_note("runs_on_writes").is_some_and(|flag| flag.as_bool() == Some(true))
     }
 
     /// Whether a default depends on who writes.

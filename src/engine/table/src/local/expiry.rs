@@ -23,7 +23,7 @@ use crate::error::{RowError, TableError};
 use crate::function::{IndexFunction, WriteFunction};
 use crate::index_method::{IndexEntry, IndexMethod, IndexValue};
 use crate::limits::{EXPIRY_BATCH_ROWS_MAX, EXPIRY_SWEEP_MS};
-use crate::write::{ReturnChanges, Verb, WriteKind, WriteOp};
+use crate::write::{ReturnChanges, Skip, Verb, WriteKind, WriteOp};
 
 /// Later than any expiry time.
 pub(crate) const NEVER_DUE: u64 = u64::MAX;
@@ -77,8 +77,19 @@ impl IndexFunction for ExpiryRule {
 
 impl IndexMethod for ExpiryRule {
     fn entries(&self, time: Datum, out: &mut Vec<IndexValue>) -> Result<(), RowError> {
-        let entry = |due: u64| IndexEntry::new(Bytes::copy_from_slice(&due.to_be_bytes()), Bytes::new());
-        out.extend(self.due(&time).map(entry).map(IndexValue::Raw));
+        if time.is_null() {
+            return Ok(());
+        }
+        out.push(match self.due(&time) {
+            Some(due) => {
+                IndexValue::Raw(IndexEntry::new(Bytes::copy_from_slice(&due.to_be_bytes()), Bytes::new()))
+            }
+            None => IndexValue::Unfit(RowError::new(format!(
+                "The table's `ttl` needs a time or null in the field `{}`, but found {}.",
+                self.field,
+                time.type_name()
+            ))),
+        });
         Ok(())
     }
 }
@@ -232,7 +243,7 @@ impl Expirer {
             },
             durability: Some(Durability::Soft),
             return_changes: ReturnChanges::No,
-            ignore_write_hook: true,
+            skip: Skip::HookAndTriggers,
             now_seconds: 0.0,
             rules: None,
             revision: None,

@@ -13,10 +13,12 @@ mod documents;
 mod effect;
 mod entry;
 mod expiry;
+mod failures;
 mod follow;
 mod freeze;
 mod gate;
 mod in_flight;
+mod index_fields;
 mod index_walk;
 mod invariants;
 mod key_locks;
@@ -71,7 +73,7 @@ pub use self::census::{Classifier, FieldCensus, FieldKinds, VALUE_KINDS};
 pub use self::change_log::{ChangeLog, ChangeLogExtent, ChangeLogSnapshot, LoggedChanges};
 pub use self::check::{TableProblem, TableReport, check_table};
 pub use self::cold::{MovableTable, Moved, Mover, Target};
-pub use self::declared::{DrawnIdentity, delete_sequences, observe_identities};
+pub use self::declared::{DrawnIdentity, delete_sequences, observe_identities, take_drawn_identities};
 pub(crate) use self::documents::{Documents, first};
 pub(crate) use self::entry::{FoundEntry, payload_of};
 use self::expiry::Expirer;
@@ -85,7 +87,7 @@ use self::served::Served;
 use self::snapshots::{of_read_snapshot, to_read_snapshot};
 use self::stream::{LocalStream, StreamContext};
 use self::table::OpenTable;
-pub use self::transaction::{Attempted, Precedence, Turn, repeat_after_conflicts};
+pub use self::transaction::{Attempted, CommitLocks, Precedence, Turn, repeat_after_conflicts};
 pub use self::transaction::{
     CommitHook, Deferrals, NestedStatement, RebaseError, RowLock, RowModes, Savepoint, StatementWrites,
     Transaction,
@@ -100,7 +102,7 @@ use crate::index_method::IndexMethod;
 use crate::index_method::IndexReader;
 use crate::limits::CURSOR_SNAPSHOT_MS_MAX;
 use crate::read::{KeysOp, NarrowOp, Narrowed, ReadMode, ReadOp, ReadSnapshot, ShardStream, Source};
-use crate::shards::{IndexProgress, KeyVisitor, Shards, TableSizes, TableStatistics};
+use crate::shards::{IndexFailures, IndexProgress, KeyVisitor, Shards, TableSizes, TableStatistics};
 use crate::types::{SurveyOp, Types};
 use crate::write::{WriteOp, WriteSummary};
 
@@ -509,6 +511,15 @@ impl Shards for LocalShards {
         let table = self.table(table)?;
         self.in_partitions(&table, ReadMode::Single, None, |view, table| view.index_skipped(table, index))
             .unwrap_or_else(|| self.skipped(&table, index))
+    }
+
+    fn index_failures(&self, table: TableId, index: IndexId) -> Result<Option<IndexFailures>, TableError> {
+        let table = self.table(table)?;
+        self.failures(&table, table.state().index(index)?)
+    }
+
+    fn failing_indexes(&self) -> Vec<(TableId, IndexId, IndexFailures)> {
+        self.failures_in_open_tables()
     }
 
     fn statistics(&self, table: TableId) -> Result<TableStatistics, TableError> {

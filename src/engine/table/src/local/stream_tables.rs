@@ -14,7 +14,7 @@ use crate::change::RemoteSubscribers;
 use crate::error::{RowError, TableError};
 use crate::function::WriteFunction;
 use crate::limits::EXPIRY_BATCH_ROWS_MAX;
-use crate::write::{ReturnChanges, Verb, WriteKind, WriteOp};
+use crate::write::{ReturnChanges, Skip, Verb, WriteKind, WriteOp};
 
 struct Delete;
 
@@ -54,7 +54,7 @@ impl LocalShards {
                 kind: WriteKind::Replace { keys, function: Arc::new(Delete), verb: Verb::Delete },
                 durability: Some(Durability::Soft),
                 return_changes: ReturnChanges::No,
-                ignore_write_hook: true,
+                skip: Skip::HookAndTriggers,
                 now_seconds: 0.0,
                 rules: None,
                 revision: None,

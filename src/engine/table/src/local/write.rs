@@ -1,11 +1,18 @@
 //! Writes: evaluate each row once, and commit in batches.
+//!
+//! Every writer's rows take the same steps: defaults, triggers before the row, write hook, generated columns, types and
+//! checks, write rule, unique keys, and then, for the whole statement, foreign keys and the triggers after the rows.
 
 mod conditions;
 mod declared;
 mod foreign_keys;
+mod kept;
+mod moved;
 mod new_row;
+mod outcome;
 mod partitioned;
 mod pending;
+mod proposal;
 mod reshaping;
 mod rules;
 #[cfg(test)]
@@ -24,9 +31,13 @@ use photondb_storage::{Acknowledgement, Durability, Engine, Purpose, StorageErro
 
 pub(super) use self::declared::DefaultSource;
 pub(super) use self::foreign_keys::write_for_foreign_key;
+pub(super) use self::kept::Keeper;
+use self::new_row::NewRow;
 pub(super) use self::new_row::Refusal;
 use self::pending::Pending;
+pub(super) use self::proposal::propose;
 pub(super) use self::reshaping::{reshape_documents, reshape_on_fork};
+use self::triggered::Stage;
 use super::LocalShards;
 use super::cold::note_writes;
 use super::effect::Effect;
@@ -41,7 +52,7 @@ use crate::error::TableError;
 use crate::function::WriteFunction;
 use crate::limits::{RETURN_CHANGES_ROWS_MAX, WRITE_CHUNK_ROWS_MAX};
 use crate::shards::Tables;
-use crate::triggers::{Fired, Triggers};
+use crate::triggers::Triggers;
 use crate::violation::RefusedRow;
 use crate::write::{ChangePair, Conflict, ReturnChanges, Verb, WriteKind, WriteOp, WriteSummary};
 
@@ -124,7 +135,7 @@ impl<'a> Task<'a> {
 /// What has become of some rows.
 enum Outcome {
     Written,
-    /// Nothing was written, because they concern foreign keys.
+    /// Nothing was written, because they concern foreign keys or must be kept.
     NeedTransaction,
     /// Nothing was written, because the table is being copied.
     Frozen,
@@ -149,9 +160,8 @@ struct Writer<'a> {
     staged: Option<StageLocks<'a>>,
     /// What the other servers have answered, if the table is an ephemeral stream.
     has_remote_subscribers: Option<bool>,
-    /// Who fires the triggers of these rows, unless the statement of the transaction decides it.
-    fired: Option<Fired>,
-    /// Set while it writes a row whose triggers it fires.
+    stage: Stage,
+    /// Set while it writes a row that needs the triggers or the constraints of its statement.
     triggers: Option<Arc<dyn Triggers>>,
     summary: WriteSummary,
 }
@@ -170,7 +180,7 @@ impl<'a> Writer<'a> {
             are_foreign_keys_enforced: false,
             staged: None,
             has_remote_subscribers: None,
-            fired: None,
+            stage: Stage::Whole,
             triggers: None,
             summary,
         }
@@ -305,7 +315,7 @@ impl<'a> Writer<'a> {
         if state.layout.partitions.is_some() && self.transaction.is_none() && !self.expires {
             return Ok(Outcome::Partitioned);
         }
-        if let Some(error) = state.hook_error.as_ref().filter(|_| !self.op.ignore_write_hook) {
+        if let Some(error) = state.hook_error.as_ref().filter(|_| !self.op.skip.hook()) {
             return Err(TableError::WriteHookBroken(error.clone()));
         }
         // Decided here, because the state only stays the same behind the gate.
@@ -313,12 +323,14 @@ impl<'a> Writer<'a> {
             if self.op.revision.is_some_and(|planned| planned != declared.layout.revision) {
                 return Err(TableError::NoTable(self.table.id));
             }
-            if declared.has_triggers
+            if (declared.has_triggers || declared.has_sql_constraints)
                 && let Some(triggers) = self.triggers_to_fire(&state)?
             {
                 return self.rows_with_triggers(triggers, tasks);
             }
-            if !self.are_foreign_keys_enforced && declared.concerns_foreign_keys(&self.op.kind) {
+            if !self.are_foreign_keys_enforced
+                && (declared.concerns_foreign_keys(&self.op.kind) || self.keeps_deleted_rows(&state))
+            {
                 return Ok(Outcome::NeedTransaction);
             }
         }
@@ -354,8 +366,9 @@ impl<'a> Writer<'a> {
             match self.op.rules.as_deref() {
                 Some(rules) => self.row_under_rules(rules, &mut pending, (task, key), old, tasks.len())?,
                 None => match self.new_row(&state, task, &old) {
-                    Ok(new) => self.accepted(&mut pending, key, old, new)?,
-                    Err(refusal) => self.refused(&old, refusal.of_row()?)?,
+                    Ok(NewRow::InPlace(new)) => self.accepted(&mut pending, key, old, new)?,
+                    Ok(NewRow::Moved(new)) => self.move_row(&mut pending, (task, key), old, new)?,
+                    Err(refusal) => self.not_written(task, &old, refusal)?,
                 },
             }
             if pending.is_full() || pending.batch.len() >= operations_max {
@@ -389,13 +402,21 @@ impl<'a> Writer<'a> {
             },
             false => old.clone(),
         };
-        if changed && self.triggers.is_some() && triggered::is_overwritten(pending, key, &old)? {
-            return self.refused(&old, RefusedRow::changed_by_trigger());
+        if self.triggers.is_some() && (changed || self.assignment().is_some()) {
+            if self.is_overwritten(pending, key, &old)? {
+                return self.refused(&old, RefusedRow::changed_by_trigger());
+            }
+            if !changed && !old.is_null() {
+                self.note_for_triggers(pending.state, &old, &old);
+            }
         }
         if changed && !(old.is_null() && self.discards_inserts(pending.state)?) {
             let (before, after) = (present(old.clone()), present(new.clone()));
             let effect = Effect { key: key.clone(), old: before, new: after };
             if let Err(error) = effect.prepare(pending.state, &mut pending.scratch) {
+                return self.refused(&old, error.into());
+            }
+            if let Some(error) = pending.scratch.unfit.take().filter(|_| self.reshapes.is_none()) {
                 return self.refused(&old, error.into());
             }
             let duplicate = self.duplicate(pending, &effect)?;
@@ -498,7 +519,7 @@ impl<'a> Writer<'a> {
         if let Some(transaction) = self.transaction {
             pending.forget_snapshot();
             pending.values.iter_mut().for_each(ValueLatches::committed);
-            self.note_for_triggers(&effects);
+            self.note_effects_for_triggers(pending.state, &effects);
             return transaction.add(
                 self.table,
                 pending.state,

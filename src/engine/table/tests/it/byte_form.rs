@@ -15,7 +15,7 @@ use photondb_table::{
     CloseReason, Conflict, ConflictFunction, DatumRange, Direction, DocumentSet, DuplicateKey, Durability,
     Evaluator, ExpiryLayout, IndexBounds, IndexFunction, IndexLayout, IndexProgress, IndexValues, KeyRange,
     KeysOp, NarrowOp, Narrowed, NearestOp, Program, ProgramError, ReadMode, ReadOp, ReadSnapshot, RefusedRow,
-    RemoteError, ReturnChanges, RowError, RowMachine, SnapshotToken, Source, TableError, TableLayout,
+    RemoteError, ReturnChanges, RowError, RowMachine, Skip, SnapshotToken, Source, TableError, TableLayout,
     TableSizes, TableStatistics, Verb, Violation, WithinOp, WriteFunction, WriteHook, WriteKind, WriteOp,
     WriteSummary,
 };
@@ -156,7 +156,7 @@ fn writes() -> Vec<WriteOp> {
         kind,
         durability: Some(Durability::Soft),
         return_changes: ReturnChanges::Always,
-        ignore_write_hook: true,
+        skip: Skip::HookAndTriggers,
         now_seconds: 1.5e9,
         rules: None,
         revision: None,
@@ -240,6 +240,7 @@ fn operations_survive() {
 fn results_survive() {
     let pair = ChangePair { old: document(), new: Datum::Null, error: Some("refused".into()) };
     returns(WriteSummary {
+        skipped_keys: Vec::new(),
         inserted: 1,
         replaced: 2,
         unchanged: 3,

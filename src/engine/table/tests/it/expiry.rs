@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use photondb_base::{IndexId, TreeId};
 use photondb_datum::{Datum, Text, pseudo};
 use photondb_storage::{Engine, MemoryEngine};
-use photondb_table::{Conflict, ExpiryLayout, KeyRange, Shards, TableError, TableLayout, Verb};
+use photondb_table::{Conflict, ExpiryLayout, KeyRange, Shards, Skip, TableError, TableLayout, Verb};
 
 use crate::support::{Fixture, Recorder, TABLE, index, insert, layout, replace, row};
 
@@ -30,7 +30,7 @@ fn table(expiry: ExpiryLayout) -> TableLayout {
 }
 
 fn unhooked(documents: Vec<Datum>) -> photondb_table::WriteOp {
-    photondb_table::WriteOp { ignore_write_hook: true, ..insert(documents, Conflict::Replace) }
+    photondb_table::WriteOp { skip: Skip::HookAndTriggers, ..insert(documents, Conflict::Replace) }
 }
 
 fn ids(fixture: &Fixture) -> Vec<i32> {
@@ -51,8 +51,9 @@ fn expired_documents_are_deleted() {
     let recorder = Arc::new(Recorder::default());
     let mut rows: Vec<Datum> = (0..1000).map(|id| at(id, f64::from(id))).collect();
     rows.push(row(5000, &[]));
-    rows.push(row(5001, &[("at", 3.into())]));
-    fixture.shards.write(unhooked(rows)).unwrap();
+    rows.push(row(5001, &[("at", Datum::Null)]));
+    rows.push(row(5002, &[("at", 3.into())]));
+    assert_eq!(fixture.shards.write(unhooked(rows)).unwrap().errors, 1);
     let _subscription = fixture.shards.subscribe(TABLE, recorder.clone()).unwrap();
     fixture.clock.advance_us(9_999_000);
     fixture.shards.delete_expired();

@@ -6,7 +6,7 @@ use photondb_base::LogPosition;
 use photondb_datum::{Datum, Text, packed};
 use photondb_storage::Engine;
 use photondb_table::{
-    Acknowledgement, Conflict, Durability, ReadMode, ReturnChanges, RowError, Shards, TableError, Verb,
+    Acknowledgement, Conflict, Durability, ReadMode, ReturnChanges, RowError, Shards, Skip, TableError, Verb,
     WriteOp,
 };
 
@@ -190,7 +190,7 @@ fn write_hooks() {
         summary.first_error.unwrap(),
         "A write hook function must not turn a replace/insert into a deletion."
     );
-    let unhooked = WriteOp { ignore_write_hook: true, ..insert(vec![row(2, &[])], Conflict::Error) };
+    let unhooked = WriteOp { skip: Skip::HookAndTriggers, ..insert(vec![row(2, &[])], Conflict::Error) };
     assert_eq!(fixture.shards.write(unhooked).unwrap().inserted, 1);
     set(Some("keep"));
     let delete = replace(vec![2.into()], Verb::Delete, |_| Ok(Datum::Null));

@@ -10,7 +10,7 @@ use photondb_storage::{Engine, MemoryEngine};
 use photondb_table::{
     Budget, Conflict, Durability, Evaluator, Flow, IndexDefinition, IndexFunction, IndexLayout, IndexMethod,
     IndexProgress, LocalShards, LocalShardsOptions, NearestOp, Program, ProgramError, ReadOp, ReturnChanges,
-    Row, RowError, RowMachine, Shards, Source, TableError, TableLayout, TableReport, Tables, Verb,
+    Row, RowError, RowMachine, Shards, Skip, Source, TableError, TableLayout, TableReport, Tables, Verb,
     WriteFunction, WriteHook, WriteKind, WriteOp, WritePause, check_table,
 };
 use photondb_text::TextMethod;
@@ -182,7 +182,7 @@ impl Table {
             kind,
             durability: None,
             return_changes,
-            ignore_write_hook: false,
+            skip: Skip::Nothing,
             now_seconds: 0.0,
             rules: None,
             revision: None,

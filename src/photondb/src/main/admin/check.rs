@@ -23,6 +23,7 @@ use photondb_storage::{Disk, DiskEngine, Engine, OpenOptions, RealDisk, StorageE
 use photondb_table::{Evaluator, TableProblem, TableReport};
 use thiserror::Error;
 
+use super::violations::Violations;
 use crate::data_directory;
 use crate::output::counted;
 
@@ -82,7 +83,7 @@ pub fn run(directory: &Path, keys: Option<&KeyRing>, accepts_loss: bool) -> Exit
         Ok((report, absent))
     });
     match checked {
-        Ok((report, absent)) => print(&report, &absent, is_member),
+        Ok((report, absent)) => print(&report, &absent, &Violations::find(directory, keys), is_member),
         Err(error) => {
             eprintln!("photondb: cannot read the tables in {}: {error}", directory.display());
             ExitCode::FAILURE
@@ -188,7 +189,7 @@ fn give_up_cold_files(
     Ok(database.close()?)
 }
 
-fn open(disk: Arc<dyn Disk>, cache_bytes_max: u64) -> Result<Arc<dyn Engine>, StorageError> {
+pub(super) fn open(disk: Arc<dyn Disk>, cache_bytes_max: u64) -> Result<Arc<dyn Engine>, StorageError> {
     // Keep the whole log, because incremental backups may need it.
     let options = OpenOptions { cache_bytes_max, log_keep_bytes: u64::MAX, ..OpenOptions::new(disk) };
     Ok(Arc::new(DiskEngine::open(options)?))
@@ -259,7 +260,12 @@ pub fn check_meaning(
     })
 }
 
-fn print(report: &CheckReport, absent: &AbsentDocuments, is_member: bool) -> ExitCode {
+fn print(
+    report: &CheckReport,
+    absent: &AbsentDocuments,
+    violations: &Violations,
+    is_member: bool,
+) -> ExitCode {
     let sum = |of: fn(&TableReport) -> u64| -> u64 { report.tables.iter().map(|(_, table)| of(table)).sum() };
     println!(
         "{} with {} and {}",
@@ -296,7 +302,7 @@ fn print(report: &CheckReport, absent: &AbsentDocuments, is_member: bool) -> Exi
         println!("  {name}: {} {remedy}", counted(*count, "document"));
     }
 
-    let mut problem_count = report.problem_count();
+    let mut problem_count = report.problem_count() + violations.print(is_member);
     if !is_member {
         for name in &report.tables_in_partitions {
             println!("  {name}: unreadable, because its rows were in the partitions of a cluster");

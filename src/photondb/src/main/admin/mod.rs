@@ -19,6 +19,7 @@ pub mod stats;
 pub mod status;
 pub mod top;
 pub mod user;
+mod violations;
 
 use std::path::Path;
 use std::process::ExitCode;

@@ -24,6 +24,10 @@ impl TableHandle<'_, Write> {
     /// Executes a write under the rules for the principal. The response to the query waits until it has the requested
     /// durability.
     pub(crate) fn write(&self, mut op: WriteOp) -> Result<WriteSummary, TableError> {
+        if *self.table.database.name == *TREE_DATABASE {
+            let checked = self.query.catalog().check_tree_write(op.table);
+            checked.map_err(|error| ProgramError::from(EvalError::from(error)))?;
+        }
         if self.query.is_restricted() {
             allowance::count_written(match &op.kind {
                 WriteKind::Insert { documents, .. } => documents.len(),
@@ -74,7 +78,13 @@ impl TableHandle<'_, Write> {
 
     /// The clauses that would show rows to a restricted principal because of the keys that a write inserts.
     fn referrers(&self, op: &WriteOp) -> Result<Option<Referrers>, EvalError> {
-        let may_insert = !matches!(op.kind, WriteKind::Replace { verb: Verb::Update | Verb::Delete, .. });
+        let may_insert = match &op.kind {
+            // An update of SQL may give its row another key.
+            WriteKind::Replace { verb: Verb::Update | Verb::Delete, function, .. } => {
+                function.assignment().is_some()
+            }
+            _ => true,
+        };
         if !may_insert || !self.query.is_restricted() {
             return Ok(None);
         }

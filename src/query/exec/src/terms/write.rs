@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use photondb_datum::{Datum, merge};
 use photondb_table::{
-    ChangePair, Durability, ReturnChanges, RowError, Verb, WriteKind, WriteOp, WriteSummary,
+    ChangePair, Durability, ReturnChanges, RowError, Skip, Verb, WriteKind, WriteOp, WriteSummary,
 };
 
 use crate::environment::Environment;
@@ -96,12 +96,14 @@ struct Written {
     memory: Reservation,
     /// Whether there was any row to write. If not, the result has no `changes`.
     has_rows: bool,
+    /// Number of rows that triggers have skipped. The summary only has their keys for the last operation.
+    skipped_by_triggers: usize,
 }
 
 impl Written {
     fn new() -> Self {
         let memory = Reservation::new(Purpose::Changes);
-        Self { summary: WriteSummary::default(), memory, has_rows: false }
+        Self { summary: WriteSummary::default(), memory, has_rows: false, skipped_by_triggers: 0 }
     }
 
     /// Executes an operation and adds its summary.
@@ -122,15 +124,14 @@ impl Written {
             kind,
             durability: options.durability,
             return_changes: options.return_changes,
-            ignore_write_hook: options.ignore_write_hook,
+            skip: if options.ignore_write_hook { Skip::HookAndTriggers } else { Skip::Nothing },
             now_seconds: env.now_seconds(),
             rules: None,
             revision: None,
             own_checks: None,
         };
-        let fires_triggers =
-            table.may_fire_triggers && !options.ignore_write_hook && env.explainer().is_none();
-        let mut part = match fires_triggers {
+        let runs_sql = table.may_fire_triggers && env.explainer().is_none();
+        let mut part = match runs_sql {
             true => env.task("Perform write.", || triggered::write(env, table, operation)),
             false => env.task("Perform write.", || handle.write(operation)).map_err(EvalError::of_write),
         };
@@ -159,6 +160,8 @@ impl Written {
                 part.warnings.push(CHANGES_TRUNCATED.to_owned());
             }
         }
+        self.skipped_by_triggers += part.skipped_keys.len();
+        self.summary.skipped_keys.clear();
         self.summary.absorb(part);
     }
 
@@ -170,7 +173,14 @@ impl Written {
         generated_keys: Option<Datum>,
     ) -> Result<Value> {
         let return_changes = if self.has_rows { options.return_changes } else { ReturnChanges::No };
-        call.answer(answer::describe(call.env, self.summary, return_changes, generated_keys)?)
+        let described = answer::describe(call.env, self.summary, return_changes, generated_keys)?;
+        call.answer(match described {
+            Datum::Object(fields) if self.skipped_by_triggers > 0 => {
+                let count = Datum::Number(self.skipped_by_triggers as f64);
+                Datum::Object(fields.with("skipped_by_triggers".into(), count))
+            }
+            described => described,
+        })
     }
 }
 

@@ -1,4 +1,4 @@
-//! The writes of ReQL that can fire triggers. Each is a statement in a transaction: that of its query, or one of its own.
+//! The writes of ReQL that can need SQL, for triggers or constraints. Each is a statement in a transaction: that of its query, or one of its own.
 
 use std::sync::Arc;
 
@@ -6,8 +6,8 @@ use photondb_base::{TableId, inline_budget};
 use photondb_datum::Datum;
 use photondb_reql::ReqlError;
 use photondb_table::{
-    ChangePair, Fired, Precedence, RefusedRow, ReturnChanges, StatementWrites, TableError, Triggers,
-    WriteKind, WriteOp, WriteSummary,
+    ChangePair, Precedence, RefusedRow, ReturnChanges, StatementWrites, TableError, Triggers, WriteKind,
+    WriteOp, WriteSummary, observe_identities,
 };
 
 use super::Caller;
@@ -41,7 +41,7 @@ pub(crate) fn fire_by_table(
     if let Some(triggers) =
         runner.and_then(|runner| runner.start(StatementTables::in_environment(Arc::clone(env)), table))
     {
-        statement.fire(triggers, Fired::ByTable);
+        statement.fire(triggers);
     }
     Ok(())
 }
@@ -106,17 +106,23 @@ fn as_statement(env: &Arc<Environment>, table: &TableRef, op: WriteOp) -> Result
     let query = env.query()?;
     let no_fork = || EvalError::failed("The tables of this database have no transactions.");
     let fork = query.services.tables.unchecked().as_transaction().ok_or_else(no_fork)?;
-    let statement = fork.begin_statement(table.id, op.now_seconds);
+    let mut statement = fork.begin_statement(table.id, op.now_seconds);
+    if op.skip.triggers() {
+        statement.skip_triggers();
+    }
     fire_by_table(env, &statement, table.id)?;
 
     let return_changes = op.return_changes;
     let handle = query.open_table::<Write>(table)?;
-    let written = handle.write(op).and_then(|summary| {
+
+    // Triggers may ask for the numbers that their rows have got.
+    let (written, _) = observe_identities(|| handle.write(op));
+    let written = written.and_then(|summary| {
         if summary.errors > 0 {
             return Ok(summary);
         }
-        Ok(match statement.finish(query.principal.is_admin())? {
-            Ok(_) => summary,
+        Ok(match StatementTables::in_environment(Arc::clone(env)).finish_writes(query, statement)? {
+            Ok(warnings) => WriteSummary { warnings: [summary.warnings, warnings].concat(), ..summary },
             Err(refusal) => undone(&summary, refusal, return_changes),
         })
     });

@@ -12,7 +12,7 @@ use photondb_reql::ReqlError;
 use photondb_storage::MemoryEngine;
 use photondb_table::{
     Budget, Conflict, DatumRange, Direction, Durability, Evaluator, IndexFunction, IndexLayout, LocalShards,
-    LocalShardsOptions, ReadOp, ReturnChanges, RowError, Shards, Source, TableLayout, Tables, Verb,
+    LocalShardsOptions, ReadOp, ReturnChanges, RowError, Shards, Skip, Source, TableLayout, Tables, Verb,
     WriteFunction, WriteHook, WriteKind, WriteOp, WritePause,
 };
 
@@ -95,7 +95,7 @@ impl Fixture {
             kind,
             durability: None,
             return_changes: ReturnChanges::No,
-            ignore_write_hook: false,
+            skip: Skip::Nothing,
             now_seconds: 0.0,
             rules: None,
             revision: None,

@@ -12,7 +12,7 @@ use photondb_sql_value::{
     CastContext, Environment, Error, Result, SqlState, Type, Value, cast, cast_context, stored,
 };
 use photondb_table::{
-    Budget, Conflict, Durability, ReadOp, ReturnChanges, Shards, USER_COLUMN, WriteKind, WriteOp,
+    Budget, Conflict, Durability, ReadOp, ReturnChanges, Shards, Skip, USER_COLUMN, WriteKind, WriteOp,
     WriteSummary,
 };
 
@@ -71,6 +71,11 @@ impl photondb_table::OwnChecks for PassedChecks {
     fn passes(&self, check: &str, _: &Datum) -> Option<std::result::Result<bool, photondb_table::RowError>> {
         self.0.iter().any(|name| name.as_str() == check).then_some(Ok(true))
     }
+
+    /// The steps of the draft evaluate the new ones, and a `COPY` has evaluated all for its rows.
+    fn constraints(&self) -> Option<&dyn photondb_table::Constraints> {
+        Some(&photondb_table::CopiedRows)
+    }
 }
 
 pub(super) fn insertion(table: TableId, documents: Vec<Datum>, environment: &dyn Environment) -> WriteOp {
@@ -80,11 +85,11 @@ pub(super) fn insertion(table: TableId, documents: Vec<Datum>, environment: &dyn
         // The command that publishes the table follows in the same log.
         durability: Some(Durability::Soft),
         return_changes: ReturnChanges::No,
-        ignore_write_hook: true,
+        skip: Skip::HookAndTriggers,
         now_seconds: environment.statement_time() as f64 / 1e6,
         rules: None,
         revision: None,
-        own_checks: None,
+        own_checks: Some(Arc::new(photondb_table::CopiedRows)),
     }
 }
 
@@ -109,7 +114,7 @@ pub(super) fn fill_with(
                     let scale = scales.entry(position).or_insert(u32::MAX);
                     *scale = number.scale().min(*scale);
                 }
-                document.insert(column.name.as_str().into(), stored::to_datum(value, column.ty)?);
+                document.insert(column.name.as_str().into(), stored::to_written(value, column.ty)?);
             }
             if draft.is_per_user {
                 document.insert(
@@ -164,6 +169,7 @@ fn copy(draft: &Draft<'_>, old: &Table, writer: &mut Writer<'_>) -> Result<()> {
     loop {
         let has_more = stream.next_batch(Budget::default(), &mut documents).map_err(table_error)?;
         for original in documents.iter().filter_map(Datum::as_object) {
+            let original = &photondb_table::with_written_digits(original);
             if only_changes_key && with_defaults.iter().all(|name| original.contains_key(name)) {
                 let document = original.clone();
                 writer.push_object(if is_key_obsolete {
@@ -209,6 +215,41 @@ fn copy(draft: &Draft<'_>, old: &Table, writer: &mut Writer<'_>) -> Result<()> {
     }
 }
 
+impl Draft<'_> {
+    /// Fails if the condition of a check is false for a stored row, and names the first such row.
+    pub(crate) fn verify_stored_rows(&self, check: &str, condition: &Expr) -> Result<()> {
+        let Some(old) = &self.old else { return Ok(()) };
+        let mut computation = Computation::new(self, condition)?;
+        let fork = self.host.open_work().map(|work| work.fork()).filter(|fork| fork.has_written(old.id));
+        let shards: &dyn Shards = match &fork {
+            Some(fork) => fork.as_ref(),
+            None => self.host.shards(),
+        };
+
+        let mut stream = shards.read(ReadOp::all(old.id)).map_err(table_error)?;
+        let mut has_more = true;
+        while has_more {
+            self.host.environment().check_cancelled()?;
+            let mut documents = Vec::new();
+            has_more = stream.next_batch(Budget::default(), &mut documents).map_err(table_error)?;
+            for document in documents.iter().filter_map(Datum::as_object) {
+                if computation.value(document)? == Value::Bool(false) {
+                    let key = document.get(&old.primary_key).unwrap_or(Datum::Null).print_truncated();
+                    return Err(
+                        violated(check).with_detail(format!("One of them has the primary key {key}."))
+                    );
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn violated(check: &str) -> Error {
+    let message = format!("check constraint \"{check}\" is violated by some row");
+    Error::new(SqlState::CHECK_VIOLATION, message).with_constraint(check)
+}
+
 fn apply(
     host: &dyn Host,
     step: &Step,
@@ -229,15 +270,14 @@ fn apply(
         }
         (Step::Convert(name, ty), _) => {
             let value = converted(host, name, &original.get(name).unwrap_or(Datum::Null), *ty)?;
-            document.insert(name.clone(), stored::to_datum(&value, *ty)?);
+            document.insert(name.clone(), stored::to_written(&value, *ty)?);
         }
         (Step::Complete(name, ..), _) if document.get(name).is_some() => {}
         (Step::Verify(name, _), computation) => {
             if computation.map(|computation| computation.value(original)).transpose()?
                 == Some(Value::Bool(false))
             {
-                let message = format!("check constraint \"{name}\" is violated by some row");
-                return Err(Error::new(SqlState::CHECK_VIOLATION, message).with_constraint(name.as_str()));
+                return Err(violated(name));
             }
         }
         // The insert draws the number.

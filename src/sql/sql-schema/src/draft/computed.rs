@@ -46,6 +46,11 @@ impl Draft<'_> {
         bind_table_expression(expr, &self.table, ty, self.host.schema())
     }
 
+    /// A new expression of one row whose calls keep the functions that they find in the session.
+    pub fn with_bound_calls(&self, expr: &ast::Expr) -> Result<ast::Expr> {
+        crate::calls::bound_expression(self.host, &self.table, expr)
+    }
+
     /// An expression of one row that means the same in every session, because its constant times have their offsets.
     pub fn absolute(&self, expr: &ast::Expr) -> ast::Expr {
         let absolute =
@@ -116,6 +121,12 @@ impl Draft<'_> {
     /// Notes the expression of a new column. [`Draft::check_generated`] binds it, when all columns are known.
     pub(super) fn set_generated(&mut self, name: &str, expr: &ast::Expr) -> Result<()> {
         let position = self.position(name)?;
+        let expr = &if self.old.is_some() {
+            self.with_bound_calls(expr)?
+        } else {
+            self.unbound_columns.push(name.to_owned());
+            expr.clone()
+        };
         let text = normalized(expr).0;
         self.table.columns[position].generated = Some(text.clone());
         self.notes.column(name).generated = Some(text);
@@ -145,7 +156,11 @@ impl Draft<'_> {
         for column in self.table.columns.clone() {
             let Some(text) = &column.generated else { continue };
             let written = parse_expression(text)?;
-            let expr = self.absolute(&written);
+            let mut expr = self.absolute(&written);
+            if let Some(position) = self.unbound_columns.iter().position(|name| *name == column.name) {
+                self.unbound_columns.swap_remove(position);
+                expr = self.with_bound_calls(&expr)?;
+            }
             if expr != written {
                 let position = self.position(&column.name)?;
                 self.table.columns[position].generated = Some(normalized(&expr).0);
@@ -176,6 +191,19 @@ impl Draft<'_> {
             self.rewrite(Some(Step::Verify(name.into(), test)));
         }
         Ok(())
+    }
+
+    /// Tests the stored rows against a check that only SQL can evaluate. Writes of 0.1.5 could skip those, and no others.
+    pub fn validate_constraint(&self, name: &str) -> Result<()> {
+        self.existing_constraint(name)?;
+        let Some(check) =
+            self.notes.checks.get(name).filter(|check| check.reql == photondb_table::CHECK_OF_SQL)
+        else {
+            return Ok(());
+        };
+        let condition = parse_expression(&check.sql)?;
+        let test = self.bind_for_stored_rows(&condition, Kind::Bool.into(), "VALIDATE CONSTRAINT")?;
+        test.map_or(Ok(()), |test| self.verify_stored_rows(name, &test))
     }
 
     pub fn remove_check(&mut self, name: &str) {

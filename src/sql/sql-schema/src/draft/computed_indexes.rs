@@ -28,8 +28,9 @@ impl Draft<'_> {
             note.field_prefix.is_some() && self.steps().iter().any(|step| matches!(step, Step::Rename(..)));
         if note.field_prefix.is_none() {
             note.field_prefix = Some(self.unused_field_prefix(name));
-            self.host
-                .notice(format!("only SQL can evaluate the index \"{name}\", so it runs like a trigger"));
+            self.host.notice(format!(
+                "only SQL can evaluate the index \"{name}\", so only servers with SQL can write to the table"
+            ));
         }
         note.columns.clear();
 

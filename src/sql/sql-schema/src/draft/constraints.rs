@@ -5,7 +5,7 @@ use photondb_datum::Text;
 use photondb_sql_plan::ast::{self, TableConstraint};
 use photondb_sql_plan::{identifier, parse_expression, table_name};
 use photondb_sql_value::{Error, Kind, Result, SqlState, Type, common_type};
-use photondb_table::{Check, Declarations, Deferral, ForeignKey, ReferentialAction};
+use photondb_table::{CHECK_OF_SQL, Check, Declarations, Deferral, ForeignKey, ReferentialAction};
 
 use super::Step;
 use super::computed::calls_routine;
@@ -14,7 +14,6 @@ use crate::compile::Compiler;
 use crate::describe::{HIDDEN_KEY, foreign_key_name, key_columns};
 use crate::described_indexes::primary_key_name;
 use crate::lookup::{Lookup, RelationKind};
-use crate::notes::CHECK_OF_SQL;
 use crate::notes::{IndexNote, Translation};
 use crate::types::{are_stored_alike, sql_type};
 
@@ -94,7 +93,7 @@ impl Draft<'_> {
                     if columns.len() == 1 { &columns } else { &[] },
                     "check",
                 )?;
-                self.set_check(&name, &self.absolute(&check.expr))
+                self.set_check(&name, &self.with_bound_calls(&self.absolute(&check.expr))?)
             }
             TableConstraint::UniqueUsingIndex(using) | TableConstraint::PrimaryKeyUsingIndex(using) => {
                 check_immediate(using.characteristics)?;
@@ -204,7 +203,7 @@ impl Draft<'_> {
             _ if self.steps().iter().any(|step| matches!(step, Step::Rename(..))) => CHECK_OF_SQL.to_owned(),
             _ => {
                 self.host
-                    .notice(format!("only SQL can evaluate the check \"{name}\", so it runs like a trigger"));
+                    .notice(format!("only SQL can evaluate the check \"{name}\", so only servers with SQL can write to the table"));
                 self.verify_with_sql(name, condition).map(|()| CHECK_OF_SQL.to_owned())?
             }
         };

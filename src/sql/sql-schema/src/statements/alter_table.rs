@@ -210,7 +210,7 @@ fn apply(draft: &mut Draft<'_>, operation: &Operation) -> Result<Vec<TableConstr
         Operation::RenameConstraint { old_name, new_name } => {
             draft.rename_constraint(&identifier(old_name), &identifier(new_name))?
         }
-        Operation::ValidateConstraint { name } => drop(draft.existing_constraint(&identifier(name))?),
+        Operation::ValidateConstraint { name } => draft.validate_constraint(&identifier(name))?,
         Operation::AlterColumn { column_name, op } => alter_column(draft, &identifier(column_name), op)?,
         Operation::SetOptionsParens { options } => options::set(draft, options)?,
         Operation::ResetOptions { options } => options::reset(draft, options)?,
@@ -242,7 +242,7 @@ fn modify_column(
     options.iter().try_for_each(|option| match option {
         ast::ColumnOption::Null => draft.set_required(name, false),
         ast::ColumnOption::NotNull => draft.set_required(name, true),
-        ast::ColumnOption::Default(value) => draft.set_default(name, Some(value)).map(drop),
+        ast::ColumnOption::Default(value) => draft.set_new_default(name, value).map(drop),
         other => Err(Error::unsupported(format!("MODIFY COLUMN with {other}"))),
     })
 }
@@ -251,7 +251,7 @@ fn alter_column(draft: &mut Draft<'_>, name: &str, operation: &AlterColumnOperat
     match operation {
         AlterColumnOperation::SetNotNull => draft.set_required(name, true),
         AlterColumnOperation::DropNotNull => draft.set_required(name, false),
-        AlterColumnOperation::SetDefault { value } => draft.set_default(name, Some(value)).map(drop),
+        AlterColumnOperation::SetDefault { value } => draft.set_new_default(name, value).map(drop),
         AlterColumnOperation::DropDefault => draft.set_default(name, None).map(drop),
         AlterColumnOperation::SetDataType { data_type, using, .. } => {
             draft.set_type(name, resolve_type_in(data_type, draft.host.schema())?, using.as_ref())
@@ -336,6 +336,7 @@ pub(super) fn rename(change: &mut Change<'_>, table: &Arc<Table>, new: &TableNam
         lookup.require_create(&database)?;
         // Otherwise, the permissions on the new schema could open it.
         lookup.require(table, &[Permission::Read, Permission::Write])?;
+        change.move_calls(table, &database.name)?;
     } else {
         lookup.require_new_name(table)?;
     }

@@ -51,6 +51,7 @@ use self::registration::Channels;
 pub(crate) use self::registration::{NOTIFICATIONS_BYTES_MAX, WATCH_ANSWER_MAX};
 use self::routines::Bodies;
 pub(crate) use self::routines::triggers_for_reql;
+pub use self::routines::verify_constraints;
 pub(crate) use self::row_access::RowAccess;
 pub(crate) use self::stream::RowStream;
 pub(crate) use self::system::SYSTEM_NAMESPACE;
@@ -76,7 +77,7 @@ pub(crate) struct Host {
     locks: Arc<LockTable>,
     channels: Arc<Channels>,
     jobs: JobHistory,
-    /// For the transactions that have frozen tables. The writers that wait for them may occupy all other workers.
+    /// For the sessions that have frozen tables or hold locks. The writers that wait for them may occupy all other workers.
     reserved_workers: Workers,
 }
 

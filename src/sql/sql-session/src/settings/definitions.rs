@@ -36,6 +36,8 @@ pub(super) enum Rule {
     /// Identifiers with commas between them.
     Names,
     Zone,
+    /// A configuration of text search.
+    Configuration,
     DateStyle,
     Encoding,
     /// The default, or the user who has logged in.
@@ -87,6 +89,7 @@ pub(super) static DEFINITIONS: &[Definition] = &[
     reported("DateStyle", "ISO, MDY", DateStyle, "The text form of dates."),
     plain("default_table_access_method", "heap", Only(&["heap"]), NO_EFFECT),
     plain("default_tablespace", "", Only(&["", "pg_default"]), NO_EFFECT),
+    plain("default_text_search_config", "pg_catalog.english", Rule::Configuration, "The language of text search."),
     plain("default_transaction_deferrable", "off", Boolean, NO_EFFECT),
     plain("default_transaction_isolation", "read committed", ISOLATION, "The level of new transactions."),
     reported("default_transaction_read_only", "off", Boolean, "New transactions refuse writes."),
@@ -135,6 +138,7 @@ pub(super) static DEFINITIONS: &[Definition] = &[
     plain("max_prepared_transactions", "0", Fixed, "There is no two-phase commit."),
     plain("password_encryption", "scram-sha-256", Only(&["scram-sha-256"]), "How passwords are hashed."),
     plain("photondb.atomic", "on", Boolean, "If off, large writes commit in parts."),
+    plain("photondb.erased_user", "", Fixed, "In a trigger, the user whose rows are being erased."),
     plain("photondb.fast_path", "on", Boolean, "Simple plans run without DataFusion."),
     plain("photondb.memory_limit", "0", Memory, "Lowers the server's limit for a statement's memory."),
     plain(

@@ -1,5 +1,7 @@
 //! The values that a write gives to fields.
 
+use std::sync::Arc;
+
 use photondb_datum::{Datum, Object, Text};
 use photondb_sql_exec::{Evaluator, PreparedExpressions, Statistics};
 use photondb_sql_plan::{Assignment, Column, Expr, Field, Table};
@@ -12,6 +14,8 @@ const REPACKED_FIELDS_MAX: usize = 3;
 /// Where a value is written.
 pub(super) enum Slot {
     Column(Text, Type),
+    /// A declared column whose decimals keep their trailing zeros. Those of keys do not, because rows are looked up by them.
+    Digits(Text, Type),
     /// An inferred column of numbers or times. Without a declaration, large integers and infinities would look like strings.
     Inferred(Text, Type),
     /// An undeclared field of any type. Documents have only one null.
@@ -31,6 +35,11 @@ impl Slot {
                     Self::Inferred(name, column.ty)
                 } else if column.is_inferred && column.ty.is(Kind::Jsonb) {
                     Self::Json(name)
+                } else if !column.is_inferred
+                    && stored::keeps_digits(column.ty)
+                    && !may_be_key(table, position)
+                {
+                    Self::Digits(name, column.ty)
                 } else {
                     Self::Column(name, column.ty)
                 })
@@ -39,6 +48,13 @@ impl Slot {
             Field::Key | Field::Score => Err(Error::unsupported("writing a hidden column other than _doc")),
         }
     }
+}
+
+fn may_be_key(table: &Table, column: usize) -> bool {
+    table
+        .indexes
+        .iter()
+        .any(|index| index.is_unique && (index.columns.is_empty() || index.columns.contains(&column)))
 }
 
 /// The changes of one document, in their stored form.
@@ -56,6 +72,7 @@ impl Patch {
         check_room(self.size_bytes)?;
         match slot {
             Slot::Column(name, ty) => self.fields.push((name.clone(), stored::to_datum(value, *ty)?)),
+            Slot::Digits(name, ty) => self.fields.push((name.clone(), stored::to_written(value, *ty)?)),
             Slot::Inferred(name, ty) => match stored::to_datum(value, *ty)? {
                 Datum::String(_) | Datum::Array(_) => {
                     let values =
@@ -89,7 +106,7 @@ impl Patch {
         });
         let document =
             self.document.map(|new| new.iter().map(|field| field_with_old_types(field, old)).collect());
-        match document.or_else(|| old.cloned()) {
+        match document.or_else(|| old.map(photondb_table::with_written_digits)) {
             Some(base) if fields.len() <= REPACKED_FIELDS_MAX => {
                 fields.fold(base, |base, (name, value)| base.repacked(&name, Some(value)))
             }
@@ -133,7 +150,7 @@ pub(super) struct Assignments {
     /// The columns that are set to `DEFAULT`.
     pub(super) defaults: Vec<Text>,
     /// All columns that it sets.
-    pub(super) columns: Vec<Text>,
+    pub(super) columns: Arc<[Text]>,
     /// Whether the new document is just the old one with a patch, under the same key.
     pub(super) is_plain: bool,
 }
@@ -156,9 +173,13 @@ impl Assignments {
         for (field, value) in assignments {
             match (Slot::new(table, *field)?, value) {
                 (slot, Some(_)) => slots.push(slot),
-                (Slot::Column(name, _) | Slot::Inferred(name, _) | Slot::Json(name), None) => {
-                    defaults.push(name)
-                }
+                (
+                    Slot::Column(name, _)
+                    | Slot::Digits(name, _)
+                    | Slot::Inferred(name, _)
+                    | Slot::Json(name),
+                    None,
+                ) => defaults.push(name),
                 (Slot::Document, None) => return Err(Error::unsupported("SET _doc = DEFAULT")),
             }
         }

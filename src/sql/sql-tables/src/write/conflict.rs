@@ -11,6 +11,7 @@ use photondb_sql_value::{Error, Result, SqlState};
 use photondb_table::{DatumRange, Source, Verb};
 
 use super::assignments::{Assignments, values};
+use super::destination::insertion;
 use super::parts::Part;
 use super::{Execution, UsedColumns};
 use crate::read::{Projection, index_id};
@@ -74,21 +75,19 @@ impl Upsert<'_> {
     /// Inserts a document, or resolves its conflict. Returns what was stored, if anything.
     pub(super) fn write(
         &self,
-        writer: &mut StatementWriter<'_>,
+        writer: &StatementWriter<'_>,
         document: Object,
         part: &mut Part<'_>,
     ) -> Result<Option<Datum>> {
         let Self { clause, execution, evaluator, .. } = self;
         let destination = &execution.destination;
         let key_of = |document: &Datum| document.get(destination.key_field()).unwrap_or(Datum::Null);
-        let Some(proposed) = destination.proposed(writer, document)? else { return Ok(None) };
-        let fields = destination.checked(writer.validated(proposed))?;
-        let proposed = Datum::Object(fields.clone());
-        let Some(existing) = self.find_conflict(writer, &proposed)? else {
+        let Some(proposal) = destination.checked(writer.propose(document))? else { return Ok(None) };
+        let Some(existing) = self.find_conflict(writer, &proposal.stored)? else {
             if !clause.does_nothing {
-                part.mark(&key_of(&proposed));
+                part.mark(&key_of(&proposal.stored));
             }
-            return destination.insert_proposed(writer, fields).map(Some);
+            return destination.write_one(writer, insertion(vec![proposal.row]));
         };
         if clause.does_nothing {
             destination.checked(writer.depend_on_row(&key_of(&existing)))?;
@@ -99,8 +98,8 @@ impl Upsert<'_> {
             let error = Error::new(SqlState::CARDINALITY_VIOLATION, message);
             return Err(error.with_hint("Remove the rows with equal keys from the statement."));
         }
-        let mut row = self.existing.exact_row(&existing)?;
-        row.extend(self.excluded.exact_row(&proposed)?);
+        let mut row = self.existing.row(&existing)?;
+        row.extend(self.excluded.row(&proposal.excluded)?);
         if !clause.assignments.applies(evaluator, &row)? {
             execution.tables.lock_unchanged(execution.table, &key_of(&existing))?;
             return Ok(None);

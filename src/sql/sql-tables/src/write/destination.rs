@@ -9,7 +9,8 @@ use photondb_sql_schema::refused_write;
 use photondb_sql_value::budget::collect;
 use photondb_sql_value::{Environment, Result};
 use photondb_table::{
-    Conflict, ReturnChanges, RowError, Source, Triggers, UPDATED_COLUMN, Verb, WriteFunction, WriteKind,
+    Assignment, Conflict, ReturnChanges, RowError, Source, Triggers, UPDATED_COLUMN, Verb, WriteFunction,
+    WriteKind,
 };
 
 use super::assignments::{Assignments, Patch};
@@ -24,23 +25,49 @@ pub(super) struct Destination<'a> {
     pub(super) stored: StatementTable,
     pub(super) table: &'a Table,
     environment: &'a dyn Environment,
-    /// Set if the table itself has some.
+    /// Set if the table itself has triggers, or constraints that only SQL can evaluate.
     pub(super) triggers: Option<Arc<dyn Triggers>>,
     /// Whether each row is stored before the next one is computed.
     pub(super) writes_singly: bool,
 }
 
-/// Stores the same document whatever was there. Null deletes.
-struct Replacement(Datum);
+struct Deletion;
 
-impl WriteFunction for Replacement {
+impl WriteFunction for Deletion {
     fn new_row(&self, _old: &Datum) -> Result<Datum, RowError> {
-        Ok(self.0.clone())
+        Ok(Datum::Null)
+    }
+}
+
+/// The update of one row, whose new version is computed already.
+struct Update {
+    new: Datum,
+    columns: Arc<[Text]>,
+    leftovers: Vec<Text>,
+}
+
+impl WriteFunction for Update {
+    fn new_row(&self, _old: &Datum) -> Result<Datum, RowError> {
+        Ok(self.new.clone())
+    }
+
+    fn assignment(&self) -> Option<&dyn Assignment> {
+        Some(self)
+    }
+}
+
+impl Assignment for Update {
+    fn columns(&self) -> &[Text] {
+        &self.columns
+    }
+
+    fn leftovers(&self) -> &[Text] {
+        &self.leftovers
     }
 }
 
 pub(super) fn deletion(keys: Vec<Datum>) -> WriteKind {
-    WriteKind::Replace { keys, function: Arc::new(Replacement(Datum::Null)), verb: Verb::Delete }
+    WriteKind::Replace { keys, function: Arc::new(Deletion), verb: Verb::Delete }
 }
 
 pub(super) fn insertion(documents: Vec<Datum>) -> WriteKind {
@@ -100,7 +127,7 @@ impl<'a> Destination<'a> {
     }
 
     /// The document with the primary key that its columns form, if the key is composite.
-    pub(super) fn with_composite_key(&self, document: Object) -> Object {
+    fn with_composite_key(&self, document: Object) -> Object {
         let columns = &self.stored.config().declarations().key_columns;
         if columns.is_empty() {
             return document;
@@ -128,38 +155,19 @@ impl<'a> Destination<'a> {
     /// triggers skip the change.
     pub(super) fn update(
         &self,
-        writer: &mut StatementWriter<'_>,
+        writer: &StatementWriter<'_>,
         old: &Datum,
         patch: Patch,
         assignments: &Assignments,
     ) -> Result<Option<(Datum, Datum)>> {
         let new = Datum::Object(self.patched(writer, old, patch, &assignments.defaults)?);
-        let Some(Datum::Object(new)) = self.before(writer, old, new, &assignments.columns)? else {
-            return Ok(None);
-        };
-        let (key, stored) = self.replace(writer, old, new)?;
-        self.after(writer, old, Some(&key), &assignments.columns).map(|()| Some((key, stored)))
-    }
+        let given_key = new.get(self.key_field());
+        let leftovers = self.stored.config().leftovers().to_vec();
+        let function = Arc::new(Update { new, columns: Arc::clone(&assignments.columns), leftovers });
 
-    fn replace(&self, writer: &mut StatementWriter<'_>, old: &Datum, new: Object) -> Result<(Datum, Datum)> {
-        let old_key = old.get(self.key_field()).unwrap_or(Datum::Null);
-        let key = new.get(self.key_field()).unwrap_or(Datum::Null);
-        if key == old_key {
-            let function = Arc::new(Replacement(Datum::Object(new)));
-            let kind = WriteKind::Replace { keys: vec![old_key], function, verb: Verb::Update };
-            return Ok((key, self.write_one(writer, kind)?));
-        }
-        // The insert must not add defaults.
-        let new =
-            with_nulls(new, self.stored.config().declarations().columns.iter().map(|column| &column.name));
-        // The row may still have the fields of columns that its transaction has dropped or renamed.
-        let new = self.stored.config().leftovers().iter().fold(new, |new, name| new.without(name));
-        let new = Datum::Object(new);
-        self.checked(self.stored.check_move(old, &new))?;
-        self.write_one(writer, deletion(vec![old_key]))?;
-        let stored = self.write_one(writer, insertion(vec![new]))?;
-        writer.note_move();
-        Ok((key, stored))
+        let keys = vec![old.get(self.key_field()).unwrap_or(Datum::Null)];
+        let stored = self.write_one(writer, WriteKind::Replace { keys, function, verb: Verb::Update })?;
+        Ok(stored.map(|stored| (stored.get(self.key_field()).or(given_key).unwrap_or(Datum::Null), stored)))
     }
 
     /// Inserts a deleted row again. It only gets the defaults of columns that cannot be null.
@@ -168,10 +176,7 @@ impl<'a> Destination<'a> {
         let nullable =
             columns.filter(|column| column.is_nullable && !column.is_identity()).map(|column| &column.name);
         let row = with_nulls(row, nullable);
-        if self.has_triggers() {
-            return Ok(self.insert_one(writer, row)?.unwrap_or(Datum::Null));
-        }
-        self.write_one(writer, insertion(vec![Datum::Object(row)]))
+        Ok(self.write_one(writer, insertion(vec![Datum::Object(row)]))?.unwrap_or(Datum::Null))
     }
 
     /// The new version of a document, with the key that its columns form.
@@ -202,10 +207,11 @@ impl<'a> Destination<'a> {
         Ok(self.with_composite_key(new))
     }
 
-    /// Writes one row. Returns the stored document, or null if there is no visible one.
-    pub(super) fn write_one(&self, writer: &StatementWriter<'_>, kind: WriteKind) -> Result<Datum> {
+    /// Writes one row. Returns the stored document, or null if there is no visible one. `None` if a trigger skips it.
+    pub(super) fn write_one(&self, writer: &StatementWriter<'_>, kind: WriteKind) -> Result<Option<Datum>> {
         let mut summary = self.checked(writer.write(kind, ReturnChanges::Always))?;
-        Ok(summary.changes.pop().map_or(Datum::Null, |change| change.new))
+        let stored = summary.changes.pop().map_or(Datum::Null, |change| change.new);
+        Ok(summary.skipped_keys.is_empty().then_some(stored))
     }
 }
 

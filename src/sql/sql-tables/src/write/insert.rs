@@ -1,5 +1,7 @@
 //! `INSERT`, and the rows of `COPY`.
 
+use std::sync::Arc;
+
 use photondb_datum::Datum;
 use photondb_exec::StatementWriter;
 use photondb_sql_exec::{Evaluator, PreparedExpressions, PreparedQuery, Row, Statistics};
@@ -12,6 +14,8 @@ use super::conflict::ConflictClause;
 use super::destination::{Destination, insertion};
 use super::packing::RowPacker;
 use super::returning::{Reporter, Returning};
+use super::triggered::LoadChecks;
+use super::zoned_checks::zoned_checks;
 use super::{Execution, Written};
 use crate::Tables;
 
@@ -58,9 +62,12 @@ pub fn insert_rows(
         documents(&destination, &slots, &rows.iter().map(complete).collect::<Result<Vec<Row>>>()?)
     });
     if visibility == Visibility::Private {
-        let store = |documents| {
-            destination.checked(destination.stored.write(insertion(documents), ReturnChanges::No))
-        };
+        let mut stored = destination.stored.clone();
+        if let Some(statement) = destination.triggers.clone() {
+            let checks = LoadChecks { zoned: zoned_checks(table, environment)?, statement };
+            stored = stored.with_own_checks(Some(Arc::new(checks)));
+        }
+        let store = |documents| destination.checked(stored.write(insertion(documents), ReturnChanges::No));
         return batches.map(|documents| Ok(inserted(&store(documents?)?))).sum();
     }
 
@@ -78,7 +85,7 @@ fn insert_all(
     documents: &[Datum],
     reporter: &Reporter,
 ) -> Result<Written> {
-    if !destination.has_triggers() {
+    if !destination.runs_functions() {
         return report(
             &destination.checked(writer.write(insertion(documents.to_vec()), reporter.changes()))?,
             reporter,
@@ -86,8 +93,9 @@ fn insert_all(
     }
 
     let mut written = Written::default();
-    for document in documents.iter().filter_map(Datum::as_object) {
-        if let Some(stored) = destination.insert_one(writer, document.clone())? {
+    for document in documents {
+        // The first refused row ends the statement, before the triggers of the next one run.
+        if let Some(stored) = destination.write_one(writer, insertion(vec![document.clone()]))? {
             written.count += 1;
             reporter.report(&stored, &[], &mut written)?;
         }

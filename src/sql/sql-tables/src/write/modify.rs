@@ -69,7 +69,7 @@ impl Modification {
         let reporter = self.returning.start(execution)?;
         let evaluator = self.assignments.expressions.start(execution.context);
         let patch = |row: &[Value]| self.assignments.evaluate(&evaluator, row);
-        if destination.has_triggers() && !self.finds_deleted {
+        if destination.runs_functions() && !self.finds_deleted {
             // The statement does not see what its triggers write.
             destination.checked(destination.handle.take_snapshot(destination.stored.config().id))?;
             destination.begin_triggers(verb, &self.assignments.columns)?;
@@ -97,7 +97,7 @@ impl Modification {
                     }
                     return Ok(());
                 }
-                if destination.has_triggers() || destination.writes_singly {
+                if destination.runs_functions() || destination.writes_singly {
                     for (key, row) in keys.iter().zip(rows) {
                         // Its new values are computed from this version, by functions that may write it themselves.
                         let Some(old) = destination.checked(destination.stored.get(key))? else { continue };
@@ -105,7 +105,7 @@ impl Modification {
                         destination.check_unchanged(writer, key, &old)?;
 
                         let reported = match patch {
-                            None => destination.delete_one(writer, key, &old)?.then_some(old),
+                            None => destination.write_one(writer, deletion(vec![key.clone()]))?.map(|_| old),
                             Some(patch) => destination
                                 .update(writer, &old, patch, &self.assignments)?
                                 .map(|(_, stored)| stored),

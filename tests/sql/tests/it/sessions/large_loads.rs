@@ -79,6 +79,25 @@ fn the_table_keeps_its_definition_and_its_identities_have_no_gap() {
 }
 
 #[test]
+fn a_load_evaluates_the_constraints_of_sql() {
+    let database = PhotonDb::start();
+    let client = &mut database.connect();
+    run(client, "CREATE FUNCTION allowed(n int) RETURNS bool LANGUAGE sql IMMUTABLE AS 'SELECT n > 0'");
+    run(
+        client,
+        "CREATE TABLE t (n int CHECK (allowed(n)), body text, size int GENERATED ALWAYS AS (length(body)) STORED);
+        CREATE UNIQUE INDEX ON t (md5(n::text))",
+    );
+    run(client, SMALL_MEMORY);
+
+    for (last, code) in [(0, "23514"), (1, "23505")] {
+        assert_eq!(state(&copy(client, COPY, LARGE.chain([last])).expect_err(code)), code);
+    }
+    assert_eq!(copy(client, COPY, LARGE).expect("it is loaded"), 4000);
+    assert_eq!(run(client, "SELECT count(*), sum(size) FROM t"), "4000 8000000");
+}
+
+#[test]
 fn only_a_commit_shows_the_rows() {
     let database = PhotonDb::start();
     let [client, other] = &mut [(); 2].map(|()| database.connect());
@@ -152,7 +171,7 @@ fn other_tables_keep_the_limit_and_say_why() {
     for (preparation, reason) in [
         ("INSERT INTO t (n) VALUES (0)", "is not empty"),
         ("CREATE TABLE child (id int REFERENCES t)", "foreign keys"),
-        ("CREATE MATERIALIZED VIEW ids AS SELECT id FROM t", "live view"),
+        ("CREATE MATERIALIZED VIEW ids WITH (live = true) AS SELECT id FROM t", "live view"),
     ] {
         run(client, &format!("{TABLE}; {preparation}"));
         assert_limited(client, reason);

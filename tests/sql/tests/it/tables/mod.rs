@@ -1,8 +1,11 @@
 //! Reading and writing the documents of tables.
 
+mod bodies;
 mod definitions_for_sql;
+mod dependencies;
 mod descriptions;
 mod documents;
+mod function_locks;
 mod index_choice;
 mod indexes;
 mod inference;
@@ -11,11 +14,13 @@ mod memory_streams;
 mod permissions;
 mod random_writes;
 mod routines;
+mod row_steps;
 mod rule_reads;
 mod rule_writes;
 mod shards;
 mod stored_forms;
 mod table_types;
+mod text_search;
 mod two_users;
 mod writes;
 

@@ -10,7 +10,7 @@ use photondb_datum::{Datum, Text};
 use photondb_storage::{Engine, MemoryEngine};
 use photondb_table::{
     Conflict, DatumRange, Evaluator, IndexFunction, LocalShards, LocalShardsOptions, ReadOp, ReturnChanges,
-    RowError, Shards, Source, WriteHook, WriteKind, WriteOp,
+    RowError, Shards, Skip, Source, WriteHook, WriteKind, WriteOp,
 };
 
 /// Index functions are field names.
@@ -27,6 +27,10 @@ impl IndexFunction for Field {
 impl Evaluator for Functions {
     fn index_function(&self, stored: &[u8]) -> Result<Arc<dyn IndexFunction>, RowError> {
         Ok(Arc::new(Field(String::from_utf8_lossy(stored).into_owned())))
+    }
+
+    fn has_index_changed(&self, stored: &[u8]) -> bool {
+        stored == b"a"
     }
 
     fn write_hook(&self, _stored: &[u8]) -> Result<Arc<dyn WriteHook>, RowError> {
@@ -86,7 +90,7 @@ impl Server {
             kind,
             durability: None,
             return_changes: ReturnChanges::No,
-            ignore_write_hook: false,
+            skip: Skip::Nothing,
             now_seconds: 0.0,
             rules: None,
             revision: None,

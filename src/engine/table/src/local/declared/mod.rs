@@ -16,9 +16,10 @@ pub(super) use self::field_search::has_any_field;
 pub(super) use self::key_search::{has_stored_key, visit_all};
 pub(super) use self::references::{Cause, check_foreign_keys, dangling, enforce_foreign_keys};
 pub(super) use self::sequences::Sequences;
-pub use self::sequences::{DrawnIdentity, delete_sequences, observe_identities};
+pub use self::sequences::{DrawnIdentity, delete_sequences, observe_identities, take_drawn_identities};
 pub(super) use self::validator::{LoadedColumn, LoadedDefault, Validator};
-use crate::declarations::{DeclarationLayout, Referrer};
+use crate::declarations::written_digits::DigitColumns;
+use crate::declarations::{DeclarationLayout, Declarations, Referrer};
 use crate::function::Evaluator;
 use crate::write::{Conflict, Verb, WriteKind};
 
@@ -28,6 +29,10 @@ pub(crate) struct OpenDeclarations {
     /// One for the current declarations, and one for the proposed ones if there are any.
     pub(crate) validators: Vec<Validator>,
     pub(crate) has_triggers: bool,
+    pub(crate) has_sql_constraints: bool,
+    /// Whether a generated column belongs to the primary key.
+    pub(crate) has_generated_key: bool,
+    pub(crate) digit_columns: Option<DigitColumns>,
     has_foreign_keys: bool,
     /// Whether a foreign key refers to columns that an update can change.
     has_referenced_unique_key: bool,
@@ -41,9 +46,13 @@ impl OpenDeclarations {
             layout.in_force().map(|declarations| Validator::new(declarations, primary_key, evaluator));
         let is_to_unique_key =
             |referrer: &Referrer| !layout.current.is_primary(primary_key, &referrer.key.references);
+        let is_generated = |column: &Text| layout.current.is_generated(column);
         Self {
             validators: validators.collect(),
-            has_triggers: layout.has_triggers(),
+            has_triggers: layout.in_force().any(Declarations::has_triggers),
+            has_sql_constraints: layout.in_force().any(Declarations::has_sql_constraints),
+            has_generated_key: layout.current.primary_columns(primary_key).iter().any(is_generated),
+            digit_columns: DigitColumns::new(&layout.current),
             has_foreign_keys: layout.foreign_keys().next().is_some(),
             has_referenced_unique_key: layout.referrers.iter().any(is_to_unique_key),
             layout: Arc::clone(&layout),

@@ -3,8 +3,6 @@
 //! Everything is read and written on the transaction's fork. Its commit fails if a referenced document has changed meanwhile,
 //! or if another writer has added a referring one.
 
-use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use photondb_base::TableId;
@@ -12,9 +10,9 @@ use photondb_datum::{Datum, ObjectBuilder, Text};
 use photondb_storage::Durability;
 
 use super::key_search::KeySearch;
-use crate::declarations::{ForeignKey, ReferentialAction, Referrer, UPDATED_COLUMN, key_value, listed};
+use crate::declarations::{ForeignKey, ReferentialAction, Referrer, key_value, listed};
 use crate::error::{RowError, TableError};
-use crate::function::WriteFunction;
+use crate::function::{Assignment, WriteFunction};
 use crate::limits::{CASCADE_BYTES_MAX, WRITE_CHUNK_ROWS_MAX};
 use crate::local::effect::Effect;
 use crate::local::table::{OpenTable, TableState};
@@ -23,20 +21,16 @@ use crate::local::unique::shown;
 use crate::local::write::{Refusal, write_for_foreign_key};
 use crate::read::ReadMode;
 use crate::shards::Shards;
-use crate::triggers::{Fired, RowChange};
 use crate::violation::{BrokenReference, RefusedRow, Violation};
-use crate::write::{Conflict, ReturnChanges, Verb, WriteKind, WriteOp, WriteSummary};
+use crate::write::{ReturnChanges, Skip, Verb, WriteKind, WriteOp, WriteSummary};
 
 /// The write or the statement that sets off actions.
 pub(crate) struct Cause {
     pub(crate) durability: Option<Durability>,
     pub(crate) now_seconds: f64,
-    /// Documents that have got another primary key, by the number of the write that has deleted the old one. Actions add
-    /// further ones.
-    pub(crate) moved: RefCell<BTreeMap<usize, Datum>>,
     /// Whether errors may quote the documents that actions have reached.
     pub(crate) reads_all: bool,
-    /// Whether it ignores hooks and triggers. Its actions then ignore those of tables with triggers.
+    /// Whether it skips triggers. Its actions then do so, too.
     pub(crate) skips_triggers: bool,
 }
 
@@ -45,9 +39,8 @@ impl From<&WriteOp> for Cause {
         Self {
             durability: op.durability,
             now_seconds: op.now_seconds,
-            moved: RefCell::default(),
             reads_all: op.rules.is_none(),
-            skips_triggers: op.ignore_write_hook,
+            skips_triggers: op.skip.triggers(),
         }
     }
 }
@@ -71,8 +64,8 @@ pub(crate) fn enforce_foreign_keys(
     for number in first.. {
         let Some((state, mut effects)) = transaction.write_number(number) else { break };
         let Some(declared) = &state.declarations else { continue };
-        if let (Some(moved), [deletion]) = (cause.moved.borrow().get(&number), effects.as_mut_slice()) {
-            deletion.new = Some(moved.clone());
+        if let (Some(moved), [deletion]) = (transaction.moved_to(number), effects.as_mut_slice()) {
+            deletion.new = Some(moved);
         }
         for effect in &effects {
             for referrer in &declared.layout.referrers {
@@ -111,13 +104,7 @@ pub(crate) fn check_foreign_keys(
     may_quote: bool,
 ) -> Result<(), Refusal> {
     let Some(declared) = &state.declarations else { return Ok(()) };
-    let cause = Cause {
-        durability: None,
-        now_seconds: 0.0,
-        moved: RefCell::default(),
-        reads_all: may_quote,
-        skips_triggers: false,
-    };
+    let cause = Cause { durability: None, now_seconds: 0.0, reads_all: may_quote, skips_triggers: false };
     let enforcer = Enforcer { transaction, cause: &cause, memory_bytes_before: 0 };
     for effect in effects {
         TableError::check_cancelled()?;
@@ -190,21 +177,23 @@ impl Enforcer<'_> {
     /// action for this.
     fn act(&self, referrer: &Referrer, value: &Datum, new: Option<&Datum>) -> Result<bool, Refusal> {
         let key = &referrer.key;
-        let assignment =
-            |values: Vec<Datum>| Action::Assign(key.columns.iter().cloned().zip(values).collect());
         let action = match (if new.is_some() { key.on_update } else { key.on_delete }, new) {
             (ReferentialAction::Restrict, _) => return Ok(false),
-            (ReferentialAction::SetNull, _) => Action::Assign(
-                key.cleared_columns().iter().map(|column| (column.clone(), Datum::Null)).collect(),
-            ),
+            (ReferentialAction::SetNull, _) => {
+                let columns = key.cleared_columns().to_vec();
+                Action::Assign(AssignedValues { values: vec![Datum::Null; columns.len()], columns })
+            }
             (ReferentialAction::Cascade, None) => Action::Delete,
-            (ReferentialAction::Cascade, Some(new)) => assignment(
-                key.references.iter().map(|column| new.get(column).unwrap_or(Datum::Null)).collect(),
-            ),
+            (ReferentialAction::Cascade, Some(new)) => Action::Assign(AssignedValues {
+                columns: key.columns.clone(),
+                values: key.references.iter().map(|column| new.get(column).unwrap_or(Datum::Null)).collect(),
+            }),
         };
         let is_cascade = key.on_update == ReferentialAction::Cascade && new.is_some();
         let moves = is_cascade && self.changes_primary_key(referrer)?;
         let verb = if matches!(action, Action::Delete) { Verb::Delete } else { Verb::Update };
+        self.begin_action(referrer, verb, &action)?;
+
         let action = Arc::new(action);
         loop {
             let keys = self.search(referrer.table, &key.columns, value, WRITE_CHUNK_ROWS_MAX)?;
@@ -212,17 +201,28 @@ impl Enforcer<'_> {
             if count == 0 {
                 return Ok(true);
             }
-            if moves {
-                keys.into_iter().try_for_each(|key| self.move_document(referrer, key, &action))?;
-                continue;
-            }
 
-            let kind = WriteKind::Replace { keys, function: action.clone(), verb };
-            let summary = self.write(referrer, kind, Fired::ByTable)?;
+            let summary =
+                self.write(referrer, WriteKind::Replace { keys, function: action.clone(), verb })?;
+            if let Some(refusal) = summary.refusal().filter(|_| moves && self.cause.reads_all) {
+                return Err(refusal.into());
+            }
             if summary.deleted + summary.replaced < count {
                 return Err(refused_action(referrer));
             }
         }
+    }
+
+    /// Runs the triggers before an action. Like those of a statement, they also fire if it finds no row.
+    fn begin_action(&self, referrer: &Referrer, verb: Verb, action: &Action) -> Result<(), Refusal> {
+        let Some(triggers) = self.transaction.triggers() else { return Ok(()) };
+        let state = self.table(referrer.table)?.state();
+        let has_triggers = state.declarations.as_ref().is_some_and(|declared| declared.has_triggers);
+        if !has_triggers || self.cause.skips_triggers || state.layout.is_replica {
+            return Ok(());
+        }
+        let assigned = action.assignment().map(Assignment::columns);
+        triggers.begin(referrer.table, verb, assigned)?.map_err(|_| refused_action(referrer))
     }
 
     fn changes_primary_key(&self, referrer: &Referrer) -> Result<bool, TableError> {
@@ -232,57 +232,21 @@ impl Enforcer<'_> {
         Ok(referrer.key.columns.iter().any(|column| primary.contains(column)))
     }
 
-    /// Assigns to the primary key of a referring document, by deleting it and inserting it under its new key.
-    fn move_document(&self, referrer: &Referrer, key: Datum, action: &Action) -> Result<(), Refusal> {
-        let state = self.table(referrer.table)?.state();
-        let old = self.transaction.get(referrer.table, &key, ReadMode::Single, None)?.unwrap_or(Datum::Null);
-        let triggers = self.transaction.firing().map(|firing| firing.triggers);
-        let mut new = action.new_row(&old)?;
-        if let Some(triggers) = &triggers {
-            let change = RowChange { table: referrer.table, old: &old, new: &new, assigned: None };
-            new = triggers.before(change)?.ok().flatten().ok_or_else(|| refused_action(referrer))?;
-        }
-
-        let deletion =
-            WriteKind::Replace { keys: vec![key], function: Arc::new(Action::Delete), verb: Verb::Delete };
-        if self.write(referrer, deletion, Fired::ByWriter)?.deleted == 0 {
-            return Err(refused_action(referrer));
-        }
-        let deletion_number = self.transaction.write_count() - 1;
-
-        let insertion =
-            WriteKind::Insert { documents: vec![for_new_key(&state, &new)], conflict: Conflict::Error };
-        let summary = self.write(referrer, insertion, Fired::ByWriter)?;
-        if let Some(refusal) = summary.refusal() {
-            return Err(if self.cause.reads_all { refusal.into() } else { refused_action(referrer) });
-        }
-
-        // The keys that refer to this document follow it, instead of acting on a deletion.
-        let inserted = self.transaction.write_number(deletion_number + 1);
-        let document = inserted.and_then(|(_, mut effects)| effects.pop()?.new);
-        if let (Some(triggers), Some(new)) = (&triggers, &document) {
-            triggers.after(RowChange { table: referrer.table, old: &old, new, assigned: None });
-        }
-        self.cause.moved.borrow_mut().extend(document.map(|document| (deletion_number, document)));
-        Ok(())
-    }
-
     /// Makes a write of an action, within the limit for all of them.
-    fn write(&self, referrer: &Referrer, kind: WriteKind, fired: Fired) -> Result<WriteSummary, TableError> {
-        let state = self.table(referrer.table)?.state();
-        let has_triggers = state.declarations.as_ref().is_some_and(|declared| declared.has_triggers);
+    fn write(&self, referrer: &Referrer, kind: WriteKind) -> Result<WriteSummary, TableError> {
+        self.table(referrer.table)?;
         let op = WriteOp {
             table: referrer.table,
             kind,
             durability: self.cause.durability,
             return_changes: ReturnChanges::No,
-            ignore_write_hook: has_triggers && self.cause.skips_triggers,
+            skip: if self.cause.skips_triggers { Skip::Triggers } else { Skip::Nothing },
             now_seconds: self.cause.now_seconds,
             rules: None,
             revision: None,
             own_checks: None,
         };
-        let summary = write_for_foreign_key(self.transaction, &op, fired)?;
+        let summary = write_for_foreign_key(self.transaction, &op)?;
         if self.transaction.memory_bytes().saturating_sub(self.memory_bytes_before) > CASCADE_BYTES_MAX {
             let what = "MiB of documents that foreign keys change for one write";
             return Err(TableError::Limit { what, max: CASCADE_BYTES_MAX >> 20 });
@@ -373,47 +337,37 @@ fn refused_action(referrer: &Referrer) -> Refusal {
     )
 }
 
-/// Prepares a stored document, whose key columns have changed, for its insert.
-fn for_new_key(state: &TableState, document: &Datum) -> Datum {
-    let (Some(declared), Some(fields)) = (&state.declarations, document.as_object()) else {
-        return document.clone();
-    };
-    let declarations = &declared.layout.current;
-    let mut row = fields.clone().into_builder();
-
-    // The insert computes these again.
-    if !declarations.key_columns.is_empty() {
-        row.remove(&state.layout.primary_key);
-    }
-    if declarations.table_type.is_some() {
-        row.remove(UPDATED_COLUMN);
-    }
-
-    for name in &declared.layout.leftovers {
-        row.remove(name);
-    }
-    // A missing field is null, and must not get the default now.
-    for column in declarations.columns.iter().filter(|column| column.default.is_some()) {
-        if row.get(&column.name).is_none() {
-            row.insert(column.name.clone(), Datum::Null);
-        }
-    }
-    Datum::Object(row.build())
-}
-
 /// What a foreign key does to a referring document.
 enum Action {
     Delete,
-    Assign(Vec<(Text, Datum)>),
+    Assign(AssignedValues),
+}
+
+struct AssignedValues {
+    columns: Vec<Text>,
+    values: Vec<Datum>,
+}
+
+impl Assignment for AssignedValues {
+    fn columns(&self) -> &[Text] {
+        &self.columns
+    }
 }
 
 impl WriteFunction for Action {
     fn new_row(&self, old: &Datum) -> Result<Datum, RowError> {
-        let Self::Assign(fields) = self else { return Ok(Datum::Null) };
+        let Self::Assign(AssignedValues { columns, values }) = self else { return Ok(Datum::Null) };
         let mut row = old.as_object().cloned().map_or_else(ObjectBuilder::new, |old| old.into_builder());
-        for (column, value) in fields {
+        for (column, value) in columns.iter().zip(values) {
             row.insert(column.clone(), value.clone());
         }
         Ok(Datum::Object(row.build()))
+    }
+
+    fn assignment(&self) -> Option<&dyn Assignment> {
+        match self {
+            Self::Delete => None,
+            Self::Assign(assigned) => Some(assigned),
+        }
     }
 }

@@ -38,6 +38,11 @@ pub fn observe_identities<T>(writes: impl FnOnce() -> T) -> (T, Vec<DrawnIdentit
     (result, DRAWN.replace(outer).unwrap_or_default())
 }
 
+/// The numbers that [`observe_identities`] has seen so far. It will not return them again.
+pub fn take_drawn_identities() -> Vec<DrawnIdentity> {
+    DRAWN.with_borrow_mut(|drawn| drawn.as_mut().map(std::mem::take).unwrap_or_default())
+}
+
 /// The sequences of a table, by column.
 #[derive(Default)]
 pub(crate) struct Sequences(Mutex<FxHashMap<Text, Block>>);

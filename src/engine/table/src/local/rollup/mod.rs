@@ -39,7 +39,7 @@ use super::write;
 use crate::error::{RowError, TableError};
 use crate::limits::{ROLLUP_CHANGES_MAX, ROLLUP_WINDOWS_MAX};
 use crate::shards::RollupTargets;
-use crate::write::{Conflict, ReturnChanges, Verb, WriteKind, WriteOp};
+use crate::write::{Conflict, ReturnChanges, Skip, Verb, WriteKind, WriteOp};
 
 pub(crate) use self::index::RollupIndex;
 pub(crate) use self::touched::Touched;
@@ -118,7 +118,7 @@ impl Materializer {
             kind,
             durability: Some(Durability::Soft),
             return_changes: ReturnChanges::No,
-            ignore_write_hook: true,
+            skip: Skip::HookAndTriggers,
             now_seconds: 0.0,
             rules: None,
             revision: None,

@@ -1,21 +1,24 @@
 //! The locks that the writes of a transaction need, so that no other transaction makes them void.
 //!
-//! This crate only names them. The lock manager of SQL takes them after each statement.
+//! This crate only names them. The lock manager of SQL takes them after each statement, or else for the commit
+//! ([`CommitLocks`]).
 
+use std::any::Any;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::BitOr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use photondb_base::{TableId, TreeId};
+use photondb_base::{TableId, TreeId, inline_budget};
 use photondb_datum::{Datum, packed};
-use photondb_storage::{Durability, stub};
+use photondb_storage::{Durability, StorageError, stub};
 
-use super::{Transaction, Write};
+use super::{Precedence, Transaction, Write};
 use crate::error::TableError;
 use crate::local::effect::Effect;
 use crate::local::keys;
+use crate::local::partitioned::not_leading;
 use crate::local::table::{OpenIndex, OpenTable, TableState};
 
 /// A set of the ways in which a row or a unique value is locked. The first four are those of PostgreSQL.
@@ -84,7 +87,70 @@ impl RowLock {
     }
 }
 
+/// The locks that the functions of a transaction have asked for, if it holds none while it runs.
+///
+/// It only holds them during its commit. The commit also validates all reads, so the effect is that of a transaction that
+/// has had the locks from its beginning.
+pub trait CommitLocks: Any + Send + Sync {
+    /// Forgets what the last attempt has asked for.
+    fn begin_attempt(&self);
+
+    /// Takes all locks, or none if that needs a wait.
+    fn try_take(&self) -> bool;
+
+    /// Waits for the lock that has stopped the last commit, if one has. With precedence, it keeps that for the next attempt.
+    fn wait(&self, precedence: Precedence) -> Result<(), TableError>;
+
+    /// Releases what it holds.
+    fn release(&self);
+}
+
+/// Releases the [`CommitLocks`] of a transaction when it is dropped.
+pub(super) struct HeldLocks(Option<Arc<dyn CommitLocks>>);
+
+impl Drop for HeldLocks {
+    fn drop(&mut self) {
+        if let Some(locks) = &self.0 {
+            locks.release();
+        }
+    }
+}
+
 impl Transaction {
+    /// The locks for its commit. All attempts share those that the first call has made.
+    pub fn commit_locks(&self, new: impl FnOnce() -> Arc<dyn CommitLocks>) -> Arc<dyn CommitLocks> {
+        Arc::clone(self.commit_locks.get_or_init(new))
+    }
+
+    /// Takes them, or else has a conflict. It cannot wait here, because it may have closed gates that the holder needs.
+    pub(super) fn take_commit_locks(&self) -> Result<HeldLocks, TableError> {
+        match self.commit_locks.get() {
+            Some(_) if !self.is_at_leader() => Err(not_leading()),
+            Some(locks) if !locks.try_take() => {
+                inline_budget::before_waiting().map_err(StorageError::from)?;
+                Err(self.conflict())
+            }
+            locks => Ok(HeldLocks(locks.cloned())),
+        }
+    }
+
+    /// Waits before the next attempt, if a lock has stopped the commit of this one.
+    pub(super) fn wait_for_commit_locks(&self, precedence: Precedence) -> Result<HeldLocks, TableError> {
+        let held = HeldLocks(self.commit_locks.get().cloned());
+        if let Some(locks) = &held.0 {
+            locks.wait(precedence)?;
+        }
+        Ok(held)
+    }
+
+    /// Does some work in a transaction that otherwise notes no locks, and returns those that its writes need.
+    pub fn with_noted_locks<T>(&self, work: impl FnOnce() -> T) -> (T, Vec<RowLock>) {
+        let was_noting = self.notes_locks.swap(true, Ordering::Relaxed);
+        let result = work();
+        self.notes_locks.store(was_noting, Ordering::Relaxed);
+        (result, self.take_locks())
+    }
+
     /// Makes its writes note the locks that they need, also in later attempts.
     pub fn begin_noting_locks(&self) {
         self.notes_locks.store(true, Ordering::Relaxed);
@@ -143,6 +209,7 @@ impl Transaction {
             effects: vec![effect],
             is_dropped: false,
             is_nested: false,
+            moved_to: None,
         });
     }
 

@@ -33,7 +33,7 @@ use self::defaults::ComputedDefaults;
 pub use self::deferrals::Deferrals;
 use self::identities::RestartedIdentity;
 pub(super) use self::load::LOAD_ROWS_MIN;
-pub use self::locks::{RowLock, RowModes};
+pub use self::locks::{CommitLocks, RowLock, RowModes};
 pub use self::rebase::RebaseError;
 use self::statement::Firing;
 pub use self::statement::{NestedStatement, StatementWrites};
@@ -68,6 +68,7 @@ pub struct Transaction {
     notes_locks: AtomicBool,
     /// The locks that its writes have needed since they were last taken from here.
     locks: Mutex<Vec<RowLock>>,
+    commit_locks: OnceLock<Arc<dyn CommitLocks>>,
     partitions: partitioned::Reach,
 }
 
@@ -118,6 +119,8 @@ struct Write {
     is_dropped: bool,
     /// Whether a statement within another one has made it, and has enforced its foreign keys.
     is_nested: bool,
+    /// Set if it deletes one row, which the next write has inserted under another key.
+    moved_to: Option<Datum>,
 }
 
 /// A point to which a transaction can return. What was read after it still has to be unchanged at the commit.
@@ -150,6 +153,7 @@ impl Transaction {
             deferrals: Mutex::default(),
             notes_locks: AtomicBool::new(false),
             locks: Mutex::default(),
+            commit_locks: OnceLock::new(),
             partitions: partitioned::Reach::default(),
         }
     }
@@ -166,7 +170,11 @@ impl Transaction {
     }
 
     fn next_attempt(&self) -> Self {
+        if let Some(locks) = self.commit_locks.get() {
+            locks.begin_attempt();
+        }
         Self {
+            commit_locks: self.commit_locks.clone(),
             used: Mutex::new(self.used.lock().clone()),
             defaults: self.defaults.take_for_restart(),
             partitions: self.partitions.successor(),
@@ -399,6 +407,7 @@ impl Transaction {
             effects,
             is_dropped: false,
             is_nested: false,
+            moved_to: None,
         });
         Ok(())
     }

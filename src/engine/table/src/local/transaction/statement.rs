@@ -1,6 +1,5 @@
 //! Several writes as one statement, whose foreign keys are enforced at its end.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -9,9 +8,12 @@ use photondb_datum::{Datum, Object, Text};
 
 use super::Transaction;
 use crate::declarations::TableType;
+use crate::deleted_rows::Deleter;
 use crate::local::declared::{Cause, enforce_foreign_keys};
-use crate::local::write::{DefaultSource, Refusal};
-use crate::triggers::{Checked, Fired, Triggers};
+use crate::local::table::TableState;
+use crate::local::write::{DefaultSource, Keeper, Refusal, propose};
+use crate::triggers::{Checked, Proposal, Triggers};
+use crate::write::WriteOp;
 
 /// While it exists, the writes of a transaction do not enforce foreign keys. Unless [`StatementWrites::finish`] accepts
 /// them, the caller must roll them back.
@@ -20,15 +22,14 @@ pub struct StatementWrites<'a> {
     table: TableId,
     now_seconds: f64,
     first_write: usize,
-    moved: BTreeMap<usize, Datum>,
     skips_triggers: bool,
 }
 
-/// The triggers of a statement, and who passes them the rows that it writes itself.
-#[derive(Clone)]
-pub(crate) struct Firing {
-    pub(crate) triggers: Arc<dyn Triggers>,
-    pub(crate) fired: Fired,
+/// The triggers of a statement.
+pub(super) struct Firing {
+    triggers: Arc<dyn Triggers>,
+    /// The row of the last [`Proposal`], until it is inserted.
+    proposed: Option<Datum>,
 }
 
 /// While it exists, the statement that is writing waits for another one, such as that of a trigger.
@@ -44,14 +45,7 @@ impl Transaction {
     pub fn begin_statement(&self, table: TableId, now_seconds: f64) -> StatementWrites<'_> {
         self.defers_foreign_keys.store(true, Ordering::Relaxed);
         let first_write = self.write_count();
-        StatementWrites {
-            transaction: self,
-            table,
-            now_seconds,
-            first_write,
-            moved: BTreeMap::new(),
-            skips_triggers: false,
-        }
+        StatementWrites { transaction: self, table, now_seconds, first_write, skips_triggers: false }
     }
 
     /// Makes room for a statement within the current one.
@@ -64,8 +58,47 @@ impl Transaction {
         }
     }
 
-    pub(crate) fn firing(&self) -> Option<Firing> {
-        self.firing.lock().clone()
+    /// The rows that the batches from number `first` on have deleted from tables that can keep them. A nested statement
+    /// has kept its own, and rows that have moved to another key are not deleted.
+    pub(crate) fn deletions(&self, first: usize) -> Vec<(Arc<TableState>, Vec<Datum>)> {
+        let progress = self.progress.lock();
+        let mut deleted = Vec::new();
+        for write in progress.writes.iter().skip(first) {
+            if write.state.table_type().is_some_and(TableType::keeps_deleted_rows)
+                && !write.is_nested
+                && write.moved_to.is_none()
+            {
+                let deletions = write.effects.iter().filter(|effect| effect.new.is_none());
+                let rows: Vec<_> = deletions.filter_map(|effect| effect.old.clone()).collect();
+                deleted.extend((!rows.is_empty()).then(|| (Arc::clone(&write.state), rows)));
+            }
+        }
+        deleted
+    }
+
+    /// The triggers of the statement that is writing.
+    pub(crate) fn triggers(&self) -> Option<Arc<dyn Triggers>> {
+        self.firing.lock().as_ref().map(|firing| Arc::clone(&firing.triggers))
+    }
+
+    /// Whether a row is that of the last proposal, which is then used up.
+    pub(crate) fn take_proposal(&self, row: &Datum) -> bool {
+        self.firing.lock().as_mut().and_then(|firing| firing.proposed.take()).as_ref() == Some(row)
+    }
+
+    /// Declares that a batch has deleted a row, and that the last one has inserted it under another key. Returns that row.
+    pub(crate) fn note_move(&self, deletion: usize) -> Option<Datum> {
+        let mut progress = self.progress.lock();
+        let [deleted, .., inserted] = progress.writes.get_mut(deletion..)? else { return None };
+        if !inserted.is_nested {
+            deleted.moved_to = inserted.effects.last().and_then(|effect| effect.new.clone());
+        }
+        deleted.moved_to.clone()
+    }
+
+    /// What has become of the row that a batch has deleted, if it has only got another key.
+    pub(crate) fn moved_to(&self, number: usize) -> Option<Datum> {
+        self.progress.lock().writes.get(number)?.moved_to.clone()
     }
 
     pub(crate) fn defers_foreign_keys(&self) -> bool {
@@ -74,12 +107,12 @@ impl Transaction {
 }
 
 impl StatementWrites<'_> {
-    /// Lets it write to tables with triggers. The actions of foreign keys always fire theirs by themselves.
-    pub fn fire(&self, triggers: Arc<dyn Triggers>, fired: Fired) {
-        *self.transaction.firing.lock() = Some(Firing { triggers, fired });
+    /// Lets it write to tables with triggers, or with constraints of SQL.
+    pub fn fire(&self, triggers: Arc<dyn Triggers>) {
+        *self.transaction.firing.lock() = Some(Firing { triggers, proposed: None });
     }
 
-    /// Lets the actions of foreign keys ignore triggers, for maintenance whose own writes ignore them.
+    /// Lets the actions of foreign keys skip triggers, as the statement's own writes do.
     pub fn skip_triggers(&mut self) {
         self.skips_triggers = true;
     }
@@ -100,44 +133,30 @@ impl StatementWrites<'_> {
             caller,
             now_seconds: self.now_seconds,
         };
-        let validators = state.declarations.iter().flat_map(|declared| &declared.validators);
-        let columns = validators.flat_map(|validator| &validator.columns);
-        checked(columns.filter(|column| is_wanted(column.field.name())).try_fold(row, |row, column| {
-            Ok(match source.value(&state, column, &row)? {
-                // A trigger may still provide the value.
-                Some(Datum::Null) => row.with(column.field.name().clone(), Datum::Null),
-                Some(value) => column.store_in(row.with(column.field.name().clone(), value))?,
-                None => row,
-            })
-        }))
+        checked(source.complete(&state, row, is_wanted))
     }
 
-    /// Checks a row against the columns and checks without writing it, unless a write hook may still change it.
-    pub fn validated(&self, row: Object, own_checks: Option<&dyn crate::OwnChecks>) -> Checked<Object> {
-        let state = self.transaction.table(self.table)?.state();
-        let declared = state.declarations.iter().filter(|_| state.hook.is_none());
-        let mut validators = declared.flat_map(|declared| &declared.validators);
-        Ok(validators.try_fold(row, |row, validator| validator.validate(row, self.now_seconds, own_checks)))
+    /// Takes a new row with its defaults through the steps before its keys are looked up, without writing it. `insert` has
+    /// the settings of its insert. `None` if a trigger skips the row.
+    pub fn propose(&self, insert: &WriteOp, row: Object) -> Checked<Option<Proposal>> {
+        let proposal = match propose(self.transaction, insert, row) {
+            Err(Refusal::Skipped) => Ok(None),
+            result => result.map(Some),
+        };
+        if let (Ok(Some(proposal)), Some(firing)) = (&proposal, self.transaction.firing.lock().as_mut()) {
+            firing.proposed = Some(proposal.row.clone());
+        }
+        checked(proposal)
     }
 
-    /// Declares that the last two writes have deleted one document and inserted it under another key. Foreign keys treat
-    /// this as an update.
-    pub fn note_move(&mut self) {
-        let Some(deletion) = self.transaction.write_count().checked_sub(2) else { return };
-        let inserted =
-            self.transaction.write_number(deletion + 1).and_then(|(_, mut effects)| effects.pop()?.new);
-        self.moved.extend(inserted.map(|document| (deletion, document)));
-    }
-
-    /// Carries out the actions of foreign keys, checks the references, and runs the triggers that have waited. Returns the
-    /// documents that the statement and these actions have deleted from the tables that can keep them. `reads_all` says
-    /// whether the writer may read every document.
-    pub fn finish(mut self, reads_all: bool) -> Checked<Vec<(TableId, Vec<Datum>)>> {
-        let moved = std::mem::take(&mut self.moved).into();
+    /// Carries out the actions of foreign keys, checks the references, and runs the triggers that have waited. Then keeps
+    /// the deleted rows, and returns warnings about those that cannot be recovered. `reads_all` says whether the writer may
+    /// read every document.
+    pub fn finish(self, reads_all: bool, deleter: Deleter<'_>) -> Checked<Vec<String>> {
         let Self { transaction, now_seconds, skips_triggers, .. } = self;
-        let cause = Cause { durability: None, now_seconds, moved, reads_all, skips_triggers };
+        let cause = Cause { durability: None, now_seconds, reads_all, skips_triggers };
         let finish = || {
-            let triggers = transaction.firing().map(|firing| firing.triggers);
+            let triggers = transaction.triggers();
             if let Some(triggers) = &triggers {
                 triggers.begin_actions();
             }
@@ -145,25 +164,10 @@ impl StatementWrites<'_> {
             if let Some(triggers) = &triggers {
                 triggers.finish()??;
             }
-            Ok(self.deleted(&cause))
+            let keeper = Keeper { transaction, target: self.table, deleter, now_seconds };
+            keeper.keep(self.first_write)
         };
         checked(finish())
-    }
-
-    fn deleted(&self, cause: &Cause) -> Vec<(TableId, Vec<Datum>)> {
-        let progress = self.transaction.progress.lock();
-        let mut deleted = Vec::new();
-        for (number, write) in progress.writes.iter().enumerate().skip(self.first_write) {
-            if write.state.table_type().is_some_and(TableType::keeps_deleted_rows)
-                && !write.is_nested
-                && !cause.moved.borrow().contains_key(&number)
-            {
-                let deletions = write.effects.iter().filter(|effect| effect.new.is_none());
-                let rows: Vec<_> = deletions.filter_map(|effect| effect.old.clone()).collect();
-                deleted.extend((!rows.is_empty()).then_some((write.state.layout.id, rows)));
-            }
-        }
-        deleted
     }
 }
 

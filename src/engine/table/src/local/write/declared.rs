@@ -9,7 +9,6 @@ use crate::local::declared::{LoadedColumn, LoadedDefault, OpenDeclarations, Sequ
 use crate::local::effect::differ_in_json_texts;
 use crate::local::table::{OpenTable, TableState};
 use crate::local::transaction::Transaction;
-use crate::violation::RefusedRow;
 use crate::write::Conflict;
 
 /// A document to insert, with its primary key.
@@ -28,6 +27,10 @@ impl Writer<'_> {
         documents: &[Datum],
         conflict: &Conflict,
     ) -> Result<(), TableError> {
+        if matches!(conflict, Conflict::Error) && self.proposes_rows(state, declared) {
+            return self.insert_proposed(state, documents);
+        }
+
         let mut completed = Vec::with_capacity(documents.len());
         for document in documents {
             completed.push(match self.with_key(state, declared, document) {
@@ -101,14 +104,10 @@ impl Writer<'_> {
         Ok(Datum::Object(row))
     }
 
-    /// The row with its columns in their stored form, if it meets the declarations.
+    /// The row with its generated columns, and with all columns in their stored form, if it meets the declarations.
     #[inline(never)]
-    pub(super) fn validated(
-        &self,
-        declared: &OpenDeclarations,
-        old: &Datum,
-        row: Datum,
-    ) -> Result<Datum, RefusedRow> {
+    pub(super) fn validated(&self, state: &TableState, old: &Datum, row: Datum) -> Result<Datum, Refusal> {
+        let Some(declared) = &state.declarations else { return Ok(row) };
         let mut row = match row {
             Datum::Object(fields) if !fields.is_pseudo() => fields,
             other => return Ok(other),
@@ -124,12 +123,22 @@ impl Writer<'_> {
             row =
                 declared.validators.iter().fold(row, |row, validator| validator.keep_microseconds(old, row));
         }
-        let mut validators = declared.validators.iter();
-        validators
-            .try_fold(row, |row, validator| {
-                validator.validate(row, self.op.now_seconds, self.op.own_checks.as_deref())
-            })
-            .map(Datum::Object)
+
+        let constraints = self.constraints(state)?;
+        if let Some(constraints) = constraints {
+            row = constraints.generate(self.table.id, row)??;
+        }
+        let given = declared.digit_columns.as_ref().map(|columns| (columns, row.clone()));
+        for validator in &declared.validators {
+            row = validator.validate(row, self.op.now_seconds, self.op.own_checks.as_deref())?;
+        }
+        if let Some(constraints) = constraints {
+            row = constraints.enforce(self.table.id, row)??;
+        }
+        Ok(match given {
+            Some((columns, given)) => columns.noted(old, &given, row),
+            None => Datum::Object(row),
+        })
     }
 
     /// Whether SQL gives a `json` column another text for the same value. Other writers know no such text, and keep it.
@@ -137,7 +146,7 @@ impl Writer<'_> {
         self.op.revision.is_some() && differ_in_json_texts(old, new)
     }
 
-    fn defaults(&self) -> DefaultSource<'_> {
+    pub(super) fn defaults(&self) -> DefaultSource<'_> {
         let Self { engine, transaction, table, op, .. } = *self;
         let caller = op.rules.as_ref().and_then(|rules| rules.caller());
         DefaultSource { engine, transaction, table, caller, now_seconds: op.now_seconds }
@@ -154,6 +163,25 @@ pub(crate) struct DefaultSource<'a> {
 }
 
 impl DefaultSource<'_> {
+    /// Adds the defaults, in their stored form, of those columns that a row lacks and `is_wanted` accepts.
+    pub(crate) fn complete(
+        &self,
+        state: &TableState,
+        row: Object,
+        is_wanted: &dyn Fn(&str) -> bool,
+    ) -> Result<Object, Refusal> {
+        let validators = state.declarations.iter().flat_map(|declared| &declared.validators);
+        let columns = validators.flat_map(|validator| &validator.columns);
+        columns.filter(|column| is_wanted(column.field.name())).try_fold(row, |row, column| {
+            Ok(match self.value(state, column, &row)? {
+                // A trigger may still provide the value.
+                Some(Datum::Null) => row.with(column.field.name().clone(), Datum::Null),
+                Some(value) => column.store_in(row.with(column.field.name().clone(), value))?,
+                None => row,
+            })
+        })
+    }
+
     /// The default of a column, if a row lacks it.
     pub(crate) fn value(
         &self,

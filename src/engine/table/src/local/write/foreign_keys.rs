@@ -8,24 +8,17 @@ use super::{Task, Writer, run};
 use crate::error::TableError;
 use crate::local::declared::{Cause, enforce_foreign_keys};
 use crate::local::transaction::{Precedence, Transaction};
-use crate::triggers::Fired;
 use crate::write::{WriteOp, WriteSummary};
 
 /// Executes the action of a foreign key. The caller enforces the foreign keys that this concerns in turn.
 pub(crate) fn write_for_foreign_key(
     transaction: &Transaction,
     op: &WriteOp,
-    fired: Fired,
 ) -> Result<WriteSummary, TableError> {
     let table = transaction.table(op.table)?;
     let writer = Writer::new(transaction.engine(), &table, op);
-    run(Writer {
-        transaction: Some(transaction),
-        are_foreign_keys_enforced: true,
-        fired: Some(fired),
-        ..writer
-    })
-    .map_err(|(error, _)| error)
+    run(Writer { transaction: Some(transaction), are_foreign_keys_enforced: true, ..writer })
+        .map_err(|(error, _)| error)
 }
 
 impl Writer<'_> {
@@ -73,10 +66,16 @@ impl Writer<'_> {
         let (savepoint, first) = (transaction.savepoint(), transaction.write_count());
         let mut writer = on_fork();
         writer.chunk(tasks)?;
-        let Err(refusal) = enforce_foreign_keys(transaction, first, &Cause::from(self.op)) else {
-            return Ok(writer.summary);
+        let cause = Cause::from(self.op);
+        let finished = enforce_foreign_keys(transaction, first, &cause)
+            .and_then(|()| self.keep_deleted(transaction, first));
+        let error = match finished {
+            Ok(warnings) => {
+                writer.summary.warn(warnings);
+                return Ok(writer.summary);
+            }
+            Err(refusal) => refusal.of_row()?,
         };
-        let error = refusal.of_row()?;
         let old = transaction.write_number(first).and_then(|(_, effects)| effects.into_iter().next()?.old);
         transaction.roll_back_to(savepoint);
         let mut writer = on_fork();

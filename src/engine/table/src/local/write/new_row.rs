@@ -1,8 +1,11 @@
 //! Computing the row that a write stores.
 
-use photondb_datum::{Datum, pseudo};
+use photondb_datum::{Datum, Object, pseudo};
 
+use super::declared::plain_object;
+use super::proposal::without_composite_key;
 use super::{Task, TaskKind, Writer};
+use crate::declarations::written_digits::{keeping_digits_of, spelled_like};
 use crate::error::{RowError, TableError};
 use crate::function::{WriteHook, WriteHookContext};
 use crate::local::row;
@@ -10,10 +13,20 @@ use crate::local::table::TableState;
 use crate::violation::{RefusedRow, Violation};
 use crate::write::{Conflict, Verb};
 
+/// What a write makes of a row.
+pub(super) enum NewRow {
+    /// The row to store. Null deletes it.
+    InPlace(Datum),
+    /// The row has got another key. It has passed its triggers, and its insert takes the further steps.
+    Moved(Object),
+}
+
 /// Why a row is not written.
 pub(crate) enum Refusal {
     /// The row is refused, and the write goes on.
     Row(RefusedRow),
+    /// A trigger has skipped the row, and the write goes on.
+    Skipped,
     /// The whole write fails.
     Write(Box<TableError>),
 }
@@ -41,15 +54,21 @@ impl Refusal {
     pub(crate) fn of_row(self) -> Result<RefusedRow, TableError> {
         match self {
             Self::Row(error) => Ok(error),
+            Self::Skipped => Ok(RefusedRow::skipped_by_trigger()),
             Self::Write(error) => Err(*error),
         }
     }
 }
 
 impl Writer<'_> {
-    /// The row to store. Null if the row should be deleted.
+    /// Takes a row through all steps before the write rule.
     #[inline]
-    pub(super) fn new_row(&self, state: &TableState, task: &Task<'_>, old: &Datum) -> Result<Datum, Refusal> {
+    pub(super) fn new_row(
+        &self,
+        state: &TableState,
+        task: &Task<'_>,
+        old: &Datum,
+    ) -> Result<NewRow, Refusal> {
         let primary_key = state.layout.primary_key.as_str();
         let takes_key =
             !old.is_null() && matches!(task.kind, TaskKind::Insert(..)) && self.has_expired(state, old);
@@ -71,27 +90,61 @@ impl Writer<'_> {
             Some(declared) if task.is_new_row(old) => self.with_defaults(state, declared, new)?,
             _ => new,
         };
-        let hook = state.hook.as_ref().filter(|_| !self.op.ignore_write_hook);
+        let mut new = if self.triggers.is_some() { self.before_triggers(state, old, new)? } else { new };
+        if self.assignment().is_some()
+            && let Some(fields) = plain_object(&new)
+        {
+            let fields = self.with_own_key(state, without_composite_key(state, fields))?;
+            if fields.get(primary_key) != old.get(primary_key) {
+                return Ok(NewRow::Moved(fields));
+            }
+            new = Datum::Object(fields);
+        }
+
+        let hook = state.hook.as_ref().filter(|_| !self.op.skip.hook());
         let (new, is_checked) = match hook {
-            Some(hook) => (self.hooked(hook.as_ref(), primary_key, old, &new)?, false),
+            Some(hook) => (self.hooked_in_stored_form(state, hook.as_ref(), old, &new)?, false),
             None => (new, is_checked),
         };
         let (new, is_checked) = match &state.declarations {
-            Some(_) if self.reshapes.is_some() => (new, true),
-            Some(declared) => {
-                let Some(new) = self.after_triggers(old, new)? else { return Ok(old.clone()) };
-                (self.stamped(declared, old, self.validated(declared, old, new)?)?, false)
+            Some(_) if self.reshapes.is_some() => (keeping_digits_of(old, new), true),
+            Some(declared) if declared.digit_columns.is_some() => {
+                let valid = self.validated(state, old, new)?;
+                (keeping_digits_of(&valid, self.stamped(declared, old, valid.clone())?), false)
             }
+            Some(declared) => (self.stamped(declared, old, self.validated(state, old, new)?)?, false),
             None => (new, is_checked),
         };
         if !is_checked {
             row::check_replacement(old, &new, &task.key_datum, primary_key)?;
         }
-        Ok(new)
+        Ok(NewRow::InPlace(new))
+    }
+
+    /// Applies the write hook, which compares plain decimals in their stored form. Those that it leaves keep their digits.
+    fn hooked_in_stored_form(
+        &self,
+        state: &TableState,
+        hook: &dyn WriteHook,
+        old: &Datum,
+        new: &Datum,
+    ) -> Result<Datum, RefusedRow> {
+        let primary_key = state.layout.primary_key.as_str();
+        let columns = state.declarations.as_ref().and_then(|declared| declared.digit_columns.as_ref());
+        let Some((columns, given)) = columns.zip(plain_object(new)) else {
+            return self.hooked(hook, primary_key, old, new);
+        };
+
+        let stored = columns.stored(&given);
+        let hooked = self.hooked(hook, primary_key, old, &stored)?;
+        Ok(match (stored.as_object(), plain_object(&hooked)) {
+            (Some(stored), Some(fields)) => Datum::Object(spelled_like(stored, fields)),
+            _ => hooked,
+        })
     }
 
     /// Applies the write hook to a row.
-    fn hooked(
+    pub(super) fn hooked(
         &self,
         hook: &dyn WriteHook,
         primary_key: &str,

@@ -52,7 +52,9 @@ impl TableState {
         let may_add = !matches!(kind, WriteKind::Replace { verb: Verb::Update | Verb::Delete, .. });
         let mut columns = declared.layout.in_force().flat_map(|declarations| &declarations.columns);
         declared.has_triggers
+            || declared.has_sql_constraints
             || declared.concerns_foreign_keys(kind)
+            || self.may_keep_rows_of(kind)
             || may_add && columns.any(|column| column.is_identity() && lacks(column))
     }
 }

@@ -28,7 +28,7 @@ use crate::local::table::{OpenIndex, OpenTable, TableState};
 use crate::local::transaction::Transaction;
 use crate::shards::ComputedFields;
 use crate::violation::RefusedRow;
-use crate::write::{ReturnChanges, Verb, WriteKind, WriteOp};
+use crate::write::{ReturnChanges, Skip, Verb, WriteKind, WriteOp};
 
 /// Changes one document.
 struct RowChange {
@@ -159,7 +159,7 @@ impl Pass<'_> {
             // The command that ends the change follows in the same log.
             durability: Some(Durability::Soft),
             return_changes: ReturnChanges::No,
-            ignore_write_hook: true,
+            skip: Skip::HookAndTriggers,
             now_seconds: 0.0,
             rules: None,
             revision: None,

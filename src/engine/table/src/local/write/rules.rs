@@ -6,7 +6,7 @@ use bytes::Bytes;
 use photondb_datum::Datum;
 
 use super::pending::Pending;
-use super::{Task, TaskKind, Writer, insert_key};
+use super::{NewRow, Task, TaskKind, Writer, insert_key};
 use crate::error::{RowError, TableError};
 use crate::local::scan::Scan;
 use crate::local::table::{OpenIndex, TableState};
@@ -40,7 +40,12 @@ impl<'a> Writer<'a> {
             TableError::check_cancelled()?;
         }
         let old = if is_hidden { Datum::Null } else { stored };
-        let checked = self.new_row(pending.state, task, &old).and_then(|new| {
+        let new = match self.new_row(pending.state, task, &old) {
+            Ok(NewRow::InPlace(new)) => Ok(new),
+            Ok(NewRow::Moved(new)) => return self.move_row(pending, (task, key), old, new),
+            Err(refusal) => Err(refusal),
+        };
+        let checked = new.and_then(|new| {
             if !(old.is_null() && new.is_null()) {
                 rules.check(&old, &new).map_err(denied)?;
             }
@@ -54,7 +59,7 @@ impl<'a> Writer<'a> {
         });
         let new = match checked {
             Ok(new) => new,
-            Err(refusal) => return self.refused(&old, refusal.of_row()?),
+            Err(refusal) => return self.not_written(task, &old, refusal),
         };
         let Some(quota) = self.quota() else { return self.accepted(pending, key, old, new) };
         let counts = |row: &Datum| !row.is_null() && quota.counts(row);

@@ -9,7 +9,7 @@ use crate::local::recorder::Recorder;
 use crate::local::table::OpenIndex;
 use crate::local::unique::ValueHash;
 use crate::{
-    Change, ChangeLogLayout, CloseReason, Evaluator, IndexFunction, IndexLayout, Retention, RowError,
+    Change, ChangeLogLayout, CloseReason, Evaluator, IndexFunction, IndexLayout, Retention, RowError, Skip,
     Subscriber, TableLayout, WriteHook,
 };
 
@@ -84,7 +84,7 @@ fn insert_with(mistake: impl FnOnce(&OpenTable, &mut Pending<'_>)) -> Option<Str
         kind: WriteKind::Insert { documents: Vec::new(), conflict: Conflict::Error },
         durability: None,
         return_changes: ReturnChanges::No,
-        ignore_write_hook: false,
+        skip: Skip::Nothing,
         now_seconds: 0.0,
         rules: None,
         revision: None,

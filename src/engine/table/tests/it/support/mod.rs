@@ -12,9 +12,9 @@ use photondb_storage::{Engine, MemoryEngine, StorageError};
 use photondb_table::{
     Budget, Change, CloseReason, Conflict, ConflictFunction, DatumRange, Direction, Durability, Evaluator,
     IndexDefinition, IndexEntry, IndexFunction, IndexLayout, IndexMethod, IndexValue, LocalShards,
-    LocalShardsOptions, ReadOp, ReturnChanges, RowError, ShardStream, Shards, Source, Subscriber, TableError,
-    TableLayout, Tables, Verb, WriteFunction, WriteHook, WriteHookContext, WriteKind, WriteOp, WritePause,
-    WriteSummary, no_index_kind,
+    LocalShardsOptions, ReadOp, ReturnChanges, RowError, ShardStream, Shards, Skip, Source, Subscriber,
+    TableError, TableLayout, Tables, Verb, WriteFunction, WriteHook, WriteHookContext, WriteKind, WriteOp,
+    WritePause, WriteSummary, no_index_kind,
 };
 
 pub const TABLE: TableId = TableId(1);
@@ -216,7 +216,7 @@ pub fn op(kind: WriteKind) -> WriteOp {
         kind,
         durability: None,
         return_changes: ReturnChanges::No,
-        ignore_write_hook: false,
+        skip: Skip::Nothing,
         now_seconds: 0.0,
         rules: None,
         revision: None,

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use photondb_datum::Datum;
 use photondb_table::{
-    Conflict, ReturnChanges, RowError, Savepoint, Shards, Transaction, Verb, WriteFunction, WriteKind,
+    Conflict, ReturnChanges, RowError, Savepoint, Shards, Skip, Transaction, Verb, WriteFunction, WriteKind,
     WriteOp,
 };
 
@@ -189,7 +189,7 @@ impl Writes {
             kind,
             durability: None,
             return_changes: ReturnChanges::No,
-            ignore_write_hook: false,
+            skip: Skip::Nothing,
             now_seconds: self.now_seconds,
             rules: None,
             revision: None,

@@ -72,6 +72,7 @@ impl StatementTable {
             own_views: Views::default(),
             warnings: Mutex::default(),
             triggers: OnceLock::new(),
+            erased_user: OnceLock::new(),
         };
         Ok((stream, StatementTables(Arc::new(before))))
     }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use photondb_datum::Datum;
 use photondb_table::{
-    Budget, DatumRange, Direction, ReadOp, ReturnChanges, RowError, Source, TableType, UPDATED_COLUMN, Verb,
-    WriteFunction, WriteKind, WriteOp, updated_seconds,
+    Budget, DatumRange, Direction, ReadOp, ReturnChanges, RowError, Skip, Source, TableType, UPDATED_COLUMN,
+    Verb, WriteFunction, WriteKind, WriteOp, updated_seconds,
 };
 
 use super::{Result, StatementTable};
@@ -99,7 +99,7 @@ impl StatementTable {
                 kind: WriteKind::Replace { keys, function: sweep.clone(), verb: Verb::Delete },
                 durability: None,
                 return_changes: ReturnChanges::No,
-                ignore_write_hook: true,
+                skip: Skip::HookAndTriggers,
                 now_seconds: self.statement.env.now_seconds(),
                 rules: None,
                 revision: None,

@@ -1,6 +1,7 @@
 //! Documents for the statements of SQL. Every access goes through a table handle, so permissions and row rules apply.
 
 mod changes;
+mod erasure;
 mod horizon;
 mod mutation;
 mod reads;
@@ -74,8 +75,10 @@ struct Statement {
     /// The views of user tables for a principal that is not restricted.
     own_views: Views,
     warnings: Mutex<Vec<String>>,
-    /// Its writer passes its own rows to them. They refer to these tables.
+    /// They refer to these tables.
     triggers: OnceLock<Weak<dyn Triggers>>,
+    /// The `uid` whose rows the statement erases.
+    erased_user: OnceLock<photondb_datum::Text>,
 }
 
 /// A table of a statement. Each method checks the permission that it needs.
@@ -124,6 +127,7 @@ impl StatementTables {
             own_views: Views::default(),
             warnings: Mutex::default(),
             triggers: OnceLock::new(),
+            erased_user: OnceLock::new(),
         }))
     }
 
@@ -154,6 +158,7 @@ impl StatementTables {
             needs_caller: config.declarations().needs_caller(),
             may_fire_triggers: state.may_fire_triggers(&config),
             is_plain_view: false,
+            may_lack_documents: false,
             conditions: None,
         };
         Ok(StatementTable { statement: Arc::clone(&self.0), config, reference, own_checks: None })
@@ -233,7 +238,7 @@ impl StatementTables {
         self.0.env.query().ok()?.services.tables.shards.as_transaction()
     }
 
-    /// Lets the writes within a transaction reach tables with triggers. The writer must pass them its own rows.
+    /// Lets the writes within a transaction reach tables with triggers.
     pub fn fire_with(&self, triggers: Weak<dyn Triggers>) {
         self.0.triggers.get_or_init(|| triggers);
     }

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use photondb_base::TableId;
 use photondb_datum::Datum;
-use photondb_table::{Budget, ReadOp, ReturnChanges, RowError, Verb, WriteFunction, WriteKind, WriteOp};
+use photondb_table::{
+    Budget, ReadOp, ReturnChanges, RowError, Skip, Verb, WriteFunction, WriteKind, WriteOp,
+};
 
 use super::{Result, StatementTable, StatementTables};
 use crate::environment::Environment;
@@ -48,7 +50,7 @@ impl StatementTable {
                 kind: deletion_of(rows.iter().filter_map(|row| row.get(&self.config.primary_key)).collect()),
                 durability: None,
                 return_changes: ReturnChanges::No,
-                ignore_write_hook: true,
+                skip: Skip::HookAndTriggers,
                 now_seconds: self.statement.env.now_seconds(),
                 rules: None,
                 revision: None,

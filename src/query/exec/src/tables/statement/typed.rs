@@ -6,7 +6,7 @@ use photondb_base::TableId;
 use photondb_catalog::Table;
 use photondb_datum::{Datum, Text};
 use photondb_table::{
-    ReturnChanges, RowError, Verb, WriteFunction, WriteKind, WriteOp, WriteRules, WriteSummary,
+    ReturnChanges, RowError, Skip, Verb, WriteFunction, WriteKind, WriteOp, WriteRules, WriteSummary,
 };
 
 use super::{Result, StatementTable, StatementWriter};
@@ -37,26 +37,19 @@ impl StatementTable {
         Some(Self { config, reference, ..self.clone() })
     }
 
-    pub(super) fn deleted_rows_of(&self, table: TableId) -> Option<Arc<Table>> {
+    fn deleted_rows_of(&self, table: TableId) -> Option<Arc<Table>> {
         let state = self.statement.catalog.get()?;
         state.deleted_rows_of(state.table_by_id(table)?).cloned()
     }
 
-    pub(super) fn write_deleted(
-        &self,
-        env: &Environment,
-        deleted: &Table,
-        kind: WriteKind,
-    ) -> Result<WriteSummary> {
-        let return_changes =
-            if matches!(kind, WriteKind::Insert { .. }) { ReturnChanges::No } else { ReturnChanges::Always };
+    fn write_deleted(&self, env: &Environment, deleted: &Table, kind: WriteKind) -> Result<WriteSummary> {
         let now_seconds = self.statement.env.now_seconds();
         let op = WriteOp {
             table: deleted.id,
             kind,
             durability: None,
-            return_changes,
-            ignore_write_hook: true,
+            return_changes: ReturnChanges::Always,
+            skip: Skip::HookAndTriggers,
             now_seconds,
             rules: None,
             revision: None,

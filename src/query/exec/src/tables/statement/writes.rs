@@ -6,8 +6,8 @@ use photondb_base::IndexId;
 use photondb_catalog::FieldKind;
 use photondb_datum::{Datum, Object};
 use photondb_table::{
-    Budget, Fired, Precedence, ReadOp, RefusedRow, ReturnChanges, Source, StatementWrites, Transaction, Verb,
-    Violation, WriteKind, WriteOp, WriteRules, WriteSummary,
+    Budget, Conflict, Precedence, Proposal, ReadOp, ReturnChanges, Skip, Source, StatementWrites,
+    Transaction, Verb, Violation, WriteKind, WriteOp, WriteRules, WriteSummary,
 };
 
 use super::{AccessError, Result, StatementTable};
@@ -37,14 +37,6 @@ impl StatementTable {
             handle.check_delete()?;
         }
         Ok(())
-    }
-
-    /// Fails unless the principal may give a document another key. That is an update, and also a deletion and an insert.
-    pub fn check_move(&self, old: &Datum, new: &Datum) -> Result<()> {
-        self.check_write(Verb::Delete)?;
-        Ok(PrincipalRules::new(self.reference.view.as_ref(), None)
-            .check(old, new)
-            .map_err(|denial| RefusedRow::new(Violation::Rule, denial.message))?)
     }
 
     /// Executes one operation. It fails if a row is refused; without a transaction, its other rows stay written.
@@ -88,13 +80,15 @@ impl StatementTable {
         let transaction = env.query()?.services.tables.shards.as_transaction().ok_or_else(no_transactions)?;
         let writes = transaction.begin_statement(self.config.id, self.statement.env.now_seconds());
         if let Some(triggers) = self.statement.triggers.get().and_then(Weak::upgrade) {
-            writes.fire(triggers, Fired::ByWriter);
+            writes.fire(triggers);
         }
         let mut writer = StatementWriter { table: self, env, writes };
         let result = work(&mut writer);
         if result.is_ok() {
-            for (table, rows) in writer.writes.finish(env.query()?.principal.is_admin())?? {
-                self.keep_deleted(env, table, rows)?;
+            let tables = super::StatementTables(Arc::clone(&self.statement));
+            tables.warn(tables.finish_writes(env.query()?, writer.writes)??);
+            if let Some(transaction) = env.transaction() {
+                transaction.check_write(None)?;
             }
         }
         Ok(result)
@@ -124,24 +118,27 @@ impl StatementTable {
         if self.sweep(env, self.horizon()?)? { self.write_once(env, kind, return_changes) } else { result }
     }
 
+    fn operation(&self, kind: WriteKind, return_changes: ReturnChanges) -> WriteOp {
+        WriteOp {
+            table: self.config.id,
+            kind,
+            durability: None,
+            return_changes,
+            skip: Skip::Nothing,
+            now_seconds: self.statement.env.now_seconds(),
+            rules: None,
+            revision: Some(self.config.revision()),
+            own_checks: self.own_checks.clone(),
+        }
+    }
+
     fn write_once(
         &self,
         env: &Environment,
         kind: WriteKind,
         return_changes: ReturnChanges,
     ) -> Result<WriteSummary> {
-        let op = WriteOp {
-            table: self.config.id,
-            kind,
-            durability: None,
-            return_changes,
-            ignore_write_hook: false,
-            now_seconds: self.statement.env.now_seconds(),
-            rules: None,
-            revision: Some(self.config.revision()),
-            own_checks: self.own_checks.clone(),
-        };
-        let summary = self.handle_in::<Write>(env)?.write(op)?;
+        let summary = self.handle_in::<Write>(env)?.write(self.operation(kind, return_changes))?;
         if let Some(refusal) = summary.refusal() {
             return Err(refusal.into());
         }
@@ -209,8 +206,8 @@ impl StatementWriter<'_> {
         Ok(found.pop())
     }
 
-    /// The stored document with a primary key, even if the principal may only write. It is for triggers, which get rows
-    /// whatever their caller may read.
+    /// The stored document with a primary key, even if the principal may only write. It tells whether a function of the
+    /// statement has changed a row.
     pub fn stored_row(&self, key: &Datum) -> Result<Option<Datum>> {
         let shards = &self.env.query()?.services.tables.shards;
         Ok(shards.get(self.table.config.id, key, photondb_table::ReadMode::Single, None)?)
@@ -235,14 +232,11 @@ impl StatementWriter<'_> {
         Ok(self.writes.with_defaults(row, self.table.caller().as_ref(), is_wanted)??)
     }
 
-    /// Checks a row against the columns and checks, without writing it.
-    pub fn validated(&self, row: Object) -> Result<Object> {
-        Ok(self.writes.validated(row, self.table.own_checks.as_deref())??)
-    }
-
-    /// Declares that the last two writes have deleted one document and inserted it under another key.
-    pub fn note_move(&mut self) {
-        self.writes.note_move();
+    /// Takes a new row through the steps before its keys are looked up. `None` if a trigger skips it.
+    pub fn propose(&self, row: Object) -> Result<Option<Proposal>> {
+        let row = self.with_defaults(row, &|_| true)?;
+        let kind = WriteKind::Insert { documents: Vec::new(), conflict: Conflict::Error };
+        Ok(self.writes.propose(&self.table.operation(kind, ReturnChanges::No), row)??)
     }
 }
 

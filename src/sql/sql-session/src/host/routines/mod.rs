@@ -2,10 +2,15 @@
 //! transaction, and within its limits.
 
 mod bodies;
+mod commands;
+mod constraints;
 mod frame;
 mod lookup;
+mod queue;
 mod rows;
 mod triggers;
+mod vector_trigger;
+mod verification;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -24,11 +29,12 @@ pub(super) use self::bodies::Bodies;
 use self::frame::Frame;
 pub(super) use self::triggers::StatementTriggers;
 pub(crate) use self::triggers::triggers_for_reql;
+pub use self::verification::verify_constraints;
 use super::Host;
 use super::environment::StatementEnvironment;
 use super::registration::ChannelAction;
 use crate::errors::{read_only, require_worker};
-use crate::interpreter::{Content, Expected, Interpreter, Invocation, RowKind, RowValue, Typed};
+use crate::interpreter::{CallSite, Content, Expected, Interpreter, Invocation, RowKind, RowValue, Typed};
 
 /// Bodies stay in the catalog, and definitions split them into tokens to find their calls.
 const BODY_BYTES_MAX: usize = 4 << 20;
@@ -57,6 +63,8 @@ pub(super) struct Nesting {
     /// Whether its foreign keys are carrying out their actions.
     is_in_actions: AtomicBool,
     pub(super) session_user: Text,
+    /// Its place in the innermost of those functions.
+    call_site: Option<Arc<CallSite>>,
     /// Its functions share a fork, so they run one after the other, whichever threads evaluate it.
     turn: ReentrantMutex<()>,
 }
@@ -80,6 +88,7 @@ impl StatementEnvironment {
             triggers_around: 0,
             is_in_actions: AtomicBool::new(false),
             session_user,
+            call_site: None,
             turn: ReentrantMutex::new(()),
         });
     }
@@ -110,6 +119,11 @@ impl StatementEnvironment {
             Writes::Refused => Err(Error::unsupported(format!("{command} in a function that is called in this way"))
                 .with_hint("A function only writes if a query or a write calls it directly. If it has the name of a built-in one, name its schema.")),
         }
+    }
+
+    /// The transaction of a statement within a function.
+    pub(super) fn nested_fork(&self) -> Option<&Transaction> {
+        self.nesting.get()?.handle.fork()
     }
 
     pub(super) fn has_nested_locks(&self) -> bool {
@@ -163,7 +177,7 @@ impl StatementEnvironment {
         let invocation = Invocation {
             routine,
             body: &body.block,
-            column_names: Arc::clone(&body.column_names),
+            title: Arc::clone(&body.title),
             parameters,
             expected,
         };
@@ -217,6 +231,7 @@ impl StatementEnvironment {
         }
         let (block, _) =
             measure(|| photondb_sql_plan::procedural::parse_body(routine.language, &routine.body))?;
+        commands::check_commands(&block)?;
         if routine.language != Language::Sql {
             check_returns(routine, &block)?;
         }
@@ -245,9 +260,17 @@ impl StatementEnvironment {
         };
         let parameters = self.parameters(routine, Vec::new())?;
         let invocation =
-            Invocation { routine, body: &block, column_names: Arc::default(), parameters, expected };
+            Invocation { routine, body: &block, title: Arc::default(), parameters, expected };
         frame.run(async |frame| Interpreter::new(frame).check_stored(invocation).await)
     }
+}
+
+/// Whether a table has other triggers in a newer state of the catalog.
+pub(super) fn has_other_triggers(newer: &photondb_catalog::State, table: &Arc<photondb_catalog::Table>) -> bool {
+    newer.table_by_id(table.id).is_some_and(|known| {
+        !Arc::ptr_eq(known, table)
+            && known.declarations().sql_note("triggers") != table.declarations().sql_note("triggers")
+    })
 }
 
 /// Fails if a `RETURN` of PL/pgSQL has a value where it must have none, or the reverse.

@@ -1,35 +1,41 @@
-//! The triggers of one statement. Generated columns, and the checks that only SQL can evaluate, follow those before a row.
+//! The triggers of one statement. The tables decide when they run, and when their constraints are evaluated.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::HashMap;
 use std::hash::RandomState;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use photondb_base::TableId;
 use photondb_catalog::{Permission, Table as StoredTable};
-use photondb_datum::{Datum, Text};
+use photondb_datum::{Datum, Object, Text};
 use photondb_exec::StatementTables;
 use photondb_server::database::OpenDatabase;
-use photondb_sql_exec::{Context, Evaluator, NoStatistics, PreparedExpressions};
-use photondb_sql_plan::{
-    Column, ColumnId, RoutineType, Table, Timing, Trigger, TriggerEvent, TriggerState, bind_table_expression,
-    parse_expression,
-};
+use photondb_sql_exec::Context;
+use photondb_sql_plan::{Routine, RoutineType, Table, Timing, Trigger, TriggerEvent, TriggerState};
 use photondb_sql_schema::{mentions, root_database, schema_name};
-use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value, budget, stored};
-use photondb_table::{Checked, RefusedRow, RowChange, TableError, Triggers, Verb, Violation};
+use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value, budget};
+use photondb_table::{
+    Checked, Constraints, FailedCheck, RefusedRow, RowChange, TableError, Triggers, Verb, Violation,
+    take_drawn_identities,
+};
 
 use super::Writes;
+use super::constraints::{TableConstraints, Verdict};
 use super::frame::Frame;
+use super::queue::{Change, Due, Queue};
 use super::rows::RowForm;
 use crate::host::Host;
 use crate::host::environment::StatementEnvironment;
 use crate::host::execution::Runner;
-use crate::host::names::Sampling;
 use crate::host::plans::Operation;
-use crate::interpreter::{Content, Expected, Interpreter, RowValue, Slot, text};
+use crate::interpreter::{Content, Expected, Interpreter, RowValue, Slot, TransitionTable, text};
 use crate::request::SessionFacts;
 use crate::settings::Settings;
+
+/// What the messages for other protocols blame.
+const TRIGGER: &str = "a trigger";
+const GENERATED_COLUMN: &str = "a generated column";
+const CONSTRAINT: &str = "a check or a unique index";
 
 pub(in crate::host) struct StatementTriggers {
     environment: Arc<StatementEnvironment>,
@@ -52,48 +58,53 @@ enum Writer {
 #[derive(Default)]
 struct State {
     tables: HashMap<TableId, Arc<FiringTable>>,
-    /// The kinds of changes whose triggers for statements have begun, in their order.
-    begun: Vec<Change>,
-    /// The changed rows that have triggers after them.
-    waiting: VecDeque<Change>,
+    constraints: HashMap<TableId, Arc<TableConstraints>>,
+    queue: Queue,
+    /// The old and the new rows of each kind of change, once a trigger has needed them.
+    transitions: Vec<((TableId, TriggerEvent), Transitions)>,
+    /// Whether the foreign keys are carrying out their actions.
+    is_in_actions: bool,
     /// Tables only pass on a message.
     error: Option<Error>,
 }
 
-/// The change of a row, or that of a statement, which has no rows.
-#[derive(Clone)]
-struct Change {
-    table: TableId,
-    event: TriggerEvent,
-    old: Datum,
-    new: Datum,
-    assigned: Option<Vec<Text>>,
-}
+type Transitions = [Arc<TransitionTable>; 2];
 
 struct FiringTable {
     stored: Arc<StoredTable>,
     table: Arc<Table>,
     /// Those that run in this session.
     triggers: Vec<Trigger>,
-    /// The expressions of the generated columns, of the checks, and of the fields for indexes.
-    expressions: Option<Evaluator>,
-    /// The names and types of those fields.
-    index_fields: Vec<(Text, Type)>,
 }
 
-/// The triggers for a write that knows no SQL. It has default settings, and its session has no process.
+/// The triggers for a write that knows no SQL.
 pub(crate) fn triggers_for_reql(
     database: &Arc<OpenDatabase>,
     handle: StatementTables,
     table: TableId,
 ) -> Option<Arc<dyn Triggers>> {
+    let (environment, context) = without_session(database, handle, table, Writes::Allowed)?;
+    Some(Arc::new(StatementTriggers { environment, context, writer: Writer::Other, state: Mutex::default() }))
+}
+
+/// What the functions of a table run in if no session calls them. It has default settings, and no process.
+pub(super) fn without_session(
+    database: &Arc<OpenDatabase>,
+    handle: StatementTables,
+    table: TableId,
+    writes: Writes,
+) -> Option<(Arc<StatementEnvironment>, Context)> {
     let host = Host::of(database);
     let caller = host.executor.caller_of(&handle).ok()?;
     let state = caller.catalog().state();
     let now_us = (handle.now_seconds() * 1e6) as i64;
+    let settings = Settings::new(caller.principal().user());
     let facts = SessionFacts {
         database: root_database(&state, &state.database_name(state.table_by_id(table)?)).into(),
-        settings: Settings::new(caller.principal().user()),
+        settings: match handle.erased_user() {
+            Some(uid) => settings.erasing(uid),
+            None => settings,
+        },
         process_id: 0,
         transaction_time_us: now_us,
         statement_time_us: now_us,
@@ -103,10 +114,9 @@ pub(crate) fn triggers_for_reql(
     };
     let runner = Runner { host: &host, caller: &caller, facts: &facts, overlay: None, locks: None };
     let resources = runner.resources(handle, RandomState::new());
-    resources.environment.allow_routines(&resources.handle, Writes::Allowed);
+    resources.environment.allow_routines(&resources.handle, writes);
     let context = runner.context(&resources, Arc::default());
-    let environment = Arc::clone(&resources.environment);
-    Some(Arc::new(StatementTriggers { environment, context, writer: Writer::Other, state: Mutex::default() }))
+    Some((Arc::clone(&resources.environment), context))
 }
 
 /// Lets `UPDATE OF` a generated column also mean the columns from which that is computed.
@@ -121,6 +131,10 @@ fn with_inputs(trigger: &Trigger, table: &Table) -> Trigger {
     trigger
 }
 
+fn has_transition_tables(trigger: &Trigger) -> bool {
+    trigger.old_table.is_some() || trigger.new_table.is_some()
+}
+
 fn event_of(verb: Verb) -> TriggerEvent {
     match verb {
         Verb::Insert => TriggerEvent::Insert,
@@ -129,29 +143,10 @@ fn event_of(verb: Verb) -> TriggerEvent {
     }
 }
 
-impl Change {
-    fn of_row(change: RowChange<'_>) -> Self {
-        let RowChange { table, old, new, assigned } = change;
-        Self {
-            table,
-            event: event_of(change.verb()),
-            old: old.clone(),
-            new: new.clone(),
-            assigned: assigned.map(<[_]>::to_vec),
-        }
-    }
-
-    /// Whether it concerns a trigger, apart from the condition of that.
-    fn fires(&self, trigger: &Trigger) -> bool {
-        let is_set = |column: &String| match &self.assigned {
-            Some(assigned) => assigned.iter().any(|name| name.as_str() == column),
-            None => self.old.get(column) != self.new.get(column),
-        };
-        trigger.events.contains(&self.event)
-            && (self.event != TriggerEvent::Update
-                || trigger.columns.is_empty()
-                || trigger.columns.iter().any(is_set))
-    }
+fn change_of_row(change: RowChange<'_>) -> Change {
+    let RowChange { table, old, new, assigned } = change;
+    let event = event_of(change.verb());
+    Change { table, event, old: old.clone(), new: new.clone(), assigned: assigned.map(<[_]>::to_vec) }
 }
 
 impl FiringTable {
@@ -170,39 +165,6 @@ impl FiringTable {
         let Some(fields) = document.as_object() else { return document.clone() };
         let generated = self.table.columns.iter().filter(|column| column.generated.is_some());
         Datum::Object(generated.fold(fields.clone(), |fields, column| fields.without(&column.name)))
-    }
-
-    /// Computes the generated columns of a new row, tests the checks, and fills the fields for indexes.
-    fn completed(&self, document: Datum) -> Result<Datum> {
-        let (Some(expressions), Some(mut fields)) = (&self.expressions, document.as_object().cloned()) else {
-            return Ok(document);
-        };
-        let Table { columns, checks, name: table, .. } = &*self.table;
-        let read = |column: &photondb_sql_plan::TableColumn| match column.generated {
-            None if !column.is_inferred => self.form().value(&document, column),
-            _ => Ok(Value::Null),
-        };
-        let mut row: Vec<_> = columns.iter().map(read).collect::<Result<_>>()?;
-
-        let mut numbers = 0..;
-        let generated = columns.iter().enumerate().filter(|(_, column)| column.generated.is_some());
-        for ((position, column), number) in generated.zip(&mut numbers) {
-            row[position] = expressions.evaluate(number, &row)?;
-            fields = self.form().with_value(fields, &column.name, &row[position], column.ty)?;
-        }
-        for (check, number) in checks.iter().filter(|check| check.needs_sql).zip(&mut numbers) {
-            if expressions.evaluate(number, &row)? == Value::Bool(false) {
-                let message =
-                    format!("new row for relation \"{table}\" violates check constraint \"{}\"", check.name);
-                return Err(Error::new(SqlState::CHECK_VIOLATION, message)
-                    .with_table(table)
-                    .with_constraint(&check.name));
-            }
-        }
-        for ((field, ty), number) in self.index_fields.iter().zip(numbers) {
-            fields = fields.with(field.clone(), stored::to_datum(&expressions.evaluate(number, &row)?, *ty)?);
-        }
-        Ok(Datum::Object(fields))
     }
 }
 
@@ -227,6 +189,10 @@ impl StatementTriggers {
         }
         let names = &self.environment.names;
         let stored = Arc::clone(names.state.table_by_id(id).ok_or_else(crate::errors::conflict)?);
+        // The commit only notices the triggers that change after the first row.
+        if super::has_other_triggers(&names.caller.catalog().state(), &stored) {
+            return Err(crate::errors::conflict());
+        }
         let table = names.descriptions.declared(&names.state, &stored);
         // Only those who could disable the triggers anyway can skip them.
         let is_replica = names.facts.settings.is_replica_role() && names.may(Permission::Config, &stored);
@@ -239,43 +205,20 @@ impl StatementTriggers {
         let triggers =
             table.triggers.iter().filter(runs).map(|trigger| with_inputs(trigger, &table)).collect();
 
-        let mut firing = FiringTable { stored, table, triggers, expressions: None, index_fields: Vec::new() };
-        self.prepare_expressions(&mut firing)?;
-        let firing = Arc::new(firing);
+        let firing = Arc::new(FiringTable { stored, table, triggers });
         self.state.lock().tables.insert(id, Arc::clone(&firing));
         Ok(firing)
     }
 
-    fn prepare_expressions(&self, firing: &mut FiringTable) -> Result<()> {
-        let table = &*firing.table;
-        let generated =
-            table.columns.iter().filter_map(|column| Some((column.generated.as_ref()?, column.ty)));
-        let checks = table
-            .checks
-            .iter()
-            .filter(|check| check.needs_sql)
-            .map(|check| (&check.condition, Type::new(Kind::Bool)));
-        let schema = self.environment.names.lookup(Sampling::QUERIES);
-        let bind = |(text, ty): (&String, Type)| {
-            bind_table_expression(&parse_expression(text)?, table, Some(ty), &schema)
-        };
-        let mut expressions: Vec<_> = generated.chain(checks).map(bind).collect::<Result<_>>()?;
-        for (field, text) in table.indexes.iter().flat_map(|index| &index.computed_fields) {
-            let expression = bind_table_expression(&parse_expression(text)?, table, None, &schema)?;
-            firing.index_fields.push((field.as_str().into(), expression.ty.without_modifier()));
-            expressions.push(expression);
+    fn constraints_of(&self, id: TableId) -> Result<Arc<TableConstraints>> {
+        if let Some(known) = self.state.lock().constraints.get(&id) {
+            return Ok(Arc::clone(known));
         }
-        if expressions.is_empty() {
-            return Ok(());
-        }
-
-        let input: Vec<_> = (0..)
-            .zip(&table.columns)
-            .map(|(id, column)| Column { id: ColumnId(id), ty: column.ty })
-            .collect();
-        firing.expressions =
-            Some(PreparedExpressions::new(expressions, &input, &NoStatistics)?.start(&self.context));
-        Ok(())
+        let names = &self.environment.names;
+        let stored = names.state.table_by_id(id).ok_or_else(crate::errors::conflict)?;
+        let constraints = Arc::new(TableConstraints::new(names, &self.context, stored)?);
+        self.state.lock().constraints.insert(id, Arc::clone(&constraints));
+        Ok(constraints)
     }
 
     /// Runs a trigger, unless its condition is not true. Returns its result.
@@ -283,10 +226,14 @@ impl StatementTriggers {
         &self,
         firing: &FiringTable,
         trigger: &Trigger,
-        event: TriggerEvent,
+        change: &Change,
         [old, new]: [&RowValue; 2],
     ) -> Result<Option<Value>> {
         let environment = self.environment.as_ref();
+
+        // The numbers of the rows so far precede those that the trigger draws.
+        environment.sequences.lock().add_drawn(&environment.names, take_drawn_identities())?;
+
         let rows =
             || [("old", old), ("new", new)].map(|(name, row)| Slot::new(name, Content::Row(row.clone())));
         if let Some(condition) = &trigger.condition
@@ -295,6 +242,9 @@ impl StatementTriggers {
             return Ok(None);
         }
 
+        if trigger.function.is_built_in() {
+            return super::vector_trigger::run(trigger, &firing.table, new).map(Some);
+        }
         let function = environment
             .names
             .overloads_of(&trigger.function)
@@ -316,7 +266,7 @@ impl StatementTriggers {
             ("tg_name", as_name(&trigger.name)),
             ("tg_when", text(trigger.timing.keyword())),
             ("tg_level", text(if trigger.is_for_rows { "ROW" } else { "STATEMENT" })),
-            ("tg_op", text(event.keyword())),
+            ("tg_op", text(change.event.keyword())),
             ("tg_relid", (Value::Int((*oid).into()), Kind::Oid.into())),
             ("tg_relname", as_name(name)),
             ("tg_table_name", as_name(name)),
@@ -334,10 +284,47 @@ impl StatementTriggers {
             .into_iter()
             .map(|(name, value)| Slot::new(name, Content::Value(value)))
             .chain(rows())
+            .chain(self.transition_tables(firing, trigger, change)?)
             .collect();
-        Ok(environment
-            .run_function(&*function.ok_or_else(missing)?, Vec::new(), Expected::Record, implicit)?
-            .pop())
+        let mut function = function.ok_or_else(missing)?;
+        if environment.nesting()?.handle.erased_user().is_some() {
+            // The server erases as an administrator, whose rights the author of a trigger may lack.
+            function = Arc::new(Routine { is_definer: true, ..Routine::clone(&function) });
+        }
+        Ok(environment.run_function(&function, Vec::new(), Expected::Record, implicit)?.pop())
+    }
+
+    /// What a trigger names after `REFERENCING`. All triggers of one kind of change share the rows.
+    fn transition_tables(
+        &self,
+        firing: &FiringTable,
+        trigger: &Trigger,
+        change: &Change,
+    ) -> Result<Vec<Slot>> {
+        if !has_transition_tables(trigger) {
+            return Ok(Vec::new());
+        }
+
+        let kind = (change.table, change.event);
+        let mut state = self.state.lock();
+        let tables = match state.transitions.iter().find(|(known, _)| *known == kind) {
+            Some((_, tables)) => tables.clone(),
+            None => {
+                let rows = state.queue.take_collected(change);
+                let side = |side: usize| {
+                    let documents = rows.iter().map(|row| &row[side]).filter(|row| !row.is_null());
+                    firing.form().transition_table(documents, &self.context.budget)
+                };
+                let tables = [side(0)?, side(1)?];
+                state.transitions.push((kind, tables.clone()));
+                tables
+            }
+        };
+
+        let named = [&trigger.old_table, &trigger.new_table].into_iter().zip(tables);
+        Ok(named
+            .filter_map(|(name, table)| Some(Slot::new(name.as_deref()?, Content::Table(table))))
+            .collect())
     }
 
     /// Runs the triggers of one timing whose results do not matter.
@@ -345,18 +332,15 @@ impl StatementTriggers {
         let firing = self.table(change.table)?;
         let row = |document| firing.form().row(if is_for_rows { document } else { &Datum::Null });
         for trigger in firing.triggers(timing, is_for_rows).filter(|trigger| change.fires(trigger)) {
-            self.run(&firing, trigger, change.event, [&row(&change.old)?, &row(&change.new)?])?;
+            self.run(&firing, trigger, change, [&row(&change.old)?, &row(&change.new)?])?;
         }
         Ok(())
     }
 
     fn begin_statement(&self, change: &Change) -> Result<()> {
-        let mut state = self.state.lock();
-        if state.begun.iter().any(|begun| (begun.table, begun.event) == (change.table, change.event)) {
+        if !self.state.lock().queue.begin(change) {
             return Ok(());
         }
-        state.begun.push(change.clone());
-        drop(state);
         self.run_all(change, Timing::Before, false)
     }
 
@@ -369,7 +353,7 @@ impl StatementTriggers {
                 continue;
             }
             let [old, new] = [form.row(&change.old)?, form.row(&firing.without_generated(&change.new))?];
-            match self.run(&firing, trigger, change.event, [&old, &new])? {
+            match self.run(&firing, trigger, &change, [&old, &new])? {
                 None => {}
                 Some(Value::Record(returned)) => {
                     change.new = form.with_returned(&change.new, &new, &returned)?
@@ -377,18 +361,20 @@ impl StatementTriggers {
                 Some(_) => return Ok(None),
             }
         }
-        firing.completed(change.new).map(Some)
+        Ok(Some(change.new))
     }
 
     /// Runs the triggers that have waited.
     pub(in crate::host) fn finish_statement(&self) -> Result<()> {
-        let next = || self.state.lock().waiting.pop_front();
-        while let Some(change) = next() {
-            self.run_all(&change, Timing::After, true)?;
+        self.state.lock().queue.end_running();
+        let next = || self.state.lock().queue.pop();
+        while let Some(due) = next() {
+            match due {
+                Due::Row(change) => self.run_all(&change, Timing::After, true)?,
+                Due::Statement(change) => self.run_all(&change, Timing::After, false)?,
+            }
         }
-        // As in PostgreSQL, an upsert ends its updates before its inserts.
-        let begun = std::mem::take(&mut self.state.lock().begun);
-        begun.iter().rev().try_for_each(|change| self.run_all(change, Timing::After, false))?;
+        self.state.lock().transitions.clear();
 
         match self.environment.nesting()?.handle.fork().filter(|_| self.writer == Writer::Other) {
             Some(fork) => self.environment.notify_after_commit(fork),
@@ -397,7 +383,7 @@ impl StatementTriggers {
     }
 
     /// Does some work for a table. An error that concerns one row refuses it, and any other one fails the write.
-    fn checked<T>(&self, work: impl FnOnce() -> Result<T>) -> Checked<T> {
+    fn checked<T>(&self, culprit: &str, work: impl FnOnce() -> Result<T>) -> Checked<T> {
         let cancel = self.environment.names.caller.cancel();
         let result = match self.writer {
             Writer::Sql | Writer::SqlSteps => work(),
@@ -408,7 +394,7 @@ impl StatementTriggers {
             Err(error) => self.state.lock().error.insert(error).clone(),
         };
 
-        let message = format!("Error in a trigger ({}): {}", error.state(), error.message());
+        let message = format!("Error in {culprit} ({}): {}", error.state(), error.message());
         match &error.state().code()[..2] {
             _ if cancel.is_cancelled() => Err(TableError::Cancelled),
             "08" | "40" | "57" | "58" | "XX" => Err(TableError::unavailable(message)),
@@ -419,8 +405,14 @@ impl StatementTriggers {
 
 impl Triggers for StatementTriggers {
     fn begin(&self, table: TableId, verb: Verb, assigned: Option<&[Text]>) -> Checked<()> {
+        let mut state = self.state.lock();
+        if state.is_in_actions {
+            state.queue.end_running();
+        }
+        drop(state);
+
         let assigned = assigned.map(<[_]>::to_vec);
-        self.checked(|| {
+        self.checked(TRIGGER, || {
             self.begin_statement(&Change {
                 table,
                 event: event_of(verb),
@@ -432,31 +424,68 @@ impl Triggers for StatementTriggers {
     }
 
     fn before(&self, change: RowChange<'_>) -> Checked<Option<Datum>> {
-        self.checked(|| self.before_row(Change::of_row(change)))
+        self.checked(TRIGGER, || self.before_row(change_of_row(change)))
     }
 
     fn after(&self, change: RowChange<'_>) {
+        let change = change_of_row(change);
         let mut state = self.state.lock();
+        let firing = state.tables.get(&change.table).cloned();
+
         // The transaction counts the memory of these rows.
-        if state
-            .tables
-            .get(&change.table)
-            .is_none_or(|firing| firing.triggers(Timing::After, true).next().is_some())
-        {
-            state.waiting.push_back(Change::of_row(change));
+        let wants_all_rows = |trigger: &Trigger| has_transition_tables(trigger) && change.fires(trigger);
+        if firing.as_ref().is_some_and(|firing| firing.triggers.iter().any(wants_all_rows)) {
+            state.queue.collect(&change);
+        }
+        if firing.is_none_or(|firing| firing.triggers(Timing::After, true).next().is_some()) {
+            state.queue.push_row(change);
         }
     }
 
     fn begin_actions(&self) {
         self.environment.set_in_actions(true);
+        let mut state = self.state.lock();
+        state.is_in_actions = true;
+        state.queue.end_running();
+    }
+
+    fn may_change_keys(&self) -> bool {
+        self.writer != Writer::Other
+    }
+
+    fn constraints(&self) -> &dyn Constraints {
+        self
     }
 
     fn finish(&self) -> Checked<()> {
         self.environment.set_in_actions(false);
+        self.state.lock().is_in_actions = false;
         match self.writer {
             Writer::SqlSteps => Ok(Ok(())),
-            Writer::Sql | Writer::Other => self.checked(|| self.finish_statement()),
+            Writer::Sql | Writer::Other => self.checked(TRIGGER, || self.finish_statement()),
         }
+    }
+}
+
+impl Constraints for StatementTriggers {
+    fn generate(&self, table: TableId, row: Object) -> Checked<Object> {
+        self.checked(GENERATED_COLUMN, || self.constraints_of(table)?.generate(row))
+    }
+
+    fn enforce(&self, table: TableId, row: Object) -> Checked<Object> {
+        let mut failed = None;
+        let enforced = self.checked(CONSTRAINT, || {
+            let constraints = self.constraints_of(table)?;
+            match constraints.enforce(row)? {
+                Verdict::Passed(row) => Ok(row),
+                Verdict::Failed(name) => Err(constraints.violation(failed.insert(name))),
+            }
+        });
+
+        // Other protocols get the same refusal as for a check that the table evaluates.
+        let Some(name) = failed else { return enforced };
+        let message = format!("The document fails the check `{name}`.");
+        Ok(Err(RefusedRow::new(Violation::Check(FailedCheck { name: name.into(), raised: None }), message)))
     }
 }
 

@@ -18,9 +18,10 @@ use photondb_table::Savepoint;
 
 use super::progress::Progress;
 use super::{Enclosing, OpenTransaction};
-use crate::errors::{cancelled, conflict, is_too_large, require_worker};
+use crate::errors::{cancelled, conflict, from_reql, is_too_large, require_worker};
 use crate::host::execution::Runner;
 use crate::host::locks::Lock;
+use crate::host::routines::Writes;
 use crate::host::{Served, definition};
 use crate::request::{Execution, Request};
 
@@ -202,7 +203,12 @@ impl Progress {
         }
 
         self.statements += 1;
-        runner.start(resources, &ready, execution)?.first_batch()
+        let served = self.attempt.run(runner.caller, None, |on_fork| {
+            // The functions of constraints read what the transaction sees. No replay would repeat their writes.
+            resources.environment.allow_routines(&on_fork, Writes::Refused);
+            runner.start(resources, &ready, execution)?.first_batch()
+        });
+        served.map_err(from_reql)?
     }
 }
 
@@ -218,7 +224,7 @@ fn obstacle_in_definition(table: &Table) -> Option<&'static str> {
         (declarations.table_type.is_some(), "has a TYPE"),
         (table.rules.is_some(), "has row rules"),
         (table.write_hook.is_some(), "has a write hook"),
-        (declarations.has_triggers(), "has triggers or generated columns"),
+        (declarations.has_triggers(), "has triggers"),
         (table.expiry.is_some(), "has a time to live"),
         (table.cold.is_some() || table.is_tiered, "has a flush policy"),
         (table.shards.len() > 1 || table.partitioning.by.is_some(), "has shards or partitions"),

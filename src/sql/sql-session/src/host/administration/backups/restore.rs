@@ -15,7 +15,9 @@ use photondb_restore::{
 };
 use photondb_sql_schema::{Host, catalog_error, notes_in_schema, table_error};
 use photondb_sql_value::{Error, Result, SqlState};
-use photondb_table::{Conflict, ConflictFunction, Durability, ReturnChanges, RowError, WriteKind, WriteOp};
+use photondb_table::{
+    Conflict, ConflictFunction, Durability, ReturnChanges, RowError, Skip, WriteKind, WriteOp,
+};
 
 use super::directory::{BackupDirectory, Manifest};
 use super::{Administrator, Failure, Reql, archive_error, identities, refusal};
@@ -237,11 +239,12 @@ impl Restorer<'_> {
                 // The command that finishes the table follows in the same log.
                 durability: Some(Durability::Soft),
                 return_changes: ReturnChanges::No,
-                ignore_write_hook: true,
+                skip: Skip::HookAndTriggers,
                 now_seconds: self.host.environment().statement_time() as f64 / 1e6,
                 rules: None,
                 revision: None,
-                own_checks: None,
+                // The table is new, or was left unfinished by a restore of the same backup.
+                own_checks: Some(Arc::new(photondb_table::CopiedRows)),
             };
             if let Some(message) = self.host.shards().write(insert).map_err(table_error)?.first_error {
                 return Err(refusal(&message));

@@ -1,0 +1,42 @@
+//! Testing stored rows against the constraints that only SQL can evaluate. Some writes of 0.1.5 have skipped them.
+
+use std::sync::Arc;
+
+use photondb_base::Cancel;
+use photondb_catalog::{Principal, Table};
+use photondb_datum::Datum;
+use photondb_server::database::OpenDatabase;
+use photondb_sql_schema::table_error;
+use photondb_sql_value::{Result, budget};
+use photondb_table::{Budget, ReadOp};
+
+use super::Writes;
+use super::constraints::TableConstraints;
+use super::triggers::without_session;
+use crate::errors::conflict;
+
+/// Reads a table, and calls `report` with the primary key of each wrong row and with what is wrong. It changes nothing.
+pub fn verify_constraints(
+    database: &Arc<OpenDatabase>,
+    table: &Arc<Table>,
+    report: &mut dyn FnMut(&Datum, &str),
+) -> Result<()> {
+    let caller = database.executor.statement_caller(Principal::embedded_admin(), Cancel::default(), None);
+    let (environment, context) =
+        without_session(database, caller.tables(), table.id, Writes::Refused).ok_or_else(conflict)?;
+    let constraints = TableConstraints::new(&environment.names, &context, table)?;
+
+    let mut stream = caller.shards().read(ReadOp::all(table.id)).map_err(table_error)?;
+    let mut has_more = true;
+    while has_more {
+        let mut rows = Vec::new();
+        has_more = stream.next_batch(Budget::default(), &mut rows).map_err(table_error)?;
+        for row in rows.iter().filter_map(Datum::as_object) {
+            let faults = budget::scope(&context.budget, caller.cancel(), None, || constraints.faults(row))
+                .unwrap_or_else(|error| vec![format!("makes a constraint fail: {}", error.message())]);
+            let key = row.get(&table.primary_key).unwrap_or(Datum::Null);
+            faults.iter().for_each(|fault| report(&key, fault));
+        }
+    }
+    Ok(())
+}
