@@ -9,7 +9,6 @@ use photondb_exec::SystemWrite;
 use photondb_reql::ReqlError;
 
 use super::fields::{self, Fields, within, wrong_format};
-use super::sql_views::check_database_rename;
 use super::{Sources, SystemTable, refused};
 
 /// The field of a database that `CREATE DATABASE` or `CREATE SCHEMA` has made.
@@ -53,7 +52,6 @@ impl SystemTable for DbConfig {
                 allowed(Scope::Database(id))?;
                 let state = catalog.state();
                 if let Some(database) = state.database_by_id(id) {
-                    check_database_rename(&state, database, &name)?;
                     let kind = parse_kind(&state, write.new.get(KIND))
                         .map_err(within(KIND))
                         .map_err(wrong_format(self.name()))?;

@@ -10,7 +10,7 @@ use super::columns::{pending_renames, place_of};
 use super::snapshots::snapshots;
 use super::values::{added_columns, emptied_columns, removed_columns};
 use crate::error::Mistake;
-use crate::function_text::{fields_of_rows_in, tables_in};
+use crate::function_text::{fields_of_rows_in, strings_in, tables_in};
 use crate::model::{Table, fields};
 use crate::sql_text::{called_functions, function_table, has_name, qualified_names, selects_all_of};
 
@@ -83,6 +83,15 @@ impl Planner {
         Ok(())
     }
 
+    /// The present tables whose definitions of SQL need one. The server refuses to drop or rename it while they do.
+    pub(super) fn users_of(&self, needed: &TableName) -> Vec<TableName> {
+        let is_user = |(name, table): &(&TableName, &Table)| {
+            let is_need = |need: &Need| need.table == *needed && need.place.starts_with("sql");
+            *name != needed && self.needs(name, table).iter().any(is_need)
+        };
+        self.present.tables.iter().filter(is_user).map(|(name, _)| name.clone()).collect()
+    }
+
     /// Whether the files decide about a table, and do not have it.
     fn will_lack(&self, name: &TableName) -> bool {
         self.wanted.databases.contains_key(&name.database)
@@ -101,7 +110,11 @@ impl Planner {
 
         for (position, trigger) in items(table.note("triggers")).iter().enumerate() {
             let user = format!("The trigger `{}`", text(trigger, "name").unwrap_or_default());
-            need(function_of_trigger(trigger, home), &format!("sql.triggers[{position}]"), &user, true);
+            let function = function_of_trigger(trigger, home);
+            // The functions of this schema are built in.
+            if function.database != "pg_catalog" {
+                need(function, &format!("sql.triggers[{position}]"), &user, true);
+            }
         }
         for named in qualified_names(&view_query(table).unwrap_or_default()) {
             need(named.name, "sql.view.query", "The view", named.is_relation);
@@ -110,6 +123,16 @@ impl Planner {
             called_functions(&sql, home)
                 .into_iter()
                 .for_each(|function| need(function, &place, &user, false));
+        }
+        for function in items(table.note("functions")) {
+            let parameters = items(function.get("parameters"));
+            for ty in parameters.iter().filter_map(|it| it.get("ty")).chain(function.get("result")) {
+                if let Some(row) = ty.get("row") {
+                    let database = text(&row, "database").filter(|it| !it.is_empty() && it != "public");
+                    let name = text(&row, "name").unwrap_or_default();
+                    need(TableName::new(database.as_deref().unwrap_or(home), &name), "sql.functions", "The function", false);
+                }
+            }
         }
         for (column, note) in fields(table.note("columns")) {
             let place = format!("sql.columns.{column}");
@@ -272,7 +295,7 @@ fn expressions(table: &Table) -> Vec<(String, String, String)> {
     found
 }
 
-/// Fails if the rules or the notes in the file of a table still use a column whose values move or go.
+/// Fails if the rules, the views or the notes in the file of a table still use a column whose values move or go.
 fn check_own_users(present: &Table, wanted: &Table) -> Result<(), Mistake> {
     let renames = pending_renames(present, wanted).into_iter();
     let renames = renames.map(|(former, new)| (former, format!("is renamed to `{new}`")));
@@ -287,7 +310,13 @@ fn check_own_users(present: &Table, wanted: &Table) -> Result<(), Mistake> {
             let in_sql = expressions(wanted).into_iter().find(|(.., sql)| has_name(sql, &column));
             place = in_sql.map(|(place, ..)| place);
         }
-        if let Some(place) = place {
+        // A view that joins may mean a field of another table, and a changed one may give that name to a result.
+        let reads_column = |view: &Datum| {
+            let query = text(view, "query").unwrap_or_default();
+            present.list("views").contains(view) && tables_in(&query).len() == 1 && strings_in(&query).contains(&column)
+        };
+        let in_view = || Some(format!("views[{}].query", wanted.list("views").iter().position(reads_column)?));
+        if let Some(place) = place.or_else(in_view) {
             let message = format!("In `{place}`: The column `{column}` {fate}. Change this, too.");
             return Err(wanted.source.mistake(&place, message));
         }

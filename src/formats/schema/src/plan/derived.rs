@@ -75,7 +75,8 @@ impl Planner {
             let query = table.note("view").and_then(|view| text(&view, "query")).unwrap_or_default();
             let is_replaced = self.replaced.contains(self.final_name(&name)) && !doomed.contains(&name);
             let is_in_the_way = self.renames.keys().any(|renamed| query.contains(&renamed.table));
-            if is_in_the_way && (only_defines(&table) || is_replaced) {
+            let is_left = self.present.tables.contains_key(&name);
+            if is_in_the_way && is_left && (only_defines(&table) || is_replaced) {
                 let step =
                     self.drop_table(&name, "drop the view of SQL, because it names a table that is renamed");
                 step.loss = (table.facts.rows > 0).then(|| rows(table.facts.rows));

@@ -45,6 +45,7 @@ impl Plan {
             wanted: wanted.clone(),
             renames: BTreeMap::new(),
             replaced: BTreeSet::new(),
+            former_rollups: present.derived("rollups").into_keys().collect(),
             unfilled_views: BTreeMap::new(),
             added_columns: BTreeMap::new(),
             exposures: Vec::new(),
@@ -74,7 +75,7 @@ impl Plan {
         planner.rename_tables();
         planner.each_present(Planner::release_foreign_keys);
         planner.each_present(Planner::release_settings);
-        planner.drop_replaced_tables(present);
+        planner.drop_replaced_tables();
 
         planner.each_wanted(Planner::create_table);
         planner.each_wanted(Planner::rename_columns);
@@ -136,6 +137,8 @@ struct Planner {
     renames: BTreeMap<TableName, TableName>,
     /// The tables that are dropped early and created again, by their new names.
     replaced: BTreeSet<TableName>,
+    /// The tables that rollups write at the start.
+    former_rollups: Vec<TableName>,
     /// The materialized views that need a `REFRESH`, with the comments that they get afterwards.
     unfilled_views: BTreeMap<TableName, Option<Datum>>,
     /// The new columns of the tables that stay, by the new names of these.

@@ -44,6 +44,22 @@ impl Planner {
             }
         }
 
+        // A table cannot be replaced under a snapshot that reads it, also through plain views.
+        let mut gone: Vec<_> = self.replaced.iter().cloned().collect();
+        let mut seen = BTreeSet::new();
+        while let Some(name) = gone.pop() {
+            for user in self.users_of(&name) {
+                if self.table(&user).note("view").is_none() || !seen.insert(user.clone()) {
+                    continue;
+                }
+                if present.contains(&user) && wanted.contains(&user) {
+                    filled.remove(&user);
+                    self.replaced.insert(user.clone());
+                }
+                gone.push(user);
+            }
+        }
+
         wanted.retain(|name| !filled.contains(name));
         for name in wanted {
             let Some(table) = self.wanted.tables.get_mut(&name) else { continue };

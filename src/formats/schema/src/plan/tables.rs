@@ -10,7 +10,7 @@ use super::access::{Exposure, denials, grant};
 use super::step::rows;
 use super::{Planner, Step, differences, guarded, then};
 use crate::error::Mistake;
-use crate::model::{Database, Schema, Table, referenced_table, with_field};
+use crate::model::{Database, Table, referenced_table, with_field};
 
 /// The settings that a table has from its first moment.
 const INITIAL_SETTINGS: [&str; 8] =
@@ -133,60 +133,73 @@ impl Planner {
         }
     }
 
-    pub(super) fn drop_replaced_tables(&mut self, original: &Schema) {
-        // A rollup writes in the background, so its table may only seem to be empty.
-        let rollups = original.derived("rollups");
-        let results: Vec<_> = rollups.keys().map(|name| self.final_name(name).clone()).collect();
-
+    pub(super) fn drop_replaced_tables(&mut self) {
         // In this order, deleted rows precede their table, which would take them along.
         for name in self.replaced.clone().iter().rev() {
-            let Some(table) = self.present.tables.get(name) else { continue };
-            if name.table.ends_with(DELETED_ROWS_SUFFIX) && !holds_deleted_rows(table) {
-                continue;
-            }
+            self.drop_replaced_table(name);
+        }
+    }
 
-            let count = table.facts.rows;
-            let can_have_rows = !only_defines(table);
-            let step =
-                self.drop_table(name, "drop the table, because its key or the source of its rows changes");
-            if results.contains(name) {
-                step.loss = Some("the results of the former rollup".to_owned());
-            } else if count > 0 {
-                step.loss = Some(rows(count));
-            } else if can_have_rows {
-                let is_empty = method(TermType::IsEmpty, &name.term());
-                step.queries = vec![guarded(is_empty, table_drop(name), "The table has got rows meanwhile.")];
-            }
+    fn drop_replaced_table(&mut self, name: &TableName) {
+        let Some(table) = self.present.tables.get(name) else { return };
+        if name.table.ends_with(DELETED_ROWS_SUFFIX) && !holds_deleted_rows(table) {
+            return;
+        }
+
+        // A rollup writes in the background, so its table may only seem to be empty.
+        let has_results = self.former_rollups.iter().any(|target| self.final_name(target) == name);
+        let count = table.facts.rows;
+        let can_have_rows = !only_defines(table);
+        let step = self.drop_table(name, "drop the table, because its key or the source of its rows changes");
+        if has_results {
+            step.loss = Some("the results of the former rollup".to_owned());
+        } else if count > 0 {
+            step.loss = Some(rows(count));
+        } else if can_have_rows {
+            let is_empty = method(TermType::IsEmpty, &name.term());
+            step.queries = vec![guarded(is_empty, table_drop(name), "The table has got rows meanwhile.")];
         }
     }
 
     pub(super) fn drop_unwanted_tables(&mut self) {
-        for (name, table) in self.present.tables.clone().iter().rev() {
-            if self.wanted.tables.contains_key(name) {
-                continue;
-            }
-
-            let step = self.drop_table(name, "drop the table");
-            if table.note("sequence").is_some() {
-                step.loss = Some("the counter of the sequence".to_owned());
-            } else if !only_defines(table) {
-                step.loss = Some(format!("the table with {}", rows(table.facts.rows)));
-            }
-
-            // Deleted rows may have gone together with the type of their table.
-            if holds_deleted_rows(table) {
-                let configs = Term::db(photondb_catalog::SYSTEM_DATABASE).table_of("table_config");
-                let own = Term::object(&[
-                    ("db", name.database.as_str().into()),
-                    ("name", name.table.as_str().into()),
-                ]);
-                step.queries = vec![configs.filter(own).delete()];
+        for name in self.present.tables.clone().keys().rev() {
+            if !self.wanted.tables.contains_key(name) {
+                self.drop_unwanted_table(name);
             }
         }
     }
 
+    fn drop_unwanted_table(&mut self, name: &TableName) {
+        let Some(table) = self.present.tables.get(name).cloned() else { return };
+        let step = self.drop_table(name, "drop the table");
+        if table.note("sequence").is_some() {
+            step.loss = Some("the counter of the sequence".to_owned());
+        } else if !only_defines(&table) {
+            step.loss = Some(format!("the table with {}", rows(table.facts.rows)));
+        }
+
+        // Deleted rows may have gone together with the type of their table.
+        if holds_deleted_rows(&table) {
+            let configs = Term::db(photondb_catalog::SYSTEM_DATABASE).table_of("table_config");
+            let own = Term::object(&[("db", name.database.as_str().into()), ("name", name.table.as_str().into())]);
+            step.queries = vec![configs.filter(own).delete()];
+        }
+    }
+
+    /// Drops a table after those that need it, as far as these go anyway or can be created again.
     pub(super) fn drop_table(&mut self, name: &TableName, action: &str) -> &mut Step {
+        let users = self.users_of(name);
         self.present.tables.remove(name);
+        for user in users {
+            let Some(table) = self.present.tables.get(&user) else { continue };
+            if self.wanted_for(&user).is_none() {
+                self.drop_unwanted_table(&user);
+            } else if self.replaced.contains(&user) {
+                self.drop_replaced_table(&user);
+            } else if table.note("view").is_some() && only_defines(table) {
+                self.drop_table(&user, "drop the view of SQL, because it reads a table that is dropped");
+            }
+        }
         self.exposures.push(Exposure::Lookup(name.table.clone()));
         self.add(name, "primary_key", action, table_drop(name))
     }

@@ -86,6 +86,31 @@ fn a_view_that_follows_a_rename_is_accepted() {
 }
 
 #[test]
+fn views_go_before_the_tables_that_they_read() {
+    let inner = view(r#"SELECT a FROM "shop".t"#, false);
+    let outer = view(r#"SELECT a FROM "shop".inner"#, false);
+    let views = [("shop/inner.toml", inner.as_str()), ("shop/a.toml", outer.as_str())];
+    let fixture = Fixture::with(&files(&[(TABLE, COLUMNS), views[0], views[1]]));
+
+    let other_key = format!("primary_key = 'k'\n{COLUMNS}");
+    let replaced = files(&[(TABLE, &other_key), views[0], views[1]]);
+    fixture.apply(&replaced, DataLoss::Refused).expect("the views are created again");
+    assert!(fixture.plan(&replaced).expect("a plan").steps.is_empty());
+
+    fixture.apply(&files(&[("shop.toml", "")]), DataLoss::Allowed).expect("all are dropped");
+    assert_eq!(fixture.json("r.db('shop').tableList()"), "[]");
+}
+
+#[test]
+fn a_live_view_does_not_lose_a_column_that_it_filters_by() {
+    let views = r#"views = [{ into = 'ones', query = 'r.table("t").filter({a: 1})' }]"#;
+    let fixture = Fixture::with(&files(&[(TABLE, &format!("{COLUMNS}\n{views}"))]));
+    let renamed = format!("columns = [{{ name = 'b', renamed_from = 'a', type = 'int' }}]\n{views}");
+    let error = fixture.plan(&files(&[(TABLE, &renamed)])).expect_err("it is refused");
+    assert!(error.to_string().contains("`views[0].query`: The column `a`"), "{error}");
+}
+
+#[test]
 fn a_snapshot_of_all_columns_prevents_new_ones() {
     let wider = "columns = [{ name = 'a', type = 'int' }, { name = 'b', type = 'int' }]";
     for (query, is_refused) in [

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use photondb_sql_functions::{Class, Volatility, resolve_function, stored_call};
+use photondb_sql_functions::{BestFit, Class, TypePattern, Volatility, best_fit, resolve_function, stored_call};
 use photondb_sql_value::{CastContext, Error, Kind, Record, Result, SqlState, Type, Value};
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr};
 
@@ -11,12 +11,14 @@ use super::coercion::can_coerce;
 use super::literals::{integer, null};
 use super::records::record;
 use super::scope::{NamedValue, Relation};
+use super::stored_calls::BoundCall;
 use super::tables::Source;
 use super::{Binder, INT8, TEXT, UNKNOWN, fail};
 use crate::expr::{Expr, ExprKind};
-use crate::names::{TableName, identifier};
+use crate::names::{TableName, identifier, table_name};
 use crate::parser::parse_expression;
 use crate::plan::{Plan, SetCall};
+use crate::procedural::{ROW_FUNCTION, TABLE_FUNCTION, VARIABLE_FUNCTION};
 use crate::routine::{ParameterMode, Routine, RoutineType, Stability};
 
 const RECORD: Type = Type::new(Kind::Record);
@@ -29,14 +31,14 @@ const SPECIAL_FORMS: &str = "array coalesce enum_first enum_last enum_range grea
 type Fields = Vec<(String, Type)>;
 
 /// The arguments of a call. The last ones may have names.
-struct Arguments {
-    values: Vec<Expr>,
-    names: Vec<String>,
+pub(super) struct Arguments {
+    pub values: Vec<Expr>,
+    pub names: Vec<String>,
 }
 
 /// An overload that accepts some arguments.
-struct Match<'a> {
-    routine: &'a Routine,
+pub(super) struct Match<'a> {
+    pub routine: &'a Routine,
     /// For each argument, the position among the inputs that it goes to, and the type that it needs.
     targets: Vec<(usize, Type)>,
     /// The type of `anyelement`.
@@ -46,7 +48,8 @@ struct Match<'a> {
 /// Whether the syntax alone suggests that a call is one of a stored function.
 pub fn may_be_routine(name: &TableName) -> bool {
     let is_built_in = class_of(&name.name).is_some()
-        || name.name == crate::procedural::ROW_FUNCTION
+        || [ROW_FUNCTION, TABLE_FUNCTION, VARIABLE_FUNCTION].contains(&name.name.as_str())
+        || super::row_types::Populating::named(&name.name).is_some()
         || SPECIAL_FORMS.split_whitespace().any(|form| form == name.name)
         || type_of_cast(&name.name).is_ok_and(|ty| ty.is_some());
     match name.schema.as_deref() {
@@ -54,6 +57,17 @@ pub fn may_be_routine(name: &TableName) -> bool {
         Some(_) => true,
         None => !is_built_in,
     }
+}
+
+/// Whether a stored function hides what a name means otherwise: a cast or `search`, whose names applications written for
+/// PostgreSQL may use.
+fn can_be_hidden(name: &str) -> bool {
+    name == "search" || type_of_cast(name).is_ok_and(|ty| ty.is_some())
+}
+
+/// Whether a name without a schema can mean both something built-in and a stored function.
+pub(super) fn can_be_overloaded(name: &TableName) -> bool {
+    name.schema.is_none() && (class_of(&name.name).is_some() || can_be_hidden(&name.name))
 }
 
 /// The fields that the arguments of a call promise for its result.
@@ -129,33 +143,70 @@ impl Arguments {
         ]
     }
 
-    fn choose<'a>(&self, name: &TableName, routines: &'a [Arc<Routine>]) -> Result<Match<'a>> {
+    fn best_matches<'a>(&self, routines: &'a [Arc<Routine>]) -> Vec<Match<'a>> {
         let mut matches: Vec<_> = routines.iter().filter_map(|routine| self.matched(routine)).collect();
         let best = matches.iter().map(|found| self.score(found)).max();
         matches.retain(|found| Some(self.score(found)) == best);
+        matches
+    }
+
+    /// Whether a built-in function fits better than the stored ones of its name.
+    fn prefers_built_in(&self, name: &TableName, routines: &[Arc<Routine>]) -> Result<bool> {
+        if name.schema.is_some() || class_of(&name.name).is_none() {
+            return Ok(false);
+        }
+        let stored: Vec<_> = self.best_matches(routines).iter().map(Match::patterns).collect();
+        // Built-in functions have no names for their parameters.
+        if !self.names.is_empty() {
+            return Ok(stored.is_empty());
+        }
+        match best_fit(&name.name, &types(&self.values), &stored) {
+            BestFit::BuiltIn => Ok(true),
+            BestFit::Stored => Ok(false),
+            BestFit::Both => Err(self.error(name, SqlState::AMBIGUOUS_FUNCTION, "is not unique")),
+        }
+    }
+
+    pub(super) fn choose<'a>(&self, name: &TableName, routines: &'a [Arc<Routine>]) -> Result<Match<'a>> {
+        let mut matches = self.best_matches(routines);
         let (state, problem) = match (matches.pop(), matches.is_empty()) {
             (Some(only), true) => return Ok(only),
             (Some(_), false) => (SqlState::AMBIGUOUS_FUNCTION, "is not unique"),
             (None, _) => (SqlState::UNDEFINED_FUNCTION, "does not exist"),
         };
+        Err(self.error(name, state, problem))
+    }
+
+    fn error(&self, name: &TableName, state: SqlState, problem: &str) -> Error {
         let labels = std::iter::repeat_n(String::new(), self.positional_count())
             .chain(self.names.iter().map(|name| format!("{name} => ")));
         let listed: Vec<_> = labels
             .zip(&self.values)
             .map(|(label, value)| format!("{label}{}", value.ty.without_modifier()))
             .collect();
-        Err(Error::new(state, format!("function {name}({}) {problem}", listed.join(", ")))
-            .with_hint("You might need to add explicit type casts."))
+        Error::new(state, format!("function {name}({}) {problem}", listed.join(", ")))
+            .with_hint("You might need to add explicit type casts.")
+    }
+}
+
+impl Match<'_> {
+    /// The parameter for each argument.
+    pub(super) fn patterns(&self) -> Vec<TypePattern> {
+        let inputs: Vec<_> = self.routine.inputs().collect();
+        let pattern = |(position, ty): &(usize, Type)| match inputs[*position].ty {
+            RoutineType::AnyArray if ty.is_array => TypePattern::Array,
+            RoutineType::AnyElement | RoutineType::AnyArray => TypePattern::Element,
+            _ => TypePattern::Exact(*ty),
+        };
+        self.targets.iter().map(pattern).collect()
     }
 }
 
 impl Binder<'_> {
-    /// The stored functions that a call can mean. Without a schema, they add overloads to built-in scalar ones, and hide
-    /// casts and `search`, whose names applications written for PostgreSQL may use.
+    /// The stored functions that a call can mean. In a stored text, they only add overloads to scalar built-in ones.
     pub(super) fn routines_named(&self, name: &TableName) -> Vec<Arc<Routine>> {
-        let is_hidden = || name.name == "search" || type_of_cast(&name.name).is_ok_and(|ty| ty.is_some());
-        let may_overload =
-            name.schema.is_none() && (class_of(&name.name) == Some(Class::Scalar) || is_hidden());
+        let may_overload = can_be_overloaded(name)
+            && (self.home.is_none() || class_of(&name.name) == Some(Class::Scalar) || can_be_hidden(&name.name));
         match self.routine_schema {
             Some(schema) if may_overload || may_be_routine(name) => {
                 schema.routines(self.home.as_deref(), name)
@@ -186,29 +237,62 @@ impl Binder<'_> {
         Ok(arguments)
     }
 
-    /// Binds a call in an expression.
-    pub(super) fn routine_value(
+    /// Chooses the stored function for a call.
+    fn choose_routine<'r>(
+        &mut self,
+        name: &ast::ObjectName,
+        routines: &'r [Arc<Routine>],
+        arguments: &Arguments,
+    ) -> Result<Match<'r>> {
+        let found = arguments.choose(&table_name(name)?, routines)?;
+        if let Some(calls) = &mut self.stored_calls {
+            calls.push(BoundCall::new(name, &found, arguments));
+        }
+        Ok(found)
+    }
+
+    /// Whether a call in `FROM` means a built-in function, although there are stored ones of its name.
+    pub(super) fn is_built_in_source(
         &mut self,
         name: &TableName,
         routines: &[Arc<Routine>],
         written: &[FunctionArg],
-    ) -> Result<Expr> {
+    ) -> Result<bool> {
+        if routines.is_empty() || self.home.is_some() || !can_be_overloaded(name) {
+            return Ok(routines.is_empty());
+        }
+        let bind = |binder: &mut Self| binder.routine_arguments(written);
+        self.laterally(|binder| binder.without_columns("functions in FROM", bind))?.prefers_built_in(name, routines)
+    }
+
+    /// Binds a call in an expression. `None` if it means a built-in function that binds its arguments in its own way.
+    pub(super) fn routine_value(
+        &mut self,
+        written_name: &ast::ObjectName,
+        routines: &[Arc<Routine>],
+        written: &[FunctionArg],
+    ) -> Result<Option<Expr>> {
+        let name = &table_name(written_name)?;
         let arguments = self.routine_arguments(written)?;
-        // `pg_catalog` comes first in every search path.
-        if name.schema.is_none()
-            && arguments.names.is_empty()
-            && resolve_function(&name.name, &types(&arguments.values)).is_ok()
-        {
-            return self.call(&name.name, arguments.values);
+        let is_plain = name.schema.is_none() && arguments.names.is_empty();
+        let resolves = || is_plain && resolve_function(&name.name, &types(&arguments.values)).is_ok();
+        // A stored text has the schema of each stored function that a built-in one could replace.
+        let is_built_in =
+            if self.home.is_some() { resolves() } else { arguments.prefers_built_in(name, routines)? };
+        if is_built_in && class_of(&name.name) == Some(Class::Scalar) && resolves() {
+            return self.call(&name.name, arguments.values).map(Some);
+        }
+        if is_built_in {
+            return Ok(None);
         }
 
-        let found = arguments.choose(name, routines)?;
+        let found = self.choose_routine(written_name, routines, &arguments)?;
         let fields = self.declared_fields(&found)?;
         let ty = found.routine.result.value_type(found.element);
         let volatility = volatility(found.routine);
         let arguments = self.call_arguments(&found, arguments.values, fields.as_ref())?;
         if !found.routine.is_set {
-            return Ok(Expr { kind: ExprKind::Call(stored_call(Class::Scalar, volatility), arguments), ty });
+            return Ok(Some(Expr { kind: ExprKind::Call(stored_call(Class::Scalar, volatility), arguments), ty }));
         }
 
         self.check_set_allowed()?;
@@ -216,21 +300,22 @@ impl Binder<'_> {
         self.record_fields.extend(fields.map(|fields| (column.id, fields)));
         let call =
             SetCall { function: stored_call(Class::Set, volatility), arguments, columns: vec![column] };
-        self.expand_set(call, Vec::new())
+        self.expand_set(call, Vec::new()).map(Some)
     }
 
     /// Binds a call in `FROM`, where a function that returns no set has one row.
     pub(super) fn routine_source(
         &mut self,
-        name: &TableName,
+        written_name: &ast::ObjectName,
         routines: &[Arc<Routine>],
         written: &[FunctionArg],
         has_ordinality: bool,
         alias: Option<&ast::TableAlias>,
     ) -> Result<Source> {
+        let name = table_name(written_name)?;
         let bind = |binder: &mut Self| {
             let arguments = binder.routine_arguments(written)?;
-            let found = arguments.choose(name, routines)?;
+            let found = binder.choose_routine(written_name, routines, &arguments)?;
             let fields = binder.source_fields(&found, alias)?;
             let result = binder.column(found.routine.result.value_type(found.element));
             let arguments = binder.call_arguments(&found, arguments.values, fields.as_ref())?;
@@ -362,10 +447,12 @@ impl Binder<'_> {
             arguments.push(if values.is_empty() {
                 let text = input.default.as_deref().unwrap_or("NULL");
                 let outer_home = self.home.replace(routine.place.database.clone());
+                let outer_calls = self.stored_calls.take();
                 let default = self.nested(8, |binder| {
                     binder.without_columns("DEFAULT", |binder| binder.expr(&parse_expression(text)?))
                 })?;
                 self.home = outer_home;
+                self.stored_calls = outer_calls;
                 self.coerce(default, ty, CastContext::Assignment)?
             } else if input.mode == ParameterMode::Variadic {
                 Expr { kind: ExprKind::Array(values), ty }

@@ -11,8 +11,9 @@ use photondb_sql_value::{Error, Kind, Result, Type};
 
 use super::Change;
 use super::consequences::described;
+use crate::calls::Caller;
 use crate::dependents::{dependent_views, parse_query, view_note};
-use crate::draft::{Step, column_ident};
+use crate::draft::{Step, column_ident, mentions};
 use crate::enums::{enum_note, with_oid};
 use crate::lookup::RelationKind;
 use crate::notes::EnumNote;
@@ -32,6 +33,22 @@ fn rename_casts(tree: &mut impl ast::VisitMut, schema: Option<&str>, old: &str, 
         ControlFlow::Continue(())
     });
     is_found
+}
+
+/// Whether a text has a label as a string, or within the string of an array.
+fn has_label(caller: &Caller, text: &str, label: &str) -> bool {
+    let mut find = |expr: &ast::Expr| {
+        let string = match expr {
+            ast::Expr::Value(value) | ast::Expr::TypedString(ast::TypedString { value, .. }) => value.clone().into_string(),
+            _ => None,
+        };
+        let is_label = string.is_some_and(|it| it == label || it.trim_start().starts_with('{') && it.contains(label));
+        if is_label { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    };
+    match caller {
+        Caller::View => parse_query(text).is_ok_and(|query| ast::visit_expressions(&query, &mut find).is_break()),
+        _ => parse_expression(text).is_ok_and(|expr| ast::visit_expressions(&expr, &mut find).is_break()),
+    }
 }
 
 impl<'a> Change<'a> {
@@ -80,15 +97,41 @@ impl<'a> Change<'a> {
             self.adapt(view).notes.view.iter_mut().for_each(|note| note.query.clone_from(&query));
         }
         for (table, _) in self.typed_columns(ty) {
-            let notes = &mut self.adapt(table).notes;
-            let indexes = notes
-                .indexes
-                .values_mut()
-                .flat_map(|index| index.parts.iter_mut().map(|(text, _)| text).chain(&mut index.predicate));
-            for text in notes.checks.values_mut().map(|check| &mut check.sql).chain(indexes) {
+            for (caller, text) in self.adapt(table).notes.texts() {
+                // The other expressions of a table only know the types of its columns.
+                let name = match caller {
+                    Caller::View => continue,
+                    Caller::Condition(_) => &new[..],
+                    _ => &new[1..],
+                };
                 let mut expr = parse_expression(text)?;
-                if rename_casts(&mut expr, None, &ty.name, &new[1..]) {
+                if rename_casts(&mut expr, None, &ty.name, name) {
                     *text = expr.to_string();
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails if a definition that meets values of a type spells out one of its labels.
+    fn check_label_unused(&self, ty: &Table, label: &str) -> Result<()> {
+        let columns = self.typed_columns(ty);
+        let callers = enum_note(ty).map(|note| self.callers_with_type(note.oid)).unwrap_or_default();
+        for table in self.tables_with_notes() {
+            let typed: Vec<_> = columns.iter().filter(|(own, _)| own.id == table.id).map(|(_, name)| name).collect();
+            for (caller, text) in self.current_notes(table).texts() {
+                let meets_type = match &caller {
+                    // It follows.
+                    Caller::Default(column) if typed.contains(&column) => false,
+                    _ if callers.iter().any(|(own, known)| own.id == table.id && *known == caller) => true,
+                    Caller::Generated(column) if typed.contains(&column) => true,
+                    Caller::Default(_) => false,
+                    _ => typed.iter().any(|column| mentions(text, column)),
+                };
+                if meets_type && has_label(&caller, text, label) {
+                    let user = caller.described(table);
+                    return Err(Error::unsupported(format!("renaming a label that {user} depends on"))
+                        .with_hint("Drop that, and create it again afterwards."));
                 }
             }
         }
@@ -102,6 +145,7 @@ impl<'a> Change<'a> {
             Err(Error::unsupported(format!("renaming a label that {} depends on", described(table)))
                 .with_hint("Drop the view, the check or the index, and create it again afterwards."))
         };
+        self.check_label_unused(ty, old)?;
         let columns = self.typed_columns(ty);
         let mut views: Vec<_> =
             self.casting_views(ty, ["", ""]).into_iter().map(|(view, _)| Arc::clone(view)).collect();
@@ -109,7 +153,7 @@ impl<'a> Change<'a> {
             columns.iter().flat_map(|(table, _)| dependent_views(self.state, table)).map(|(view, _)| view),
         );
         if let Some(view) = views.iter().find(|view| {
-            view_note(view).is_some_and(|note| note.is_materialized || note.query.contains(&old_text))
+            view_note(view).is_some_and(|note| note.is_materialized || has_label(&Caller::View, &note.query, old))
         }) {
             return refusal(view);
         }

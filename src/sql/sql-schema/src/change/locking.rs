@@ -8,18 +8,21 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use photondb_base::TableId;
-use photondb_catalog::{Command, Table};
-use photondb_sql_plan::TableLockMode;
+use photondb_catalog::{Command, State, Table};
+use photondb_sql_plan::procedural::called_names;
+use photondb_sql_plan::{Destination, TableLockMode};
 use photondb_sql_value::Result;
 use photondb_table::WritePause;
 
 use super::Change;
+use crate::calls::Home;
 use crate::dependents::view_note;
 use crate::draft::Draft;
 use crate::enums::with_oid;
 use crate::errors::{catalog_error, conflict, table_error};
 use crate::host::Host;
 use crate::notes::Notes;
+use crate::routines::holds_functions;
 
 /// Locks some tables against writers, and holds back those of other protocols.
 pub(super) fn freeze(host: &dyn Host, tables: &[TableId]) -> Result<WritePause> {
@@ -66,6 +69,9 @@ impl Change<'_> {
         for (table, is_exclusive) in &tables {
             let mode = if *is_exclusive || work.is_some() {
                 TableLockMode::AccessExclusive
+            } else if self.drafts.get(table).is_some_and(changes_triggers) {
+                // Each row must be visible afterwards, or else pass the new triggers.
+                TableLockMode::ShareRowExclusive
             } else {
                 TableLockMode::ShareUpdateExclusive
             };
@@ -78,10 +84,11 @@ impl Change<'_> {
         self.check_dependencies(&foundations, has_exclusive)
     }
 
-    /// The tables that its views read, and the types and sequences of its columns.
+    /// The tables that its views read, the types and sequences of its columns, and the functions that it calls.
     fn foundations(&self) -> BTreeSet<TableId> {
         let mut tables: BTreeSet<_> = self.read_tables.iter().copied().collect();
         for draft in self.drafts.values() {
+            tables.extend(called_functions(self.state, draft));
             for note in draft.notes.columns.values() {
                 let ty =
                     note.enumeration.as_ref().and_then(|own| with_oid(self.state, draft.database, own.oid));
@@ -98,11 +105,14 @@ impl Change<'_> {
     /// Begins the statement again if, before it had its locks, others have changed what it builds on, or perhaps have built on what it changes.
     fn check_dependencies(&self, foundations: &BTreeSet<TableId>, has_exclusive: bool) -> Result<()> {
         let newest = self.host.catalog().state();
+        let mut changed = self.drafts.values().filter_map(|draft| draft.old.as_ref()).chain(&self.dropped);
+        let changes_functions = changed.any(|table| holds_functions(table));
         let has_mattered =
             self.state.changed_tables(&newest).into_iter().filter(|(old, new)| old != new).any(
                 |(old, new)| {
                     let is_dependent = |table: &Arc<Table>| {
                         view_note(table).is_some()
+                            || changes_functions && table.declarations().sql.is_some()
                             || Notes::has_column_field(table, &["enumeration", "used_sequences"])
                     };
                     old.is_some_and(|old| foundations.contains(&old.id))
@@ -135,6 +145,21 @@ impl Change<'_> {
             }
         }
     }
+}
+
+/// The tables of the functions that the texts of a draft call.
+fn called_functions(state: &State, draft: &Draft<'_>) -> Vec<TableId> {
+    if !state.may_have_triggers() {
+        return Vec::new();
+    }
+    let home = Home::new(state, &draft.table.schema);
+    let mut notes = draft.notes.clone();
+    let names = notes.texts().into_iter().flat_map(|(_, text)| called_names(text));
+    names.flat_map(|(_, name)| home.overloads(&name)).map(|routine| TableId(routine.place.table)).collect()
+}
+
+fn changes_triggers(draft: &Draft<'_>) -> bool {
+    draft.old.as_ref().is_some_and(|old| Notes::read(old).triggers != draft.notes.triggers)
 }
 
 /// Whether the open transaction has changed rows of a table.

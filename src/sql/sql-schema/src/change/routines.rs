@@ -5,42 +5,28 @@ use std::sync::Arc;
 use photondb_catalog::{Database, Table};
 use photondb_sql_plan::procedural::called_names;
 use photondb_sql_plan::{
-    Action, Expr, ObjectName, Routine, RoutinePlace, RoutineType, Trigger, bind_query, bind_table_expression,
-    parse_expression,
+    BoundCalls, Destination, ObjectName, Routine, RoutineType, TableName, Trigger, parse_expression,
 };
 use photondb_sql_value::{Error, Result, Type};
 
 use super::Change;
 use super::consequences::described;
+use crate::calls::{Caller, Home};
 use crate::dependents::parse_query;
 use crate::describe::describe;
 use crate::enums::enum_note;
-use crate::namespaces::root_database;
+use crate::namespaces::{function_databases, root_database};
 use crate::notes::Notes;
 use crate::routines::{
-    absolute, called_overload, described_functions, function_name, holds_functions, relative, with_row_types,
+    absolute, described_functions, function_name, holds_functions, relative, with_row_types,
 };
 
-/// A part of a table's definition that calls a function.
-#[derive(Clone)]
-enum Caller {
-    /// As its function.
-    Trigger(String),
-    /// In its condition.
-    Condition(String),
-    View,
-    Default(String),
-    Generated(String),
-    Check(String),
-    Index(String),
-}
-
 impl Caller {
-    fn described(&self, table: &Table) -> String {
+    pub(super) fn described(&self, table: &Table) -> String {
         let table = described(table);
         match self {
             Self::Trigger(name) | Self::Condition(name) => format!("trigger {name} on {table}"),
-            Self::View => table,
+            Self::View | Self::Parameter(_) => table,
             Self::Default(column) => format!("default value for column {column} of {table}"),
             Self::Generated(column) => format!("column {column} of {table}"),
             Self::Check(name) => format!("constraint {name} on {table}"),
@@ -50,12 +36,12 @@ impl Caller {
 }
 
 impl<'a> Change<'a> {
-    fn tables_with_notes(&self) -> Vec<&'a Arc<Table>> {
+    pub(super) fn tables_with_notes(&self) -> Vec<&'a Arc<Table>> {
         let tables = self.state.databases().flat_map(|database| self.state.tables_of(database.id));
         tables.filter(|table| table.declarations().sql.is_some() && !self.is_dropped(table.id)).collect()
     }
 
-    fn current_notes(&self, table: &Table) -> Notes {
+    pub(super) fn current_notes(&self, table: &Table) -> Notes {
         self.drafts.get(&table.id).map_or_else(|| Notes::read(table), |draft| draft.notes.clone())
     }
 
@@ -63,76 +49,115 @@ impl<'a> Change<'a> {
         ObjectName { database: self.state.database_name(holder).to_string(), name: function_name(holder) }
     }
 
-    /// Whether an expression of a table, or the query of a view, calls one overload. `None` if it cannot be bound.
-    fn calls_overload(
-        &self,
-        table: &Table,
-        text: &str,
-        is_query: bool,
-        place: &RoutinePlace,
-    ) -> Option<bool> {
-        let mut is_found = false;
-        let mut visit =
-            |expr: &Expr| is_found |= called_overload(expr) == Some((place.table, place.position));
-        if is_query {
-            let Action::Query(plan) = bind_query(&parse_query(text).ok()?, self.host.schema()).ok()?.action
-            else {
-                return None;
-            };
-            plan.visit_expressions(&mut visit);
-        } else {
-            let described = describe(self.state, table, &[]);
-            let expr = parse_expression(text).ok()?;
-            bind_table_expression(&expr, &described, None, self.host.schema()).ok()?.visit(&mut visit);
-        }
-        Some(is_found)
+    /// Whether a text of a table calls one overload. `None` if it cannot be bound.
+    fn calls_overload(&self, table: &Table, caller: &Caller, text: &str, routine: &Routine) -> Option<bool> {
+        let (described, schema) = (describe(self.state, table, &[]), self.host.schema());
+        let home = Some(described.schema.as_str());
+        let calls = match caller {
+            Caller::View => BoundCalls::of_query(&parse_query(text).ok()?, home, schema),
+            _ => BoundCalls::of_expression(&parse_expression(text).ok()?, &described, home, schema),
+        };
+        Some(calls.ok()?.contains(routine))
     }
 
     /// Everything that calls one of the functions of a table, or `only` one of them.
     fn callers(&self, holder: &Table, only: Option<&Routine>) -> Vec<(&'a Arc<Table>, Caller)> {
         let function = self.name_of_functions(holder);
         let has_overloads = self.current_notes(holder).functions.len() > 1;
-        let mut callers = Vec::new();
+        let mut callers: Vec<(&Arc<Table>, Caller)> = Vec::new();
         for table in self.tables_with_notes() {
             let home = self.state.database_name(table);
-            let has_name = |text: &String| {
-                let mut names = called_names(text).into_iter().filter(|(_, name)| name.name == function.name);
-                names.any(|(_, name)| {
-                    self.host
-                        .schema()
-                        .routines(Some(&home), &name)
-                        .iter()
-                        .any(|it| it.place.table == holder.id.0)
-                })
-            };
-            // Binding does not show the calls of functions that return sets, and fails for the conditions of triggers.
-            let uses = |text: &String, is_query: bool| {
-                has_name(text)
-                    && only.filter(|routine| !routine.is_set && has_overloads).is_none_or(|routine| {
-                        self.calls_overload(table, text, is_query, &routine.place).unwrap_or(true)
-                    })
-            };
-            let calls = |text: &String| uses(text, false);
-            let mut add = |caller: Caller, applies: bool| callers.extend(applies.then_some((table, caller)));
-
-            let notes = self.current_notes(table);
+            let mut notes = self.current_notes(table);
+            let is_trigger_function = only.is_none_or(|routine| routine.result == RoutineType::Trigger);
             for trigger in &notes.triggers {
-                let is_own = absolute(self.state, &home, &trigger.function) == function;
-                let is_function = only.is_none_or(|routine| routine.result == RoutineType::Trigger);
-                add(Caller::Trigger(trigger.name.clone()), is_own && is_function);
-                add(Caller::Condition(trigger.name.clone()), !is_own && trigger.condition.iter().any(calls));
+                if is_trigger_function && absolute(self.state, &home, &trigger.function) == function {
+                    callers.push((table, Caller::Trigger(trigger.name.clone())));
+                }
             }
-            add(Caller::View, notes.view.is_some_and(|view| uses(&view.query, true)));
-            for (name, column) in &notes.columns {
-                add(Caller::Default(name.clone()), column.default.iter().any(|default| calls(&default.sql)));
-                add(Caller::Generated(name.clone()), column.generated.iter().any(calls));
-            }
-            notes.checks.iter().for_each(|(name, check)| add(Caller::Check(name.clone()), calls(&check.sql)));
-            for (name, mut index) in notes.indexes {
-                add(Caller::Index(name), index.texts().any(|text| calls(text)));
+
+            for (caller, text) in notes.texts() {
+                let names = called_names(text).into_iter().filter(|(_, name)| name.name == function.name);
+                let found: Vec<_> = names.map(|(_, name)| self.host.schema().routines(Some(&home), &name)).collect();
+                let is_own = |routine: &Arc<Routine>| routine.place.table == holder.id.0;
+                // To the catalog, a name needs the first table of functions that it finds.
+                let is_needed = !has_overloads && found.iter().any(|routines| routines.first().is_some_and(is_own));
+                let is_called = || {
+                    found.iter().flatten().any(is_own)
+                        && only.is_none_or(|routine| self.calls_overload(table, &caller, text, routine).unwrap_or(true))
+                };
+                let is_known = || callers.iter().any(|(other, known)| other.id == table.id && *known == caller);
+                if (is_needed || is_called()) && !is_known() {
+                    callers.push((table, caller));
+                }
             }
         }
         callers
+    }
+
+    /// Binds the texts again that could find a function, in a state that also has `added`. Calls `failed` for those that
+    /// cannot be bound, or not be spelled.
+    fn rebind_calls(
+        &mut self,
+        function: &ObjectName,
+        added: Option<&Routine>,
+        failed: impl Fn(String, Error) -> Result<()>,
+    ) -> Result<()> {
+        let state = self.state;
+        for table in self.tables_with_notes() {
+            let database = state.database_name(table);
+            let (former, home) = (Home::new(state, &database), Home::new(state, &database).with_function(added));
+            let could_find = |(_, name): &(usize, TableName)| {
+                name.name == function.name
+                    && function_databases(state, &database, name.schema.as_deref()).contains(&function.database.as_str())
+            };
+
+            let mut notes = self.current_notes(table);
+            let mut has_changed = false;
+            for (caller, text) in notes.texts() {
+                let names: Vec<_> = called_names(text).into_iter().filter(could_find).collect();
+                if names.is_empty() {
+                    continue;
+                }
+                match home.adopt(&caller, text, &describe(state, table, &[]), self.host.schema()) {
+                    Ok(Some(adopted)) => (*text, has_changed) = (adopted, true),
+                    Ok(None) => {}
+                    // Such a name is that of a built-in function, which comes first, or is broken already.
+                    Err(_) if names.iter().all(|(_, name)| former.overloads(name).is_empty()) => {}
+                    Err(error) => failed(caller.described(table), error)?,
+                }
+            }
+            if has_changed {
+                self.adapt(table).notes = notes;
+            }
+        }
+        Ok(())
+    }
+
+    /// Keeps the functions that definitions call when a name gets a further one.
+    pub fn keep_calls_beside(&mut self, added: &Routine) -> Result<()> {
+        let function = ObjectName { database: added.place.database.clone(), name: added.place.name.clone() };
+        self.rebind_calls(&function, Some(added), |caller, error| {
+            let refused = format!("an overload of {} that could change what {caller} calls", function.name);
+            Err(Error::unsupported(refused)
+                .with_detail(error.message())
+                .with_hint("Give the function another name, or create it before that definition."))
+        })
+    }
+
+    /// Keeps the functions that the definitions of a table call when it moves to another database.
+    pub fn move_calls(&mut self, table: &Arc<Table>, database: &str) -> Result<()> {
+        let (state, schema) = (self.state, self.host.schema());
+        if state.may_have_triggers() && table.declarations().sql.is_some() {
+            let described = describe(state, table, &[]);
+            Home::new(state, database).adopt_all(&mut self.adapt(table).notes, &described, schema)?;
+        }
+        Ok(())
+    }
+
+    /// The callers of one overload. The texts of earlier releases first learn to tell it from a built-in function.
+    fn callers_of(&mut self, holder: &Table, routine: &Routine) -> Result<Vec<(&'a Arc<Table>, Caller)>> {
+        self.rebind_calls(&self.name_of_functions(holder), None, |_, _| Ok(()))?;
+        Ok(self.callers(holder, Some(routine)))
     }
 
     fn drop_callers(
@@ -152,6 +177,20 @@ impl<'a> Change<'a> {
                     self.alter(table)?.notes.triggers.retain(|trigger| trigger.name != *name)
                 }
                 Caller::Default(column) => _ = self.alter(table)?.set_default(column, None)?,
+                Caller::Parameter(inputs) => {
+                    let mut overloads = self.current_notes(table).functions.into_iter();
+                    let stored = Notes::read(table);
+                    let position = overloads
+                        .find(|routine| routine.inputs().map(|input| &input.ty).eq(inputs))
+                        .and_then(|routine| stored.functions.iter().position(|it| it.has_same_inputs(&routine)));
+                    if let Some(position) = position {
+                        // Defaults can call each other, so the function goes before its own callers.
+                        let routine = &described_functions(self.state, table, &stored)[position];
+                        let callers = self.callers_of(table, routine)?;
+                        self.remove_overload(table, routine)?;
+                        self.drop_callers(table, callers, cascades)?;
+                    }
+                }
                 Caller::Check(name) => self.alter(table)?.remove_check(name),
                 Caller::Index(name) => self.alter(table)?.drop_index(name),
                 Caller::Generated(column) => {
@@ -182,13 +221,14 @@ impl<'a> Change<'a> {
         if self.is_dropped(holder.id) {
             return Ok(());
         }
-        self.drop_callers(holder, self.callers(holder, Some(routine)), cascades)?;
-        self.remove_overload(holder, routine)
+        let callers = self.callers_of(holder, routine)?;
+        self.drop_callers(holder, callers, cascades)?;
+        if self.is_dropped(holder.id) { Ok(()) } else { self.remove_overload(holder, routine) }
     }
 
     /// Takes a function from its table, and lets its triggers follow it to its new name.
     pub fn move_function(&mut self, holder: &Arc<Table>, routine: &Routine, new: &ObjectName) -> Result<()> {
-        for (table, caller) in self.callers(holder, Some(routine)) {
+        for (table, caller) in self.callers_of(holder, routine)? {
             let Caller::Trigger(name) = &caller else {
                 return Err(Error::unsupported(format!(
                     "renaming a function while {} calls it",
@@ -202,6 +242,22 @@ impl<'a> Change<'a> {
                 .for_each(|trigger| trigger.function = function.clone());
         }
         self.remove_overload(holder, routine)
+    }
+
+    /// The parts of definitions that call a function which takes or returns an enum type.
+    pub(super) fn callers_with_type(&self, oid: u32) -> Vec<(&'a Arc<Table>, Caller)> {
+        let has_type = |mut routine: Routine| {
+            routine.types_mut().any(|ty| ty.value_type(Type::default()).enum_oid() == Some(oid))
+        };
+        let mut callers = Vec::new();
+        for holder in self.tables_with_notes().into_iter().filter(|holder| holds_functions(holder)) {
+            let mut notes = self.current_notes(holder);
+            if notes.functions.iter().cloned().any(has_type) {
+                callers.extend(self.callers(holder, None));
+                callers.extend(notes.texts().into_iter().map(|(caller, _)| (holder, caller)));
+            }
+        }
+        callers
     }
 
     /// Drops what calls the functions of a dropped table, and the functions that have its type or that of its rows.

@@ -1,9 +1,12 @@
 //! Advisory locks, whose keys mean what applications want them to.
 
+use std::time::Duration;
+
 use photondb_sql_value::{Result, SqlState, Value};
 
+use super::Host;
 use super::environment::StatementEnvironment;
-use super::locks::{Lock, Obstacle, RequestLocks, Target};
+use super::locks::{Lock, Obstacle, RequestLocks, Target, ValidatedWriter};
 use super::registration::REGISTRATION_LIFETIME;
 use super::sequences::LoggedCall;
 use crate::errors::{registration_lost, require_worker, too_many};
@@ -40,30 +43,21 @@ impl AdvisoryFunction {
             )
             .with_hint("Use pg_advisory_xact_lock."));
         }
+        if names.is_nested && environment.locks().is_none() {
+            let is_free = self.want_for_commit(environment, arguments)?;
+            return Ok(if self.tries { Value::Bool(is_free) } else { void });
+        }
         let locks = &match environment.leader_locks("advisory locks") {
-            // A transaction without locks is serializable, so it needs none.
-            Err(_) if names.is_nested && environment.locks().is_none() => {
-                return Ok(if self.tries { Value::Bool(true) } else { void });
-            }
             // Pools of connections call this for every user.
             Err(_) if arguments.is_empty() && names.caller.restricted_limits().is_some() => return Ok(void),
             locks => locks?,
         };
         require_worker()?;
-        let (key, is_pair) = match arguments {
-            [Value::Int(key)] => (*key, false),
-            [Value::Int(high), Value::Int(low)] => (high << 32 | low & 0xffff_ffff, true),
-            _ => {
-                locks.registered.iter().for_each(|registered| registered.unlock_all());
-                return Ok(void);
-            }
+        let Some(lock) = self.lock(environment, arguments)? else {
+            locks.registered.iter().for_each(|registered| registered.unlock_all());
+            return Ok(void);
         };
-        let database =
-            names.state.database(&names.facts.database).map_err(photondb_sql_schema::catalog_error)?;
-        let lock = Lock::new(Target::Advisory(database.id, key, is_pair), self.is_shared);
-        let leader = names.descriptions.database()?;
-        let delay = REGISTRATION_LIFETIME.saturating_sub(leader.handles.age());
-        if !self.unlocks && leader.engine.is_replicated() && !delay.is_zero() {
+        if let Some(delay) = delay_after_failover(environment)?.filter(|_| !self.unlocks) {
             return Err(locks.stop(Obstacle::Delay(delay)));
         }
         let succeeds = if self.ends_with_transaction {
@@ -78,6 +72,33 @@ impl AdvisoryFunction {
             environment.sequences.lock().repeat_or(call, change)? != 0
         };
         Ok(if self.tries || self.unlocks { Value::Bool(succeeds) } else { void })
+    }
+
+    /// The lock that the arguments name, if there are any.
+    fn lock(self, environment: &StatementEnvironment, arguments: &[Value]) -> Result<Option<Lock>> {
+        let (key, is_pair) = match arguments {
+            [Value::Int(key)] => (*key, false),
+            [Value::Int(high), Value::Int(low)] => (high << 32 | low & 0xffff_ffff, true),
+            _ => return Ok(None),
+        };
+        let names = &environment.names;
+        let database =
+            names.state.database(&names.facts.database).map_err(photondb_sql_schema::catalog_error)?;
+        Ok(Some(Lock::new(Target::Advisory(database.id, key, is_pair), self.is_shared)))
+    }
+
+    /// Takes the lock for a [`ValidatedWriter`]. Returns false if it only tries, and another session has it.
+    fn want_for_commit(self, environment: &StatementEnvironment, arguments: &[Value]) -> Result<bool> {
+        // Without a transaction, it cannot write anything that the lock would protect.
+        let Some((fork, lock)) = environment.nested_fork().zip(self.lock(environment, arguments)?) else {
+            return Ok(true);
+        };
+        let host = Host::of(&environment.names.descriptions.database()?);
+        let writer = ValidatedWriter::new(&host, &environment.names.caller);
+        if let Some(delay) = delay_after_failover(environment)? {
+            writer.delay(fork, delay)?;
+        }
+        if self.tries { writer.try_want(fork, &[lock]) } else { writer.want(fork, [lock]).map(|()| true) }
     }
 
     fn change_session(
@@ -104,4 +125,11 @@ impl AdvisoryFunction {
     fn outcome(self, locks: &RequestLocks, lock: Lock, is_taken: bool) -> Result<bool> {
         if is_taken || self.tries { Ok(is_taken) } else { Err(locks.stop(Obstacle::Lock(lock))) }
     }
+}
+
+/// How much longer the locks that an earlier leader has granted may last.
+fn delay_after_failover(environment: &StatementEnvironment) -> Result<Option<Duration>> {
+    let leader = environment.names.descriptions.database()?;
+    let delay = REGISTRATION_LIFETIME.saturating_sub(leader.handles.age());
+    Ok((leader.engine.is_replicated() && !delay.is_zero()).then_some(delay))
 }

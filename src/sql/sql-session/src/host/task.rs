@@ -74,7 +74,7 @@ impl Task {
             }
         }
 
-        // Writers of other protocols ignore its locks, and can cause a conflict at the commit. The client has seen nothing by then.
+        // The plain writes of other protocols ignore its locks, and can cause a conflict at the commit. The client has seen nothing by then.
         let may_repeat =
             matches!(&task.request.work, Work::Execute(it) if !it.statement.effects().takes_advisory_locks);
         for _ in 1..if may_repeat { OWN_TRANSACTIONS_MAX } else { 1 } {
@@ -240,13 +240,14 @@ impl Task {
         let host = Arc::clone(&self.host);
         let principal = self.caller.principal().clone();
         let limits = self.caller.restricted_limits();
-        let holds_tables = self.transaction.as_ref().is_some_and(|transaction| transaction.holds_tables());
+        let holds_up_workers = self.transaction.as_ref().is_some_and(|transaction| transaction.holds_tables())
+            || self.locks.is_some() && host.locks.blocks_workers();
         let work = move || {
             let _job = self.begin_job(&jobs);
             let ran = Seen::collect(|| self.run());
             (self, ran)
         };
-        if holds_tables {
+        if holds_up_workers {
             host.reserved_workers.run(work).await
         } else {
             context.on_worker(&principal, limits, work).await

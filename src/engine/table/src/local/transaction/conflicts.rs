@@ -92,6 +92,11 @@ impl Transaction {
                 return Attempted::Done(Err(error));
             }
 
+            let _locks = match current.wait_for_commit_locks(precedence) {
+                Ok(locks) => locks,
+                Err(error) => return Attempted::Done(Err(error)),
+            };
+
             let mut run = |transaction: Arc<Self>| (attempt(&transaction, turn), transaction);
             let (attempted, transaction) = match turn {
                 Turn::First => run(Arc::clone(&current)),

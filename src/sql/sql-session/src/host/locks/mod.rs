@@ -5,6 +5,7 @@
 
 mod modes;
 mod table;
+mod validated;
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, OnceLock};
@@ -24,15 +25,16 @@ use tokio::time::{Instant, sleep, timeout};
 
 pub(super) use self::modes::{Lock, Target};
 pub(super) use self::table::{Holder, LockSet, LockStatus, LockTable};
+pub(super) use self::validated::ValidatedWriter;
 use super::registration::Registered;
 use super::sequences::SharedLog;
-use crate::errors::{cancelled, denied_to_restricted, transaction_lost};
+use crate::errors::{cancelled, transaction_lost};
 use crate::settings::Settings;
 
 /// Interval at which a waiting statement checks whether it was cancelled.
 const CANCEL_POLL: Duration = Duration::from_millis(20);
 
-/// What the runs of one request share. Restricted users have none of it, because they could hold up everyone.
+/// What the runs of one request share. Restricted users could hold up everyone, so each is a [`ValidatedWriter`] instead.
 pub(super) struct RequestLocks {
     /// The locks that end with the request.
     own: LockSet,
@@ -104,13 +106,17 @@ impl RequestLocks {
         }
     }
 
+    /// Whether earlier runs have left it all that its transaction has locked after the first `count`.
+    pub(super) fn has_kept_all(&self, count: usize) -> bool {
+        self.held().is_covered_by(count, &self.own)
+    }
+
     /// Takes the locks that the writes on a fork have needed.
     pub(super) fn take_noted(&self, fork: &Transaction) -> Result<()> {
         // The table that was locked last, how, and whether that includes its rows.
         let mut last = None;
         for lock in fork.take_locks() {
-            let only_reads = lock.modes == RowModes::KEY_SHARE || lock.modes == RowModes::CLAIM;
-            let mode = if only_reads { TableLockMode::RowShare } else { TableLockMode::RowExclusive };
+            let mode = intention(lock.modes);
             let has_all_rows = match last {
                 Some((table, known, has_all_rows)) if (table, known) == (lock.table, mode) => has_all_rows,
                 _ => {
@@ -142,9 +148,7 @@ impl RequestLocks {
             LockWait::Wait => self.take(lock)?,
             _ if self.held().try_take(lock) => {}
             LockWait::Skip => return Ok(false),
-            LockWait::Fail => {
-                return Err(Error::new(SqlState::LOCK_NOT_AVAILABLE, "could not obtain lock on row"));
-            }
+            LockWait::Fail => return Err(row_not_available()),
         }
         // Others may still change the rest of a row whose keys are shared.
         if strength != LockStrength::KeyShare {
@@ -212,9 +216,14 @@ impl RequestLocks {
     }
 }
 
-/// What `FOR UPDATE` does for a restricted user, whose commit is validated instead.
-pub(super) fn without_lock(wait: LockWait) -> Result<bool> {
-    if wait == LockWait::Wait { Ok(true) } else { Err(denied_to_restricted("SKIP LOCKED or NOWAIT")) }
+/// The lock on a table that goes with one on its row.
+fn intention(modes: RowModes) -> TableLockMode {
+    let only_reads = modes == RowModes::KEY_SHARE || modes == RowModes::CLAIM;
+    if only_reads { TableLockMode::RowShare } else { TableLockMode::RowExclusive }
+}
+
+fn row_not_available() -> Error {
+    Error::new(SqlState::LOCK_NOT_AVAILABLE, "could not obtain lock on row")
 }
 
 fn deadlock() -> Error {

@@ -10,6 +10,8 @@ const DIRECT: u16 = 1 << 8;
 const SEALED: u16 = 1 << 9;
 /// The mode in which a statement waits for [`SEALED`].
 const READING: u16 = 1 << 10;
+/// Added by a writer whose commit is validated against lone writes, and so need not wait for [`DIRECT`].
+const VALIDATED: u16 = 1 << 11;
 const SHARED: u16 = 1;
 const EXCLUSIVE: u16 = 2;
 
@@ -34,6 +36,10 @@ pub(in crate::host) struct Lock {
 impl Lock {
     pub(in crate::host) fn table(table: TableId, mode: TableLockMode) -> Self {
         Self { target: Target::Table(table), modes: 1 << mode as u16 }
+    }
+
+    pub(super) fn validated(table: TableId, mode: TableLockMode) -> Self {
+        Self { target: Target::Table(table), modes: 1 << mode as u16 | VALIDATED }
     }
 
     pub(in crate::host) fn direct(table: TableId) -> Self {
@@ -73,7 +79,8 @@ impl Lock {
         match self.target {
             Target::Table(_) => {
                 let own = TABLE_CONFLICTS.iter().enumerate().filter(|(bit, _)| self.modes >> bit & 1 == 1);
-                own.fold(0, |all, (_, conflicts)| all | conflicts)
+                let excluded = own.fold(0, |all, (_, conflicts)| all | conflicts);
+                if self.modes & VALIDATED == 0 { excluded } else { excluded & !DIRECT }
             }
             Target::Row(..) => RowModes(self.modes).excluded().0,
             Target::Name(..) | Target::Advisory(..) if self.modes == SHARED => EXCLUSIVE,

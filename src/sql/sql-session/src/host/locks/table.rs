@@ -24,6 +24,8 @@ pub(in crate::host) struct LockTable {
     next_set: AtomicU64,
     /// Number of sets that may keep queries out of a table. Without any, queries need not look for locks.
     sealing_sets: AtomicUsize,
+    /// Number of workers that wait for a lock.
+    blocked_workers: AtomicUsize,
 }
 
 #[derive(Default)]
@@ -73,6 +75,9 @@ pub(in crate::host) struct Ticket<'a> {
     pub(in crate::host) granted: oneshot::Receiver<()>,
 }
 
+/// Counts a worker as blocked until it is dropped.
+pub(super) struct BlockedWorker<'a>(&'a LockTable);
+
 /// A lock that is held or waited for.
 pub(in crate::host) struct LockStatus {
     pub(in crate::host) lock: Lock,
@@ -97,6 +102,11 @@ impl LockTable {
     /// Whether a table may be closed to queries.
     pub(in crate::host) fn may_be_sealed(&self) -> bool {
         self.sealing_sets.load(Ordering::Acquire) > 0
+    }
+
+    /// Whether workers wait for locks. There may be none left for the requests that release these.
+    pub(in crate::host) fn blocks_workers(&self) -> bool {
+        self.blocked_workers.load(Ordering::Relaxed) > 0
     }
 
     /// All waits, and all locks but those on rows.
@@ -223,6 +233,28 @@ impl LockSet {
         is_free
     }
 
+    /// Whether it could take a lock without a wait.
+    pub(super) fn is_free(&self, lock: Lock) -> bool {
+        let state = self.table.state.lock();
+        let is_free = |queue: &Queue| queue.blockers(self.holder.session, lock, queue.waiters.len()).next().is_none();
+        state.queues.get(&lock.target).is_none_or(is_free)
+    }
+
+    pub(super) fn block_worker(&self) -> BlockedWorker<'_> {
+        self.table.blocked_workers.fetch_add(1, Ordering::Relaxed);
+        BlockedWorker(&self.table)
+    }
+
+    /// Whether another set has all the locks that it has gained after the first `count`.
+    pub(super) fn is_covered_by(&self, count: usize, other: &Self) -> bool {
+        let state = self.table.state.lock();
+        let mut gained = state.sets.get(&self.holder.set).into_iter().flatten().skip(count);
+        gained.all(|lock| {
+            let mut holders = state.queues.get(&lock.target).into_iter().flat_map(|queue| &queue.holders);
+            holders.any(|(holder, modes)| holder.set == other.holder.set && modes & lock.modes == lock.modes)
+        })
+    }
+
     /// Joins the queue of a lock. `None` if that would be a deadlock.
     pub(in crate::host) fn enqueue(&self, lock: Lock, memory: Arc<MemoryUse>) -> Option<Ticket<'_>> {
         let (sender, granted) = oneshot::channel();
@@ -309,6 +341,12 @@ impl State {
             self.waiting.remove(&holder.session);
             self.wake(target, true);
         }
+    }
+}
+
+impl Drop for BlockedWorker<'_> {
+    fn drop(&mut self) {
+        self.0.blocked_workers.fetch_sub(1, Ordering::Relaxed);
     }
 }
 

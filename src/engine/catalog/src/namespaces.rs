@@ -1,23 +1,21 @@
-//! Which databases are the schemas of a connection.
+//! Which databases are the schemas of a connection of SQL.
 //!
 //! A schema that SQL has created belongs to one database, and only its connections find it without naming that. Any other
 //! database can be used as a schema from everywhere.
 
 use std::sync::Arc;
 
-use photondb_catalog::{Database, DatabaseKind, State};
+use crate::model::{Database, DatabaseKind};
+use crate::state::State;
 
 /// The database that a schema belongs to, and its name there. ReQL may have dropped that database.
-pub(crate) fn parent<'a>(state: &'a State, database: &'a Database) -> Option<(&'a Database, &'a str)> {
+pub fn parent<'a>(state: &'a State, database: &'a Database) -> Option<(&'a Database, &'a str)> {
     let DatabaseKind::Schema { parent, name } = &database.kind else { return None };
     Some((state.database_by_id(*parent)?, name))
 }
 
 /// The schemas that belong to a database, with their names there.
-pub(crate) fn children<'a>(
-    state: &'a State,
-    own: &str,
-) -> impl Iterator<Item = (&'a str, &'a Arc<Database>)> {
+pub fn children<'a>(state: &'a State, own: &str) -> impl Iterator<Item = (&'a str, &'a Arc<Database>)> {
     state.databases().filter_map(move |database| {
         parent(state, database).filter(|(parent, _)| parent.name == *own).map(|(_, name)| (name, database))
     })
@@ -62,5 +60,16 @@ pub fn schema_name<'a>(state: &'a State, own: &str, database: &'a str) -> &'a st
         _ if database == own => "public",
         Some((owner, name)) if owner.name == *own => name,
         _ => database,
+    }
+}
+
+/// The databases in which a stored text of the database `home` finds a function: that of the schema which it names, or else
+/// its own and then `public`.
+pub fn function_databases<'a>(state: &'a State, home: &'a str, schema: Option<&'a str>) -> Vec<&'a str> {
+    let root = root_database(state, home);
+    match schema {
+        Some(schema) => vec![schema_database(state, root, schema)],
+        None if home == root => vec![home],
+        None => vec![home, root],
     }
 }

@@ -1,0 +1,207 @@
+//! The locks of writers whose commits are validated: other protocols than SQL, and restricted users.
+//!
+//! Such a writer holds no lock while it runs. It notes those that its functions ask for, and takes them for the moment of
+//! its commit. If one is held, the commit has a conflict, and the writer waits before it runs again. It holds no lock
+//! during that wait, so it is never part of a deadlock.
+
+use std::any::Any;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Wake, Waker};
+use std::thread::{self, Thread};
+use std::time::{Duration, Instant};
+
+use hashbrown::HashSet;
+use parking_lot::Mutex;
+use photondb_base::{TableId, progress};
+use photondb_datum::Datum;
+use photondb_exec::{MemoryUse, StatementCaller};
+use photondb_server::handles::HandleTable;
+use photondb_sql_plan::{LockStrength, LockWait, TableLockMode};
+use photondb_sql_schema::table_error;
+use photondb_sql_value::{Error, Result};
+use photondb_table::{CommitLocks, Precedence, RowLock, TableError, Transaction};
+
+use super::{CANCEL_POLL, Lock, LockSet, LockTable, intention, modes, row_not_available};
+use crate::errors::too_many;
+
+/// Maximum number of the locks of one commit, beyond those for its changes.
+const LOCKS_MAX: usize = 1_000_000;
+/// The wait occupies a worker, and the writer has no `lock_timeout`.
+const WAIT_MAX: Duration = Duration::from_secs(60);
+
+/// What a statement needs to find the [`ValidatedLocks`] of its transaction.
+pub(in crate::host) struct ValidatedWriter {
+    table: Arc<LockTable>,
+    handles: Arc<HandleTable>,
+    memory: Arc<MemoryUse>,
+}
+
+/// The locks that all attempts of a transaction share.
+struct ValidatedLocks {
+    held: LockSet,
+    handles: Arc<HandleTable>,
+    memory: Arc<MemoryUse>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    /// What the current attempt has asked for.
+    wanted: HashSet<Lock>,
+    /// Until then, an earlier leader may have granted one of them.
+    not_before: Option<Instant>,
+    obstacle: Option<Obstacle>,
+}
+
+/// What has stopped the last commit.
+#[derive(Clone, Copy)]
+enum Obstacle {
+    Lock(Lock),
+    Delay(Instant),
+}
+
+impl ValidatedWriter {
+    pub(in crate::host) fn new(host: &crate::host::Host, caller: &StatementCaller) -> Self {
+        Self {
+            table: Arc::clone(&host.locks),
+            handles: Arc::clone(&host.handles),
+            memory: Arc::clone(caller.memory()),
+        }
+    }
+
+    fn locks_of(&self, fork: &Transaction) -> Result<Arc<ValidatedLocks>> {
+        let locks: Arc<dyn Any + Send + Sync> = fork.commit_locks(|| {
+            Arc::new(ValidatedLocks {
+                held: self.table.new_set(None, 0, None),
+                handles: Arc::clone(&self.handles),
+                memory: Arc::clone(&self.memory),
+                state: Mutex::default(),
+            })
+        });
+        locks.downcast().map_err(|_| Error::internal("a transaction has the locks of another manager"))
+    }
+
+    /// Makes the commit wait for some locks.
+    pub(in crate::host) fn want(
+        &self,
+        fork: &Transaction,
+        wanted: impl IntoIterator<Item = Lock>,
+    ) -> Result<()> {
+        let count_max = LOCKS_MAX + 4 * fork.changes();
+        let locks = self.locks_of(fork)?;
+        let mut state = locks.state.lock();
+        state.wanted.extend(wanted);
+        if state.wanted.len() > count_max { Err(too_many("locks", LOCKS_MAX)) } else { Ok(()) }
+    }
+
+    /// The same, unless another session has one of them now. Returns whether they were free.
+    pub(in crate::host) fn try_want(&self, fork: &Transaction, wanted: &[Lock]) -> Result<bool> {
+        let locks = self.locks_of(fork)?;
+        if !wanted.iter().all(|lock| locks.held.is_free(*lock)) {
+            return Ok(false);
+        }
+        self.want(fork, wanted.iter().copied()).map(|()| true)
+    }
+
+    /// Makes the commit wait for some time from now.
+    pub(in crate::host) fn delay(&self, fork: &Transaction, delay: Duration) -> Result<()> {
+        self.locks_of(fork)?.state.lock().not_before = Some(Instant::now() + delay);
+        Ok(())
+    }
+
+    /// Makes the commit wait for the locks that the writes of a function have needed.
+    pub(in crate::host) fn want_noted(&self, fork: &Transaction, noted: Vec<RowLock>) -> Result<()> {
+        let with_table = |lock: RowLock| [Lock::validated(lock.table, intention(lock.modes)), lock.into()];
+        self.want(fork, noted.into_iter().flat_map(with_table))
+    }
+
+    /// Makes the commit wait for the lock of `FOR UPDATE`. Returns false if the row has to be skipped.
+    pub(in crate::host) fn want_row(
+        &self,
+        fork: &Transaction,
+        table: TableId,
+        key: &Datum,
+        strength: LockStrength,
+        wait: LockWait,
+    ) -> Result<bool> {
+        let row = fork.row_lock(table, key, modes::row_modes(strength)).map_err(table_error)?.into();
+        let intention = Lock::validated(table, TableLockMode::RowShare);
+        self.want(fork, [intention])?;
+        match wait {
+            LockWait::Wait => self.want(fork, [row]).map(|()| true),
+            _ if self.try_want(fork, &[row])? => Ok(true),
+            LockWait::Skip => Ok(false),
+            LockWait::Fail => Err(row_not_available()),
+        }
+    }
+}
+
+impl ValidatedLocks {
+    /// Blocks the thread until `is_over` holds.
+    fn block_until(&self, mut is_over: impl FnMut() -> bool) -> Result<(), TableError> {
+        let began = Instant::now();
+        while !is_over() {
+            TableError::check_cancelled()?;
+            if self.handles.is_abandoned() || began.elapsed() >= WAIT_MAX {
+                return Err(TableError::unavailable(
+                    "A stored function needs a lock that a session of SQL still holds. Nothing was written.",
+                ));
+            }
+            thread::park_timeout(CANCEL_POLL);
+        }
+        Ok(())
+    }
+}
+
+impl CommitLocks for ValidatedLocks {
+    fn begin_attempt(&self) {
+        self.state.lock().wanted.clear();
+    }
+
+    fn try_take(&self) -> bool {
+        let state = &mut *self.state.lock();
+        state.obstacle = match state.not_before {
+            Some(time) if Instant::now() < time => Some(Obstacle::Delay(time)),
+            _ => state.wanted.iter().copied().find(|lock| !self.held.try_take(*lock)).map(Obstacle::Lock),
+        };
+        if state.obstacle.is_some() {
+            self.release();
+        }
+        state.obstacle.is_none()
+    }
+
+    fn wait(&self, precedence: Precedence) -> Result<(), TableError> {
+        let Some(obstacle) = self.state.lock().obstacle.take() else { return Ok(()) };
+        let _waiting = progress::waiting_for("a lock of SQL");
+        let _blocked = self.held.block_worker();
+
+        match obstacle {
+            Obstacle::Delay(time) => self.block_until(|| Instant::now() >= time)?,
+            Obstacle::Lock(lock) => {
+                let mut ticket =
+                    self.held.enqueue(lock, Arc::clone(&self.memory)).ok_or(TableError::Conflict)?;
+                let waker = Waker::from(Arc::new(Unpark(thread::current())));
+                self.block_until(|| {
+                    Pin::new(&mut ticket.granted).poll(&mut Context::from_waker(&waker)).is_ready()
+                })?;
+            }
+        }
+        if precedence == Precedence::Never {
+            self.release();
+        }
+        Ok(())
+    }
+
+    fn release(&self) {
+        self.held.keep_first(0, None);
+    }
+}
+
+struct Unpark(Thread);
+
+impl Wake for Unpark {
+    fn wake(self: Arc<Self>) {
+        self.0.unpark();
+    }
+}
