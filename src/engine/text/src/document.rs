@@ -169,7 +169,7 @@ mod tests {
         entries(&value, Analyzer::new(Language::named("english")), &mut out).expect("entries");
         let bytes = |value| match value {
             IndexValue::Raw(entry) => (entry.key.to_vec(), entry.payload.to_vec()),
-            IndexValue::Datum(datum) => panic!("{datum:?}"),
+            other => panic!("{other:?}"),
         };
         out.into_iter().map(bytes).collect()
     }

@@ -2,7 +2,7 @@
 //!
 //! The analyzer turns each word into terms: its stem, and its form in plain letters. An index has one entry for each
 //! different term of a document, with its positions. A search merges the entries of its terms in the order of
-//! documents.
+//! documents. [`LexemeMethod`] keeps the lexemes of SQL's `tsvector` in the same way.
 //!
 //! Invariants:
 //! * Entries depend only on the text, and the language or the analyzer of the index. They are stored in the batch of their
@@ -18,15 +18,13 @@
 #![deny(missing_docs)]
 
 mod analyzer;
-mod characters;
 mod custom;
 mod document;
 mod finder;
-mod folding;
 mod hangul;
 mod highlight;
-mod language;
 mod layout;
+mod lexemes;
 mod limits;
 mod matching;
 mod method;
@@ -42,10 +40,12 @@ mod scoring;
 mod statistics;
 mod synonyms;
 mod syntax;
-mod tokens;
 mod typos;
 mod union;
 
+use photondb_words::{characters, folding, language, tokens};
+
 pub use custom::{AnalyzerError, CustomAnalyzer, Word};
 pub use language::Language;
+pub use lexemes::LexemeMethod;
 pub use method::TextMethod;

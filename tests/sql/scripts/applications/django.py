@@ -9,9 +9,17 @@ from steps import done, psql, raises, same, sh, step, write
 MODELS = """
 import uuid
 from django.conf import settings
+from django.contrib.postgres.indexes import GinIndex
+from django.contrib.postgres.search import SearchVector, SearchVectorField
 from django.db import models
 class Tag(models.Model):
     name = models.SlugField(unique=True)
+class Review(models.Model):
+    title = models.CharField(max_length=50)
+    body = models.TextField(null=True)
+    words = SearchVectorField(null=True)
+    class Meta:
+        indexes = [GinIndex(fields=["words"], name="by_words"), GinIndex(SearchVector("title", "body", config="english"), name="by_texts")]
 class Shelf(models.Model):
     label = models.CharField(max_length=40, db_index=True)
     owner = models.ForeignKey(settings.AUTH_USER_MODEL, models.SET_NULL, null=True, blank=True)
@@ -38,7 +46,7 @@ manage = lambda *words: sh(sys.executable, "manage.py", *words)
 sh("django-admin", "startproject", "site1", ".")
 with open("site1/settings.py", "a") as settings:
     settings.write("""
-INSTALLED_APPS += ["books"]
+INSTALLED_APPS += ["books", "django.contrib.postgres"]
 ALLOWED_HOSTS = ["testserver"]
 PASSWORD_HASHERS = ["django.contrib.auth.hashers.MD5PasswordHasher"]
 DATABASES = {"default": {"ENGINE": "django.db.backends.postgresql", "NAME": "journey"}}
@@ -77,8 +85,9 @@ os.environ["DJANGO_SETTINGS_MODULE"] = "site1.settings"
 import django
 
 django.setup()
-from books.models import Book, Shelf, Tag
+from books.models import Book, Review, Shelf, Tag
 from django.contrib.auth.models import User
+from django.contrib.postgres.search import SearchHeadline, SearchQuery, SearchRank, SearchVector
 from django.core.management import call_command
 from django.db import IntegrityError, connection, transaction
 from django.db.models import Count, Exists, F, OuterRef, Sum, Window
@@ -126,6 +135,33 @@ def rows_and_relations():
     same(Book.objects.annotate(r=Window(Rank(), order_by="-price")).filter(r=1).get().title, "T3")
     same([m["n"] for m in Shelf.objects.values(m=TruncMonth("made")).annotate(n=Count("id"))], [2])
     same(len(list(Book.objects.iterator(chunk_size=2))), 5)
+
+
+@step
+def text_search():
+    texts = [("Cheese", "Toast with melted cheeses"), ("Pizza", "Tomatoes and cheese"), ("Soup", None)]
+    Review.objects.bulk_create(Review(title=title, body=body) for title, body in texts)
+    titles = lambda reviews: [review.title for review in reviews]
+    reviews = Review.objects.order_by("title")
+    same(titles(reviews.filter(body__search="tomato")), ["Pizza"])
+
+    by_texts = reviews.annotate(found=SearchVector("title", "body", config="english")).filter(found="soups")
+    same(titles(by_texts), ["Soup"])
+    assert "by_texts" in by_texts.explain(), by_texts.explain()
+
+    Review.objects.update(words=SearchVector("title", weight="A") + SearchVector("body", weight="B"))
+    same(reviews.get(title="Soup").words, "'soup':1A")
+    same(titles(reviews.filter(words=SearchQuery("cheese") & ~SearchQuery("melted cheese", search_type="phrase"))), ["Pizza"])
+    same(titles(reviews.filter(words=SearchQuery("soup or toast", search_type="websearch"))), ["Cheese", "Soup"])
+    assert "by_words" in reviews.filter(words=SearchQuery("piz:*", search_type="raw")).explain()
+
+    query = SearchQuery("cheese", config="english")
+    ranked = reviews.annotate(rank=SearchRank(F("words"), query, weights=[0.1, 0.2, 0.3, 0.9])).filter(rank__gte=0.1)
+    same([(review.title, round(review.rank, 3)) for review in ranked.order_by("-rank")], [("Cheese", 0.593), ("Pizza", 0.182)])
+    covered = reviews.annotate(rank=SearchRank(F("words"), query, cover_density=True, normalization=32))
+    same(round(covered.get(title="Pizza").rank, 3), 0.286)
+    marked = reviews.annotate(line=SearchHeadline("body", query, start_sel="<i class='a'>", stop_sel="</i>", max_words=20))
+    same(marked.get(title="Pizza").line, "Tomatoes and <i class='a'>cheese</i>")
 
 
 @step

@@ -27,6 +27,9 @@ const PATTERNS: &[(Kind, &str)] = &[
         Kind::Jsonb,
         r#"-?[12]\.5|true|"(a|\\n|\\ud83d\\ude00){0,2}"|\[(\[\]|null|1, 2)?\]|\{"[ab]{1,2}": [12], "b": \{\}\}"#,
     ),
+    (Kind::Tsvector, r"(([abé]{1,2}|'a ''\\\\')(:[1-3][ABd]?(,[1-9]{1,6})?)? ){0,4}"),
+    (Kind::Tsquery, r"(!?([ab](:\*?[AC]{0,2})?|\('a' (\||&|<->) !?b\)) (\||&|<->|<[0-9]>) ){0,4}é"),
+    (Kind::Regconfig, "simple|English|pg_catalog.german"),
     (Kind::Vector, r"\[(-?[01]\.[1-9],){0,2}1\]"),
 ];
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use photondb_sql_value::{Error, Result, SqlState, Value};
+use photondb_sql_value::{CastContext, Error, Kind, Result, SqlState, Value};
 use sqlparser::ast;
 
 use super::literals::{integer, null};
@@ -18,9 +18,13 @@ use crate::schema::IndexKind;
 const DEFAULT_MATCHES: i64 = 100;
 
 impl Binder<'_> {
-    /// Binds `column @@ 'words'`: whether the column's text index finds the row.
+    /// Binds `@@`. Between two strings, it tells whether the text index of the left one finds the row.
     pub(super) fn text_match(&mut self, column: &ast::Expr, query: &ast::Expr) -> Result<Expr> {
-        let column = self.expr(column)?;
+        let (column, query) = (self.expr(column)?, self.expr(query)?);
+        if column.ty.kind.is_text_search() || query.ty.kind.is_text_search() {
+            return self.operator("@@", vec![column, query]);
+        }
+
         let found = self.origin(&column).and_then(|(scan, position)| {
             let index = scan
                 .table
@@ -30,13 +34,16 @@ impl Binder<'_> {
             Some((Arc::clone(&scan.table), index, scan.key()))
         });
         let Some((table, index, key)) = found else {
-            if column.ty.is(photondb_sql_value::Kind::Jsonb) {
-                let operands = vec![column, self.expr(query)?];
-                return self.operator("@@", operands);
+            if column.ty.is(Kind::Jsonb) {
+                return self.operator("@@", vec![column, query]);
             }
-            return Err(Error::unsupported("@@ on anything but a table's column with a text index"));
+            return Err(Error::unsupported(
+                "@@ between strings, unless the first is a column with a text index,",
+            )
+            .with_hint("Write to_tsvector(document) @@ plainto_tsquery(words)."));
         };
-        let search = Search { index, query: self.argument(query, TEXT, "@@")?, best: None };
+        let query = self.coerce(query, TEXT, CastContext::Assignment)?;
+        let search = Search { index, query, best: None };
         let matches =
             Scan { table, columns: vec![(self.column(key.ty), Field::Key)], search: Some(Box::new(search)) };
         let is_found = ExprKind::Subquery(

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use photondb_datum::Datum;
-use photondb_exec::{RowMemory, StatementTables};
-use photondb_sql_exec::{Cursor, Sink};
-use photondb_sql_plan::IndexKind;
+use photondb_exec::{RowMemory, StatementTable, StatementTables};
+use photondb_sql_exec::{Access, Cursor, Sink};
+use photondb_sql_plan::{IndexKind, RowSet, Table};
 use photondb_sql_value::Result;
 use photondb_table::{
     DatumRange, Flow, NearestOp, Program, ProgramError, ReadOp, Row, RowMachine, ShardStream, Source,
@@ -23,6 +23,29 @@ const MATCH_BYTES: usize = 128;
 pub(super) fn matches(projection: &Projection, index: usize, query: &str) -> Result<Segment> {
     let index = index_id(&projection.stored, &projection.table.indexes[index])?;
     Ok(Segment::new(Source::Search { index, query: query.into() }))
+}
+
+/// The rows that may match a `tsquery`.
+pub(super) fn candidates(
+    table: &Table,
+    stored: &StatementTable,
+    index: usize,
+    query: Option<&str>,
+) -> Result<Vec<Segment>> {
+    let index = index_id(stored, &table.indexes[index])?;
+    Ok(Vec::from_iter(query.map(|query| Segment::new(Source::Search { index, query: query.into() }))))
+}
+
+/// Replaces a read of lexemes by a scan where their index lacks rows: deleted ones, and those that a transaction has not
+/// sent to their partitions yet.
+pub(super) fn readable<'a>(
+    handle: &StatementTables,
+    projection: &Projection,
+    access: Access<'a>,
+) -> Access<'a> {
+    let is_partitioned = projection.stored.config().partitioning.home.is_some();
+    let lacks_rows = projection.table.rows != RowSet::Live || is_partitioned && handle.fork().is_some();
+    if matches!(access, Access::Lexemes { .. }) && lacks_rows { Access::All } else { access }
 }
 
 /// The best matches in a text index, with their scores.

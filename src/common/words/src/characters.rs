@@ -6,7 +6,7 @@ use regex_syntax::hir::{Class as HirClass, HirKind};
 
 /// The role of a character.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Class {
+pub enum Class {
     /// Belongs to no word.
     Separator,
     /// A Latin letter.
@@ -67,7 +67,7 @@ static TABLE: LazyLock<Box<[Class]>> = LazyLock::new(|| {
 impl Class {
     /// The class of a character.
     #[inline]
-    pub(crate) fn of(character: char) -> Self {
+    pub fn of(character: char) -> Self {
         match character {
             'a'..='z' | 'A'..='Z' => Self::Latin,
             '0'..='9' => Self::Letter,
@@ -80,11 +80,11 @@ impl Class {
 }
 
 /// Whether a character is used as an apostrophe.
-pub(crate) fn is_apostrophe(character: char) -> bool {
+pub fn is_apostrophe(character: char) -> bool {
     matches!(character, '\'' | '’' | '‘' | 'ʼ' | '´' | '`' | '′' | '＇')
 }
 
 /// Whether a character is a double quotation mark, or has that role in a language.
-pub(crate) fn is_quotation_mark(character: char) -> bool {
+pub fn is_quotation_mark(character: char) -> bool {
     matches!(character, '"' | '＂' | '“'..='‟' | '⹂' | '«' | '»' | '《'..='』' | '〝'..='〟' | '﹁'..='﹄' | '｢' | '｣')
 }

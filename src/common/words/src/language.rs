@@ -41,23 +41,24 @@ impl Language {
     }
 
     /// The stem of a word in lower case. A word remains as it is if it consists only of endings, or if the stemmer fails.
-    pub(crate) fn stem(self, word: &str) -> Cow<'_, str> {
+    pub fn stem(self, word: &str) -> Cow<'_, str> {
         let stem = catch_unwind(|| Stemmer::new(self.algorithm).stem(word));
         stem.ok().filter(|stem| !stem.is_empty()).unwrap_or(Cow::Borrowed(word))
     }
 
     /// Whether the stemmer recognizes endings by their accents, so that it needs words as they are written.
-    pub(crate) fn needs_accents(self) -> bool {
+    pub fn needs_accents(self) -> bool {
         !matches!(self.algorithm, Algorithm::English | Algorithm::Dutch | Algorithm::Greek)
     }
 
-    pub(crate) fn is_turkish(self) -> bool {
+    /// Whether it has other rules for the case of the letter I.
+    pub fn is_turkish(self) -> bool {
         self.algorithm == Algorithm::Turkish
     }
 
     /// Restores the accents by which the stemmer recognizes the ending of a word in plain letters, if the
     /// ending usually has them.
-    pub(crate) fn with_accented_ending(self, word: &str) -> Cow<'_, str> {
+    pub fn with_accented_ending(self, word: &str) -> Cow<'_, str> {
         let endings: &[&str] = match self.algorithm {
             Algorithm::Arabic => &["ة"],
             Algorithm::French => &["ité", "ités", "ée", "ées", "ière", "ières", "ièrement", "èrent"],
@@ -86,7 +87,7 @@ impl Language {
     }
 
     /// Whether a word in plain letters is an article or a pronoun when an apostrophe joins it to the next one.
-    pub(crate) fn is_elided(self, word: &str) -> bool {
+    pub fn is_elided(self, word: &str) -> bool {
         let words: &[&str] = match self.algorithm {
             Algorithm::French => &[
                 "c", "d", "j", "l", "m", "n", "s", "t", "qu", "jusqu", "lorsqu", "puisqu", "quoiqu", "quelqu",
@@ -103,7 +104,7 @@ impl Language {
     }
 
     /// Whether a word in plain letters is only an ending when an apostrophe joins it to the previous one.
-    pub(crate) fn is_ending(self, word: &str) -> bool {
+    pub fn is_ending(self, word: &str) -> bool {
         use Algorithm::{Danish, Dutch, English, German, Norwegian, Swedish, Turkish};
         match self.algorithm {
             Danish | Dutch | English | German | Norwegian | Swedish => word == "s",

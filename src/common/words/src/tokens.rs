@@ -11,30 +11,31 @@ const SIGNS: [&str; 5] = ["++", "#", "＋＋", "＃", "♯"];
 
 /// A word as it is written.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Token {
+pub struct Token {
     /// Its bytes in the text.
-    pub(crate) place: Range<usize>,
+    pub place: Range<usize>,
     /// The class of its first character.
-    pub(crate) class: Class,
+    pub class: Class,
     /// The term that a custom analyzer has chosen.
-    pub(crate) term: Option<Box<str>>,
+    pub term: Option<Box<str>>,
 }
 
 impl Token {
     /// Whether it is a single character of a script without spaces, and thus usually a part of a word.
-    pub(crate) fn is_unspaced(&self) -> bool {
+    pub fn is_unspaced(&self) -> bool {
         matches!(self.class, Class::Unspaced | Class::Ideograph)
     }
 }
 
 /// The words of a text: runs of letters and digits, emoji, and each character of a script without spaces.
-pub(crate) struct Tokens<'a> {
+pub struct Tokens<'a> {
     text: &'a str,
     at: usize,
 }
 
 impl<'a> Tokens<'a> {
-    pub(crate) fn new(text: &'a str) -> Self {
+    /// Begins to read a text.
+    pub fn new(text: &'a str) -> Self {
         Self { text, at: 0 }
     }
 

@@ -10,7 +10,7 @@ const CHARACTERS_MAX: usize = 512;
 
 /// A word without case, compatibility characters and invisible ones, like Unicode's `NFKC_Casefold`. Turkish
 /// has other rules for the letter I.
-pub(crate) fn without_case(word: &str, is_turkish: bool) -> String {
+pub fn without_case(word: &str, is_turkish: bool) -> String {
     let is_visible = |character: &char| Class::of(*character) != Class::Invisible;
     let lower = |character| match character {
         'I' if is_turkish => 'ı',
@@ -22,7 +22,7 @@ pub(crate) fn without_case(word: &str, is_turkish: bool) -> String {
 }
 
 /// A word in plain letters: without accents, strokes, ligatures and optional marks. Its case must be folded.
-pub(crate) fn plain(word: &str) -> String {
+pub fn plain(word: &str) -> String {
     let mut out = String::with_capacity(word.len());
     let mut base = ' ';
     for character in word.nfd() {
@@ -50,7 +50,7 @@ pub(crate) fn plain(word: &str) -> String {
 
 /// A word without the Greek iota subscript, if it has one. Case folding turns that into a letter, as in capitals, but
 /// people who write without accents omit it.
-pub(crate) fn without_iota_subscript(word: &str) -> Option<String> {
+pub fn without_iota_subscript(word: &str) -> Option<String> {
     const SUBSCRIPT: char = '\u{345}';
     let letters = || word.chars().take(CHARACTERS_MAX);
     let is_possible = letters().any(|letter| matches!(letter, SUBSCRIPT | '\u{1f80}'..='\u{1ffc}'));
@@ -67,7 +67,7 @@ pub(crate) fn base_letter(letter: char) -> char {
 }
 
 /// An emoji without its skin tone and its style.
-pub(crate) fn plain_emoji(emoji: &str) -> String {
+pub fn plain_emoji(emoji: &str) -> String {
     let is_style = |character| matches!(character, '\u{fe0e}' | '\u{fe0f}' | '\u{200d}' | '🏻'..='🏿');
     emoji.chars().filter(|character| !is_style(*character)).take(CHARACTERS_MAX).collect()
 }
