@@ -30,6 +30,7 @@ pub(crate) fn assemble(engine: Arc<dyn Engine>, memory_bytes: usize) -> Result<E
     plugins.follow(&catalog);
     catalog.withdraw_proposals();
     catalog.empty_volatile_streams();
+    catalog.rebuild_outdated();
     for table in catalog.state().tables_with_leftovers() {
         drop(catalog.lock_shape(table)?);
     }

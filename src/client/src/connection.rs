@@ -9,6 +9,7 @@ use bytes::{Bytes, BytesMut};
 use photondb_datum::Datum;
 use photondb_wire::{ClientHandshake, NONCE_BYTES, Token, take_frame, write_frame};
 
+use crate::cursor::OnUnreadable;
 use crate::stream::Stream;
 use crate::{ClientError, Cursor, Options, Response, Term};
 
@@ -165,7 +166,12 @@ impl Connection {
 
     /// The rows of a query that was sent before.
     pub fn cursor_of(&mut self, token: Token) -> Result<Cursor<'_>, ClientError> {
-        Cursor::open(self, token)
+        Cursor::open(self, token, OnUnreadable::End)
+    }
+
+    /// The same, but the cursor goes on after [`ClientError::UnreadableRow`], which stands for only that row.
+    pub fn tolerant_cursor_of(&mut self, token: Token) -> Result<Cursor<'_>, ClientError> {
+        Cursor::open(self, token, OnUnreadable::Continue)
     }
 
     /// Sends a query without waiting for a response. The query must contain the option `{"noreply":

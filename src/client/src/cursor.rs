@@ -5,13 +5,35 @@ use std::collections::VecDeque;
 use photondb_datum::Datum;
 use photondb_wire::{ResponseNote, ResponseType, Token};
 
-use crate::{ClientError, Connection, Response};
+use crate::response::Unreadable;
+use crate::{ClientError, Connection, Response, UnreadableRow};
+
+/// What a row that cannot be read does to a cursor.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum OnUnreadable {
+    End,
+    Continue,
+}
+
+impl OnUnreadable {
+    fn receive(
+        self,
+        connection: &mut Connection,
+        token: Token,
+    ) -> Result<(Response, Unreadable), ClientError> {
+        match self {
+            Self::End => Ok((connection.receive(token)?, Vec::new())),
+            Self::Continue => Response::parse_tolerantly(&connection.receive_bytes(token)?),
+        }
+    }
+}
 
 /// The rows of a query, fetched batch by batch. The iterator ends after the last row or an error.
 pub struct Cursor<'a> {
     connection: &'a mut Connection,
     token: Token,
-    rows: VecDeque<Datum>,
+    on_unreadable: OnUnreadable,
+    rows: VecDeque<Result<Datum, UnreadableRow>>,
     notes: Vec<ResponseNote>,
     profile: Option<Datum>,
     sequence: bool,
@@ -21,11 +43,16 @@ pub struct Cursor<'a> {
 }
 
 impl<'a> Cursor<'a> {
-    pub(crate) fn open(connection: &'a mut Connection, token: Token) -> Result<Self, ClientError> {
-        let response = connection.receive(token)?;
+    pub(crate) fn open(
+        connection: &'a mut Connection,
+        token: Token,
+        on_unreadable: OnUnreadable,
+    ) -> Result<Self, ClientError> {
+        let (response, unreadable) = on_unreadable.receive(connection, token)?;
         let mut cursor = Self {
             connection,
             token,
+            on_unreadable,
             rows: VecDeque::new(),
             notes: Vec::new(),
             profile: None,
@@ -33,7 +60,7 @@ impl<'a> Cursor<'a> {
             open: false,
             waiting: false,
         };
-        cursor.accept(response);
+        cursor.accept(response, unreadable);
         Ok(cursor)
     }
 
@@ -72,7 +99,12 @@ impl<'a> Cursor<'a> {
 
     /// The rows that have already arrived. Does not wait.
     pub fn buffered(&mut self) -> impl Iterator<Item = Datum> + '_ {
-        self.rows.drain(..)
+        self.rows.drain(..).flatten()
+    }
+
+    /// The same, with the errors for the unreadable rows of a [tolerant cursor](Connection::tolerant_cursor_of).
+    pub fn buffered_results(&mut self) -> impl Iterator<Item = Result<Datum, ClientError>> + '_ {
+        self.rows.drain(..).map(|row| row.map_err(ClientError::UnreadableRow))
     }
 
     /// Fetches the next batch. Returns `false` if there is none. After a timeout, the next call
@@ -85,10 +117,10 @@ impl<'a> Cursor<'a> {
             self.connection.continue_query(self.token)?;
             self.waiting = true;
         }
-        match self.connection.receive(self.token) {
-            Ok(response) => {
+        match self.on_unreadable.receive(self.connection, self.token) {
+            Ok((response, unreadable)) => {
                 self.waiting = false;
-                self.accept(response);
+                self.accept(response, unreadable);
                 Ok(true)
             }
             Err(error) => {
@@ -112,9 +144,13 @@ impl<'a> Cursor<'a> {
         Ok(())
     }
 
-    fn accept(&mut self, response: Response) {
+    fn accept(&mut self, response: Response, unreadable: Unreadable) {
         self.open = response.is_partial();
-        self.rows.extend(response.rows);
+        let start = self.rows.len();
+        self.rows.extend(response.rows.into_iter().map(Ok));
+        for (position, row) in unreadable {
+            self.rows.insert(start + position, Err(row));
+        }
         self.notes = response.notes;
         if response.profile.is_some() {
             self.profile = response.profile;
@@ -128,7 +164,7 @@ impl Iterator for Cursor<'_> {
     fn next(&mut self) -> Option<Self::Item> {
         loop {
             if let Some(row) = self.rows.pop_front() {
-                return Some(Ok(row));
+                return Some(row.map_err(ClientError::UnreadableRow));
             }
             match self.fetch() {
                 Ok(true) => {}

@@ -7,6 +7,8 @@ use photondb_reql::{Reason, ReqlError};
 use photondb_wire::{ClientHandshakeError, FrameTooLarge};
 use rustls::AlertDescription;
 
+use crate::UnreadableRow;
+
 /// The error code for a wrong password.
 const WRONG_PASSWORD: i64 = 12;
 
@@ -42,6 +44,9 @@ pub enum ClientError {
     /// The server sent an invalid response.
     #[error("malformed response: {0}")]
     Malformed(&'static str),
+    /// A response has a row that is no valid value.
+    #[error("{0}")]
+    UnreadableRow(UnreadableRow),
     /// The host name has no address.
     #[error("no address for {0}")]
     UnknownHost(String),

@@ -30,6 +30,7 @@ mod response;
 mod stream;
 mod term;
 mod transaction;
+mod unreadable;
 
 pub use connection::Connection;
 pub use cursor::Cursor;
@@ -41,3 +42,4 @@ pub use photondb_wire::{ResponseNote, ResponseType, Token};
 pub use response::Response;
 pub use term::Term;
 pub use transaction::{Queryable, Transaction};
+pub use unreadable::UnreadableRow;

@@ -46,8 +46,9 @@ pub fn issues(sources: &Sources) -> Vec<Issue> {
     issues.extend(sources.disk_room.as_ref().and_then(|room| of_disk(room()?)));
     issues.extend(of_memory(sources));
     issues.extend(failed_indexes(sources));
+    issues.extend(incomplete_indexes(sources));
     issues.extend(stopped_rollups(sources));
-    issues.extend(empty_rollups(sources));
+    issues.extend(incomplete_rollups(sources));
     issues.extend(of_views(sources));
     issues.extend(sources.cold.issues());
     issues.extend(sources.backups.as_ref().and_then(|backups| of_backups(&backups.last()?)));
@@ -267,6 +268,29 @@ fn failed_indexes(sources: &Sources) -> Vec<Issue> {
     failed.collect()
 }
 
+/// Indexes whose function fails for many documents. The error is left out, because it may quote one.
+fn incomplete_indexes(sources: &Sources) -> Vec<Issue> {
+    let state = sources.catalog.state();
+    let issues = sources.shards.failing_indexes().into_iter().filter_map(|(table, index, failures)| {
+        let table = state.table_by_id(table)?;
+        let index = table.indexes.values().find(|known| known.id == index)?;
+        let database = state.database_name(table);
+        let description = format!(
+            "The function of the index `{}` of table `{database}.{}` fails for {} of {} sampled documents, which the index leaves out. `indexStatus` shows the error. Correct the function or the documents.",
+            index.name, table.name, failures.failed, failures.sampled
+        );
+        let info = vec![
+            ("db", Datum::String(database)),
+            ("failed", Datum::Number(failures.failed as f64)),
+            ("index", Datum::String(index.name.clone())),
+            ("sampled", Datum::Number(failures.sampled as f64)),
+            ("table", Datum::String(table.name.clone())),
+        ];
+        Some(Issue { kind: "incomplete_index", is_critical: false, description, info })
+    });
+    issues.collect()
+}
+
 /// Rollups whose targets cannot be updated.
 fn stopped_rollups(sources: &Sources) -> Vec<Issue> {
     let state = sources.catalog.state();
@@ -318,8 +342,8 @@ fn of_views(sources: &Sources) -> Vec<Issue> {
     issues.collect()
 }
 
-/// Rollups that leave out all documents.
-fn empty_rollups(sources: &Sources) -> Vec<Issue> {
+/// Rollups that leave out documents.
+fn incomplete_rollups(sources: &Sources) -> Vec<Issue> {
     let state = sources.catalog.state();
     // Unlike a count, this does not wait while a definition has paused the table.
     let rows = |table| Some(sources.shards.sizes(table).ok()?.rows);
@@ -333,15 +357,15 @@ fn empty_rollups(sources: &Sources) -> Vec<Issue> {
             // A target whose results expire can be empty for that reason.
             let target =
                 rollup.target.and_then(|id| state.table_by_id(id)).filter(|target| target.expiry.is_none());
-            if target.and_then(|target| rows(target.id)) != Some(0)
-                || rows(table.id).is_none_or(|rows| rows > skipped)
-            {
-                continue;
-            }
+            let is_empty = target.and_then(|target| rows(target.id)) == Some(0)
+                && rows(table.id).is_some_and(|rows| rows <= skipped);
+            let (kind, amount) =
+                if is_empty { ("empty_rollup", "all") } else { ("incomplete_rollup", "some") };
             let (database, into) = (state.database_name(table), &rollup.rule.into);
             let description = format!(
-                "The rollup of table `{database}.{}` into `{into}` leaves out all documents. Each needs a ReQL time in the \
-                 field that `time` names, and a value in each field of `by`. Correct the rule or the documents.",
+                "The rollup of table `{database}.{}` into `{into}` leaves out {amount} documents. Each needs a ReQL time in \
+                 the field that `time` names, short values and no objects in the fields of `by`, and only numbers in its \
+                 `fields`. Correct the rule or the documents. If these have expired, set the rule again with `resume: true`.",
                 table.name
             );
             let info = vec![
@@ -350,7 +374,7 @@ fn empty_rollups(sources: &Sources) -> Vec<Issue> {
                 ("skipped", Datum::Number(skipped as f64)),
                 ("table", Datum::String(table.name.clone())),
             ];
-            issues.push(Issue { kind: "empty_rollup", is_critical: false, description, info });
+            issues.push(Issue { kind, is_critical: false, description, info });
         }
     }
     issues

@@ -1,7 +1,7 @@
 //! Refuses patterns whose classes would take too much memory or time before any limit of the compiler applies.
 
 use regex_automata::util::syntax::Config;
-use regex_syntax::ast::parse::Parser;
+use regex_syntax::ast::parse::ParserBuilder;
 use regex_syntax::ast::{self, Ast, ClassSetItem, ClassUnicode, Flag, Flags, Visitor};
 use regex_syntax::hir::translate::{Translator, TranslatorBuilder};
 use regex_syntax::hir::{Class, Hir, HirKind};
@@ -22,15 +22,20 @@ pub enum ParseError {
     TooLarge,
 }
 
-/// Parses a pattern. Of the options, those for case, for lines and for `.` apply.
+/// Parses a pattern. Of the options, those for case, for lines, for `.`, for UTF-8 and for nesting apply.
 pub fn parse(pattern: &str, options: Config) -> Result<Hir, ParseError> {
-    let tree = Parser::new().parse(pattern).map_err(|_| ParseError::Invalid)?;
+    let tree = ParserBuilder::new()
+        .nest_limit(options.get_nest_limit())
+        .build()
+        .parse(pattern)
+        .map_err(|_| ParseError::Invalid)?;
     ast::visit(
         &tree,
         ClassSizes { pattern, ignores_case: options.get_case_insensitive(), ranges: 0, folded_characters: 0 },
     )?;
     TranslatorBuilder::new()
         .case_insensitive(options.get_case_insensitive())
+        .utf8(options.get_utf8())
         .multi_line(options.get_multi_line())
         .dot_matches_new_line(options.get_dot_matches_new_line())
         .build()

@@ -107,8 +107,8 @@ impl LimitedSearch {
         let mut input = input.clone().earliest(input.get_earliest() || slots.is_empty());
         match self.match_end(&input, &before_byte)? {
             MatchEnd::Absent => return Ok(false),
-            // An empty match within a character does not count.
-            MatchEnd::At(end) if input.is_char_boundary(end) => {
+            // An empty match within a character only counts for an automaton of bytes.
+            MatchEnd::At(end) if input.is_char_boundary(end) || !self.nfa.is_utf8() => {
                 if slots.is_empty() {
                     return Ok(true);
                 }

@@ -48,7 +48,7 @@ pub(crate) fn simulate<E>(
         if !may_start && current.states.is_empty() || is_found && input.get_earliest() {
             break;
         }
-        if may_start && input.is_char_boundary(position) {
+        if may_start && (input.is_char_boundary(position) || !nfa.is_utf8()) {
             closure.add(nfa.start_anchored(), position, &mut unset, &mut current);
         }
         for (number, state) in current.states.iter().enumerate() {

@@ -324,6 +324,7 @@ impl Catalog {
         declarations::function_users::check(old, &edit.state)?;
         crate::graphql::check(old, &edit.state)?;
         views::check(old, &edit.state)?;
+        crate::dependencies::check(old, &edit.state)?;
         partitions::check(old, &mut edit)?;
         crate::sync::check(old, &edit.state)?;
         Ok(edit)
@@ -481,11 +482,15 @@ impl IndexObserver for ReadyRecorder {
 
 /// Provides the layouts of tables that are not open. Commands open a table before they change it,
 /// so the current state still contains the right layout.
-struct StoredLayouts(Weak<Catalog>);
+pub(crate) struct StoredLayouts(pub(crate) Weak<Catalog>);
 
 impl TableLayouts for StoredLayouts {
     fn layout(&self, table: TableId) -> Option<TableLayout> {
         Some(self.0.upgrade()?.state().table_by_id(table)?.layout())
+    }
+
+    fn deleted_rows(&self, table: TableId) -> Option<photondb_table::DeletedRows> {
+        self.0.upgrade()?.state().kept_rows(table)
     }
 }
 
@@ -514,6 +519,7 @@ fn create(engine: &dyn Engine, random: &dyn Random, options: &CatalogOptions) ->
         others: Arc::default(),
         is_member: false,
         level: options.member.as_ref().map_or(0, |member| member.level),
+        revision: crate::outdated::REVISION,
         work: None,
         cluster: crate::model::ClusterConfig::default(),
         sharding: None,

@@ -72,7 +72,7 @@ pub fn check(
                 }
                 None => check_table(
                     snapshot,
-                    table.layout(),
+                    crate::outdated::current_layout(&state, table, evaluator.as_ref()),
                     &parents(&state, table),
                     evaluator,
                     &mut report_progress,

@@ -39,7 +39,7 @@ pub const METADATA_TREE: TreeId = TreeId(0);
 
 /// The newest version that this server reads and writes. A data directory keeps the lowest version
 /// that can represent its contents, so that earlier servers can open it, too.
-const FORMAT_VERSION: u64 = FORMAT_VERSION_RULE_REFERENCES;
+const FORMAT_VERSION: u64 = FORMAT_VERSION_TEXT_SEARCH;
 /// The version of a new data directory.
 pub(crate) const FORMAT_VERSION_FIRST: u64 = 1;
 /// The version since which indexes can have named kinds, and tables can have rollups.
@@ -78,6 +78,10 @@ pub(crate) const FORMAT_VERSION_RULE_REFERENCES: u64 = 6;
 pub(crate) const FORMAT_VERSION_ORDINARY_PARTITIONS: u64 = 6;
 /// The format since which there are stored functions, triggers and generated columns.
 pub(crate) const FORMAT_VERSION_ROUTINES: u64 = 6;
+/// The format since which there are columns of the types of text search, and indexes of lexemes.
+pub(crate) const FORMAT_VERSION_TEXT_SEARCH: u64 = 7;
+/// The format since which rollups group by null, and count every document or refuse to be read.
+pub(crate) const FORMAT_VERSION_COMPLETE_ROLLUPS: u64 = 7;
 pub(crate) const HEADER: u8 = 0;
 pub(crate) const DATABASE: u8 = 1;
 pub(crate) const TABLE: u8 = 2;
@@ -110,8 +114,13 @@ pub(crate) fn put_header(batch: &mut Batch, state: &State) {
     ];
     let cache = cache_bytes.map(|bytes| ("server_cache_bytes", whole(bytes)));
     let level = (state.level > 0).then(|| ("level", whole(state.level)));
+    let revision = (state.revision > 0).then(|| ("revision", whole(state.revision)));
     let sharding = state.sharding.map(|sharding| ("sharding", sharding.describe()));
-    put(batch, [HEADER], &Datum::object(fields.into_iter().chain(cache).chain(level).chain(sharding)));
+    put(
+        batch,
+        [HEADER],
+        &Datum::object(fields.into_iter().chain(cache).chain(level).chain(revision).chain(sharding)),
+    );
 }
 
 pub(crate) fn put_database(batch: &mut Batch, database: &Database) {
@@ -313,6 +322,7 @@ pub(crate) fn read_header(fields: &Fields<'_>) -> Result<State> {
         others: Default::default(),
         is_member: false,
         level: fields.find("level").map_or(Ok(0), |_| fields.whole("level"))?,
+        revision: fields.find("revision").map_or(Ok(0), |_| fields.whole("revision"))?,
         work: None,
         cluster: ClusterConfig { heartbeat_timeout_seconds: fields.number("heartbeat_timeout_seconds")? },
         sharding: fields.find("sharding").map(crate::AutomaticSharding::read).transpose()?,

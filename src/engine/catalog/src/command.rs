@@ -54,6 +54,13 @@ pub enum Command {
     },
     /// Raises the level of the cluster to that of this version.
     RaiseLevel,
+    /// Empties the indexes and views that an earlier release has computed differently, so that they are built again.
+    RebuildOutdated {
+        /// The indexes, with their tables.
+        indexes: Vec<(TableId, IndexId)>,
+        /// The tables of the views.
+        views: Vec<TableId>,
+    },
     /// Creates a database.
     CreateDatabase {
         /// Its id, which must not be in use.
@@ -368,6 +375,7 @@ impl Command {
             }
             Self::SetSharding(sharding) => crate::partitions::set_automatic(edit, sharding),
             Self::RaiseLevel => levels::raise(edit),
+            Self::RebuildOutdated { indexes, views } => crate::outdated::rebuild(edit, &indexes, &views),
             Self::CreateDatabase { id, name } => databases::create(edit, id, name),
             Self::RenameDatabase { id, name } => databases::rename(edit, id, name),
             Self::SetDatabaseKind(id, kind) => databases::set_kind(edit, id, kind),

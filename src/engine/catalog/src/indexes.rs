@@ -100,6 +100,7 @@ pub(crate) fn create(
         let (database, table) = names(edit, &table);
         return Err(CatalogError::IndexExists { index: name.to_string(), database, table });
     }
+    crate::text_search::admit_index(edit, &kind)?;
     if let IndexKind::Named(_) = kind {
         edit.state.require_format(codec::FORMAT_VERSION_NAMED_KINDS);
     }
@@ -186,7 +187,7 @@ fn find(edit: &Edit, table: TableId) -> Result<Table, CatalogError> {
     edit.state.table_by_id(table).map(|table| (**table).clone()).ok_or(CatalogError::TableGone)
 }
 
-fn store(edit: &mut Edit, mut table: Table) {
+pub(crate) fn store(edit: &mut Edit, mut table: Table) {
     table.partitioning.note_change(&edit.state);
     let table = Arc::new(table);
     codec::put_table(&mut edit.batch, &table);

@@ -13,6 +13,7 @@ pub(crate) fn check_change(old: &State, new: &State) -> Result<(), BrokenInvaria
     invariant!(new.version > old.version, "each change raises the version of the metadata");
     invariant!(new.private_id == 0, "the state of a branch is never stored");
     invariant!(new.next_tree >= old.next_tree, "the numbers of trees are never used again");
+    invariant!(new.revision >= old.revision, "indexes and views do not become outdated again");
 
     let mut trees = HashSet::new();
     for (before, after) in old.changed_tables(new) {

@@ -42,6 +42,8 @@ pub struct State {
     pub(crate) is_member: bool,
     /// The [level](crate::LEVEL) of the cluster.
     pub(crate) level: u64,
+    /// The [revision](crate::outdated) of the evaluator that all indexes and views agree with.
+    pub(crate) revision: u64,
     /// The work of all servers, once it was needed.
     pub(crate) work: Option<Arc<Work>>,
     pub(crate) cluster: ClusterConfig,

@@ -119,7 +119,7 @@ pub use change::{
 pub use change_log::{ChangeLogLayout, ChangePosition, LoggedChange, LoggedVersion, Retention};
 pub use columns::{ColumnBatch, ColumnOptions, ColumnStatistics, FieldPath};
 pub use constraints::{CHECK_OF_SQL, Constraints, CopiedRows};
-pub use declarations::written_digits::{with_written_digits, written_digits};
+pub use declarations::written_digits::{keeping_digits, with_written_digits, written_digits};
 pub use declarations::{
     AccessLevel, Check, Column, ColumnDefault, ColumnType, Decimal, DeclarationError, DeclarationLayout,
     Declarations, DeclaringTable, Deferral, ForeignKey, KeyIndex, ReferencedTable, ReferentialAction,

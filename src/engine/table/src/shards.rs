@@ -171,6 +171,17 @@ pub trait Shards: Send + Sync {
         Ok(None)
     }
 
+    /// The errors of an index's function, if it fails for a large share of the documents.
+    fn index_failures(&self, _table: TableId, _index: IndexId) -> Result<Option<IndexFailures>, TableError> {
+        Ok(None)
+    }
+
+    /// All such indexes of the tables that are open. This waits for no other server, so for a partitioned table it repeats
+    /// the last result of [`index_failures`](Self::index_failures).
+    fn failing_indexes(&self) -> Vec<(TableId, IndexId, IndexFailures)> {
+        Vec::new()
+    }
+
     /// Figures for system tables and `info`.
     fn statistics(&self, table: TableId) -> Result<TableStatistics, TableError>;
 
@@ -192,8 +203,22 @@ pub trait Shards: Send + Sync {
     ) -> Result<Vec<Datum>, TableError>;
 }
 
+/// How often the function of an index fails in a sample of the documents.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct IndexFailures {
+    /// Number of documents in the sample.
+    pub sampled: usize,
+    /// Number of those for which the function fails.
+    pub failed: usize,
+    /// The first error, which may quote a document.
+    pub error: String,
+}
+
 /// Opening, changing and closing tables. The catalog calls it.
 pub trait Tables: Send + Sync {
+    /// What loads their stored functions.
+    fn stored_functions(&self) -> &dyn crate::Evaluator;
+
     /// Lists the work on these tables in the tracker of a server. Called once, before anything is served.
     fn track_with(&self, tracker: Arc<Tracker>);
 

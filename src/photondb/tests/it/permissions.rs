@@ -397,3 +397,12 @@ fn a_table_can_be_dropped_without_reading_it() {
     let (fixture, ..) = with_closed_table();
     assert!(fixture.did("table drop test.t --yes -u ann").contains("Dropped"));
 }
+
+#[test]
+fn config_on_a_table_suffices_to_rename_and_drop_it() {
+    let fixture = Fixture::start();
+    prepare(&mut connect(&fixture, "admin"), &["config"]);
+    let mut ann = connect(&fixture, "ann");
+    assert_eq!(ask(&mut ann, "r.table('t').config().update({name: 'u'})('replaced')"), "[1]");
+    assert_eq!(ask(&mut ann, "r.table('u').config().delete()('deleted')"), "[1]");
+}

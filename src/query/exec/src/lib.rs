@@ -39,6 +39,7 @@ mod after_writes;
 mod batch_limits;
 mod chain;
 mod cheap;
+pub mod compatibility;
 mod deadlines;
 mod declarations;
 mod deferred;
@@ -104,7 +105,7 @@ pub use restricted::shape_allowance::ShapeAllowance;
 pub use restricted::{RestrictedLimits, client_network, limit_error};
 pub use rules::{LookedUpTable, RuleInputs, UsedNames, check_rules};
 pub use sort::{NoSpill, SpillFile, SpillSpace};
-pub use stored_function::StoredFunctions;
+pub use stored_function::{StoredFunctions, ZoneNames};
 pub use tables::{
     AccessError, DocumentTable, Documents, GroupCall, GroupOutcome, JournalState, PlannedShape, RowMemory,
     StatementTable, StatementTables, StatementWriter, TableSetup, WriteMark,
@@ -116,5 +117,5 @@ pub use transaction::{
     StatementChance, StatementTransaction, TransactionEntry, TransactionLimits, TransactionMetrics,
     TransactionStatus, Transactions, TriggerRunner, commit_error,
 };
-pub use typed::check_view_numbers;
+pub use typed::{check_view_numbers, sql_keys};
 pub use view::{ViewQuery, ViewTable};

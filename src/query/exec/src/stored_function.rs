@@ -12,13 +12,15 @@ use photondb_plan::{FunctionTemplate, lower_function};
 use photondb_reql::index_function::{
     IndexFunction as StoredIndexFunction, IndexFunctionError, decode_write_hook, encode_write_hook,
 };
-use photondb_reql::{Args, Ast, Node, Optargs, TermId, TermType};
+use photondb_reql::text::{TextLimits, TextQuery};
+use photondb_reql::{Args, Ast, ErrorKind, Node, Optargs, ReqlError, TermId, TermType};
 use photondb_table::{
     ByteFormError, ByteReader, CheckFunction, ConflictFunction, DefaultFunction, Evaluator, IndexDefinition,
-    IndexFunction, IndexMethod, Program, ProgramError, RowError, ViewProgram, WriteFunction, WriteHook,
-    WriteHookContext, no_index_kind,
+    IndexFunction, IndexMethod, Omission, Program, ProgramError, RowError, ViewProgram, WriteFunction,
+    WriteHook, WriteHookContext, no_index_kind,
 };
 
+use crate::compatibility;
 use crate::declarations::{LoadedCheck, LoadedDefault};
 use crate::encoding;
 use crate::environment::Environment;
@@ -95,6 +97,15 @@ pub(crate) fn read_hook(blob: &[u8]) -> std::result::Result<Ast, IndexFunctionEr
     }
 }
 
+/// Whether a function may name time zones. Write hooks may, and indexes may not.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ZoneNames {
+    /// They stand for their offsets.
+    Accepted,
+    /// They are an error, as in RethinkDB.
+    Refused,
+}
+
 /// Evaluates stored functions for tables, and has the kinds of indexes that need the evaluator. Has
 /// no access to tables, which prevents circular references.
 #[derive(Clone)]
@@ -125,6 +136,21 @@ impl StoredFunctions {
         Self::with_plugins(self.clock, Arc::new(Plugins::new(registry)))
     }
 
+    /// Calls the function of an index or a write hook without a table, to see what it does.
+    pub fn try_function(
+        &self,
+        function: &Ast,
+        arguments: &[Datum],
+        zones: ZoneNames,
+    ) -> std::result::Result<Datum, ReqlError> {
+        let env = match zones {
+            ZoneNames::Accepted => self.environment(),
+            ZoneNames::Refused => self.index_environment(),
+        };
+        let function = Function::standalone(lower_function(Arc::new(function.clone()))?);
+        function.datum(&env, arguments).map_err(|error| error.without_location())
+    }
+
     fn environment(&self) -> Arc<Environment> {
         Arc::new(Environment::detached(Arc::clone(&self.clock)).with_plugins(&self.plugins))
     }
@@ -153,6 +179,15 @@ impl Evaluator for StoredFunctions {
             return Ok(Arc::new(HiddenIndexFunction(field)));
         }
         Ok(Arc::new(LoadedIndexFunction::new(self.index_environment(), lowered(self.decode(stored)?)?)))
+    }
+
+    fn has_index_changed(&self, stored: &[u8]) -> bool {
+        StoredIndexFunction::decode(stored).is_ok_and(|index| compatibility::has_changed(&index.function))
+    }
+
+    fn has_view_changed(&self, query: &str) -> bool {
+        TextQuery::parse_within(query, TextLimits::default())
+            .is_ok_and(|query| compatibility::has_changed(&query.ast))
     }
 
     fn has_index_kind(&self, kind: &IndexKind) -> bool {
@@ -251,6 +286,32 @@ impl IndexFunction for LoadedIndexFunction {
                 result => Ok(result.ok()),
             },
         }
+    }
+
+    fn position_of_field(&self, field: &str) -> Option<usize> {
+        let (template, _) = self.function.as_closure()?;
+        let photondb_plan::Operation::Call(array) = &template.body.operation else { return None };
+        let is_field = |item| crate::sequence::field_of_parameter(item).is_some_and(|name| name.as_str() == field);
+        let is_array = array.term == photondb_reql::TermType::MakeArray && !array.spliced;
+        array.arguments.iter().position(is_field).filter(|_| is_array)
+    }
+
+    fn type_error(&self, document: &Datum) -> Option<RowError> {
+        if matches!(self.function.answer(&self.env, &[document.view()]), Err(Fallback::Absent)) {
+            return None;
+        }
+        let error = self.function.datum(&self.env, std::slice::from_ref(document)).err()?;
+        let error = error.without_location();
+        (error.kind == photondb_reql::ErrorKind::QueryLogic).then(|| RowError::new(error.message))
+    }
+
+    fn omission(&self, document: &Datum) -> Option<Omission> {
+        let error = self.function.datum(&self.env, std::slice::from_ref(document)).err()?;
+        Some(match error.kind() {
+            _ if error.is_absent() || error.is_empty() => Omission::Missing,
+            ErrorKind::User => Omission::Raised(error.message().to_owned()),
+            _ => Omission::Failed(error.message().to_owned()),
+        })
     }
 
     fn field(&self) -> Option<&FieldLookup> {

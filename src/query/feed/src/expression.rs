@@ -250,15 +250,18 @@ impl Expression {
 
     /// A document that appears `hits` times.
     pub(crate) fn seen(&self, document: &Datum, hits: usize) -> Result<Side, ReqlError> {
-        let view = match (hits > 0).then(|| self.view(document)) {
-            // Something is unavailable, such as a removed plugin, so it is unknown whether the document belongs to the feed.
-            Some(Err(error)) if error.kind == ErrorKind::OpFailed => return Err(error),
-            Some(Err(error)) if error.kind == ErrorKind::ResourceLimit && self.reports_limits => {
-                return Err(error);
-            }
-            view => view.and_then(Result::ok).flatten(),
-        };
+        let view = if hits > 0 { self.unless_omitted(self.view(document))?.flatten() } else { None };
         Ok(Side { hits: if view.is_some() { hits } else { 0 }, view })
+    }
+
+    /// The result of a function for a document. `None` if its error only keeps that document out of the feed.
+    pub(crate) fn unless_omitted<T>(&self, result: Result<T, ReqlError>) -> Result<Option<T>, ReqlError> {
+        match result {
+            // Something is unavailable, such as a removed plugin, so it is unknown whether the document belongs to the feed.
+            Err(error) if error.kind == ErrorKind::OpFailed => Err(error),
+            Err(error) if error.kind == ErrorKind::ResourceLimit && self.reports_limits => Err(error),
+            result => Ok(result.ok()),
+        }
     }
 
     /// The values of an index for a document. `known` are those of a change, if it has them.

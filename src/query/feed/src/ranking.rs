@@ -3,6 +3,8 @@
 //! Changes move documents in and out of the ranking. If a document leaves and its successor is not
 //! known, the ranking is read again from the current state of the table. Without an index for the order, that reads
 //! all documents of the feed, so such a ranking keeps some successors, and more after each time.
+//!
+//! A document for which a function of the query fails is left out, whether it is stored already or written later.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -31,15 +33,6 @@ const STEP_ROWS_MAX: usize = 256;
 const SPARE_ROWS_MIN: usize = 16;
 const SPARE_ROWS_MAX: usize = 4096;
 
-/// What happens to a document for which a function of the query fails.
-#[derive(Clone, Copy)]
-enum OnError {
-    /// The feed is refused, like the query.
-    Fail,
-    /// It is not in the feed, as in all changes.
-    Omit,
-}
-
 /// The first documents in an order.
 pub(crate) struct Ranking {
     reader: Reader,
@@ -66,7 +59,7 @@ impl Ranking {
         let positions = snapshot.positions().clone();
         let mut ranking = Self { reader, order, top: Top::default(), positions };
         let spare_max = if ranking.order.keys.is_some() { SPARE_ROWS_MIN } else { 0 };
-        ranking.top = ranking.read_top(snapshot, spare_max, OnError::Fail)?;
+        ranking.top = ranking.read_top(snapshot, spare_max)?;
         Ok(ranking)
     }
 
@@ -76,7 +69,7 @@ impl Ranking {
         let mut rows = VecDeque::with_capacity(self.top.entries.len());
         for (_, document) in self.order.sorted(&self.top.entries) {
             let shown = match &self.order.filter {
-                Some(filter) => self.expression().within_steps(1, || filter.apply(document))?.is_some(),
+                Some(filter) => self.evaluate(|| filter.apply(document))?.flatten().is_some(),
                 None => true,
             };
             if shown {
@@ -143,13 +136,25 @@ impl Ranking {
         }
     }
 
-    /// The values of the sort keys for a document. `None` if it is omitted.
-    fn rank(&self, document: &Datum, on_error: OnError) -> Result<Option<Vec<Rank>>, ReqlError> {
-        let Some(keys) = &self.order.keys else { return Ok(Some(Vec::new())) };
-        match (self.expression().within_steps(1, || keys.rank(document)), on_error) {
-            (Err(error), OnError::Omit) if error.kind != ErrorKind::OpFailed => Ok(None),
-            (rank, _) => rank.map(Some),
+    /// Runs a function of the query for one document. `None` if the document is omitted.
+    fn evaluate<T>(&self, function: impl FnOnce() -> Result<T, ReqlError>) -> Result<Option<T>, ReqlError> {
+        self.unless_omitted(self.expression().within_steps(1, function))
+    }
+
+    fn unless_omitted<T>(&self, result: Result<T, ReqlError>) -> Result<Option<T>, ReqlError> {
+        match result {
+            // Otherwise a restricted user could exhaust the limit once for each stored document.
+            Err(error) if error.kind == ErrorKind::ResourceLimit && self.expression().limits.is_some() => {
+                Err(error)
+            }
+            result => self.expression().unless_omitted(result),
         }
+    }
+
+    /// The values of the sort keys for a document. `None` if it is omitted.
+    fn rank(&self, document: &Datum) -> Result<Option<Vec<Rank>>, ReqlError> {
+        let Some(keys) = &self.order.keys else { return Ok(Some(Vec::new())) };
+        self.evaluate(|| keys.rank(document))
     }
 
     /// The places of a document in the order: one for each time that the source finds it. `index_values` are those of a
@@ -159,9 +164,8 @@ impl Ranking {
         key: &Bytes,
         document: &Datum,
         index_values: Option<&[Datum]>,
-        on_error: OnError,
     ) -> Result<Vec<Place>, ReqlError> {
-        let Some(rank) = self.rank(document, on_error)? else { return Ok(Vec::new()) };
+        let Some(rank) = self.rank(document)? else { return Ok(Vec::new()) };
         let primary_key = || document.get(&self.order.primary_key).unwrap_or(Datum::Null);
         let mut values = match &self.expression().interest {
             Interest::Index { index, ranges } => {
@@ -185,12 +189,7 @@ impl Ranking {
         Ok(places)
     }
 
-    fn read_top(
-        &self,
-        snapshot: ReadSnapshot,
-        spare_max: usize,
-        on_error: OnError,
-    ) -> Result<Top, ReqlError> {
+    fn read_top(&self, snapshot: ReadSnapshot, spare_max: usize) -> Result<Top, ReqlError> {
         let order = &self.order;
         if order.limit == 0 {
             return Ok(Top::default());
@@ -208,7 +207,7 @@ impl Ranking {
             let (documents, more) =
                 stream.next_batch(Budget { rows_max: missing.min(STEP_ROWS_MAX), ..Budget::default() })?;
             for document in &documents {
-                let is_kept = self.add_stored(&mut top, document, on_error)?;
+                let is_kept = self.add_stored(&mut top, document)?;
                 missing = missing.saturating_sub(is_kept.into());
             }
             top.touched.clear();
@@ -222,17 +221,15 @@ impl Ranking {
     }
 
     /// Adds a document to a ranking that is being read. Returns whether the filters keep it.
-    fn add_stored(&self, top: &mut Top, document: &Datum, on_error: OnError) -> Result<bool, ReqlError> {
+    fn add_stored(&self, top: &mut Top, document: &Datum) -> Result<bool, ReqlError> {
         let order = &self.order;
-        let view = match on_error {
-            OnError::Fail => self.expression().view(document)?,
-            OnError::Omit => self.expression().seen(document, 1)?.view,
+        let Some(view) = self.unless_omitted(self.expression().view(document))?.flatten() else {
+            return Ok(false);
         };
-        let Some(view) = view else { return Ok(false) };
         let Some(key) = document.get(&order.primary_key) else { return Ok(false) };
         let key = encode_long_primary(&key).map_err(|error| ReqlError::logic(error.to_string()))?;
 
-        for place in self.places(&key, document, None, on_error)? {
+        for place in self.places(&key, document, None)? {
             if top.covers(order, &place, top.last(order)) {
                 top.insert(order, place, &view);
                 top.trim(order);
@@ -257,7 +254,7 @@ impl Ranking {
             _ if self.positions.include(first.log, first.position) => self.top.places_of(&last.key),
             Some(old) => {
                 let values = self.expression().values_of(first).map(|values| values.old.as_slice());
-                self.places(&last.key, old, values, OnError::Omit)?
+                self.places(&last.key, old, values)?
             }
             None => Vec::new(),
         };
@@ -269,7 +266,7 @@ impl Ranking {
             && let Some(view) = self.expression().seen(new, 1)?.view
         {
             let values = self.expression().values_of(last).map(|values| values.new.as_slice());
-            for place in self.places(&last.key, new, values, OnError::Omit)? {
+            for place in self.places(&last.key, new, values)? {
                 if self.top.covers(&self.order, &place, boundary.as_ref()) {
                     self.top.insert(&self.order, place, &view);
                 }
@@ -289,7 +286,7 @@ impl Ranking {
         self.positions = snapshot.positions().clone();
 
         let spare_max = (2 * self.top.spare_max).min(SPARE_ROWS_MAX);
-        self.top.replace(self.read_top(snapshot, spare_max, OnError::Omit)?);
+        self.top.replace(self.read_top(snapshot, spare_max)?);
         Ok(())
     }
 

@@ -1,9 +1,11 @@
 //! Packing literals from JSON.
 
-use photondb_datum::json::{JsonType, ParseLimits, Reader, plain_prefix};
+use photondb_datum::json::{JsonErrorKind, JsonType, ParseLimits, Reader, plain_prefix};
 use photondb_datum::packed::{Duplicates, Writer};
 use photondb_datum::pseudo::Literals;
 use photondb_datum::{Datum, DatumError};
+
+use crate::ReqlError;
 
 /// Integers with up to this many digits are exact as a double.
 const PLAIN_DIGITS_MAX: usize = 15;
@@ -32,6 +34,29 @@ pub(crate) fn pack(text: &[u8]) -> Result<Datum, DatumError> {
         return Ok(Datum::Number(number));
     }
     Writer::lent(|writer| pack_with(reader, writer))
+}
+
+/// The error for a string that RethinkDB would read, but that is no Unicode. `offset` is that of the parser's error.
+pub(crate) fn string_error(text: &[u8], kind: JsonErrorKind, offset: usize) -> Option<ReqlError> {
+    const HALF: &str = "A string contains half of a surrogate pair";
+    const ADVICE: &str = "which is not valid Unicode. It may have been cut inside an emoji.";
+
+    let message = match kind {
+        JsonErrorKind::Surrogate => {
+            let digits = std::str::from_utf8(text.get(offset.checked_sub(4)?..offset)?).ok()?;
+            // A first half without the second is malformed for RethinkDB, too.
+            if !matches!(u16::from_str_radix(digits, 16), Ok(0xDC00..=0xDFFF)) {
+                return None;
+            }
+            format!("{HALF} (`\\u{digits}`), {ADVICE}")
+        }
+        JsonErrorKind::Encoding => match &text[std::str::from_utf8(text).err()?.valid_up_to()..] {
+            [0xED, 0xA0..=0xBF, ..] => format!("{HALF}, {ADVICE}"),
+            rest => format!("A string is not valid UTF-8, from the byte 0x{:02X} on.", rest.first()?),
+        },
+        _ => return None,
+    };
+    Some(ReqlError::logic(message))
 }
 
 fn pack_with(mut reader: Reader<'_>, writer: &mut Writer) -> Result<Datum, DatumError> {

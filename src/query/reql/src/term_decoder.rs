@@ -538,7 +538,9 @@ fn duplicate_error(term: TermType, name: &Text) -> ReqlError {
 /// query.
 fn parse_literal(text: &[u8]) -> Result<Datum, ReqlError> {
     pack(text).map_err(|error| match error {
-        DatumError::Json { .. } => Malformed.into(),
+        DatumError::Json { kind, offset, .. } => {
+            crate::literal::string_error(text, kind, offset).unwrap_or_else(|| Malformed.into())
+        }
         DatumError::DuplicateKey(name) => duplicate_field_error(&name),
         other => other.into(),
     })

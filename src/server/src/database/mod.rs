@@ -178,6 +178,7 @@ impl DatabaseOwner {
         if !is_read_replica {
             catalog.withdraw_proposals();
             catalog.empty_volatile_streams();
+            catalog.rebuild_outdated();
         }
         snowflakes::set_up(&catalog, &options.place);
         catalog.observe(process.revocations.clone());

@@ -11,6 +11,7 @@ mod import_formats;
 mod job_queue;
 mod mcp;
 mod pandas;
+mod patterns;
 #[cfg(target_os = "linux")]
 mod peers;
 mod python;

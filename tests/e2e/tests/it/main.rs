@@ -34,6 +34,7 @@ mod migrate;
 mod openapi;
 mod orphans;
 mod outcomes;
+mod outdated;
 mod packaging;
 mod partitions;
 mod plugins;

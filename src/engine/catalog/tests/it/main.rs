@@ -4,6 +4,7 @@ mod beyond;
 mod catalog;
 mod directory;
 mod failure;
+mod outdated;
 mod placement;
 mod rules;
 mod stuck;

@@ -25,6 +25,10 @@ use crate::shards::{ComputedFields, IndexObserver, RollupTargets, Tables, WriteP
 use crate::violation::RefusedRow;
 
 impl Tables for LocalShards {
+    fn stored_functions(&self) -> &dyn crate::Evaluator {
+        self.evaluator.as_ref()
+    }
+
     fn track_with(&self, tracker: Arc<Tracker>) {
         let is_first = self.context.tracker.set(tracker).is_ok();
         debug_assert!(is_first, "it is set once");
@@ -35,7 +39,10 @@ impl Tables for LocalShards {
     }
 
     fn open_when_used(&self, layouts: Arc<dyn TableLayouts>) {
-        self.tables.open_when_used(layouts);
+        match &self.branch {
+            Some(branch) => drop(branch.layouts.set(layouts)),
+            None => self.tables.open_when_used(layouts),
+        }
     }
 
     fn follow(

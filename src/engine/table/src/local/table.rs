@@ -11,6 +11,7 @@ use photondb_datum::{Datum, FieldLookup, Text};
 use super::build::ChangedKeys;
 use super::declared::{OpenDeclarations, Sequences};
 use super::expiry::{Expiry, ExpiryRule};
+use super::failures::LastSample;
 use super::gate::Gate;
 use super::keys;
 use super::latch::Latches;
@@ -123,6 +124,7 @@ pub(crate) struct OpenIndex {
     /// Why the index cannot be built. Set while no write is running. From then on, writes ignore
     /// the index until the table is opened again.
     failure: OnceLock<BuildFailure>,
+    pub(super) last_sample: LastSample,
     pub(crate) changed: ChangedKeys,
     pub(crate) rows_processed: AtomicU64,
     pub(crate) rows_total: AtomicU64,
@@ -401,6 +403,7 @@ impl OpenIndex {
             removed: AtomicBool::new(false),
             in_upkeep_queue: AtomicBool::new(false),
             failure: OnceLock::new(),
+            last_sample: LastSample::default(),
             changed: ChangedKeys::default(),
             rows_processed: AtomicU64::new(0),
             rows_total: AtomicU64::new(0),
@@ -474,7 +477,7 @@ impl OpenIndex {
         self.usable_definition()?.values(document, &mut values)?;
         let key = |value: IndexValue| match value {
             IndexValue::Datum(datum) => keys::secondary(&datum).is_ok().then_some(datum),
-            IndexValue::Raw(_) => None,
+            IndexValue::Raw(_) | IndexValue::Unfit(_) => None,
         };
         Ok(values.into_iter().filter_map(key).collect())
     }

@@ -60,6 +60,14 @@ impl Session {
         }
     }
 
+    /// The same for a query that reads documents. One that cannot be read is an error after which the rows go on.
+    pub fn receive_documents(&mut self, ticket: Ticket) -> Result<Rows<'_>, CommandError> {
+        match (self, ticket) {
+            (Self::Remote(connection), Ticket::Remote(token)) => Ok(Rows::Remote(connection.tolerant_cursor_of(token)?)),
+            (session, ticket) => session.receive(ticket),
+        }
+    }
+
     /// Like [`receive`](Self::receive), but cancels the query and returns `None` as soon as
     /// `should_continue` returns false. Queries in this process cannot be cancelled.
     pub fn receive_while(
@@ -129,6 +137,12 @@ impl Session {
     pub fn rows(&mut self, query: &[u8]) -> Result<Rows<'_>, CommandError> {
         let ticket = self.send(query)?;
         self.receive(ticket)
+    }
+
+    /// The same with [`receive_documents`](Self::receive_documents).
+    pub fn documents(&mut self, query: &[u8]) -> Result<Rows<'_>, CommandError> {
+        let ticket = self.send(query)?;
+        self.receive_documents(ticket)
     }
 
     /// Runs a query to its end. Returns its single value, or its rows as an array.
@@ -204,6 +218,14 @@ impl Rows<'_> {
         match self {
             Self::Remote(cursor) => cursor.buffered().collect(),
             Self::Embedded(rows) => rows.buffered().map(groups_as_array).collect(),
+        }
+    }
+
+    /// The same, with the errors for documents that cannot be read.
+    pub fn buffered_results(&mut self) -> Vec<Result<Datum, CommandError>> {
+        match self {
+            Self::Remote(cursor) => cursor.buffered_results().map(|row| Ok(row?)).collect(),
+            Self::Embedded(_) => self.buffered().into_iter().map(Ok).collect(),
         }
     }
 

@@ -3,6 +3,7 @@
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::mpsc::channel;
 use std::time::Duration;
 
 use clap::Args;
@@ -15,6 +16,7 @@ use photondb_restore::{Cause, Denials, EmptyDatabase, Server, deleted_rows_of, d
 use crate::admin::moment::{moment_name, now_ms};
 use crate::command_error::{self, CommandError};
 use crate::output::{counted, number};
+use crate::printable::printable;
 use crate::progress::Progress;
 use crate::session::Session;
 use crate::transfer::completeness::Completeness;
@@ -140,14 +142,17 @@ fn dump(arguments: &DumpArguments) -> Result<(), CommandError> {
     let access = saved_access::read(&mut session, &contents, arguments.user_choice(), completeness)?;
     let estimate = tables.iter().filter_map(TableDescription::documents_estimate).sum();
     let progress = Progress::start(estimate, arguments.tool.quiet);
+    let (omissions, omitted) = channel();
     let reading = Reading {
         pool: &pool,
         choices: &choices,
         completeness,
         folder: arguments.temp_dir.as_deref().unwrap_or_else(|| folder_of(&path)),
         read_outdated: arguments.read_outdated,
+        has_json_texts: std::sync::OnceLock::new(),
         clients: usize::from(arguments.clients),
         progress: &progress,
+        omissions,
     };
     let archive_to = |out: &mut dyn Write| {
         let out = BufWriter::with_capacity(BUFFER_BYTES, out);
@@ -173,6 +178,12 @@ fn dump(arguments: &DumpArguments) -> Result<(), CommandError> {
         Totals { bytes: file.keep(arguments.overwrite_file)?, ..totals }
     };
     let (_, elapsed) = progress.finish();
+
+    let omitted: Vec<String> = omitted.try_iter().collect();
+    if !omitted.is_empty() {
+        let list = printable(&omitted.join("\n  ")).into_owned();
+        completeness.excuse(format!("the dump was written with all documents except these:\n  {list}"))?;
+    }
     if arguments.tool.quiet || to_output {
         return Ok(());
     }

@@ -7,6 +7,7 @@ mod documents;
 pub mod dump;
 pub mod export;
 pub mod exported_cells;
+mod flaws;
 pub mod import;
 pub mod loader;
 pub mod migrate;

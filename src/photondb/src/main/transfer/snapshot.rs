@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 use std::path::Path;
-use std::sync::mpsc::sync_channel;
+use std::sync::mpsc::{Sender, sync_channel};
 use std::thread;
 
 use photondb_archive::{TableDescription, TableSpool};
@@ -15,11 +15,13 @@ use photondb_reql::{ErrorKind, READ_MODE, Reason, SNAPSHOT, TermType};
 use photondb_restore::{Cause, Denials, JsonTexts, Server, TableName, describe};
 
 use crate::command_error::CommandError;
+use crate::printable::printable;
 use crate::progress::Progress;
 use crate::session::{Rows, Session, SessionPool};
 use crate::transfer::completeness::Completeness;
 use crate::transfer::documents::in_order;
 use crate::transfer::dump::{add_deleted_rows, chosen_tables};
+use crate::transfer::flaws::Flaws;
 use crate::transfer::table_choice::TableChoice;
 use crate::transfer::table_reader::read_tables;
 
@@ -50,6 +52,10 @@ pub struct Reading<'a> {
     /// Number of sessions, if the server has no snapshots.
     pub clients: usize,
     pub progress: &'a Progress,
+    /// Receives a sentence for each document that is left out.
+    pub omissions: Sender<String>,
+    /// Whether the server can return the texts of JSON, once it was asked.
+    pub has_json_texts: std::sync::OnceLock<bool>,
 }
 
 impl Reading<'_> {
@@ -59,7 +65,7 @@ impl Reading<'_> {
         tables: Vec<TableDescription>,
         mut done: impl FnMut(&TableDescription, TableSpool) -> Result<(), CommandError>,
     ) -> Result<(), CommandError> {
-        let mut done = |table: &TableDescription, spool| match JsonTexts::for_table(table) {
+        let mut done = |table: &TableDescription, spool| match self.json_texts(table) {
             Some(texts) => done(&texts.announce(table.clone()), spool),
             None => done(table, spool),
         };
@@ -115,7 +121,7 @@ impl Reading<'_> {
             if rest.is_empty() {
                 return Ok(());
             }
-            let rows = reader.rows(&self.query(&rest));
+            let rows = reader.documents(&self.query(&rest));
 
             // The snapshot lies between both descriptions, and the identities of the second continue beyond its rows.
             let mut change =
@@ -211,12 +217,19 @@ impl Reading<'_> {
             .start_with(&[(READ_MODE, SNAPSHOT.into())])
     }
 
+    fn json_texts(&self, table: &TableDescription) -> Option<JsonTexts> {
+        let texts = JsonTexts::for_table(table)?;
+        let probe =
+            || self.pool.open().is_ok_and(|mut session| session.value(&JsonTexts::probe().start()).is_ok());
+        (JsonTexts::are_essential(table) || *self.has_json_texts.get_or_init(probe)).then_some(texts)
+    }
+
     fn documents(&self, table: &TableDescription) -> Term {
         match table.is_in_memory() || table.settings(&["sql"]).as_ref().is_some_and(describes_plain_view) {
             true => Term::call(TermType::Range, &[0.into()], &[]),
             false => {
                 let documents = in_order(table, self.read_outdated);
-                JsonTexts::for_table(table).map(|texts| texts.select(&documents)).unwrap_or(documents)
+                self.json_texts(table).map(|texts| texts.select(&documents)).unwrap_or(documents)
             }
         }
     }
@@ -225,9 +238,22 @@ impl Reading<'_> {
     fn spool(&self, table: &TableDescription, rows: &mut Rows<'_>) -> Result<TableSpool, CommandError> {
         self.progress.set_message(name_of(table).to_string());
         let mut spool = TableSpool::new(self.folder)?;
-        while let Some(document @ Datum::Object(_)) = rows.next().transpose()? {
-            spool.push(&document)?;
+        let mut flaws = Flaws::default();
+        for row in rows {
+            match flaws.document(row, &table.primary_key)? {
+                Some(document @ Datum::Object(_)) => spool.push(&document)?,
+                Some(_) => break,
+                None => {}
+            }
             self.progress.advance(1, 1);
+        }
+
+        let name = name_of(table);
+        for sentence in flaws.replacements() {
+            self.progress.warn(&printable(&format!("warning: table {name}: {sentence}")));
+        }
+        for sentence in flaws.omissions() {
+            drop(self.omissions.send(format!("table {name}: {sentence}")));
         }
         Ok(spool)
     }

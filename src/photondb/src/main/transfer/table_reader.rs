@@ -76,7 +76,7 @@ fn read_some<T: Send>(
             if stop.load(Ordering::Relaxed) {
                 return;
             }
-            let read = session.receive(ticket).and_then(|rows| take(table, rows));
+            let read = session.receive_documents(ticket).and_then(|rows| take(table, rows));
             let failed = read.is_err();
             if sender.send(read.map(|value| (table, value))).is_err() || failed {
                 return;

@@ -261,3 +261,24 @@ fn a_join_continues_while_its_reader_pauses() {
     let row = feed.next_within(Duration::ZERO).expect("a row").expect("no error");
     assert_eq!(to_json(&row)["new_val"], json!({"id": "ida", "city": "Oslo"}));
 }
+
+#[test]
+fn a_list_leaves_out_stored_rows_for_which_a_function_fails() {
+    let shop = Shop::new();
+    shop.index("ORDERS", "'points'");
+    shop.run(
+        "ORDERS.insert([{id: 1, points: 5, n: 1}, {id: 2, points: 9, n: 'x'}, {id: 3, points: 1, n: 1}])",
+    );
+
+    for stage in ["filter(row => row('n').add(1).gt(0))", "merge(row => ({m: row('n').add(1)}))"] {
+        for list in [
+            format!("orderBy({{index: r.desc('points')}}).{stage}.limit(2)"),
+            format!("{stage}.orderBy(r.desc('points')).limit(2)"),
+        ] {
+            let rows = pending(&mut shop.feed(&format!("ORDERS.{list}.changes({{includeInitial: true}})")));
+            let ids: Value =
+                rows.as_array().expect("rows").iter().map(|row| row["new_val"]["id"].clone()).collect();
+            assert_eq!(ids, json!([1, 3]), "{list}");
+        }
+    }
+}

@@ -37,7 +37,10 @@ fn failing_documents_and_groups_are_reported() {
         ),
         ""
     );
-    assert_eq!(synced(&database, "sums", ""), r#"[{"group":"a","id":"a","reduction":1}]"#);
+    assert_eq!(set_views(&database, "sums", &[("groups", "r.table('sums').count()")]), "");
+    for (view, read) in [("sums", ""), ("sums", ".get('a')"), ("sums", ".changes()"), ("groups", "")] {
+        assert!(synced(&database, view, read).contains("is incomplete"), "{view}{read}");
+    }
     assert_eq!(
         answer(&database, "r.table('sums').status()('view')"),
         r#"{"ready":true,"skipped":2,"source":"t"}"#
@@ -138,4 +141,29 @@ fn an_update_beyond_one_batch_is_written_in_parts() {
         assert_eq!(answer(&database, "r.table('copy').count()"), rows);
         assert_eq!(answer(&database, "r.table('copy').status()('view')('ready')"), "true");
     }
+}
+
+#[test]
+fn equal_items_each_count_in_groups_with_multi() {
+    let database = open(&["t"]);
+    apply(
+        &database,
+        "r.table('t').insert([{id: 1, items: ['tea', 'tea', 'jam'], n: 5}, {id: 2, items: ['tea'], n: 7}])",
+    );
+    let totals = "r.table('t').group('items', {multi: true}).do(rows => [rows.count(), rows.sum('n'), rows.min('n')('id')])";
+    assert_eq!(set_views(&database, "t", &[("totals", totals)]), "");
+
+    for (write, expected) in [
+        ("get(2).update({n: 6})", "[[1,5,1],[3,16,1]]"),
+        ("get(1).update({items: ['tea']})", "[[2,11,1]]"),
+        ("get(1).update({items: ['tea', 'tea', 'tea']})", "[[4,21,1]]"),
+        ("get(1).delete()", "[[1,6,2]]"),
+    ] {
+        apply(&database, &format!("r.table('t').{write}"));
+        assert_eq!(answer(&database, &format!("{totals}.ungroup()('reduction')")), expected, "{write}");
+        assert_eq!(synced(&database, "totals", "('reduction')"), expected, "{write}");
+    }
+    let pairs =
+        "r.expr([{a: [1, 1], b: [2, 2, 2]}]).group('a', 'b', {multi: true}).count().ungroup()('reduction')";
+    assert_eq!(answer(&database, pairs), "[6]");
 }

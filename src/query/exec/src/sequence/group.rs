@@ -130,7 +130,7 @@ impl GroupStage {
         self.combinations(env, &parts, groups)
     }
 
-    /// Appends all combinations of the parts' elements, without repetitions.
+    /// Appends all combinations of the parts' elements. Equal elements each count.
     fn combinations(&self, env: &Arc<Environment>, parts: &[Datum], groups: &mut Vec<Datum>) -> Result<()> {
         let mut keys: Vec<Vec<Datum>> = vec![Vec::new()];
         for (position, part) in parts.iter().enumerate() {
@@ -141,7 +141,6 @@ impl GroupStage {
                 other => vec![other.clone()],
             };
             let count = keys.len().saturating_mul(choices.len());
-            env.check_array_size(count)?;
             env.check_cancelled()?;
             env.memory.check_room(
                 count.saturating_mul(size_of::<Vec<Datum>>() + (position + 1) * size_of::<Datum>()),
@@ -154,10 +153,7 @@ impl GroupStage {
             }
             keys = longer;
         }
-        let mut distinct: Vec<Datum> = keys.into_iter().map(one_key).collect();
-        distinct.sort();
-        distinct.dedup();
-        groups.append(&mut distinct);
+        groups.extend(keys.into_iter().map(one_key));
         Ok(())
     }
 }

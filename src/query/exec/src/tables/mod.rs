@@ -25,7 +25,7 @@ use photondb_base::{IndexId, IndexKind, TableId};
 use photondb_catalog::{Permission, Scope};
 use photondb_datum::Datum;
 use photondb_plan::feed::FeedOpener;
-use photondb_table::{IndexMethod, IndexProgress, ReadSnapshot, RowError, Shards, Transaction};
+use photondb_table::{IndexMethod, IndexFailures, IndexProgress, ReadSnapshot, RowError, Shards, Transaction};
 
 use crate::environment::QueryContext;
 use crate::error::{EvalError, Result};
@@ -90,7 +90,24 @@ impl QueryContext {
     #[inline]
     pub(crate) fn open_table<'a, M: AccessMode>(&'a self, table: &'a TableRef) -> Result<TableHandle<'a, M>> {
         let handle = self.open_table_or_view(table)?;
+        if table.may_lack_documents && M::PERMISSION == Permission::Read {
+            self.check_complete(table)?;
+        }
         if table.is_plain_view { Err(plain_view(table)) } else { Ok(handle) }
+    }
+
+    #[inline(never)]
+    fn check_complete(&self, table: &TableRef) -> Result<()> {
+        let state = self.catalog();
+        let Some(config) = state.table_by_id(table.id) else { return Ok(()) };
+        if !state.lacks_documents(config, self.services.tables.shards.as_ref())? {
+            return Ok(());
+        }
+        Err(EvalError::failed(format!(
+            "`{}` is incomplete, because a view or a rollup has left out documents for which its query or its rule \
+             fails. Correct these documents. The system table `current_issues` has details.",
+            table.full_name()
+        )))
     }
 
     /// The same for what concerns no rows, and so also accepts a view of SQL.
@@ -117,6 +134,18 @@ impl QueryContext {
             read.add(table);
         }
         Ok(TableHandle { query: self, table, mode: PhantomData })
+    }
+
+    /// The errors of an index's function, if they are frequent and the principal may read all documents.
+    pub(crate) fn index_failures(&self, table: &TableRef, index: IndexId) -> Result<Option<IndexFailures>> {
+        if self.is_restricted() || self.open_table::<Read>(table).is_err() {
+            return Ok(None);
+        }
+        match self.services.tables.shards.index_failures(table.id, index) {
+            // The status is also wanted while the documents cannot be read.
+            Err(error) if error.is_unavailable() => Ok(None),
+            failures => Ok(failures?),
+        }
     }
 
     /// The state of an index. Its `error` quotes documents only if the principal may read all of them.

@@ -6,8 +6,9 @@ use photondb_reql::ErrorKind;
 use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
 use crate::function::is_true;
+use crate::memory::{Purpose, Reservation};
 use crate::sequence::Sequence;
-use crate::terms::object::object_of;
+use crate::terms::object::{Fields, object_of};
 use crate::value::{Kind, Value, text, wrong_type};
 
 pub(crate) fn type_of(call: &Invocation<'_>) -> Result<Value> {
@@ -78,6 +79,9 @@ pub(crate) fn coerce_to(call: &Invocation<'_>) -> Result<Value> {
         _ if wanted == "BOOL" => return call.answer(Datum::Bool(true)),
         kind if kinds.contains(&"STREAM") && matches!(wanted.as_str(), "ARRAY" | "DATUM" | "OBJECT") => {
             let sequence = Sequence::from_value(Value::new(kind, site))?;
+            if wanted == "OBJECT" && !sequence.is_grouped() {
+                return object_of_stream(call, sequence);
+            }
             let site = sequence.site;
             let rows = sequence.collect(call.env)?;
             if wanted == "OBJECT" {
@@ -190,20 +194,33 @@ fn hexadecimal(digits: &str) -> Option<f64> {
     Some(value * 2f64.powi(exponent))
 }
 
+const COERCED_OBJECT: &str = "coerced object";
+
 /// Creates an object from pairs of names and values.
 fn object_of_pairs(pairs: impl Iterator<Item = Datum>) -> Result<Datum> {
-    object_of(
-        "coerced object",
-        pairs.map(|pair| {
-            let Datum::Array(pair) = pair else { return Err(wrong_type("ARRAY", &pair)) };
-            match (pair.get(0), pair.get(1), pair.len()) {
-                (Some(name), Some(value), 2) => Ok((text(&name)?, value)),
-                (.., size) => {
-                    Err(EvalError::logic(format!("Expected array of size 2, but got size {size}.")))
-                }
-            }
-        }),
-    )
+    object_of(COERCED_OBJECT, pairs.map(field_of))
+}
+
+/// The same for a stream. It forms no array, so only the memory of the query limits its length.
+fn object_of_stream(call: &Invocation<'_>, pairs: Sequence) -> Result<Value> {
+    let mut fields = Fields::with_capacity(0);
+    let mut held = Reservation::new(Purpose::Values);
+    pairs.for_each(call.env, &mut |pair| {
+        held.grow(&call.env.memory, size_of::<(Text, Datum)>() + pair.memory_bytes())?;
+        let (name, value) = field_of(pair)?;
+        fields.insert_new(COERCED_OBJECT, name, value)
+    })?;
+
+    drop(held);
+    call.answer_new(fields.into_datum()?)
+}
+
+fn field_of(pair: Datum) -> Result<(Text, Datum)> {
+    let Datum::Array(pair) = pair else { return Err(wrong_type("ARRAY", &pair)) };
+    match (pair.get(0), pair.get(1), pair.len()) {
+        (Some(name), Some(value), 2) => Ok((text(&name)?, value)),
+        (.., size) => Err(EvalError::logic(format!("Expected array of size 2, but got size {size}."))),
+    }
 }
 
 #[cfg(test)]

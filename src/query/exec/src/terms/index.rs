@@ -282,6 +282,16 @@ fn describe(call: &Invocation<'_>, table: &TableRef, index: &Index) -> Result<Da
     {
         row.insert(Text::from("skipped"), Datum::Number(skipped as f64));
     }
+    if progress.ready
+        && let Some(failures) = context.index_failures(table, index.id)?
+    {
+        let fields = [
+            ("error", Datum::string(failures.error)),
+            ("failed", Datum::Number(failures.failed as f64)),
+            ("sampled", Datum::Number(failures.sampled as f64)),
+        ];
+        row.insert(Text::from("failures"), Datum::object(fields));
+    }
     if let Some(error) = &progress.error {
         row.insert(Text::from("error"), Datum::string(error));
     }

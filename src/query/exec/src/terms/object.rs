@@ -118,7 +118,7 @@ pub(super) fn answer_nested(call: &Invocation<'_>, datum: Datum) -> Result<Value
 }
 
 /// The fields of an object under construction, added in any order.
-enum Fields {
+pub(super) enum Fields {
     Few(ObjectBuilder),
     /// Used from [`FIELDS_FEW_MAX`] fields on, where insertion into an array would be slow.
     Many(BTreeMap<Text, Datum>),
@@ -128,7 +128,7 @@ enum Fields {
 const FIELDS_FEW_MAX: usize = 256;
 
 impl Fields {
-    fn with_capacity(fields: usize) -> Self {
+    pub(super) fn with_capacity(fields: usize) -> Self {
         Self::Few(ObjectBuilder::with_capacity(fields.min(FIELDS_FEW_MAX)))
     }
 
@@ -155,7 +155,20 @@ impl Fields {
         }
     }
 
-    fn into_datum(self) -> Result<Datum> {
+    /// Fails if the name is there already. `what` is the object's name in the error.
+    pub(super) fn insert_new(&mut self, what: &str, name: Text, value: Datum) -> Result<()> {
+        if let Some(old) = self.get(&name) {
+            old.check_printable().and(value.check_printable())?;
+            let [name, old, new] =
+                [Datum::String(name).print(), old.print_truncated(), value.print_truncated()];
+            let message = format!("Duplicate key {name} in {what}.  (got {old} and {new} as values)");
+            return Err(EvalError::logic(message));
+        }
+        self.insert(name, value);
+        Ok(())
+    }
+
+    pub(super) fn into_datum(self) -> Result<Datum> {
         let fields = match self {
             Self::Few(fields) => fields,
             Self::Many(fields) => {
@@ -174,14 +187,7 @@ pub(super) fn object_of(what: &str, pairs: impl Iterator<Item = Result<(Text, Da
     let mut fields = Fields::with_capacity(pairs.size_hint().0);
     for pair in pairs {
         let (name, value) = pair?;
-        if let Some(old) = fields.get(&name) {
-            old.check_printable().and(value.check_printable())?;
-            let [name, old, new] =
-                [Datum::String(name).print(), old.print_truncated(), value.print_truncated()];
-            let message = format!("Duplicate key {name} in {what}.  (got {old} and {new} as values)");
-            return Err(EvalError::logic(message));
-        }
-        fields.insert(name, value);
+        fields.insert_new(what, name, value)?;
     }
     fields.into_datum()
 }

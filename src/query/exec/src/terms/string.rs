@@ -1,8 +1,10 @@
 //! Terms on strings.
 
 mod backtracker;
+mod classes;
 mod expression;
 mod literal;
+mod marks;
 mod matcher;
 mod prepared;
 mod template;
@@ -10,14 +12,14 @@ mod template;
 use std::ops::Range;
 
 use photondb_datum::{Datum, ObjectBuilder, Text};
-use unicode_segmentation::UnicodeSegmentation;
 
 use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
 use crate::terms::array::Bounds;
 use crate::value::{Value, text, wrong_type};
 
-pub(crate) use matcher::{Found, Search, is_match};
+pub(crate) use expression::rewrite;
+pub(crate) use matcher::{Found, Search, check_pattern, is_match};
 pub(crate) use prepared::Alternatives;
 
 /// `match`: the first match of a regular expression with its groups, or null. Positions are in
@@ -30,7 +32,12 @@ pub(crate) fn match_term(call: &Invocation<'_>) -> Result<Value> {
         let mut part = ObjectBuilder::with_capacity(4);
         part.insert(Text::from_static("end"), Datum::Number(range.end as f64));
         part.insert(Text::from_static("start"), Datum::Number(range.start as f64));
-        part.insert(Text::from_static("str"), Datum::String(subject.slice(range)));
+        let text = match subject.as_str().get(range.clone()) {
+            Some(_) => subject.slice(range),
+            // A string cannot hold a part of a character.
+            None => Text::from(String::from_utf8_lossy(&subject.as_str().as_bytes()[range]).into_owned()),
+        };
+        part.insert(Text::from_static("str"), Datum::String(text));
         part
     };
     let groups = found.groups.into_iter();
@@ -118,15 +125,17 @@ fn split_at_space(subject: &str, splits_max: usize) -> Vec<&str> {
     parts
 }
 
-/// Splits into grapheme clusters, so that letters keep their accents.
+/// Cuts before each code point that is no combining mark, so that letters keep their accents.
 fn split_characters(subject: &str, splits_max: usize) -> Vec<&str> {
+    let cuts = subject.char_indices().skip(1).filter(|(_, character)| !marks::is_combining(*character));
     let mut parts = Vec::new();
-    for (offset, character) in subject.grapheme_indices(true) {
-        if parts.len() == splits_max {
-            parts.push(&subject[offset..]);
-            break;
-        }
-        parts.push(character);
+    let mut start = 0;
+    for (cut, _) in cuts.take(splits_max) {
+        parts.push(&subject[start..cut]);
+        start = cut;
+    }
+    if !subject.is_empty() {
+        parts.push(&subject[start..]);
     }
     parts
 }
@@ -182,6 +191,11 @@ mod tests {
         assert_eq!(split_characters("fe\u{301}oo", usize::MAX), ["f", "e\u{301}", "o", "o"]);
         assert_eq!(split_characters("aaaa bbbb", 2), ["a", "a", "aa bbbb"]);
         assert_eq!(split_characters("abc", 3), ["a", "b", "c"]);
+        assert_eq!(split_characters("\u{301}\u{301}\r\n", 9), ["\u{301}\u{301}", "\r", "\n"]);
+        assert_eq!(split_characters("\u{e19}\u{e49}\u{e33}", 9), ["\u{e19}\u{e49}", "\u{e33}"]);
+        // A skin tone, a joiner, the letters of a flag, and a mark of Unicode 7.
+        assert_eq!(split_characters("\u{1f44d}\u{1f3fd}\u{200d}\u{1f1e9}\u{1f1ea}\u{1ab0}", 9).len(), 6);
+        assert!(split_characters("", 0).is_empty());
     }
 
     #[test]

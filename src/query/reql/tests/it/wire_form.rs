@@ -364,3 +364,21 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn strings_that_are_no_unicode_are_refused_with_the_reason() {
+    let cases: [(&[u8], &str); 7] = [
+        (br#"[1,"a\ude00 cut"]"#, "half of a surrogate pair (`\\ude00`)"),
+        (br#"[1,[56,[[15,["t"]],{"id":1,"text":"\uDE00"}]],{}]"#, "half of a surrogate pair (`\\uDE00`)"),
+        (br#"[1,{"\ude00":[10,[1]]}]"#, "half of a surrogate pair"),
+        (b"[1,\"\xed\xb8\x80\"]", "half of a surrogate pair"),
+        (b"[1,[2,[\"caf\xe9\"]]]", "not valid UTF-8, from the byte 0xE9 on"),
+        // RethinkDB does not read these either.
+        (br#"[1,"\ud83d"]"#, "Client is buggy"),
+        (br#"[1,"\ud83d\u0041"]"#, "Client is buggy"),
+    ];
+    for (query, expected) in cases {
+        let message = decode_query(query).expect_err("an error").message;
+        assert!(message.contains(expected), "{}: {message}", query.escape_ascii());
+    }
+}

@@ -200,3 +200,44 @@ fn scripts_can_use_es2023() {
     let mut fixture = Fixture::start();
     assert_eq!(fixture.value("r.js('[3, 1, 2].toSorted().with(0, 0).findLast(x => x < 3) ?? 0')"), 2);
 }
+
+#[test]
+fn strings_are_unicode() {
+    let mut fixture = Fixture::start();
+    let response = fixture.connection.run(r#"[1,"\ude00 cut",{}]"#, TIMEOUT).expect("an answer").response;
+    assert!(response.message().contains("half of a surrogate pair"), "{}", response.message());
+    let part = fixture.value(r"r.expr('é').match('\\C').without('groups')");
+    assert_eq!(part, json!({"start": 0, "end": 1, "str": "\u{FFFD}"}));
+}
+
+#[test]
+fn the_array_limit_does_not_apply_to_an_object_from_a_stream() {
+    let mut fixture = Fixture::start();
+    let object = "r.range(20).map(n => [n.coerceTo('string'), n]).coerceTo('object').count()";
+    assert_eq!(fixture.first_response(object, r#"{"array_limit":10}"#).rows, [json!(20)]);
+    fixture.assert_refused("r.range(2).map(n => ['a', n]).coerceTo('object')", "Duplicate key");
+}
+
+#[test]
+fn an_index_whose_function_fails_for_many_documents_says_so() {
+    let mut fixture = Fixture::start();
+    for query in [
+        "insert(r.range(4, 41).map(id => ({id: id, other: r.branch(id.gt(20), 'secret', id)})))",
+        "indexCreate('failing', row => row('other').add(1))",
+        "indexCreate('sparse', row => row('rare').add(1))",
+        "indexCreate('partial', row => r.branch(row('id').lt(3), 1, r.error('no')))",
+        "indexCreate('rarely_failing', row => r.expr(1).div(row('id').sub(9)))",
+    ] {
+        fixture.value(&format!("r.table('t').{query}"));
+    }
+    let statuses = "r.table('t').indexWait().hasFields('failures').pluck('index', 'failures')";
+    let issues = "r.db('rethinkdb').table('current_issues').filter({type: 'incomplete_index'})";
+
+    let failures = json!({"failed": 20, "sampled": 40, "error": "Expected type STRING but found NUMBER."});
+    assert_eq!(fixture.value(statuses), json!([{"index": "failing", "failures": failures}]));
+    let info = json!({"db": "test", "table": "t", "index": "failing", "failed": 20, "sampled": 40});
+    assert_eq!(fixture.value(&format!("{issues}('info')")), json!([info]));
+
+    fixture.value("r.table('t').update({other: 0})");
+    assert_eq!([fixture.value(statuses), fixture.value(issues)], [json!([]), json!([])]);
+}

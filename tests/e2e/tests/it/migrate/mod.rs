@@ -1,6 +1,7 @@
 //! `photondb migrate` between a PhotonDB and another one that plays RethinkDB 2.4.4.
 
 mod follow;
+mod functions;
 mod guide;
 mod once;
 mod proxy;

@@ -23,6 +23,7 @@ fn everything_moves_there_and_back() {
         &["Migrated 2 tables with 1219 documents and 3 indexes", "Password of user \"ann\": "],
     );
     assert_equal(&old.server, &new.server);
+    assert_says(&old.migrate(&new, "--verify", 0), &["The copy equals the source."]);
     assert_says(&old.migrate(&new, "--check", 1), &["already exist: shop.people, test.keys"]);
     assert_says(&old.migrate(&new, "--resume", 0), &["2 tables with 0 new or changed documents"]);
 

@@ -46,7 +46,7 @@ const USER_FIELDS: &str = "id password";
 fn options_of(term: u64) -> &'static str {
     match term {
         TABLE => "identifier_format read_mode",
-        41 | 78 => "index",
+        41 | 42 | 78 | 166 => "index",
         UPDATE..=55 => "durability ignore_write_hook non_atomic return_changes",
         INSERT => "conflict durability ignore_write_hook return_changes",
         60 => "durability nonvoting_replica_tags primary_key primary_replica_tag replicas shards",
@@ -74,6 +74,8 @@ pub struct Proxy {
     pub server_port: AtomicU16,
     pub overflows: AtomicU32,
     pub refusals: Mutex<Vec<String>>,
+    /// Texts in answers with the bytes that the client gets instead, to send what PhotonDB would not.
+    pub replacements: Mutex<Vec<(&'static str, &'static [u8])>>,
     role: Role,
 }
 
@@ -94,6 +96,7 @@ impl Proxy {
             server_port: server_port.into(),
             overflows: 0.into(),
             refusals: Mutex::default(),
+            replacements: Mutex::default(),
             role,
         });
 
@@ -162,6 +165,12 @@ impl Link<'_> {
             } else if String::from_utf8_lossy(&body[..body.len().min(100)]).contains("Changefeed cache over")
             {
                 self.proxy.overflows.fetch_add(1, Ordering::Relaxed);
+            }
+            for (text, bytes) in self.proxy.replacements.lock().expect("a lock").iter() {
+                while let Some(start) = body.windows(text.len()).position(|window| window == text.as_bytes())
+                {
+                    body.splice(start..start + text.len(), bytes.iter().copied());
+                }
             }
             write_frame(*self.to_client.lock().expect("a lock"), token, &body)?;
         }

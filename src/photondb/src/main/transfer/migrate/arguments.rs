@@ -71,7 +71,7 @@ pub struct MigrateArguments {
     #[arg(long, conflicts_with = "verify")]
     pub(super) follow: bool,
 
-    /// Write nothing; compare documents, indexes, write hooks, settings and permissions
+    /// Write nothing; compare documents, indexes with their entries, write hooks, settings and permissions
     #[arg(long, conflicts_with = "delete")]
     pub(super) verify: bool,
 

@@ -2,6 +2,8 @@
 
 use photondb_catalog::{ADMIN, APP, AUTH_DATABASE};
 use photondb_datum::Datum;
+use photondb_exec::compatibility::check_patterns;
+use photondb_reql::Ast;
 use photondb_reql::index_function::{IndexFunction, decode_write_hook};
 use photondb_restore::{Denials, TableName, UserReferences};
 
@@ -9,6 +11,7 @@ use super::catalog::{Catalog, Table, items};
 use super::endpoint::{Endpoint, Servers, if_visible, unless_fatal};
 use super::schema::Schema;
 use super::status::warn;
+use super::trial::{Finding, Role, Trial};
 use super::users::Accounts;
 use super::{MigrateArguments, portability, refusal};
 use crate::admin::status::field;
@@ -17,9 +20,12 @@ use crate::output::{counted, number};
 use crate::printable::printable;
 use crate::session::Session;
 use crate::transfer::dump::Chosen;
+use crate::transfer::flaws::Flaws;
 
-/// Number of documents from which the size of a table is estimated.
+/// Number of documents from which the size of a table is estimated, and on which its functions are tried.
 const SAMPLE_DOCUMENTS: u32 = 1_000;
+/// Maximum size of those that are kept for the functions.
+const SAMPLE_BYTES_MAX: u64 = 16 << 20;
 /// What an entry of a tree takes besides its primary key, including a short indexed value.
 const ENTRY_BYTES: u64 = 24;
 /// Room for the log, for partly filled nodes and for replaced documents.
@@ -36,6 +42,7 @@ struct Findings {
 pub(super) fn run(arguments: &MigrateArguments) -> Result<(), CommandError> {
     let mut source = Endpoint::source(arguments)?;
     let mut findings = Findings::default();
+    let mut rethinkdb = None;
 
     let catalog = match Endpoint::destination(arguments) {
         Ok(destination) => {
@@ -44,6 +51,7 @@ pub(super) fn run(arguments: &MigrateArguments) -> Result<(), CommandError> {
             findings.examine_destination(arguments, &mut servers, &schema.source)?;
             findings.examine_existing_tables(arguments, &mut servers, &schema)?;
             source = servers.source;
+            rethinkdb = Some(servers.destination).filter(Endpoint::is_rethinkdb);
             schema.source
         }
         // The check may decide which machine to get.
@@ -63,10 +71,16 @@ pub(super) fn run(arguments: &MigrateArguments) -> Result<(), CommandError> {
     let mut sizes = Vec::new();
     for (name, table) in catalog.tables.iter().filter(|(_, table)| table.stores_documents()) {
         findings.examine_table(arguments, name, table);
-        match Size::estimate(&mut source.session, name, table) {
-            Ok(size) => sizes.push(size),
-            Err(error) => findings.obstacles.push(format!("table {name}: {}", unless_fatal(error)?)),
-        }
+        let Some(sample) = findings.sample(&mut source, name, table)? else { continue };
+        findings
+            .obstacles
+            .extend(sample.flaws.omissions().iter().map(|text| format!("table {name}: {text}")));
+        findings.notes.extend(sample.flaws.replacements().iter().map(|text| format!("table {name}: {text}")));
+
+        let mut functions = functions(arguments, name, table);
+        functions.retain(|function| findings.has_valid_patterns(function));
+        findings.try_functions(&functions, sample.trial(&mut source, rethinkdb.as_mut(), table))?;
+        sizes.push(Size::estimate(name, table, &sample));
     }
 
     let printed = if arguments.tool.quiet { Ok(()) } else { print(arguments, &sizes, &findings) };
@@ -81,6 +95,19 @@ pub(super) fn before_copy(
 ) -> Result<(), CommandError> {
     let mut findings = Findings::default();
     findings.examine_destination(arguments, servers, source)?;
+
+    // A function can take what RethinkDB lacks from the documents.
+    if servers.destination.is_rethinkdb() {
+        for (name, table) in &source.tables {
+            let functions = functions(arguments, name, table);
+            if !functions.is_empty()
+                && let Some(sample) = findings.sample(&mut servers.source, name, table)?
+            {
+                let trial = sample.trial(&mut servers.source, Some(&mut servers.destination), table);
+                findings.try_functions(&functions, trial)?;
+            }
+        }
+    }
     findings.notes.iter().for_each(|note| warn(note));
     findings.verdict()
 }
@@ -193,6 +220,39 @@ impl Findings {
         Ok(())
     }
 
+    /// `None` if the table cannot be read.
+    fn sample(
+        &mut self,
+        source: &mut Endpoint,
+        name: &TableName,
+        table: &Table,
+    ) -> Result<Option<Sample>, CommandError> {
+        match Sample::read(source, name, table) {
+            Ok(sample) => Ok(Some(sample)),
+            Err(error) => {
+                self.obstacles.push(format!("table {name}: {}", unless_fatal(error)?));
+                Ok(None)
+            }
+        }
+    }
+
+    fn has_valid_patterns(&mut self, function: &Function) -> bool {
+        let Err(error) = check_patterns(&function.ast) else { return true };
+        self.obstacles.push(format!("{} has an invalid pattern: {}", function.subject, error.message));
+        false
+    }
+
+    fn try_functions(&mut self, functions: &[Function], mut trial: Trial<'_>) -> Result<(), CommandError> {
+        for Function { subject, ast, role } in functions {
+            match trial.run(ast, *role)? {
+                Some(Finding::Obstacle(predicate)) => self.obstacles.push(format!("{subject} {predicate}")),
+                Some(Finding::Note(predicate)) => self.notes.push(format!("{subject} {predicate}")),
+                None => {}
+            }
+        }
+        Ok(())
+    }
+
     fn examine_table(&mut self, arguments: &MigrateArguments, name: &TableName, table: &Table) {
         let shards = items(&table.config(&["shards"]));
         let replicas =
@@ -227,6 +287,80 @@ impl Findings {
     }
 }
 
+/// The function of an index or a write hook.
+struct Function {
+    /// What sentences call it.
+    subject: String,
+    ast: Ast,
+    role: Role,
+}
+
+/// The functions of a table that are moved, and that do more than return fields.
+fn functions(arguments: &MigrateArguments, name: &TableName, table: &Table) -> Vec<Function> {
+    let mut functions = Vec::new();
+    let hook = table.description.write_hook.as_ref().and_then(Datum::as_binary);
+    if let Some(Ok(ast)) = hook.map(|hook| decode_write_hook(hook)) {
+        functions.push(Function {
+            subject: format!("the write hook of table {name}"),
+            ast,
+            role: Role::WriteHook,
+        });
+    }
+    if arguments.no_secondary_indexes {
+        return functions;
+    }
+
+    for (index, status) in table.indexes() {
+        if let Some(Ok(stored)) =
+            field(&status, &["function"]).as_binary().map(|blob| IndexFunction::decode(blob))
+            && stored.fields().is_none()
+        {
+            let subject = format!("index `{index}` of table {name}");
+            functions.push(Function { subject, ast: stored.function, role: Role::Index });
+        }
+    }
+    functions
+}
+
+/// The first documents of a table.
+#[derive(Default)]
+struct Sample {
+    /// As many of them as fit into [`SAMPLE_BYTES_MAX`].
+    documents: Vec<Datum>,
+    count: u64,
+    /// What they take with their entries in indexes.
+    bytes: u64,
+    flaws: Flaws,
+}
+
+impl Sample {
+    fn read(source: &mut Endpoint, name: &TableName, table: &Table) -> Result<Self, CommandError> {
+        let indexes = table.description.indexes.len() as u64;
+        let primary_key = &table.description.primary_key;
+        let mut sample = Self::default();
+        for row in source.session.documents(&name.term().limit(SAMPLE_DOCUMENTS).start())? {
+            sample.count += 1;
+            let Some(document) = sample.flaws.document(row, primary_key)? else { continue };
+            if sample.bytes < SAMPLE_BYTES_MAX {
+                sample.documents.push(document.clone());
+            }
+
+            let key_bytes = field(&document, &[primary_key]).packed_bytes() as u64;
+            sample.bytes += document.packed_bytes() as u64 + (1 + indexes) * (key_bytes + ENTRY_BYTES);
+        }
+        Ok(sample)
+    }
+
+    fn trial<'a>(
+        &'a self,
+        source: &'a mut Endpoint,
+        rethinkdb: Option<&'a mut Endpoint>,
+        table: &'a Table,
+    ) -> Trial<'a> {
+        Trial { source, rethinkdb, documents: &self.documents, primary_key: &table.description.primary_key }
+    }
+}
+
 /// The estimates for one table.
 struct Size {
     table: String,
@@ -236,23 +370,13 @@ struct Size {
 }
 
 impl Size {
-    fn estimate(source: &mut Session, name: &TableName, table: &Table) -> Result<Self, CommandError> {
-        let indexes = table.description.indexes.len() as u64;
-        let mut sampled = 0;
-        let mut sampled_bytes = 0;
-        for document in source.rows(&name.term().limit(SAMPLE_DOCUMENTS).start())? {
-            let document = document?;
-            let key_bytes = field(&document, &[&table.description.primary_key]).packed_bytes() as u64;
-            sampled += 1;
-            sampled_bytes += document.packed_bytes() as u64 + (1 + indexes) * (key_bytes + ENTRY_BYTES);
+    fn estimate(name: &TableName, table: &Table, sample: &Sample) -> Self {
+        let mut documents = sample.count;
+        if sample.count == u64::from(SAMPLE_DOCUMENTS) {
+            documents = table.description.documents_estimate().unwrap_or_default().max(sample.count);
         }
-
-        let mut documents = sampled;
-        if sampled == u64::from(SAMPLE_DOCUMENTS) {
-            documents = table.description.documents_estimate().unwrap_or_default().max(sampled);
-        }
-        let bytes = (sampled_bytes / sampled.max(1) * SPACE_FACTOR).saturating_mul(documents);
-        Ok(Self { table: name.to_string(), documents, indexes, bytes })
+        let bytes = (sample.bytes / sample.count.max(1) * SPACE_FACTOR).saturating_mul(documents);
+        Self { table: name.to_string(), documents, indexes: table.description.indexes.len() as u64, bytes }
     }
 }
 

@@ -142,7 +142,7 @@ fn canonical(function: &Ast) -> Vec<u8> {
     encode_canonical(function, function.root())
 }
 
-fn is_same_index(left: &Datum, right: &Datum) -> bool {
+pub(super) fn is_same_index(left: &Datum, right: &Datum) -> bool {
     let meaning = |status: &Datum| {
         let index = IndexFunction::decode(status.get("function")?.as_binary()?).ok()?;
         Some((canonical(&index.function), index.kind))

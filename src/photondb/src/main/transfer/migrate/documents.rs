@@ -1,7 +1,9 @@
 //! Copies the documents of a table: in bulk, or by their keys.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
+use std::rc::Rc;
 use std::time::Instant;
 
 use photondb_client::Term;
@@ -19,6 +21,7 @@ use crate::command_error::CommandError;
 use crate::output::plain_text;
 use crate::progress::Progress;
 use crate::session::Session;
+use crate::transfer::flaws::Flaws;
 use crate::transfer::loader::{Conflict, LoadOptions, Loader};
 
 /// Maximum number of keys in one query.
@@ -34,6 +37,8 @@ pub(super) struct Documents {
     pub(super) primary_key: String,
     /// About how many the source has.
     pub(super) estimate: u64,
+    /// Those that could not be read as they are. Scans add to them.
+    pub(super) flaws: Rc<RefCell<Flaws>>,
     has_write_times: bool,
     hasher: RandomState,
 }
@@ -70,6 +75,7 @@ impl Documents {
             name: name.clone(),
             primary_key: original.description.primary_key.clone(),
             estimate: original.description.documents_estimate().unwrap_or_default(),
+            flaws: Rc::default(),
             has_write_times: original.description.field("table_type").is_some(),
             hasher: RandomState::new(),
         }
@@ -101,16 +107,20 @@ impl Documents {
 
     fn select<'k>(&self, keys: impl IntoIterator<Item = &'k Datum>) -> Term {
         let arguments: Vec<Term> =
-            [self.name.term()].into_iter().chain(keys.into_iter().map(key_term)).collect();
+            [self.name.term()].into_iter().chain(keys.into_iter().map(literal_term)).collect();
         Term::call(TermType::GetAll, &arguments, &[])
     }
 
     fn read(&self, server: &mut Endpoint, selection: &Term) -> Result<Fingerprints, CommandError> {
-        server
-            .session
-            .rows(&server.query(selection))?
-            .map(|document| Ok(self.fingerprint(&document?)))
-            .collect()
+        let mut found = Fingerprints::new();
+        for row in server.session.documents(&server.query(selection))? {
+            found.extend(self.document(row)?.map(|document| self.fingerprint(&document)));
+        }
+        Ok(found)
+    }
+
+    fn document(&self, row: Result<Datum, CommandError>) -> Result<Option<Datum>, CommandError> {
+        self.flaws.borrow_mut().document(row, &self.primary_key)
     }
 
     /// Reads at most [`KEYS_MAX`] documents at both ends, writes those that differ, and reads them back.
@@ -120,6 +130,7 @@ impl Documents {
         keys: &[Datum],
         allowed: Action,
     ) -> Result<Reconciled, CommandError> {
+        self.flaws.borrow_mut().forget(keys);
         let selection = self.select(keys);
         let mut present = self.read(&mut servers.destination, &selection)?;
         let mut result = Reconciled::default();
@@ -168,8 +179,8 @@ impl Documents {
         let mut wanted = Fingerprints::new();
         let mut written = 0;
 
-        for document in source.session.rows(&source.query(selection))? {
-            let document = document?;
+        for row in source.session.documents(&source.query(selection))? {
+            let Some(document) = self.document(row)? else { continue };
             let (key, fingerprint) = self.fingerprint(&document);
             let copy = present.get(&key);
             wanted.insert(key, fingerprint);
@@ -214,11 +225,19 @@ impl Documents {
     }
 }
 
-/// The term for a key. RethinkDB would take the elements of a literal array for terms, and rewrite them.
-pub(super) fn key_term(key: &Datum) -> Term {
-    match key.as_array() {
-        Some(parts) => Term::array(&Vec::from_iter(parts.iter().map(|part| key_term(&part)))),
-        None => key.into(),
+/// The term for a value. RethinkDB would take the elements of a literal array for terms, and rewrite them.
+pub(super) fn literal_term(value: &Datum) -> Term {
+    match value {
+        Datum::Array(items) => Term::array(&Vec::from_iter(items.iter().map(|item| literal_term(&item)))),
+        Datum::Object(object)
+            if object.values().any(|field| matches!(field, Datum::Array(_) | Datum::Object(_))) =>
+        {
+            let fields = Vec::from_iter(object.iter());
+            Term::object(&Vec::from_iter(
+                fields.iter().map(|(name, field)| (name.as_str(), literal_term(field))),
+            ))
+        }
+        _ => value.into(),
     }
 }
 

@@ -6,13 +6,13 @@ use std::time::{Duration, Instant};
 
 use photondb_restore::TableName;
 
-use super::MigrateArguments;
 use super::catalog::items;
 use super::difference::Action;
 use super::endpoint::{Servers, unless_fatal};
 use super::feeds::{Changes, Feeds};
 use super::schema::Schema;
 use super::table_copy::{State, TableCopy};
+use super::{MigrateArguments, index_entries};
 use crate::admin::status::field;
 use crate::command_error::CommandError;
 use crate::output::plain_text;
@@ -232,6 +232,28 @@ impl<'a> Migration<'a> {
             );
         }
         Ok(())
+    }
+
+    /// Compares the entries of the indexes of the tables whose documents are equal.
+    pub(super) fn compare_indexes(&mut self) -> Result<(), CommandError> {
+        let mut differences = Vec::new();
+        for pair in self.schema.pairs() {
+            if self.tables.get(pair.name).is_some_and(|table| table.differences().is_empty()) {
+                differences.extend(index_entries::differences(&mut self.servers, &pair)?);
+            }
+        }
+        self.schema.differences.extend(differences);
+        Ok(())
+    }
+
+    /// Sentences for the documents whose copies have U+FFFD for what is no Unicode.
+    pub(super) fn replacements(&self) -> Vec<String> {
+        let mut found = Vec::new();
+        for (name, table) in &self.tables {
+            let sentences = table.documents.flaws.borrow().replacements();
+            found.extend(sentences.iter().map(|sentence| format!("table {name}: {sentence}")));
+        }
+        found
     }
 
     /// Sentences for everything that is not known to be equal.

@@ -16,12 +16,14 @@ mod documents;
 mod endpoint;
 mod feeds;
 mod follow;
+mod index_entries;
 mod migration;
 mod portability;
 mod scan;
 mod schema;
 mod status;
 mod table_copy;
+mod trial;
 mod users;
 
 use std::process::ExitCode;
@@ -98,6 +100,9 @@ fn run_once(migration: &mut Migration<'_>) -> Result<(), CommandError> {
         let message = "the source is being written, and its later writes are not in the copy. Stop its writers, or use --follow";
         return Err(CommandError::Refused(message.to_owned()));
     }
+    if migration.arguments.verify && !migration.arguments.no_secondary_indexes {
+        migration.compare_indexes()?;
+    }
     Ok(())
 }
 
@@ -105,6 +110,8 @@ fn run_once(migration: &mut Migration<'_>) -> Result<(), CommandError> {
 fn report(migration: &Migration<'_>, elapsed: Duration) -> Result<(), CommandError> {
     let Migration { arguments, schema, .. } = migration;
     let differences = migration.differences();
+    let replacements = migration.replacements();
+    replacements.iter().for_each(|text| status::warn(text));
 
     if !arguments.tool.quiet {
         let compared = migration.tables.values().map(|table| table.compared).sum();
@@ -145,7 +152,11 @@ fn report(migration: &Migration<'_>, elapsed: Duration) -> Result<(), CommandErr
 
     if differences.is_empty() {
         if arguments.verify || arguments.follow {
-            arguments.note("The copy equals the source.");
+            arguments.note(if replacements.is_empty() {
+                "The copy equals the source."
+            } else {
+                "Except for the replaced characters, the copy equals the source."
+            });
         }
         return Ok(());
     }

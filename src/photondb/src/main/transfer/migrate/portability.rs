@@ -1,8 +1,8 @@
 //! The features of PhotonDB that RethinkDB 2.4 lacks.
 
 use photondb_datum::Datum;
+use photondb_exec::compatibility::unknown_to_rethinkdb;
 use photondb_reql::index_function::{IndexFunction, decode_write_hook};
-use photondb_reql::{Ast, TermType};
 
 use super::catalog::{Catalog, Table};
 use crate::admin::status::field;
@@ -12,8 +12,6 @@ use crate::output::plain_text;
 pub(super) const RETHINKDB_SETTINGS: [&str; 2] = ["durability", "write_acks"];
 /// The settings without which a table still stores, refuses and shows the same documents.
 const DISPENSABLE_SETTINGS: [&str; 4] = ["change_log", "data", "graphql", "merge"];
-/// The highest number of a term in RethinkDB 2.4.
-const TERM_ID_MAX: u16 = 196;
 
 /// A sentence for each feature that prevents a move to RethinkDB.
 pub(super) fn obstacles(source: &Catalog, omits_indexes: bool) -> Vec<String> {
@@ -59,19 +57,10 @@ pub(super) fn index_obstacle(status: &Datum) -> Option<String> {
     if field(status, &["unique"]).is_truthy() {
         return Some("is unique".to_owned());
     }
-    function_obstacle(&IndexFunction::decode(status.get("function")?.as_binary()?).ok()?.function)
+    unknown_to_rethinkdb(&IndexFunction::decode(status.get("function")?.as_binary()?).ok()?.function)
 }
 
 /// The same for the write hook of a table.
 pub(super) fn hook_obstacle(table: &Table) -> Option<String> {
-    function_obstacle(&decode_write_hook(table.description.write_hook.as_ref()?.as_binary()?).ok()?)
-}
-
-fn function_obstacle(function: &Ast) -> Option<String> {
-    function.terms().find_map(|(_, term)| match term {
-        // Scripts are not deterministic, so a stored function only has this term for these.
-        TermType::Javascript => Some("calls a plugin or a built-in function".to_owned()),
-        _ if term.info().id > TERM_ID_MAX => Some(format!("uses `{}`", term.info().method)),
-        _ => None,
-    })
+    unknown_to_rethinkdb(&decode_write_hook(table.description.write_hook.as_ref()?.as_binary()?).ok()?)
 }

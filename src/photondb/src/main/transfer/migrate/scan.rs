@@ -1,21 +1,25 @@
 //! Reads a table in the order of its keys, and compares two such reads. Each holds one batch, and has requested the next.
 
+use std::cell::RefCell;
 use std::cmp::Ordering;
 use std::collections::VecDeque;
+use std::rc::Rc;
 use std::time::Instant;
 
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_reql::TermType;
 
-use super::documents::{Documents, KEYS_MAX, key_term};
+use super::documents::{Documents, KEYS_MAX, literal_term};
 use super::endpoint::{Endpoint, Servers};
 use crate::command_error::CommandError;
 use crate::session::{Session, Ticket};
+use crate::transfer::flaws::Flaws;
 
 /// A cursor that leaves its session free for other queries.
 pub(super) struct Scan {
     primary_key: String,
+    flaws: Rc<RefCell<Flaws>>,
     rows: VecDeque<Row>,
     next_batch: Option<Ticket>,
 }
@@ -34,12 +38,12 @@ impl Scan {
     ) -> Result<Self, CommandError> {
         let mut range = documents.name.term();
         if let Some(key) = after {
-            range = range.between(key_term(&key), Term::maxval()).option("left_bound", "open");
+            range = range.between(literal_term(&key), Term::maxval()).option("left_bound", "open");
         }
         let primary_key = documents.primary_key.clone();
         let ordered = Term::call(TermType::OrderBy, &[range], &[("index", primary_key.as_str().into())]);
         let next_batch = Some(server.session.send(&server.query(&ordered))?);
-        Ok(Self { primary_key, rows: VecDeque::new(), next_batch })
+        Ok(Self { primary_key, flaws: Rc::clone(&documents.flaws), rows: VecDeque::new(), next_batch })
     }
 
     pub(super) fn next(&mut self, session: &mut Session) -> Result<Option<Datum>, CommandError> {
@@ -51,13 +55,16 @@ impl Scan {
         while self.rows.is_empty()
             && let Some(ticket) = self.next_batch.take()
         {
-            let mut batch = session.receive(ticket)?;
-            let documents = batch.buffered();
+            let mut batch = session.receive_documents(ticket)?;
+            let rows = batch.buffered_results();
             if let Some(paused) = batch.pause() {
                 self.next_batch = Some(session.request_batch(paused)?);
             }
 
-            for document in documents {
+            for row in rows {
+                let Some(document) = self.flaws.borrow_mut().document(row, &self.primary_key)? else {
+                    continue;
+                };
                 let key = document.get(&self.primary_key).unwrap_or(Datum::Null);
                 self.rows.push_back(Row { key, document });
             }
@@ -69,7 +76,7 @@ impl Scan {
     pub(super) fn close(self, session: &mut Session) {
         if let Some(ticket) = self.next_batch {
             // Dropping the rows stops the query, and after an error it has ended.
-            drop(session.receive(ticket));
+            drop(session.receive_documents(ticket));
         }
     }
 }

@@ -87,7 +87,9 @@ impl TableCopy {
     pub(super) fn has_lasting_mismatches(&self) -> bool {
         let is_lasting =
             |pending: &Pending| pending.allowed != Action::Compare || pending.since.elapsed() > LASTING;
-        self.unlisted > 0 || self.mismatches.values().any(is_lasting)
+        self.unlisted > 0
+            || self.mismatches.values().any(is_lasting)
+            || !self.documents.flaws.borrow().omissions().is_empty()
     }
 
     /// Forgets everything about the documents.
@@ -95,6 +97,7 @@ impl TableCopy {
         if let State::Comparing(comparison) = std::mem::replace(&mut self.state, state) {
             comparison.close(servers);
         }
+        self.documents.flaws.take();
         self.mismatches.clear();
         self.unlisted = 0;
         self.compared = 0;
@@ -241,6 +244,7 @@ impl TableCopy {
             ));
         }
 
+        found.extend(self.documents.flaws.borrow().omissions());
         if self.unlisted > 0 {
             found.push(format!("{} with differences", counted(self.unlisted, "further document")));
         }

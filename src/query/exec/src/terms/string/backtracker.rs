@@ -31,7 +31,7 @@ impl Backtracker {
     pub(super) fn new(pattern: &Hir) -> Result<Self, Box<BuildError>> {
         let mut compiler = COMPILERS.lock().pop().unwrap_or_else(Compiler::new);
         let nfa = compiler
-            .configure(Config::new().nfa_size_limit(Some(PATTERN_BYTES_MAX)))
+            .configure(Config::new().utf8(false).nfa_size_limit(Some(PATTERN_BYTES_MAX)))
             .build_from_hir(pattern)?;
         let mut idle = COMPILERS.lock();
         if nfa.memory_usage() <= REUSED_BYTES_MAX && idle.len() < COMPILERS_MAX {

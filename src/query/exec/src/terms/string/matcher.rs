@@ -23,7 +23,7 @@ use rustc_hash::FxBuildHasher;
 use smallvec::{SmallVec, smallvec};
 
 use super::backtracker::{Backtracker, PATTERN_BYTES_MAX};
-use super::expression;
+use super::expression::{self, Expression, NESTING_USUAL};
 use super::literal::Literal;
 use crate::environment::Environment;
 use crate::error::{EvalError, Result};
@@ -45,18 +45,23 @@ const COMPILATION_BYTES: usize = 128;
 /// Patterns that need more memory are only used where it counts towards the limit of a query.
 const UNCOUNTED_BYTES_MAX: usize = 2 << 20;
 
+/// Maximum nesting of groups, as in RE2. Each can take this many levels of the library's tree, and this much stack.
+const NESTING_MAX: usize = 1000;
+const LEVELS_PER_GROUP: usize = 5;
+const STACK_BYTES_PER_GROUP: usize = 64 << 10;
+
 /// A match and its groups. Groups that did not take part in the match are `None`.
 pub(crate) struct Found {
     pub(crate) whole: Range<usize>,
     pub(crate) groups: SmallVec<[Option<Range<usize>>; 4]>,
 }
 
-/// Returns the first match of a pattern.
+/// Returns the first match of a pattern. With `\B` and `\C`, it can begin and end within a character.
 pub(super) fn find(env: &Environment, pattern: &str, subject: &str) -> Result<Option<Found>> {
     if let Some(Ok(found)) = Literal::parse(pattern).map(|literal| literal.find(subject)) {
         return Ok(found.map(|whole| Found { whole, groups: SmallVec::new() }));
     }
-    Search::new(env, pattern)?.find(env, subject, 0)
+    Search::new(env, pattern)?.find_bytes(env, subject, 0)
 }
 
 /// A compiled pattern that fits into the memory of its query.
@@ -72,10 +77,23 @@ impl Search {
         Ok(Self(matcher))
     }
 
-    /// The first match from a byte position on. Anchors still see the whole subject.
-    pub(crate) fn find(&self, env: &Environment, subject: &str, from: usize) -> Result<Option<Found>> {
-        let mut slots: SmallVec<[Option<_>; 12]> = smallvec![None; self.0.first.slot_count()];
-        if !self.0.search(subject, from, &mut slots, || env.check_cancelled())? {
+    /// The first match of whole characters from a byte position on. Anchors still see the whole subject.
+    pub(crate) fn find(&self, env: &Environment, subject: &str, mut from: usize) -> Result<Option<Found>> {
+        while let Some(found) = self.find_bytes(env, subject, from)? {
+            let is_whole = |range: &std::ops::Range<usize>| subject.get(range.clone()).is_some();
+            if found.groups.iter().flatten().chain([&found.whole]).all(is_whole) {
+                return Ok(Some(found));
+            }
+            env.check_cancelled()?;
+            from = found.whole.start + 1;
+        }
+        Ok(None)
+    }
+
+    fn find_bytes(&self, env: &Environment, subject: &str, from: usize) -> Result<Option<Found>> {
+        let mut slots: SmallVec<[Option<_>; 12]> = smallvec![None; 2 * (1 + self.0.rewritten.groups)];
+        let known = &mut slots[..self.0.first.slot_count()];
+        if !self.0.search(subject, from, known, || env.check_cancelled())? {
             return Ok(None);
         }
         let mut ranges = slots.chunks_exact(2).map(|ends| Some(ends[0]?.get()..ends[1]?.get()));
@@ -95,13 +113,9 @@ pub(crate) fn is_match(pattern: &str, subject: &str) -> Result<bool> {
 
 /// A compiled pattern.
 pub(super) struct Matcher {
-    /// The pattern in the syntax of `regex_automata`.
-    rewritten: String,
+    rewritten: Expression,
     /// The first engine only searches subjects that contain this text.
     required: Option<Literal<'static>>,
-    /// False for patterns with `\B`: the library's `is_match` can stop at an empty match within a character, discard it,
-    /// and miss a real one.
-    may_stop_early: bool,
     limited: LimitedSearch,
     /// The memory that a search may need for groups.
     group_bytes: usize,
@@ -115,19 +129,21 @@ pub(super) struct Matcher {
 impl Matcher {
     fn new(pattern: &str) -> Result<Self> {
         let rewritten = expression::rewrite(pattern)?;
-        let parsed = photondb_pattern::parse(&rewritten, syntax::Config::new()).map_err(|error| {
+        with_stack_for(rewritten.nesting, || Self::compile(pattern, rewritten))
+    }
+
+    fn compile(pattern: &str, rewritten: Expression) -> Result<Self> {
+        let parsed = photondb_pattern::parse(&rewritten.text, syntax_of(&rewritten)).map_err(|error| {
             expression::refused(pattern, if error == ParseError::TooLarge { TOO_LARGE } else { INVALID })
         })?;
         let first = Backtracker::new(&parsed).map_err(|error| {
             expression::refused(pattern, if error.size_limit().is_some() { TOO_LARGE } else { INVALID })
         })?;
         let required = Literal::required_by(&parsed);
-        let may_stop_early = !rewritten.contains("\\B");
         let limited = LimitedSearch::new(&parsed, first.nfa().clone(), MatchKind::LeftmostFirst);
         Ok(Self {
             rewritten,
             required,
-            may_stop_early,
             group_bytes: limited.group_bytes(),
             limited,
             first,
@@ -164,14 +180,17 @@ impl Matcher {
         if self.second.get().is_none() {
             let may_match = self.required.as_ref().is_none_or(|text| text.find(subject) != Ok(None));
             // The first engine tries all alternatives at each position, so large patterns cost more.
-            let cost =
-                if may_match { (SEARCH_BYTES + subject.len()) * (1 + self.rewritten.len() / 64) } else { 1 };
+            let cost = if may_match {
+                (SEARCH_BYTES + subject.len()) * (1 + self.rewritten.text.len() / 64)
+            } else {
+                1
+            };
             if self.searched.fetch_add(cost, Ordering::Relaxed) + cost <= FIRST_ENGINE_BYTES_MAX {
                 return may_match && self.first.search(input, slots);
             }
         }
-        match self.second.get_or_init(|| self.compile_second()) {
-            Some(second) if slots.is_empty() && self.may_stop_early => second.is_match(input.clone()),
+        match self.second.get_or_init(|| with_stack_for(self.rewritten.nesting, || self.compile_second())) {
+            Some(second) if slots.is_empty() => second.is_match(input.clone()),
             Some(second) => second.search_slots(input, slots).is_some(),
             None => self.first.search(input, slots),
         }
@@ -180,7 +199,11 @@ impl Matcher {
     fn compile_second(&self) -> Option<Regex> {
         let config =
             Config::new().nfa_size_limit(Some(PATTERN_BYTES_MAX)).hybrid_cache_capacity(STATES_BYTES_MAX);
-        let second = Regex::builder().configure(config).build(&self.rewritten).ok()?;
+        let second = Regex::builder()
+            .configure(config.utf8_empty(false))
+            .syntax(syntax_of(&self.rewritten))
+            .build(&self.rewritten.text)
+            .ok()?;
         CACHE.lock().count(second.memory_usage() + STATES_BYTES);
         Some(second)
     }
@@ -192,8 +215,27 @@ impl Matcher {
             .get()
             .and_then(Option::as_ref)
             .map_or(0, |second| second.memory_usage() + STATES_BYTES);
-        size_of::<Self>() + self.rewritten.len() + self.first.bytes() + self.group_bytes + second
+        size_of::<Self>() + self.rewritten.text.len() + self.first.bytes() + self.group_bytes + second
     }
+}
+
+/// Like RE2, the engines match bytes.
+fn syntax_of(expression: &Expression) -> syntax::Config {
+    let groups = expression.nesting.clamp(NESTING_USUAL, NESTING_MAX);
+    syntax::Config::new().utf8(false).nest_limit(((groups + 2) * LEVELS_PER_GROUP) as u32)
+}
+
+/// The library's compilers are recursive.
+fn with_stack_for<T>(nesting: usize, compile: impl FnOnce() -> T) -> T {
+    if nesting <= NESTING_USUAL {
+        return compile();
+    }
+    stacker::grow(nesting.min(NESTING_MAX) * STACK_BYTES_PER_GROUP, compile)
+}
+
+/// Fails if a pattern is invalid or too large.
+pub(crate) fn check_pattern(pattern: &str) -> Result<()> {
+    matcher_of_any_size(pattern).map(drop)
 }
 
 const TOO_LARGE: &str = "pattern too large - compile failed";
@@ -311,11 +353,16 @@ mod tests {
     }
 
     #[test]
+    fn groups_that_are_repeated_zero_times_are_null() {
+        assert_eq!(found("(a)(b){0}", "ab"), Some(("a".to_owned(), vec![Some("a".to_owned()), None])));
+    }
+
+    #[test]
     fn literal_search_agrees_with_the_regex_engine() {
         for pattern in
             ["a", "^ab", "b$", "^abab$", "(?i)AB", "(?i)ask", "(?i)B$", "a\\+", "", "$", "^", "(?i)"]
         {
-            let regex = Regex::new(&expression::rewrite(pattern).unwrap()).unwrap();
+            let regex = Regex::new(&expression::rewrite(pattern).unwrap().text).unwrap();
             for subject in
                 ["", "a", "abab", "xABab", "task", "TASK a+", "\u{17f}a\u{17f}\u{212a}", "ab\n", "\nab"]
             {
@@ -333,7 +380,7 @@ mod tests {
             subjects in proptest::collection::vec("[aAkKs é\u{212a}\u{17f}]{0,6}", 20),
         ) {
             let matcher = Matcher::new(&pattern).unwrap();
-            let second = Regex::new(&matcher.rewritten).unwrap();
+            let second = Regex::new(&matcher.rewritten.text).unwrap();
             for subject in &subjects {
                 let [mut slots, mut expected] = [(); 2].map(|()| vec![None; matcher.first.slot_count()]);
                 let expected = second.search_slots(&subject.into(), &mut expected).map(|_| expected);
