@@ -11,7 +11,7 @@ use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value, stored};
 use photondb_table::ids::IdKind;
 use photondb_table::{Column, ColumnDefault};
 
-use super::{Draft, Step, column_ident, mentions, normalized, repeated_column, reql_mentions};
+use super::{Draft, Step, column_ident, mentions, normalized, repeated_column, reql_mentions, reql_query_mentions};
 use crate::compile::Compiler;
 use crate::describe::HIDDEN_KEY;
 use crate::hidden_columns;
@@ -123,7 +123,7 @@ impl Draft<'_> {
                     return conflict("multiple default values specified");
                 }
                 ColumnOption::Default(default) => {
-                    if let Some(value) = self.set_default(name, Some(default))? {
+                    if let Some(value) = self.set_new_default(name, default)? {
                         self.rewrite(Some(Step::Complete(name.as_str().into(), ty, value)));
                     }
                 }
@@ -158,6 +158,11 @@ impl Draft<'_> {
         self.table.columns[position].is_required = is_required;
         self.declare(name)?.is_nullable = !is_required;
         Ok(())
+    }
+
+    /// Sets a default whose calls mean what they do in the session.
+    pub fn set_new_default(&mut self, name: &str, default: &ast::Expr) -> Result<Option<Expr>> {
+        self.set_default(name, Some(&self.with_bound_calls(default)?))
     }
 
     /// Sets or removes a default. Returns it, unless it is null.
@@ -299,6 +304,10 @@ impl Draft<'_> {
         let position = self.position(name)?;
         let old = self.table.columns[position].clone();
         self.check_not_computed_from(name, SqlState::FEATURE_NOT_SUPPORTED)?;
+        if old.generated.is_some() && using.is_some() {
+            let message = "cannot specify USING when altering type of generated column";
+            return Err(Error::new(SqlState::INVALID_COLUMN_DEFINITION, message));
+        }
         self.note_enum(name, ty)?;
         if old.is_inferred && using.is_none() {
             self.rewrite(Some(Step::Convert(name.into(), ty)));
@@ -393,19 +402,28 @@ impl Draft<'_> {
         let checks = self.declarations.checks.iter().filter(|check| self.notes.check_text(check).is_none());
         let mut users: Vec<(String, String)> =
             checks.map(|check| (format!("check {}", check.name), check.function.to_string())).collect();
-        users.extend(
-            self.opaque_indexes().map(|index| (format!("index {}", index.name), index.query.to_string())),
-        );
         users.extend(old.write_hook.iter().map(|hook| ("write hook".to_owned(), hook.query.to_string())));
         users.extend(old.sync.merge.fields().map(|field| ("merge".to_owned(), field.to_string())));
         users.extend(old.expiry.iter().map(|expiry| ("ttl".to_owned(), expiry.ttl.field.to_string())));
         let relations = old.graphql.iter().flat_map(|settings| &settings.relations);
         users.extend(relations.map(|(name, it)| (format!("GraphQL relation {name}"), it.field.to_string())));
-        let is_from_reql =
-            |id| self.state.table_by_id(id).is_some_and(|view| crate::dependents::view_note(view).is_none());
-        let views = old.dependents.iter().filter(|view| is_from_reql(view.target));
-        users.extend(views.map(|view| (format!("view {}", view.rule.into), view.rule.query.to_string())));
-        let Some((user, _)) = users.iter().find(|(_, text)| reql_mentions(text, field)) else {
+
+        // A view can pass the field on to the views of its own rows.
+        let mut sources = vec![old];
+        while let Some(source) = sources.pop() {
+            for view in &source.dependents {
+                let target = self.state.table_by_id(view.target);
+                if let Some(target) = target.filter(|target| crate::dependents::view_note(target).is_none()) {
+                    users.push((format!("view {}", view.rule.into), view.rule.query.to_string()));
+                    sources.push(target);
+                }
+            }
+        }
+
+        // The keys of an object in the function of an index are its options.
+        let index = self.opaque_indexes().find(|index| reql_mentions(&index.query, field));
+        let other = || users.into_iter().find(|(_, text)| reql_query_mentions(text, field)).map(|(user, _)| user);
+        let Some(user) = index.map(|index| format!("index {}", index.name)).or_else(other) else {
             return Ok(());
         };
         let message = format!("column \"{field}\" is used by the {user} of table \"{}\"", self.table.name);

@@ -50,6 +50,7 @@ fn no_option_skips_a_constraint() {
         client,
         "SELECT id, n, twice FROM t ORDER BY id => 1,5,10; 4,4,8
         SELECT t, is_orphan FROM child => NULL,t
+        ALTER TABLE t ALTER twice TYPE bigint USING 0 => error 42611
         SELECT count(*) FROM trail => 0",
     );
 }
