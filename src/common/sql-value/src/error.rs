@@ -16,6 +16,9 @@ pub struct Error(Box<Body>);
 struct Body {
     fields: ErrorFields,
     reason: Reason,
+    /// The bodies of functions that it has left, one on each line. Other servers do not learn them.
+    context: String,
+    is_raised: bool,
 }
 
 /// The fields of an error response.
@@ -138,13 +141,42 @@ impl Error {
         self.0.fields.position
     }
 
+    /// Removes a position within a text that the client has not sent.
+    pub fn without_position(mut self) -> Self {
+        self.0.fields.position = None;
+        self
+    }
+
+    /// Adds a line to its [`context`](Self::context).
+    pub fn within(mut self, place: &str) -> Self {
+        let separator = if self.0.context.is_empty() { "" } else { "\n" };
+        self.0.context.extend([separator, place]);
+        self
+    }
+
+    /// Where in the bodies of functions it has happened, from the innermost on.
+    pub fn context(&self) -> &str {
+        &self.0.context
+    }
+
+    /// Marks it as the work of `RAISE`.
+    pub fn raised(mut self) -> Self {
+        self.0.is_raised = true;
+        self
+    }
+
+    /// Whether the server lacks a feature, as opposed to a function that has raised the same code.
+    pub fn is_refusal(&self) -> bool {
+        self.state() == SqlState::FEATURE_NOT_SUPPORTED && !self.0.is_raised
+    }
+
     optional_fields!(detail with_detail, hint with_hint, constraint with_constraint);
     optional_fields!(table with_table, schema with_schema, column with_column);
 }
 
 impl From<ErrorFields> for Error {
     fn from(fields: ErrorFields) -> Self {
-        Self(Box::new(Body { fields, reason: Reason::Other }))
+        Self(Box::new(Body { fields, reason: Reason::Other, context: String::new(), is_raised: false }))
     }
 }
 

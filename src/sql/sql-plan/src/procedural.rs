@@ -1,13 +1,21 @@
 //! The bodies of `DO` and of functions. One in the language SQL takes the same form as one in PL/pgSQL.
 
 use std::ops::Range;
+use std::sync::Arc;
 
-use photondb_sql_value::SqlState;
+use photondb_sql_value::{Error, SqlState};
 
-pub use crate::parser::procedural::{Call, called_names, find_call, parse_body, parse_condition};
+pub use crate::parser::procedural::{
+    Call, called_names, find_call, parse_body, parse_condition, parse_dynamic,
+};
 
 /// The function that stands for a row variable in the text of a query.
 pub const ROW_FUNCTION: &str = "row of variable";
+/// The function that stands for the name of a variable. It takes the number of a [`NameConflict`], the name and the value.
+pub const VARIABLE_FUNCTION: &str = "$v";
+/// The function that stands for a transition table. It takes the name of that, and for each column its name, a null of its
+/// type, and a parameter with its values.
+pub const TABLE_FUNCTION: &str = "transition table";
 
 /// What a name means that is both a variable and a column.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -19,6 +27,26 @@ pub enum NameConflict {
     UseVariable,
     /// The column.
     UseColumn,
+}
+
+impl NameConflict {
+    /// All of them, in the order of their numbers.
+    pub const ALL: [Self; 3] = [Self::Error, Self::UseVariable, Self::UseColumn];
+
+    /// The error for such a name.
+    pub fn error(name: &str) -> Error {
+        Error::new(SqlState::AMBIGUOUS_COLUMN, format!("column reference \"{name}\" is ambiguous"))
+            .with_detail("It could refer to either a PL/pgSQL variable or a table column.")
+    }
+}
+
+/// A place in a body, as the context of an error names it.
+#[derive(Clone, Copy, Debug)]
+pub struct Position {
+    /// Its line, or in the language SQL the number of its statement. It is 0 before and after the body.
+    pub line: usize,
+    /// What happens there, such as `at assignment`.
+    pub activity: &'static str,
 }
 
 /// `DECLARE … BEGIN … EXCEPTION … END`
@@ -73,12 +101,14 @@ pub struct Variable {
     pub is_constant: bool,
     /// Whether it has `NOT NULL`.
     pub is_required: bool,
+    /// The line of its declaration.
+    pub line: usize,
 }
 
 impl Variable {
     /// A variable that can change, and is null at first.
     pub fn new(name: String, shape: Shape) -> Self {
-        Self { name, shape, default: None, is_constant: false, is_required: false }
+        Self { name, shape, default: None, is_constant: false, is_required: false, line: 0 }
     }
 }
 
@@ -99,6 +129,55 @@ pub enum Shape {
     Alias(Target),
     /// A value with the type of its default.
     Inferred,
+    /// The name of an open cursor. With a declaration, only that can be opened.
+    Cursor(Option<Arc<BoundCursor>>),
+}
+
+/// `CURSOR (parameters) FOR query`
+#[derive(Debug)]
+pub struct BoundCursor {
+    /// The variables that only its query sees.
+    pub parameters: Vec<Variable>,
+    /// Its query.
+    pub query: Query,
+    /// Whether it can move backwards.
+    pub scrolls: bool,
+}
+
+/// Where a cursor gets its rows from.
+#[derive(Debug)]
+pub enum Opening {
+    /// The query of its declaration, with an argument for each parameter.
+    Bound(Vec<Query>),
+    /// `OPEN … FOR`
+    Given {
+        /// The query.
+        source: Source,
+        /// Whether it can move backwards.
+        scrolls: bool,
+    },
+}
+
+/// What the distance of `FETCH` or `MOVE` means.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Direction {
+    /// So many rows after the current one.
+    Forward,
+    /// So many rows before it.
+    Backward,
+    /// The row with this number. Negative ones count from the end.
+    Absolute,
+    /// The one row at this distance.
+    Relative,
+}
+
+/// A number of rows.
+#[derive(Debug)]
+pub enum Distance {
+    /// What a keyword implies.
+    Fixed(i64),
+    /// An expression.
+    Given(Query),
 }
 
 /// A function of one session.
@@ -121,7 +200,7 @@ pub struct Function {
 pub struct Query {
     /// Its text.
     pub text: String,
-    /// The names in it that may be variables, in their order.
+    /// The names in it that may be variables or transition tables, in their order.
     pub names: Vec<Name>,
     /// Whether such a name could also be a column.
     pub reads_tables: bool,
@@ -147,10 +226,51 @@ pub struct Name {
 pub enum Usage {
     /// A value.
     Value,
-    /// A value with a name, because it is an item of a select list.
-    Column,
-    /// The fields of a row, one by one. This is the place of the `.*` after it.
-    Fields(Range<usize>),
+    /// A row, because `.*` follows.
+    Wildcard {
+        /// The name with its `.*`.
+        place: Range<usize>,
+        /// The form that the row needs.
+        expansion: Expansion,
+        /// Whether an item of `FROM` has the name, too.
+        is_relation: bool,
+    },
+    /// One element of an array. This is the place between the brackets.
+    Element(Range<usize>),
+    /// Only a bound of an array. This is the place of the call that asks for it.
+    Bound(Bound, Range<usize>),
+    /// An array whose subscripts matter in another way, as for a slice.
+    Shape,
+    /// A value to which the query only appends.
+    Appended,
+    /// A table that is read.
+    Table,
+    /// A table that is written.
+    Target,
+}
+
+/// What `row.*` stands for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Expansion {
+    /// The row as one value.
+    Whole,
+    /// Its fields, in a row constructor or in `VALUES`.
+    Values,
+    /// Its fields with their names, in a select list.
+    Columns,
+}
+
+/// What a function asks about the first dimension of an array.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Bound {
+    /// `array_lower`
+    Lower,
+    /// `array_upper`
+    Upper,
+    /// `array_length`
+    Length,
+    /// `cardinality`
+    Cardinality,
 }
 
 /// A statement that is given, or computed.
@@ -168,6 +288,8 @@ pub type Target = Vec<String>;
 /// A statement of PL/pgSQL.
 #[derive(Debug)]
 pub enum Instruction {
+    /// Says where the next statement is.
+    At(Position),
     /// A nested block.
     Block(Block),
     /// `target := value`
@@ -203,6 +325,34 @@ pub enum Instruction {
     Raise(Box<Raise>),
     /// `GET DIAGNOSTICS`, with the names of the items in lower case.
     Diagnostics(Vec<(Target, &'static str)>),
+    /// `OPEN`
+    Open(Target, Opening),
+    /// `FETCH` or `MOVE`
+    Fetch {
+        /// The variable of the cursor.
+        cursor: Target,
+        /// What the distance means.
+        direction: Direction,
+        /// How far it moves.
+        distance: Distance,
+        /// Where the row goes. `MOVE` has no targets.
+        into: Vec<Target>,
+    },
+    /// `CLOSE`
+    Close(Target),
+}
+
+impl Instruction {
+    /// The statement of SQL that it has as plain text.
+    pub fn statement(&self) -> Option<&Query> {
+        match self {
+            Self::Run { source: Source::Static(query), .. }
+            | Self::ReturnQuery(Source::Static(query))
+            | Self::Loop(_, Repetition::Rows(_, Source::Static(query)), _)
+            | Self::Open(_, Opening::Given { source: Source::Static(query), .. }) => Some(query),
+            _ => None,
+        }
+    }
 }
 
 /// How often a loop runs.
@@ -221,6 +371,15 @@ pub enum Repetition {
     },
     /// For each row of a statement.
     Rows(Vec<Target>, Source),
+    /// For each row of a cursor, which it opens and closes.
+    Cursor {
+        /// The record that it declares.
+        name: String,
+        /// The variable of the cursor.
+        cursor: Target,
+        /// Its arguments.
+        opening: Opening,
+    },
     /// For each element of an array.
     Elements(Vec<Target>, Query),
 }

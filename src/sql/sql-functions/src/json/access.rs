@@ -31,10 +31,20 @@ macro_rules! functions {
         set(concat!($prefix, "_each_text"), &[$ty], RECORD, |call| field_rows(call, unquote))
             .with_columns(&[("key", TEXT), ("value", TEXT)]),
         set(concat!($prefix, "_object_keys"), &[$ty], TEXT, key_rows),
+        scalar(concat!($prefix, "_record_source"), &[$ty], $ty, record_source),
     )*]};
 }
 
 pub(crate) static FUNCTIONS: &[Function] = functions!("jsonb" JSONB "json" JSON);
+
+/// Passes on an object. The binder reads the fields of a record from it.
+fn record_source(call: &Call<'_>) -> Result<Value> {
+    match Node::new(call)?.type_name() {
+        "object" => call.value(0).cloned(),
+        "array" => Err(Error::invalid_parameter("cannot call populate_composite on an array")),
+        _ => Err(Error::invalid_parameter("cannot call populate_composite on a scalar")),
+    }
+}
 
 /// A part of a value of either type.
 #[derive(Clone, Copy)]
@@ -111,7 +121,7 @@ fn unquote(value: Value) -> Result<Value> {
     match value {
         Value::Text(text) if text.starts_with(['"', 'n']) => unquote(Json::parse(&text)?.into()),
         Value::Jsonb(Json::Null) => Ok(Value::Null),
-        Value::Jsonb(Json::String(text)) => Ok(Value::Text(text)),
+        Value::Jsonb(Json::String(text)) => Ok(Value::Text(text.into_text())),
         Value::Jsonb(tree) => Ok(tree.to_text()?.into()),
         other => Ok(other),
     }

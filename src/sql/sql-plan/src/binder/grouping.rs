@@ -123,8 +123,8 @@ impl Binder<'_> {
 
     /// Binds a key and returns its position. Unlike in `ORDER BY`, columns of the input precede those of the result.
     fn group_key(&mut self, key: &ast::Expr, items: &mut [Item], keys: &mut Vec<Expr>) -> Result<usize> {
-        let is_input = match without_parentheses(key) {
-            ast::Expr::Identifier(name) => {
+        let is_input = match super::variables::bare_name(key) {
+            Some(name) => {
                 let name = identifier(name);
                 let is_input = find_column(&self.scope().namespace.columns, &name)?.is_some();
                 if !is_input {
@@ -132,7 +132,7 @@ impl Binder<'_> {
                 }
                 is_input
             }
-            _ => false,
+            None => false,
         };
         let expr = match if is_input { None } else { referenced_item(items, key, "GROUP BY")? } {
             Some(position) => {

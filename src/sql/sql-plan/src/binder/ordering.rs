@@ -62,7 +62,7 @@ pub(super) fn sort_key(expr: Expr, written: &ast::OrderByExpr) -> Result<SortKey
 /// The item that a key means by its number or its name.
 pub(super) fn referenced_item(items: &[Item], key: &ast::Expr, clause: &str) -> Result<Option<usize>> {
     match without_parentheses(key) {
-        ast::Expr::Identifier(name) => {
+        _ if let Some(name) = super::variables::bare_name(key) => {
             let name = identifier(name);
             let mut matches = items.iter().enumerate().filter(|(_, item)| item.name.as_ref() == Some(&name));
             let Some((position, first)) = matches.next() else { return Ok(None) };

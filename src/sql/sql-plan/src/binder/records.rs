@@ -75,6 +75,9 @@ impl Binder<'_> {
                 super::routines::result_fields(arguments)
             }
             ExprKind::Column(id) => self.record_fields.get(id).cloned(),
+            ExprKind::Subquery(crate::expr::SubqueryKind::Scalar, plan) => {
+                self.record_fields.get(&plan.columns().first()?.id).cloned()
+            }
             ExprKind::Case(branches, row) if branches.iter().all(|(_, result)| *result == null(RECORD)) => {
                 self.fields_of(row)
             }

@@ -123,6 +123,9 @@ fn own_name(expr: &ast::Expr) -> Option<String> {
             });
             return Some(column_name(fields.next_back().unwrap_or(root))).filter(|name| name != "?column?");
         }
+        ast::Expr::Function(call) if let Some(mention) = super::variables::mention(call) => {
+            return mention.path.last().map(identifier);
+        }
         ast::Expr::Function(call) => return table_name(&call.name).ok().map(|name| name.name),
         ast::Expr::Cast { expr, .. }
         | ast::Expr::Collate { expr, .. }

@@ -70,6 +70,11 @@ impl Binder<'_> {
             let message = format!("WITH query \"{name}\" does not have a RETURNING clause");
             return fail(SqlState::FEATURE_NOT_SUPPORTED, message);
         }
+        self.rows_of_parameters(columns).map(Some)
+    }
+
+    /// The rows whose columns are arrays among the parameters.
+    pub(super) fn rows_of_parameters(&mut self, columns: Vec<super::ComputedColumn>) -> Result<BoundQuery> {
         let function = self.resolve("unnest", vec![literals::null(TEXT.array())])?.0.function;
         let mut outputs = Vec::new();
         let mut sets = Vec::new();
@@ -80,6 +85,6 @@ impl Binder<'_> {
             sets.push(SetCall { function, arguments: vec![array], columns: vec![column] });
             outputs.push(Output::new(name, column));
         }
-        Ok(Some(BoundQuery { plan: Plan::Expand(Box::new(Plan::single_row()), sets, None), outputs }))
+        Ok(BoundQuery { plan: Plan::Expand(Box::new(Plan::single_row()), sets, None), outputs })
     }
 }

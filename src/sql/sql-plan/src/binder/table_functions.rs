@@ -6,6 +6,7 @@ use sqlparser::ast::{self, FunctionArg};
 
 use super::calls::class_of;
 use super::literals::{self, integer, null};
+use super::row_types::Populating;
 use super::scope::{NamedValue, Relation};
 use super::tables::Source;
 use super::{Binder, INT8, fail, refuse};
@@ -30,12 +31,16 @@ impl Binder<'_> {
                 refuse(&[(has_ordinality, "search WITH ORDINALITY")])?;
                 return binder.search_source(arguments, alias);
             }
+            if name == crate::procedural::TABLE_FUNCTION {
+                return binder.transition_table(arguments, alias);
+            }
             let (mut plan, names) = binder.function_rows(name, arguments, alias)?;
             let columns = plan.columns();
-            let is_scalar = columns.len() == 1 && !name.contains("_to_record");
+            let is_scalar =
+                columns.len() == 1 && !name.contains("_to_record") && Populating::named(name).is_none();
             let unnamed =
                 alias.filter(|_| is_scalar).map_or_else(|| name.to_owned(), |alias| identifier(&alias.name));
-            let names = names.into_iter().chain(std::iter::repeat(unnamed.as_str()));
+            let names = names.iter().map(String::as_str).chain(std::iter::repeat(unnamed.as_str()));
             let mut columns: Vec<_> =
                 names.zip(columns).map(|(name, column)| NamedValue::new(name, column.into())).collect();
             if has_ordinality {
@@ -64,7 +69,7 @@ impl Binder<'_> {
         name: &str,
         written: &[FunctionArg],
         alias: Option<&ast::TableAlias>,
-    ) -> Result<(Plan, Vec<&'static str>)> {
+    ) -> Result<(Plan, Vec<String>)> {
         let definitions = alias.map_or(&[][..], |alias| &alias.columns);
         if let Some((family @ ("json" | "jsonb"), shape @ ("record" | "recordset"))) = name.split_once("_to_")
         {
@@ -85,6 +90,7 @@ impl Binder<'_> {
             );
         }
         match class_of(name) {
+            _ if let Some(function) = Populating::named(name) => self.populated_rows(function, written),
             Some(Class::Set) if name == "unnest" && written.len() > 1 => {
                 let sets =
                     self.arguments(written)?.into_iter().map(|array| Ok(self.set_call(name, vec![array])?.0));
@@ -97,7 +103,7 @@ impl Binder<'_> {
                     set.columns.iter().any(|column| column.ty.is(Kind::Record)),
                     "an array of records in FROM",
                 )])?;
-                Ok((rows_of(vec![set]), names))
+                Ok((rows_of(vec![set]), names.into_iter().map(str::to_owned).collect()))
             }
             None | Some(Class::Scalar) => {
                 let value = self.scalar(name, written)?;
@@ -129,7 +135,7 @@ impl Binder<'_> {
         } else {
             *self.project_one(Plan::single_row(), argument)
         };
-        let object = Expr::from(objects.columns()[0]);
+        let object = self.call(&format!("{family}_record_source"), vec![objects.columns()[0].into()])?;
         let mut values = Vec::new();
         for definition in definitions {
             let Some(data_type) = &definition.data_type else { break };
@@ -149,7 +155,7 @@ impl Binder<'_> {
         Ok(self.project(objects, values))
     }
 
-    fn json_field(&mut self, family: &str, object: &Expr, name: &str, ty: Type) -> Result<Expr> {
+    pub(super) fn json_field(&mut self, family: &str, object: &Expr, name: &str, ty: Type) -> Result<Expr> {
         let text = self.operator("->>", vec![object.clone(), literals::text(name)])?;
         let is_json = matches!(ty.kind, Kind::Json | Kind::Jsonb);
         let mut value = text.clone();

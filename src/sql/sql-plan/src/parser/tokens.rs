@@ -70,6 +70,12 @@ fn respell(tokens: &mut Vec<TokenWithSpan>, mut next: TokenWithSpan) {
         (Keyword::SHARE, _) if remove_last(tokens, &[Keyword::FOR, Keyword::KEY]) => {
             return tokens.extend([word("FOR"), word("SHARE"), word("OF"), weaker_lock(span)]);
         }
+        // The fields of a parameter need no parentheses.
+        (_, Token::Period) if matches!(tokens.last(), Some(last) if matches!(last.token, Token::Placeholder(_))) => {
+            let parameter = tokens.len() - 1;
+            tokens.insert(parameter, TokenWithSpan::new(Token::LParen, tokens[parameter].span));
+            tokens.push(TokenWithSpan::new(Token::RParen, span));
+        }
         // `(record).*` becomes a field with this name.
         (_, Token::Mul)
             if tokens.iter().rev().take(2).map(|last| &last.token).eq(&[Token::Period, Token::RParen]) =>

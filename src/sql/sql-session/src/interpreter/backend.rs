@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use photondb_base::Cancel;
 use photondb_sql_exec::Row;
-use photondb_sql_plan::OutputColumn;
+use photondb_sql_plan::{Enumeration, OutputColumn};
 use photondb_sql_value::budget::MemoryBudget;
 use photondb_sql_value::{Environment, Error, Result, Type};
 
+use super::CallSite;
 use crate::reply::Notice;
 use crate::request::Inputs;
 use crate::statement::Statement;
@@ -63,6 +64,19 @@ pub(crate) trait Backend: Send {
     fn may_catch(&self, error: &Error) -> bool;
 
     fn notify(&mut self, notice: Notice);
+
+    /// An enum type, if it has the catalog at hand.
+    fn enumeration(&self, _oid: u32) -> Option<Arc<Enumeration>> {
+        None
+    }
+
+    /// The statement of another body within which this one runs.
+    fn callers(&self) -> Option<Arc<CallSite>> {
+        None
+    }
+
+    /// Learns where its next statements come from, if it can pass that on to the functions within them.
+    fn set_call_site(&mut self, _site: CallSite) {}
 
     /// The memory for all that a body keeps or builds between its statements, and the flag that cancels that work.
     fn limits(&self) -> (Arc<dyn MemoryBudget>, Cancel);

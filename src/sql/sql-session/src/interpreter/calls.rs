@@ -3,14 +3,12 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use photondb_sql_plan::procedural::{Block, Function, Instruction, Query, Source};
+use photondb_sql_plan::procedural::{Block, Function, Position, Query, Source};
 use photondb_sql_plan::{Language, OutputColumn, Routine};
 use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value};
 
 use super::variables::fields_of;
-use super::{
-    Backend, ColumnNames, Content, Flow, Interpreter, RowKind, RowValue, Slot, Started, Typed, text,
-};
+use super::{Backend, Content, Flow, Interpreter, RowKind, RowValue, Slot, Started, Typed, text};
 
 /// What the caller of a stored function wants for each result.
 #[derive(Clone)]
@@ -28,7 +26,8 @@ pub(crate) enum Expected {
 pub(crate) struct Invocation<'a> {
     pub(crate) routine: &'a Routine,
     pub(crate) body: &'a Block,
-    pub(crate) column_names: Arc<ColumnNames>,
+    /// What the context of an error calls it.
+    pub(crate) title: Arc<str>,
     /// A value for each of its parameters. Those that it only returns are null.
     pub(crate) parameters: Vec<Content>,
     pub(crate) expected: Expected,
@@ -68,10 +67,12 @@ impl<B: Backend> Interpreter<'_, B> {
         for (variable, is_given, _) in &function.parameters {
             self.declare(variable, Some(&function.name)).await?;
             if let Some(value) = is_given.then(|| given.next()).flatten() {
+                self.learn_enums().await?;
                 self.assign(std::slice::from_ref(&variable.name), value)?;
             }
         }
-        let flow = match arguments {
+        self.location.function = function.name.as_str().into();
+        let flow = match &arguments {
             Some(_) => self.body(&function.body).await?,
             None => Flow::Return(Some(Typed::default())),
         };
@@ -79,6 +80,9 @@ impl<B: Backend> Interpreter<'_, B> {
         if let Some(shape) = &function.result {
             let Flow::Return(Some(value)) = flow else { return Err(no_return()) };
             let content = self.empty(shape).await?;
+            if arguments.is_some() {
+                self.learn_enums().await?;
+            }
             self.push(Slot::new(&function.name, content))?;
             self.assign(std::slice::from_ref(&function.name), value)?;
             return Ok(Vec::from_iter(self.variables.pop().map(Slot::into_parts)));
@@ -94,7 +98,8 @@ impl<B: Backend> Interpreter<'_, B> {
 
     /// Declares the parameters of a stored function, by their names and their numbers.
     fn enter(&mut self, invocation: Invocation<'_>) -> Result<()> {
-        let Invocation { routine, column_names, parameters, expected, .. } = invocation;
+        let Invocation { routine, title, parameters, expected, .. } = invocation;
+        self.implicit_count = self.variables.len();
         let mut outputs = Vec::new();
         // The language SQL has no variables for outputs.
         let has_variable =
@@ -114,7 +119,8 @@ impl<B: Backend> Interpreter<'_, B> {
             );
         }
 
-        self.column_names = column_names;
+        self.location.function = title;
+        self.location.language = routine.language;
         self.call = Some(Progress {
             expected,
             language: routine.language,
@@ -129,8 +135,13 @@ impl<B: Backend> Interpreter<'_, B> {
     pub(crate) async fn call_stored(&mut self, invocation: Invocation<'_>) -> Result<Vec<Value>> {
         let body = invocation.body;
         self.enter(invocation)?;
-        let flow = self.body(body).await?;
+        let results = self.body(body).await.and_then(|flow| self.results(flow));
+        results.map_err(|error| self.located(error))
+    }
 
+    fn results(&mut self, flow: Flow) -> Result<Vec<Value>> {
+        self.location.position =
+            Position { line: 0, activity: "while casting return value to function's return type" };
         let call = self.progress()?;
         let is_implied =
             call.is_set || !call.outputs.is_empty() || matches!(call.expected, Expected::Nothing);
@@ -159,15 +170,10 @@ impl<B: Backend> Interpreter<'_, B> {
         self.enter(invocation)?;
         self.conflicts = body.conflicts;
         let mut columns = Vec::new();
-        for instruction in &body.body {
-            let (Instruction::Run { source: Source::Static(query), .. }
-            | Instruction::ReturnQuery(Source::Static(query))) = instruction
-            else {
-                continue;
-            };
+        for query in body.body.iter().filter_map(|instruction| instruction.statement()) {
             columns.clear();
             if query.is_data {
-                let (text, values) = self.prepare(query).await?;
+                let (text, values) = self.prepare(query)?;
                 columns = self.columns_of(&text, &super::inputs_of(values).declared).await?;
             }
         }
@@ -252,7 +258,7 @@ impl<B: Backend> Interpreter<'_, B> {
         let outputs = self.progress()?.outputs.clone();
         let mut fields: Vec<_> = outputs
             .iter()
-            .map(|position| (String::new(), self.variables[*position].content.typed()))
+            .map(|position| (String::new(), self.variables[*position].exact().typed()))
             .collect();
         if fields.len() == 1 { self.result_of(fields.remove(0).1) } else { self.result_of_row(fields) }
     }
@@ -267,7 +273,14 @@ impl<B: Backend> Interpreter<'_, B> {
         let result = match (query, self.set_progress()?.outputs.is_empty()) {
             (Some(query), true) => {
                 let value = self.evaluate(query).await?;
-                self.result_of(value)?
+                match &self.progress()?.expected {
+                    // A set holds a null row as a row of nulls.
+                    Expected::Row(fields) if value.0.is_null() => {
+                        RowValue { is_null: false, ..RowValue::empty(fields.clone(), RowKind::Declared) }
+                            .value()
+                    }
+                    _ => self.result_of(value)?,
+                }
             }
             (None, false) => self.result_of_outputs()?,
             (None, true) => {

@@ -1,7 +1,7 @@
 //! `LOOP`, `WHILE`, `FOR` and `FOREACH`.
 
 use photondb_sql_plan::OutputColumn;
-use photondb_sql_plan::procedural::{Instruction, Repetition};
+use photondb_sql_plan::procedural::{Direction, Instruction, Repetition, Shape};
 use photondb_sql_value::budget::Reservation;
 use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value};
 
@@ -19,6 +19,11 @@ enum Remaining<R> {
         step: i64,
     },
     Rows(R, Vec<OutputColumn>),
+    Portal {
+        name: String,
+        /// Whether the variable of its cursor was null before.
+        is_unnamed: bool,
+    },
     Elements {
         elements: std::vec::IntoIter<Value>,
         ty: Type,
@@ -52,6 +57,18 @@ impl<B: Backend> Interpreter<'_, B> {
         }
 
         self.keep_variables(outer);
+        match (repetition, remaining) {
+            (Repetition::Rows(targets, _), Remaining::Rows(_, columns)) if !is_found => {
+                self.assign_row(targets, &columns, None)?
+            }
+            (Repetition::Cursor { cursor, .. }, Remaining::Portal { name, is_unnamed }) => {
+                self.close_portal(&name)?;
+                if is_unnamed {
+                    self.assign(cursor, super::Typed::default())?;
+                }
+            }
+            _ => {}
+        }
         if !matches!(repetition, Repetition::While(_)) {
             self.set_found(is_found);
         }
@@ -90,6 +107,13 @@ impl<B: Backend> Interpreter<'_, B> {
                     return Err(Error::new(SqlState::SYNTAX_ERROR, "the statement of FOR returns no rows"));
                 }
             },
+            Repetition::Cursor { name: record, cursor, opening } => {
+                let is_unnamed = self.cursor_variable(cursor)?.1.is_none();
+                let name = Box::pin(self.open_cursor(cursor, opening)).await?;
+                let content = self.empty(&Shape::Record).await?;
+                self.push(Slot::new(record, content).within(label))?;
+                Remaining::Portal { name, is_unnamed }
+            }
             Repetition::Elements(_, query) => match self.evaluate(query).await? {
                 (Value::Array(elements), ty) => {
                     if elements.iter().any(|element| matches!(element, Value::Array(_))) {
@@ -131,6 +155,9 @@ impl<B: Backend> Interpreter<'_, B> {
             (Repetition::Rows(targets, _), Remaining::Rows(rows, columns)) => {
                 let Some(row) = self.backend.next_rows(rows, 1).await?.pop() else { return Ok(false) };
                 self.assign_row(targets, columns, Some(row)).map(|()| true)
+            }
+            (Repetition::Cursor { name: record, .. }, Remaining::Portal { name, .. }) => {
+                Ok(self.fetch_from(name, Direction::Forward, 1, &[vec![record.clone()]])? > 0)
             }
             (Repetition::Elements(targets, _), Remaining::Elements { elements, ty, .. }) => {
                 let Some(element) = elements.next() else { return Ok(false) };

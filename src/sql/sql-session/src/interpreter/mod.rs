@@ -4,24 +4,33 @@
 //! Whatever stays in memory while further SQL runs is reserved first, because that SQL may call the same body again, and a
 //! handler may go on after a refusal.
 
+mod arrays;
 mod backend;
 mod calls;
+mod context;
+mod cursors;
+mod enums;
 mod loops;
 mod queries;
 mod raising;
+mod substitution;
 mod variables;
 
+use std::ops::Range;
 use std::pin::Pin;
 use std::sync::Arc;
 
 use photondb_base::Cancel;
-use photondb_sql_plan::procedural::{Block, Instruction, NameConflict, Query};
+use photondb_sql_plan::Language;
+use photondb_sql_plan::procedural::{Block, Instruction, NameConflict, Position, Query};
 use photondb_sql_value::budget::{self, MemoryBudget, Reservation};
 use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value};
 
 pub(crate) use self::backend::{Backend, Started};
 pub(crate) use self::calls::{Expected, Invocation};
-pub(crate) use self::queries::{ColumnNames, inputs_of};
+pub(crate) use self::context::CallSite;
+pub(crate) use self::queries::inputs_of;
+pub(crate) use self::substitution::TransitionTable;
 pub(crate) use self::variables::{Content, RowKind, RowValue, Slot};
 
 /// A value with its type.
@@ -40,11 +49,19 @@ pub(crate) struct Interpreter<'a, B> {
     backend: &'a mut B,
     /// Inner ones are last. The first is `FOUND`.
     variables: Vec<Slot>,
+    /// The number of those that a trigger has before its first own one.
+    implicit_count: usize,
+    /// The positions of those that the query of a cursor does not see, while that is prepared.
+    hidden: Range<usize>,
     /// The error that is being handled.
     error: Option<Error>,
+    /// Whether the error on its way out is that one.
+    is_raised_again: bool,
+    location: context::Location,
+    portals: cursors::Portals,
+    enums: enums::Enums,
     row_count: u64,
     conflicts: NameConflict,
-    column_names: Arc<ColumnNames>,
     /// Set for a stored function.
     call: Option<calls::Progress>,
     budget: Arc<dyn MemoryBudget>,
@@ -58,19 +75,23 @@ pub(crate) fn text(value: &str) -> Typed {
 }
 
 /// Whether a handler's condition covers an error. A code that ends with 000 stands for its class.
-fn catches(conditions: &[SqlState], state: SqlState) -> bool {
+///
+/// `OTHERS` does not cover a refusal. PostgreSQL would have run that statement, so its author has to learn of it.
+fn catches(conditions: &[SqlState], error: &Error) -> bool {
+    let state = error.state();
     let covers = |condition: &SqlState| {
         state.code().starts_with(condition.code().strip_suffix("000").unwrap_or(condition.code()))
     };
-    conditions.iter().any(covers)
-        || conditions.is_empty() && ![SqlState::QUERY_CANCELED, SqlState::ASSERT_FAILURE].contains(&state)
+    let needs_name =
+        error.is_refusal() || [SqlState::QUERY_CANCELED, SqlState::ASSERT_FAILURE].contains(&state);
+    conditions.iter().any(covers) || conditions.is_empty() && !needs_name
 }
 
 /// The size of the texts that `RAISE` can give an error.
 fn error_bytes(error: &Error) -> usize {
     let fields =
         [error.detail(), error.hint(), error.constraint(), error.table(), error.schema(), error.column()];
-    error.message().len() + fields.into_iter().flatten().map(str::len).sum::<usize>()
+    error.message().len() + error.context().len() + fields.into_iter().flatten().map(str::len).sum::<usize>()
 }
 
 impl<'a, B: Backend> Interpreter<'a, B> {
@@ -79,10 +100,19 @@ impl<'a, B: Backend> Interpreter<'a, B> {
         Self {
             backend,
             variables: vec![Slot::new("found", Content::Value((Value::Bool(false), Kind::Bool.into())))],
+            implicit_count: 0,
+            hidden: 0..0,
             error: None,
+            is_raised_again: false,
+            location: context::Location {
+                function: "inline_code_block".into(),
+                language: Language::Plpgsql,
+                position: Position { line: 0, activity: "during function entry" },
+            },
+            portals: cursors::Portals::default(),
+            enums: enums::Enums::default(),
             row_count: 0,
             conflicts: NameConflict::Error,
-            column_names: Arc::default(),
             call: None,
             memory: Reservation::new(&budget),
             budget,
@@ -108,6 +138,10 @@ impl<'a, B: Backend> Interpreter<'a, B> {
     async fn block(&mut self, block: &Block) -> Result<Flow> {
         let outer = self.variables.len();
         for variable in &block.variables {
+            self.location.position = Position {
+                line: variable.line,
+                activity: "during statement block local variable initialization",
+            };
             self.declare(variable, block.label.as_deref()).await?;
         }
         let flow = if block.handlers.is_empty() {
@@ -125,17 +159,20 @@ impl<'a, B: Backend> Interpreter<'a, B> {
 
     async fn guarded(&mut self, block: &Block) -> Result<Flow> {
         let own = self.variables.len();
+        let portal_count = self.portals.count;
         self.backend.add_savepoint()?;
         let error = match self.instructions(&block.body).await {
             Ok(flow) => return self.backend.release_savepoint().map(|()| flow),
             Err(error) => error,
         };
+        self.portals.keep_first(portal_count);
         self.backend.roll_back().await?;
 
-        let handler = block.handlers.iter().find(|(conditions, _)| catches(conditions, error.state()));
+        let handler = block.handlers.iter().find(|(conditions, _)| catches(conditions, &error));
         let Some((_, handler)) = handler.filter(|_| self.backend.may_catch(&error)) else {
             return Err(error);
         };
+        let error = self.located(error);
         self.keep_variables(own);
         let _error_memory = self.reserve(error_bytes(&error))?;
         for (name, value) in [("sqlstate", error.state().code()), ("sqlerrm", error.message())] {
@@ -154,23 +191,26 @@ impl<'a, B: Backend> Interpreter<'a, B> {
         Box::pin(async move {
             // An empty loop can be cancelled, too.
             self.backend.check_cancelled().await?;
+            let enclosing = self.location.position;
+            let mut flow = Flow::Next;
             for instruction in instructions {
-                match self.instruction(instruction).await? {
-                    Flow::Next => {}
-                    other => return Ok(other),
+                flow = self.instruction(instruction).await?;
+                if !matches!(flow, Flow::Next) {
+                    break;
                 }
             }
-            Ok(Flow::Next)
+
+            // An error keeps its place instead.
+            self.location.position = enclosing;
+            Ok(flow)
         })
     }
 
     async fn instruction(&mut self, instruction: &Instruction) -> Result<Flow> {
         match instruction {
             Instruction::Block(block) => return self.block(block).await,
-            Instruction::Assign(target, query) => {
-                let value = self.evaluate(query).await?;
-                self.assign(target, value)?;
-            }
+            Instruction::At(position) => self.location.position = *position,
+            Instruction::Assign(target, query) => self.assign_result(target, query).await?,
             Instruction::AssignElement(target, position, query) => {
                 let position = self.evaluate(position).await?;
                 let _position_memory = self.reserve(position.0.size_bytes())?;
@@ -203,6 +243,11 @@ impl<'a, B: Backend> Interpreter<'a, B> {
             Instruction::ReturnNext(query) => self.return_next(query.as_ref()).await?,
             Instruction::ReturnQuery(source) => self.return_query(source).await?,
             Instruction::Raise(raise) => self.raise(raise).await?,
+            Instruction::Open(cursor, opening) => drop(Box::pin(self.open_cursor(cursor, opening)).await?),
+            Instruction::Fetch { cursor, direction, distance, into } => {
+                self.fetch(cursor, *direction, distance, into).await?
+            }
+            Instruction::Close(cursor) => self.close_cursor(cursor)?,
             Instruction::Diagnostics(items) => {
                 items.iter().try_for_each(|(target, item)| self.assign(target, self.diagnostics(item)?))?
             }

@@ -1,68 +1,19 @@
-//! Running the SQL within a body. Its variables become parameters.
+//! Running the SQL within a body.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
-use photondb_sql_functions::quote_literal;
-use photondb_sql_plan::procedural::{Name, NameConflict, Query, ROW_FUNCTION, Source, Target, Usage};
-use photondb_sql_plan::{OutputColumn, Syntax, ast};
-use photondb_sql_value::budget::check_room;
-use photondb_sql_value::{Error, ErrorFields, Result, SqlState, Type, Value, to_text};
+use photondb_sql_plan::procedural::{Query, Source, Target};
+use photondb_sql_plan::{Language, OutputColumn, Syntax, ast};
+use photondb_sql_value::{Error, Result, SqlState, Type, Value, to_text};
 
-use super::variables::{Place, fields_of};
-use super::{Backend, Content, Interpreter, RowKind, RowValue, Started, Typed};
+use super::context::statement_line;
+use super::{Backend, Interpreter, Started, Typed};
 use crate::request::Inputs;
 use crate::statement::Statement;
-
-/// For the address of each query of a body, the positions of those names that are both variables and columns. It holds for
-/// as long as the body and the tables stay the same.
-#[derive(Default)]
-pub(crate) struct ColumnNames(Mutex<HashMap<usize, Arc<[usize]>>>);
-
-/// The parameters of a query that is being written.
-#[derive(Default)]
-struct Parameters<'a> {
-    values: Vec<Typed>,
-    /// What stands for each variable. One that occurs twice must be the same expression, for `GROUP BY`.
-    known: Vec<(Place<'a>, String)>,
-}
-
-impl Parameters<'_> {
-    fn add(&mut self, value: Typed) -> String {
-        match &value.0 {
-            // The binder must know its fields.
-            Value::Record(record) => {
-                self.add_row(RowValue { fields: fields_of(record), kind: RowKind::Record, is_null: false })
-            }
-            _ => {
-                self.values.push(value);
-                format!("${}", self.values.len())
-            }
-        }
-    }
-
-    fn add_row(&mut self, row: RowValue) -> String {
-        let fields = row
-            .fields
-            .into_iter()
-            .map(|(name, value)| format!(", {}, {}", quote_literal(&name), self.add(value)));
-        format!("\"{ROW_FUNCTION}\"({}{})", row.is_null, fields.collect::<String>())
-    }
-}
 
 pub(crate) fn inputs_of(values: Vec<Typed>) -> Inputs {
     let (parameters, types): (Vec<Value>, Vec<Type>) = values.into_iter().unzip();
     Inputs { declared: types.into(), parameters: parameters.into(), ..Inputs::default() }
-}
-
-/// A position in an inner text would mean nothing to the client.
-fn without_position(error: Error) -> Error {
-    Error::from(ErrorFields { position: None, ..ErrorFields::clone(&error) }).because(error.reason())
-}
-
-fn aliased(value: &str, name: &str) -> String {
-    format!("{value} AS \"{}\"", name.replace('"', "\"\""))
 }
 
 /// Whether a statement is a query that writes nothing itself, and to which a `LIMIT` can be added.
@@ -76,132 +27,22 @@ fn is_unlimited_query(statement: &Statement) -> bool {
         && !has_inner_clauses
 }
 
-/// Whether the last word of a text begins a list in which names can have aliases.
-fn is_in_select_list(before: &str) -> bool {
-    let before = before.to_ascii_lowercase();
-    before.rfind("select").max(before.rfind("returning")) > before.rfind("values").max(before.rfind("row"))
-}
-
 impl<B: Backend> Interpreter<'_, B> {
-    /// The text of a query with parameters for its variables, except for the names at some positions, and their values.
-    fn with_parameters(&self, query: &Query, kept: &[usize]) -> Result<(String, Vec<Typed>)> {
-        self.limited(|| {
-            let mut text = String::new();
-            let mut parameters = Parameters::default();
-            let mut end = 0;
-            for (_, name) in query.names.iter().enumerate().filter(|(position, _)| !kept.contains(position)) {
-                let Some(place) = self.place(&name.path) else { continue };
-                let before = &query.text[..name.start];
-                if let Some((replacement, name_end)) =
-                    self.replacement(name, place, before, &mut parameters)?
-                {
-                    // Each mention of a row spells out all its fields.
-                    check_room(text.len() + replacement.len() + size_of_val(&parameters.values[..]))?;
-                    text.extend([&before[end..], &replacement]);
-                    end = name_end;
-                }
-            }
-            Ok((text + &query.text[end..], parameters.values))
-        })
-    }
-
-    /// What stands for a name, and where the replaced text ends.
-    fn replacement<'p>(
-        &self,
-        name: &Name,
-        place: Place<'p>,
-        before: &str,
-        parameters: &mut Parameters<'p>,
-    ) -> Result<Option<(String, usize)>> {
-        if let Usage::Fields(wildcard) = &name.usage {
-            let Content::Row(row) = self.read(place)? else { return Ok(None) };
-            let has_aliases = is_in_select_list(before);
-            let field = |(name, value): (String, Typed)| match parameters.add(value) {
-                value if has_aliases => aliased(&value, &name),
-                value => value,
-            };
-            return Ok(Some((
-                row.fields.into_iter().map(field).collect::<Vec<_>>().join(", "),
-                wildcard.end,
-            )));
-        }
-
-        let value = match parameters.known.iter().find(|(known, _)| *known == place) {
-            Some((_, value)) => value.clone(),
-            None => {
-                let value = match self.read(place)? {
-                    Content::Row(row) => parameters.add_row(row),
-                    other => parameters.add(other.typed()),
-                };
-                parameters.known.push((place, value.clone()));
-                value
-            }
-        };
-        let last = place.length - 1;
-        let value = match name.usage {
-            _ if place.length < name.path.len() => format!("({value})"),
-            Usage::Column => aliased(&value, &name.path[last]),
-            _ => value,
-        };
-        Ok(Some((value, name.ends[last])))
-    }
-
     pub(super) async fn columns_of(&mut self, text: &str, types: &[Type]) -> Result<Vec<OutputColumn>> {
-        let Some(statement) = self.backend.parse(text.to_owned()).await.map_err(without_position)?.pop()
+        let Some(statement) =
+            self.backend.parse(text.to_owned()).await.map_err(Error::without_position)?.pop()
         else {
             return Ok(Vec::new());
         };
-        self.backend.describe(statement, Arc::from(types)).await.map_err(without_position)
-    }
-
-    /// The positions of the names that mean columns, although there are such variables.
-    async fn column_names(&mut self, query: &Query) -> Result<Arc<[usize]>> {
-        if !query.reads_tables || self.conflicts == NameConflict::UseVariable {
-            return Ok(Arc::default());
-        }
-        let address = std::ptr::from_ref(query).addr();
-        let known = self.column_names.0.lock().get(&address).cloned();
-        if let Some(known) = known {
-            return Ok(known);
-        }
-
-        let mut columns = Vec::new();
-        for (position, name) in query.names.iter().enumerate() {
-            if self.place(&name.path).is_none() || name.path[0].starts_with('$') {
-                continue;
-            }
-            let (text, values) = self.with_parameters(query, &[position])?;
-            match self.columns_of(&text, &inputs_of(values).declared).await {
-                Err(error) if !self.backend.may_catch(&error) => return Err(error),
-                Err(error)
-                    if [SqlState::UNDEFINED_COLUMN, SqlState::UNDEFINED_TABLE].contains(&error.state()) => {}
-                Err(_) if self.conflicts == NameConflict::Error => {}
-                Ok(_) if self.conflicts == NameConflict::Error => {
-                    let message = format!("column reference \"{}\" is ambiguous", name.path.join("."));
-                    return Err(Error::new(SqlState::AMBIGUOUS_COLUMN, message)
-                        .with_detail("It could refer to either a PL/pgSQL variable or a table column."));
-                }
-                _ => columns.push(position),
-            }
-        }
-
-        // A table that this caller cannot find says nothing about the names for others.
-        let columns = Arc::<[usize]>::from(columns);
-        let (text, values) = self.with_parameters(query, &columns)?;
-        self.columns_of(&text, &inputs_of(values).declared).await?;
-        self.column_names.0.lock().insert(address, Arc::clone(&columns));
+        let columns =
+            self.backend.describe(statement, Arc::from(types)).await.map_err(Error::without_position)?;
+        self.note_enums(&columns);
         Ok(columns)
-    }
-
-    /// The text that a query is run with, and the values of its parameters.
-    pub(super) async fn prepare(&mut self, query: &Query) -> Result<(String, Vec<Typed>)> {
-        let columns = self.column_names(query).await?;
-        self.with_parameters(query, &columns)
     }
 
     /// The type of an expression, which is not evaluated.
     pub(crate) async fn type_of(&mut self, query: &Query) -> Result<Type> {
-        let (text, values) = self.prepare(query).await?;
+        let (text, values) = self.prepare(query)?;
         Ok(self
             .columns_of(&text, &inputs_of(values).declared)
             .await?
@@ -211,23 +52,39 @@ impl<B: Backend> Interpreter<'_, B> {
     }
 
     async fn start(&mut self, statement: &Statement, inputs: Inputs) -> Result<Started<B::Rows>> {
-        self.backend.start(statement, inputs).await.map_err(without_position)
+        self.backend.start(statement, inputs).await.map_err(Error::without_position)
     }
 
-    /// Runs statements, and returns the last one with whether it writes. A query computes at most `rows_max` rows.
-    async fn open_text(
+    /// Runs statements, and returns the last one with whether it writes. A query computes at most `rows_max` rows. The
+    /// context of an error gets the line `shown`.
+    pub(super) async fn open_text(
+        &mut self,
+        text: String,
+        values: Vec<Typed>,
+        rows_max: Option<usize>,
+        shown: Option<String>,
+    ) -> Result<(Started<B::Rows>, bool)> {
+        self.announce(shown.clone());
+        let opened = self.start_text(text, values, rows_max).await;
+        if let Ok((Started::Rows(_, columns), _)) = &opened {
+            self.note_enums(columns);
+        }
+        opened.map_err(|error| shown.iter().fold(error, |error, line| error.within(line)))
+    }
+
+    async fn start_text(
         &mut self,
         text: String,
         values: Vec<Typed>,
         rows_max: Option<usize>,
     ) -> Result<(Started<B::Rows>, bool)> {
-        let mut statements = self.backend.parse(text).await.map_err(without_position)?;
+        let mut statements = self.backend.parse(text).await.map_err(Error::without_position)?;
         // Further rows would be locked, and their functions called.
         if let Some(rows_max) = rows_max
             && let Some(query) = statements.pop_if(|last| is_unlimited_query(last))
         {
             let limited = format!("{}\nLIMIT {rows_max}", query.text());
-            statements.extend(self.backend.parse(limited).await.map_err(without_position)?);
+            statements.extend(self.backend.parse(limited).await.map_err(Error::without_position)?);
         }
 
         let mut last = (Started::Done(0), false);
@@ -246,9 +103,10 @@ impl<B: Backend> Interpreter<'_, B> {
         source: &Source,
         rows_max: Option<usize>,
     ) -> Result<(Started<B::Rows>, bool)> {
+        self.learn_enums().await?;
         let mut memory = self.reserve(0)?;
-        let (text, values) = match source {
-            Source::Static(query) => self.prepare(query).await?,
+        let (shown, (text, values)) = match source {
+            Source::Static(query) => (statement_line(&query.text), self.prepare(query)?),
             Source::Dynamic(text, arguments) => {
                 let null = || {
                     Error::new(SqlState::NULL_VALUE_NOT_ALLOWED, "query string argument of EXECUTE is null")
@@ -262,10 +120,12 @@ impl<B: Backend> Interpreter<'_, B> {
                     memory.grow(value.size_bytes())?;
                     values.push((value, ty));
                 }
-                self.limited(|| with_known_rows(&text, values))?
+                (statement_line(&text), self.prepare_dynamic(text, values)?)
             }
         };
-        self.open_text(text, values, rows_max).await
+        // The language SQL numbers its statements instead.
+        let shown = (self.location.language == Language::Plpgsql).then_some(shown);
+        self.open_text(text, values, rows_max, shown).await
     }
 
     pub(super) async fn open(
@@ -305,6 +165,8 @@ impl<B: Backend> Interpreter<'_, B> {
     }
 
     pub(super) async fn evaluate(&mut self, query: &Query) -> Result<Typed> {
+        self.learn_enums().await?;
+
         // A mere variable, as in `RETURN NEW`, needs no statement.
         if let [name] = &query.names[..]
             && &query.text[..name.start] == "SELECT "
@@ -314,8 +176,12 @@ impl<B: Backend> Interpreter<'_, B> {
             return Ok(self.read(place)?.typed());
         }
 
-        let (text, values) = self.prepare(query).await?;
-        let (started, _) = self.open_text(text, values, None).await?;
+        let prepared = self.prepare(query)?;
+        self.evaluate_prepared(prepared).await
+    }
+
+    pub(super) async fn evaluate_prepared(&mut self, (text, values): (String, Vec<Typed>)) -> Result<Typed> {
+        let (started, _) = self.open_text(text, values, None, None).await?;
         let values = self.only_row(started).await?;
         let several = |values: Vec<_>| {
             Error::new(SqlState::SYNTAX_ERROR, format!("query returned {} columns", values.len()))
@@ -363,7 +229,7 @@ impl<B: Backend> Interpreter<'_, B> {
                     return Err(Error::new(SqlState::TOO_MANY_ROWS, "query returned more than one row"));
                 }
                 self.assign_row(into, &columns, first)?;
-                if into.is_empty() || is_write { count } else { count.min(1) }
+                if takes_first_row && !is_write { count.min(1) } else { count }
             }
         };
         self.row_count = count;
@@ -372,20 +238,4 @@ impl<B: Backend> Interpreter<'_, B> {
         }
         Ok(())
     }
-}
-
-/// The text of `EXECUTE`, in which each argument that is a row has the form from which the binder knows its fields.
-fn with_known_rows(text: &str, arguments: Vec<Typed>) -> Result<(String, Vec<Typed>)> {
-    let mut parameters = Parameters { values: arguments.clone(), known: Vec::new() };
-    let mut text = text.to_owned();
-    for (number, argument) in (1..).zip(arguments).filter(|(_, (value, _))| matches!(value, Value::Record(_)))
-    {
-        let row = parameters.add(argument);
-        text = text.replace(&format!("${number}.*"), &format!("(${number}).*"));
-
-        let mention = format!("(${number})");
-        check_room(text.matches(&mention).count().saturating_mul(row.len()))?;
-        text = text.replace(&mention, &format!("({row})"));
-    }
-    Ok((text, parameters.values))
 }

@@ -17,7 +17,13 @@ impl<B: Backend> Interpreter<'_, B> {
         if item == "row_count" {
             return Ok((Value::Int(self.row_count as i64), Kind::Int8.into()));
         }
+        if item == "pg_context" {
+            return Ok(text(&self.current_context()));
+        }
         let error = self.error.as_ref().ok_or_else(no_handler)?;
+        if item == "pg_exception_context" {
+            return Ok(text(&self.with_callers(error.context())));
+        }
         let state = error.state();
         let value = match item {
             "returned_sqlstate" => Some(state.code()),
@@ -40,6 +46,7 @@ impl<B: Backend> Interpreter<'_, B> {
                     "RAISE without parameters cannot be used outside an exception handler",
                 )
             };
+            self.is_raised_again = self.error.is_some();
             return Err(self.error.clone().unwrap_or_else(outside));
         }
 
@@ -86,7 +93,7 @@ impl<B: Backend> Interpreter<'_, B> {
             }
             Some("info" | "notice") => self.backend.notify(Notice::plain(message)),
             _ => {
-                let error = Error::new(state.unwrap_or(SqlState::RAISE_EXCEPTION), message);
+                let error = Error::new(state.unwrap_or(SqlState::RAISE_EXCEPTION), message).raised();
                 return Err(fields.into_iter().fold(error, |error, (name, value)| match name {
                     "detail" => error.with_detail(value),
                     "hint" => error.with_hint(value),

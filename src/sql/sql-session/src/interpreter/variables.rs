@@ -9,7 +9,8 @@ use photondb_sql_value::{
     CastContext, Error, Kind, Record, Result, SqlState, Type, Value, cast, cast_context, parse_text, to_text,
 };
 
-use super::{Backend, Interpreter, Typed};
+use super::cursors::CursorVariable;
+use super::{Backend, Interpreter, TransitionTable, Typed};
 
 const RECORD: Type = Type::new(Kind::Record);
 
@@ -18,11 +19,15 @@ pub(crate) struct Slot {
     name: String,
     /// The label of its block or loop, or the name of its function.
     label: Option<String>,
+    /// As it is stored. [`Slot::exact`] gives its value.
     pub(super) content: Content,
+    /// The number of elements of an array that has room to grow.
+    pub(super) length: Option<usize>,
+    pub(super) cursor: Option<CursorVariable>,
     is_constant: bool,
     is_required: bool,
     /// What it has added to the memory of its interpreter.
-    bytes: usize,
+    pub(super) bytes: usize,
 }
 
 /// What a variable holds.
@@ -32,6 +37,8 @@ pub(crate) enum Content {
     Row(RowValue),
     /// It is another name for the variable at a position.
     Alias(usize),
+    /// It is no variable, but a table that the statements of a trigger can read.
+    Table(Arc<TransitionTable>),
 }
 
 /// The value of a row variable.
@@ -57,7 +64,7 @@ pub(crate) enum RowKind {
 /// What the first parts of a name mean.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Place<'a> {
-    slot: usize,
+    pub(super) slot: usize,
     field: Option<&'a str>,
     /// The number of these parts.
     pub(super) length: usize,
@@ -65,7 +72,16 @@ pub(super) struct Place<'a> {
 
 impl Slot {
     pub(crate) fn new(name: &str, content: Content) -> Self {
-        Self { name: name.to_owned(), label: None, content, is_constant: false, is_required: false, bytes: 0 }
+        Self {
+            name: name.to_owned(),
+            label: None,
+            content,
+            length: None,
+            cursor: None,
+            is_constant: false,
+            is_required: false,
+            bytes: 0,
+        }
     }
 
     pub(super) fn within(self, label: Option<&str>) -> Self {
@@ -73,7 +89,28 @@ impl Slot {
     }
 
     pub(super) fn into_parts(self) -> (String, Content) {
-        (self.name, self.content)
+        let content = self.exact();
+        (self.name, content)
+    }
+
+    /// What it holds, without the room of an array.
+    pub(super) fn exact(&self) -> Content {
+        match (&self.content, self.length) {
+            (Content::Value((Value::Array(padded), ty)), Some(length)) if length < padded.len() => {
+                Content::Value((Value::Array(padded[..length].into()), *ty))
+            }
+            (content, _) => content.clone(),
+        }
+    }
+
+    pub(super) fn check_changeable(&self) -> Result<()> {
+        if !self.is_constant {
+            return Ok(());
+        }
+        Err(Error::new(
+            SqlState::ERROR_IN_ASSIGNMENT,
+            format!("variable \"{}\" is declared CONSTANT", self.name),
+        ))
     }
 }
 
@@ -84,7 +121,7 @@ impl Content {
             Self::Row(row) => {
                 row.fields.iter().map(|(name, (value, _))| name.len() + value.size_bytes()).sum()
             }
-            Self::Alias(_) => 0,
+            Self::Alias(_) | Self::Table(_) => 0,
         }
     }
 
@@ -93,7 +130,7 @@ impl Content {
         match self {
             Self::Value(value) => value.clone(),
             Self::Row(row) => (row.value(), RECORD),
-            Self::Alias(_) => Typed::default(),
+            Self::Alias(_) | Self::Table(_) => Typed::default(),
         }
     }
 }
@@ -158,8 +195,17 @@ impl<B: Backend> Interpreter<'_, B> {
             (shape, _) => self.empty(shape).await?,
         };
 
+        if default.is_some() {
+            self.learn_enums().await?;
+        }
+
         let slot = self.variables.len();
+        let cursor = match &variable.shape {
+            Shape::Cursor(declaration) => Some(CursorVariable(declaration.clone())),
+            _ => None,
+        };
         self.push(Slot {
+            cursor,
             is_required: variable.is_required,
             ..Slot::new(&variable.name, content).within(label)
         })?;
@@ -184,9 +230,11 @@ impl<B: Backend> Interpreter<'_, B> {
             Shape::Value(query) => self.columns_of(query, &[]).await.map(value),
             Shape::Row(query) => self.columns_of(query, &[]).await.map(row),
             Shape::Named(of_type, of_table) => match self.columns_of(of_type, &[]).await {
-                Ok(columns) => Ok(value(columns)),
+                Ok(columns) if columns.iter().all(|only| only.ty != RECORD) => Ok(value(columns)),
+                Ok(_) => self.columns_of(of_table, &[]).await.map(row),
                 Err(error) => self.columns_of(of_table, &[]).await.map(row).map_err(|_| error),
             },
+            Shape::Cursor(_) => Ok(Content::Value((Value::Null, Kind::Text.into()))),
             Shape::Alias(path) => self.whole_place(path).map(|place| Content::Alias(place.slot)),
             Shape::Like(path, of_column) => match (self.whole_place(path), of_column) {
                 (Ok(place), _) => Ok(match self.read(place)? {
@@ -205,10 +253,13 @@ impl<B: Backend> Interpreter<'_, B> {
     /// The variable or the field that the beginning of a name means, if any.
     pub(super) fn place<'p>(&self, path: &'p [String]) -> Option<Place<'p>> {
         let find = |label: Option<&String>, name: &String| {
-            let is_meant = |slot: &Slot| {
-                slot.name == *name && label.is_none_or(|label| slot.label.as_ref() == Some(label))
+            let is_meant = |(position, slot): &(usize, &Slot)| {
+                slot.name == *name
+                    && label.is_none_or(|label| slot.label.as_ref() == Some(label))
+                    && !self.hidden.contains(position)
+                    && !matches!(slot.content, Content::Table(_))
             };
-            let position = self.variables.iter().rposition(is_meant)?;
+            let (position, _) = self.variables.iter().enumerate().rfind(is_meant)?;
             Some(if let Content::Alias(other) = self.variables[position].content { other } else { position })
         };
         // A value has no fields, so such a name is a table with a column.
@@ -221,7 +272,18 @@ impl<B: Backend> Interpreter<'_, B> {
         plain.or_else(|| within(find(path.first(), path.get(1)?)?, 2))
     }
 
-    fn whole_place<'p>(&self, path: &'p [String]) -> Result<Place<'p>> {
+    pub(super) fn transition_table(&self, name: &str) -> Option<&TransitionTable> {
+        self.variables[..self.implicit_count].iter().find_map(|slot| match &slot.content {
+            Content::Table(table) if slot.name == name => Some(&**table),
+            _ => None,
+        })
+    }
+
+    pub(super) fn is_tg_argv(&self, place: Place<'_>) -> bool {
+        place.slot < self.implicit_count && self.variables[place.slot].name == "tg_argv"
+    }
+
+    pub(super) fn whole_place<'p>(&self, path: &'p [String]) -> Result<Place<'p>> {
         self.place(path).filter(|place| place.length == path.len()).ok_or_else(|| unknown_variable(path))
     }
 
@@ -240,8 +302,8 @@ impl<B: Backend> Interpreter<'_, B> {
     }
 
     pub(super) fn read(&self, place: Place<'_>) -> Result<Content> {
-        let content = &self.variables[place.slot].content;
-        let (Content::Row(row), Some(field)) = (content, place.field) else { return Ok(content.clone()) };
+        let slot = &self.variables[place.slot];
+        let (Content::Row(row), Some(field)) = (&slot.content, place.field) else { return Ok(slot.exact()) };
         match row.fields.iter().find(|(name, _)| name == field) {
             Some((_, value)) => Ok(Content::Value(value.clone())),
             None if matches!(row.kind, RowKind::Document(_)) => {
@@ -257,12 +319,13 @@ impl<B: Backend> Interpreter<'_, B> {
             return Ok(value);
         }
         let environment = self.backend.environment();
-        self.limited(|| match cast_context(from, to) {
+        let converted = self.limited(|| match cast_context(from, to) {
             Some(CastContext::Implicit | CastContext::Assignment) => {
                 cast(value, from, to, CastContext::Assignment, environment)
             }
             _ => parse_text(&to_text(&value, from, environment)?, to, environment),
-        })
+        })?;
+        self.check_labels(&converted, to).map(|()| converted)
     }
 
     pub(super) fn assign(&mut self, target: &[String], value: Typed) -> Result<()> {
@@ -270,13 +333,8 @@ impl<B: Backend> Interpreter<'_, B> {
     }
 
     fn store(&mut self, Place { slot, field, .. }: Place<'_>, value: Typed) -> Result<()> {
-        let Slot { name, content, is_constant, is_required, .. } = &self.variables[slot];
-        if *is_constant {
-            return Err(Error::new(
-                SqlState::ERROR_IN_ASSIGNMENT,
-                format!("variable \"{name}\" is declared CONSTANT"),
-            ));
-        }
+        self.variables[slot].check_changeable()?;
+        let Slot { name, content, is_required, .. } = &self.variables[slot];
         if *is_required && field.is_none() && value.0.is_null() {
             let message = format!("null value cannot be assigned to variable \"{name}\" declared NOT NULL");
             return Err(Error::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
@@ -303,6 +361,7 @@ impl<B: Backend> Interpreter<'_, B> {
         let variable = &mut self.variables[slot];
         self.memory.resize(self.memory.used_bytes() - variable.bytes + bytes)?;
         variable.content = content;
+        variable.length = None;
         variable.bytes = bytes;
         Ok(())
     }
@@ -341,32 +400,6 @@ impl<B: Backend> Interpreter<'_, B> {
             RowKind::Record | RowKind::Document(_) => given,
         };
         Ok(RowValue { fields, kind: row.kind, is_null: false })
-    }
-
-    /// Sets an element of an array, which grows with nulls if necessary.
-    pub(super) fn assign_element(&mut self, target: &[String], position: Typed, value: Typed) -> Result<()> {
-        let (array, ty) = self.read(self.whole_place(target)?)?.typed();
-        if !ty.is_array {
-            return Err(Error::unsupported(format!("assigning to a part of a value of the type {ty}")));
-        }
-        let Value::Int(position) = self.convert(position, Kind::Int4.into())? else {
-            return Err(Error::new(
-                SqlState::NULL_VALUE_NOT_ALLOWED,
-                "array subscript in assignment must not be null",
-            ));
-        };
-
-        let mut elements = if let Value::Array(elements) = &array { elements.to_vec() } else { Vec::new() };
-        if position < 1 || position > 1 && elements.is_empty() {
-            return Err(Error::unsupported("an array that does not begin at 1"));
-        }
-        let length = elements.len().max(position as usize);
-        let added_bytes = (length - elements.len()) * size_of::<Value>();
-        drop(self.reserve(added_bytes)?);
-
-        elements.resize(length, Value::Null);
-        elements[position as usize - 1] = self.convert(value, ty.element())?;
-        self.assign(target, (Value::Array(elements.into()), ty))
     }
 
     /// Assigns a row to one variable for rows, or else its values to several ones. Missing values are null.

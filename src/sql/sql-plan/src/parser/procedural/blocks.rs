@@ -1,5 +1,7 @@
 //! Parses the statements of PL/pgSQL.
 
+use std::sync::Arc;
+
 use photondb_sql_value::{Error, Result, SqlState};
 use sqlparser::ast;
 
@@ -7,7 +9,8 @@ use super::queries::query;
 use super::words::Words;
 use crate::parser::{DATA_WORDS, parse_expression};
 use crate::procedural::{
-    Block, Instruction, NameConflict, Query, Raise, Repetition, Shape, Source, Target, Variable,
+    Block, BoundCursor, Instruction, NameConflict, Position, Query, Raise, Repetition, Shape, Source, Target,
+    Variable,
 };
 
 /// Maximum number of blocks, conditions and loops within each other.
@@ -15,8 +18,10 @@ const DEPTH_MAX: usize = 32;
 
 const LEVELS: [&str; 6] = ["debug", "log", "info", "notice", "warning", "exception"];
 
-const DIAGNOSTICS: [&str; 9] = [
+const DIAGNOSTICS: [&str; 11] = [
     "row_count",
+    "pg_context",
+    "pg_exception_context",
     "returned_sqlstate",
     "message_text",
     "pg_exception_detail",
@@ -27,13 +32,20 @@ const DIAGNOSTICS: [&str; 9] = [
     "column_name",
 ];
 
-const REFUSED: [&str; 7] = ["OPEN", "FETCH", "MOVE", "CLOSE", "COMMIT", "ROLLBACK", "CALL"];
+const REFUSED: [&str; 3] = ["COMMIT", "ROLLBACK", "CALL"];
 
 /// The variable for the operand of `CASE`.
 const CASE_OPERAND: &str = "case operand";
 
 pub(super) fn parse(text: &str) -> Result<Block> {
-    let mut parser = Parser { words: Words::new(text), depth: 0, enclosing: Vec::new() };
+    let mut parser = Parser {
+        words: Words::new(text),
+        depth: 0,
+        enclosing: Vec::new(),
+        declared: Vec::new(),
+        uncounted: text,
+        line: 1,
+    };
     let conflicts = parser.directives()?;
     let label = parser.label()?;
     let block = parser.block(label)?;
@@ -50,9 +62,6 @@ pub(super) fn shape(text: &str) -> Result<Shape> {
     };
     let name = text[..text.len() - rest.len()].trim();
     Ok(match rest.to_ascii_lowercase().replace(' ', "").as_str() {
-        _ if ["cursor", "refcursor", "scroll", "no"].iter().any(|word| parts == [*word]) => {
-            return Err(Error::unsupported("a cursor in PL/pgSQL").with_hint("Use FOR … IN with its query."));
-        }
         "" if parts == ["record"] => Shape::Record,
         "" => Shape::Named(value(), row(name)),
         "%rowtype" => Shape::Row(row(name)),
@@ -68,14 +77,61 @@ pub(super) fn shape(text: &str) -> Result<Shape> {
     })
 }
 
-struct Parser<'a> {
-    words: Words<'a>,
+/// What the context of an error calls a statement that began with a keyword.
+fn activity(keyword: &str, instruction: &Instruction) -> &'static str {
+    match instruction {
+        Instruction::Assign(..) | Instruction::AssignElement(..) => "at assignment",
+        Instruction::Block(_) if keyword.eq_ignore_ascii_case("case") => "at CASE",
+        Instruction::At(_) | Instruction::Block(_) => "at statement block",
+        Instruction::If(..) if keyword.eq_ignore_ascii_case("assert") => "at ASSERT",
+        Instruction::If(..) => "at IF",
+        Instruction::Run { source: Source::Dynamic(..), .. } => "at EXECUTE",
+        Instruction::Run { discards: true, .. } => "at PERFORM",
+        Instruction::Run { .. } => "at SQL statement",
+        Instruction::Loop(_, repetition, _) => match repetition {
+            Repetition::While(None) => "at LOOP",
+            Repetition::While(Some(_)) => "at WHILE",
+            Repetition::Count { .. } => "at FOR with integer loop variable",
+            Repetition::Rows(_, Source::Static(_)) => "at FOR over SELECT rows",
+            Repetition::Rows(..) => "at FOR over EXECUTE statement",
+            Repetition::Cursor { .. } => "at FOR over cursor",
+            Repetition::Elements(..) => "at FOREACH over array",
+        },
+        Instruction::Exit(..) => "at EXIT",
+        Instruction::Continue(..) => "at CONTINUE",
+        Instruction::ReturnNext(_) => "at RETURN NEXT",
+        Instruction::ReturnQuery(_) => "at RETURN QUERY",
+        Instruction::Return(_) => "at RETURN",
+        Instruction::Raise(_) => "at RAISE",
+        Instruction::Diagnostics(_) => "at GET DIAGNOSTICS",
+        Instruction::Open(..) => "at OPEN",
+        Instruction::Fetch { into, .. } if into.is_empty() => "at MOVE",
+        Instruction::Fetch { .. } => "at FETCH",
+        Instruction::Close(_) => "at CLOSE",
+    }
+}
+
+pub(super) struct Parser<'a> {
+    pub words: Words<'a>,
     depth: usize,
     /// The blocks and loops around the position: their labels, and whether they are loops.
     enclosing: Vec<(Option<String>, bool)>,
+    /// The variables of those blocks, with the declarations of the cursors among them.
+    pub declared: Vec<(String, Option<Arc<BoundCursor>>)>,
+    /// The text from the place on whose number `line` is.
+    uncounted: &'a str,
+    line: usize,
 }
 
 impl<'a> Parser<'a> {
+    /// The line of the next token.
+    fn line(&mut self) -> usize {
+        let rest = self.words.rest();
+        self.line += self.uncounted[..self.uncounted.len() - rest.len()].matches('\n').count();
+        self.uncounted = rest;
+        self.line
+    }
+
     fn directives(&mut self) -> Result<NameConflict> {
         let mut conflicts = NameConflict::default();
         while self.words.take("#") {
@@ -108,15 +164,15 @@ impl<'a> Parser<'a> {
         if is_absent || Some(self.words.name()?) == label { Ok(()) } else { Err(start.error()) }
     }
 
-    fn text(&mut self, ends: &[&'static str]) -> Result<&'a str> {
+    pub fn text(&mut self, ends: &[&'static str]) -> Result<&'a str> {
         Some(self.words.until(ends)).filter(|text| !text.is_empty()).ok_or_else(|| self.words.error())
     }
 
-    fn expression(&mut self, ends: &[&'static str]) -> Result<Query> {
+    pub fn expression(&mut self, ends: &[&'static str]) -> Result<Query> {
         query(format!("SELECT {}", self.text(ends)?))
     }
 
-    fn list<T>(&mut self, mut item: impl FnMut(&mut Self) -> Result<T>) -> Result<Vec<T>> {
+    pub fn list<T>(&mut self, mut item: impl FnMut(&mut Self) -> Result<T>) -> Result<Vec<T>> {
         let mut items = vec![item(self)?];
         while self.words.take(",") {
             items.push(item(self)?);
@@ -124,7 +180,7 @@ impl<'a> Parser<'a> {
         Ok(items)
     }
 
-    fn target(&mut self) -> Result<Target> {
+    pub fn target(&mut self) -> Result<Target> {
         let mut target = vec![self.words.parameter().map_or_else(|| self.words.name(), Ok)?];
         while self.words.take(".") {
             target.push(self.words.name()?);
@@ -139,8 +195,15 @@ impl<'a> Parser<'a> {
             return Ok(Variable::new(name, Shape::Alias(self.target()?)));
         }
 
+        if let Some(cursor) = self.cursor_declaration()? {
+            return Ok(Variable::new(name, Shape::Cursor(Some(Arc::new(cursor)))));
+        }
+
         let is_constant = self.words.take("constant");
-        let shape = shape(self.text(&[":=", "=", "default", "not null"])?)?;
+        let shape = match self.text(&[":=", "=", "default", "not null"])? {
+            written if written.eq_ignore_ascii_case("refcursor") => Shape::Cursor(None),
+            written => shape(written)?,
+        };
         let is_required = self.words.take("not null");
         let default = self.words.one_of(&DEFAULTS).map(|_| self.expression(&[])).transpose()?;
         if is_required && default.is_none() {
@@ -148,12 +211,13 @@ impl<'a> Parser<'a> {
                 format!("variable \"{name}\" must have a default value, since it's declared NOT NULL");
             return Err(Error::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
         }
-        Ok(Variable { name, shape, default, is_constant, is_required })
+        Ok(Variable { default, is_constant, is_required, ..Variable::new(name, shape) })
     }
 
     fn block(&mut self, label: Option<String>) -> Result<Block> {
         self.enclosing.push((label.clone(), false));
         let mut block = Block { label, ..Block::default() };
+        let outer = self.declared.len();
         let has_variables = self.words.take("declare");
         while !self.words.take("begin") {
             if !has_variables {
@@ -163,11 +227,17 @@ impl<'a> Parser<'a> {
                 continue;
             }
             let start = self.words;
-            let variable = self.variable()?;
+            let variable = Variable { line: self.line(), ..self.variable()? };
             if block.variables.iter().any(|known| known.name == variable.name) {
                 return Err(start.error().with_detail("The block has a variable with this name already."));
             }
             self.words.expect(";")?;
+            let cursor = match &variable.shape {
+                Shape::Cursor(declaration) => declaration.clone(),
+                Shape::Alias(other) => self.bound_cursor(other),
+                _ => None,
+            };
+            self.declared.push((variable.name.clone(), cursor));
             block.variables.push(variable);
         }
         block.body = self.instructions()?;
@@ -184,6 +254,7 @@ impl<'a> Parser<'a> {
                 ));
             }
         }
+        self.declared.truncate(outer);
         self.words.expect("end")?;
         self.end_label().map(|()| block)
     }
@@ -219,7 +290,10 @@ impl<'a> Parser<'a> {
         let mut instructions = Vec::new();
         while { self.words }.one_of(&["end", "exception", "when", "else", "elsif", "elseif"]).is_none() {
             if !self.words.take("null") {
-                instructions.push(self.instruction()?);
+                let (line, keyword) = (self.line(), self.words.peek());
+                let instruction = self.instruction()?;
+                let position = Position { line, activity: activity(keyword, &instruction) };
+                instructions.extend([Instruction::At(position), instruction]);
             }
             self.words.expect(";")?;
         }
@@ -264,6 +338,14 @@ impl<'a> Parser<'a> {
                 return Ok(Some(Instruction::Assign(target, self.expression(&[])?)));
             }
             if self.words.take("[") {
+                let mut after = self.words;
+                after.until(&["]", ":"]);
+                while after.take(": :") {
+                    after.until(&["]", ":"]);
+                }
+                if after.take(":") {
+                    return Err(Error::unsupported("assigning to a slice of an array"));
+                }
                 let position = self.expression(&["]"])?;
                 self.words.expect("]")?;
                 if self.words.one_of(&[":=", "="]).is_none() {
@@ -300,7 +382,7 @@ impl<'a> Parser<'a> {
     }
 
     /// A query, or `EXECUTE` with its arguments.
-    fn source(&mut self) -> Result<Source> {
+    pub fn source(&mut self) -> Result<Source> {
         if self.words.take("execute") {
             return Ok(Source::Dynamic(self.expression(&["using", "loop"])?, self.using()?));
         }
@@ -324,6 +406,10 @@ impl<'a> Parser<'a> {
         Ok(match keyword.as_str() {
             "if" => self.branches()?,
             "case" => self.cases()?,
+            "open" => self.open()?,
+            "fetch" => self.fetch()?,
+            "move" => self.move_cursor()?,
+            "close" => Instruction::Close(self.target()?),
             "exit" | "continue" => self.jump(&keyword, start)?,
             "return" if self.words.take("next") => Instruction::ReturnNext(self.optional_expression()?),
             "return" if self.words.take("query") => Instruction::ReturnQuery(self.source()?),
@@ -456,6 +542,9 @@ impl<'a> Parser<'a> {
         self.words.expect("in")?;
         if { self.words }.take("execute") {
             return Ok(Repetition::Rows(targets, self.source()?));
+        }
+        if let Some(repetition) = self.cursor_loop(&targets)? {
+            return Ok(repetition);
         }
         let is_reverse = self.words.take("reverse");
         let first = self.text(&["..", "loop"])?;

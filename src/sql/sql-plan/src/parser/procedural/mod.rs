@@ -1,6 +1,8 @@
 //! Parses the bodies of functions, `DO`, and the definitions and calls of temporary functions.
 
 mod blocks;
+mod cursors;
+mod names;
 mod queries;
 mod words;
 
@@ -13,7 +15,7 @@ pub use self::queries::called_names;
 use self::words::Words;
 use super::cursor::Cursor;
 use super::routines::text_of;
-use crate::procedural::{Block, Function, Instruction, NameConflict, Query, Source, Variable};
+use crate::procedural::{Block, Function, Instruction, NameConflict, Position, Query, Source, Variable};
 use crate::{Command, Language};
 
 /// The schema of temporary functions.
@@ -25,10 +27,7 @@ pub fn parse_body(language: Language, text: &str) -> Result<Block> {
         return blocks::parse(text);
     }
 
-    let sources =
-        super::script::split(text)?.into_iter().filter(|source| !Words::new(source.text).is_empty());
-    let mut queries =
-        sources.map(|source| queries::query(source.text.to_owned())).collect::<Result<Vec<_>>>()?;
+    let mut queries = parse_dynamic(text)?;
     let last = queries.pop().map(|query| Instruction::ReturnQuery(Source::Static(query)));
     let run = |query| Instruction::Run {
         source: Source::Static(query),
@@ -36,8 +35,16 @@ pub fn parse_body(language: Language, text: &str) -> Result<Block> {
         is_strict: false,
         discards: true,
     };
-    let body = queries.into_iter().map(run).chain(last).collect();
+    let numbered = |(instruction, line)| [Instruction::At(Position { line, activity: "" }), instruction];
+    let body = queries.into_iter().map(run).chain(last).zip(1..).flat_map(numbered).collect();
     Ok(Block { conflicts: NameConflict::UseColumn, body, ..Block::default() })
+}
+
+/// Parses statements of SQL that are separated by semicolons, such as the text of `EXECUTE`.
+pub fn parse_dynamic(text: &str) -> Result<Vec<Query>> {
+    let sources =
+        super::script::split(text)?.into_iter().filter(|source| !Words::new(source.text).is_empty());
+    sources.map(|source| queries::query(source.text.to_owned())).collect()
 }
 
 /// Parses the condition of a trigger, whose variables are `NEW` and `OLD`.

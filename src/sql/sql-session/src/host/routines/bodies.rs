@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
-use photondb_sql_plan::Routine;
+use photondb_sql_plan::{Language, Routine, RoutineType};
 use photondb_sql_plan::procedural::{Block, Query, parse_body, parse_condition};
 use photondb_sql_value::Result;
 use photondb_sql_value::budget::measure;
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
 
-use crate::interpreter::ColumnNames;
 use crate::statement::{CACHE_BYTES_MAX, CACHE_ENTRIES};
 
 /// Estimated memory of a body for each byte of its text. Its statements stay text.
@@ -26,7 +25,7 @@ pub(in crate::host) struct Bodies {
 pub(super) struct Body {
     text: String,
     pub(super) block: Block,
-    pub(super) column_names: Arc<ColumnNames>,
+    pub(super) title: Arc<str>,
 }
 
 #[derive(Clone)]
@@ -36,6 +35,21 @@ impl Weighter<Key, Arc<Body>> for BodySize {
     fn weight(&self, _: &Key, body: &Arc<Body>) -> u64 {
         (size_of::<Body>() + body.text.len() * GROWTH_PER_BYTE) as u64
     }
+}
+
+/// What the context of an error calls a function.
+fn title(routine: &Routine) -> String {
+    if routine.language == Language::Sql {
+        return routine.place.name.clone();
+    }
+    let type_name = |ty: &RoutineType| match ty {
+        RoutineType::Row(table) => table.name.clone(),
+        RoutineType::AnyElement => "anyelement".to_owned(),
+        RoutineType::AnyArray => "anyarray".to_owned(),
+        other => other.value_type(photondb_sql_value::Type::default()).to_string(),
+    };
+    let types: Vec<_> = routine.inputs().map(|input| type_name(&input.ty)).collect();
+    format!("{}({})", photondb_sql_functions::quote_identifier(&routine.place.name), types.join(","))
 }
 
 impl Bodies {
@@ -52,7 +66,7 @@ impl Bodies {
             return Ok(known);
         }
         let (block, _) = measure(|| parse_body(routine.language, &routine.body))?;
-        let body = Arc::new(Body { text: routine.body.clone(), block, column_names: Arc::default() });
+        let body = Arc::new(Body { text: routine.body.clone(), block, title: title(routine).into() });
         self.functions.insert(key, Arc::clone(&body));
         Ok(body)
     }
