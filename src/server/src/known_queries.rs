@@ -6,16 +6,23 @@
 
 use std::cell::RefCell;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use photondb_base::Cancel;
 use photondb_catalog::Principal;
 use photondb_exec::{Answer, BatchLimits, Executor, Failure, PreparedQuery, Request};
-use photondb_reql::{Bindings, Shape, StartQuery, TERMS};
+use photondb_reql::{Bindings, Shape, StartQuery, TERMS, TermType};
 
+use crate::job_control::is_job_control;
 use crate::limits::{INLINE_QUERY_BYTES_MAX, KNOWN_QUERIES_MAX, QUERIES_PER_LESSON};
 
 /// The beginning of the wire form of all queries that can be cached.
 const START: &[u8] = b"[1,";
+
+/// A query that has exceeded the budget of its connection so many times in a row begins on a worker.
+const OVERRUNS_MIN: u32 = 4;
+/// One in so many of its runs tries the connection again, because its values or the data may have changed.
+const RUNS_PER_RETRY: u32 = 32;
 
 /// A query whose plan is cached.
 pub struct KnownQuery {
@@ -25,6 +32,28 @@ pub struct KnownQuery {
     /// Whether it contains a write.
     pub(crate) writes: bool,
     pub(crate) limits: BatchLimits,
+    /// Whether it needs a reserved worker if it gets one.
+    pub(crate) is_urgent: bool,
+    /// Whether it only reads, and not only by `get`, so that a vain attempt on its connection costs much.
+    reads_ranges: bool,
+    /// Number of its last runs that have all ended on a worker.
+    long_runs: AtomicU32,
+}
+
+impl KnownQuery {
+    /// Whether beginning on the thread of its connection would probably be in vain.
+    pub(crate) fn is_probably_long(&self) -> bool {
+        let runs = self.long_runs.load(Ordering::Relaxed);
+        self.reads_ranges && runs >= OVERRUNS_MIN && !runs.is_multiple_of(RUNS_PER_RETRY)
+    }
+
+    pub(crate) fn note_long_run(&self) {
+        self.long_runs.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(crate) fn note_short_run(&self) {
+        self.long_runs.store(0, Ordering::Relaxed);
+    }
 }
 
 thread_local! {
@@ -102,7 +131,11 @@ impl KnownQueries {
         let (plan, bindings) = PreparedQuery::new(query, &placeholders)?;
         let (noreply, limits) = (query.flag("noreply", false), BatchLimits::of(query));
         let writes = TERMS.iter().any(|info| info.effect.is_write() && query.ast.has(info.term));
-        let known = Arc::new(KnownQuery { shape, plan, noreply, writes, limits });
+        let (is_urgent, long_runs) = (is_job_control(&query.ast), AtomicU32::new(0));
+        let count = |wanted| query.ast.terms().filter(|(_, term)| *term == wanted).count();
+        let reads_ranges = !writes && count(TermType::Table) > count(TermType::Get);
+        let known = KnownQuery { shape, plan, noreply, writes, limits, is_urgent, reads_ranges, long_runs };
+        let known = Arc::new(known);
         self.missed = 0;
         self.queries.truncate(KNOWN_QUERIES_MAX - 1);
         self.queries.insert(0, Arc::clone(&known));
@@ -135,6 +168,22 @@ mod tests {
         assert_eq!((query.noreply, bindings.as_slice()), (true, &[Datum::from(2)][..]));
         assert!(known.recognize(get("u", 2).as_bytes()).is_none());
         assert!(!learn(&mut known, &get("t", 3)), "it is known already");
+    }
+
+    #[test]
+    fn a_query_that_is_always_long_rarely_begins_on_its_connection() {
+        let mut known = KnownQueries::default();
+        assert!(learn(&mut known, r#"[1,[78,[[15,["t"]],1]],{}]"#));
+        let query = &known.queries[0];
+        let attempts = (0..=RUNS_PER_RETRY).filter(|_| {
+            let is_attempted = !query.is_probably_long();
+            query.note_long_run();
+            is_attempted
+        });
+        assert_eq!(attempts.collect::<Vec<_>>(), [0, 1, 2, 3, RUNS_PER_RETRY]);
+
+        query.note_short_run();
+        assert!(!query.is_probably_long());
     }
 
     #[test]

@@ -49,7 +49,7 @@ pub const INLINE_QUERY_BYTES_MAX: usize = 16 * 1024;
 /// Maximum number of options of a query. There are fewer different ones.
 pub const OPTIONS_MAX: usize = 256;
 /// Number of query plans that each thread caches.
-pub const KNOWN_QUERIES_MAX: usize = 32;
+pub const KNOWN_QUERIES_MAX: usize = 128;
 /// If the cache is full, only one in this number of unknown queries replaces the least recently
 /// used plan.
 pub const QUERIES_PER_LESSON: usize = 8;

@@ -120,6 +120,7 @@ impl ReadyQuery {
                 // A commit has to hold its locks until it is applied.
                 if known.plan.is_transaction() { Start::OnWorker } else { Start::Staged }
             }
+            Self::Known(known, _) if known.is_probably_long() => Start::OnWorker,
             Self::Known(..) | Self::Short(_) => Start::Inline,
             Self::Long(_) => Start::OnWorker,
         }
@@ -223,10 +224,16 @@ impl QueryRunner {
         respond: impl FnOnce(Answer) -> Result<T, Failure>,
     ) -> Option<(Result<T, Failure>, Option<Seen>)> {
         let executor = &self.database.executor;
+        let known = if let ReadyQuery::Known(known, _) = &query { Some(Arc::clone(known)) } else { None };
         let work = || respond(query.run(executor, self.principal.clone(), cancel.clone(), Arc::default())?);
         let logged = LoggedQuery::begin(wire);
         let (result, seen) =
             Seen::collect(|| run_inline(INLINE_BUDGET, || guarded(work).unwrap_or_else(failure)));
+        match (&known, &result) {
+            (Some(known), Ok(_)) => known.note_short_run(),
+            (Some(known), Err(OverBudget)) => known.note_long_run(),
+            (None, _) => {}
+        }
         let result = result.ok()?;
         if let Some(logged) = logged {
             logged.end(self.principal.user(), result.as_ref().err());
@@ -293,7 +300,11 @@ impl QueryRunner {
             }
         };
 
+        if let ReadyQuery::Known(known, _) = &query {
+            known.note_long_run();
+        }
         let priority = match &query {
+            ReadyQuery::Known(known, _) if known.is_urgent => Priority::Urgent,
             ReadyQuery::Long(query) if is_job_control(&query.ast) => Priority::Urgent,
             _ => Priority::Normal,
         };

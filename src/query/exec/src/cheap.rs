@@ -117,6 +117,9 @@ fn is_planned(ast: &Candidate<'_>, id: Option<TermId>) -> bool {
     let Some(id) = id else { return false };
     match (ast.term_type(id), ast.args(id)) {
         (T::Table, _) => is_table(ast, Some(id)),
+        (T::Bracket | T::GetField, [rows, name]) if ast.constant(*name).is_some() => {
+            is_planned(ast, Some(*rows))
+        }
         (
             T::OrderBy | T::Pluck | T::Without | T::Merge | T::Map | T::Zip | T::EqJoin | T::InnerJoin,
             [rows, rest @ ..],
@@ -212,6 +215,7 @@ mod tests {
             "r.db('d').tableList()",
             "r.db('d').table('t').orderBy('a').pluck('b').limit(10)",
             "r.db('d').table('t').filter({a: 1})",
+            "r.db('d').table('t')('a').min()",
             "r.db('rethinkdb').table('users').filter({id: 'admin'})",
         ] {
             assert!(is_cheap_text(query), "{query}");

@@ -3,8 +3,8 @@
 use std::fmt;
 use std::sync::OnceLock;
 
-use photondb_base::Cancel;
 use photondb_base::inline_budget::OverBudget;
+use photondb_base::{BrokenInvariant, Cancel};
 use photondb_catalog::{CatalogError, ErrorClass};
 use photondb_datum::{Datum, DatumError, DatumErrorKind, Text};
 use photondb_reql::{Ast, Backtrace, Entity, ErrorKind, Reason, ReqlError, TermId};
@@ -280,6 +280,12 @@ impl From<RefusedRow> for EvalError {
     fn from(error: RefusedRow) -> Self {
         let reason = error.reason();
         Self::logic(error.message).because(reason)
+    }
+}
+
+impl From<BrokenInvariant> for EvalError {
+    fn from(error: BrokenInvariant) -> Self {
+        Self::new(ErrorKind::Internal, error.to_string())
     }
 }
 

@@ -65,6 +65,8 @@ fn kept_at<'a>(env: &'a Environment, call: &Call, frame: Frame<'a>) -> Option<(&
         Constancy::Varies | Constancy::Constant => None,
         Constancy::Kept(place) => Some((&env.kept, place)),
         Constancy::KeptByClosure(place) => Some((frame.kept()?, place)),
+        Constancy::Subquery(place) if env.keeps_subqueries() => Some((frame.kept()?, place)),
+        Constancy::Subquery(_) => None,
     }
 }
 
@@ -221,6 +223,13 @@ impl<'a> Invocation<'a> {
             .kept()
             .filter(|_| !reads(argument, Slot::Parameter(0)) && self.env.memory.may_keep(value))?
             .repeated(value, argument.site)
+    }
+
+    /// Where to store an argument, if it is a subquery that does not use the row, and has no stored value yet.
+    pub(crate) fn place_of_subquery(&self, position: usize) -> Option<(&'a KeptValues, u8)> {
+        let Operation::Call(call) = &self.call.arguments.get(position)?.operation else { return None };
+        let (Constancy::Subquery(_), None) = (call.constancy, self.first) else { return None };
+        kept_at(self.env, call, self.frame).filter(|(values, place)| values.get(*place).is_none())
     }
 
     /// The term that is its first argument, if that has not been evaluated yet.

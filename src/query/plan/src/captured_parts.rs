@@ -7,11 +7,37 @@ use photondb_base::stack::descend;
 use photondb_reql::TermType;
 
 use crate::expression::{Constancy, Expression, Operation, Slot};
-use crate::lower::KEPT_MAX;
 
 /// Marks the largest such terms in the body of a function.
-pub(crate) fn mark(body: &mut Expression) {
-    varies(body, &mut (0..KEPT_MAX));
+pub(crate) fn mark(body: &mut Expression, places: &mut impl Iterator<Item = u8>) {
+    varies(body, places);
+}
+
+/// Marks the largest terms that use no parameter, but read tables. Returns whether the expression itself uses one.
+pub(crate) fn mark_subqueries(expression: &mut Expression, places: &mut impl Iterator<Item = u8>) -> bool {
+    let Operation::Call(call) = &mut expression.operation else { return varies(expression, places) };
+    let call = call.as_mut();
+
+    let mut uses_parameter = false;
+    let mut subqueries = Vec::new();
+    for part in call.arguments.iter_mut().chain(call.options.iter_mut().map(|(_, option)| option)) {
+        let is_subquery = !part.determinism.allows_folding() && !part.grouped;
+        if descend(call.depth as usize, || mark_subqueries(part, places)) {
+            uses_parameter = true;
+        } else if let Operation::Call(part) = &mut part.operation
+            && is_subquery
+            && !matches!(part.term, TermType::Db | TermType::Table | TermType::Args)
+        {
+            subqueries.push(part);
+        }
+    }
+    if uses_parameter {
+        subqueries
+            .into_iter()
+            .zip(places)
+            .for_each(|(part, place)| part.constancy = Constancy::Subquery(place));
+    }
+    uses_parameter
 }
 
 /// Whether the value of an expression may differ between calls. If so, marks its parts for which that is not true.

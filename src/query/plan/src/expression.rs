@@ -88,6 +88,8 @@ pub enum Constancy {
     /// Its value only depends on the variables that the innermost function captures. Each closure stores it at this
     /// position.
     KeptByClosure(u8),
+    /// The same, except that it reads tables. It is only stored if the planner allows that.
+    Subquery(u8),
 }
 
 /// How the first argument of a term is evaluated.

@@ -258,8 +258,12 @@ impl<'a> Lowering<'a> {
         let scope = self.scopes.pop().unwrap_or_default();
         let mut body = body?;
         self.keep(&mut body);
+        let mut places = 0..KEPT_MAX;
         if !scope.captures.is_empty() {
-            captured_parts::mark(&mut body);
+            captured_parts::mark(&mut body, &mut places);
+        }
+        if !body.determinism.allows_folding() {
+            captured_parts::mark_subqueries(&mut body, &mut places);
         }
         let (determinism, grouped) = (body.determinism, body.grouped);
         let is_same = !self.scopes.is_empty() && scope.captures.is_empty();

@@ -124,7 +124,7 @@ fn write_node_here(ast: &Ast, id: TermId, form: &mut Form, out: &mut Vec<u8>) {
                     if position > 0 {
                         out.push(b',');
                     }
-                    write_part(ast, *arg, takes_blank(*term, position), form, out);
+                    write_part(ast, *arg, takes_value(*term, position), form, out);
                 }
                 out.push(b']');
             }
@@ -135,12 +135,6 @@ fn write_node_here(ast: &Ast, id: TermId, form: &mut Form, out: &mut Vec<u8>) {
             out.push(b']');
         }
     }
-}
-
-/// Whether an argument of a term may be blank. This includes the object with which a filter
-/// compares rows, because it only affects how a query is optimised.
-fn takes_blank(term: TermType, position: usize) -> bool {
-    takes_value(term, position) || (term, position) == (TermType::Filter, 1)
 }
 
 /// Writes an argument of a term. Literals are replaced by a blank if allowed. The blank shows

@@ -5,6 +5,8 @@
 //!
 //! Only values that are not needed before a query runs are replaced by blanks. Names, options,
 //! array indexes and the number of rows in `limit` are part of the shape.
+//!
+//! Drivers number the variables of each query anew. So these numbers are blanks, too, and the shape only says which are equal.
 
 use std::ops::Range;
 
@@ -39,8 +41,18 @@ enum Form {
 struct Blank {
     /// Length of the fixed text before it, in bytes.
     at: usize,
-    form: Form,
+    content: Content,
 }
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Content {
+    Value(Form),
+    /// The number of a variable. They are counted in the order in which they first occur.
+    Variable(usize),
+}
+
+/// The numbers of the variables in a text, as they are written.
+type Variables<'a> = SmallVec<[&'a [u8]; 8]>;
 
 /// The text of a query with blanks instead of values.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,6 +66,15 @@ impl Shape {
     /// The shape of a query with this text, and the nodes whose values are replaced by blanks.
     /// `None` if the query is unlikely to be repeated, or is written in an unusual way.
     pub fn of(text: &[u8], query: &StartQuery) -> Option<(Self, Vec<TermId>)> {
+        Self::cut(text, query, Some(Variables::new())).or_else(|| Self::cut(text, query, None))
+    }
+
+    /// Without `variables`, their numbers are part of the shape.
+    fn cut<'a>(
+        text: &'a [u8],
+        query: &'a StartQuery,
+        variables: Option<Variables<'a>>,
+    ) -> Option<(Self, Vec<TermId>)> {
         let mut cutter = Cutter {
             text,
             lexer: Lexer::new(text),
@@ -62,12 +83,21 @@ impl Shape {
             fixed: Vec::new(),
             blanks: Vec::new(),
             nodes: Vec::new(),
+            variables,
+            terms_with_variables: 0,
         };
         cutter.lexer.expect(b'[').ok()?;
         cutter.lexer.scalar().ok()?;
         cutter.lexer.expect(b',').ok()?;
         cutter.term(query.ast.root(), false, LEVELS_MAX)?;
         cutter.take_fixed(text.len())?;
+
+        // Options are fixed text, and a number in them must keep its meaning.
+        let all =
+            query.ast.terms().filter(|(_, term)| matches!(term, TermType::Func | TermType::Var)).count();
+        if cutter.variables.is_some() && cutter.terms_with_variables != all {
+            return None;
+        }
         let Cutter { fixed, blanks, nodes, .. } = cutter;
         Some((Self { fixed: fixed.into(), blanks: blanks.into() }, nodes))
     }
@@ -85,16 +115,44 @@ impl Shape {
     #[inline]
     fn read_values(&self, text: &[u8]) -> Option<Bindings> {
         let mut bindings = Bindings::new();
+        let mut variables = Variables::new();
         let (mut rest, mut from) = (text, 0);
         for blank in &self.blanks {
             rest = rest.strip_prefix(&self.fixed[from..blank.at])?;
             from = blank.at;
-            let (value, bytes) = value(rest, blank.form)?;
-            bindings.push(value);
+            let bytes = match blank.content {
+                Content::Value(form) => {
+                    let (value, bytes) = value(rest, form)?;
+                    bindings.push(value);
+                    bytes
+                }
+                Content::Variable(expected) => {
+                    let number = variable_number(rest)?;
+                    (position_of(&mut variables, number) == expected).then_some(number.len())?
+                }
+            };
             rest = &rest[bytes..];
         }
         (rest == &self.fixed[from..]).then_some(bindings)
     }
+}
+
+/// The integer at the start of a text, if it is written in the only way that makes equal numbers equal texts.
+fn variable_number(text: &[u8]) -> Option<&[u8]> {
+    let sign = usize::from(text.starts_with(b"-"));
+    let digits = text[sign..].iter().take_while(|byte| byte.is_ascii_digit()).count();
+    let (number, rest) = text.split_at(sign + digits);
+    let is_canonical =
+        (1..=f64::DIGITS as usize).contains(&digits) && (number[sign] != b'0' || number == b"0");
+    (is_canonical && matches!(rest.first(), Some(b',' | b']'))).then_some(number)
+}
+
+/// The position of a variable among those so far, to which a new one is added.
+fn position_of<'a>(variables: &mut Variables<'a>, number: &'a [u8]) -> usize {
+    variables.iter().position(|known| *known == number).unwrap_or_else(|| {
+        variables.push(number);
+        variables.len() - 1
+    })
 }
 
 /// The type of the value at the start of a text.
@@ -129,6 +187,8 @@ pub(crate) fn takes_value(term: TermType, position: usize) -> bool {
         | TermType::Update
         | TermType::Replace
         | TermType::Default
+        | TermType::Filter
+        | TermType::During
         | TermType::Contains => position > 0,
         TermType::MakeArray
         | TermType::Eq
@@ -180,6 +240,9 @@ struct Cutter<'a> {
     fixed: Vec<u8>,
     blanks: Vec<Blank>,
     nodes: Vec<TermId>,
+    /// `None` if their numbers are not replaced by blanks.
+    variables: Option<Variables<'a>>,
+    terms_with_variables: usize,
 }
 
 impl Cutter<'_> {
@@ -200,6 +263,7 @@ impl Cutter<'_> {
                 self.lexer.expect(b'}').ok()
             }
             Node::Term { term, args, .. } => {
+                self.terms_with_variables += usize::from(matches!(term, TermType::Func | TermType::Var));
                 self.lexer.expect(b'[').ok()?;
                 self.lexer.scalar().ok()?;
                 if self.lexer.take(b',') {
@@ -208,8 +272,9 @@ impl Cutter<'_> {
                     for (position, arg) in args.iter().enumerate() {
                         self.lexer.element(&mut first, b']').ok()?.then_some(())?;
                         match (term, position) {
-                            // Names of parameters are part of the shape.
-                            (TermType::Func, 0) => self.skip()?,
+                            (TermType::Func | TermType::Var, 0) if self.variables.is_none() => self.skip()?,
+                            (TermType::Func, 0) => self.parameters()?,
+                            (TermType::Var, 0) => self.variable()?,
                             _ => self.term(*arg, takes_value(*term, position), levels)?,
                         }
                     }
@@ -231,11 +296,34 @@ impl Cutter<'_> {
         self.skip()?;
         let Some(form) = form else { return Some(()) };
         let end = self.lexer.position();
-        self.take_fixed(start)?;
-        self.blanks.push(Blank { at: self.fixed.len(), form });
         self.nodes.push(id);
-        self.taken = end;
-        (self.blanks.len() <= BLANKS_MAX).then_some(())
+        self.blank(start..end, Content::Value(form))?;
+        (self.nodes.len() <= BLANKS_MAX).then_some(())
+    }
+
+    /// Replaces the parameters of a function by blanks.
+    fn parameters(&mut self) -> Option<()> {
+        b"[2,[".iter().try_for_each(|byte| self.lexer.expect(*byte)).ok()?;
+        let mut first = true;
+        while self.lexer.element(&mut first, b']').ok()? {
+            self.variable()?;
+        }
+        self.lexer.expect(b']').ok()
+    }
+
+    fn variable(&mut self) -> Option<()> {
+        self.lexer.kind().ok()?;
+        let (start, number) = (self.lexer.position(), variable_number(self.lexer.rest())?);
+        let position = position_of(self.variables.as_mut()?, number);
+        self.lexer.go_to(start + number.len());
+        self.blank(start..start + number.len(), Content::Variable(position))
+    }
+
+    fn blank(&mut self, range: Range<usize>, content: Content) -> Option<()> {
+        self.take_fixed(range.start)?;
+        self.blanks.push(Blank { at: self.fixed.len(), content });
+        self.taken = range.end;
+        Some(())
     }
 
     /// Skips the next value.
@@ -294,6 +382,12 @@ mod tests {
                 vec!["2", "7", "8", "9"],
             ),
             (r#"[56,[T,{"a":1}]]"#, "[56,[T,{}]]".into(), vec!["{}"]),
+            (r#"[39,[T,{"a":1}]]"#, r#"[39,[T,{"a":2}]]"#.into(), vec![r#"{"a":2}"#]),
+            (
+                "[37,[T,[69,[[2,[1,2]],[24,[[10,[2]],[10,[1]],5]]]]]]",
+                "[37,[T,[69,[[2,[1000,-7]],[24,[[10,[-7]],[10,[1000]],6]]]]]]".into(),
+                vec!["6"],
+            ),
             ("[56,[T,[2,[{}]]]]", "[56,[T,[2,[{},{}]]]]".into(), vec!["[{},{}]"]),
             (r#"[56,[T,{"a":1,"b":[103,[]]}]]"#, r#"[56,[T,{"a":null,"b":[103,[]]}]]"#.into(), vec!["null"]),
             (
@@ -329,8 +423,17 @@ mod tests {
             ("[71,[[78,[T,1]],10]]", "[71,[[78,[T,1]],1000000]]"),
             (r#"[56,[T,{"a":1}]]"#, r#"[56,[T,[2,[{"a":1}]]]]"#),
             (
-                r#"[53,[[16,[T,1]],[69,[[2,[1]],{"a":1,"b":[10,[1]]}]]]]"#,
-                r#"[53,[[16,[T,1]],[69,[[2,[2]],{"a":1,"b":[10,[2]]}]]]]"#,
+                "[64,[[69,[[2,[1,2]],[25,[[10,[1]],[10,[2]]]]]],1,2]]",
+                "[64,[[69,[[2,[1,2]],[25,[[10,[2]],[10,[1]]]]]],1,2]]",
+            ),
+            // The inner function hides the variable of the outer one.
+            (
+                "[38,[T,[69,[[2,[1]],[38,[T,[69,[[2,[2]],[10,[1]]]]]]]]]]",
+                "[38,[T,[69,[[2,[1]],[38,[T,[69,[[2,[1]],[10,[1]]]]]]]]]]",
+            ),
+            (
+                r#"[64,[[69,[[2,[1,2]],[39,[T,true],{"default":[10,[1]]}]]],1,2]]"#,
+                r#"[64,[[69,[[2,[2,1]],[39,[T,true],{"default":[10,[1]]}]]],1,2]]"#,
             ),
             ("[64,[[69,[[2,[1]],[45,[[10,[1]],0]]]],1]]", "[64,[[69,[[2,[1]],[45,[[10,[1]],1]]]],1]]"),
             (r#"[31,[[16,[T,1]],"a"]]"#, r#"[31,[[16,[T,1]],"b"]]"#),

@@ -1,6 +1,7 @@
 //! Naive queries on tables that are large enough to be planned. With and without each rewrite, they must return the same
 //! rows in the same order, or fail with the same error.
 
+pub mod early;
 mod queries;
 mod tables;
 

@@ -94,6 +94,7 @@ const CONDITION: &[&str] = &[
     "p('status').eq('live')",
     "p('created').gt(r.epochTime(570))",
     "p('created').during(r.epochTime(#), r.epochTime(120))",
+    "p('created').during(r.epochTime(#), r.epochTime(40), {leftBound: 'open', rightBound: 'closed'})",
     "p('created').year().eq(1970)",
     "p('tags').contains(#)",
     "p('tags').contains(3, 53)",
@@ -131,6 +132,8 @@ const CUT: &[&str] = &[
     ".limit(#)",
     ".skip(#).limit(4)",
     ".slice(2, 6)",
+    ".skip(5#).limit(4)",
+    ".slice(1195, 1205)",
     ".nth(0)",
     ".nth(-1)",
     "('id').limit(3)",
@@ -142,6 +145,8 @@ const END: &[&str] = &[
     "$CUT",
     ".count()",
     ".isEmpty()",
+    ".contains(p => $CONDITION)",
+    "($KEY).contains(#)",
     ".sum('id')",
     ".min($KEY)",
     ".max($KEY)",
@@ -239,11 +244,19 @@ const WORDS: &[(&str, &[&str])] = &[
 /// The text of the query of a seed.
 pub fn query(seed: u64) -> String {
     let dice = Dice::new(seed);
-    let mut text = dice.pick(QUERY).to_owned();
-    while let Some((word, choices)) = WORDS.iter().find(|(word, _)| text.contains(&format!("${word}"))) {
+    with_numbers(expand(dice.pick(QUERY), WORDS, &dice), &dice)
+}
+
+/// Replaces the words in a text.
+pub(super) fn expand(text: &str, words: &[(&str, &[&str])], dice: &Dice) -> String {
+    let mut text = text.to_owned();
+    while let Some((word, choices)) = words.iter().find(|(word, _)| text.contains(&format!("${word}"))) {
         text = text.replacen(&format!("${word}"), dice.pick(choices), 1);
     }
+    text
+}
 
+pub(super) fn with_numbers(mut text: String, dice: &Dice) -> String {
     // The post with unusual values has many threes.
     while text.contains('#') {
         let number = if dice.chance(40) { 3 } else { dice.below(30) };

@@ -16,6 +16,7 @@ use rustc_hash::FxHashSet;
 
 use super::documents::Documents;
 use super::entry::{FoundEntry, values_with_key};
+use super::index_fields::IndexFields;
 use super::keys;
 use super::scan::Found;
 use super::table::OpenIndex;
@@ -49,6 +50,8 @@ pub(crate) struct IndexWalk {
     documents: Documents,
     direction: Direction,
     contents: Contents,
+    /// What takes the place of the documents, if entries have all that is needed of them.
+    fields: Option<IndexFields>,
     /// The keys found so far, if each document should be returned only once.
     seen: Option<FxHashSet<Bytes>>,
     walk: RangeWalk,
@@ -81,6 +84,7 @@ impl IndexWalk {
             documents: Documents::new(documents),
             direction,
             contents,
+            fields: None,
             seen: once.then(FxHashSet::default),
             walk,
             current: None,
@@ -89,6 +93,10 @@ impl IndexWalk {
             ahead: None,
             sorted: VecDeque::new(),
         }
+    }
+
+    pub(crate) fn with_fields(self, fields: Option<IndexFields>) -> Self {
+        Self { fields, ..self }
     }
 
     /// Number of the range that contains the last document, from 0.
@@ -118,6 +126,11 @@ impl IndexWalk {
             let key = entry.primary();
             if self.seen.as_mut().is_some_and(|seen| !seen.insert(key.clone())) {
                 continue;
+            }
+            if let (Some(fields), Contents::Documents) = (&self.fields, self.contents)
+                && let Some(document) = fields.document(&entry)
+            {
+                return Found::new(key, document).map(Some);
             }
             let value = match self.contents {
                 Contents::Documents => None,
@@ -204,6 +217,7 @@ impl IndexWalk {
         let walks = pieces.chunks(each).map(|ranges| {
             let (index, ranges) = (self.index.clone(), ranges.to_vec());
             Self::new(index, self.documents.tree(), ranges, self.direction, self.contents, false)
+                .with_fields(self.fields.clone())
         });
         Ok(walks.collect())
     }

@@ -10,6 +10,7 @@ use photondb_storage::stub::{Fetcher, first_keys};
 use photondb_storage::{Direction, Snapshot, StorageError};
 
 use super::documents::{Documents, first};
+use super::index_fields::IndexFields;
 use super::index_walk::{Contents, IndexRange, IndexWalk};
 use super::keys;
 use super::matches::Matches;
@@ -244,10 +245,10 @@ fn next_of_keys(
     keys: &mut VecDeque<Bytes>,
 ) -> Result<Option<Found>, TableError> {
     while let Some(key) = keys.pop_front() {
-        inline_budget::before_row(0).map_err(StorageError::from)?;
         if let Some(bytes) = documents.get(snapshot, &key, &|count| Ok(first(keys.iter(), count)))? {
             return Found::new(key, bytes).map(Some);
         }
+        inline_budget::before_row(0).map_err(StorageError::from)?;
     }
     Ok(None)
 }
@@ -298,8 +299,10 @@ impl Path {
                     Some(program) if !program.reads_documents() => Contents::Values,
                     _ => Contents::Both,
                 };
+                let program = op.program.as_deref().filter(|_| contents == Contents::Documents);
+                let fields = program.and_then(|it| IndexFields::of(&index, &state.layout.primary_key, it));
                 let walk = IndexWalk::new(index, documents, ranges, op.direction, contents, false);
-                Ok(Self::Index(Box::new(walk)))
+                Ok(Self::Index(Box::new(walk.with_fields(fields))))
             }
             Source::RawIndex { index, ranges } => {
                 let raw = |keys: &photondb_storage::KeyRange| IndexRange { keys: keys.clone(), check: None };

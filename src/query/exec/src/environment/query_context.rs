@@ -91,6 +91,10 @@ impl QueryContext {
         self.planner.get_or_init(Box::default)
     }
 
+    pub(crate) fn planner_if_used(&self) -> Option<&PlannerState> {
+        self.planner.get().map(Box::as_ref)
+    }
+
     /// The current metadata.
     pub(crate) fn catalog(&self) -> Arc<State> {
         self.services.catalog.state()

@@ -40,14 +40,12 @@ impl Explainer {
     pub(crate) fn open(
         &self,
         env: &Arc<Environment>,
-        sequence: Sequence,
+        mut sequence: Sequence,
         output: Output,
     ) -> Result<Box<dyn RowStream>> {
         let expected = self.state.lock().expected.take();
         // Later stages run where the query is evaluated.
-        let mut sequence = match sequence.split_at_concat() {
-            Ok((sequence, ..)) | Err(sequence) => sequence,
-        };
+        sequence.split_at_concat();
         if let (Source::Window { take: take @ None, .. }, Some(Expected::Rows(rows_max))) =
             (&mut sequence.source, expected)
         {
@@ -90,8 +88,7 @@ impl Explainer {
             Source::Table(read) => {
                 let (outcome, parts) = match (method, terminal) {
                     (Method::Count, _) => (Outcome::Count, 1),
-                    // The first rows of an order, which are read from its index.
-                    (Method::ReadBeginning, _) => (Outcome::Rows, 1),
+                    (Method::Walk, _) => (Outcome::Rows, 1),
                     (Method::Read { parts }, _) if is_grouped => (Outcome::Groups, parts),
                     (Method::Read { parts }, Terminal::First(_)) => (Outcome::FirstSorted, parts),
                     (Method::Read { parts }, Terminal::Collect) => (Outcome::Rows, parts),

@@ -3,19 +3,28 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use photondb_datum::Text;
 use photondb_plan::read::{IndexUse, Rewrite};
-use photondb_table::{IndexBounds, NarrowOp, Narrowed, ReadMode, TableError};
+use photondb_table::{IndexBounds, NarrowOp, Narrowed, ReadMode, TableError, Types};
 
+use super::advance::KEY_COST;
 use super::analysis::Analysis;
 use super::bounds::Bounds;
 use super::candidates::Candidate;
+use super::formula::Formula;
+use super::table_facts::OrderedIndex;
 use crate::error::Result;
-use crate::sequence::{FoundRows, Sequence, Source, TableRead, TableSource};
+use crate::sequence::{FoundRows, Sequence, Source, Stage, TableRead, TableSource, Terminal, needs_only};
 
 impl Analysis<'_> {
     /// Whether the whole table is read for some conditions.
     pub(crate) fn filters_scan(&self) -> bool {
         self.base().is_scanned() && self.conditions(usize::MAX).next().is_some()
+    }
+
+    /// Whether it is a subquery whose scan has become the read of one value of an index.
+    pub(crate) fn reads_point_repeatedly(&self) -> bool {
+        self.base().is_scanned() && self.reliance.index.get().is_some() && self.is_repeated()
     }
 
     /// The search among indexes that a changefeed repeats for each of its snapshots.
@@ -57,6 +66,66 @@ impl Analysis<'_> {
         Ok(if let TableSource::Found(found) = read.source { Some(found.keys) } else { None })
     }
 
+    /// Replaces a scan by the entries of an index that has all fields which are needed, so that no document is read.
+    pub(crate) fn use_covering_index(
+        &self,
+        read: &mut TableRead,
+        stages: &[Stage],
+        terminal: Option<&Terminal>,
+    ) -> bool {
+        let table = self.base();
+        let is_covering = |index: &OrderedIndex| {
+            let has = |name: &Text| {
+                *name == table.read.table.primary_key
+                    || index.parts().iter().any(|it| it.field_name() == Some(name))
+            };
+            index.id.is_some() && !index.is_multi && needs_only(stages, terminal, &has)
+        };
+        // Rules need the whole document.
+        let is_possible = table.is_stored_here && table.read.table.view.is_none();
+        if !is_possible || !self.env.allows(Rewrite::Indexes) || !table.indexes().iter().any(is_covering) {
+            return false;
+        }
+
+        let bounds = self.proven_bounds();
+        let candidates = self.candidates(&bounds);
+        let is_usable = |it: &&Candidate<'_>| {
+            it.uses_all(&bounds)
+                && is_covering(it.index)
+                && !it.is_postponed()
+                && (it.is_point() || self.ignores_order(terminal))
+        };
+        let Some(covering) = candidates.iter().find(is_usable) else { return false };
+        let entries = table.entries(covering.index, covering.range()).unwrap_or(u64::MAX);
+        if entries.saturating_mul(self.narrowing.rows_per_key_min) > table.rows {
+            return false;
+        }
+
+        *read = TableRead { order: read.order, ..self.read_of(covering) };
+        if !self.statically(|| self.covers(covering, &bounds)) {
+            read.pin(table.snapshot());
+        }
+        self.reliance.index.set(covering.index.id);
+        self.env.note_rewrite(|| {
+            format!("takes the fields from {} instead of the documents", covering.index.description())
+        });
+        true
+    }
+
+    /// Whether an aggregation has the same result in any order of the rows, and no error.
+    fn ignores_order(&self, terminal: Option<&Terminal>) -> bool {
+        let numbers = match terminal {
+            Some(Terminal::Count) => return self.never_fails(),
+            Some(Terminal::Sum(None) | Terminal::Average(None)) => Some(self.row.clone()),
+            Some(Terminal::Sum(Some(by)) | Terminal::Average(Some(by))) => {
+                by.field_name().map(|name| self.field_of(&self.row, name))
+            }
+            _ => None,
+        };
+        let are_numbers = |it: &Formula| self.is_within(it, Types::NUMBER | Types::NULL | Types::MISSING);
+        numbers.is_some_and(|numbers| self.never_fails() && are_numbers(&numbers))
+    }
+
     /// Restricts a scan to the documents that indexes find, if these are at most one of `rows_per_key_min`.
     pub(crate) fn use_index(&self, read: &mut TableRead, rows_per_key_min: u64) -> Result<IndexUse> {
         let mut outcome = IndexUse::None;
@@ -65,12 +134,12 @@ impl Analysis<'_> {
             if self.is_repeated() && self.read_exact_point(read, &bounds) {
                 return Ok(IndexUse::Used);
             }
-            outcome = self.narrow(read, &bounds, rows_per_key_min)?;
-            if outcome == IndexUse::TooManyRows
-                && self.rows_needed.is_some()
-                && self.stream_point(read, &bounds)
-            {
-                return Ok(IndexUse::Used);
+            outcome = self.narrow_within_credit(read, &bounds, rows_per_key_min)?;
+            if outcome == IndexUse::TooManyRows {
+                if self.rows_needed.is_some() && self.stream_point(read, &bounds) {
+                    return Ok(IndexUse::Used);
+                }
+                outcome = self.narrow_beyond_credit(read, &bounds, rows_per_key_min)?;
             }
         }
 
@@ -90,6 +159,44 @@ impl Analysis<'_> {
         bounds: &Bounds,
         rows_per_key_min: u64,
     ) -> Result<IndexUse> {
+        match self.narrow_within_credit(read, bounds, rows_per_key_min)? {
+            IndexUse::TooManyRows => self.narrow_beyond_credit(read, bounds, rows_per_key_min),
+            outcome => Ok(outcome),
+        }
+    }
+
+    fn narrow_within_credit(
+        &self,
+        read: &mut TableRead,
+        bounds: &Bounds,
+        rows_per_key_min: u64,
+    ) -> Result<IndexUse> {
+        if self.advance.is_final() {
+            return self.collect_keys(read, bounds, rows_per_key_min);
+        }
+        let keys_max = (self.advance.credit() / KEY_COST).max(1);
+        self.collect_keys(read, bounds, rows_per_key_min.max(self.base().rows / keys_max))
+    }
+
+    /// Asks for the credit that the keys need, if they would be worth collecting for all rows.
+    fn narrow_beyond_credit(
+        &self,
+        read: &mut TableRead,
+        bounds: &Bounds,
+        rows_per_key_min: u64,
+    ) -> Result<IndexUse> {
+        if self.advance.is_final() {
+            return Ok(IndexUse::TooManyRows);
+        }
+        let keys = self.fewest_rows(bounds);
+        if keys.saturating_mul(rows_per_key_min) > self.base().rows || !self.advance.affords(keys * KEY_COST)
+        {
+            return Ok(IndexUse::TooManyRows);
+        }
+        self.collect_keys(read, bounds, rows_per_key_min)
+    }
+
+    fn collect_keys(&self, read: &mut TableRead, bounds: &Bounds, rows_per_key_min: u64) -> Result<IndexUse> {
         let table = self.base();
         let candidates = self.candidates(bounds);
         let branches = self.branch_candidates(bounds);
@@ -114,6 +221,7 @@ impl Analysis<'_> {
                 }
                 // A scan follows the table to its new groups.
                 Ok(None) | Err(TableError::Moved) => return Ok(IndexUse::TooManyRows),
+                Err(_) if self.has_lost_index() => return Ok(IndexUse::None),
                 Err(error) => return Err(error.into()),
             }
         };
@@ -121,6 +229,12 @@ impl Analysis<'_> {
         read.index = table.indexes().iter().find(|index| index.id == id).and_then(|index| index.reference());
         read.source = TableSource::Found(found);
         Ok(IndexUse::Used)
+    }
+
+    /// Whether an index has been dropped since the analysis began.
+    fn has_lost_index(&self) -> bool {
+        let table = self.base();
+        table.handle().is_some_and(|handle| table.indexes().iter().any(|it| !handle.may_choose_index(it.id)))
     }
 
     /// Reads like `getAll` if that finds just the rows of the filters. For each row of a subquery, counting them first
@@ -135,6 +249,7 @@ impl Analysis<'_> {
         };
         let Some(exact) = self.candidates(bounds).into_iter().find(is_exact) else { return false };
         *read = TableRead { order: read.order, ..self.read_of(&exact) };
+        self.reliance.index.set(exact.index.id);
         true
     }
 
@@ -149,6 +264,7 @@ impl Analysis<'_> {
         }
 
         *read = TableRead { order: read.order, ..self.read_of(best) };
+        self.reliance.index.set(best.index.id);
         if best.index.is_multi {
             // In a later state, a document may have the value twice.
             read.pin(self.base().snapshot());
@@ -162,7 +278,7 @@ impl Analysis<'_> {
             return None;
         }
         let mut bounds = Some(self.proven_bounds()).filter(|bounds| !bounds.is_loose)?;
-        bounds.add_condition(self.source_condition()?);
+        self.add_bounds(&mut bounds, self.source_condition()?);
 
         let exact = self.candidates(&bounds).into_iter().find(|candidate| candidate.uses_all(&bounds))?;
         if bounds.is_loose || !self.has_documents_once(exact.index) || !self.is_readable(&exact) {
@@ -176,6 +292,7 @@ impl Analysis<'_> {
         }
         sequence.source = Source::Table(Box::new(read));
         sequence.take_stages(0);
+        self.reliance.index.set(exact.index.id);
         self.env.note_rewrite(|| {
             format!("counts the entries of {} instead of filtering rows", exact.index.description())
         });

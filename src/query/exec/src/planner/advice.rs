@@ -5,7 +5,6 @@ use photondb_datum::{Datum, json};
 use photondb_reql::TermType as T;
 
 use super::analysis::Analysis;
-use super::bounds::Bounds;
 use super::formula::Formula;
 use super::table_facts::index_formula;
 use crate::sequence::{TableRead, TableSource};
@@ -24,13 +23,13 @@ impl Analysis<'_> {
             _ if table.is_scanned() || table.is_partitioned || read.choice.is_some() => 0,
             _ => table.source_rows().unwrap_or_default(),
         };
-        if rows >= self.env.options.narrowing.rows_min {
+        if rows >= self.env.options.narrowing.rows_min && !self.advance.has_postponed() {
             self.suggest_index();
         }
     }
 
     fn suggest_index(&self) {
-        let mut bounds = Bounds::of(self.conditions(usize::MAX));
+        let mut bounds = self.bounds(self.conditions(usize::MAX));
         let is_useless = bounds.all.is_empty() && bounds.disjunctions.is_empty() && self.order.is_none();
         if is_useless || self.env.query().is_ok_and(|query| query.planner().has_advised_enough()) {
             return;
@@ -49,7 +48,7 @@ impl Analysis<'_> {
             return self.suggest(std::slice::from_ref(&element.subject), true);
         }
         if matches!(self.base().read.source, TableSource::Keys(_)) {
-            self.source_condition().into_iter().for_each(|condition| bounds.add_condition(condition));
+            self.source_condition().into_iter().for_each(|it| self.add_bounds(&mut bounds, it));
         }
 
         let mut parts: Vec<_> = bounds.equalities().take(EQUAL_PARTS_MAX).map(|(it, _)| it.clone()).collect();
@@ -136,6 +135,7 @@ fn text(formula: &Formula) -> Option<String> {
             .iter()
             .try_fold("row".to_owned(), |parent, name| Some(format!("{parent}({})", quoted(name)?))),
         Formula::Call(T::MakeArray, items) => Some(format!("[{}]", list(items)?)),
+        Formula::Call(T::During, operands) if operands.len() > 3 => None,
         Formula::Call(term, operands) => {
             let (first, rest) = operands.split_first()?;
             let first = match first {

@@ -10,6 +10,7 @@ use photondb_plan::read::{Narrowing, Rewrites};
 use photondb_reql::TermType as T;
 use photondb_table::Types;
 
+use super::advance::{Advance, Reliance};
 use super::formula::{BASE, Formula, Projection};
 use super::table_facts::TableFacts;
 use crate::environment::Environment;
@@ -96,11 +97,15 @@ pub(crate) struct Analysis<'a> {
     pub(super) order: Option<Formula>,
     pub(super) rows_needed: Option<u64>,
     pub(super) is_late: bool,
+    pub(super) advance: Advance,
+    pub(super) reliance: Reliance,
 
     pub(super) nodes_left: usize,
     stages_left: usize,
     pub(super) may_evaluate_subqueries: bool,
     pub(super) has_evaluated_subquery: bool,
+    /// Whether the term that is being translated is evaluated for every document that is read.
+    pub(super) is_always_evaluated: bool,
 
     /// Whether proofs must hold for any documents, instead of those that the tables have now.
     pub(super) is_static: Cell<bool>,
@@ -121,10 +126,13 @@ impl<'a> Analysis<'a> {
             order: None,
             rows_needed: None,
             is_late: false,
+            advance: Advance::unlimited(),
+            reliance: Reliance::default(),
             nodes_left: NODES_MAX,
             stages_left: STAGES_MAX,
             may_evaluate_subqueries: false,
             has_evaluated_subquery: false,
+            is_always_evaluated: false,
             is_static: Cell::new(true),
             unproven_cost: OnceCell::new(),
             source_condition: OnceCell::new(),
@@ -164,6 +172,7 @@ impl<'a> Analysis<'a> {
         let mut analysis = Box::new(Self::without_tables(env));
         analysis.narrowing = narrowing;
         analysis.rows_needed = sequence.rows_needed;
+        analysis.advance = Advance::of(env, sequence, &base, is_within(env, read, &[T::Func]));
         analysis.is_static.set(false);
         analysis.row = analysis.source(&sequence.source, Some(base));
         analysis.add_stages(&sequence.stages);
@@ -335,6 +344,8 @@ impl<'a> Analysis<'a> {
         let next = match stage {
             Stage::Filter { predicate, default: FilterDefault::Skip } => {
                 self.may_evaluate_subqueries = !self.is_static.get();
+                let is_always_evaluated = self.conditions(usize::MAX).next().is_none();
+                self.is_always_evaluated = is_always_evaluated;
                 let condition = self.apply(predicate, std::slice::from_ref(&row));
                 self.may_evaluate_subqueries = false;
 

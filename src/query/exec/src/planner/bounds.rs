@@ -6,11 +6,15 @@ use photondb_datum::Datum;
 use photondb_reql::TermType as T;
 use photondb_table::DatumRange;
 
+use super::advance::BRANCH_COST;
+use super::analysis::Analysis;
 use super::formula::{BASE, Formula};
 use crate::explain::is_unknown;
 
 /// A disjunction with more branches gives no bounds.
 pub(super) const BRANCHES_MAX: usize = 1000;
+/// So many branches are hardly more work than a single condition.
+const FREE_BRANCHES: usize = 4;
 /// Further bounds are ignored, so that a set of them fits into a word.
 const BOUNDS_MAX: usize = 32;
 
@@ -74,9 +78,10 @@ impl Bounds {
             (T::Eq | T::Lt | T::Le | T::Gt | T::Ge, [_, _, ..]) => {
                 operands.windows(2).for_each(|pair| self.add_comparison(&pair[0], *term, &pair[1]));
             }
-            (T::During, [time, start, end]) => {
-                self.add_comparison(time, T::Ge, start);
-                self.add_comparison(time, T::Lt, end);
+            (T::During, [time, start, end, options @ ..]) => {
+                let is = |option: Option<&Formula>, wanted| matches!(option, Some(Formula::Constant(bound)) if bound.as_str() == Some(wanted));
+                self.add_comparison(time, if is(options.first(), "open") { T::Gt } else { T::Ge }, start);
+                self.add_comparison(time, if is(options.get(1), "closed") { T::Le } else { T::Lt }, end);
             }
             (T::Contains, [Formula::Constant(Datum::Array(values)), subject]) => {
                 let equal = |value| Self::of([&subject.clone().compared(T::Eq, value)]);
@@ -168,6 +173,35 @@ impl Bounds {
         if has_room && branches.iter().all(|branch| !branch.all.is_empty()) {
             self.disjunctions.push(branches);
         }
+    }
+}
+
+impl Analysis<'_> {
+    /// The bounds of some conditions, without those that have too many branches to be worth examining now.
+    pub(super) fn bounds<'f>(&self, conditions: impl IntoIterator<Item = &'f Formula>) -> Bounds {
+        let mut bounds = Bounds::default();
+        conditions.into_iter().for_each(|condition| self.add_bounds(&mut bounds, condition));
+        bounds
+    }
+
+    pub(super) fn add_bounds(&self, bounds: &mut Bounds, condition: &Formula) {
+        let branches = branches(condition).saturating_sub(FREE_BRANCHES);
+        if self.advance.affords(branches as u64 * BRANCH_COST) {
+            bounds.add_condition(condition);
+        } else {
+            bounds.is_loose = true;
+        }
+    }
+}
+
+/// The number of branches in the disjunctions of a condition.
+fn branches(condition: &Formula) -> usize {
+    let Formula::Call(term, operands) = condition else { return 0 };
+    match (term, &operands[..]) {
+        (T::And, _) => operands.iter().map(branches).sum(),
+        (T::Or, _) => operands.iter().map(|operand| branches(operand).max(1)).sum(),
+        (T::Contains, [Formula::Constant(Datum::Array(values)), _]) => values.len(),
+        _ => 0,
     }
 }
 

@@ -46,6 +46,11 @@ impl<'i> Candidate<'i> {
         self.prefix.len() == self.index.parts().len()
     }
 
+    /// Whether it uses no bound.
+    pub(super) fn is_whole(&self) -> bool {
+        self.used == 0
+    }
+
     pub(super) fn uses_all(&self, bounds: &Bounds) -> bool {
         self.used.count_ones() as usize == bounds.all.len() && bounds.disjunctions.is_empty()
     }
@@ -86,7 +91,7 @@ impl Analysis<'_> {
     /// The bounds outside of which documents need not be read, as far as an index has a use for them.
     pub(super) fn proven_bounds(&self) -> Bounds {
         let steps = self.proven_steps(|step| self.mentions_indexed_value(&step.formula));
-        let mut bounds = Bounds::of(self.conditions(steps));
+        let mut bounds = self.bounds(self.conditions(steps));
         bounds.is_loose |= steps < self.steps.len();
         bounds
     }

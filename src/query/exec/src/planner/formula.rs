@@ -14,6 +14,9 @@ pub(crate) type InputId = usize;
 /// The table from which the sequence starts.
 pub(super) const BASE: InputId = 0;
 
+/// The options of `during`, with their defaults.
+pub(super) const BOUND_OPTIONS: [(&str, &str); 2] = [("left_bound", "closed"), ("right_bound", "open")];
+
 /// A value that is computed for each row.
 #[derive(Clone)]
 pub(crate) enum Formula {
@@ -23,7 +26,7 @@ pub(crate) enum Formula {
         input: InputId,
         path: Arc<[Text]>,
     },
-    /// A deterministic term without options.
+    /// A deterministic term without options. Only `during` may have its [`BOUND_OPTIONS`], as two further operands.
     Call(T, Vec<Self>),
     Object(Vec<(Text, Self)>),
     /// An object, and another one that is merged into it.
@@ -202,7 +205,10 @@ impl Formula {
             }
             Self::Call(term, operands) => {
                 let operands: Option<Vec<_>> = operands.iter().map(|operand| operand.add_term(ast)).collect();
-                Some(add_call(ast, *term, &operands?))
+                let mut operands = operands?;
+                let options = if *term == T::During { operands.split_off(3) } else { Vec::new() };
+                let names = BOUND_OPTIONS.into_iter().map(|(name, _)| Text::from_static(name));
+                Some(ast.add_term(*term, operands.into_iter().collect(), names.zip(options).collect()))
             }
             _ => None,
         }

@@ -35,7 +35,7 @@ struct FormulaFunction {
 
 impl Formula {
     /// A function of a document. `None` unless the formula [is of](Self::is_of) one input.
-    pub(super) fn to_function(&self, env: &Arc<Environment>) -> Option<Arc<Function>> {
+    pub(crate) fn to_function(&self, env: &Arc<Environment>) -> Option<Arc<Function>> {
         match self.field_name() {
             Some(name) => Some(Arc::new(Function::field(name.clone(), env.ast.root()))),
             None => self.lowered(env, None),

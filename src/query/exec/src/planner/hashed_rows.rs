@@ -98,6 +98,11 @@ impl HashedRows {
         Ok(in_memory)
     }
 
+    /// How many of the rows in memory a key finds.
+    pub(super) fn count_in_memory(&self, key: &Datum) -> usize {
+        self.places.get(&self.hasher.hash_one(key)).map_or(0, Places::len)
+    }
+
     /// The places of the rows that have one of some keys, in ascending order.
     pub(crate) fn find(&self, env: &Environment, keys: &[Datum]) -> Result<Vec<u64>> {
         let mut places = Vec::new();

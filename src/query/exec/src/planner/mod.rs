@@ -7,6 +7,7 @@
 //! only be skipped for some rows if it is *proven* to fail for none (`docs/decisions/051-the-planner-of-reql.md`).
 
 mod access;
+mod advance;
 mod advice;
 mod analysis;
 mod bounds;
@@ -20,6 +21,7 @@ mod ordered_walk;
 mod proof;
 mod pushdown;
 mod repeated_scans;
+mod searches;
 mod semi_join;
 mod skip_scan;
 mod subqueries;
@@ -27,18 +29,21 @@ mod table_facts;
 mod translation;
 
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use photondb_plan::read::Rewrite;
 use photondb_reql::{Effect, TermType as T};
 
-use crate::environment::Environment;
+use crate::environment::{Environment, QueryContext};
 
+pub(crate) use advance::{Proviso, ReadOrder, SUBQUERY_COST};
 pub(crate) use analysis::{Analysis, JoinShape, Reshaping};
 pub(crate) use formula::{Formula, Projection};
 pub(crate) use hashed_rows::HashedRows;
 pub(crate) use join_keys::{JoinIndex, JoinKeys};
 pub(crate) use ordered_walk::FirstRowsPlan;
+pub(crate) use searches::{count_search, search_by_filter};
+pub(crate) use subqueries::is_plain_selection;
 
 /// Indexes are suggested for so many reads of a query.
 const ADVISED_READS_MAX: u32 = 16;
@@ -48,6 +53,9 @@ const ADVISED_READS_MAX: u32 = 16;
 pub(crate) struct PlannerState {
     is_repeatable: OnceLock<bool>,
     scans: repeated_scans::RepeatedScans,
+    searches: searches::Searches,
+    /// Whether a subquery that does not use the row was too dear to be evaluated in advance.
+    has_left_subquery: AtomicBool,
     advised_reads: AtomicU32,
 }
 
@@ -71,6 +79,12 @@ impl Environment {
         };
         let Ok(query) = self.query() else { return false };
         *query.planner().is_repeatable.get_or_init(|| self.ast.terms().all(is_repeatable))
+    }
+
+    /// Whether a subquery that does not use the row keeps the value that it has when it is first needed.
+    pub(crate) fn keeps_subqueries(&self) -> bool {
+        let planner = self.query().ok().and_then(QueryContext::planner_if_used);
+        planner.is_some_and(|planner| planner.has_left_subquery.load(Ordering::Relaxed))
     }
 
     /// Lists a rewrite in the plan of an explained query.

@@ -10,11 +10,12 @@ use photondb_table::{DatumRange, DocumentSet, Types};
 
 use super::analysis::Analysis;
 use super::bounds::{BRANCHES_MAX, Bounds, is_key};
-use super::candidates::types_outside;
+use super::candidates::{Candidate, types_outside};
 use super::formula::{BASE, Formula};
 use super::formula_function::FilterRole;
 use super::table_facts::OrderedIndex;
 use crate::error::Result;
+use crate::explain::is_unknown_range;
 use crate::sequence::{GroupStage, Sequence, Source, Stage, TableSource, Terminal, is_answered_by_columns};
 
 /// Another index is used if it finds so many times fewer rows than the named one.
@@ -122,11 +123,14 @@ impl Analysis<'_> {
             let bounds = self.proven_bounds();
             let has_bounds = !bounds.all.is_empty() || !bounds.disjunctions.is_empty();
             let may_reorder = is_replaceable && (self.is_in_key_order() || ignores_order);
-            if has_bounds && may_reorder && self.replace_index(sequence, bounds.clone())? {
-                return Ok(());
-            }
-            if has_bounds && self.restrict_to_sets(sequence, &bounds)? {
-                return Ok(());
+            if has_bounds {
+                let own_rows = self.shorten_range(sequence, &bounds);
+                let Some(source_rows) = own_rows.or_else(|| table.source_rows()) else { return Ok(()) };
+                let is_improved = may_reorder && self.replace_index(sequence, bounds.clone(), source_rows)?
+                    || self.restrict_to_sets(sequence, &bounds, source_rows)?;
+                if is_improved || own_rows.is_some() {
+                    return Ok(());
+                }
             }
         }
         if let Some(terminal) = terminal.filter(|_| is_replaceable && self.env.allows(Rewrite::Columns)) {
@@ -135,21 +139,43 @@ impl Analysis<'_> {
         Ok(())
     }
 
+    /// Leaves out the parts of the named index that the conditions exclude. Returns the number of entries that remain.
+    fn shorten_range(&self, sequence: &mut Sequence, bounds: &Bounds) -> Option<u64> {
+        let table = self.base();
+        let Source::Table(read) = &mut sequence.source else { return None };
+        let named = match &read.source {
+            TableSource::All => DatumRange::all(),
+            TableSource::Between(range) => range.clone(),
+            _ => return None,
+        };
+        let index = table.named_index().filter(|index| !index.is_multi)?;
+        let own = Candidate::new(index, bounds);
+        if own.is_whole() || own.is_postponed() || is_unknown_range(&named) {
+            return None;
+        }
+
+        // An invalid bound of the query has to be reported.
+        let named_rows = table.source_rows()?;
+        let range = named.intersection(&own.range());
+        let rows = table.entries(index, range.clone()).filter(|rows| *rows < named_rows)?;
+        read.source = TableSource::Between(range);
+        self.env
+            .note_rewrite(|| format!("reads only the part of {} that the filters keep", index.description()));
+        Some(rows)
+    }
+
     /// How many rows the table must have for each one that another index finds.
-    fn rows_per_key_min(&self, keys_max: u64) -> Option<u64> {
+    fn rows_per_key_min(&self, source_rows: u64, keys_max: u64) -> u64 {
         let gain = GAIN_MIN.min(self.narrowing.rows_per_key_min).max(1);
-        let keys_max = keys_max.min(self.base().source_rows()? / gain);
-        Some(self.base().rows.div_ceil(keys_max.max(1)))
+        self.base().rows.div_ceil(keys_max.min(source_rows / gain).max(1))
     }
 
     /// Reads the documents that other indexes find, and turns the named one into a filter.
-    fn replace_index(&self, sequence: &mut Sequence, mut bounds: Bounds) -> Result<bool> {
+    fn replace_index(&self, sequence: &mut Sequence, mut bounds: Bounds, source_rows: u64) -> Result<bool> {
         let Some(condition) = self.source_condition() else { return Ok(false) };
-        bounds.add_condition(condition);
+        self.add_bounds(&mut bounds, condition);
 
-        // A reader of few rows would wait until all keys are collected.
-        let keys_max = if self.rows_needed.is_some() { LISTED_DOCUMENTS_MAX } else { u64::MAX };
-        let Some(rows_per_key_min) = self.rows_per_key_min(keys_max) else { return Ok(false) };
+        let rows_per_key_min = self.rows_per_key_min(source_rows, u64::MAX);
         let mut read = self.base().read.clone();
         if self.narrow(&mut read, &bounds, rows_per_key_min)? != IndexUse::Used {
             return Ok(false);
@@ -163,7 +189,7 @@ impl Analysis<'_> {
     }
 
     /// Keeps the order of the named index, but lets the read omit the documents that other indexes do not find.
-    fn restrict_to_sets(&self, sequence: &mut Sequence, bounds: &Bounds) -> Result<bool> {
+    fn restrict_to_sets(&self, sequence: &mut Sequence, bounds: &Bounds, source_rows: u64) -> Result<bool> {
         let table = self.base();
         let Source::Table(read) = &mut sequence.source else { return Ok(false) };
         let candidates = self.candidates(bounds);
@@ -171,19 +197,20 @@ impl Analysis<'_> {
         if let Some((best, entries)) = self.smallest(&candidates)
             && let (Some(index), Some(value)) = (best.index.id, best.range().as_point())
             && !best.index.is_multi
-            && self.rows_per_key_min(u64::MAX).is_some_and(|rows| entries.saturating_mul(rows) <= table.rows)
+            && entries.saturating_mul(self.rows_per_key_min(source_rows, u64::MAX)) <= table.rows
         {
             read.restrict(Arc::new([DocumentSet::IndexValue { index, value: value.clone() }]));
+            self.reliance.index.set(Some(index));
             self.note_other_index(&best.index.name);
             return Ok(true);
         }
 
         // Partitions would be searched in one state, and read in another.
-        let rows_per_key_min =
-            if table.is_partitioned { None } else { self.rows_per_key_min(LISTED_DOCUMENTS_MAX) };
-        let Some(rows_per_key_min) = rows_per_key_min else { return Ok(false) };
+        if table.is_partitioned {
+            return Ok(false);
+        }
         let mut narrowed = table.scan();
-        self.narrow(&mut narrowed, bounds, rows_per_key_min)?;
+        self.narrow(&mut narrowed, bounds, self.rows_per_key_min(source_rows, LISTED_DOCUMENTS_MAX))?;
         let TableSource::Found(found) = &narrowed.source else { return Ok(false) };
 
         let set = |key: &bytes::Bytes| Some(DocumentSet::Keys(DatumRange::point(key::decode(key).ok()?)));
@@ -232,7 +259,7 @@ impl Analysis<'_> {
         }
 
         // Knowing the types also shows that all documents are stored here.
-        harmless.contains(table.types(path, self.survey_rows()?)?).then_some(())?;
+        harmless.contains(self.survey(|rows| table.types(path, rows))?).then_some(())?;
         let filter = self.source_condition()?.to_filter(self.env, FilterRole::Required)?;
         is_answered_by_columns(self.env, std::slice::from_ref(&filter), &Terminal::Count).then_some(())?;
 

@@ -4,7 +4,7 @@
 //! processed together and in their original order, so the result is that of a stable sort.
 
 use std::cmp::Reverse;
-use std::ops::Bound::{Included, Unbounded};
+use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::sync::Arc;
 
 use photondb_datum::Datum;
@@ -108,6 +108,54 @@ impl Analysis<'_> {
         Ok(FirstRowsPlan::Found(TerminalAnswer::Single(answer)))
     }
 
+    /// The rows of an order after the first `skip`, if an index has exactly these rows. It counts them instead of reading them.
+    pub(crate) fn page(
+        &mut self,
+        sequence: &Sequence,
+        keys: &OrderKeys,
+        skip: u64,
+        take: usize,
+    ) -> Option<Vec<Datum>> {
+        let first = |rows| Arc::new(FirstRows::by(keys.clone(), rows));
+        let mut goal = self.goal(&Terminal::First(first(take)))?;
+        let bounds = self.bounds(self.conditions(usize::MAX).chain([self.source_condition()?]));
+        let indexes = self.base().indexes().iter().filter(|index| !index.is_multi);
+        let mut walks =
+            indexes.filter_map(|index| self.walk_of(Candidate::new(index, &bounds), &goal, &bounds));
+        let whole = walks.find(|walk| walk.is_exact && self.covers(&walk.candidate, &bounds))?;
+        self.fails_for_no_row(&goal).then_some(())?;
+
+        let entries = Sequence::table(self.read_of_walk(&whole), sequence.site);
+        let Some(document) = entries.first(self.env, skip).ok()? else { return Some(Vec::new()) };
+        let subject = &whole.sorted_parts[0];
+        let value = subject.to_function(self.env)?.of_row(self.env, &document).ok().filter(is_key)?;
+
+        // Documents with the same value may be in another order in the index, so the walk begins with the first of them.
+        let (earlier, rest) = match whole.direction {
+            Direction::Forward => ((Unbounded, Excluded(value.clone())), (Included(value), Unbounded)),
+            Direction::Backward => ((Excluded(value.clone()), Unbounded), (Unbounded, Included(value))),
+        };
+        let [earlier, rest] = [earlier, rest].map(|(left, right)| {
+            let mut bounds = bounds.clone();
+            bounds.add(Bound {
+                subject: subject.clone(),
+                is_element: false,
+                range: DatumRange::new(left, right),
+            });
+            bounds
+        });
+        let index = whole.candidate.index;
+        let mut earlier = self.read_of(&Candidate::new(index, &earlier));
+        earlier.pin(self.base().snapshot());
+        let skipped = self.base().handle()?.count(&earlier.into_operation(None).ok()?).ok()?;
+        let ties = usize::try_from(skip.checked_sub(skipped)?).ok()?;
+
+        goal.first = first(ties + take);
+        let walk = self.walk_of(Candidate::new(index, &rest), &goal, &rest)?;
+        let mut rows = self.walk(sequence, &goal, &walk, rest).ok()??;
+        Some(rows.split_off(ties.min(rows.len())))
+    }
+
     pub(super) fn goal(&mut self, terminal: &Terminal) -> Option<Goal> {
         let first = match terminal {
             Terminal::First(first) if first.limit() > 0 => Arc::clone(first),
@@ -146,7 +194,7 @@ impl Analysis<'_> {
             return None;
         }
 
-        let bounds = Bounds::of(self.conditions(usize::MAX).chain([self.source_condition()?]));
+        let bounds = self.bounds(self.conditions(usize::MAX).chain([self.source_condition()?]));
         let mut walks: Vec<_> = indexes
             .into_iter()
             .filter_map(|it| self.walk_of(Candidate::new(it, &bounds), goal, &bounds))

@@ -15,8 +15,6 @@ use crate::terms::string;
 
 /// A survey may read so many documents for each one that the query would read without it.
 const SURVEYED_PER_READ_ROW: u64 = 4;
-/// A query that needs only its first rows is assumed to read so many documents for each.
-const READ_PER_NEEDED_ROW: u64 = 1000;
 /// A calculation with at most so many nodes does not overflow. See [`Types::NUMBER_MAX`].
 const CALCULATION_SIZE_MAX: usize = 11;
 
@@ -158,7 +156,7 @@ impl<'a> Analysis<'a> {
                     && self.is_calculation(call, missing)
             }
 
-            (T::During, _) => gives(Types::BOOL) && all_have(operands, Types::TIMES),
+            (T::During, [_, _, _, ..]) => gives(Types::BOOL) && all_have(&operands[..3], Types::TIMES),
             (T::ToEpochTime | T::Year | T::Month | T::Day | T::DayOfWeek | T::Hours | T::Minutes, [time]) => {
                 gives(Types::NUMBER) && has(time, Types::TIME)
             }
@@ -214,17 +212,14 @@ impl<'a> Analysis<'a> {
             [_] if allowed.contains(Types::ANY) => true,
             [name] if *name == table.read.table.primary_key && allowed.contains(Types::VALUES) => true,
             _ if self.is_always_indexed(field, allowed) => true,
-            _ => self
-                .survey_rows()
-                .and_then(|rows| table.types(path, rows))
-                .is_some_and(|types| allowed.contains(types)),
+            _ => self.survey(|rows| table.types(path, rows)).is_some_and(|types| allowed.contains(types)),
         }
     }
 
     fn is_always_found(&self, key: &Formula, table: &TableFacts<'a>) -> bool {
         let Formula::Field { input, path } = key else { return false };
         let Some(Input::Table(referring, Presence::Always)) = self.inputs.get(*input) else { return false };
-        self.survey_rows().is_some_and(|rows| referring.refers_to(path, table, rows))
+        self.survey(|rows| referring.refers_to(path, table, rows).then_some(())).is_some()
     }
 
     fn is_looked_up(&self, input: InputId) -> bool {
@@ -242,17 +237,25 @@ impl<'a> Analysis<'a> {
             .any(|index| index.parts().iter().any(|part| part.is_same(formula)) && table.is_complete(index))
     }
 
-    /// How many documents a survey may read. `None` if the query is cheap enough without one.
-    pub(super) fn survey_rows(&self) -> Option<u64> {
+    /// Runs a survey, which gets the number of documents that it may read. `None` also if the query is cheap enough
+    /// without one.
+    pub(super) fn survey<R>(&self, survey: impl FnOnce(u64) -> Option<R>) -> Option<R> {
         if self.is_static.get() {
             return None;
         }
+        let cost =
+            *self.unproven_cost.get_or_init(|| self.statically(|| self.fewest_rows(&self.proven_bounds())));
+        if cost < self.few_rows() {
+            return None;
+        }
 
-        let cost = *self.unproven_cost.get_or_init(|| {
-            let found = self.statically(|| self.fewest_rows(&self.proven_bounds()));
-            self.rows_needed.map_or(found, |needed| found.min(needed.saturating_mul(READ_PER_NEEDED_ROW)))
-        });
-        (cost >= self.few_rows()).then(|| cost.saturating_mul(SURVEYED_PER_READ_ROW))
+        let paid = if self.env.explainer().is_some() { cost } else { cost.min(self.advance.credit()) };
+        let found = survey(paid.saturating_mul(SURVEYED_PER_READ_ROW));
+        // A transaction never gets a survey.
+        if found.is_none() && paid < cost && self.env.transaction().is_none() {
+            self.advance.try_again_later();
+        }
+        found
     }
 }
 

@@ -1,6 +1,7 @@
 //! Hash tables for subqueries that would scan a table for each row.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use photondb_base::TableId;
@@ -10,8 +11,8 @@ use photondb_reql::TermType as T;
 use photondb_table::Narrowed;
 use photondb_table::limits::NARROWED_KEYS_MAX;
 
+use super::advance::KEY_COST;
 use super::analysis::Analysis;
-use super::bounds::Bounds;
 use super::formula::Formula;
 use super::hashed_rows::HashedRows;
 use crate::error::{EvalError, Result};
@@ -19,7 +20,7 @@ use crate::explain::is_unknown;
 use crate::sequence::Sequence;
 
 /// Building a hash table takes about as long as so many scans of columns.
-const SCANS_BEFORE_HASHING: u32 = 16;
+const SCANS_BEFORE_HASHING: u64 = 16;
 /// A query counts the scans for so many different comparisons.
 const SCANS_MAX: usize = 16;
 /// Each hash table may take an eighth of the query's memory.
@@ -36,14 +37,15 @@ struct Scan {
 }
 
 enum State {
-    Counted(u32),
+    /// The documents that these scans have read.
+    Counted(Arc<AtomicU64>),
     /// The encoded primary keys by the compared values.
     Hashed(Arc<HashedRows>),
     TooLarge,
 }
 
 impl Analysis<'_> {
-    /// The documents that may be equal to the values of this scan, if the query has repeated it often enough.
+    /// The documents that may be equal to the values of this scan, if the earlier ones have paid for a hash table.
     pub(super) fn find_by_hash(&self) -> Result<Option<Narrowed>> {
         let table = self.base();
         let may_hash = self.env.allows(Rewrite::Joins) && !table.indexes().is_empty();
@@ -52,7 +54,7 @@ impl Analysis<'_> {
         }
 
         let steps = self.proven_steps(|step| matches!(step.formula, Formula::Call(T::Eq, _)));
-        let bounds = Bounds::of(self.conditions(steps));
+        let bounds = self.bounds(self.conditions(steps));
         let (subjects, values): (Vec<_>, Vec<_>) =
             bounds.equalities().map(|(it, value)| (it.clone(), value.clone())).unzip();
         let compared = Formula::Call(T::MakeArray, subjects);
@@ -68,8 +70,14 @@ impl Analysis<'_> {
 
         let Some(hashed) = self.count_scan(compared)? else { return Ok(None) };
         let keys_max = NARROWED_KEYS_MAX.min(table.rows / self.narrowing.rows_per_key_min.max(1));
-        let places = hashed.find(self.env, &[values.into()]).ok();
-        let Some(places) = places.filter(|places| places.len() as u64 <= keys_max) else { return Ok(None) };
+        let values = [Datum::from(values)];
+        let is_worthwhile =
+            |keys: usize| keys as u64 <= keys_max && self.advance.affords(keys as u64 * KEY_COST);
+        if !is_worthwhile(hashed.count_in_memory(&values[0])) {
+            return Ok(None);
+        }
+        let places = hashed.find(self.env, &values).ok();
+        let Some(places) = places.filter(|places| is_worthwhile(places.len())) else { return Ok(None) };
 
         let mut keys = Vec::with_capacity(places.len());
         for place in places {
@@ -88,24 +96,36 @@ impl Analysis<'_> {
         // The other threads of the query wait for the hash table, since they need it too.
         let mut scans = self.env.query()?.planner().scans.0.lock();
         let hash_tables = scans.iter().filter(|scan| matches!(scan.state, State::Hashed(_))).count();
-        let Some(scan) =
-            scans.iter_mut().find(|scan| scan.table == table && scan.compared.is_same(&compared))
-        else {
-            if scans.len() < SCANS_MAX {
-                scans.push(Scan { table, compared, state: State::Counted(1) });
+        let known = scans.iter().position(|scan| scan.table == table && scan.compared.is_same(&compared));
+        let position = match known {
+            Some(position) => position,
+            None if scans.len() == SCANS_MAX => return Ok(None),
+            None => {
+                scans.push(Scan { table, compared, state: State::Counted(Arc::default()) });
+                scans.len() - 1
             }
-            return Ok(None);
         };
+        let scan = &mut scans[position];
 
-        match scan.state {
-            State::Counted(count) if count < SCANS_BEFORE_HASHING => scan.state = State::Counted(count + 1),
-            State::Counted(_) if hash_tables < HASH_TABLES_MAX => {
-                scan.state =
-                    self.hash_table(&compared).map_or(State::TooLarge, |rows| State::Hashed(Arc::new(rows)));
+        if let State::Counted(ledger) = &scan.state {
+            if ledger.load(Ordering::Relaxed) < SCANS_BEFORE_HASHING * self.base().rows {
+                self.enter_scan(ledger);
+            } else if hash_tables < HASH_TABLES_MAX {
+                let hashed = self.hash_table(&scan.compared);
+                scan.state = hashed.map_or(State::TooLarge, |rows| State::Hashed(Arc::new(rows)));
             }
-            _ => {}
         }
         Ok(if let State::Hashed(rows) = &scan.state { Some(Arc::clone(rows)) } else { None })
+    }
+
+    /// Counts the documents of this scan. If it may end early, it counts them itself.
+    fn enter_scan(&self, ledger: &Arc<AtomicU64>) {
+        let table = self.base();
+        if self.rows_needed.is_some() && table.is_stored_here {
+            self.reliance.ledger.get_or_init(|| Arc::clone(ledger));
+        } else {
+            ledger.fetch_add(table.rows, Ordering::Relaxed);
+        }
     }
 
     fn hash_table(&self, compared: &Formula) -> Option<HashedRows> {

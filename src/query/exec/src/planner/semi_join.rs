@@ -8,7 +8,7 @@ use photondb_plan::read::Rewrite;
 use photondb_reql::TermType as T;
 
 use super::analysis::{Action, Analysis, Input, Presence, Step};
-use super::bounds::{BRANCHES_MAX, Bounds};
+use super::bounds::BRANCHES_MAX;
 use super::candidates::Candidate;
 use super::formula::{BASE, Formula, InputId};
 use super::formula_function::FilterRole;
@@ -74,12 +74,17 @@ impl Analysis<'_> {
         }
         let site = self.env.ast.root();
         let rows = match &self.inputs[input] {
+            // The join compares each left row with them anyway.
             Input::Rows(rows) => Sequence::new(Source::Items(rows.clone()), false, site),
             Input::Table(table, _) => {
-                let bounds = Bounds::of(&conditions);
-                let has_index =
-                    table.indexes().iter().any(|index| !Candidate::new(index, &bounds).prefix.is_empty());
-                (has_index || table.source_rows()? <= left_rows).then_some(())?;
+                let bounds = self.bounds(&conditions);
+                let candidates = table.indexes().iter().map(|index| Candidate::new(index, &bounds));
+                let indexed = candidates.filter(|candidate| !candidate.prefix.is_empty());
+                let cost = match indexed.map(|it| table.entries(it.index, it.range()).unwrap_or(0)).min() {
+                    Some(entries) => entries,
+                    None => table.source_rows().filter(|rows| *rows <= left_rows)?,
+                };
+                self.advance.affords(cost).then_some(())?;
 
                 let is_whole = matches!(table.read.source, TableSource::All);
                 Sequence::table(if is_whole { table.scan() } else { table.read.clone() }, site)

@@ -98,8 +98,8 @@ impl<'s, 'a> SkipScan<'s, 'a> {
         indexes.peek()?;
 
         let conditions = analysis.conditions(usize::MAX).filter(|condition| !analysis.keeps_all(condition));
-        let bounds =
-            Some(Bounds::of(conditions.chain([analysis.source_condition()?]))).filter(|it| !it.is_loose)?;
+        let bounds = Some(analysis.bounds(conditions.chain([analysis.source_condition()?])))
+            .filter(|it| !it.is_loose)?;
         let lookups = goal
             .map_or(LOOKUPS_PER_JUMP * COLUMN_SPEEDUP, |goal| LOOKUPS_PER_JUMP + goal.first.limit() as u64);
         let group_rows_min = lookups.saturating_mul(analysis.narrowing.rows_per_key_min);

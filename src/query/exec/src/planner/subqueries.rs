@@ -1,6 +1,7 @@
 //! Translating the reads of tables within a function.
 
 use std::rc::Rc;
+use std::sync::atomic::Ordering;
 
 use photondb_datum::Datum;
 use photondb_plan::read::Rewrite;
@@ -26,14 +27,25 @@ struct Rows {
 impl<'a> Analysis<'a> {
     /// The value of a subquery in a filter that does not depend on the row.
     pub(super) fn evaluate_once(&mut self, expression: &Expression, scope: Scope<'_>) -> Option<Datum> {
-        let value = self.independent_value(expression, scope)?.into_datum().ok()?;
+        let is_affordable = |analysis: &Self| {
+            analysis.is_always_evaluated || analysis.advance.affords(analysis.rows_read_by(expression, scope))
+        };
+        let value = self.independent_value(expression, scope, is_affordable)?.into_datum().ok()?;
         self.has_evaluated_subquery = true;
         Some(value)
     }
 
     /// The same for its rows.
     fn collect_once(&mut self, expression: &Expression, scope: Scope<'_>) -> Option<Datum> {
-        let value = self.independent_value(expression, scope)?;
+        let is_affordable = |analysis: &Self| {
+            let cost = analysis.rows_read_by(expression, scope);
+            if analysis.is_always_evaluated {
+                analysis.advance.affords_instead_of_subqueries(cost)
+            } else {
+                analysis.advance.affords(cost)
+            }
+        };
+        let value = self.independent_value(expression, scope, is_affordable)?;
         let rows = match self.env.explainer() {
             Some(_) => Datum::array([unknown_value()]),
             None => Datum::Array(Sequence::from_value(value).ok()?.collect(self.env).ok()?),
@@ -42,10 +54,19 @@ impl<'a> Analysis<'a> {
         Some(rows)
     }
 
-    fn independent_value(&mut self, expression: &Expression, scope: Scope<'_>) -> Option<Value> {
+    fn independent_value(
+        &mut self,
+        expression: &Expression,
+        scope: Scope<'_>,
+        is_affordable: impl FnOnce(&Self) -> bool,
+    ) -> Option<Value> {
         let is_allowed =
             self.may_evaluate_subqueries && self.env.allows(Rewrite::Joins) && self.env.is_repeatable();
         if !is_allowed || scope.varies(expression) {
+            return None;
+        }
+        if !is_affordable(self) {
+            self.env.query().ok()?.planner().has_left_subquery.store(true, Ordering::Relaxed);
             return None;
         }
 
@@ -53,6 +74,21 @@ impl<'a> Analysis<'a> {
         // Otherwise, each part of a subquery that fails would be evaluated again.
         self.may_evaluate_subqueries = value.is_some();
         value
+    }
+
+    /// About how many documents a subquery reads, if it reads its selections to their end.
+    fn rows_read_by(&self, expression: &Expression, scope: Scope<'_>) -> u64 {
+        let Operation::Call(call) = &expression.operation else { return 0 };
+        if expression.determinism.allows_folding() || call.term == T::Get || scope.depth > DEPTH_MAX {
+            return 0;
+        }
+        if !is_plain_selection(expression) {
+            return call.arguments.iter().map(|argument| self.rows_read_by(argument, scope.deeper())).sum();
+        }
+
+        let rows = evaluate::value(self.env, expression, scope.frame()).and_then(Sequence::from_value);
+        let analysis = rows.ok().and_then(|rows| Analysis::of(self.env, &rows));
+        analysis.map_or(0, |it| it.statically(|| it.fewest_rows(&it.proven_bounds())))
     }
 
     /// A term that reduces the rows of a table to a value.
@@ -162,6 +198,19 @@ impl<'a> Analysis<'a> {
     fn is_count(&self, expression: &Expression, scope: Scope<'_>) -> bool {
         let count = self.constant(expression, scope).and_then(|count| integer(&count).ok());
         count.is_some_and(|count| (0..=i32::MAX.into()).contains(&count))
+    }
+}
+
+/// Whether it selects documents of a table, and has no subquery.
+pub(crate) fn is_plain_selection(expression: &Expression) -> bool {
+    let Operation::Call(call) = &expression.operation else { return false };
+    match (call.term, &call.arguments[..]) {
+        (T::GetAll | T::Between | T::Filter, [rows, rest @ ..]) => {
+            (call.depth as usize) < DEPTH_MAX
+                && rest.iter().all(|argument| argument.determinism.allows_folding())
+                && is_plain_selection(rows)
+        }
+        (term, _) => term == T::Table && is_name(expression),
     }
 }
 

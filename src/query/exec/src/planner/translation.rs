@@ -8,7 +8,7 @@ use photondb_reql::TermType as T;
 use photondb_table::Types;
 
 use super::analysis::Analysis;
-use super::formula::{Formula, InputId, Projection};
+use super::formula::{BOUND_OPTIONS, Formula, InputId, Projection};
 use crate::evaluate;
 use crate::frame::Frame;
 use crate::function::{Definition, Function};
@@ -94,6 +94,7 @@ impl Analysis<'_> {
         };
         let (captures, rows): (Vec<_>, Vec<_>) = function.captures.iter().map(|it| capture(it.slot)).unzip();
         let parameters = std::slice::from_ref(row);
+        self.is_always_evaluated = false;
         self.translate(
             &function.body,
             Scope { captures: &captures, captured_rows: &rows, parameters, ..outer },
@@ -155,6 +156,9 @@ impl Analysis<'_> {
                 call.options.iter().map(|(name, value)| (name.clone(), self.translate(value, scope)));
             return Some(Formula::Object(fields.collect()));
         }
+        if call.term == T::During && !call.options.is_empty() {
+            return self.during(call, scope);
+        }
         if !call.options.is_empty() || call.term.info().determinism != Determinism::ALWAYS {
             return None;
         }
@@ -186,8 +190,27 @@ impl Analysis<'_> {
             (T::Literal, _) => return None,
             _ => {}
         }
-        let operands = call.arguments.iter().map(|argument| self.translate(argument, scope));
+        let short_circuits = matches!(call.term, T::And | T::Or | T::Branch | T::Default);
+        let operands = call.arguments.iter().map(|argument| {
+            let operand = self.translate(argument, scope);
+            self.is_always_evaluated &= !short_circuits;
+            operand
+        });
         Some(Formula::Call(call.term, operands.collect()))
+    }
+
+    /// `during` with options.
+    fn during(&mut self, call: &Call, scope: Scope<'_>) -> Option<Formula> {
+        let mut operands: Vec<_> = call.arguments.iter().map(|it| self.translate(it, scope)).collect();
+        for (name, default) in BOUND_OPTIONS {
+            let bound = match call.option(name) {
+                Some(option) => self.constant(option, scope)?,
+                None => Datum::from(default),
+            };
+            matches!(bound.as_str()?, "open" | "closed").then_some(())?;
+            operands.push(Formula::Constant(bound));
+        }
+        Some(Formula::Call(T::During, operands))
     }
 
     /// The value in `element => element.eq(value)`.

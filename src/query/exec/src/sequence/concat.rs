@@ -87,18 +87,12 @@ impl RowStream for ConcatStream {
 }
 
 impl Sequence {
-    /// Splits the sequence at its first `concatMap`: the part before it, its function, and the
-    /// stages after it.
-    pub(crate) fn split_at_concat(
-        mut self,
-    ) -> std::result::Result<(Self, Arc<Function>, Vec<super::Stage>), Self> {
-        let is_concat = |stage: &super::Stage| matches!(stage, super::Stage::ConcatMap(_));
-        let Some(position) = self.stages.iter().position(is_concat) else { return Err(self) };
+    /// Ends the sequence before its first `concatMap`. Returns the function of that, and the stages after it.
+    pub(crate) fn split_at_concat(&mut self) -> Option<(Arc<Function>, Vec<super::Stage>)> {
+        let position = self.stages.iter().position(|stage| matches!(stage, super::Stage::ConcatMap(_)))?;
         let rest = self.stages.split_off(position + 1);
-        match self.stages.pop() {
-            Some(super::Stage::ConcatMap(function)) => Ok((self, function, rest)),
-            _ => Err(self),
-        }
+        let Some(super::Stage::ConcatMap(function)) = self.stages.pop() else { return None };
+        Some((function, rest))
     }
 
     /// A sequence that applies some stages to a stream.

@@ -59,6 +59,7 @@ impl Sequence {
             stages: self.stages.clone(),
             stage_sites: self.stage_sites.clone(),
             table: self.table.clone(),
+            watch: None,
             ..*self
         }
     }

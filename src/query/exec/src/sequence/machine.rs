@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use hashbrown::HashMap;
 use photondb_base::inline_budget;
-use photondb_datum::{Datum, DatumRef};
+use photondb_datum::{Datum, DatumRef, Text};
 use photondb_reql::TermId;
 use photondb_table::{
     ColumnBatch, FieldPath, Flow, Program, ProgramError, Row, RowMachine, RowOrder, TableError,
@@ -27,7 +27,7 @@ use crate::sequence::group::{GROUP_PARTS_MAX, GroupRef};
 use crate::sequence::row_detacher::{Density, RowDetacher};
 use crate::sequence::row_ref::{RowRef, RowWriter};
 use crate::sequence::terminal::{Partial, Terminal};
-use crate::sequence::{FilterDefault, GroupStage, RowTransform, Sequence, Stage};
+use crate::sequence::{FilterDefault, GroupStage, RowTransform, Sequence, Stage, needs_only};
 use crate::value::Kind;
 
 pub(crate) use column_stages::{column_fields, is_answered_by_columns};
@@ -100,6 +100,10 @@ impl Program for PipelineProgram {
             return Vec::new();
         };
         column_fields(env, stages, terminal.as_ref())
+    }
+
+    fn needs_only(&self, has: &dyn Fn(&Text) -> bool) -> bool {
+        self.0.output == Output::Rows && needs_only(&self.0.stages, self.0.terminal.as_ref(), has)
     }
 
     fn reads_documents(&self) -> bool {

@@ -5,7 +5,6 @@
 //! the data.
 
 mod batch;
-mod beginning;
 mod concat;
 mod distinct_rows;
 mod editing;
@@ -14,6 +13,7 @@ mod groups;
 mod lazy;
 mod machine;
 mod metered;
+mod needed_fields;
 mod numbers;
 mod open;
 mod parallel;
@@ -21,12 +21,14 @@ mod plan;
 mod read;
 mod refined;
 mod replay;
+mod revised;
 mod row_detacher;
 mod row_ref;
 mod sources;
 mod streams;
 mod system_rows;
 mod terminal;
+mod watch;
 
 use std::sync::Arc;
 
@@ -51,6 +53,7 @@ pub(crate) use groups::Groups;
 pub(crate) use machine::{
     Machine, Output, Pipeline, PipelineProgram, column_fields, is_answered_by_columns, keeps,
 };
+pub(crate) use needed_fields::{field_of_parameter, needs_only};
 pub(crate) use numbers::{NumberCollector, Numbers, Statistic};
 pub(crate) use open::{INNER_BUDGET, RowStream};
 pub(crate) use read::{FoundRows, IndexRef, TableRead, TableSource};
@@ -78,6 +81,10 @@ pub(crate) struct Sequence {
     is_part: bool,
     /// Number of rows that are needed, if they are probably not all.
     pub(crate) rows_needed: Option<u64>,
+    /// Number of documents that were read under earlier plans.
+    pub(crate) rows_read: u64,
+    /// Follows the read of its table, if that may have to be revised.
+    watch: Option<Arc<watch::Watch>>,
 }
 
 /// The source of rows.
@@ -202,8 +209,18 @@ pub(crate) enum FilterDefault {
 
 impl Sequence {
     pub(crate) fn new(source: Source, eager: bool, site: TermId) -> Self {
-        let (stages, stage_sites) = (Vec::new(), Vec::new());
-        Self { source, stages, stage_sites, eager, table: None, site, is_part: false, rows_needed: None }
+        Self {
+            source,
+            stages: Vec::new(),
+            stage_sites: Vec::new(),
+            eager,
+            table: None,
+            site,
+            is_part: false,
+            rows_needed: None,
+            rows_read: 0,
+            watch: None,
+        }
     }
 
     /// A range of another sequence's rows.

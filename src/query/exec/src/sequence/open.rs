@@ -31,6 +31,7 @@ use crate::sequence::sources::{
 use crate::sequence::streams::{PipelineStream, ProgramStream, TableStream};
 use crate::sequence::system_rows::system_rows;
 use crate::sequence::terminal::{Partial, Terminal, TerminalAnswer};
+use crate::sequence::watch::WatchedProgram;
 use crate::sequence::{Sequence, Source, Stage};
 use crate::sort::Interleaved;
 use crate::tables::Read;
@@ -96,7 +97,7 @@ impl Sequence {
 
     /// The same for terms that pass rows on, or only read as many as they need. They can also read
     /// changefeeds, and wait for their rows.
-    pub(crate) fn open_step(mut self, env: &Arc<Environment>) -> Result<Box<dyn RowStream>> {
+    pub(crate) fn open_step(self, env: &Arc<Environment>) -> Result<Box<dyn RowStream>> {
         let site = self.site;
         if self.is_grouped() {
             return Err(EvalError::logic(
@@ -104,11 +105,7 @@ impl Sequence {
             )
             .at(site));
         }
-        let method = self.plan(env, None).map_err(|error| error.at(site))?;
-        if method == Method::ReadBeginning {
-            return self.open_beginning(env).map_err(|error| error.at(site));
-        }
-        self.open_with(env, None, Output::Rows).map_err(|error| error.at(site))
+        self.open_planned(env).map_err(|error| error.at(site))
     }
 
     /// Calls `visit` for each row. Stops at its first error.
@@ -164,15 +161,34 @@ impl Sequence {
     pub(crate) fn run(mut self, env: &Arc<Environment>, terminal: Terminal) -> Result<TerminalAnswer> {
         self.refuse_infinite()?;
         let mut analysis = self.analyze(env, Some(&terminal));
+        let written = analysis.as_ref().and_then(|_| self.try_clone());
         let first_rows = analysis.as_mut().map(|analysis| analysis.first_rows(&mut self, &terminal));
         let method = match first_rows.transpose()? {
             Some(FirstRowsPlan::Found(answer)) => return Ok(answer),
-            Some(FirstRowsPlan::Explained) => Method::ReadBeginning,
-            Some(FirstRowsPlan::Compared) | None => self.plan_with(env, analysis, Some(&terminal))?,
+            Some(FirstRowsPlan::Explained) => Method::Walk,
+            Some(FirstRowsPlan::Compared) | None => {
+                self.plan_with(env, analysis.as_deref_mut(), Some(&terminal))?
+            }
         };
+        let index = analysis.and_then(|analysis| analysis.proviso().index);
         if let Some(explainer) = env.explainer() {
             return explainer.run(env, self, method, &terminal);
         }
+
+        match (self.aggregate(env, &terminal, method), written) {
+            (Err(error), Some(written)) if written.has_lost(env, index, &error) => {
+                written.aggregate(env, &terminal, Method::Read { parts: 1 })
+            }
+            (answer, _) => answer,
+        }
+    }
+
+    fn aggregate(
+        self,
+        env: &Arc<Environment>,
+        terminal: &Terminal,
+        method: Method,
+    ) -> Result<TerminalAnswer> {
         if let (Method::Count, Source::Table(read)) = (method, &self.source) {
             let table = env.query()?.open_table::<Read>(&read.table)?;
             let operation = read.clone().into_operation(None)?;
@@ -191,19 +207,19 @@ impl Sequence {
         }
         let (grouped, site) = (self.is_grouped(), self.site);
         let parts = match method {
-            Method::Read { parts } if parts > 1 => self.open_parts(env, &terminal, parts)?,
+            Method::Read { parts } if parts > 1 => self.open_parts(env, terminal, parts)?,
             _ => vec![self.open_with(env, Some(terminal.clone()), Output::Rows)?],
         };
         if grouped {
             let count = parts.len();
             let drained = parallel::drain_all(parts, |part| groups::drain(env, site, count, part))?;
             env.check_cancelled()?;
-            return Ok(TerminalAnswer::Grouped(groups::finish(env, site, &terminal, drained)?));
+            return Ok(TerminalAnswer::Grouped(groups::finish(env, site, terminal, drained)?));
         }
         let drained = parallel::drain_all(parts, |part| drain(env, part))?;
         env.check_cancelled()?;
-        let answer = finish_single(env, &terminal, drained)?;
-        Ok(TerminalAnswer::Single(match (&terminal, answer) {
+        let answer = finish_single(env, terminal, drained)?;
+        Ok(TerminalAnswer::Single(match (terminal, answer) {
             // It has grown in place, without a guard.
             (Terminal::Reduce(_), text @ Datum::String(_)) => env.memory.charge_new(text)?,
             (_, answer) => env.memory.charge(answer)?,
@@ -211,12 +227,12 @@ impl Sequence {
     }
 
     /// Opens a sequence with a `concatMap`, which may return many more rows than a batch.
-    fn open_concatenated(self, env: &Arc<Environment>) -> Result<Box<dyn RowStream>> {
+    fn open_concatenated(mut self, env: &Arc<Environment>) -> Result<Box<dyn RowStream>> {
         let site = self.site;
         match self.split_at_concat() {
-            Err(sequence) => sequence.open_with(env, None, Output::Rows),
-            Ok((outer, function, stages)) => {
-                let stream = ConcatStream::new(env, outer.open_with(env, None, Output::Rows)?, function);
+            None => self.open_with(env, None, Output::Rows),
+            Some((function, stages)) => {
+                let stream = ConcatStream::new(env, self.open_with(env, None, Output::Rows)?, function);
                 Self::of_stream(Box::new(stream), stages, site).open_with(env, None, Output::Rows)
             }
         }
@@ -363,7 +379,8 @@ impl Sequence {
         let by_index = self.uses_index_values();
         let of_table = matches!(self.source, Source::Table(_));
         let is_feed = self.is_feed();
-        let bare = self.stages.is_empty() && terminal.is_none() && output == Output::Rows;
+        let bare =
+            self.stages.is_empty() && terminal.is_none() && output == Output::Rows && self.watch.is_none();
         let pipeline = Arc::new(Pipeline {
             env: Arc::clone(env),
             stages: self.stages,
@@ -380,7 +397,11 @@ impl Sequence {
             Source::Table(read) => {
                 let table = Arc::clone(&read.table);
                 let table = env.query()?.open_table::<Read>(&table)?;
-                let program = (!bare).then(|| Arc::new(PipelineProgram(pipeline)) as Arc<dyn Program>);
+                let program: Option<Arc<dyn Program>> = match self.watch {
+                    _ if bare => None,
+                    None => Some(Arc::new(PipelineProgram(pipeline))),
+                    Some(watch) => Some(Arc::new(WatchedProgram(PipelineProgram(pipeline), watch))),
+                };
                 let has_index = read.index.is_some();
                 let mut operation = (*read).into_operation(program)?;
                 operation.index_values = by_index || output != Output::Rows;

@@ -8,9 +8,9 @@ use std::sync::Arc;
 use photondb_base::inline_budget;
 use photondb_plan::read::{IndexUse, Method, ReadFacts, Rewrite, Use, plan_read};
 
-use crate::environment::{Environment, Observer};
+use crate::environment::Environment;
 use crate::error::{EvalError, Result};
-use crate::planner::Analysis;
+use crate::planner::{Analysis, Proviso};
 use crate::sequence::read::{TableRead, TableSource};
 use crate::sequence::{Sequence, Source, Stage, Terminal, is_answered_by_columns};
 use crate::tables::{Read, TableHandle};
@@ -21,10 +21,11 @@ const COLUMN_SPEEDUP: u64 = 4;
 const COLUMN_CHOICE_ROWS_MIN: u64 = 50_000;
 
 impl Sequence {
-    /// Rewrites the sequence, and decides how its rows are read. Without a terminal, they are returned.
-    pub(crate) fn plan(&mut self, env: &Arc<Environment>, terminal: Option<&Terminal>) -> Result<Method> {
-        let analysis = self.analyze(env, terminal);
-        self.plan_with(env, analysis, terminal)
+    /// Rewrites a sequence whose rows are returned.
+    pub(super) fn plan(&mut self, env: &Arc<Environment>) -> Result<Proviso> {
+        let mut analysis = self.analyze(env, None);
+        self.plan_with(env, analysis.as_deref_mut(), None)?;
+        Ok(analysis.map(|analysis| analysis.proviso()).unwrap_or_default())
     }
 
     /// Analyzes the sequence, if it has anything that could be rewritten.
@@ -45,10 +46,11 @@ impl Sequence {
         if has_choices { Analysis::of(env, self) } else { None }
     }
 
+    /// Rewrites the sequence, and decides how its rows are read. Without a terminal, they are returned.
     pub(super) fn plan_with(
         &mut self,
         env: &Arc<Environment>,
-        mut analysis: Option<Box<Analysis<'_>>>,
+        mut analysis: Option<&mut Analysis<'_>>,
         terminal: Option<&Terminal>,
     ) -> Result<Method> {
         if let Some(analysis) = &mut analysis {
@@ -65,8 +67,7 @@ impl Sequence {
 
         let analysis = analysis.as_deref();
         let narrowing = analysis.map_or(env.options.narrowing, |analysis| analysis.narrowing);
-        let mut facts =
-            TableFacts { env, read, stages: &self.stages, terminal, rows_needed: self.rows_needed, analysis };
+        let mut facts = TableFacts { env, read, stages: &self.stages, terminal, analysis };
         let method = plan_read(&mut facts, narrowing, env.options.parallelism)?;
 
         if let (Some(analysis), Method::Read { .. }) = (analysis, method) {
@@ -104,7 +105,6 @@ struct TableFacts<'a, 'e> {
     read: &'a mut TableRead,
     stages: &'a [Stage],
     terminal: Option<&'a Terminal>,
-    rows_needed: Option<u64>,
     analysis: Option<&'a Analysis<'e>>,
 }
 
@@ -148,15 +148,11 @@ impl ReadFacts for TableFacts<'_, '_> {
         Ok(self.analysis.map_or(0, Analysis::table_rows))
     }
 
-    fn rows_needed(&self) -> Option<u64> {
-        // Only documents can be recognized if they are found again.
-        let are_documents = self.stages.iter().all(|stage| matches!(stage, Stage::Filter { .. }));
-        // A profile measures a single read.
-        self.rows_needed.filter(|_| are_documents && !matches!(self.env.observer, Observer::Profiler(_)))
-    }
-
     fn use_index(&mut self, rows_per_key_min: u64) -> Result<IndexUse> {
         let Some(analysis) = self.analysis else { return Ok(IndexUse::None) };
+        if analysis.use_covering_index(self.read, self.stages, self.terminal) {
+            return Ok(IndexUse::Used);
+        }
         if self.terminal.is_some()
             && self.table_rows()? >= COLUMN_CHOICE_ROWS_MIN
             && analysis.is_stored_here()
@@ -174,6 +170,8 @@ impl ReadFacts for TableFacts<'_, '_> {
         match &self.read.source {
             TableSource::Found(found) => Ok(found.keys.len() as u64),
             TableSource::Keys(keys) if self.read.index.is_none() => Ok(keys.len() as u64),
+            // Counting would take two more descents of the index for each row of the outer query.
+            TableSource::Keys(_) if self.analysis.is_some_and(Analysis::reads_point_repeatedly) => Ok(0),
             // These cannot be divided, and counting them would be a search of its own.
             TableSource::Raw(_) | TableSource::Search(_) => Ok(0),
             _ => {

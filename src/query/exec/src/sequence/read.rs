@@ -87,6 +87,11 @@ impl FoundRows {
         Self { keys: found.keys.into(), rows_total: found.rows_total, is_postponed: false, snapshot }
     }
 
+    /// Keeps only the keys in a range.
+    pub(super) fn retain(&mut self, range: &KeyRange) {
+        self.keys = self.keys.iter().filter(|key| range.contains(key)).cloned().collect();
+    }
+
     pub(crate) fn postponed(rows_total: u64) -> Self {
         Self { keys: Arc::default(), rows_total, is_postponed: true, snapshot: None }
     }

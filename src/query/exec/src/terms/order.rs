@@ -1,6 +1,7 @@
 //! `orderBy`: by an index, by keys, or by an index and then by keys.
 
 mod later_terms;
+mod page;
 
 use std::cmp::{Ordering, Reverse};
 use std::sync::Arc;
@@ -26,17 +27,20 @@ use crate::terms::table;
 use crate::value::{Kind, Value};
 
 pub(crate) use later_terms::filtered_before_sort;
+pub(crate) use page::indexed_page;
 
 /// Positions from which sorting all rows is cheaper than searching for the first ones.
 const COUNT_MAX: f64 = 16_384.0;
 
 /// One sort key.
+#[derive(Clone)]
 pub(crate) struct OrderKey {
     descending: bool,
     by: Arc<Function>,
 }
 
 /// Sort keys, the most significant first.
+#[derive(Clone)]
 pub(crate) struct OrderKeys {
     keys: Vec<OrderKey>,
 }

@@ -17,13 +17,15 @@ use crate::evaluate::Invocation;
 use crate::feeds::FeedInput;
 use crate::function::{Function, NativeFunction};
 use crate::kernel::{Kernel, Operand, Truths};
-use crate::planner::Formula;
+use crate::planner::{Formula, SUBQUERY_COST, count_search, search_by_filter};
 use crate::row_expression::{Answer, Comparison, Members};
 use crate::sequence::{Batch, FilterDefault, INNER_BUDGET, RowRef, RowStream, Sequence, keeps};
 use crate::value::{Kind, Value};
 
 /// Number of elements from which `contains` uses a hash table.
 const HASHED_FROM: usize = 16;
+/// The rows that `contains` reads at once.
+const SEARCH_BUDGET: Budget = Budget { rows_max: 256, bytes_max: 1 << 20 };
 
 /// The condition of `count` and `offsetsOf`: a function is a predicate as in `filter`; with any
 /// other value, rows must be equal to it.
@@ -131,6 +133,40 @@ impl Missing {
         Ok(Self { elements: Elements::new(elements), functions })
     }
 
+    /// The rows that match the only argument, if the planner may look for them.
+    fn as_filter(&self, call: &Invocation<'_>, rows: &Sequence) -> Option<Sequence> {
+        let Elements::Few(elements) = &self.elements else { return None };
+        match (&elements[..], &self.functions[..]) {
+            ([], [function]) => search_by_filter(call.env, rows, || Arc::clone(function)),
+            ([element], []) => search_by_filter(call.env, rows, || {
+                Arc::new(Function::native(Arc::new(Equals(element.clone())), call.site))
+            }),
+            _ => None,
+        }
+    }
+
+    /// Whether the rows match all arguments, and how many were read to find that out.
+    fn search(&mut self, env: &Arc<Environment>, mut sequence: Sequence) -> Result<(bool, u64)> {
+        sequence.rows_needed = Some(SEARCH_BUDGET.rows_max as u64);
+        let mut stream = sequence.open(env)?;
+        let (mut rows, mut rows_read) = (Vec::new(), 0);
+        loop {
+            env.check_cancelled()?;
+            let more = stream.next_batch(&SEARCH_BUDGET, &mut rows)?;
+            inline_budget::before_steps(rows.len())?;
+            rows_read += rows.len() as u64;
+            for row in rows.drain(..) {
+                self.remove(env, &row)?;
+                if self.elements.is_empty() && self.functions.is_empty() {
+                    return Ok((true, rows_read));
+                }
+            }
+            if !more {
+                return Ok((false, rows_read));
+            }
+        }
+    }
+
     /// Removes the arguments that a row matches. Unlike in `filter`, every error of a function is
     /// reported.
     fn remove(&mut self, env: &Arc<Environment>, row: &Datum) -> Result<()> {
@@ -162,22 +198,13 @@ pub(crate) fn contains(call: &Invocation<'_>) -> Result<Value> {
         return call.answer(Datum::Bool(members.contain(wanted.view())));
     }
     sequence.refuse_infinite()?;
-    let mut stream = sequence.open(call.env)?;
-    let mut rows = Vec::new();
-    loop {
-        call.env.check_cancelled()?;
-        let more = stream.next_batch(&Budget { rows_max: 256, bytes_max: 1 << 20 }, &mut rows)?;
-        inline_budget::before_steps(rows.len())?;
-        for row in rows.drain(..) {
-            missing.remove(call.env, &row)?;
-            if missing.elements.is_empty() && missing.functions.is_empty() {
-                return call.answer(Datum::Bool(true));
-            }
-        }
-        if !more {
-            return call.answer(Datum::Bool(false));
-        }
-    }
+
+    let (is_found, rows_read) = match missing.as_filter(call, &sequence) {
+        Some(matches) => (!matches.has_no_rows(call.env)?, 0),
+        None => missing.search(call.env, sequence)?,
+    };
+    count_search(call, SUBQUERY_COST + rows_read);
+    call.answer(Datum::Bool(is_found))
 }
 
 /// A hash table of the elements, if each call of a function searches the same array for one value.

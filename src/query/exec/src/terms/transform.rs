@@ -94,6 +94,9 @@ fn sorted_page(call: &Invocation<'_>, count: usize) -> Result<Option<Value>> {
     let Some((_, skip)) = call.input().filter(|(_, input)| input.call.term == TermType::Skip) else {
         return Ok(None);
     };
+    if let Some(page) = order::indexed_page(&skip, count) {
+        return Ok(Some(Value { site: call.site, ..page }));
+    }
     let Some(skipped) = order::literal_count(call.env, skip.expression(1)?) else { return Ok(None) };
     let Some(first) = order::first_rows(&skip, skipped + count)? else { return Ok(None) };
     let first = RefCell::new(Some(first));
@@ -126,6 +129,9 @@ pub(crate) fn skip(call: &Invocation<'_>) -> Result<Value> {
 }
 
 pub(crate) fn slice(call: &Invocation<'_>) -> Result<Value> {
+    if let Some(page) = slice_length(call).and_then(|length| order::indexed_page(call, length)) {
+        return Ok(page);
+    }
     let value = order::first_argument(call, || slice_end(call))?;
     let left_open = array::is_open(call, "left_bound", false)?;
     let left = call.value(1)?.into_integer()?;
@@ -136,6 +142,18 @@ pub(crate) fn slice(call: &Invocation<'_>) -> Result<Value> {
         bounds.right = call.value(2)?.into_integer()?;
     }
     slice_value(call, value, bounds)
+}
+
+/// The number of rows in a slice of sorted rows with literal positions and the usual bounds.
+fn slice_length(call: &Invocation<'_>) -> Option<usize> {
+    let ([_, start, end], Input::Sorted) = (call.call.arguments.as_slice(), call.call.input) else {
+        return None;
+    };
+    let has_option = |name| call.call.option(name).or(call.env.options.global(name)).is_some();
+    let length = order::literal_number(call.env, end)? - order::literal_number(call.env, start)?;
+    let is_usual =
+        length > 0.0 && length.fract() == 0.0 && !has_option("left_bound") && !has_option("right_bound");
+    is_usual.then_some(length as usize)
 }
 
 /// The number of rows up to the end of a slice with literal positions.

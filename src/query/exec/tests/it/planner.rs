@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use photondb_base::SystemClock;
+use photondb_base::{Cancel, SystemClock};
 use photondb_datum::{Datum, json};
-use photondb_exec::{Executor, Services, StoredFunctions};
+use photondb_exec::{Executor, Outcome, Principal, Request, Services, StoredFunctions};
 use photondb_storage::MemoryEngine;
+use photondb_table::Budget;
 
-use crate::support::services;
 use crate::support::spilling::{self, Files, rows};
+use crate::support::{query_of, services};
 
 const AS_WRITTEN: &str = r#"{"without_rewrites":true}"#;
 
@@ -77,6 +78,26 @@ fn naive_queries_read_few_documents() {
         ("POSTS.filter(p => p('title').downcase().match('^t299'))", 11, None),
         ("POSTS.filter({team: 3}).filter(p => p('score').gt(90))", 10, None),
         ("POSTS.filter(p => p('created').during(r.epochTime(5), r.epochTime(9)))", 4, None),
+        (
+            "POSTS.filter(p => p('created').during(r.epochTime(5), r.epochTime(9), {rightBound: 'closed'}))",
+            5,
+            None,
+        ),
+        (
+            "POSTS.filter(p => p('created').during(r.epochTime(5), r.epochTime(9), {leftBound: 'open'}))",
+            3,
+            None,
+        ),
+        ("POSTS.contains(p => p('author').eq(999))", 1, None),
+        ("POSTS('author').contains(999)", 1, None),
+        ("POSTS.orderBy('id').skip(2000).limit(10)", 12, None),
+        ("POSTS.orderBy(r.desc('author')).slice(2000, 2010)", 30, None),
+        ("POSTS.filter({team: 3}).orderBy('score', 'views').skip(90).limit(20)", 20, None),
+        (
+            "POSTS.orderBy({index: 'author'}).filter(p => p('author').gt(500)).limit(5)",
+            5,
+            Some("only the part of"),
+        ),
         ("POSTS.filter({team: 3}).filter(p => p('author').lt(50))", 10, None),
         ("POSTS.filter({status: 1}).count()", 0, Some("counts the entries of the index `status`")),
         (
@@ -158,11 +179,105 @@ fn naive_queries_read_few_documents() {
 }
 
 #[test]
+fn work_in_advance_waits_until_the_written_query_has_paid_for_it() {
+    let blog = Blog::new();
+    let cases = [
+        // The first rows suffice.
+        ("POSTS.eqJoin('author', USERS).filter(pair => pair('right')('city').lt(40)).limit(5)", 10),
+        ("USERS.filter(u => POSTS('author').contains(u('id'))).limit(1)", 2),
+        ("USERS.filter(u => u('city').lt(9).or(u('id').gt(POSTS.avg('views')))).limit(5)", 5),
+        (
+            "USERS.limit(50).map(u => POSTS.filter(p => p('views').eq(1).and(p('id').ne(u('id')))).nth(0))",
+            700,
+        ),
+        // They do not, so the plan changes on the way.
+        ("POSTS.filter(p => p('author').gt(920))('id').limit(200)", 700),
+        ("POSTS.orderBy({index: r.desc('created')}).filter(p => p('author').lt(80)).limit(200)", 2500),
+        ("POSTS.eqJoin('author', USERS).filter({right: {id: 999}}).limit(3)", 10),
+        ("USERS.filter(u => u('city').lt(9).or(u('id').gt(POSTS.avg('views'))))", 4000),
+        (
+            "USERS.filter(u => u('city').gt(5).and(POSTS.concatMap(p => [p('views')]).contains(u('id'))))",
+            40_000,
+        ),
+        ("USERS.limit(60).map(u => POSTS.filter({views: u('id').add(500)}).isEmpty())", 18 * 3000),
+    ];
+    let reads = cases.map(|(query, reads_max)| (query, blog.reads(query), reads_max));
+    let wrong: Vec<_> = reads.iter().filter(|(_, reads, reads_max)| reads > reads_max).collect();
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn a_cursor_outlives_an_index_that_it_has_not_named() {
+    let blog = Blog::new();
+    let posts_of_user = "r.table('posts').filter({author: u('id')})";
+    for query in [
+        format!("r.table('users').limit(3).concatMap(u => {posts_of_user})"),
+        format!("r.table('users').limit(3).concatMap(u => {posts_of_user}('id'))"),
+        "r.table('posts').between(0, 2900).filter({author: 1, status: 1})('id')".to_owned(),
+    ] {
+        let (principal, cancel) = (Principal::embedded_admin(), Cancel::default());
+        let request = Request { query: query_of(&query, "{}"), principal, cancel, memory: Arc::default() };
+        let Ok(Outcome::Stream(mut cursor)) = blog.executor.run(request).map(|answer| answer.outcome) else {
+            panic!("{query}")
+        };
+
+        let mut found = Vec::new();
+        assert_eq!(cursor.next_batch(&Budget { rows_max: 1, ..Budget::default() }, &mut found), Ok(true));
+        blog.run("POSTS.indexDrop('author')", "{}").unwrap();
+        while cursor.next_batch(&Budget::default(), &mut found).expect(&query) {}
+
+        assert_eq!(Ok(found), blog.run(&query, AS_WRITTEN), "{query}");
+        blog.run("[POSTS.indexCreate('author'), POSTS.indexWait()]", "{}").unwrap();
+    }
+}
+
+#[test]
+fn an_index_gives_the_fields_that_it_has() {
+    let blog = Blog::new();
+    let unusual = "[r.json('-0.0'), r.epochTime(1).inTimezone('+02:00'), r.range(500).coerceTo('array').toJSON(), [1], true]";
+    let insert = format!(
+        "POSTS.insert(r.expr({unusual}).map(r.range(3000, 4000), (score, id) => ({{id: id, team: 4, score: score}})))"
+    );
+    blog.run(&insert, "{}").expect("inserted");
+
+    let by_team = "POSTS.between([4], [5], {index: 'team_score'})";
+    let same = |query: &str, from_documents: &str| {
+        let text = |query| blog.run(query, "{}").map(|rows| json::to_string(&Datum::array(rows)).unwrap());
+        assert_eq!(text(query).expect(query), text(from_documents).expect(query), "{query}");
+    };
+    for end in
+        ["('score')", ".pluck('id', 'score')", ".map(p => [p('team'), p('id')])", ".pluck('score', 'views')"]
+    {
+        // Nothing is known about the fields that `merge` needs.
+        same(&format!("{by_team}{end}"), &format!("{by_team}.merge({{}}){end}"));
+    }
+
+    for (query, is_covered) in [
+        ("POSTS.filter({author: 7})('id')", true),
+        ("POSTS.filter({team: 3}).filter(p => p('score').ne(5)).count()", true),
+        ("POSTS.filter({team: 3}).sum('id')", true),
+        // The error depends on the first score that is no number.
+        ("POSTS.filter({team: 4}).sum('score')", false),
+        ("POSTS.filter({team: 3})('score')", false),
+        ("POSTS.filter({author: 7})('views')", false),
+    ] {
+        blog.reads(query);
+        let rewrites = format!("{:?}", blog.plan(query, "rewrites"));
+        assert_eq!(rewrites.contains("instead of the documents"), is_covered, "{query}");
+    }
+}
+
+#[test]
 fn one_unusual_document_ends_a_rewrite_until_it_is_gone() {
     let blog = Blog::new();
     let cases = [
         // These fail.
         ("{tags: 'none'}", "POSTS.filter(p => p('tags').contains(3))"),
+        ("{}", "POSTS.contains(p => p('author').eq(1000))"),
+        (
+            "{created: 5}",
+            "POSTS.filter(p => p('created').during(r.epochTime(5), r.epochTime(9), {leftBound: 'open'}))",
+        ),
         ("{title: 5}", "POSTS.filter(p => p('title').downcase().eq('t7'))"),
         ("{meta: 5}", "POSTS.filter(p => p('meta')('lang').eq(3))"),
         ("{author: null}", "POSTS.merge(p => ({by: USERS.get(p('author'))})).filter({author: 3})"),
@@ -171,6 +286,7 @@ fn one_unusual_document_ends_a_rewrite_until_it_is_gone() {
         // An index lacks these, or has them twice.
         ("{team: 3, score: null}", "POSTS.filter({team: 3})"),
         ("{}", "POSTS.orderBy('created').limit(1)"),
+        ("{}", "POSTS.orderBy('created').skip(100).limit(1)"),
         ("{author: {}}", "POSTS.orderBy(r.desc('author')).limit(1)"),
         ("{tags: [-1, -1]}", "POSTS.filter(p => p('tags').contains(-1)).count()"),
     ];

@@ -55,7 +55,7 @@ fn plans_show_that_the_beginning_is_searched_first() {
         let plan = rows(&executor, query, r#"{"explain":true}"#).unwrap();
         format!("{plan:?}").contains("only used if the beginning of the table has too few rows")
     };
-    let late = "r.table('t').filter({late: 1, k: 1})";
+    let late = "r.table('t').filter(x => x('at').lt(r.epochTime(4)))";
     assert!(!searches_beginning(late));
     // There is no index on this field.
     assert!(!searches_beginning("r.table('t').filter({n: 1}).limit(5)"));

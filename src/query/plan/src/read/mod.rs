@@ -42,9 +42,6 @@ pub trait ReadFacts {
     /// Number of rows in the table.
     fn table_rows(&self) -> Result<u64, Self::Error>;
 
-    /// Number of rows that the query needs, if it probably does not need all.
-    fn rows_needed(&self) -> Option<u64>;
-
     /// Restricts the read to the rows that an index finds, if one of them finds at most one of
     /// `rows_per_key_min` rows.
     fn use_index(&mut self, rows_per_key_min: u64) -> Result<IndexUse, Self::Error>;
@@ -74,17 +71,9 @@ pub enum Method {
         /// Number of parts, at least 1.
         parts: usize,
     },
-    /// The first [`BEGINNING_ROWS_MAX`] documents are read. If they do not contain enough rows, the read is
-    /// planned again as if all rows were needed.
-    ReadBeginning,
+    /// An index is read in the wanted order until it has given enough rows.
+    Walk,
 }
-
-/// Number of documents that are read before an index is used, if the query needs few rows.
-pub const BEGINNING_ROWS_MAX: usize = 1024;
-/// Maximum number of rows that the beginning of a table is expected to contain.
-const ROWS_NEEDED_MAX: u64 = 64;
-/// Number of keys that can be collected from an index in the time needed to read the beginning.
-const BEGINNING_KEYS: u64 = 256;
 
 /// Decides how a read is executed.
 #[inline]
@@ -98,15 +87,7 @@ pub fn plan_read<F: ReadFacts>(
         let has_ranges = facts.has_ranges();
         let rows = if has_ranges { facts.table_rows()? } else { 0 };
         if has_ranges && rows >= narrowing.rows_min {
-            let needs_few = facts.rows_needed().is_some_and(|needed| needed <= ROWS_NEEDED_MAX);
-            let rows_per_key_min = match needs_few {
-                true => narrowing.rows_per_key_min.max(rows / BEGINNING_KEYS),
-                false => narrowing.rows_per_key_min,
-            };
-            let found = facts.use_index(rows_per_key_min)?;
-            if needs_few && found == IndexUse::TooManyRows {
-                return Ok(Method::ReadBeginning);
-            }
+            facts.use_index(narrowing.rows_per_key_min)?;
         }
     } else if usage == Use::Counted {
         return Ok(Method::Count);
@@ -131,7 +112,6 @@ mod tests {
         /// Number of rows that an index finds.
         found: u64,
         rows: u64,
-        rows_needed: Option<u64>,
         /// The facts that the planner has asked for.
         asked: RefCell<Vec<&'static str>>,
     }
@@ -141,15 +121,7 @@ mod tests {
     impl Facts {
         fn new(usage: Use) -> Self {
             let asked = RefCell::default();
-            Self {
-                usage,
-                has_stages: false,
-                has_ranges: false,
-                found: 10,
-                rows: TABLE_ROWS,
-                rows_needed: None,
-                asked,
-            }
+            Self { usage, has_stages: false, has_ranges: false, found: 10, rows: TABLE_ROWS, asked }
         }
 
         fn filtered(usage: Use, found: u64) -> Self {
@@ -181,10 +153,6 @@ mod tests {
         fn table_rows(&self) -> Result<u64, Infallible> {
             self.asked.borrow_mut().push("table_rows");
             Ok(TABLE_ROWS)
-        }
-
-        fn rows_needed(&self) -> Option<u64> {
-            self.rows_needed
         }
 
         fn use_index(&mut self, rows_per_key_min: u64) -> Result<IndexUse, Infallible> {
@@ -221,17 +189,6 @@ mod tests {
         ];
         for (mut facts, parts, asked) in cases {
             assert_eq!(facts.plan(), (Method::Read { parts }, asked));
-        }
-    }
-
-    #[test]
-    fn the_beginning_is_read_if_few_of_many_rows_are_needed() {
-        let method =
-            |found, rows_needed| Facts { rows_needed, ..Facts::filtered(Use::Streamed, found) }.plan().0;
-        assert_eq!(method(5_000, Some(10)), Method::ReadBeginning);
-        assert_eq!(method(50_000, Some(10)), Method::ReadBeginning);
-        for (found, rows_needed) in [(5_000, None), (5_000, Some(1000)), (100, Some(10))] {
-            assert_eq!(method(found, rows_needed), Method::Read { parts: 1 }, "{found}, {rows_needed:?}");
         }
     }
 
