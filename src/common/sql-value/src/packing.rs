@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bigdecimal::num_bigint::BigInt;
 use photondb_base::varint;
+use photondb_datum::packed;
 
 use crate::{Error, Interval, Json, Numeric, Record, Result, Type, Value, json};
 
@@ -27,6 +28,13 @@ const VECTOR: u8 = 13;
 const ARRAY: u8 = 14;
 const RECORD: u8 = 15;
 const NULL: u8 = u8::MAX;
+
+/// What happens to the times and binary data for which strings of JSON stand.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Originals {
+    Kept,
+    Dropped,
+}
 
 impl Value {
     pub(crate) fn tag(&self) -> u8 {
@@ -52,6 +60,16 @@ impl Value {
 
     /// Appends bytes from which [`Value::unpack`] makes an identical value.
     pub fn pack(&self, out: &mut Vec<u8>) {
+        self.pack_with(Originals::Kept, out);
+    }
+
+    /// The same for a parameter or a result of a client, which has no use for what the strings of JSON stand for.
+    pub fn pack_for_client(&self, out: &mut Vec<u8>) {
+        self.pack_with(Originals::Dropped, out);
+    }
+
+    fn pack_with(&self, originals: Originals, out: &mut Vec<u8>) {
+        let pack = |value: &Self, out: &mut Vec<u8>| value.pack_with(originals, out);
         out.push(self.tag());
         match self {
             Self::Null => {}
@@ -76,16 +94,16 @@ impl Value {
                 out.extend(interval.micros.to_le_bytes());
             }
             Self::Uuid(bytes) => out.extend(bytes),
-            Self::Jsonb(json) => pack_json(json, out),
+            Self::Jsonb(json) => pack_json(json, originals, out),
             Self::Vector(numbers) => pack_list(numbers, out, |number, out| out.extend(number.to_le_bytes())),
-            Self::Array(elements) => pack_list(elements, out, Self::pack),
+            Self::Array(elements) => pack_list(elements, out, pack),
             Self::Record(record) => {
                 pack_list(&record.names, out, |name, out| pack_bytes(name.as_bytes(), out));
                 pack_list(&record.types, out, |field_type, out| {
                     out.extend(field_type.oid().to_le_bytes());
                     out.extend(field_type.modifier.to_le_bytes());
                 });
-                pack_list(&record.values, out, Self::pack);
+                pack_list(&record.values, out, pack);
             }
         }
     }
@@ -109,21 +127,28 @@ fn pack_list<T>(items: &[T], out: &mut Vec<u8>, pack: impl Fn(&T, &mut Vec<u8>))
     items.iter().for_each(|item| pack(item, out));
 }
 
-fn pack_json(json: &Json, out: &mut Vec<u8>) {
+fn pack_json(json: &Json, originals: Originals, out: &mut Vec<u8>) {
     match json {
         Json::Null => Value::Null.pack(out),
         Json::Bool(flag) => Value::Bool(*flag).pack(out),
         Json::Number(number) => Value::Numeric(number.clone()).pack(out),
-        Json::String(text) => Value::Text(text.clone()).pack(out),
+        Json::String(text) => {
+            let original = text.original().filter(|_| originals == Originals::Kept);
+            out.push(if original.is_some() { BYTES } else { TEXT });
+            pack_bytes(text.as_bytes(), out);
+            if let Some(original) = original {
+                pack_bytes(&packed::encode(original), out);
+            }
+        }
         Json::Array(elements) => {
             out.push(ARRAY);
-            pack_list(elements, out, pack_json);
+            pack_list(elements, out, |element, out| pack_json(element, originals, out));
         }
         Json::Object(fields) => {
             out.push(RECORD);
             pack_list(fields, out, |(name, value), out| {
                 pack_bytes(name.as_bytes(), out);
-                pack_json(value, out);
+                pack_json(value, originals, out);
             });
         }
     }
@@ -171,6 +196,10 @@ impl<'a> Reader<'a> {
             BOOL => Json::Bool(self.take()? != [0]),
             NUMERIC => Json::Number(self.numeric()?),
             TEXT => Json::String(self.text()?.into()),
+            BYTES => {
+                let text = json::JsonString::from(self.text()?);
+                Json::String(text.standing_for(packed::decode(self.bytes()?.to_vec().into()).ok()?))
+            }
             ARRAY => Json::Array(self.list(Self::json)?.into()),
             RECORD => Json::Object(self.list(|reader| Some((reader.text()?.into(), reader.json()?)))?.into()),
             _ => return None,

@@ -2,10 +2,11 @@
 
 use photondb_base::{IndexId, TableId, TreeId};
 use photondb_datum::{Datum, Text, packed};
-use photondb_table::{IndexLayout, RollupRule, RollupSetup};
+use photondb_table::{IndexLayout, RollupRule, RollupSetup, Shards, TableError, ViewLayout};
 
 use crate::codec::{
-    FORMAT_VERSION_NAMED_KINDS, FORMAT_VERSION_RESUMED_ROLLUPS, FORMAT_VERSION_ROLLUP_SETUPS,
+    FORMAT_VERSION_COMPLETE_ROLLUPS, FORMAT_VERSION_NAMED_KINDS, FORMAT_VERSION_RESUMED_ROLLUPS,
+    FORMAT_VERSION_ROLLUP_SETUPS,
 };
 use crate::command::Edit;
 use crate::error::CatalogError;
@@ -77,6 +78,8 @@ pub(crate) fn set(
         let is_first = rollup.setup.is_first_version();
         edit.state.require_format(if is_first {
             FORMAT_VERSION_NAMED_KINDS
+        } else if rollup.setup.is_complete() {
+            FORMAT_VERSION_COMPLETE_ROLLUPS
         } else {
             FORMAT_VERSION_ROLLUP_SETUPS
         });
@@ -94,12 +97,56 @@ fn new_setup(state: &State, table: &Table, rule: &RollupRule) -> Result<RollupSe
     for next in named(state, table.database, &rule.into)?.iter().flat_map(|target| &target.rollups) {
         next.setup.check_source(&next.rule, (rule, &setup))?;
     }
-    Ok(setup)
+    Ok(if state.is_upgraded() { setup.completed() } else { setup })
 }
 
 impl State {
     /// The rollup that writes to a table.
     pub fn source_rollup(&self, table: &Table) -> Option<&Rollup> {
         writer_of(self, table.database, Some(table.id), &table.name).map(|(_, rollup)| rollup)
+    }
+
+    /// Whether [`State::lacks_documents`] can hold for a table.
+    #[inline]
+    pub fn may_lack_documents(&self, table: &Table) -> bool {
+        table.view.is_some() || self.complete_rollup(table).is_some()
+    }
+
+    /// Whether a table is a view or a rollup that leaves out documents, or is computed from such a table.
+    pub fn lacks_documents(&self, table: &Table, shards: &dyn Shards) -> Result<bool, TableError> {
+        let mut found = vec![table.id];
+        let mut position = 0;
+        while let Some(id) = found.get(position).copied() {
+            position += 1;
+            let Some(table) = self.table_by_id(id) else { continue };
+            let (skipped, sources): (_, Vec<TableId>) = match (&table.view, self.complete_rollup(table)) {
+                (Some(view), _) => (
+                    shards.index_skipped(id, ViewLayout::index_id(view.tree))?,
+                    view.inputs.iter().map(|input| input.table).collect(),
+                ),
+                (None, Some((source, rollup))) => {
+                    (shards.index_skipped(source.id, rollup.id)?, vec![source.id])
+                }
+                (None, None) => continue,
+            };
+            if skipped.unwrap_or_default() > 0 {
+                return Ok(true);
+            }
+            for source in sources {
+                if !found.contains(&source) {
+                    found.push(source);
+                }
+            }
+        }
+        Ok(false)
+    }
+
+    /// The rollup that writes to a table, with its source, if it has to count every document and has read them all.
+    fn complete_rollup(&self, table: &Table) -> Option<(&Table, &Rollup)> {
+        if self.format_version < FORMAT_VERSION_COMPLETE_ROLLUPS {
+            return None;
+        }
+        writer_of(self, table.database, Some(table.id), &table.name)
+            .filter(|(_, rollup)| rollup.ready && rollup.setup.is_complete())
     }
 }

@@ -13,6 +13,8 @@ use crate::rollup::{RollupError, RollupRule};
 
 /// The version of rollups that follow paths, merge summaries and have calendar windows.
 const VERSION: f64 = 2.0;
+/// The version of [complete](RollupSetup::is_complete) ones.
+const VERSION_COMPLETE: f64 = 3.0;
 /// The fields that a stored rule has in addition.
 const SETUP_FIELDS: [&str; 5] = ["version", "zone_rules", "merges", "source", "resumes"];
 /// Only so many dots of a name can divide it into the name of an object and a path in it.
@@ -26,6 +28,7 @@ pub struct RollupSetup {
     windows: Windows,
     input: Input,
     resumes: bool,
+    is_complete: bool,
 }
 
 /// What a rollup reads.
@@ -42,19 +45,39 @@ enum Input {
 impl RollupSetup {
     /// The setup of a new rollup. `source` is the rollup that writes the table which it reads.
     pub fn new(rule: &RollupRule, source: Option<(&RollupRule, &Self)>) -> Result<Self, RollupError> {
-        let mut setup = Self { windows: rule.windows()?, input: Input::Documents, resumes: rule.resume };
+        let mut setup = Self {
+            windows: rule.windows()?,
+            input: Input::Documents,
+            resumes: rule.resume,
+            is_complete: false,
+        };
         if rule.merge || source.is_some() {
             // The source's own source is irrelevant.
             let source = source.map(|(rule, setup)| {
                 Box::new((
                     rule.clone(),
-                    Self { windows: setup.windows.clone(), input: Input::Documents, resumes: false },
+                    Self {
+                        windows: setup.windows.clone(),
+                        input: Input::Documents,
+                        resumes: false,
+                        is_complete: false,
+                    },
                 ))
             });
             setup.input = Input::Summaries(source);
         }
         source.map_or(Ok(()), |source| setup.check_source(rule, source))?;
         Ok(setup)
+    }
+
+    /// The same setup, but [complete](Self::is_complete).
+    pub fn completed(self) -> Self {
+        Self { is_complete: true, ..self }
+    }
+
+    /// Whether null is a group, and the results are only read while they count every document with all its values.
+    pub fn is_complete(&self) -> bool {
+        self.is_complete
     }
 
     /// Whether it has version 1, which neither follows paths nor merges summaries.
@@ -73,9 +96,10 @@ impl RollupSetup {
     }
 
     /// Whether a new rollup with the same rule might have other results: it would follow paths, merge the summaries
-    /// of a source, or use newer rules of its time zone.
+    /// of a source, group by null, or use newer rules of its time zone.
     pub fn is_outdated(&self, rule: &RollupRule, has_source: bool) -> bool {
         match &self.windows {
+            _ if !self.is_complete && !rule.by.is_empty() => true,
             Windows::Fixed(_) => self.is_first_version() && (has_source || rule.has_dots()),
             Windows::Calendar(own) => {
                 !matches!(rule.windows(), Ok(Windows::Calendar(new)) if new.rules() == own.rules())
@@ -122,7 +146,8 @@ impl RollupSetup {
     pub fn encode(&self, rule: &RollupRule) -> Datum {
         let mut fields = rule.described_fields();
         if !self.is_first_version() {
-            fields.push(("version", Datum::Number(VERSION)));
+            fields
+                .push(("version", Datum::Number(if self.is_complete { VERSION_COMPLETE } else { VERSION })));
         }
         if let Windows::Calendar(calendar) = &self.windows {
             fields.push(("zone_rules", Datum::Binary(Bytes::copy_from_slice(calendar.rules()))));
@@ -146,19 +171,34 @@ impl RollupSetup {
             }
             _ => return None,
         };
+        let is_complete = stored.get("version") == Some(Datum::Number(VERSION_COMPLETE));
         let input = match (stored.get("version"), stored.get("merges"), stored.get("source")) {
             (None, ..) => Input::TopLevelFields,
-            (Some(version), ..) if version != Datum::Number(VERSION) => return None,
+            (Some(version), ..) if version != Datum::Number(VERSION) && !is_complete => return None,
             (_, None, _) => Input::Documents,
             (_, _, None) => Input::Summaries(None),
             (_, _, Some(source)) => Input::Summaries(Some(Box::new(Self::decode(&source)?))),
         };
-        Some((rule, Self { windows, input, resumes: stored.get("resumes").is_some() }))
+        Some((rule, Self { windows, input, resumes: stored.get("resumes").is_some(), is_complete }))
     }
 
     /// The value in a document that a name of the rule stands for.
     pub(crate) fn field(&self, document: &Datum, name: &str) -> Option<Datum> {
         if self.is_first_version() { document.get(name) } else { follow(document, name) }
+    }
+
+    /// The part of a window's key for a document's value of a field in `by`. `None` if the document has no window.
+    pub(crate) fn group_key(&self, value: Option<Datum>) -> Option<Datum> {
+        match value {
+            _ if !self.is_complete => value,
+            None | Some(Datum::Null) => Some(null_group()),
+            Some(value) => (value != null_group()).then_some(value),
+        }
+    }
+
+    /// The inverse of [`group_key`](Self::group_key).
+    pub(crate) fn group_value(&self, key: Datum) -> Datum {
+        if self.is_complete && key == null_group() { Datum::Null } else { key }
     }
 
     /// The start of the window that contains a time. `None` outside of the calendar, and for a summary that reaches
@@ -183,6 +223,11 @@ impl RollupSetup {
     pub(crate) fn time(&self, start: f64) -> Datum {
         pseudo::time(start, self.windows.offset_at(start).as_deref().unwrap_or(pseudo::TIME_ZONE_UTC))
     }
+}
+
+/// What stands for null in the key of a window, which cannot contain null itself.
+fn null_group() -> Datum {
+    Datum::array(["$null".into()])
 }
 
 /// The field with a name, or else the nested field whose names are joined by its dots. These can contain dots, too.
@@ -228,7 +273,7 @@ mod tests {
         assert_eq!(setup.field(&parse(r#"{"a":{"b":1}}"#), "a.b"), None);
         assert_eq!(setup.field(&parse(r#"{"a.b":1}"#), "a.b"), Some(Datum::from(1)));
         assert!(setup.is_outdated(&rule, false));
-        assert_eq!(RollupSetup::decode(&parse(r#"{"every":60,"into":"a","time":"ts","version":3}"#)), None);
+        assert_eq!(RollupSetup::decode(&parse(r#"{"every":60,"into":"a","time":"ts","version":4}"#)), None);
     }
 
     #[test]

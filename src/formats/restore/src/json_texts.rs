@@ -1,9 +1,11 @@
-//! The texts of `json` columns. JSON has no place for them, so a saved document has them in one more field.
+//! The texts of `json` and `jsonb` columns. JSON has no place for them, so a saved document has them in one more field.
+//! That also has the spellings of plain decimals that were written with trailing zeros.
 
 use photondb_archive::TableDescription;
 use photondb_client::Term;
-use photondb_datum::{Datum, Text, packed};
+use photondb_datum::{Datum, Object, Text, packed};
 use photondb_reql::TermType;
+use photondb_table::{keeping_digits, written_digits};
 
 use crate::server::{items, text};
 
@@ -13,23 +15,44 @@ const JSON_TEXTS: &str = "json_texts";
 /// How the documents of a table carry their texts.
 #[derive(Clone, Debug)]
 pub struct JsonTexts {
-    /// Has an object with the results of the built-in function `jsonText`, by their columns.
+    /// Has an object with the results of the built-in functions `jsonText` and `writtenDigits`, by their columns.
     field: Text,
     columns: Vec<String>,
+    has_plain_decimals: bool,
 }
 
 impl JsonTexts {
-    /// For a table that is being saved. `None` if it has no `json` columns.
+    /// For a table that is being saved. `None` if it has no such columns.
     pub fn for_table(table: &TableDescription) -> Option<Self> {
         // A restored table has another id, so the name is in no document yet.
         let field = format!("$json_texts_{}", table.field("id")?.as_str()?);
-        Some(Self { field: field.as_str().into(), columns: json_columns(table) })
-            .filter(|texts| !texts.columns.is_empty())
+        let is_plain =
+            |column: &Datum| matches!(text(column, "type").as_deref(), Some("numeric" | "numeric[]"));
+        let has_plain_decimals = items(table.field("columns")).iter().any(is_plain);
+        let columns = json_columns(table);
+        (has_plain_decimals || !columns.is_empty()).then(|| Self {
+            field: field.as_str().into(),
+            columns,
+            has_plain_decimals,
+        })
+    }
+
+    /// Whether a table has a `json` column. A server that cannot return texts has kept no zeros of decimals.
+    pub fn are_essential(table: &TableDescription) -> bool {
+        items(table.field("columns"))
+            .iter()
+            .any(|column| matches!(text(column, "type").as_deref(), Some("json" | "json[]")))
+    }
+
+    /// A query that fails on such a server.
+    pub fn probe() -> Term {
+        builtin("jsonText", &[0.into()])
     }
 
     /// For a saved table. `None` if its documents have no texts.
     pub fn saved(table: &TableDescription) -> Option<Self> {
-        Some(Self { field: table.field(JSON_TEXTS)?.as_text()?.clone(), columns: json_columns(table) })
+        let field = table.field(JSON_TEXTS)?.as_text()?.clone();
+        Some(Self { field, columns: json_columns(table), has_plain_decimals: false })
     }
 
     /// The description to save with such documents.
@@ -42,17 +65,32 @@ impl JsonTexts {
         documents.map(Term::function(|row| {
             let read = |column: &str| builtin("jsonText", &[row.field(column).default(Datum::Null)]);
             let texts: Vec<_> = self.columns.iter().map(|column| (column.as_str(), read(column))).collect();
-            row.merge(Term::object(&[(self.field.as_str(), Term::object(&texts))]))
+            let mut texts = Term::object(&texts);
+            if self.has_plain_decimals {
+                texts = texts.merge(builtin("writtenDigits", std::slice::from_ref(&row)));
+            }
+            row.merge(Term::object(&[(self.field.as_str(), texts)]))
         }))
     }
 
     /// Does the same to a stored document.
     pub fn detach(&self, document: Datum) -> Datum {
+        let digits = written_digits(document.view());
         let Datum::Object(fields) = document else { return document };
+        let texts = self
+            .columns
+            .iter()
+            .filter_map(|column| Some((Text::from(column.as_str()), texts_of(&fields.get(column)?))));
         let texts =
-            self.columns.iter().filter_map(|column| Some((column.as_str(), texts_of(&fields.get(column)?))));
-        let texts = Datum::object(texts);
+            Datum::object(texts.chain(digits.iter().filter_map(Datum::as_object).flat_map(Object::iter)));
         fields.with(self.field.clone(), texts).into()
+    }
+
+    /// The spellings of decimals among the texts of a saved document.
+    fn digits(&self, texts: &Datum) -> Option<Datum> {
+        let is_json = |name: &Text| self.columns.iter().any(|column| column == name.as_str());
+        let digits: Vec<_> = texts.as_object()?.iter().filter(|(name, _)| !is_json(name)).collect();
+        (!digits.is_empty()).then(|| Datum::object(digits))
     }
 
     /// The stored form of a saved document, for a writer within the server.
@@ -66,7 +104,10 @@ impl JsonTexts {
                 fields = fields.with(column.as_str().into(), with_texts(value, &texts));
             }
         }
-        fields.into()
+        match self.digits(&texts) {
+            Some(digits) => keeping_digits(fields.into(), &digits),
+            None => fields.into(),
+        }
     }
 
     /// A term that computes the same. `literal` makes the term for a value.
@@ -79,14 +120,20 @@ impl JsonTexts {
             Some(texts) => builtin("withJsonText", &[literal(value), literal(&texts)]),
             None => literal(value),
         };
-        Term::object(
+        let row = Term::object(
             &fields.iter().map(|(name, value)| (name.as_str(), term(name, value))).collect::<Vec<_>>(),
-        )
+        );
+        match self.digits(&texts) {
+            Some(digits) => builtin("withWrittenDigits", &[row, literal(&digits)]),
+            None => row,
+        }
     }
 }
 
 fn json_columns(table: &TableDescription) -> Vec<String> {
-    let is_json = |column: &&Datum| matches!(text(column, "type").as_deref(), Some("json" | "json[]"));
+    let is_json = |column: &&Datum| {
+        matches!(text(column, "type").as_deref(), Some("json" | "json[]" | "jsonb" | "jsonb[]"))
+    };
     items(table.field("columns")).iter().filter(is_json).filter_map(|column| text(column, "name")).collect()
 }
 

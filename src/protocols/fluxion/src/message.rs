@@ -93,7 +93,9 @@ impl Kind {
     /// The rule of [`Kind::accepts`] in words, which fit into the frame that closes a WebSocket.
     pub(crate) fn rule(self) -> &'static str {
         match self {
-            Self::Insert => "Expected an array of objects.",
+            Self::Insert => {
+                "Expected an array of objects with strings in col and doc, and an integer of 64 bits in ts."
+            }
             Self::Collections | Self::Connections => "Expected any data.",
             Self::Latest => "Expected col, and ts > 0.",
             Self::History => "Expected col, doc, to > 0 and from <= to.",
@@ -111,7 +113,9 @@ impl Kind {
     fn accepts(self, fields: &Fields<'_>) -> bool {
         let [col, doc, key] = [&fields.col, &fields.doc, &fields.key].map(|name| !name.is_empty());
         match self {
-            Self::Insert | Self::Collections | Self::Connections => true,
+            // Two records with different times must not replace each other.
+            Self::Insert => !fields.is_ts_rounded,
+            Self::Collections | Self::Connections => true,
             Self::Latest => col && fields.ts > 0,
             Self::History => col && doc && fields.to > 0 && fields.from <= fields.to,
             Self::DeleteDocument => doc,
@@ -157,7 +161,7 @@ pub(crate) fn read_texts<'a, const N: usize>(json: &'a str, names: [&str; N]) ->
     reader.finish().ok().map(|()| texts)
 }
 
-/// The fields of any payload, under their names in the protocol. Missing and mistyped ones are empty, 0 or false.
+/// The fields of any payload, under their names in the protocol. Missing and null ones are empty, 0 or false.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Fields<'a> {
     /// The name of a collection.
@@ -166,7 +170,7 @@ pub struct Fields<'a> {
     pub doc: Cow<'a, str>,
     /// The key of a value, or a pattern.
     pub key: Cow<'a, str>,
-    /// The text of a record.
+    /// The text of a record, or its JSON as it is written if it is no string.
     pub data: Cow<'a, str>,
     /// The text of a value.
     pub value: Cow<'a, str>,
@@ -176,6 +180,8 @@ pub struct Fields<'a> {
     pub unwanted: Cow<'a, str>,
     /// The time of a record, or the latest one of a query.
     pub ts: i64,
+    /// Whether it was written with a fraction, or beyond 64 bits.
+    pub is_ts_rounded: bool,
     /// The earliest time of a query.
     pub from: i64,
     /// The latest time of a history.
@@ -254,19 +260,19 @@ impl<'a> Fields<'a> {
         reader.begin_object().ok()?;
         while let Some(key) = reader.next_key().ok()? {
             match &*key {
-                "col" => fields.col = text(reader)?,
-                "doc" => fields.doc = text(reader)?,
-                "key" => fields.key = text(reader)?,
-                "data" => fields.data = text(reader)?,
-                "value" => fields.value = text(reader)?,
-                "where" => fields.wanted = text(reader)?,
-                "filter" => fields.unwanted = text(reader)?,
-                "ts" => fields.ts = integer(reader)?,
-                "from" => fields.from = integer(reader)?,
-                "to" => fields.to = integer(reader)?,
-                "fromTs" => fields.from_ts = integer(reader)?,
-                "toTs" => fields.to_ts = integer(reader)?,
-                "limit" => fields.limit = integer(reader)?,
+                "col" => fields.col = optional_text(reader)?,
+                "doc" => fields.doc = optional_text(reader)?,
+                "key" => fields.key = optional_text(reader)?,
+                "data" => fields.data = text_or_json(reader)?,
+                "value" => fields.value = optional_text(reader)?,
+                "where" => fields.wanted = optional_text(reader)?,
+                "filter" => fields.unwanted = optional_text(reader)?,
+                "ts" => (fields.ts, fields.is_ts_rounded) = integer(reader)?,
+                "from" => fields.from = integer(reader)?.0,
+                "to" => fields.to = integer(reader)?.0,
+                "fromTs" => fields.from_ts = integer(reader)?.0,
+                "toTs" => fields.to_ts = integer(reader)?.0,
+                "limit" => fields.limit = integer(reader)?.0,
                 "reverse" => fields.reverse = flag(reader)?,
                 _ => reader.skip().ok()?,
             }
@@ -282,6 +288,18 @@ fn text<'a>(reader: &mut Reader<'a>) -> Option<Cow<'a, str>> {
     }
 }
 
+/// `None` for anything but a string or null. An empty name in its place could mean all collections.
+fn optional_text<'a>(reader: &mut Reader<'a>) -> Option<Cow<'a, str>> {
+    matches!(reader.peek().ok()?, JsonType::String | JsonType::Null).then(|| text(reader))?
+}
+
+fn text_or_json<'a>(reader: &mut Reader<'a>) -> Option<Cow<'a, str>> {
+    match reader.peek().ok()? {
+        JsonType::String => reader.string().ok(),
+        _ => written(reader).map(Cow::Borrowed),
+    }
+}
+
 /// Skips a value, and returns it as it is written.
 fn written<'a>(reader: &mut Reader<'a>) -> Option<&'a str> {
     let start = reader.position();
@@ -289,22 +307,29 @@ fn written<'a>(reader: &mut Reader<'a>) -> Option<&'a str> {
     Some(reader.text_between(start, reader.position()).trim_start())
 }
 
-/// A number without its fraction, or the one with which a string begins. Beyond 64 bits, it is the nearest that fits.
-fn integer(reader: &mut Reader<'_>) -> Option<i64> {
+/// A number or a string of one, without its fraction, and whether that has changed it. Beyond 64 bits, it is the nearest that fits.
+fn integer(reader: &mut Reader<'_>) -> Option<(i64, bool)> {
     match reader.peek().ok()? {
-        JsonType::String => Some(leading_integer(reader.string().ok()?.trim_ascii_start())),
-        JsonType::Number => match written(reader)? {
-            number if number.contains(['e', 'E']) => number.parse::<f64>().ok().map(|number| number as i64),
-            number => Some(leading_integer(number)),
-        },
-        _ => reader.skip().ok().map(|()| 0),
+        JsonType::String => parse_integer(reader.string().ok()?.trim_ascii()),
+        JsonType::Number => parse_integer(written(reader)?),
+        JsonType::Null => reader.skip().ok().map(|()| (0, false)),
+        _ => None,
     }
 }
 
-fn leading_integer(text: &str) -> i64 {
-    let sign = if text.starts_with('-') { -1 } else { 1 };
-    let digits = text.strip_prefix(['-', '+']).unwrap_or(text).bytes().take_while(u8::is_ascii_digit);
-    digits.fold(0, |sum: i64, digit| sum.saturating_mul(10).saturating_add(sign * i64::from(digit - b'0')))
+fn parse_integer(text: &str) -> Option<(i64, bool)> {
+    let nearest = text.parse::<f64>().ok().filter(|number| number.is_finite())?;
+    if text.contains(['e', 'E']) {
+        let integer = nearest as i64;
+        return Some((integer, integer as f64 != nearest));
+    }
+
+    // A double lacks the last digits of nanoseconds.
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+    Some(match whole.parse() {
+        Ok(integer) => (integer, fraction.bytes().any(|digit| digit != b'0')),
+        Err(_) => (nearest as i64, true),
+    })
 }
 
 /// `true`, or an integer other than 0.
@@ -319,26 +344,45 @@ mod tests {
 
     use super::*;
 
-    fn time(written: &str) -> i64 {
-        Payload::read(Kind::Insert, &format!(r#"[{{"ts": {written} }}]"#)).expect("valid").records[0].ts
+    fn inserted_time(written: &str) -> Option<i64> {
+        Payload::read(Kind::Insert, &format!(r#"[{{"ts": {written} }}]"#)).ok().map(|read| read.records[0].ts)
+    }
+
+    fn earliest_time(written: &str) -> Option<i64> {
+        let json = format!(r#"{{"col": "c", "ts": 1, "from": {written} }}"#);
+        Payload::read(Kind::Latest, &json).ok().map(|read| read.fields.from)
     }
 
     #[test]
-    fn numbers_are_read_leniently() {
-        for (written, expected) in [
-            ("1.9", 1),
-            ("-1.9", -1),
-            ("1.5e3", 1500),
-            ("1e30", i64::MAX),
-            ("-99999999999999999999", i64::MIN),
-            (r#"" +12.7 s""#, 12),
-            (r#""x1""#, 0),
-            ("null", 0),
-            ("true", 0),
-            ("[1]", 0),
+    fn a_time_is_only_rounded_in_a_query() {
+        for (written, inserted, earliest) in [
+            ("1.5e3", Some(1500), Some(1500)),
+            (r#"" +12.0 ""#, Some(12), Some(12)),
+            ("null", Some(0), Some(0)),
+            ("-1.9", None, Some(-1)),
+            ("1e30", None, Some(i64::MAX)),
+            ("-99999999999999999999", None, Some(i64::MIN)),
+            (r#""2026-01-01""#, None, None),
+            (r#""12 s""#, None, None),
+            (r#""inf""#, None, None),
+            ("true", None, None),
+            ("[1]", None, None),
         ] {
-            assert_eq!(time(written), expected, "{written}");
+            assert_eq!((inserted_time(written), earliest_time(written)), (inserted, earliest), "{written}");
         }
+    }
+
+    #[test]
+    fn data_is_kept_as_written_and_names_are_strings() {
+        for data in ["20.50", r#"{"a": [true]}"#, "null"] {
+            let json = format!(r#"[{{"data": {data} }}]"#);
+            assert_eq!(Payload::read(Kind::Insert, &json).expect("valid").records[0].data, data);
+        }
+        assert_eq!(Payload::read(Kind::Insert, r#"[{"doc": 1}]"#), Err(PayloadError::Invalid));
+        assert_eq!(
+            Payload::read(Kind::DeleteDocument, r#"{"doc": "d", "col": 1}"#),
+            Err(PayloadError::Invalid)
+        );
     }
 
     #[test]
@@ -363,14 +407,14 @@ mod tests {
     proptest! {
         #[test]
         fn times_are_exact(ts: i64) {
-            for written in [format!("{ts}"), format!("\"{ts}\""), format!("{ts}.99")] {
-                prop_assert_eq!(time(&written), ts);
+            for written in [format!("{ts}"), format!("\"{ts}\""), format!("{ts}.00")] {
+                prop_assert_eq!(inserted_time(&written), Some(ts));
             }
         }
 
         #[test]
         fn texts_are_read_as_written(col: String, data: String) {
-            let json = serde_json::json!([{"col": col, "data": data, "doc": 1}]).to_string();
+            let json = serde_json::json!([{"col": col, "data": data, "doc": null}]).to_string();
             let expected = Record { col: col.into(), doc: "".into(), ts: 0, data: data.into() };
             prop_assert_eq!(Payload::read(Kind::Insert, &json).expect("valid").records, [expected]);
         }

@@ -49,7 +49,7 @@ struct AdaptedPlan {
     /// The plan if it differs, with the position of the original value for each placeholder.
     plan: Option<(QueryPlan, Vec<usize>)>,
     has_timestamps: bool,
-    /// It holds while these find nothing.
+    /// It holds while these do.
     probes: Vec<Probe>,
 }
 
@@ -119,7 +119,7 @@ impl PreparedQuery {
     /// How it runs now.
     fn adapted(&self, services: &QueryServices, stamp: u64) -> Result<Arc<AdaptedPlan>, ReqlError> {
         let shards = &services.tables;
-        let holds = |probes: &[Probe]| probes.iter().all(|probe| probe.finds_nothing(shards));
+        let holds = |probes: &[Probe]| probes.iter().all(|probe| probe.holds(shards));
         let known = self.adapted.lock().clone();
         if let Some(known) = known.filter(|known| known.stamp == stamp && holds(&known.probes)) {
             return Ok(known);

@@ -68,6 +68,8 @@ pub(crate) struct TableRef {
     pub(crate) may_fire_triggers: bool,
     /// Whether it only stands for a view of SQL, and must not be taken for an empty table.
     pub(crate) is_plain_view: bool,
+    /// Whether it is a view or a rollup, which is only read while it leaves out no documents.
+    pub(crate) may_lack_documents: bool,
     /// Collects how its rows are selected, if they are about to be written.
     pub(crate) conditions: Option<Arc<SelectionConditions>>,
 }

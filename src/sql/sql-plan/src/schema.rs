@@ -80,6 +80,10 @@ pub struct Table {
     pub part_comments: std::collections::BTreeMap<String, String>,
     /// The query of a materialized view that was created in SQL.
     pub definition: Option<String>,
+    /// Whether it is a materialized view that follows its tables.
+    pub is_live: bool,
+    /// Whether it is one that awaits its first `REFRESH`.
+    pub is_unpopulated: bool,
     /// What a user, shared or stream table has besides its columns.
     pub hidden: Option<HiddenColumns>,
     /// Which of its rows a scan reads.
@@ -285,6 +289,8 @@ pub struct Index {
     pub predicate: Option<String>,
     /// How queries can use it if it is partial or has expressions. Its kind is then [`IndexKind::Opaque`].
     pub formula: Option<IndexFormula>,
+    /// The expressions of the type `tsvector` whose lexemes it lists, if it is ready. The id of a column is its position.
+    pub vectors: Vec<crate::Expr>,
 }
 
 /// How an index finds rows.

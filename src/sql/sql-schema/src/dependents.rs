@@ -10,7 +10,7 @@ use photondb_datum::Datum;
 use photondb_sql_plan::ast::{self, VisitMut, VisitorMut};
 use photondb_sql_plan::{
     Action, ColumnId, ExprKind, Field, ObjectName, Plan, Routine, Schema, Syntax, Table, TableName,
-    bind_query, parse, table_name,
+    bind_view_query, parse, table_name,
 };
 use photondb_sql_value::{Error, Result};
 
@@ -70,6 +70,7 @@ pub fn notes_in_schema(notes: Datum, old: &str, new: &str) -> Result<Datum> {
         is_materialized: false,
         columns: Vec::new(),
         calls_functions: false,
+        is_unpopulated: false,
     };
     names.iter().try_for_each(|name| note.rename_table([old, name], [new, name]))?;
     let view = Datum::Object(view.with("query".into(), note.query.into()));
@@ -156,9 +157,14 @@ impl ViewNote {
         self.substitute(Substitution { schema: &table.schema, name: &table.name, change: &change })
     }
 
-    /// The names of the columns of a table that the view reads, if that table were as described.
-    pub(crate) fn used_columns(&self, schema: &dyn Schema, table: &Table) -> Result<BTreeSet<String>> {
-        let bound = bind_query(&parse_query(&self.query)?, &Overlay { schema, table })?;
+    /// The names of the columns of a table that the view in the database `home` reads, if that table were as described.
+    pub(crate) fn used_columns(
+        &self,
+        home: &str,
+        schema: &dyn Schema,
+        table: &Table,
+    ) -> Result<BTreeSet<String>> {
+        let bound = bind_view_query(&parse_query(&self.query)?, home, &Overlay { schema, table })?;
         let Action::Query(plan) = &bound.action else { return Ok(BTreeSet::new()) };
         let mut read: HashSet<ColumnId> = plan.columns().iter().map(|column| column.id).collect();
         let mut scanned = Vec::new();
@@ -212,8 +218,7 @@ impl Schema for Overlay<'_> {
     }
 
     fn routines(&self, home: Option<&str>, name: &TableName) -> Vec<Arc<Routine>> {
-        let found = self.schema.routines(home, name);
-        if found.is_empty() { self.schema.routines(Some(&self.table.schema), name) } else { found }
+        self.schema.routines(home, name)
     }
 
     fn row_type(&self, table: &ObjectName) -> Option<Arc<Table>> {

@@ -260,7 +260,7 @@ impl Wire for Request {
 
 impl Wire for Value {
     fn write(&self, output: &mut Vec<u8>) {
-        self.pack(output);
+        self.pack_for_client(output);
     }
 
     fn read(input: &mut &[u8]) -> Option<Self> {

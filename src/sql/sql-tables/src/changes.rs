@@ -39,7 +39,7 @@ pub struct RowDecoder(Arc<Projection>);
 
 impl RowDecoder {
     /// The fields of a document.
-    pub fn row(&self, document: &Datum) -> Row {
+    pub fn row(&self, document: &Datum) -> Result<Row> {
         self.0.row(document)
     }
 }

@@ -24,6 +24,6 @@ mod write;
 
 pub use changes::{ColumnBound, RowDecoder, TableChanges};
 pub use error::access_error;
-pub use sample::{Coverage, sample, update_census};
+pub use sample::{Coverage, Misfit, sample, update_census};
 pub use tables::{SystemRows, Tables};
 pub use write::{PreparedWrite, Visibility, Written, insert_rows};

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use photondb_base::TableId;
-use photondb_datum::{Datum, pseudo};
+use photondb_datum::{Datum, Text, pseudo};
 use photondb_exec::{StatementTable, StatementTables};
 use photondb_sql_plan::{IndexKind, Table};
 use photondb_sql_value::{Kind, Result, stored};
@@ -31,6 +31,13 @@ const KINDS: [Kind; VALUE_KINDS] = [
     Kind::Jsonb,
 ];
 
+/// A value that a read has met in a column of another type.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Misfit {
+    pub(crate) field: Text,
+    pub(crate) kind: Kind,
+}
+
 /// Which documents decide the columns of a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Coverage {
@@ -53,9 +60,10 @@ impl Coverage {
         matches!(self, Self::Complete | Self::CompleteNames)
     }
 
-    /// Whether other documents may change the type that a field has in the sample.
-    fn widens(self, sampled: Kind) -> bool {
+    /// Whether a value in another document may change the type that a field has in the sample.
+    fn widens(self, sampled: Kind, other: Kind) -> bool {
         match self {
+            _ if (sampled, other) == (Kind::Int8, Kind::Float8) => true,
             // As JSON, these would be compared like strings.
             Self::Affordable => !matches!(sampled, Kind::Timestamptz | Kind::Bytea),
             Self::Complete => true,
@@ -65,21 +73,20 @@ impl Coverage {
 }
 
 /// Visible documents that show the fields of a table, and their types. `describe` infers columns and indexes from some of
-/// them. `all_fields` is called if all documents count, and no row rules apply.
+/// them. `all_fields` is called if all documents count, and no row rules apply. Otherwise the `misfits` of earlier reads
+/// complete the sample.
 pub fn sample(
     handle: &StatementTables,
     id: TableId,
     coverage: Coverage,
+    misfits: &[Misfit],
     describe: impl Fn(&[Datum]) -> Table,
     all_fields: impl FnOnce() -> Result<Arc<FieldKinds>>,
 ) -> Result<Vec<Datum>> {
     let table = handle.open(id).map_err(access_error)?;
     let mut documents = table.sample(SAMPLE_ROWS).map_err(access_error)?;
     let fields = if table.has_row_rules() {
-        if !coverage.has_all_names() {
-            return Ok(documents);
-        }
-        Arc::new(visible_fields(&table)?)
+        if coverage.has_all_names() { Some(Arc::new(visible_fields(&table)?)) } else { None }
     } else {
         let rows = table.count(Source::Primary(DatumRange::all())).map_err(access_error)?;
         if rows <= documents.len() as u64 {
@@ -88,19 +95,24 @@ pub fn sample(
         if !table.config().indexes.is_empty() {
             add_ends_of_indexes(&table, &describe(&documents), &mut documents)?;
         }
-        if !coverage.has_all_names() && !is_affordable(rows, &documents) {
-            return Ok(documents);
-        }
-        all_fields()?
+        if coverage.has_all_names() || is_affordable(rows, &documents) { Some(all_fields()?) } else { None }
     };
+    let others: Vec<(&Text, Kind)> = match &fields {
+        Some(fields) => fields.iter().map(|(name, kind)| (name, KINDS[kind])).collect(),
+        None => misfits.iter().map(|misfit| (&misfit.field, misfit.kind)).collect(),
+    };
+    if others.is_empty() {
+        return Ok(documents);
+    }
+
     let described = describe(&documents);
     let typed = described.columns.iter().filter(|column| !column.is_mixed);
     let sampled: HashMap<&str, Kind> = typed.map(|column| (column.name.as_str(), column.ty.kind)).collect();
     let mut memory = handle.row_memory();
-    for (name, kind) in fields.iter() {
-        if sampled.get(name.as_str()).is_none_or(|sampled| coverage.widens(*sampled)) {
+    for (name, kind) in others {
+        if sampled.get(name.as_str()).is_none_or(|sampled| coverage.widens(*sampled, kind)) {
             memory.grow(size_of::<Datum>() + name.len()).map_err(access_error)?;
-            documents.push(Datum::object([(name.as_str(), example_of(KINDS[kind]))]));
+            documents.push(Datum::object([(name.as_str(), example_of(kind))]));
         }
     }
     Ok(documents)

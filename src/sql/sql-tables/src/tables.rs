@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use photondb_base::TableId;
-use photondb_datum::{Datum, Text};
+use photondb_datum::Datum;
 use photondb_exec::{StatementTable, StatementTables};
 use photondb_sql_exec::{Access, Cursor, Row, Statistics, TableReader};
 use photondb_sql_plan::{Field, LockStrength, LockWait, RowSet, Table, TableKind};
@@ -14,6 +14,7 @@ use photondb_table::{DatumRange, Source};
 
 use crate::error::access_error;
 use crate::read::{self, CursorChain, ExactCursor, Projection};
+use crate::sample::Misfit;
 
 /// The estimate for system tables, and for those that the user cannot read.
 const UNKNOWN_ROWS: u64 = 100;
@@ -33,7 +34,6 @@ pub struct Tables {
     locker: OnceLock<RowLocker>,
     /// Joins open the same fields once for each row.
     projections: Mutex<Vec<Arc<Projection>>>,
-    refuses_misfits: AtomicBool,
     is_serial: AtomicBool,
     writes_singly: AtomicBool,
 }
@@ -46,7 +46,6 @@ impl Tables {
             system_rows,
             locker: OnceLock::new(),
             projections: Mutex::default(),
-            refuses_misfits: AtomicBool::new(false),
             is_serial: AtomicBool::new(false),
             writes_singly: AtomicBool::new(false),
         }
@@ -63,11 +62,6 @@ impl Tables {
         locker(TableId(table.id), key, LockStrength::NoKeyUpdate, LockWait::Wait).map(drop)
     }
 
-    /// Makes reads fail on values that do not fit their inferred columns. A write must not take them for null.
-    pub fn refuse_misfits(&self) {
-        self.refuses_misfits.store(true, Ordering::Relaxed);
-    }
-
     /// Makes scans stay on the thread of the statement.
     pub fn read_serially(&self) {
         self.is_serial.store(true, Ordering::Relaxed);
@@ -82,16 +76,14 @@ impl Tables {
         self.writes_singly.load(Ordering::Relaxed)
     }
 
-    /// The fields that were inferred to be integers, but in which a read has found other numbers.
-    pub fn fractional_fields(&self) -> Vec<(TableId, Text)> {
-        self.projections.lock().iter().flat_map(|projection| projection.fractional_fields()).collect()
+    /// The values on which reads have failed, because they do not fit their inferred columns.
+    pub fn misfits(&self) -> Vec<(TableId, Misfit)> {
+        self.projections.lock().iter().flat_map(|projection| projection.misfits()).collect()
     }
 
-    /// One warning for each column in which a value was read as null, unless an earlier call has returned it.
+    /// The warnings of the statement that no earlier call has returned.
     pub fn take_warnings(&self) -> Vec<String> {
-        let mut warnings: Vec<_> =
-            self.projections.lock().iter().flat_map(|projection| projection.take_warnings()).collect();
-        warnings.extend(self.handle.take_warnings());
+        let mut warnings = self.handle.take_warnings();
         warnings.sort();
         warnings.dedup();
         warnings
@@ -114,14 +106,6 @@ impl Tables {
         Ok(projection)
     }
 
-    fn checked(&self, cursor: Box<dyn Cursor>, projection: &Arc<Projection>) -> Box<dyn Cursor> {
-        if self.refuses_misfits.load(Ordering::Relaxed) {
-            Box::new(ExactCursor(cursor, Arc::clone(projection)))
-        } else {
-            cursor
-        }
-    }
-
     /// Reads deleted rows, and perhaps all others.
     fn open_with_deleted(
         &self,
@@ -132,14 +116,11 @@ impl Tables {
         let live = self.projection(table, fields)?;
         let mut cursors = Vec::new();
         if let Some(deleted) = self.stored(table)?.deleted_rows() {
-            cursors.push(read::open(
-                &self.handle,
-                Arc::new(Projection::new(Arc::clone(table), deleted, fields)),
-                access,
-            )?);
+            let deleted = Arc::new(Projection::new(Arc::clone(table), deleted, fields));
+            cursors.push(checked(read::open(&self.handle, Arc::clone(&deleted), access)?, &deleted));
         }
         if table.rows == RowSet::All {
-            cursors.push(read::open(&self.handle, live, Access::All)?);
+            cursors.push(checked(read::open(&self.handle, Arc::clone(&live), Access::All)?, &live));
         }
         Ok(Box::new(CursorChain(cursors)))
     }
@@ -196,7 +177,7 @@ impl TableReader for Tables {
             _ if table.rows != RowSet::Live => self.open_with_deleted(table, fields, access),
             _ => {
                 let projection = self.projection(table, fields)?;
-                Ok(self.checked(read::open(&self.handle, Arc::clone(&projection), access)?, &projection))
+                Ok(checked(read::open(&self.handle, Arc::clone(&projection), access)?, &projection))
             }
         }
     }
@@ -220,7 +201,7 @@ impl TableReader for Tables {
         }
         let projection = self.projection(table, fields)?;
         let parts = read::open_parts(&self.handle, &projection, part_rows)?;
-        Ok(parts.map(|parts| parts.into_iter().map(|part| self.checked(part, &projection)).collect()))
+        Ok(parts.map(|parts| parts.into_iter().map(|part| checked(part, &projection)).collect()))
     }
 
     fn open_union(
@@ -233,8 +214,12 @@ impl TableReader for Tables {
             return self.open(table, fields, Access::All);
         }
         let projection = self.projection(table, fields)?;
-        Ok(self.checked(read::open_union(&self.handle, Arc::clone(&projection), accesses)?, &projection))
+        Ok(checked(read::open_union(&self.handle, Arc::clone(&projection), accesses)?, &projection))
     }
+}
+
+fn checked(cursor: Box<dyn Cursor>, projection: &Arc<Projection>) -> Box<dyn Cursor> {
+    Box::new(ExactCursor(cursor, Arc::clone(projection)))
 }
 
 /// Whether the rows of a table are the documents of one stored table.

@@ -222,7 +222,7 @@ class Backups(Case):
             CREATE TABLE visits (person int REFERENCES people, at timestamptz, big bigint, PRIMARY KEY (person, at));
             CREATE INDEX ON visits (big);
             CREATE VIEW names AS SELECT name FROM people;
-            CREATE MATERIALIZED VIEW counts AS SELECT person, count(*) FROM visits GROUP BY 1;
+            CREATE MATERIALIZED VIEW counts WITH (live = true) AS SELECT person, count(*) FROM visits GROUP BY 1;
             CREATE SHARED TABLE news (id int PRIMARY KEY) FLUSH ROWS 5000;
             CREATE STREAM TABLE events (id int) TTL 3600;
             INSERT INTO people (name, photo) VALUES ('Ann', '\\x00ff');

@@ -212,7 +212,7 @@ class Rows(Case):
         success("/api/query", {"query": f"r.table('{name}').update({{n: 2}})"})
         self.assertEqual(opened.change(), ({"id": 1, "n": 1}, None))
         table = new_table()
-        sql(f"create materialized view v{table} as select room, count(*) from {table} group by room")
+        sql(f"create materialized view v{table} WITH (live = true) as select room, count(*) from {table} group by room")
         opened.subscribe(f"subscribe to v{table}", "view")
         sql(f"insert into {table} values (1, 'a')")
         self.assertEqual(opened.change(), (None, {"room": "a", "count": 1}))

@@ -1,6 +1,7 @@
 //! The values of `jsonb`, and access to the text of `json`.
 
 mod parser;
+mod string;
 
 use std::cmp::Ordering;
 use std::convert::Infallible;
@@ -9,6 +10,7 @@ use std::sync::Arc;
 
 pub(crate) use parser::validate;
 pub use parser::{raw_elements, raw_fields};
+pub use string::JsonString;
 
 use crate::budget::{check_room, collect};
 use crate::datetime::{TimestampStyle, TimestampText};
@@ -28,7 +30,7 @@ pub enum Json {
     /// A number.
     Number(Numeric),
     /// A string.
-    String(Arc<str>),
+    String(JsonString),
     /// An array.
     Array(Arc<[Json]>),
     /// Fields with unique names, ordered by length and then by bytes, as [`Json::object`] leaves them.
@@ -77,7 +79,7 @@ impl Json {
         match (self, other) {
             (Self::Bool(a), Self::Bool(b)) => a.cmp(b),
             (Self::Number(a), Self::Number(b)) => a.compare(b),
-            (Self::String(a), Self::String(b)) => a.cmp(b),
+            (Self::String(a), Self::String(b)) => str::cmp(a, b),
             (Self::Array(a), Self::Array(b)) => {
                 a.len().cmp(&b.len()).then_with(|| compare_lists(a, b, Self::compare_nested))
             }
@@ -131,7 +133,7 @@ impl Json {
             }
             Value::Numeric(number) => Self::Number(number.clone()),
             Value::Text(text) if value_type.kind == Kind::Json => Self::parse(text)?,
-            Value::Text(text) if value_type.kind != Kind::Bpchar => Self::String(text.clone()),
+            Value::Text(text) if value_type.kind != Kind::Bpchar => Self::String(text.clone().into()),
             Value::Jsonb(json) => json.clone(),
             Value::Timestamp(micros) => {
                 let zone = (value_type.kind == Kind::Timestamptz).then(|| environment.time_zone());

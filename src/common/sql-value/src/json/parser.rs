@@ -70,7 +70,7 @@ impl<'a> Parser<'a> {
             })?),
             Some('"') => {
                 let text = self.string()?;
-                Json::String(self.copy(&text)?)
+                Json::String(self.copy(&text)?.into())
             }
             _ if self.input.eat_text("null") => Json::Null,
             _ if self.input.eat_text("true") => Json::Bool(true),

@@ -1,5 +1,7 @@
 //! JSON in documents. ReQL sees the value, and SQL also finds what doubles and sorted fields would lose.
 
+use std::sync::Arc;
+
 use photondb_datum::pseudo::REQL_TYPE;
 use photondb_datum::{Datum, DatumRef, ObjectBuilder, ObjectRef, Text, packed};
 
@@ -10,8 +12,46 @@ use crate::{Error, Json, Numeric, Result};
 /// A longer text of `json` is not kept, so that it does not push its row over the limit for documents.
 const KEPT_TEXT_BYTES_MAX: usize = 16 << 20;
 
-/// The whole value of a `jsonb` column.
-pub(super) fn json_column(json: &Json) -> Result<Datum> {
+/// The whole value of a `jsonb` column. If a number in an array or object ends with zeros, that has its text as an annotation.
+pub(super) fn jsonb_column(json: &Json) -> Result<Datum> {
+    let value = json_column(json)?;
+    if !has_trailing_zeros(json) {
+        return Ok(value);
+    }
+    Ok(with_text(value, &json.to_text()?))
+}
+
+fn has_trailing_zeros(json: &Json) -> bool {
+    match json {
+        Json::Number(number) => number.scale() > 0 && number.trim_scale().scale() != number.scale(),
+        Json::Array(elements) => elements.iter().any(has_trailing_zeros),
+        Json::Object(fields) => fields.iter().any(|(_, value)| has_trailing_zeros(value)),
+        Json::Null | Json::Bool(_) | Json::String(_) => false,
+    }
+}
+
+/// A stored value with the numbers of its kept text. Its strings stay, because they may stand for times.
+pub(super) fn with_written_numbers(stored: &Json, written: &Json) -> Json {
+    match (stored, written) {
+        (Json::Number(number), Json::Number(spelled)) if number.compare(spelled).is_eq() => written.clone(),
+        (Json::Array(elements), Json::Array(others)) if elements.len() == others.len() => Json::Array(
+            elements
+                .iter()
+                .zip(others.iter())
+                .map(|(element, other)| with_written_numbers(element, other))
+                .collect(),
+        ),
+        (Json::Object(fields), Json::Object(_)) => {
+            let field = |(name, value): &(Arc<str>, Json)| {
+                (Arc::clone(name), with_written_numbers(value, written.get(name).unwrap_or(&Json::Null)))
+            };
+            Json::Object(fields.iter().map(field).collect())
+        }
+        _ => stored.clone(),
+    }
+}
+
+fn json_column(json: &Json) -> Result<Datum> {
     match json_to_datum(json)? {
         Datum::Null => Ok(Datum::object([(JSON_NULL_FIELD, Datum::Null)])),
         value if is_json_null(value.view()) => {
@@ -23,8 +63,11 @@ pub(super) fn json_column(json: &Json) -> Result<Datum> {
 
 /// The whole value of a `json` column. An array or object has its text as an annotation.
 pub(super) fn json_text_column(text: &str) -> Result<Datum> {
-    let value = json_column(&Json::parse(text)?)?;
-    Ok(if text.len() <= KEPT_TEXT_BYTES_MAX { packed::annotated(value, text.as_bytes()) } else { value })
+    Ok(with_text(json_column(&Json::parse(text)?)?, text))
+}
+
+fn with_text(value: Datum, text: &str) -> Datum {
+    if text.len() <= KEPT_TEXT_BYTES_MAX { packed::annotated(value, text.as_bytes()) } else { value }
 }
 
 /// The text with which SQL has stored the value of a `json` column, unless another writer has changed it since.
@@ -47,7 +90,7 @@ pub fn json_to_datum(json: &Json) -> Result<Datum> {
                 }
             }
         }
-        Json::String(text) => Datum::string(&**text),
+        Json::String(text) => text.original().cloned().unwrap_or_else(|| Datum::string(&**text)),
         Json::Array(elements) => Datum::Array(elements.iter().map(json_to_datum).collect::<Result<_>>()?),
         Json::Object(fields) => {
             let mut builder = ObjectBuilder::with_capacity(fields.len());

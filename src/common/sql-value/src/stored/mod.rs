@@ -7,7 +7,7 @@ mod writing;
 pub use json::json_to_datum;
 use photondb_datum::{Datum, DatumRef};
 pub use reading::{epoch_micros, from_datum, from_view, json_from_datum};
-pub use writing::to_datum;
+pub use writing::{keeps_digits, to_datum, to_written};
 
 use crate::{Kind, Type};
 

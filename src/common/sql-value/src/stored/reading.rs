@@ -2,8 +2,8 @@
 
 use photondb_datum::{Datum, DatumRef, NonFinite, ObjectRef, PseudoType, pseudo};
 
-use super::json::{kept_text, long_number};
-use super::{MAX_NUMBER_PRECISION, exact_integer, is_json_null};
+use super::json::{kept_text, long_number, with_written_numbers};
+use super::{MAX_NUMBER_PRECISION, PLAIN_SCALE_MIN, exact_integer, is_json_null};
 use crate::datetime;
 use crate::{FixedEnvironment, Json, Kind, Numeric, Type, Value, check_integer, json, parse_text};
 
@@ -37,6 +37,8 @@ pub fn from_view(view: DatumRef<'_>, column_type: Type) -> Option<Value> {
         (Kind::Text | Kind::Varchar | Kind::Bpchar | Kind::Name | Kind::Char | Kind::Enum, _) => {
             view.as_str()?.into()
         }
+        // Only declared columns have these types, and their tables store the canonical text.
+        _ if kind.is_text_search() => view.as_str()?.into(),
         (Kind::Bytea, DatumRef::Binary(bytes)) => Value::Bytes(bytes.into()),
         (Kind::Date, DatumRef::Object(time)) => {
             Value::Date(datetime::checked_date((epoch_seconds(time)? as i64).div_euclid(86_400)).ok()?)
@@ -56,7 +58,13 @@ pub fn from_view(view: DatumRef<'_>, column_type: Type) -> Option<Value> {
         (Kind::Json, _) if is_json_null(view) => Json::Null.to_string().into(),
         (Kind::Jsonb, _) if is_json_null(view) => Json::Null.into(),
         (Kind::Json, _) => json_from_view(view, json::MAX_DEPTH)?.to_string().into(),
-        (Kind::Jsonb, _) => json_from_view(view, json::MAX_DEPTH)?.into(),
+        (Kind::Jsonb, _) => {
+            let stored = json_from_view(view, json::MAX_DEPTH)?;
+            match kept_text(view).and_then(|text| Json::parse(text).ok()) {
+                Some(written) => with_written_numbers(&stored, &written).into(),
+                None => stored.into(),
+            }
+        }
         (Kind::Vector, DatumRef::Array(numbers))
             if column_type.length().is_none_or(|length| length == numbers.len()) =>
         {
@@ -87,7 +95,14 @@ fn numeric(view: DatumRef<'_>, column_type: Type) -> Option<Numeric> {
         (DatumRef::Number(number), _) => Numeric::from_f64_shortest(number).ok()?,
         _ => Numeric::parse(view.as_str()?).ok()?,
     };
-    Some(declared.map_or_else(|| number.trim_scale(), |(_, scale)| number.round(scale as i32)))
+    // The zeros with which the stored form fills its fraction were not written.
+    let is_spelled =
+        view.as_str().is_some_and(|text| number.scale() != PLAIN_SCALE_MIN || text.ends_with("e0"));
+    Some(match declared {
+        Some((_, scale)) => number.round(scale as i32),
+        None if is_spelled => number,
+        None => number.trim_scale(),
+    })
 }
 
 fn epoch_seconds(time: ObjectRef<'_>) -> Option<f64> {
@@ -109,8 +124,13 @@ pub fn json_from_datum(datum: &Datum) -> Option<Json> {
 }
 
 fn json_from_view(view: DatumRef<'_>, levels_left: usize) -> Option<Json> {
-    let as_string = |kind: Kind| {
-        Json::from_value(&from_view(view, kind.into())?, kind.into(), &FixedEnvironment::default()).ok()
+    let as_string = |kind: Kind| match Json::from_value(
+        &from_view(view, kind.into())?,
+        kind.into(),
+        &FixedEnvironment::default(),
+    ) {
+        Ok(Json::String(text)) => Some(Json::String(text.standing_for(view.to_datum()))),
+        _ => None,
     };
     Some(match view {
         DatumRef::MinVal | DatumRef::MaxVal => return None,

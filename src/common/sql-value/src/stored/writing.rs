@@ -3,7 +3,7 @@
 use photondb_datum::pseudo::{REQL_TYPE, TIME_ZONE_UTC, exact_epoch_seconds};
 use photondb_datum::{Datum, NonFinite, Text};
 
-use super::json::{json_column, json_text_column};
+use super::json::{json_text_column, jsonb_column};
 use super::{MAX_EXACT_INTEGER, MAX_NUMBER_PRECISION, PLAIN_SCALE_MIN};
 use crate::budget::check_time;
 use crate::datetime::{IsoDuration, TimeText, is_finite_date, is_finite_timestamp};
@@ -48,7 +48,7 @@ pub fn to_datum(value: &Value, column_type: Type) -> Result<Datum> {
         Value::Time(micros) => TimeText(*micros).to_string().into(),
         Value::Interval(interval) => IsoDuration(*interval).to_string().into(),
         Value::Uuid(bytes) => uuid::Uuid::from_bytes(*bytes).to_string().into(),
-        Value::Jsonb(json) => json_column(json)?,
+        Value::Jsonb(json) => jsonb_column(json)?,
         Value::Vector(numbers) => Datum::array(numbers.iter().copied().map(single)),
         Value::Array(_) if value.is_nested_array(column_type) => {
             return Err(Error::unsupported("storing an array of several dimensions"));
@@ -58,6 +58,29 @@ pub fn to_datum(value: &Value, column_type: Type) -> Result<Datum> {
         ),
         Value::Record(_) => return Err(Error::unsupported("storing a record")),
     })
+}
+
+/// Whether a column of this type keeps the trailing zeros with which a decimal is written.
+pub fn keeps_digits(column_type: Type) -> bool {
+    column_type.kind == Kind::Numeric && column_type.precision_and_scale().is_none()
+}
+
+/// The spelling that a write gives to a declared column: the stored form, unless that would lose trailing zeros.
+pub fn to_written(value: &Value, column_type: Type) -> Result<Datum> {
+    match value {
+        Value::Numeric(number) if keeps_digits(column_type) => {
+            // Without the exponent, it would be the stored form, which means no zeros.
+            let looks_stored =
+                number.scale() == PLAIN_SCALE_MIN && number.trim_scale().scale() < PLAIN_SCALE_MIN;
+            check_time(1)?;
+            Ok(format!("{number}{}", if looks_stored { "e0" } else { "" }).into())
+        }
+        Value::Array(elements) if keeps_digits(column_type) && !value.is_nested_array(column_type) => {
+            let elements = elements.iter().map(|element| to_written(element, column_type.element()));
+            elements.collect::<Result<_>>().map(Datum::Array)
+        }
+        _ => to_datum(value, column_type),
+    }
 }
 
 pub(super) fn big_integer(integer: i64) -> Datum {

@@ -2,6 +2,7 @@
 
 use photondb_datum::pseudo::{self, TIME_ZONE_UTC};
 use photondb_datum::{Datum, DatumRef, NonFinite, Object, Text};
+use photondb_words::search::{Configuration, TsQuery, TsVector};
 use uuid::Uuid;
 
 use super::column_type::{ColumnType, ScalarType};
@@ -25,7 +26,7 @@ impl ColumnType {
     }
 
     /// A value that sorts as the meaning of a stored one does. Long numbers and intervals are strings, which do not.
-    pub(crate) fn magnitude(self, stored: &Datum) -> Datum {
+    pub fn magnitude(self, stored: &Datum) -> Datum {
         let magnitude = match stored {
             Datum::Array(elements) if self.is_array => {
                 let element_type = Self { is_array: false, ..self };
@@ -146,6 +147,9 @@ impl ScalarType {
             (Self::TimestampTz, _) => in_utc(time(value, None)?),
             (Self::Time, Datum::String(text)) => duration::time_of_day(text).map(Datum::string),
             (Self::Interval, Datum::String(text)) => duration::interval(text).map(Datum::string),
+            (Self::TsVector, Datum::String(text)) => Some(TsVector::parse(text).ok()?.to_string().into()),
+            (Self::TsQuery, Datum::String(text)) => Some(TsQuery::parse(text).ok()?.to_string().into()),
+            (Self::RegConfig, Datum::String(text)) => Some(Configuration::named(text)?.name().into()),
             (Self::Uuid, Datum::String(text)) => {
                 Uuid::try_parse(text).ok().map(|uuid| uuid.to_string().into())
             }
@@ -181,6 +185,9 @@ impl ScalarType {
             Self::Time => "a string such as \"12:30:00\"",
             Self::Interval => "a duration in ISO 8601, such as \"P1DT12H\"",
             Self::Uuid => "a UUID as a string",
+            Self::TsVector => "the text of a tsvector, such as \"cat:3 fat:2A\"",
+            Self::TsQuery => "the text of a tsquery, such as \"cat & !dog\"",
+            Self::RegConfig => "the name of a configuration of text search, such as \"english\"",
         }
         .to_owned()
     }

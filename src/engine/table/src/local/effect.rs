@@ -36,6 +36,8 @@ pub(crate) struct Scratch {
     pub(crate) claims: Vec<ValueHash>,
     /// The same, and those that it will no longer have.
     pub(crate) moved: Vec<ValueHash>,
+    /// The error for a new value that an index cannot handle. A document may keep one that is older than the index.
+    pub(crate) unfit: Option<RowError>,
 }
 
 #[derive(Default)]
@@ -44,8 +46,12 @@ struct EntrySets {
     new: Vec<Entry>,
 }
 
-/// Whether two equal rows have other texts for their `json` columns. These are annotations of the values, or of their elements.
+/// Whether two equal rows have other texts for their `json` columns, or other trailing zeros. These are annotations of the
+/// values, of their elements, or of the rows.
 pub(crate) fn differ_in_json_texts(old: &Datum, new: &Datum) -> bool {
+    if packed::annotation(old.view()) != packed::annotation(new.view()) {
+        return true;
+    }
     let (Some(old), Some(new)) = (old.as_object(), new.as_object()) else { return false };
     let differ = |(old, new)| packed::annotation(old) != packed::annotation(new);
     old.view().iter().zip(new.view().iter()).any(|((_, old), (_, new))| {
@@ -65,6 +71,7 @@ impl Effect {
     pub(crate) fn prepare(&self, state: &TableState, scratch: &mut Scratch) -> Result<(), RowError> {
         scratch.claims.clear();
         scratch.moved.clear();
+        scratch.unfit = None;
         if scratch.sets.len() < state.indexes.len() {
             scratch.sets.resize_with(state.indexes.len(), EntrySets::default);
         }
@@ -76,11 +83,16 @@ impl Effect {
             {
                 continue;
             }
+            let mut was_unfit = false;
             if let Some(old) = &self.old {
-                for_stored(|| entries_of(index, &self.key, old, &mut scratch.values, &mut sets.old))?;
+                let entries = || entries_of(index, &self.key, old, &mut scratch.values, &mut sets.old);
+                was_unfit = for_stored(entries)?.is_some();
             }
-            if let Some(new) = &self.new {
-                entries_of(index, &self.key, new, &mut scratch.values, &mut sets.new)?;
+            if let Some(new) = &self.new
+                && let Some(reason) = entries_of(index, &self.key, new, &mut scratch.values, &mut sets.new)?
+                && !(was_unfit && self.keeps_value(index))
+            {
+                scratch.unfit = Some(unfit_error(index, &reason));
             }
             if index.unique {
                 let hash = |entry: &Entry| ValueHash::new(index.tree, entry.secondary());
@@ -90,6 +102,12 @@ impl Effect {
         }
         scratch.moved.extend_from_slice(&scratch.claims);
         Ok(())
+    }
+
+    /// Whether the function of an index returns the same for both versions.
+    fn keeps_value(&self, index: &OpenIndex) -> bool {
+        let value = |row: &Option<Datum>| index.definition().ok()?.function.value(row.as_ref()?).ok()?;
+        value(&self.old) == value(&self.new)
     }
 
     /// A unique value that the document should get although another one has it, with the position
@@ -164,6 +182,14 @@ impl Effect {
         }
         due
     }
+}
+
+#[cold]
+fn unfit_error(index: &OpenIndex, reason: &RowError) -> RowError {
+    if index.expiry {
+        return reason.clone();
+    }
+    RowError::new(format!("Index `{}` cannot hold the document: {}", index.name.read(), reason.message))
 }
 
 /// Computes the entries of a document in one index.

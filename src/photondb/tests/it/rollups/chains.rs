@@ -86,8 +86,9 @@ fn results_of_an_ended_rollup_are_merged_on_request() {
     assert!(configure(&database, HOURLY).contains("needs an empty table"));
     run(&database, "r.table('hourly').insert({ts: r.epochTime(5), dev: 'a', t: 20})").expect("inserted");
     assert_eq!(roll(&database, "hourly", "time: 'ts', every: 86400, fields: ['t'], merge: true"), "");
+    wait(&database, "r.table('hourly').status()('rollups')('skipped')", "[1]");
+    run(&database, "r.table('hourly').filter({t: 20}).delete()").expect("deleted");
     wait(&database, "r.table('daily').map(day => [day('count'), day('t')('sum')])", "[[12,66]]");
-    assert_eq!(answer(&database, "r.table('hourly').status()('rollups')('skipped')"), "[1]");
 }
 
 #[test]

@@ -33,21 +33,30 @@ fn paths_lead_to_nested_fields() {
 fn skipped_documents_are_counted() {
     let database = with_documents(
         &DatabaseOptions::in_memory(),
-        "[{id: 1, ts: 5, dev: 'a'}, {id: 2, ts: '1970-01-01', dev: 'a'}, {id: 3, ts: r.epochTime(1)},
-          {id: 4, ts: r.epochTime(1), dev: {}}, {id: 5, ts: r.epochTime(1), dev: null}]",
+        "[{id: 1, ts: 5, dev: 'a'}, {id: 2, ts: '1970-01-01', dev: 'a'}, {id: 3, ts: r.epochTime(1), n: '20'},
+          {id: 4, ts: r.epochTime(1), dev: {}}, {id: 5, ts: r.epochTime(1), dev: ['$null']}]",
     );
     assert_eq!(answer(&database, "r.table('m').status().hasFields('rollups')"), "false");
-    assert_eq!(configure(&database, "[{into: 'sums', time: 'ts', every: 60, by: ['dev']}]"), "");
+    let rule = "into: 'sums', time: 'ts', every: 60, by: ['dev'], fields: ['n']";
+    assert_eq!(configure(&database, &format!("[{{{rule}}}]")), "");
     let status = "r.table('m').status()('rollups')";
     wait(&database, status, r#"[{"into":"sums","outdated":false,"ready":true,"skipped":5}]"#);
-    let issues = "r.db('rethinkdb').table('current_issues').filter({type: 'empty_rollup'})('info')";
-    wait(&database, issues, r#"[{"db":"test","into":"sums","skipped":5,"table":"m"}]"#);
-    run(&database, "r.table('m').get(3).update({dev: 'a'})").expect("updated");
-    wait(&database, issues, "[]");
+    let issues =
+        "r.db('rethinkdb').table('current_issues').filter(issue => issue('type').match('_rollup'))('type')";
+    wait(&database, issues, r#"["empty_rollup"]"#);
+    run(&database, "r.table('m').get(3).update({dev: 'a', n: 20})").expect("updated");
+    wait(&database, issues, r#"["incomplete_rollup"]"#);
+    assert!(answer(&database, "r.table('sums').count()").contains("is incomplete"));
     // Times that are numbers or strings never expire.
     assert_eq!(update_config(&database, "m", "{ttl: {field: 'ts', seconds: 1}}"), "");
     wait(&database, "r.table('m')('id')", "[1,2]");
     assert_eq!(answer(&database, &format!("{status}('skipped')")), "[4]");
+    // The results lack the expired documents for good, unless a new rollup takes them as they are.
+    run(&database, "r.table('m').delete()").expect("deleted");
+    assert!(answer(&database, "r.table('sums').count()").contains("is incomplete"));
+    assert_eq!(configure(&database, &format!("[{{{rule}, resume: true}}]")), "");
+    wait(&database, &format!("{status}('skipped')"), "[0]");
+    run(&database, "r.table('sums').sync()").expect("synced");
     // A document that is sent again counts twice.
     run(&database, "r.table('m').insert({id: 3, ts: r.epochTime(1), dev: 'a'})").expect("inserted");
     wait(&database, "r.table('sums')('count')", "[2]");
@@ -55,6 +64,15 @@ fn skipped_documents_are_counted() {
     assert_eq!(update_config(&database, "sums", "{ttl: {field: 'ts', seconds: 1}}"), "");
     wait(&database, "r.table('sums').count()", "0");
     assert_eq!(answer(&database, issues), "[]");
+}
+
+#[test]
+fn null_is_a_group() {
+    let documents = "r.expr([{dev: 'a'}, {dev: null}, {}]).merge({ts: r.epochTime(1)})";
+    let database = with_documents(&DatabaseOptions::in_memory(), documents);
+    assert_eq!(configure(&database, "[{into: 'sums', time: 'ts', every: 60, by: ['dev']}]"), "");
+    let groups = "r.table('sums').orderBy('dev').map(w => [w('id'), w('dev'), w('count')])";
+    wait(&database, groups, r#"[[[["$null"],0],null,2],[["a",0],"a",1]]"#);
 }
 
 #[test]
@@ -81,8 +99,12 @@ fn calendar_windows_outlast_a_restart() {
     assert_eq!(answer(&database, "r.table('m').config()('rollups')"), rules);
     // The second document is beyond the calendar.
     run(&database, "r.table('m').between(0, 23).delete()").expect("deleted");
-    run(&database, "r.table('m').insert([{ts: r.time(2026, 3, 30, 'Z')}, {ts: r.epochTime(1.7e12)}])")
-        .expect("inserted");
+    run(
+        &database,
+        "r.table('m').insert([{ts: r.time(2026, 3, 30, 'Z')}, {id: 99, ts: r.epochTime(1.7e12)}])",
+    )
+    .expect("inserted");
+    wait(&database, "r.table('m').status()('rollups')('skipped')", "[1]");
+    run(&database, "r.table('m').get(99).delete()").expect("deleted");
     wait(&database, days, r#"[["2026-03-30T00:00:00+02:00",25]]"#);
-    assert_eq!(answer(&database, "r.table('m').status()('rollups')('skipped')"), "[1]");
 }

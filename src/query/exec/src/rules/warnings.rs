@@ -73,6 +73,7 @@ fn sample(query: &QueryContext, state: &State, table: &Arc<Table>) -> Result<Vec
         needs_caller: false,
         may_fire_triggers: false,
         is_plain_view: false,
+        may_lack_documents: false,
         conditions: None,
     };
     let (handle, all) = (query.open_table::<Read>(&table)?, ReadOp::all(table.id));

@@ -49,6 +49,8 @@ const ON_TIMES: &[Builtin] = &[
 const ON_JSON_COLUMNS: &[Builtin] = &[
     Builtin { name: "jsonText", arity: Arity::exactly(1), body: json_texts::read },
     Builtin { name: "withJsonText", arity: Arity::exactly(2), body: json_texts::attach },
+    Builtin { name: "writtenDigits", arity: Arity::exactly(1), body: json_texts::digits },
+    Builtin { name: "withWrittenDigits", arity: Arity::exactly(2), body: json_texts::attach_digits },
 ];
 
 pub(super) fn function(name: &str, site: TermId) -> Result<Arc<Function>> {

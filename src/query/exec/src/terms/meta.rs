@@ -304,6 +304,7 @@ fn system_row(call: &Invocation<'_>, name: &str, key: Datum, configuration: bool
         needs_caller: false,
         may_fire_triggers: false,
         is_plain_view: false,
+        may_lack_documents: false,
         conditions: None,
     });
     Ok(Value::new(Kind::Row(Box::new(Row { table, key, datum, origin: RowOrigin::Key })), call.site))

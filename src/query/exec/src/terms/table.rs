@@ -165,6 +165,7 @@ fn resolve(call: &Invocation<'_>, database: DatabaseRef, name: Text) -> Result<T
             needs_caller: false,
             may_fire_triggers: false,
             is_plain_view: false,
+            may_lack_documents: false,
             conditions: None,
         });
     }
@@ -186,6 +187,7 @@ fn resolve(call: &Invocation<'_>, database: DatabaseRef, name: Text) -> Result<T
         needs_caller: table.declarations().needs_caller(),
         may_fire_triggers: state.may_fire_triggers(table),
         is_plain_view: table.is_plain_view(),
+        may_lack_documents: state.may_lack_documents(table),
         conditions: SelectionConditions::of_table(call),
     })
 }

@@ -25,10 +25,10 @@ impl Rewriter<'_> {
         };
         let long = Shape::tuple(operands.iter().map(long_shape));
         let ids: Vec<_> = operands.iter().map(|operand| operand.id).collect();
-        self.has_converted_decimals |=
-            shapes.clone().any(|it| matches!(it, Shape::Long(_)) && it.has_decimals());
+        self.has_misread_values |= shapes.clone().any(|it| matches!(it, Shape::Long(_)) && it.has_decimals());
         let shape = match term {
             T::Add | T::Mul if has_arrays => shapes.fold(Shape::Literal, |all, shape| all.or(shape)),
+            T::Add | T::Sub if operands.first().is_some_and(|first| first.shape.is_time()) => Shape::TIME,
             // It may have joined strings.
             T::Add if long.is_plain() => Shape::Plain,
             _ => Shape::Literal,
@@ -101,7 +101,7 @@ pub(super) fn exact(
 /// The number `mantissa × 10^exponent`.
 type Scaled = (i128, i64);
 
-fn apply(operator: &str, left: Scaled, right: Scaled) -> Option<Scaled> {
+pub(super) fn apply(operator: &str, left: Scaled, right: Scaled) -> Option<Scaled> {
     if operator == "*" {
         return Some((left.0.checked_mul(right.0)?, left.1 + right.1));
     }

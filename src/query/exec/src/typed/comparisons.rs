@@ -1,4 +1,4 @@
-//! Comparisons, patterns and orderings with long numbers.
+//! Comparisons, patterns and orderings with declared values.
 
 use photondb_datum::Datum;
 use photondb_reql::{Optargs, TermId, TermType as T};
@@ -13,6 +13,8 @@ use super::{Conversion, Result};
 pub(super) enum Need {
     Order,
     Number,
+    /// What an [exact sum](super::sums) adds up.
+    Addend,
     /// Values in the stored form of the index in which they are looked up.
     Value,
 }
@@ -28,19 +30,24 @@ impl Rewriter<'_> {
             .cloned();
         let is_equality = matches!(term, T::Eq | T::Ne);
         let literal = sources.iter().copied().find(|id| self.source.constant(*id).is_some());
+        let spelled = operands.iter().map(|operand| &operand.shape).find(|shape| shape.has_spellings());
+        let spelled = spelled.filter(|_| !matches!(long, Some(Shape::Long(_))));
+        let conversion = if is_equality { Conversion::Stored } else { Conversion::Bound };
+
         let mut ids = Vec::new();
         for operand in &operands {
-            ids.push(match &long {
+            let numbers = match &long {
                 None if !matches!(operand.shape, Shape::Unknown) => operand.id,
                 None if is_equality => {
-                    literal.map_or(operand.id, |literal| self.checked(operand.id, Some(literal)))
+                    literal.map_or(operand.id, |literal| self.checked(operand.id, Some(literal), None))
                 }
-                None => self.checked(operand.id, None),
-                Some(long @ Shape::Long(None)) => self.ordered(operand.id, long),
-                Some(long) if is_equality && has_same_form(&operand.shape, long) => operand.id,
+                None => self.checked(operand.id, None, literal),
+                Some(long @ Shape::Long(None)) => self.ordered_numbers(operand.id, long),
+                Some(long) if is_equality && operand.shape.has_same_form(long) => operand.id,
                 Some(long) if is_equality => self.stored(operand.clone(), long),
-                Some(long) => self.ordered(operand.id, long),
-            });
+                Some(long) => self.ordered_numbers(operand.id, long),
+            };
+            ids.push(spelled.map_or(numbers, |shape| self.compared(operand, numbers, shape, conversion)));
         }
         let mut compared = self.add_like(id, ids, &[])?;
         if let (false, [column, bound], [Typed { shape: Shape::Long(Some(long)), .. }, _]) =
@@ -81,11 +88,20 @@ impl Rewriter<'_> {
         Ok(Some(self.add(if matches!(term, T::Lt | T::Le) { T::Le } else { T::Ge }, [column, bound])))
     }
 
-    /// A value that sorts like one with long numbers at the places of a shape.
-    pub(super) fn ordered(&mut self, value: TermId, shape: &Shape) -> TermId {
-        self.has_converted_decimals |= shape.has_decimals();
+    /// A value that sorts like one with the declared values of a shape.
+    pub(super) fn ordered(&mut self, mut value: TermId, shape: &Shape) -> TermId {
+        if !shape.is_stored() {
+            value = self.convert(value, Conversion::Stored, shape.spelled_places(&|_| true));
+        }
+        let value = self.ordered_numbers(value, shape);
+        self.by_length(value, shape)
+    }
+
+    /// The same for its long numbers alone.
+    fn ordered_numbers(&mut self, value: TermId, shape: &Shape) -> TermId {
+        self.has_misread_values |= shape.has_decimals();
         match shape {
-            Shape::Unknown => self.checked(value, None),
+            Shape::Unknown => self.checked(value, None, None),
             Shape::Long(_) if self.term_type(value) != T::Args => self.coerce(value, Conversion::Order),
             _ => self.convert(value, Conversion::OrderOfParts, shape.all_places()),
         }
@@ -95,18 +111,25 @@ impl Rewriter<'_> {
     pub(super) fn stored(&mut self, value: Typed, shape: &Shape) -> TermId {
         // Other values are equal to a `bigint` as they are, and plain lookups are what joins and feeds recognize.
         let converts_integers = self.is_literal(value.id) || value.shape.has_decimals();
-        let places = shape.places(&|column| {
-            let column_type = column?.column_type;
-            (converts_integers || column_type.scalar != ScalarType::BigInt).then(|| column_type.to_string())
+        let converts_strings = self.may_convert_strings(&value);
+        let places = shape.places(&|declared| match declared {
+            Shape::Long(Some(column))
+                if converts_integers || column.column_type.scalar != ScalarType::BigInt =>
+            {
+                Some(column.column_type.to_string())
+            }
+            Shape::Spelled { scalar, .. } if converts_strings && self.may_be_spelling(&value, *scalar) => {
+                Some(scalar.to_string())
+            }
+            _ => None,
         });
-        let is_trusted = !value.shape.is_plain() || self.is_literal(value.id);
-        let conversion = if self.converts_strings || is_trusted {
-            Conversion::Stored
+        let conversion = if converts_strings { Conversion::Stored } else { Conversion::StoredFromNumbers };
+        let converted = if shape.has_long_numbers() {
+            self.convert(value.id, conversion, places)
         } else {
-            Conversion::StoredFromNumbers
+            self.convert_spellings(value.id, conversion, places)
         };
-        let converted = self.convert(value.id, conversion, places);
-        self.has_converted_decimals |= converted != value.id && shape.has_decimals();
+        self.has_misread_values |= converted != value.id && shape.has_decimals();
         converted
     }
 
@@ -117,7 +140,7 @@ impl Rewriter<'_> {
             return Ok(self.at(id, |this| this.add(T::Args, [keys])));
         }
         let key = self.visit(id)?;
-        Ok(if has_same_form(&key.shape, shape) { key.id } else { self.stored(key, shape) })
+        Ok(if key.shape.has_same_form(shape) { key.id } else { self.stored(key, shape) })
     }
 
     /// The argument of `filter`: a function, or an object whose fields rows must have.
@@ -129,6 +152,46 @@ impl Rewriter<'_> {
             _ => this.visit(body),
         };
         Ok(self.function_with(id, std::slice::from_ref(row), visit)?.id)
+    }
+
+    /// Whether the argument of `filter` may be an object with an interval.
+    pub(super) fn names_interval(&self, pattern: TermId, row: &Shape) -> bool {
+        let is_interval = |name: &str| row.field(name).has_intervals();
+        match self.source.constant(pattern) {
+            _ if self.is_placeholder(pattern) => row.has_intervals(),
+            Some(literal) => {
+                literal.as_object().is_some_and(|fields| fields.keys().any(|name| is_interval(&name)))
+            }
+            None => {
+                self.source.term_type(pattern) == T::MakeObj
+                    && self.source.optargs(pattern).iter().any(|(name, _)| is_interval(name))
+            }
+        }
+    }
+
+    /// Such a pattern without its intervals. It lets the planner choose an index.
+    pub(super) fn pattern_without_intervals(&mut self, pattern: TermId, row: &Shape) -> Result<TermId> {
+        let intervals = row.interval_places();
+        let names = intervals.as_object().into_iter().flat_map(|fields| fields.keys()).map(Datum::String);
+        let names = self.literal(Datum::array(names));
+        let [tested, object] = [self.pattern(pattern, row)?, self.pattern(pattern, row)?];
+
+        let type_name = [self.add(T::TypeOf, [tested]), self.literal("OBJECT")];
+        let parts = [self.add(T::Eq, type_name), self.add(T::Without, [object, names]), self.literal(true)];
+        Ok(self.add(T::Branch, parts))
+    }
+
+    /// Equal intervals can have different stored forms, so the pattern is matched with their lengths.
+    pub(super) fn pattern_with_intervals(&mut self, pattern: TermId, row: &Shape) -> Result<TermId> {
+        self.add_function(|this, variable| {
+            let wanted = this.pattern(pattern, row)?;
+            let document = this.add_variable(variable);
+            let [document, wanted] = [document, wanted].map(|value| this.by_length(value, row));
+            let alone = this.add(T::MakeArray, [document]);
+            let matches = this.add(T::Filter, [alone, wanted]);
+            let is_empty = this.add(T::IsEmpty, [matches]);
+            Ok(this.add(T::Not, [is_empty]))
+        })
     }
 
     fn wanted_fields(&mut self, id: TermId, row: &Shape) -> Result<Typed> {
@@ -163,9 +226,14 @@ impl Rewriter<'_> {
                 let shape = name.map_or_else(|| row.unknown_part(), |name| row.field(name));
                 let is_needed = match need {
                     Need::Value => {
-                        (wanted.has_decimals() || shape.has_decimals()) && !has_same_form(&shape, wanted)
+                        let is_spelled = wanted.has_spellings()
+                            && !matches!(shape, Shape::Spelled { is_stored: true, .. });
+                        (wanted.has_decimals() || shape.has_decimals() || is_spelled)
+                            && !shape.has_same_form(wanted)
                     }
-                    Need::Order | Need::Number => !shape.is_plain(),
+                    Need::Order => !shape.sorts_as_it_is(),
+                    Need::Number => shape.has_long_numbers(),
+                    Need::Addend => Self::is_summed_exactly(&shape),
                 };
                 if !is_needed || need == Need::Value && wanted.is_plain() {
                     return Ok(Typed { id: self.visit(id)?.id, shape });
@@ -185,20 +253,13 @@ impl Rewriter<'_> {
         match (need, &value.shape) {
             (Need::Order, shape) => self.ordered(value.id, shape),
             (Need::Number, Shape::Long(_)) => {
-                self.has_converted_decimals |= value.shape.has_decimals();
+                self.has_misread_values |= value.shape.has_decimals();
                 self.coerce(value.id, Conversion::Number)
             }
             (Need::Number, _) => value.id,
-            (Need::Value, shape) if has_same_form(shape, wanted) => value.id,
+            (Need::Addend, _) => self.addend(value),
+            (Need::Value, shape) if shape.has_same_form(wanted) => value.id,
             (Need::Value, _) => self.stored(value, wanted),
         }
     }
-}
-
-/// Whether the long numbers of two values are at the same places, and have the same types.
-fn has_same_form(left: &Shape, right: &Shape) -> bool {
-    let form = |shape: &Shape| {
-        shape.places(&|column| Some(column.map(|it| it.column_type.to_string()).unwrap_or_default()))
-    };
-    form(left) == form(right)
 }

@@ -1,7 +1,7 @@
-//! Reads through indexes of long numbers.
+//! Reads through indexes whose keys are not what a query writes: those of declared values, and those of SQL.
 //!
-//! An index has the order of their stored forms. For a `bigint`, that is the order of the numbers unless one is below -2^53.
-//! Otherwise, a range becomes a filter, and the rows are sorted.
+//! An index has the order of the stored forms. That is the order of the values, except for long decimals, intervals, and a
+//! `bigint` below -2^53. Then, or if the index lacks rows, a range becomes a filter, and the rows are sorted.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -10,94 +10,254 @@ use photondb_base::{IndexId, IndexKind};
 use photondb_catalog::Table;
 use photondb_datum::{Datum, Text};
 use photondb_reql::index_function::IndexFunction;
-use photondb_reql::{TermId, TermType as T};
+use photondb_reql::{Ast, Optargs, TermId, TermType as T};
 use photondb_table::{DatumRange, ReadOp, Source};
 
 use super::comparisons::Need;
 use super::rewriter::{Rewriter, Typed};
 use super::shape::{LongColumn, Shape};
+use super::sql_keys::{KeyForm, KeyPart};
 use super::{Conversion, Named, Result};
 use crate::tables::TableStore;
 
-/// A primary key or an index with long numbers.
+/// Such a primary key or index.
 pub(super) struct IndexKey {
     table: Arc<Table>,
     /// `None` for the primary key.
     id: Option<IndexId>,
     name: Text,
-    /// Several form an array. There are none if another function returns long decimals.
-    fields: Vec<Text>,
+    value: KeyValue,
     is_multi: bool,
+    /// That of its keys, before any part is wrapped.
     shape: Shape,
 }
 
-/// A search for integers below -2^53 in an index.
+/// How an index finds the key of a row.
+enum KeyValue {
+    /// Several form an array.
+    Fields(Vec<Text>),
+    /// With a function that was written in ReQL.
+    Function,
+    Sql(Box<SqlFunction>),
+    /// Only SQL could evaluate it, so it has no entries.
+    Empty,
+}
+
+struct SqlFunction {
+    function: Ast,
+    form: KeyForm,
+    /// Whether it raises an error for the values that ReQL cannot compute exactly. The index lacks these rows.
+    can_fail: bool,
+}
+
+/// What a plan assumes about an index.
 #[derive(Clone)]
-pub(crate) struct Probe(ReadOp);
+pub(crate) enum Probe {
+    /// This search for integers below -2^53 finds nothing.
+    NoEntries(ReadOp),
+    /// This read has as many rows as its table.
+    AllRows(ReadOp),
+}
 
 impl Probe {
     /// If the index cannot be read, neither can the query.
-    pub(crate) fn finds_nothing(&self, shards: &TableStore) -> bool {
-        !shards.has_entries(&self.0)
+    pub(crate) fn holds(&self, shards: &TableStore) -> bool {
+        match self {
+            Self::NoEntries(read) => !shards.has_entries(read),
+            Self::AllRows(read) => {
+                let count = |read: &ReadOp| shards.unchecked().count(read).ok();
+                count(read).zip(count(&ReadOp::all(read.table))).is_none_or(|(listed, all)| listed == all)
+            }
+        }
+    }
+}
+
+/// Whether SQL has created an index of a table.
+pub(super) fn has_sql_indexes(table: &Table) -> bool {
+    table.declarations().sql_note("indexes").is_some()
+}
+
+impl KeyValue {
+    fn new(table: &Arc<Table>, name: &Text, function: IndexFunction) -> Option<(Self, Shape)> {
+        let row = Shape::of_rows(table);
+        let listed =
+            |mut parts: Vec<Shape>| if parts.len() == 1 { parts.remove(0) } else { Shape::tuple(parts) };
+        if let Some(fields) = function.fields() {
+            let shape = listed(fields.iter().map(|field| row.field(field)).collect());
+            return Some((Self::Fields(fields), shape));
+        }
+
+        let function = function.function;
+        let form = KeyForm::of(&function)?;
+        let is_wrapped = form.parts.iter().any(|part| part.is_wrapped);
+        // An index that ReQL has renamed has lost its note, but not its keys.
+        let has_note =
+            table.declarations().sql_note("indexes").is_some_and(|notes| notes.get(name).is_some());
+        if form.parts.is_empty() && has_sql_indexes(table) {
+            return Some((Self::Empty, Shape::Plain));
+        }
+
+        let is_sql = has_note || is_wrapped && has_sql_indexes(table);
+        let shape = if is_sql && (is_wrapped || form.parts.iter().all(|part| part.field.is_some())) {
+            let part = |part: &KeyPart| part.field.as_ref().map_or(Shape::Plain, |field| row.field(field));
+            listed(form.parts.iter().map(part).collect())
+        } else {
+            let mut rewriter = Rewriter::new(&function, None, &[]);
+            let result = rewriter.function(function.root(), std::slice::from_ref(&row)).ok()?.shape;
+            let is_known = result.has_decimals() || result.has_spellings() && result.is_stored();
+            if is_known { result } else { Shape::Plain }
+        };
+        if !is_sql {
+            return Some((Self::Function, shape));
+        }
+        let can_fail = function.has(T::Error);
+        Some((Self::Sql(Box::new(SqlFunction { function, form, can_fail })), shape))
     }
 }
 
 impl IndexKey {
     fn new(table: &Arc<Table>, name: &Text) -> Option<Self> {
-        let (row, mut computed) = (Shape::of_rows(table), Shape::Plain);
-        let (id, fields, is_multi) = if *name == table.primary_key {
-            (None, vec![name.clone()], false)
+        let (id, is_multi, (value, shape)) = if *name == table.primary_key {
+            (None, false, (KeyValue::Fields(vec![name.clone()]), Shape::of_rows(table).field(name)))
         } else {
             let index = table.indexes.get(name)?;
             let IndexKind::Ordered { multi, .. } = index.kind else { return None };
-            let function = IndexFunction::decode(&index.function).ok()?;
-            let fields = function.fields().unwrap_or_default();
-            if fields.is_empty() {
-                let ast = &function.function;
-                let result =
-                    Rewriter::new(ast, None, &[]).function(ast.root(), std::slice::from_ref(&row)).ok()?;
-                computed = Some(result.shape).filter(Shape::has_decimals)?;
-            }
-            (Some(index.id), fields, multi)
-        };
-        let shape = match &fields[..] {
-            [] => computed,
-            [field] => row.field(field),
-            _ => Shape::tuple(fields.iter().map(|field| row.field(field))),
+            (Some(index.id), multi, KeyValue::new(table, name, IndexFunction::decode(&index.function).ok()?)?)
         };
         let shape = if is_multi { shape.element() } else { shape };
-        (!shape.is_plain()).then(|| Self {
-            table: Arc::clone(table),
-            id,
-            name: name.clone(),
-            fields,
-            is_multi,
-            shape,
-        })
+        let index = Self { table: Arc::clone(table), id, name: name.clone(), value, is_multi, shape };
+        (!index.shape.is_plain() || index.is_private()).then_some(index)
+    }
+
+    /// Whether its entries differ from what its definition in SQL describes.
+    fn is_private(&self) -> bool {
+        match &self.value {
+            KeyValue::Sql(sql) => sql.can_fail || self.is_wrapped(),
+            other => matches!(other, KeyValue::Empty),
+        }
+    }
+
+    fn wrapped_places(&self) -> Datum {
+        if let KeyValue::Sql(sql) = &self.value { sql.form.wrapped_places() } else { Datum::Null }
+    }
+
+    fn is_wrapped(&self) -> bool {
+        !self.wrapped_places().is_null()
+    }
+
+    /// Whether equal numbers may be different keys.
+    fn computes_decimals(&self) -> bool {
+        let is_computed = match &self.value {
+            KeyValue::Sql(sql) => {
+                !self.is_wrapped() && sql.form.parts.iter().any(|part| part.field.is_none())
+            }
+            other => matches!(other, KeyValue::Function),
+        };
+        is_computed && self.shape.has_decimals()
     }
 }
 
 impl Rewriter<'_> {
-    /// The index that a term uses in a table or a part of it, if it has long numbers.
-    fn index_of(&self, mut input: TermId, user: TermId) -> Option<IndexKey> {
+    /// The index that a term uses in a table or a part of it, if its keys need conversions.
+    fn index_of(&self, mut input: TermId, user: TermId) -> Result<Option<IndexKey>> {
         let source = self.source;
-        let mut name = source.optarg(user, "index");
-        while matches!(source.term_type(input), T::Between | T::OrderBy) {
-            name = name.or(source.optarg(input, "index"));
-            input = *source.args(input).first()?;
+        let Some(tables) = self.tables else { return Ok(None) };
+        let mut option = source.optarg(user, "index");
+        while let (T::Between | T::OrderBy, [inner, ..]) = (source.term_type(input), source.args(input)) {
+            option = option.or(source.optarg(input, "index"));
+            input = *inner;
         }
-        let tables = self.tables.filter(|_| source.term_type(input) == T::Table)?;
-        let Named::Table(table) = tables.named(source, input) else { return None };
-        let name = match name.map(|name| (name, source.args(name))) {
-            None => &table.primary_key,
-            Some((name, inner)) => source.constant(inner.first().copied().unwrap_or(name))?.as_text()?,
+        let name = option.and_then(|name| match (source.term_type(name), source.args(name)) {
+            (T::Asc | T::Desc, [inner]) => source.constant(*inner)?.as_text(),
+            _ => source.constant(name)?.as_text(),
+        });
+
+        let named =
+            if source.term_type(input) == T::Table { tables.named(source, input) } else { Named::Computed };
+        let candidates: Vec<&Arc<Table>> = match (named, option, name) {
+            (Named::Missing, ..) | (Named::Computed, None, _) => return Ok(None),
+            (Named::Table(table), None, _) => return Ok(IndexKey::new(table, &table.primary_key)),
+            (Named::Table(table), _, Some(name)) => return self.usable(IndexKey::new(table, name)),
+            (Named::Table(table), ..) => vec![table],
+            (Named::Computed, ..) => tables.used(source),
         };
-        IndexKey::new(table, name)
+
+        let has_private_index = |table: &&Arc<Table>| {
+            let mut names = table.indexes.keys().filter(|known| name.is_none_or(|name| name == *known));
+            has_sql_indexes(table)
+                && names.any(|name| IndexKey::new(table, name).is_some_and(|it| it.is_private()))
+        };
+        if candidates.iter().any(has_private_index) {
+            return Err(self.error(
+                "The index may be one of SQL, whose keys need a conversion. Name its table and the index with literals."
+                    .to_owned(),
+            ));
+        }
+        Ok(None)
+    }
+
+    fn usable(&self, index: Option<IndexKey>) -> Result<Option<IndexKey>> {
+        match index {
+            Some(IndexKey { value: KeyValue::Empty, name, .. }) => Err(self.error(format!(
+                "Index `{name}` has no entries, because only SQL can evaluate its definition. Use `filter`, or SQL."
+            ))),
+            other => Ok(other),
+        }
     }
 
     /// The shape of the keys of that index.
-    pub(super) fn index_shape(&self, input: TermId, user: TermId) -> Shape {
-        self.index_of(input, user).map_or(Shape::Plain, |index| index.shape)
+    pub(super) fn index_shape(&self, input: TermId, user: TermId) -> Result<Shape> {
+        Ok(self.index_of(input, user)?.map_or(Shape::Plain, |index| index.shape))
+    }
+
+    /// The argument of `eqJoin` that selects the key for a row.
+    pub(super) fn join_key(&mut self, join: TermId, row: &Shape) -> Result<TermId> {
+        let arguments = self.source.args(join);
+        let index = self.index_of(arguments[2], join)?;
+        let shape = index.as_ref().map_or(Shape::Plain, |index| index.shape.clone());
+        let selector = self.selector(arguments[1], row, Need::Value, &shape)?.id;
+        let Some(index) = index else { return Ok(selector) };
+        if !self.is_complete(&index) {
+            return Err(self.error(format!(
+                "Index `{}` may lack rows for which only SQL can evaluate its definition. Use `innerJoin`, or SQL.",
+                index.name
+            )));
+        }
+        if !index.is_wrapped() {
+            return Ok(selector);
+        }
+
+        self.add_function(|this, variable| {
+            let row = this.add_variable(variable);
+            let key = match this.term_type(selector) {
+                T::Func => this.add(T::Funcall, [selector, row]),
+                _ => this.add(T::Bracket, [row, selector]),
+            };
+            Ok(this.wrapped(key, index.wrapped_places()))
+        })
+    }
+
+    fn wrapped(&mut self, key: TermId, places: Datum) -> TermId {
+        self.has_misread_values |= !places.is_null();
+        self.convert(key, Conversion::Wrapped, places)
+    }
+
+    /// Whether an index has an entry for each row that its definition describes now.
+    fn is_complete(&mut self, index: &IndexKey) -> bool {
+        match (&index.value, index.id) {
+            (KeyValue::Sql(sql), Some(id)) if sql.can_fail => {
+                let source = Source::Index { index: id, ranges: vec![DatumRange::all()] };
+                self.assume(Probe::AllRows(ReadOp::new(index.table.id, source)))
+            }
+            _ => true,
+        }
+    }
+
+    /// Whether a probe holds. The plan is only used again while it does.
+    fn assume(&mut self, probe: Probe) -> bool {
+        let holds = self.tables.and_then(|tables| tables.shards).is_none_or(|shards| probe.holds(shards));
+        self.probes.push(probe);
+        holds
     }
 
     /// An index of nothing but a column.
@@ -105,29 +265,32 @@ impl Rewriter<'_> {
         self.tables?.shards?;
         let table = &column.table;
         let names = [&table.primary_key].into_iter().chain(table.indexes.keys());
-        names
-            .filter_map(|name| IndexKey::new(table, name))
-            .find(|index| index.fields == [column.name.clone()])
+        names.filter_map(|name| IndexKey::new(table, name)).find(
+            |index| matches!(&index.value, KeyValue::Fields(fields) if *fields == [column.name.clone()]),
+        )
     }
 
-    /// Whether an index has the order of its numbers now.
+    /// Whether an index has the order of its values now.
     pub(super) fn is_in_order(&mut self, index: &IndexKey) -> bool {
-        if index.shape.has_decimals() {
+        if index.shape.has_decimals() || index.shape.has_intervals() {
             return false;
         }
+        let first = if let Shape::Tuple(parts) = &index.shape { &parts[0] } else { &index.shape };
+        if !first.has_long_numbers() {
+            return true;
+        }
+
         let is_array = !matches!(index.shape, Shape::Long(_));
-        let bound = |text: &str| if is_array { Datum::array([text.into()]) } else { text.into() };
+        let bound = |text: &str| {
+            let key = if is_array { Datum::array([text.into()]) } else { text.into() };
+            Conversion::Wrapped.apply_at(key.clone(), &index.wrapped_places()).unwrap_or(key)
+        };
         let negative = DatumRange::new(Bound::Included(bound("-")), Bound::Excluded(bound(".")));
         let source = match index.id {
-            _ if matches!(&index.shape, Shape::Tuple(parts) if parts[0].is_plain()) => return true,
             Some(index) => Source::Index { index, ranges: vec![negative] },
             None => Source::Primary(negative),
         };
-        let probe = Probe(ReadOp::new(index.table.id, source));
-        let is_in_order =
-            self.tables.and_then(|tables| tables.shards).is_none_or(|shards| probe.finds_nothing(shards));
-        self.probes.push(probe);
-        is_in_order
+        self.assume(Probe::NoEntries(ReadOp::new(index.table.id, source)))
     }
 
     /// Whether `orderBy(PRIMARY_KEY, {index})` has nothing to sort, although that key has long numbers.
@@ -148,10 +311,11 @@ impl Rewriter<'_> {
         if *source.constant(field)?.as_text()? != table.primary_key || !has_same_direction {
             return None;
         }
-        Some(self.is_in_order(&IndexKey::new(table, &table.primary_key)?))
+        let key = IndexKey::new(table, &table.primary_key).filter(|key| key.shape.has_long_numbers())?;
+        Some(self.is_in_order(&key))
     }
 
-    /// Copies a term that reads an index of long numbers. `None` for other terms.
+    /// Copies a term that reads such an index. `None` for other terms.
     pub(super) fn indexed(
         &mut self,
         id: TermId,
@@ -162,7 +326,7 @@ impl Rewriter<'_> {
         let source = self.source;
         let uses_index = match term {
             T::Get | T::GetAll | T::Between => true,
-            T::OrderBy | T::Min | T::Max | T::Sum | T::Avg | T::Distinct => {
+            T::OrderBy | T::Min | T::Max | T::Sum | T::Avg | T::Distinct | T::Group => {
                 source.optarg(id, "index").is_some()
             }
             _ => false,
@@ -170,32 +334,44 @@ impl Rewriter<'_> {
         let has_idle_selector =
             uses_index && term == T::OrderBy && self.orders_ties_like_index(id) == Some(true);
         let arguments = if has_idle_selector { &source.args(id)[..1] } else { source.args(id) };
-        let Some(index) = uses_index.then(|| self.index_of(arguments[0], id)).flatten() else {
+        let index = if uses_index { self.index_of(arguments[0], id)? } else { None };
+        let Some(index) = index else {
             if has_idle_selector {
                 return Ok(Some(Typed { id: self.add_like(id, vec![input], &[])?, shape: shape.clone() }));
             }
             return Ok(None);
         };
         let row = shape.element();
+        let is_complete = self.is_complete(&index);
         let mut ids = vec![input];
         let copy = match term {
-            T::Get | T::GetAll | T::Distinct => {
+            T::Group if is_complete && !index.is_wrapped() => return Ok(None),
+            T::Group => return self.groups_without_index(id, input, &index).map(Some),
+            T::GetAll if !is_complete || index.shape.has_intervals() && !index.is_multi => {
+                self.without_index(id, input, &index, Need::Order)?
+            }
+            T::Distinct if !is_complete => self.without_index(id, input, &index, Need::Value)?,
+            T::Distinct => {
+                let keys = self.add_like(id, ids, &[])?;
+                self.unwrapped_keys(keys, &index)?
+            }
+            T::Get | T::GetAll => {
                 for key in &arguments[1..] {
-                    if index.fields.is_empty() && source.term_type(*key) != T::Args {
-                        let key = self.visit(*key)?.id;
-                        ids.push(self.coerce(key, Conversion::NoNumber));
-                        continue;
-                    }
-                    ids.push(self.key(*key, &index.shape)?);
+                    ids.push(self.index_key(*key, &index)?);
                 }
                 self.add_like(id, ids, &[])?
             }
-            T::Sum | T::Avg if !index.is_multi => self.without_index(id, input, &index, Need::Number)?,
-            _ if !self.is_in_order(&index) => self.without_index(id, input, &index, Need::Order)?,
+            T::Sum | T::Avg if !index.is_multi && index.shape.has_long_numbers() => {
+                self.without_index(id, input, &index, Need::Number)?
+            }
+            _ if !is_complete || !self.is_in_order(&index) => {
+                self.without_index(id, input, &index, Need::Order)?
+            }
             T::Between => {
                 for bound in &arguments[1..] {
-                    let bound = self.visit(*bound)?.id;
-                    ids.push(self.convert(bound, Conversion::Bound, index.shape.all_places()));
+                    let bound = self.bound(*bound, &index.shape)?;
+                    let bound = self.convert(bound, Conversion::Bound, index.shape.all_places());
+                    ids.push(self.wrapped(bound, index.wrapped_places()));
                 }
                 self.add_like(id, ids, &[])?
             }
@@ -213,36 +389,144 @@ impl Rewriter<'_> {
         Ok(Some(Typed { id: copy, shape }))
     }
 
-    /// The same result from the rows that the index has.
-    fn without_index(&mut self, id: TermId, input: TermId, index: &IndexKey, need: Need) -> Result<TermId> {
+    /// An argument of `get` or `getAll`, which may be `r.args`.
+    fn index_key(&mut self, id: TermId, index: &IndexKey) -> Result<TermId> {
+        if let (T::Args, [keys]) = (self.source.term_type(id), self.source.args(id)) {
+            let mut keys = self.key(*keys, &index.shape.clone().list())?;
+            if index.is_wrapped() {
+                keys = self.wrapped(keys, Datum::array([Datum::Bool(true), index.wrapped_places()]));
+            }
+            return Ok(self.at(id, |this| this.add(T::Args, [keys])));
+        }
+        if index.computes_decimals() {
+            let key = self.visit(id)?.id;
+            return Ok(self.coerce(key, Conversion::NoNumber));
+        }
+        let key = self.key(id, &index.shape)?;
+        Ok(self.wrapped(key, index.wrapped_places()))
+    }
+
+    /// An argument of `between`, in which the values with several spellings have the stored one.
+    fn bound(&mut self, id: TermId, key: &Shape) -> Result<TermId> {
+        let bound = self.visit(id)?;
+        let places = key.spelled_places(&|scalar| self.may_be_spelling(&bound, scalar));
+        Ok(self.convert_spellings(bound.id, Conversion::Bound, places))
+    }
+
+    fn unwrapped_keys(&mut self, keys: TermId, index: &IndexKey) -> Result<TermId> {
+        if !index.is_wrapped() {
+            return Ok(keys);
+        }
+        let unwrap = self.add_function(|this, variable| {
+            let key = this.add_variable(variable);
+            Ok(this.convert(key, Conversion::Unwrapped, index.wrapped_places()))
+        })?;
+        Ok(self.add(T::Map, [keys, unwrap]))
+    }
+
+    /// The rows that the index describes and a term selects, from a scan.
+    fn listed_rows(&mut self, id: TermId, input: TermId, index: &IndexKey) -> Result<TermId> {
         let source = self.source;
         let term = source.term_type(id);
-        if index.is_multi || index.fields.is_empty() || self.is_feed && term == T::OrderBy {
-            return Err(self.error(format!(
-                "Index `{}` has long numbers in the order of their strings. Create one on their `coerceTo(\"number\")`.",
-                index.name
-            )));
-        }
-        let is_listed = self.add_function(|this, row| {
-            let mut conditions = Vec::new();
-            for field in &index.fields {
-                let parts = [this.add_variable(row), this.literal(field.clone())];
-                conditions.push(this.add(T::HasFields, parts));
-            }
-            if let (T::Between, [_, lower, upper]) = (term, source.args(id)) {
-                let from = if this.is_open(id, "left_bound", false)? { T::Gt } else { T::Ge };
-                let to = if this.is_open(id, "right_bound", true)? { T::Lt } else { T::Le };
-                for (relation, bound) in [(from, lower), (to, upper)] {
-                    let bound = this.visit(*bound)?.id;
-                    let operands =
-                        [this.index_value(index, row), bound].map(|it| this.ordered(it, &index.shape));
-                    conditions.push(this.add(relation, operands));
+        if index.is_multi || matches!(index.value, KeyValue::Function) || self.is_feed && term == T::OrderBy {
+            let (problem, remedy) = match &index.shape {
+                shape if shape.has_intervals() => {
+                    ("has intervals in the order of their strings", "Use `filter`")
                 }
+                shape if shape.has_long_numbers() => (
+                    "has long numbers in the order of their strings",
+                    "Create one on their `coerceTo(\"number\")`",
+                ),
+                _ => ("may lack rows for which only SQL can evaluate its definition", "Use `filter`"),
+            };
+            return Err(self.error(format!("Index `{}` {problem}. {remedy}.", index.name)));
+        }
+
+        let is_listed = self.add_function(|this, row| {
+            let mut conditions = this.has_entry(index, row);
+            match (term, source.args(id)) {
+                (T::Between, [_, lower, upper]) => {
+                    let from = if this.is_open(id, "left_bound", false)? { T::Gt } else { T::Ge };
+                    let to = if this.is_open(id, "right_bound", true)? { T::Lt } else { T::Le };
+                    for (relation, bound) in [(from, lower), (to, upper)] {
+                        let operands = [this.index_value(index, row), this.bound(*bound, &index.shape)?];
+                        let operands = operands.map(|operand| this.sort_key(operand, index));
+                        conditions.push(this.add(relation, operands));
+                    }
+                }
+                (T::GetAll, [_, keys @ ..]) => conditions.push(this.is_among(keys, index, row)?),
+                _ => {}
             }
             Ok(this.add(T::And, conditions))
         })?;
-        let rows = self.add(T::Filter, [input, is_listed]);
-        if term == T::Between {
+        Ok(self.add(T::Filter, [input, is_listed]))
+    }
+
+    /// The conditions under which the index describes the row in a variable.
+    fn has_entry(&mut self, index: &IndexKey, row: i64) -> Vec<TermId> {
+        let KeyValue::Sql(sql) = &index.value else {
+            let fields = if let KeyValue::Fields(fields) = &index.value { &fields[..] } else { &[] };
+            let has_field = |field: &Text| {
+                let parts = [self.add_variable(row), self.literal(field.clone())];
+                self.add(T::HasFields, parts)
+            };
+            return fields.iter().map(has_field).collect();
+        };
+
+        // A key is not null, and has no part that is.
+        let positions = if sql.form.parts.len() > 1 { 0..sql.form.parts.len() } else { 0..0 };
+        let is_present = |position: Option<usize>| {
+            let mut value = self.stored_key(sql, row);
+            if let Some(position) = position {
+                let position = self.literal(position as u32);
+                value = self.add(T::Nth, [value, position]);
+            }
+            let null = self.literal(Datum::Null);
+            self.add(T::Ne, [value, null])
+        };
+        [None].into_iter().chain(positions.map(Some)).map(is_present).collect()
+    }
+
+    /// Whether the key of the row in a variable is among the arguments of `getAll`.
+    fn is_among(&mut self, keys: &[TermId], index: &IndexKey, row: i64) -> Result<TermId> {
+        let keys = keys.iter().map(|key| self.key(*key, &index.shape)).collect::<Result<Vec<_>>>()?;
+        let keys = self.add(T::MakeArray, keys);
+        let keys = self.ordered(keys, &index.shape.clone().list());
+        let value = self.index_value(index, row);
+        let value = self.ordered(value, &index.shape);
+        Ok(self.add(T::Contains, [keys, value]))
+    }
+
+    /// A value that sorts as a key or a bound would in a faithful index.
+    fn sort_key(&mut self, key: TermId, index: &IndexKey) -> TermId {
+        let ordered = self.ordered(key, &index.shape);
+        self.wrapped(ordered, index.wrapped_places())
+    }
+
+    fn groups_without_index(&mut self, id: TermId, input: TermId, index: &IndexKey) -> Result<Typed> {
+        let source = self.source;
+        let row = Shape::of_rows(&index.table);
+        let mut arguments = vec![self.listed_rows(id, input, index)?];
+        let (selectors, mut keys) = self.selectors(&source.args(id)[1..], &row, Need::Value)?;
+        arguments.extend(selectors);
+        arguments.push(self.add_function(|this, row| Ok(this.index_value(index, row)))?);
+        keys.push(index.shape.clone());
+
+        let mut key = if keys.len() == 1 { keys.remove(0) } else { Shape::tuple(keys) };
+        let mut options = Optargs::new();
+        if let Some(multi) = source.optarg(id, "multi") {
+            options.push(("multi".into(), self.visit(multi)?.id));
+            key = key.unknown_part();
+        }
+        Ok(Typed { id: self.add_with(T::Group, arguments, options), shape: Shape::grouped(key, row.list()) })
+    }
+
+    /// The same result from the rows that the index describes.
+    fn without_index(&mut self, id: TermId, input: TermId, index: &IndexKey, need: Need) -> Result<TermId> {
+        let source = self.source;
+        let term = source.term_type(id);
+        let rows = self.listed_rows(id, input, index)?;
+        if matches!(term, T::Between | T::GetAll) {
             return Ok(rows);
         }
         let is_descending = source.optarg(id, "index").is_some_and(|name| source.term_type(name) == T::Desc);
@@ -250,8 +534,15 @@ impl Rewriter<'_> {
             |this: &mut Self, selector| if is_descending { this.add(T::Desc, [selector]) } else { selector };
         let selector = self.add_function(|this, row| {
             let value = Typed { id: this.index_value(index, row), shape: index.shape.clone() };
-            Ok(this.needed(value, need, &Shape::Plain))
+            Ok(match need {
+                Need::Order => this.sort_key(value.id, index),
+                _ => this.needed(value, need, &Shape::Plain),
+            })
         })?;
+        if term == T::Distinct {
+            let keys = self.add(T::Map, [rows, selector]);
+            return Ok(self.add(T::Distinct, [keys]));
+        }
         let mut arguments = vec![rows, directed(self, selector)];
         let row = Shape::of_rows(&index.table);
         arguments.extend(self.selectors(&source.args(id)[1..], &row, need)?.0);
@@ -271,12 +562,27 @@ impl Rewriter<'_> {
 
     /// The value of an index for the row in a variable.
     fn index_value(&mut self, index: &IndexKey, row: i64) -> TermId {
+        let names = match &index.value {
+            KeyValue::Sql(sql) => {
+                let key = self.stored_key(sql, row);
+                return self.convert(key, Conversion::Unwrapped, index.wrapped_places());
+            }
+            KeyValue::Fields(names) => &names[..],
+            KeyValue::Function | KeyValue::Empty => &[],
+        };
         let mut fields = Vec::new();
-        for field in &index.fields {
+        for field in names {
             let parts = [self.add_variable(row), self.literal(field.clone())];
             fields.push(self.add(T::Bracket, parts));
         }
         if let [field] = fields[..] { field } else { self.add(T::MakeArray, fields) }
+    }
+
+    /// The result of an index's function for the row in a variable, or null.
+    fn stored_key(&mut self, sql: &SqlFunction, row: i64) -> TermId {
+        let call = [self.copy_from(&sql.function, sql.function.root()), self.add_variable(row)];
+        let parts = [self.add(T::Funcall, call), self.literal(Datum::Null)];
+        self.add(T::Default, parts)
     }
 
     fn is_open(&self, id: TermId, option: &str, by_default: bool) -> Result<bool> {
@@ -284,9 +590,9 @@ impl Rewriter<'_> {
         match self.source.constant(value).and_then(Datum::as_str) {
             Some("open") => Ok(true),
             Some("closed") => Ok(false),
-            _ => Err(self.error(format!(
-                "For an index of long numbers, `{option}` must be the literal `open` or `closed`."
-            ))),
+            _ => {
+                Err(self.error(format!("For this index, `{option}` must be the literal `open` or `closed`.")))
+            }
         }
     }
 }

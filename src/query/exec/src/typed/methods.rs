@@ -19,9 +19,14 @@ impl Rewriter<'_> {
             Shape::Grouped(group) => (Some(group.0.clone()), group.1.clone()),
             other => (None, other.clone()),
         };
-        let Typed { id: copy, shape } = match self.indexed(id, term, first.id, &input)? {
-            Some(indexed) => indexed,
-            None => self.unindexed(id, term, Typed { id: first.id, shape: input.clone() })?,
+        let rows = Typed { id: first.id, shape: input.clone() };
+        let mut special = self.indexed(id, term, first.id, &input)?;
+        if special.is_none() && term == T::Sum {
+            special = self.exact_sum(id, &rows, key.is_some())?;
+        }
+        let Typed { id: copy, shape } = match special {
+            Some(copy) => copy,
+            None => self.unindexed(id, term, rows)?,
         };
         let shape = match key {
             Some(key) if term == T::Ungroup => {
@@ -30,15 +35,16 @@ impl Rewriter<'_> {
             Some(key) => Shape::grouped(key, shape),
             None => shape,
         };
-        let is_sorted = term == T::Ungroup || term == T::Distinct && self.source.optargs(id).is_empty();
+        let is_sorted = matches!(term, T::Ungroup | T::Distinct);
         Ok(Typed { id: if is_sorted { self.sorted(copy, term, &shape)? } else { copy }, shape })
     }
 
-    /// Distinct decimals, and the groups of decimals, in the order of their numbers.
+    /// Distinct decimals or intervals, and the groups of these, in the order of their type.
     fn sorted(&mut self, sequence: TermId, term: T, shape: &Shape) -> Result<TermId> {
         let Shape::List(element) = shape else { return Ok(sequence) };
         let key = if term == T::Ungroup { element.field("group") } else { Shape::clone(element) };
-        if !matches!(key, Shape::Long(_)) || !key.has_decimals() {
+        let is_scalar = matches!(key, Shape::Long(_) | Shape::Spelled { .. });
+        if !is_scalar || !key.has_decimals() && !key.has_intervals() {
             return Ok(sequence);
         }
         let selector = self.add_function(|this, variable| {
@@ -47,7 +53,11 @@ impl Rewriter<'_> {
                 let name = this.literal("group");
                 value = this.add(T::Bracket, [value, name]);
             }
-            Ok(this.coerce(value, Conversion::Order))
+            Ok(if key.has_intervals() {
+                this.by_length(value, &key)
+            } else {
+                this.coerce(value, Conversion::Order)
+            })
         })?;
         Ok(self.add(T::OrderBy, [sequence, selector]))
     }
@@ -56,6 +66,11 @@ impl Rewriter<'_> {
         let arguments = &self.source.args(id)[1..];
         let row = row_of(&first.shape);
         let (rest, shape) = match term {
+            T::Filter if arguments.len() == 1 && self.names_interval(arguments[0], &row) => {
+                let others = self.pattern_without_intervals(arguments[0], &row)?;
+                first.id = self.add_like(id, vec![first.id, others], &[])?;
+                (vec![self.pattern_with_intervals(arguments[0], &row)?], first.shape.clone())
+            }
             T::Filter => (vec_of(arguments, |argument| self.pattern(argument, &row))?, first.shape.clone()),
             T::OrderBy => (self.selectors(arguments, &row, Need::Order)?.0, first.shape.clone()),
             T::Min | T::Max => (self.selectors_or_rows(id, &row, Need::Order)?, row.clone()),
@@ -70,6 +85,14 @@ impl Rewriter<'_> {
                 if !first.shape.is_plain() =>
             {
                 (vec_of(arguments, |argument| self.key(argument, &first.shape))?, first.shape.clone())
+            }
+            T::Difference | T::SetDifference | T::SetIntersection | T::SetUnion if arguments.len() == 1 => {
+                let other = self.visit(arguments[0])?;
+                first.id = self.stored(first.clone(), &other.shape);
+                (vec![other.id], other.shape)
+            }
+            T::SetInsert if !first.shape.is_plain() => {
+                (vec_of(arguments, |argument| self.key(argument, &row))?, row.clone().list())
             }
             T::Group => self.groups(id, arguments, &first.shape)?,
             T::EqJoin if arguments.len() == 2 => self.equality_join(id, &row)?,
@@ -104,7 +127,7 @@ impl Rewriter<'_> {
     }
 
     fn whole_rows(&mut self, row: &Shape, need: Need) -> Result<Vec<TermId>> {
-        if row.is_plain() || matches!(row, Shape::Fields(_)) {
+        if row.sorts_as_it_is() || matches!(row, Shape::Fields(_)) {
             return Ok(Vec::new());
         }
         let function = self.add_function(|this, variable| {
@@ -158,7 +181,7 @@ impl Rewriter<'_> {
     fn groups(&mut self, id: TermId, arguments: &[TermId], input: &Shape) -> Result<Rest> {
         let (ids, mut keys) = self.selectors(arguments, &input.element(), Need::Value)?;
         if self.source.optarg(id, "index").is_some() {
-            keys.push(self.index_shape(self.source.args(id)[0], id));
+            keys.push(self.index_shape(self.source.args(id)[0], id)?);
         }
         let mut key = if keys.len() == 1 { keys.remove(0) } else { Shape::tuple(keys) };
         if self.source.optarg(id, "multi").is_some() {
@@ -170,9 +193,8 @@ impl Rewriter<'_> {
     fn equality_join(&mut self, id: TermId, row: &Shape) -> Result<Rest> {
         let arguments = self.source.args(id);
         let table = self.visit(arguments[2])?;
-        let key = self.index_shape(arguments[2], id);
-        let selector = self.selector(arguments[1], row, Need::Value, &key)?;
-        Ok((vec![selector.id, table.id], pair(row.clone(), table.shape.element())))
+        let selector = self.join_key(id, row)?;
+        Ok((vec![selector, table.id], pair(row.clone(), table.shape.element())))
     }
 
     /// The arguments of `indexCreate` and `setWriteHook`.
@@ -243,13 +265,14 @@ fn result(term: T, input: &Shape, arguments: &[Shape], name: Option<&Datum>) -> 
             _ => Shape::Plain,
         },
         // It is a part of the string.
-        (T::Slice, _) if matches!(input, Shape::Long(_)) => Shape::Plain,
+        (T::Slice, _) if matches!(input, Shape::Long(_) | Shape::Spelled { .. }) => Shape::Plain,
         (T::Skip | T::Limit | T::Slice | T::Sample | T::Distinct | T::DeleteAt, _) => input.element().list(),
         (
             T::GetAll | T::Between | T::GetIntersecting | T::Pluck | T::Without | T::WithFields | T::Literal,
             _,
         ) => input.clone(),
         (T::HasFields, _) if matches!(input, Shape::List(_) | Shape::Tuple(_)) => input.clone(),
+        (T::Date | T::InTimezone, _) if input.is_time() => Shape::TIME,
         (T::Map, _) => last.list(),
         (T::ConcatMap, _) => last.element().list(),
         (T::Reduce, _) => row.or(&last),

@@ -1,6 +1,7 @@
 //! Adapts queries to the declared columns of their tables.
 //!
-//! Long decimals and integers are stored as strings, which ReQL would order by their characters. So before a query is
+//! Long decimals, integers and intervals are stored as strings, which ReQL would order by their characters. Dates, UUIDs and
+//! others have [several spellings](spellings), and the indexes of SQL have [their own keys](sql_keys). So before a query is
 //! planned, its syntax tree is examined for the terms through which such values flow, and [conversions](values) are inserted
 //! where they are compared, ordered or added up. Where the flow is unknown, a check makes the query fail instead. In a query
 //! on declared timestamps, times keep their microseconds. Other queries stay as they are.
@@ -11,6 +12,9 @@ mod indexes;
 mod methods;
 mod rewriter;
 mod shape;
+mod spellings;
+pub mod sql_keys;
+mod sums;
 mod values;
 
 use std::sync::Arc;
@@ -22,6 +26,7 @@ use photondb_reql::text::TextQuery;
 use photondb_reql::{Ast, Query, ReqlError, StartQuery, TermId, TermType, decode_query};
 
 pub(crate) use self::indexes::Probe;
+use self::indexes::has_sql_indexes;
 use self::rewriter::Rewriter;
 use self::shape::Shape;
 pub(crate) use self::values::Conversion;
@@ -91,32 +96,41 @@ impl<'a> Tables<'a> {
         }
     }
 
-    /// Whether a query may use a table with a column of some kind.
-    fn uses(&self, ast: &Ast, is_wanted: fn(photondb_table::ColumnType) -> bool) -> bool {
-        let has_column =
-            |table: &Arc<Table>| table.declarations().columns.iter().any(|it| is_wanted(it.column_type));
+    /// The tables that a query may use.
+    fn used(&self, ast: &Ast) -> Vec<&'a Arc<Table>> {
+        let mut tables = Vec::new();
+        for (id, _) in ast.terms().filter(|(_, term)| *term == TermType::Table) {
+            match self.named(ast, id) {
+                Named::Table(table) => tables.push(table),
+                Named::Missing => {}
+                Named::Computed => return self.state.tables().collect(),
+            }
+        }
+        tables
+    }
+
+    /// Whether a query may use a table of some kind.
+    fn uses(&self, ast: &Ast, is_wanted: fn(&Table) -> bool) -> bool {
         ast.terms().filter(|(_, term)| *term == TermType::Table).any(|(id, _)| match self.named(ast, id) {
-            Named::Table(table) => has_column(table),
+            Named::Table(table) => is_wanted(table),
             Named::Missing => false,
-            Named::Computed => self.state.tables().any(has_column),
+            Named::Computed => self.state.tables().any(|table| is_wanted(table)),
         })
     }
 
     /// Whether the times in a query keep their microseconds.
     pub(crate) fn has_timestamps(&self, ast: &Ast) -> bool {
-        self.uses(ast, |column_type| column_type.is_timestamp())
+        self.uses(ast, |table| table.declarations().columns.iter().any(|it| it.column_type.is_timestamp()))
     }
 
-    /// `None` if the query stays as it is. The result only holds while its probes find nothing.
+    /// `None` if the query stays as it is. The result only holds while its probes do.
     pub(crate) fn adapt(
         &self,
         ast: &Ast,
         options: &[(Text, TermId)],
         placeholders: &[TermId],
     ) -> Result<(Option<Adapted>, Vec<Probe>)> {
-        if !self
-            .uses(ast, |column_type| column_type.is_timestamp() || column_type.stores_numbers_as_strings())
-        {
+        if !self.uses(ast, needs_conversions) {
             return Ok((None, Vec::new()));
         }
         let mut rewriter = Rewriter::new(ast, Some(self), placeholders);
@@ -127,6 +141,15 @@ impl<'a> Tables<'a> {
         let probes = std::mem::take(&mut rewriter.probes);
         Ok((rewriter.finish(root, options), probes))
     }
+}
+
+fn needs_conversions(table: &Table) -> bool {
+    table.declarations().columns.iter().any(|column| is_converted(column.column_type))
+        || has_sql_indexes(table)
+}
+
+fn is_converted(column_type: photondb_table::ColumnType) -> bool {
+    column_type.stores_numbers_as_strings() || spellings::has_spellings(column_type)
 }
 
 fn database_name(ast: &Ast, id: TermId) -> Option<Text> {
@@ -168,8 +191,7 @@ pub(crate) fn adapt_rule(
 ) -> Result<Arc<FunctionTemplate>> {
     let ast = template.ast.as_ref();
     let row = table.map_or(Shape::Plain, Shape::of_rows);
-    let reads_long_numbers = |tables: &Tables<'_>| tables.uses(ast, |it| it.stores_numbers_as_strings());
-    if row.is_plain() && !tables.is_some_and(reads_long_numbers) {
+    if row.is_plain() && !tables.is_some_and(|tables| tables.uses(ast, needs_conversions)) {
         return Ok(template);
     }
     let mut rewriter = Rewriter::new(ast, tables, &[]);
@@ -184,10 +206,10 @@ pub(crate) fn adapt_rule(
     }
 }
 
-/// The type of a column of long numbers, for [`stored_for_rule`].
+/// The type of a column whose values have several spellings, for [`stored_for_rule`].
 pub(crate) fn long_type(table: &Table, column: &str) -> Option<Datum> {
     let column_type = table.declarations().column(column)?.column_type;
-    column_type.stores_numbers_as_strings().then(|| column_type.scalar.to_string().into())
+    is_converted(column_type).then(|| column_type.scalar.to_string().into())
 }
 
 /// A value, or an array of them, as a column of a [`long_type`] would store it. As in [`adapt_rule`], claims that are strings stay.
@@ -198,16 +220,16 @@ pub(crate) fn stored_for_rule(value: Datum, long_type: Option<&Datum>, is_claim:
     conversion.apply_at(value.clone(), &places).unwrap_or(value)
 }
 
-/// Fails if the query of a view in a database would misread long numbers. A view keeps the text that it was given.
+/// Fails if the query of a view in a database would misread declared values. A view keeps the text that it was given.
 pub fn check_view_numbers(state: &State, database: &Text, query: &str) -> Result<()> {
     let ast = TextQuery::parse(query).map_err(|error| ReqlError::logic(error.message))?.ast;
     let tables = Tables::of_database(state, database);
     let mut rewriter = Rewriter::new(&ast, Some(&tables), &[]);
     rewriter.visit(ast.root())?;
-    if rewriter.has_converted_decimals {
+    if rewriter.has_misread_values {
         return Err(ReqlError::logic(
-            "It compares or adds up a column whose numbers are stored as strings. Convert them with \
-             `coerceTo(\"number\")`, or create the view in SQL.",
+            "It compares, adds up or looks up declared values in another form than the stored one. Write literals in the \
+             stored form, convert long numbers with `coerceTo(\"number\")`, or create the view in SQL.",
         ));
     }
     Ok(())

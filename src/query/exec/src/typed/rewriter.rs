@@ -9,6 +9,7 @@ use photondb_reql::{Ast, Node, Optargs, ReqlError, TermId, TermType as T, Variab
 
 use super::comparisons::Need;
 use super::shape::Shape;
+use super::spellings::has_spellings;
 use super::{Adapted, Conversion, Named, Probe, Result, Tables};
 use crate::terms::builtin;
 
@@ -26,12 +27,12 @@ pub(super) struct Rewriter<'a> {
     pub(super) source: &'a Ast,
     pub(super) tables: Option<&'a Tables<'a>>,
     pub(super) keeps_microseconds: bool,
-    /// Whether a string equals a long number with the same value.
+    /// Whether a string equals the declared value of which it is a spelling.
     pub(super) converts_strings: bool,
     pub(super) is_feed: bool,
     pub(super) is_changed: bool,
-    /// Whether the original would treat a long number as a string in a way that matters, apart from the order of a `bigint`.
-    pub(super) has_converted_decimals: bool,
+    /// Whether the original would take a declared value for its stored form in a way that matters, apart from the order of a `bigint`.
+    pub(super) has_misread_values: bool,
     pub(super) probes: Vec<Probe>,
     /// The nodes of the copy that calculate with long numbers.
     pub(super) exact_results: HashSet<TermId>,
@@ -46,6 +47,8 @@ pub(super) struct Rewriter<'a> {
     row: Shape,
     /// The types of the long numbers in the tables so far.
     long_types: BTreeSet<String>,
+    /// Their other types with several spellings.
+    spelled_types: BTreeSet<String>,
 }
 
 impl<'a> Rewriter<'a> {
@@ -57,7 +60,7 @@ impl<'a> Rewriter<'a> {
             converts_strings: true,
             is_feed: source.has(T::Changes),
             is_changed: false,
-            has_converted_decimals: false,
+            has_misread_values: false,
             probes: Vec::new(),
             exact_results: HashSet::new(),
             placeholders,
@@ -68,6 +71,7 @@ impl<'a> Rewriter<'a> {
             variables: Vec::new(),
             row: Shape::Plain,
             long_types: BTreeSet::new(),
+            spelled_types: BTreeSet::new(),
         }
     }
 
@@ -127,7 +131,11 @@ impl<'a> Rewriter<'a> {
             fields.push((name.clone(), value.shape));
         }
         let shapes = arguments.iter().map(|argument| argument.shape.clone());
-        let any = |all: Shape, shape: Shape| all.or(&shape);
+        // Null is no other spelling of anything.
+        let is_null = |argument: &Typed| self.constant(argument.id).is_some_and(Datum::is_null);
+        let any = |results: &mut dyn Iterator<Item = &Typed>| {
+            Shape::any_of(results.filter(|result| !is_null(result)).map(|result| result.shape.clone()))
+        };
         let shape = match term {
             T::Var => {
                 let bound = self.variables.iter().rfind(|(name, _)| Some(*name) == self.source.variable(id));
@@ -137,12 +145,8 @@ impl<'a> Rewriter<'a> {
             T::Table => self.rows(id).list(),
             T::MakeArray => Shape::tuple(shapes),
             T::MakeObj => Shape::object(fields),
-            T::Branch => {
-                let is_result =
-                    |(position, _): &(usize, Shape)| position % 2 == 1 || position + 1 == arguments.len();
-                shapes.enumerate().filter(is_result).map(|(_, shape)| shape).fold(Shape::Literal, any)
-            }
-            T::And | T::Or | T::Default => shapes.fold(Shape::Literal, any),
+            T::Branch => any(&mut arguments.iter().skip(1).step_by(2).chain(arguments.last())),
+            T::And | T::Or | T::Default => any(&mut arguments.iter()),
             _ => Shape::Literal,
         };
         Ok(Typed { id: self.add_with(term, arguments.iter().map(|argument| argument.id), options), shape })
@@ -167,8 +171,13 @@ impl<'a> Rewriter<'a> {
     /// Notes that values of unknown shape may come from a table.
     pub(super) fn note_types(&mut self, table: &Table) {
         let types = table.declarations().columns.iter().map(|column| column.column_type);
-        self.long_types
-            .extend(types.filter(|it| it.stores_numbers_as_strings()).map(|it| it.scalar.to_string()));
+        for column_type in types {
+            if column_type.stores_numbers_as_strings() {
+                self.long_types.insert(column_type.scalar.to_string());
+            } else if has_spellings(column_type) {
+                self.spelled_types.insert(column_type.scalar.to_string());
+            }
+        }
     }
 
     /// An argument that may be a function of values with these shapes. Then the shape is that of its result.
@@ -265,6 +274,37 @@ impl<'a> Rewriter<'a> {
         self.ast.constant(id).is_some()
     }
 
+    /// Whether a node of the source stands for a value that differs from run to run.
+    pub(super) fn is_placeholder(&self, id: TermId) -> bool {
+        self.placeholders.contains(&id)
+    }
+
+    /// The value of a node of the copy that is a literal, and no placeholder.
+    pub(super) fn constant(&self, id: TermId) -> Option<&Datum> {
+        let is_known = self.copied_placeholders.iter().all(|(placeholder, _)| *placeholder != id);
+        self.ast.constant(id).filter(|_| is_known)
+    }
+
+    /// Whether the strings of an operand may be converted. The claims of a user may not: two names could mean the same value.
+    pub(super) fn may_convert_strings(&self, value: &Typed) -> bool {
+        self.converts_strings || !value.shape.is_plain() || self.is_literal(value.id)
+    }
+
+    /// Copies a part of another tree, which has no variables from outside.
+    pub(super) fn copy_from(&mut self, tree: &Ast, id: TermId) -> TermId {
+        descend(tree.len(), || match tree.node(id) {
+            Node::Constant(value) => self.literal(value.clone()),
+            Node::Term { term, args, optargs } => {
+                let arguments: Vec<_> = args.iter().map(|argument| self.copy_from(tree, *argument)).collect();
+                let options = optargs
+                    .iter()
+                    .map(|(name, value)| (name.clone(), self.copy_from(tree, *value)))
+                    .collect();
+                self.add_with(*term, arguments, options)
+            }
+        })
+    }
+
     pub(super) fn term_type(&self, id: TermId) -> T {
         self.ast.term_type(id)
     }
@@ -314,6 +354,20 @@ impl<'a> Rewriter<'a> {
         Ok(self.add(T::Func, [list, body]))
     }
 
+    /// Adds a function of two values. `body` gets their variables.
+    pub(super) fn add_function_of_two(
+        &mut self,
+        body: impl FnOnce(&mut Self, TermId, TermId) -> TermId,
+    ) -> TermId {
+        let first = FIRST_VARIABLE - self.ast.len() as i64;
+        let names = [first, first - 1];
+        let list = self.literal(Datum::array(names.map(|name| Datum::Number(name as f64))));
+        let [left, right] = names.map(|name| self.add_variable(name));
+        let body = body(self, left, right);
+        self.is_changed = true;
+        self.add(T::Func, [list, body])
+    }
+
     pub(super) fn add_variable(&mut self, name: i64) -> TermId {
         let name = self.literal(Datum::Number(name as f64));
         self.add(T::Var, [name])
@@ -332,8 +386,7 @@ impl<'a> Rewriter<'a> {
         {
             return value;
         }
-        let is_known = self.copied_placeholders.iter().all(|(placeholder, _)| *placeholder != value);
-        if let Some(literal) = self.ast.constant(value).filter(|_| is_known)
+        if let Some(literal) = self.constant(value)
             && let Ok(converted) = conversion.apply_at(literal.clone(), &places)
         {
             if converted == *literal {
@@ -347,14 +400,36 @@ impl<'a> Rewriter<'a> {
         self.coerce(both, conversion)
     }
 
-    /// Makes a value of unknown shape fail if it may be a long number, unless it is compared with a literal string.
-    pub(super) fn checked(&mut self, value: TermId, compared: Option<TermId>) -> TermId {
-        if self.ast.term_type(value) == T::Args {
+    /// Makes a value of unknown shape fail if it may be a declared one, and that would change the result. `equal` or `unequal`
+    /// is a literal of the source with which it is compared.
+    pub(super) fn checked(
+        &mut self,
+        value: TermId,
+        equal: Option<TermId>,
+        unequal: Option<TermId>,
+    ) -> TermId {
+        let has_intervals = self.spelled_types.contains("interval");
+        let may_be_text = |id: TermId| {
+            self.placeholders.contains(&id)
+                || self.source.constant(id).is_some_and(|it| it.as_str().is_some())
+        };
+        let checks_spellings =
+            !self.spelled_types.is_empty() && (has_intervals || equal.or(unequal).is_some_and(may_be_text));
+        if self.ast.term_type(value) == T::Args || self.long_types.is_empty() && !checks_spellings {
             return value;
         }
-        let types = self.literal(Datum::array(self.long_types.iter().map(|name| name.as_str().into())));
-        let compared = compared.map(|literal| self.copy_literal(literal));
-        let all = self.add(T::MakeArray, [value, types].into_iter().chain(compared));
+
+        let names = |types: &BTreeSet<String>| Datum::array(types.iter().map(|name| name.as_str().into()));
+        let mut parts = vec![value, self.literal(names(&self.long_types))];
+        parts.extend(equal.map(|literal| self.copy_literal(literal)));
+        if checks_spellings {
+            if equal.is_none() {
+                parts.push(self.literal(Datum::Null));
+            }
+            parts.push(self.literal(names(&self.spelled_types)));
+            parts.extend(unequal.map(|literal| self.copy_literal(literal)));
+        }
+        let all = self.add(T::MakeArray, parts);
         self.coerce(all, Conversion::Checked)
     }
 

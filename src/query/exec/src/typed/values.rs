@@ -5,13 +5,14 @@ use photondb_pattern::case::{lowercase, uppercase};
 use photondb_table::{ColumnType, Decimal, ScalarType};
 
 use super::arithmetic::exact;
+use super::{spellings, sql_keys, sums};
 use crate::error::{EvalError, Result};
 
 /// Up to this magnitude, a `bigint` is stored as a number.
-const EXACT_INTEGER_MAX: f64 = (1u64 << 53) as f64;
+pub(super) const EXACT_INTEGER_MAX: f64 = (1u64 << 53) as f64;
 const BIGINT: ColumnType = ColumnType { scalar: ScalarType::BigInt, is_array: false };
 
-/// A conversion. All but the first three and the last two take an array of the value and its [places](super::shape::Shape::places).
+/// A conversion. Most take an array of the value and its [places](super::shape::Shape::places).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Conversion {
     /// To a value that sorts like the number. It keeps the order of values that are no strings.
@@ -22,15 +23,16 @@ pub(crate) enum Conversion {
     NoNumber,
     /// [`Self::Order`] for parts of a value.
     OrderOfParts,
-    /// To the stored form of the same number, if the column can have it.
+    /// To the stored form of the same value, if the column can have it.
     Stored,
     /// The same, but strings stay.
     StoredFromNumbers,
-    /// To a bound for an index of `bigint` values, none of which is below -2^53.
+    /// To a bound for stored values. No `bigint` among them is below -2^53.
     Bound,
     /// From the operands of arithmetic to numbers, unless strings are joined.
     Operands,
-    /// Fails for a string in the stored form of one of some types, unless a further string follows them.
+    /// Fails for a string in the stored form of one of some types of long numbers, unless a further string follows them: the
+    /// literal that it should equal. Then come the types for [`spellings::check`], and the literal of an inequality.
     Checked,
     /// From a time, and the text or the seconds from which it was made, to the time with microseconds.
     Microseconds,
@@ -40,9 +42,19 @@ pub(crate) enum Conversion {
     Lower,
     /// SQL's `upper`.
     Upper,
+    /// From a string to the number with the same value. Fails if there is none.
+    Addend,
+    /// From two decimals to their [sum](sums::plus).
+    Plus,
+    /// From a sum and its scale to the [number](sums::total).
+    Total,
+    /// To the key of an index that [wraps](sql_keys) some parts.
+    Wrapped,
+    /// From such a key.
+    Unwrapped,
 }
 
-const NAMES: [(Conversion, &str); 13] = [
+const NAMES: [(Conversion, &str); 18] = [
     (Conversion::Order, "_ORDER_"),
     (Conversion::Number, "_NUMBER_"),
     (Conversion::NoNumber, "_NO_NUMBER_"),
@@ -56,6 +68,11 @@ const NAMES: [(Conversion, &str); 13] = [
     (Conversion::Exact, "_EXACT_"),
     (Conversion::Lower, "_LOWER_"),
     (Conversion::Upper, "_UPPER_"),
+    (Conversion::Addend, "_ADDEND_"),
+    (Conversion::Plus, "_PLUS_"),
+    (Conversion::Total, "_TOTAL_"),
+    (Conversion::Wrapped, "_WRAPPED_"),
+    (Conversion::Unwrapped, "_UNWRAPPED_"),
 ];
 
 impl Conversion {
@@ -82,23 +99,43 @@ impl Conversion {
             Self::Lower => Ok(argument.as_str().map(lowercase).map_or(argument, Datum::from)),
             Self::Upper => Ok(argument.as_str().map(uppercase).map_or(argument, Datum::from)),
             Self::Exact => exact(part(0), &part(1), &part(2), &part(3)),
-            Self::Checked if part(2).as_str().is_some() => Ok(part(0)),
+            Self::Addend => operand(argument),
+            Self::Plus => sums::plus(&part(0), &part(1)),
+            Self::Total => sums::total(part(0), &part(1)),
+            Self::Checked => {
+                let is_equality = !part(2).is_null();
+                spellings::check(&part(0), &part(3), &part(if is_equality { 2 } else { 4 }), is_equality)?;
+                if part(2).as_str().is_some() { Ok(part(0)) } else { checked(part(0), &part(1)) }
+            }
             _ => self.apply_at(part(0), &part(1)),
         }
     }
 
     pub(super) fn apply_at(self, value: Datum, places: &Datum) -> Result<Datum> {
         match self {
-            Self::Order | Self::OrderOfParts => convert(value, places, &|value, _| Ok(order(value))),
+            Self::Order | Self::OrderOfParts => convert(value, places, &|value, name| {
+                Ok(if name == "interval" { spellings::length(&value) } else { order(value) })
+            }),
             Self::Number => convert(value, places, &|value, _| nearest_number(value)),
             Self::Stored => convert(value, places, &|value, name| Ok(stored(value, name))),
             Self::StoredFromNumbers => convert(value, places, &|value, name| {
                 Ok(if value.as_number().is_some() { stored(value, name) } else { value })
             }),
-            Self::Bound => convert(value, places, &|value, _| Ok(bound(value))),
+            Self::Bound => convert(value, places, &|value, name| match ColumnType::parse(name) {
+                Ok(spelled) if spellings::has_spellings(spelled) => spellings::bound(value, spelled),
+                _ => Ok(bound(value)),
+            }),
+            Self::Wrapped => convert(value, places, &|value, _| Ok(sql_keys::wrap(value))),
+            Self::Unwrapped => convert(value, places, &|value, _| Ok(sql_keys::unwrap(&value))),
             Self::Operands if joins_strings(&value, places) => Ok(value),
             Self::Operands => convert(value, places, &|value, _| operand(value)),
-            Self::Exact | Self::NoNumber | Self::Lower | Self::Upper => Ok(value),
+            Self::Exact
+            | Self::NoNumber
+            | Self::Lower
+            | Self::Upper
+            | Self::Addend
+            | Self::Plus
+            | Self::Total => Ok(value),
             Self::Checked => checked(value, places),
             Self::Microseconds => Ok(with_microseconds(&value, places).unwrap_or(value)),
         }
@@ -145,8 +182,11 @@ fn nearest_number(value: Datum) -> Result<Datum> {
 
 fn stored(value: Datum, type_name: &str) -> Datum {
     let exact = || {
-        let decimal = Decimal::from_value(value.view())?;
         let column_type = ColumnType::parse(type_name).ok()?;
+        if spellings::has_spellings(column_type) {
+            return spellings::respell(&value, column_type);
+        }
+        let decimal = Decimal::from_value(value.view())?;
         if column_type == BIGINT {
             return BIGINT.stored_form(&decimal.to_integer()?.to_string().into()).ok();
         }
@@ -186,7 +226,7 @@ fn joins_strings(operands: &Datum, places: &Datum) -> bool {
         .any(|(operand, place)| place.is_null() && operand.as_str().is_some())
 }
 
-fn operand(value: Datum) -> Result<Datum> {
+pub(super) fn operand(value: Datum) -> Result<Datum> {
     let number = nearest_number(value.clone())?;
     if Decimal::from_value(number.view()) == Decimal::from_value(value.view()) {
         return Ok(number);

@@ -24,7 +24,7 @@ pub(super) static TABLES: &[Definition] = &[
             relallvisible:int4=0 reltoastrelid:oid=0 relhasindex:bool relisshared:bool=f \
             relpersistence:char relkind:char relnatts:int2 relchecks:int2 relhasrules:bool \
             relhastriggers:bool relhassubclass:bool=f relrowsecurity:bool relforcerowsecurity:bool=f \
-            relispopulated:bool=t relreplident:char relispartition:bool=f relrewrite:oid=0 \
+            relispopulated:bool relreplident:char relispartition:bool=f relrewrite:oid=0 \
             relfrozenxid:oid=0 relminmxid:oid=0 relacl:_text reloptions:_text relpartbound:text",
         rows: classes,
     },
@@ -84,7 +84,7 @@ pub(super) static TABLES: &[Definition] = &[
     Definition {
         oid: 12012,
         name: "pg_matviews",
-        columns: "schemaname matviewname matviewowner tablespace hasindexes:bool ispopulated:bool=t \
+        columns: "schemaname matviewname matviewowner tablespace hasindexes:bool ispopulated:bool \
             definition:text",
         rows: materialized_view_list,
     },
@@ -159,7 +159,10 @@ fn classes(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
             // PostgreSQL enforces foreign keys with triggers, and psql looks for keys only if there are some.
             relhastriggers: objects.has_triggers(relation),
             relrowsecurity: is_stored && context.source.has_row_rules(table),
+            relispopulated: !(is_stored && table.is_unpopulated),
             relreplident: if is_stored { 'd' } else { 'n' },
+            // Without it, loading a dump would make a snapshot of the view.
+            reloptions: (is_stored && table.is_live).then(|| vec!["live=true"]),
         }
     }
     Ok(())
@@ -301,7 +304,8 @@ fn materialized_view_list(context: Context<'_>, rows: &mut Rows<'_>) -> Result<(
     for view in context.objects()?.with_kinds("m") {
         add_row! { rows,
             schemaname: &view.schema, matviewname: &view.name, matviewowner: context.table_owner(view.table.id),
-            hasindexes: has_indexes(view), definition: view_definition(context, view),
+            hasindexes: has_indexes(view), ispopulated: !view.table.is_unpopulated,
+            definition: view_definition(context, view),
         }
     }
     Ok(())

@@ -145,7 +145,7 @@ fn key_text((key, ty): (&Value, Type), call: &Call<'_>) -> Result<Arc<str>> {
         ));
     }
     Ok(match Json::from_value(key, ty, call.environment)? {
-        Json::String(text) => text,
+        Json::String(text) => text.into_text(),
         Json::Bool(flag) => flag.to_string().into(),
         _ => to_text(key, ty, call.environment)?.into(),
     })

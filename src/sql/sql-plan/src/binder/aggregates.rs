@@ -81,6 +81,9 @@ impl Binder<'_> {
     fn aggregate(&mut self, bind: impl FnOnce(&mut Self) -> Result<(AggregateCall, Type)>) -> Result<Expr> {
         let ((call, ty), level) = self.with_level(bind)?;
         let column = self.column(ty);
+        if self.returns_undeclared_integer(call.function.name, &call.arguments) {
+            self.undeclared_integers.insert(column.id);
+        }
         let is_outer = level + 1 < self.scopes.len();
         let scope = &mut self.scopes[level];
         if is_outer && inputs(&call).any(|input| scope.calls.is_aggregated(input)) {
@@ -220,6 +223,9 @@ impl Binder<'_> {
                 binder.frame(frame, &mut window)?;
             }
             let column = binder.column(ty);
+            if binder.returns_undeclared_integer(window.call.function.name, &window.call.arguments) {
+                binder.undeclared_integers.insert(column.id);
+            }
             let calls = &mut binder.scope().calls;
             let can_share = calls.shares_volatile || is_repeatable(&window.call);
             register(&mut calls.windows, column, window, can_share)

@@ -58,10 +58,10 @@ impl Binder<'_> {
                 expr,
                 data_type,
                 format: None,
-            } => {
-                let ty = self.data_type(data_type)?;
-                self.cast(expr, ty)
-            }
+            } => match self.row_cast(expr, data_type)? {
+                Some(row) => Ok(row),
+                None => self.data_type(data_type).and_then(|ty| self.cast(expr, ty)),
+            },
             ast::Expr::Collate { expr, collation } => {
                 refuse(&[(
                     !COLLATIONS.contains(&table_name(collation)?.name.as_str()),
@@ -79,7 +79,10 @@ impl Binder<'_> {
             }
             ast::Expr::Array(array) => self.array(&array.elem, None),
             ast::Expr::Tuple(fields) => self.record(&fields.iter().collect::<Vec<_>>()),
-            ast::Expr::Function(function) => self.function(function),
+            ast::Expr::Function(function) => match super::variables::mention(function) {
+                Some(mention) => self.variable_or_column(&mention),
+                None => self.function(function),
+            },
             ast::Expr::Subquery(query) => self.value_subquery(query, SubqueryKind::Scalar),
             _ => self.predicate_expression(syntax),
         }
@@ -196,6 +199,10 @@ impl Binder<'_> {
             ast::Expr::Array(array) if ty.is_array => self.array(&array.elem, Some(ty.element()))?,
             other => self.expr(other)?,
         };
+        if expr.ty == ty && self.is_undeclared_integer(&expr) {
+            // It changes nothing, but lets `/` truncate.
+            return Ok(Expr { kind: ExprKind::Cast(Box::new(expr), CastContext::Explicit), ty });
+        }
         self.coerce(expr, ty, CastContext::Explicit)
     }
 

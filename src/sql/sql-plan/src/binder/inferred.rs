@@ -10,6 +10,24 @@ use crate::schema::COLUMNS_MAX;
 /// The functions that take any value as text.
 const TEXT_FUNCTIONS: [&str; 5] = ["concat", "concat_ws", "format", "quote_literal", "quote_nullable"];
 
+/// The operators, functions and aggregates whose result is a fraction if an argument is.
+const TYPE_KEEPING_FUNCTIONS: [&str; 14] = [
+    "+",
+    "-",
+    "*",
+    "@",
+    "abs",
+    "greatest",
+    "least",
+    "min",
+    "max",
+    "lag",
+    "lead",
+    "first_value",
+    "last_value",
+    "nth_value",
+];
+
 /// Why an undeclared field has the type `jsonb`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum JsonField {
@@ -76,6 +94,47 @@ impl Binder<'_> {
         } else {
             JsonField::Structured
         })
+    }
+
+    /// Whether an expression is a `bigint` only as long as an undeclared field has no fraction.
+    pub(super) fn is_undeclared_integer(&self, expr: &Expr) -> bool {
+        if !expr.ty.is(Kind::Int8) {
+            return false;
+        }
+        match &expr.kind {
+            ExprKind::Column(id) => match self.origin(expr) {
+                Some((scan, position)) => scan.table.columns[position].is_inferred,
+                None => self.undeclared_integers.contains(id),
+            },
+            ExprKind::Call(function, arguments) => self.returns_undeclared_integer(function.name, arguments),
+            ExprKind::Switch(_, branches, otherwise) => branches
+                .iter()
+                .map(|(_, result)| result)
+                .chain([&**otherwise])
+                .any(|it| self.is_undeclared_integer(it)),
+            ExprKind::Case(..) | ExprKind::Coalesce(_) | ExprKind::NullIf(..) => {
+                expr.operands().into_iter().any(|operand| self.is_undeclared_integer(operand))
+            }
+            ExprKind::Subquery(_, plan) => {
+                plan.columns().into_iter().any(|column| self.is_undeclared_integer(&column.into()))
+            }
+            _ => false,
+        }
+    }
+
+    pub(super) fn returns_undeclared_integer(&self, function: &str, arguments: &[Expr]) -> bool {
+        TYPE_KEEPING_FUNCTIONS.contains(&function)
+            && arguments.iter().any(|it| self.is_undeclared_integer(it))
+    }
+
+    /// Keeps `/` from truncating such an integer. Its result would change with the first fraction in another row.
+    fn exact_division(&mut self, operands: Vec<Expr>) -> Result<Vec<Expr>> {
+        let truncates = operands.iter().all(|operand| operand.ty.kind.is_integer() || operand.ty == UNKNOWN);
+        if !truncates || !operands.iter().any(|operand| self.is_undeclared_integer(operand)) {
+            return Ok(operands);
+        }
+        let double = Type::new(Kind::Float8);
+        operands.into_iter().map(|operand| self.coerce(operand, double, CastContext::Implicit)).collect()
     }
 
     /// Makes JSON of a value that is compared with such a field. The user has not chosen `jsonb`, so each of its values is
@@ -160,8 +219,11 @@ impl Binder<'_> {
         self.undeclared_json(value) == Some(JsonField::Scalars)
     }
 
-    /// Keeps a function or operator from taking a field of scalars for JSON, where that gives it another meaning.
+    /// Keeps a function or operator from taking an undeclared field for JSON or for an integer, where that gives it another meaning.
     pub(super) fn scalar_arguments(&mut self, name: &str, arguments: Vec<Expr>) -> Result<Vec<Expr>> {
+        if name == "/" {
+            return self.exact_division(arguments);
+        }
         if !arguments.iter().any(|argument| self.has_mixed_scalars(argument)) {
             return Ok(arguments);
         }

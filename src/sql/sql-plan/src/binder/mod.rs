@@ -18,14 +18,17 @@ mod ordering;
 mod queries;
 mod records;
 mod routines;
+mod row_types;
 mod scope;
 mod search;
 mod select;
 mod select_list;
 mod steps;
+mod stored_calls;
 mod table_functions;
 mod tables;
 mod target;
+mod variables;
 mod view_columns;
 mod view_text;
 mod write_plans;
@@ -44,6 +47,8 @@ use self::hidden_columns::DeletionFilter;
 use self::inferred::JsonField;
 pub use self::routines::may_be_routine;
 use self::scope::{Clause, NamedValue, Namespace, Scope};
+use self::stored_calls::BoundCall;
+pub use self::stored_calls::{BoundCalls, Destination};
 pub use self::view_columns::{renaming_subquery, with_column_names};
 use self::view_text::SessionLiterals;
 pub use self::view_text::{qualified_text, with_absolute_times};
@@ -87,6 +92,13 @@ pub fn bind(statement: &ast::Statement, schema: &dyn Schema, parameters: &[Type]
 /// Binds a query without parameters.
 pub fn bind_query(query: &ast::Query, schema: &dyn Schema) -> Result<BoundStatement> {
     let mut binder = Binder::new(Some(schema), None);
+    let (result, _) = measure(|| binder.result_query(query))?;
+    Ok(binder.finish(result))
+}
+
+/// Binds the stored query of a view in the database `home`.
+pub fn bind_view_query(query: &ast::Query, home: &str, schema: &dyn Schema) -> Result<BoundStatement> {
+    let mut binder = Binder { home: Some(home.to_owned()), ..Binder::new(Some(schema), None) };
     let (result, _) = measure(|| binder.result_query(query))?;
     Ok(binder.finish(result))
 }
@@ -185,6 +197,8 @@ struct Binder<'a> {
     named_tables: Vec<(Span, Arc<Table>)>,
     /// Present while the text of a new view or default is bound.
     session_literals: Option<SessionLiterals>,
+    /// The calls of stored functions in the text itself, if they are collected.
+    stored_calls: Option<Vec<BoundCall>>,
     scans: Vec<ScanColumns>,
     /// That of the `WHERE` whose `FROM` is being bound.
     deletion_filter: DeletionFilter,
@@ -192,6 +206,8 @@ struct Binder<'a> {
     record_fields: HashMap<ColumnId, Vec<(String, Type)>>,
     /// The columns that pass on an undeclared field of the type `jsonb`.
     json_fields: HashMap<ColumnId, JsonField>,
+    /// The computed columns that are [undeclared integers](Self::is_undeclared_integer).
+    undeclared_integers: std::collections::HashSet<ColumnId>,
     /// The parameters that arrive as text, and take the type of each value of such a field.
     untyped_parameters: HashSet<usize>,
     reads_sampled_table: bool,
@@ -279,6 +295,9 @@ impl<'a> Binder<'a> {
         }
         if let Some(kind) = self.undeclared_json(expr) {
             self.json_fields.insert(column.id, kind);
+        }
+        if self.is_undeclared_integer(expr) {
+            self.undeclared_integers.insert(column.id);
         }
         column
     }

@@ -213,6 +213,9 @@ impl Binder<'_> {
             if let Some(kind) = self.undeclared_json(&output.column.into()) {
                 self.json_fields.entry(column.id).or_insert(kind);
             }
+            if self.is_undeclared_integer(&output.column.into()) {
+                self.undeclared_integers.insert(column.id);
+            }
         }
         let outputs = sides[0]
             .outputs

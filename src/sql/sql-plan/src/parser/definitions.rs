@@ -300,16 +300,32 @@ fn create_table(mut cursor: Cursor<'_>, result: &mut Vec<TokenWithSpan>) -> Resu
     Ok(())
 }
 
-/// Removes `WITH [NO] DATA`. A materialized view is always filled.
+/// Removes `WITH DATA`, and turns `WITH NO DATA` into the parameter `populated = 'false'`.
 fn materialized_view(cursor: Cursor<'_>, result: &mut Vec<TokenWithSpan>) {
     let length = cursor.rest.len();
-    let is_ending = |start: &usize| {
-        let mut ending = Cursor { rest: &cursor.rest[*start..], ..cursor };
-        ending.one_of(&["with data", "with no data"]).is_some() && ending.rest.is_empty()
-    };
-    result.extend_from_slice(
-        &cursor.rest[..(length.saturating_sub(3)..length).find(is_ending).unwrap_or(length)],
-    );
+    let ending = (length.saturating_sub(3)..length).find_map(|start| {
+        let mut ending = Cursor { rest: &cursor.rest[start..], ..cursor };
+        let words = ending.one_of(&["with data", "with no data"])?;
+        ending.rest.is_empty().then_some((start, words))
+    });
+    let tokens = &cursor.rest[..ending.map_or(length, |(start, _)| start)];
+    if ending.is_none_or(|(_, words)| words == "with data") {
+        return result.extend_from_slice(tokens);
+    }
+
+    // The parameters follow the names of the columns.
+    let mut after = Cursor { rest: tokens, ..cursor };
+    if *after.peek() == Token::LParen {
+        after.parenthesized();
+    }
+    result.extend_from_slice(&tokens[..tokens.len() - after.rest.len()]);
+    let mut parameters = option("WITH", "populated", Some(Token::Eq), "false");
+    if after.words("with") && after.symbol(&Token::LParen) {
+        parameters.pop();
+        parameters.push(token(Token::Comma));
+    }
+    result.extend(parameters);
+    result.extend_from_slice(after.rest);
 }
 
 /// `IDENTITY (SEQUENCE NAME s …)` becomes `IDENTITY (…)`, and the name goes to a `NOT NULL` of the new

@@ -3,6 +3,8 @@
 use photondb_base::IndexKind;
 use photondb_catalog::{self as catalog, Definition, IndexOptions};
 use photondb_datum::Text;
+use photondb_exec::sql_keys::NO_ENTRY;
+pub(super) use photondb_exec::sql_keys::wrapped;
 use photondb_reql::index_function::IndexFunction;
 use photondb_reql::print_index_create;
 use photondb_reql::text::TextQuery;
@@ -11,14 +13,12 @@ use photondb_sql_value::{Error, Kind, Result, SqlState, Type};
 use photondb_table::{KeyIndex, UPDATED_COLUMN, USER_COLUMN, UniqueKey};
 
 use super::computed::calls_routine;
+use super::lexeme_indexes::LEXEMES;
 use super::{Draft, mentions, with_renamed_column};
 use crate::compile::{Compiler, has_stored_equality, quoted};
 use crate::described_indexes::{index_name, primary_key_name};
 use crate::lookup::{has_index, relation_exists};
 use crate::notes::{IndexMethod, IndexNote};
-
-/// The value of an index that stays empty.
-const NO_ENTRY: &str = "r.expr(null)";
 
 /// The definition of an existing index.
 pub(super) fn options(index: &catalog::Index) -> IndexOptions {
@@ -51,11 +51,6 @@ pub(super) fn check_unique_type(ty: Type) -> Result<()> {
 
 pub(super) fn listed(parts: Vec<String>) -> String {
     if parts.len() == 1 { parts.concat() } else { format!("[{}]", parts.join(", ")) }
-}
-
-/// A part of an index that keeps the rows in which it is null.
-pub(super) fn wrapped(value: &str) -> String {
-    format!("r.branch({value}.default(null).eq(null), [true], [false, {value}])")
 }
 
 impl IndexNote {
@@ -128,7 +123,9 @@ impl Draft<'_> {
             return Ok(());
         }
         let ordered = IndexKind::Ordered { multi: false, unique: note.is_unique };
+        let lexemes = self.lexeme_value(name, &mut note, &parts)?;
         let (kind, body) = match &note.method {
+            _ if let Some(body) = &lexemes => (IndexKind::Named(LEXEMES.into()), body.clone()),
             IndexMethod::Ordered => match self.ordered_value(&note, &parts, predicate.as_ref()) {
                 // Without its entries, queries are slower, and give the same results.
                 Err(error) if error.state() == SqlState::FEATURE_NOT_SUPPORTED && !note.is_unique => {
@@ -148,7 +145,7 @@ impl Draft<'_> {
                     (ordered, value?)
                 }
             },
-            IndexMethod::Empty => (ordered, NO_ENTRY.to_owned()),
+            IndexMethod::Empty | IndexMethod::Lexemes => (ordered, NO_ENTRY.to_owned()),
             _ if predicate.is_some() => return Err(Error::unsupported("a partial text or vector index")),
             IndexMethod::Text(language) => {
                 (IndexKind::Named("text".into()), self.text_value(&parts, language.as_deref())?)

@@ -1,21 +1,21 @@
 //! Views. A plain one is an empty table with a note, so it has a name, permissions and a place in dumps like any other.
 //!
-//! A materialized view is *live* if its query can be compiled, and the server then keeps it up to date. Any other one holds
-//! the rows of its last refresh.
+//! A materialized view holds the rows of its last refresh. With the parameter `live`, its query is compiled instead, and the
+//! server keeps it up to date.
 
 use std::sync::Arc;
 
 use photondb_base::TableId;
 use photondb_catalog::{
-    CatalogError, Command, Permission, Table, ViewDefinition, ViewRule, is_temporary_database,
+    CatalogError, Command, Permission, State, Table, ViewDefinition, ViewRule, is_temporary_database,
 };
 use photondb_exec::ViewQuery;
 use photondb_sql_plan::{
     Action, BoundStatement, DELETED_COLUMN, ExprKind, Field, Plan, Scan, Stability, TableLockMode, TableName,
-    ast, bind_query, identifier, qualified_text, renaming_subquery, table_name,
+    ast, bind_query, bind_view_query, identifier, qualified_text, renaming_subquery, table_name,
 };
 use photondb_sql_value::{Error, Result, SqlState, parse_bool};
-use photondb_table::{AccessLevel, Shards, TableType, ViewLayout};
+use photondb_table::{AccessLevel, Shards, TableType};
 
 use super::tables::{add_result_columns, fill_new_table};
 use super::{check_storage_parameter, check_storage_parameters, owners};
@@ -26,7 +26,7 @@ use crate::draft::{Content, Draft};
 use crate::errors::{catalog_error, table_error};
 use crate::host::Host;
 use crate::lookup::{Lookup, RelationKind, TEMPORARY_SCHEMA};
-use crate::notes::{TypeNote, ViewNote};
+use crate::notes::{Notes, TypeNote, ViewNote};
 use crate::types::declared_type;
 
 /// Checks the clauses of a statement, and returns the text to store with what that means.
@@ -41,12 +41,11 @@ fn bind(change: &mut Change<'_>, create: &ast::CreateView) -> Result<(String, Bo
     {
         return Err(Error::unsupported("this form of CREATE VIEW"));
     }
-    may_be_live(create)?;
+    Parameters::read(create)?;
     let text = qualified_text(&create.query, host.schema(), host.environment())?;
     let bound = bind_query(&parse_query(&text)?, host.schema())?;
-    if bound.routines.is_some() {
-        check_called_names(change, &table_name(&create.name)?, &text)?;
-    }
+    let home = change.lookup().target_schema(&view_name(create, &bound)?)?;
+    let text = crate::calls::bound_query(host, &home.name, text)?;
     change.read_tables.extend(bound.tables.iter().map(|table| TableId(table.id)));
 
     // The catalog cannot see from such a text that the columns have other names.
@@ -57,39 +56,38 @@ fn bind(change: &mut Change<'_>, create: &ast::CreateView) -> Result<(String, Bo
     Ok((text, bound))
 }
 
-/// Fails if the name of a function would mean another one in the stored text, which does not follow the search path.
-fn check_called_names(change: &Change<'_>, view: &TableName, text: &str) -> Result<()> {
-    let home = change.lookup().target_schema(view)?;
-    let schema = change.host.schema();
-    for (_, name) in photondb_sql_plan::procedural::called_names(text) {
-        if schema.routines(None, &name) != schema.routines(Some(&home.name), &name) {
-            return Err(Error::unsupported(format!(
-                "finding function {name} through the search path in a view"
-            ))
-            .with_hint("Name its schema."));
-        }
-    }
-    Ok(())
+/// What follows `WITH` in the definition of a materialized view.
+struct Parameters {
+    is_live: bool,
+    /// False for `WITH NO DATA`.
+    is_populated: bool,
 }
 
-/// Checks the parameters of a view, and returns the value of `live`.
-fn may_be_live(create: &ast::CreateView) -> Result<bool> {
-    let ast::CreateTableOptions::With(options) = &create.options else {
-        return check_storage_parameters(&create.options).map(|()| true);
-    };
-    let mut is_live = true;
-    for option in options {
-        match option {
-            ast::SqlOption::KeyValue { key, value }
-                if create.materialized && table_name(key)?.name == "live" =>
-            {
-                is_live = parse_bool(value.to_string().trim_matches('\''))
-                    .ok_or_else(|| Error::invalid_parameter("parameter \"live\" must be true or false"))?;
+impl Parameters {
+    fn read(create: &ast::CreateView) -> Result<Self> {
+        let mut parameters = Self { is_live: false, is_populated: true };
+        let ast::CreateTableOptions::With(options) = &create.options else {
+            return check_storage_parameters(&create.options).map(|()| parameters);
+        };
+        for option in options {
+            let ast::SqlOption::KeyValue { key, value } = option else {
+                check_storage_parameter(option)?;
+                continue;
+            };
+            let name = table_name(key)?.name;
+            let flag = || {
+                parse_bool(value.to_string().trim_matches('\'')).ok_or_else(|| {
+                    Error::invalid_parameter(format!("parameter \"{name}\" must be true or false"))
+                })
+            };
+            match name.as_str() {
+                "live" if create.materialized => parameters.is_live = flag()?,
+                "populated" if create.materialized => parameters.is_populated = flag()?,
+                _ => check_storage_parameter(option)?,
             }
-            other => check_storage_parameter(other)?,
         }
+        Ok(parameters)
     }
-    Ok(is_live)
 }
 
 /// The name of a new view. One that reads a temporary table is temporary, too.
@@ -117,7 +115,8 @@ fn view_name(create: &ast::CreateView, query: &BoundStatement) -> Result<TableNa
 fn set_note(draft: &mut Draft<'_>, query: String, is_materialized: bool) {
     let columns =
         draft.table.columns.iter().map(|column| (column.name.clone(), TypeNote::new(column.ty))).collect();
-    draft.notes.view = Some(ViewNote { query, is_materialized, columns, calls_functions: false });
+    draft.notes.view =
+        Some(ViewNote { query, is_materialized, columns, calls_functions: false, is_unpopulated: false });
 }
 
 /// Notes whether the rows of a snapshot may come from tables that its query does not name.
@@ -203,20 +202,25 @@ pub(super) fn create_materialized(mut change: Change<'_>, create: &ast::CreateVi
         owners::check_live_view(lookup, draft.database, &query)?;
         check_stored_columns(plan).and_then(|()| LiveView::compile(host, &draft.table.schema, plan, &names))
     };
-    let live = match may_be_live(create)?.then(compile) {
-        Some(Err(reason)) if reason.state() == SqlState::FEATURE_NOT_SUPPORTED => {
-            host.notice(format!("only REFRESH updates materialized view \"{name}\": {}", reason.message()));
-            None
-        }
-        compiled => compiled.transpose()?,
-    };
-    let Some(live) = live else {
+    let parameters = Parameters::read(create)?;
+    if !parameters.is_live {
         set_note(draft, text, true);
         note_functions(draft, &query);
+        if !parameters.is_populated {
+            leave_unpopulated(draft)?;
+            return change.commit().map(|_| "CREATE MATERIALIZED VIEW".to_owned());
+        }
         fill_new_table(draft, query)?;
         return Ok(format!("SELECT {}", change.commit()?));
-    };
+    }
 
+    // It is filled even `WITH NO DATA`, which `pg_dump` writes for every materialized view.
+    let live = compile().map_err(|error| match error.state() {
+        SqlState::FEATURE_NOT_SUPPORTED => {
+            error.with_hint("Without the parameter live, REFRESH updates the view.")
+        }
+        _ => error,
+    })?;
     draft.table.columns.iter_mut().zip(&live.types).for_each(|(column, ty)| column.ty = *ty);
     draft.primary_key = live.primary_key.into();
     set_note(draft, text, true);
@@ -224,7 +228,6 @@ pub(super) fn create_materialized(mut change: Change<'_>, create: &ast::CreateVi
     let view = start(draft, &live)?;
     change.commands.push(view);
     change.commit()?;
-    host.notice(format!("materialized view \"{name}\" is live, and changes without REFRESH; for a snapshot, create it WITH (live = false)"));
     if let Some(work) = host.open_work() {
         work.refresh_live_view(id);
         let mut count = 0;
@@ -236,6 +239,18 @@ pub(super) fn create_materialized(mut change: Change<'_>, create: &ast::CreateVi
     }
     let count = catch_up(host, id).inspect_err(|_| drop(host.catalog().edit().drop_table_by_id(id)))?;
     Ok(format!("SELECT {count}"))
+}
+
+fn leave_unpopulated(draft: &mut Draft<'_>) -> Result<()> {
+    // A server of the last release would take the view for an empty one.
+    if !draft.state.is_upgraded() {
+        return Err(Error::unsupported("WITH NO DATA during an upgrade")
+            .with_hint("Run photondb cluster finish-upgrade first."));
+    }
+    if let Some(note) = &mut draft.notes.view {
+        note.is_unpopulated = true;
+    }
+    Ok(())
 }
 
 /// Fails if a plan reads `_deleted`, which is no field of documents.
@@ -290,16 +305,25 @@ fn catch_up(host: &dyn Host, view: TableId) -> Result<u64> {
     host.shards().sync(view).map_err(table_error)?;
     let state = host.catalog().state();
     let table = state.table_by_id(view).ok_or_else(|| catalog_error(CatalogError::TableGone))?;
-    check_complete(host.shards(), table)?;
+    check_complete(&state, host.shards(), table)?;
     Ok(host.shards().statistics(view).map_err(table_error)?.rows)
 }
 
-/// Fails if a table is a live view of SQL that lacks rows.
-pub fn check_complete(shards: &dyn Shards, table: &Table) -> Result<()> {
-    let Some(view) = &table.view else { return Ok(()) };
-    let skipped = shards.index_skipped(table.id, ViewLayout::index_id(view.tree)).map_err(table_error)?;
-    if skipped.unwrap_or_default() == 0 || view_note(table).is_none() {
+/// Fails if a table is a view or a rollup that lacks rows.
+pub fn check_complete(state: &State, shards: &dyn Shards, table: &Table) -> Result<()> {
+    if Notes::field(table, "view").is_some_and(|view| view.get("is_unpopulated").is_some()) {
+        let message = format!("materialized view \"{}\" has not been populated", table.name);
+        return Err(Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+            .with_hint("Use the REFRESH MATERIALIZED VIEW command."));
+    }
+    if !state.may_lack_documents(table) || !state.lacks_documents(table, shards).map_err(table_error)? {
         return Ok(());
+    }
+    if view_note(table).is_none() {
+        let message =
+            format!("\"{}\" leaves out documents for which its query or its rule fails", table.name);
+        return Err(Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+            .with_hint("Correct these documents. The system table current_issues has details."));
     }
     let message = format!(
         "materialized view \"{}\" lacks rows, because a value or a sum is too large for it",
@@ -344,7 +368,11 @@ fn refresh_live(change: &Change<'_>, view: &Table) -> Result<()> {
 
 fn with_new_rows<'a>(mut change: Change<'a>, table: &Arc<Table>, note: &ViewNote) -> Result<Change<'a>> {
     let name = &table.name;
-    let query = bind_query(&parse_query(&note.query)?, change.host.schema())?;
+    let query = bind_view_query(
+        &parse_query(&note.query)?,
+        &change.state.database_name(table),
+        change.host.schema(),
+    )?;
     owners::check_refresh(change.lookup(), table, &query)?;
     let draft = change.alter(table)?;
     let types = query.columns.iter().flatten().map(|column| column.ty.without_modifier());
@@ -357,6 +385,9 @@ fn with_new_rows<'a>(mut change: Change<'a>, table: &Arc<Table>, note: &ViewNote
     // A live view that was restored from a dump has the key of its groups.
     draft.primary_key = crate::HIDDEN_KEY.into();
     note_functions(draft, &query);
+    if let Some(note) = &mut draft.notes.view {
+        note.is_unpopulated = false;
+    }
     draft.content = Content::Query(Box::new(query));
     Ok(change)
 }

@@ -20,7 +20,6 @@ impl Resources {
             && matches!(plan.operation, Operation::Query(_))
             && names.caller.restricted_limits().is_none();
         if is_dumped {
-            self.tables.refuse_misfits();
             plan.used.iter().try_for_each(|used| self.check_has_all_fields(plan, used))?;
         }
         Ok(())

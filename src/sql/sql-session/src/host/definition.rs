@@ -228,7 +228,6 @@ impl Host for Definer<'_> {
         tables.iter().try_for_each(|table| self.runner.check_complete(table))?;
         let run = |handle: StatementTables| {
             let resources = self.runner.resources(handle, RandomState::new());
-            resources.tables.refuse_misfits();
             resources.environment.allow_routines(&resources.handle, Writes::Refused);
             let (prepared, _) = measure(|| PreparedQuery::new(plan, resources.tables.as_ref()))?;
             let mut rows = prepared.run(&self.runner.context(&resources, Arc::default()))?;

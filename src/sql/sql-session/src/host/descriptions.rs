@@ -8,14 +8,14 @@ use std::time::{Duration, Instant};
 
 use photondb_base::{LogPosition, TableId};
 use photondb_catalog::{Catalog, State, Table as StoredTable};
-use photondb_datum::{Datum, Text};
+use photondb_datum::Text;
 use photondb_exec::StatementTables;
 use photondb_server::Sources;
 use photondb_server::database::OpenDatabase;
 use photondb_sql_plan::Table;
 use photondb_sql_schema::describe;
-use photondb_sql_tables::{Coverage, sample, update_census};
-use photondb_sql_value::{Kind, Result};
+use photondb_sql_tables::{Coverage, Misfit, sample, update_census};
+use photondb_sql_value::Result;
 use photondb_table::{FieldCensus, FieldKinds};
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
@@ -40,9 +40,9 @@ pub(super) struct Descriptions {
     known: Cache<(TableId, Option<Coverage>), Known>,
     /// The last census of each table, from which the next one starts.
     censuses: Cache<TableId, Arc<FieldCensus>, CensusSize>,
-    /// Fields in which statements have found fractions that a sample had missed.
-    fractional: Cache<(TableId, Text), ()>,
-    /// How often such a field was found.
+    /// The values that samples had missed, by the table and the restricted user who has met them.
+    misfits: Cache<(TableId, Option<Text>), Arc<[Misfit]>>,
+    /// How often such a value was met.
     corrections: AtomicU64,
 }
 
@@ -92,35 +92,31 @@ impl Descriptions {
             sources: Arc::clone(&database.sources),
             known: Cache::new(DESCRIPTIONS_MAX),
             censuses: Cache::with_weighter(CENSUSES_EXPECTED, CENSUS_BYTES_MAX, CensusSize),
-            fractional: Cache::new(DESCRIPTIONS_MAX),
+            misfits: Cache::new(DESCRIPTIONS_MAX),
             corrections: AtomicU64::new(0),
         }
     }
 
-    /// Makes a column of integers `double precision` from now on.
-    pub(super) fn note_fraction(&self, table: TableId, field: Text) {
-        self.fractional.insert((table, field), ());
+    /// Lets the next description of a table know a value. The columns of a `restricted` user depend on their own reads alone.
+    pub(super) fn note_misfit(&self, table: TableId, restricted: Option<&Text>, misfit: Misfit) {
+        let known = self.misfits(table, restricted);
+        if !known.contains(&misfit) {
+            self.misfits
+                .insert((table, restricted.cloned()), known.iter().cloned().chain([misfit]).collect());
+        }
         for coverage in Coverage::ALL {
             self.known.remove(&(table, Some(coverage)));
         }
         self.corrections.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// A number that changes with each [`Descriptions::note_fraction`].
+    /// A number that changes with each [`Descriptions::note_misfit`].
     pub(super) fn corrections(&self) -> u64 {
         self.corrections.load(Ordering::Relaxed)
     }
 
-    /// Describes a table by some of its documents, and by the fractions that are known.
-    pub(super) fn sampled(&self, state: &State, stored: &StoredTable, documents: &[Datum]) -> Table {
-        let mut table = describe(state, stored, documents);
-        for column in table.columns.iter_mut().filter(|column| column.is_inferred && column.ty.is(Kind::Int8))
-        {
-            if self.fractional.contains_key(&(stored.id, column.name.as_str().into())) {
-                column.ty = Kind::Float8.into();
-            }
-        }
-        table
+    pub(super) fn misfits(&self, table: TableId, restricted: Option<&Text>) -> Arc<[Misfit]> {
+        self.misfits.get(&(table, restricted.cloned())).unwrap_or_default()
     }
 
     /// The position of the newest state.
@@ -196,10 +192,11 @@ impl Descriptions {
         }
         let mut fields = None;
         let all_fields = || Ok(Arc::clone(fields.insert(self.all_fields(&tables, stored.id)?)));
+        let misfits = self.misfits(stored.id, None);
         let documents =
-            sample(&tables, stored.id, coverage, |some| describe(state, stored, some), all_fields)?;
+            sample(&tables, stored.id, coverage, &misfits, |some| describe(state, stored, some), all_fields)?;
         check_inline_budget()?;
-        let table = self.sampled(state, stored, &documents);
+        let table = describe(state, stored, &documents);
         // Plans recognize an unchanged table by its address.
         let table =
             known.map(|known| known.table).filter(|old| **old == table).unwrap_or_else(|| Arc::new(table));

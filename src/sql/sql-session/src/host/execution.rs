@@ -8,7 +8,7 @@ use backon::{BackoffBuilder, ExponentialBuilder};
 use photondb_catalog::{State, Table};
 use photondb_exec::{StatementCaller, StatementTables, StatementTransaction, has_written};
 use photondb_sql_exec::{Context, Row};
-use photondb_sql_plan::Stability;
+use photondb_sql_plan::{LockWait, Stability};
 use photondb_sql_schema::check_complete;
 use photondb_sql_tables::{Tables, Visibility, access_error};
 use photondb_sql_value::{
@@ -18,7 +18,7 @@ use photondb_table::{Acknowledgement, Transaction, Triggers, observe_identities}
 
 use super::copy::copy_rows;
 use super::environment::StatementEnvironment;
-use super::locks::{Obstacle, RequestLocks, without_lock};
+use super::locks::{Obstacle, RequestLocks, ValidatedWriter};
 use super::names::{Names, Sampling};
 use super::plans::{Operation, Plan, Planner};
 use super::replay::Conditions;
@@ -27,13 +27,15 @@ use super::sequences::SequenceLog;
 use super::stream::RowStream;
 use super::transaction::Overlay;
 use super::{Host, RowAccess, Served};
-use crate::errors::{from_reql, require_worker};
+use crate::errors::{denied_to_restricted, from_reql, require_worker};
 use crate::limits::Allowance;
 use crate::request::{Description, Execution, Output, Response, SessionFacts};
 use crate::statement::Statement;
 
 /// Maximum number of times that a statement begins again, because its tables were replaced.
 pub(super) const REPLANS_MAX: usize = 8;
+/// The same for values that do not fit their inferred columns. Some fit no type that the statement can use.
+const MISFIT_REPLANS_MAX: usize = 3;
 /// A table is closed just before the catalog shows the one that replaces it. A statement waits this long for that.
 const PUBLICATION_WAIT_MAX: Duration = Duration::from_secs(1);
 const PUBLICATION_POLL: Duration = Duration::from_millis(1);
@@ -64,12 +66,9 @@ pub(super) struct Resources {
 
 impl Drop for Resources {
     fn drop(&mut self) {
-        let Names { descriptions, caller, .. } = &self.environment.names;
-        // The columns of restricted users depend on their own samples alone.
-        if caller.restricted_limits().is_none() {
-            for (table, field) in self.tables.fractional_fields() {
-                descriptions.note_fraction(table, field);
-            }
+        let names = &self.environment.names;
+        for (table, misfit) in self.tables.misfits() {
+            names.descriptions.note_misfit(table, names.restricted_user(), misfit);
         }
     }
 }
@@ -135,12 +134,25 @@ impl Runner<'_> {
 
     /// Lets `FOR UPDATE` lock the rows of a fork.
     pub(super) fn lock_rows_on(self, resources: &Resources, fork: Weak<Transaction>) {
-        let locks = self.locks.map(Arc::downgrade);
+        if let Some(locks) = self.locks.map(Arc::downgrade) {
+            resources.tables.lock_rows_with(Box::new(move |table, key, strength, wait| {
+                match locks.upgrade().zip(fork.upgrade()) {
+                    Some((locks, fork)) => locks.take_row(&fork, table, key, strength, wait),
+                    None if wait == LockWait::Wait => Ok(true),
+                    None => Err(Error::unsupported("SKIP LOCKED or NOWAIT in this place")),
+                }
+            }));
+            return;
+        }
+
+        let writer = ValidatedWriter::new(self.host, self.caller);
+        let handle = resources.handle.clone();
+        let is_restricted = self.caller.restricted_limits().is_some();
         resources.tables.lock_rows_with(Box::new(move |table, key, strength, wait| {
-            match locks.as_ref().and_then(Weak::upgrade).zip(fork.upgrade()) {
-                Some((locks, fork)) => locks.take_row(&fork, table, key, strength, wait),
-                None => without_lock(wait),
+            if is_restricted && wait != LockWait::Wait {
+                return Err(denied_to_restricted("SKIP LOCKED or NOWAIT"));
             }
+            handle.fork().map_or(Ok(true), |fork| writer.want_row(fork, table, key, strength, wait))
         }));
     }
 
@@ -236,12 +248,12 @@ impl Runner<'_> {
         Ok(ready)
     }
 
-    /// Fails if a statement would read the stored rows of a live view that lacks some.
+    /// Fails if a statement would read the stored rows of a view or a rollup that lacks some.
     pub(super) fn check_complete(self, table: &Table) -> Result<()> {
         if self.overlay.is_some_and(|overlay| overlay.refreshed.contains(&table.id)) {
             return Ok(());
         }
-        check_complete(self.caller.shards(), table)
+        check_complete(&self.state(), self.caller.shards(), table)
     }
 
     fn own_plan(self, resources: &Resources, execution: &Execution, samples_own: bool) -> Result<ReadyPlan> {
@@ -419,11 +431,11 @@ impl Runner<'_> {
             let is_corrected = self.host.descriptions.corrections() != corrections
                 && !execution.statement.effects().changes_sequences;
             let is_outdated = || match &result {
-                // It has warned of fractions, which its columns can hold now. A prepared statement must keep its types.
-                Ok((response, _)) => {
-                    is_corrected && !response.notices.is_empty() && execution.inputs.expected.is_none()
+                Ok(_) => false,
+                // It has met a value that the sample had missed, and that its columns may hold now.
+                Err(error) if is_corrected && error.state() == SqlState::DATATYPE_MISMATCH => {
+                    replans < MISFIT_REPLANS_MAX
                 }
-                Err(error) if is_corrected && error.state() == SqlState::DATATYPE_MISMATCH => true,
                 // A query has lost its snapshot of a partition, because the table has moved or a server has failed.
                 Err(error)
                     if error.reason() == Reason::Conflict

@@ -128,7 +128,10 @@ impl Names {
         }
         let preview = |documents: &[_]| describe(&self.state, stored, documents);
         let read = |tables: &StatementTables, coverage| {
-            sample(tables, stored.id, coverage, preview, || self.descriptions.all_fields(tables, stored.id))
+            let misfits = self.descriptions.misfits(stored.id, self.restricted_user());
+            sample(tables, stored.id, coverage, &misfits, preview, || {
+                self.descriptions.all_fields(tables, stored.id)
+            })
         };
         let documents = match sampling {
             Sampling::Own(tables, coverage) => read(tables, coverage)?,
@@ -141,10 +144,12 @@ impl Names {
                     .inferred(&self.state, stored, tolerance, coverage, || self.caller.tables());
             }
         };
-        Ok(Arc::new(match self.caller.restricted_limits() {
-            Some(_) => describe(&self.state, stored, &documents),
-            None => self.descriptions.sampled(&self.state, stored, &documents),
-        }))
+        Ok(Arc::new(describe(&self.state, stored, &documents)))
+    }
+
+    /// The name of the caller, if row rules apply to them.
+    pub(super) fn restricted_user(&self) -> Option<&photondb_datum::Text> {
+        self.caller.restricted_limits().map(|_| self.caller.principal().user())
     }
 
     /// Describes a table, unless the principal may not name it. Reads and writes check their own permissions.

@@ -261,7 +261,7 @@ impl<'a> Planner<'a> {
     /// Plans a statement with as few documents as its names and types need.
     fn infer(self, statement: &Statement, declared: &[Type]) -> Result<Arc<Plan>> {
         let mut coverage = match statement.syntax() {
-            // A write refuses the values that do not fit. `COPY` reads what queries write.
+            // A write takes the types of the sample. `COPY` reads what queries write.
             Syntax::Data(_) if statement.effects().write.is_some() => Coverage::AffordableNames,
             Syntax::Data(tree) if self.names.facts.settings.is_pg_dump() || returns_whole_tables(tree) => {
                 Coverage::Complete
@@ -274,7 +274,7 @@ impl<'a> Planner<'a> {
                 Ok(Some(plan)) => return Ok(plan),
                 Ok(None) => Coverage::Complete,
                 Err(error) if !lookup.has_sampled() || !may_depend_on_columns(&error) => return Err(error),
-                // A few strings among numbers do not prevent a sum. They are skipped with a warning.
+                // A few strings among numbers do not prevent a sum over other rows.
                 Err(error) => match coverage {
                     Coverage::Affordable => Coverage::AffordableNames,
                     Coverage::AffordableNames => Coverage::Complete,

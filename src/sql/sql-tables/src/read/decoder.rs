@@ -1,6 +1,6 @@
 //! Converting the stored values of one column. Frequent forms need no allocation.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::OnceLock;
 
 use photondb_datum::{Datum, DatumRef, FieldLookup, Text};
 use photondb_sql_exec::Sink;
@@ -17,10 +17,8 @@ pub(super) struct Decoder {
     ty: Type,
     scale_min: u32,
     form: Form,
-    has_misfit: AtomicBool,
-    has_warned: AtomicBool,
-    /// Whether such a value was a number in a column of integers.
-    has_fraction: AtomicBool,
+    /// The type of the first value that did not fit.
+    misfit: OnceLock<Kind>,
 }
 
 #[derive(Clone, Copy)]
@@ -64,15 +62,20 @@ impl Decoder {
             ty: column.ty,
             scale_min: column.scale_min,
             form: Form::new(column),
-            has_misfit: AtomicBool::new(false),
-            has_warned: AtomicBool::new(false),
-            has_fraction: AtomicBool::new(false),
+            misfit: OnceLock::new(),
         }
+    }
+
+    /// Whether a row may have a [spelling](photondb_table::written_digits) for its value.
+    pub(super) fn keeps_digits(&self) -> bool {
+        stored::keeps_digits(self.ty)
     }
 
     /// Whether the column cache keeps such values whole.
     pub(super) fn is_cacheable(&self) -> bool {
-        !self.ty.is_array && !matches!(self.ty.kind, Kind::Json | Kind::Jsonb | Kind::Bytea | Kind::Vector)
+        !self.keeps_digits()
+            && !self.ty.is_array
+            && !matches!(self.ty.kind, Kind::Json | Kind::Jsonb | Kind::Bytea | Kind::Vector)
     }
 
     #[inline]
@@ -139,21 +142,20 @@ impl Decoder {
             }
             Some(value) => value,
             None => {
-                self.has_misfit.store(true, Ordering::Relaxed);
-                let is_fraction = matches!((value, self.form), (DatumRef::Number(_), Form::Integer { .. }));
-                self.has_fraction.fetch_or(is_fraction, Ordering::Relaxed);
+                self.misfit
+                    .get_or_init(|| stored::infer_type(&value.to_datum()).map_or(Kind::Jsonb, |ty| ty.kind));
                 Value::Null
             }
         }
     }
 
-    pub(super) fn has_fraction(&self) -> bool {
-        self.has_fraction.load(Ordering::Relaxed)
+    pub(super) fn misfit(&self) -> Option<Kind> {
+        self.misfit.get().copied()
     }
 
-    /// Fails if a value was read as null, because it does not fit.
+    /// Fails if a value did not fit. The null that was delivered in its place must not reach a result.
     pub(super) fn check_fit(&self, table: &str) -> Result<()> {
-        if !self.has_misfit.load(Ordering::Relaxed) {
+        if self.misfit().is_none() {
             return Ok(());
         }
         let message = format!(
@@ -163,17 +165,6 @@ impl Decoder {
         );
         Err(Error::new(SqlState::DATATYPE_MISMATCH, message)
             .with_hint("Read them through _doc, or choose a type with ALTER TABLE … ALTER COLUMN … TYPE."))
-    }
-
-    /// The warning about values that were read as null, at most once.
-    pub(super) fn take_warning(&self, table: &str) -> Option<String> {
-        (self.has_misfit.load(Ordering::Relaxed) && !self.has_warned.swap(true, Ordering::Relaxed)).then(|| {
-            format!(
-                "column \"{}\" of \"{table}\" has values that do not fit its type {}; they were read as NULL",
-                self.field.name(),
-                self.ty
-            )
-        })
     }
 }
 

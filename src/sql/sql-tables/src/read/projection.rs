@@ -4,15 +4,16 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use photondb_base::TableId;
-use photondb_datum::{Datum, DatumRef, Text, packed};
+use photondb_datum::{Datum, DatumRef, packed};
 use photondb_exec::StatementTable;
 use photondb_sql_exec::{Cursor, Row, Sink};
 use photondb_sql_plan::{DELETED_COLUMN, Field, Table, TableColumn};
 use photondb_sql_value::{Error, Kind, Result, Value};
-use photondb_table::updated_seconds;
+use photondb_table::{updated_seconds, written_digits};
 
 use super::decoder::Decoder;
 use crate::error::access_error;
+use crate::sample::Misfit;
 
 /// Extracts some fields from documents.
 pub(crate) struct Projection {
@@ -20,6 +21,7 @@ pub(crate) struct Projection {
     pub(super) stored: StatementTable,
     /// Each field, with a decoder if it is a stored column or the document.
     fields: Vec<(Field, Option<Decoder>)>,
+    keeps_digits: bool,
     horizon: OnceLock<Option<f64>>,
 }
 
@@ -58,7 +60,10 @@ impl Projection {
             }
             Field::Key | Field::Score => (*field, None),
         };
-        Self { fields: fields.iter().map(with_decoder).collect(), table, stored, horizon: OnceLock::new() }
+        let fields: Vec<_> = fields.iter().map(with_decoder).collect();
+        let keeps_digits =
+            fields.iter().any(|(_, decoder)| decoder.as_ref().is_some_and(Decoder::keeps_digits));
+        Self { fields, keeps_digits, table, stored, horizon: OnceLock::new() }
     }
 
     pub(crate) fn is_for(&self, table: &Arc<Table>, fields: &[Field]) -> bool {
@@ -74,20 +79,24 @@ impl Projection {
         Ok(*self.horizon.get_or_init(|| horizon))
     }
 
-    /// The fields of a document as a row.
-    pub(crate) fn row(&self, document: &Datum) -> Row {
+    /// The fields of a document as a row. Fails if one does not fit its column.
+    pub(crate) fn row(&self, document: &Datum) -> Result<Row> {
         let mut sink = RowSink(Vec::with_capacity(self.fields.len()));
         self.push(document, None, &mut sink);
-        sink.0
+        self.check_fit().map(|()| sink.0)
     }
 
     pub(super) fn push(&self, document: &Datum, score: Option<f64>, sink: &mut dyn Sink) {
         let object = document.view().as_object();
+        let digits = if self.keeps_digits { written_digits(document.view()) } else { None };
+        let spellings = digits.as_ref().and_then(|digits| digits.view().as_object());
         for (column, field) in self.fields.iter().enumerate() {
             match field {
                 (Field::Document, Some(decoder)) => sink.push(column, decoder.convert(document.view())),
                 (_, Some(decoder)) => {
-                    let value = object.and_then(|object| decoder.field.of(object));
+                    let spelling =
+                        spellings.filter(|_| decoder.keeps_digits()).and_then(|all| decoder.field.of(all));
+                    let value = spelling.or_else(|| object.and_then(|object| decoder.field.of(object)));
                     decoder.push(value.unwrap_or(DatumRef::Null), column, sink);
                 }
                 (Field::Column(_), None) => {
@@ -113,24 +122,15 @@ impl Projection {
             && self.decoders().filter(|decoder| decoder.is_cacheable()).count() == self.fields.len()
     }
 
-    /// The fields of a document from which a write computes something.
-    pub(crate) fn exact_row(&self, document: &Datum) -> Result<Row> {
-        let row = self.row(document);
-        self.check_fit().map(|()| row)
-    }
-
     fn check_fit(&self) -> Result<()> {
         self.decoders().try_for_each(|decoder| decoder.check_fit(&self.table.name))
     }
 
-    pub(crate) fn fractional_fields(&self) -> impl Iterator<Item = (TableId, Text)> {
-        self.decoders()
-            .filter(|decoder| decoder.has_fraction())
-            .map(|decoder| (TableId(self.table.id), decoder.field.name().clone()))
-    }
-
-    pub(crate) fn take_warnings(&self) -> impl Iterator<Item = String> {
-        self.decoders().filter_map(|decoder| decoder.take_warning(&self.table.name))
+    pub(crate) fn misfits(&self) -> impl Iterator<Item = (TableId, Misfit)> {
+        self.decoders().filter_map(|decoder| {
+            let misfit = Misfit { field: decoder.field.name().clone(), kind: decoder.misfit()? };
+            Some((TableId(self.table.id), misfit))
+        })
     }
 }
 

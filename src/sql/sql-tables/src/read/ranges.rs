@@ -4,7 +4,7 @@ use std::ops::Bound::{self, Excluded, Included, Unbounded};
 
 use photondb_base::IndexId;
 use photondb_datum::{Datum, key};
-use photondb_exec::StatementTable;
+use photondb_exec::{StatementTable, sql_keys};
 use photondb_sql_exec::Nulls;
 use photondb_sql_plan::{Index, LetterCase, Table, TableColumn};
 use photondb_sql_value::{Kind, Result, Value};
@@ -263,10 +263,10 @@ impl<'a> OrderedIndex<'a> {
     }
 
     fn wrapped(&self, position: usize, key: Datum) -> Datum {
-        if self.is_wrapped(position) { Datum::array([Datum::Bool(false), key]) } else { key }
+        if self.is_wrapped(position) { sql_keys::wrap(key) } else { key }
     }
 }
 
 fn wrapped_null() -> Datum {
-    Datum::array([Datum::Bool(true)])
+    sql_keys::wrap(Datum::Null)
 }

@@ -106,7 +106,6 @@ impl PreparedWrite {
 
     /// Runs it. `context` must read from `tables`. After an error in a transaction, the caller must undo the statement.
     pub fn run(&self, tables: &Tables, context: &Context) -> Result<Written> {
-        tables.refuse_misfits();
         let destination = Destination::open(tables, &self.table, self.verb, context.environment.as_ref())?;
         let execution = Execution { destination, table: &self.table, tables, context };
         match &self.method {

@@ -23,6 +23,8 @@ pub(super) struct RowPacker<'a> {
 enum Source {
     /// A position in the row, with its type.
     Given(usize, Type),
+    /// The same for [`Slot::Digits`].
+    Digits(usize, Type),
     Null,
     GeneratedKey,
 }
@@ -32,6 +34,7 @@ impl<'a> RowPacker<'a> {
     pub(super) fn new(table: &'a StatementTable, slots: &'a [Slot]) -> Option<Self> {
         let given = slots.iter().enumerate().map(|(position, slot)| match slot {
             Slot::Column(name, ty) => Some((name, Source::Given(position, *ty))),
+            Slot::Digits(name, ty) => Some((name, Source::Digits(position, *ty))),
             _ => None,
         });
         let mut fields: Vec<_> = given.collect::<Option<_>>()?;
@@ -77,6 +80,7 @@ impl<'a> RowPacker<'a> {
             match *source {
                 Source::Null => writer.null(),
                 Source::GeneratedKey => writer.value(generate_key().view()),
+                Source::Digits(position, ty) => writer.value(stored::to_written(&row[position], ty)?.view()),
                 Source::Given(position, ty) => match &row[position] {
                     Value::Text(text) if ty.kind != Kind::Json => writer.string(text),
                     value => writer.value(stored::to_datum(value, ty)?.view()),

@@ -18,7 +18,7 @@ pub(super) struct Returning {
     fields: Vec<Field>,
     width: usize,
     expressions: Option<PreparedExpressions>,
-    /// Whether it computes or repeats anything, and so can fail after the row is written.
+    /// Whether it computes, repeats or infers anything, and so can fail after the row is written.
     pub(super) can_fail: bool,
 }
 
@@ -39,11 +39,15 @@ impl Returning {
         let (columns, fields) = UsedColumns::new(list).select(&write.written);
         let prepare = || PreparedExpressions::new(list.clone(), &[&columns, input].concat(), statistics);
         let copies = list.iter().filter(|item| matches!(item.kind, ExprKind::Column(_))).count();
+        let may_misfit = fields.iter().any(
+            |field| matches!(field, Field::Column(position) if write.table.columns[*position].is_inferred),
+        );
         Ok(Self {
             fields,
             width: list.len(),
             expressions: (!list.is_empty()).then(prepare).transpose()?,
-            can_fail: copies > columns.len() + input.len()
+            can_fail: may_misfit
+                || copies > columns.len() + input.len()
                 || !list.iter().all(|item| matches!(item.kind, ExprKind::Column(_) | ExprKind::Literal(_))),
         })
     }
@@ -72,7 +76,7 @@ impl Reporter {
     /// Adds the row of a document to the result, unless it is null because row rules hide it.
     pub(super) fn report(&self, document: &Datum, input: &[Value], written: &mut Written) -> Result<()> {
         if let Some((projection, evaluator)) = self.clause.as_ref().filter(|_| !document.is_null()) {
-            let mut row = projection.row(document);
+            let mut row = projection.row(document)?;
             row.extend_from_slice(input);
             let values = match self.copied_values {
                 Some(count) => {

@@ -127,7 +127,7 @@ fn is_stored_call(expr: &Expr) -> bool {
 impl RowChange {
     /// `None` if the row does not meet the condition.
     fn apply(&self, old: &Datum) -> Result<Option<Datum>> {
-        let row = self.projection.exact_row(old)?;
+        let row = self.projection.row(old)?;
         if has_expired(old, self.horizon) || !self.assignments.applies(&self.evaluator, &row)? {
             return Ok(None);
         }

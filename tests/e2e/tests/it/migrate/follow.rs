@@ -107,7 +107,10 @@ fn tables_and_views_of_sql_are_followed() {
 
     // The bill is copied first, and has to wait for its person.
     sql(&source, "INSERT INTO people (city) VALUES ('Rome'); INSERT INTO bills VALUES (1, 2)");
-    sql(&source, "CREATE MATERIALIZED VIEW sizes AS SELECT city, count(*) FROM people GROUP BY city");
+    sql(
+        &source,
+        "CREATE MATERIALIZED VIEW sizes WITH (live = true) AS SELECT city, count(*) FROM people GROUP BY city",
+    );
     run.stop(0);
     source.migrate(&destination, "--verify", 0);
     assert_eq!(destination.ask("[r.table('bills').count(), r.table('sizes').count()]"), json!([1, 2]));

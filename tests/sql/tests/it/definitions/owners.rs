@@ -55,7 +55,7 @@ fn a_migration_needs_only_create() {
         dev> CREATE TABLE b (id int PRIMARY KEY, a int REFERENCES a ON DELETE CASCADE, n text); INSERT INTO b VALUES (1, 1, '7')
         dev> CREATE UNIQUE INDEX ON b (n); ALTER TABLE b ALTER n TYPE int USING n::int; ALTER TABLE b RENAME TO c; ALTER TYPE mood ADD VALUE 'bad'
         dev> CREATE SEQUENCE s; SELECT setval('s', 5); CREATE VIEW v AS TABLE c; CREATE TABLE d AS TABLE c; CREATE TEMP TABLE e (n int)
-        dev> CREATE MATERIALIZED VIEW live AS SELECT id FROM c; CREATE SHARED TABLE rooms (id int PRIMARY KEY)
+        dev> CREATE MATERIALIZED VIEW live WITH (live = true) AS SELECT id FROM c; CREATE SHARED TABLE rooms (id int PRIMARY KEY)
         dev> INSERT INTO rooms VALUES (1); DELETE FROM rooms; SELECT id FROM rooms WHERE _deleted = true => 1
         dev> CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.n := 8; RETURN NEW; END $$
         dev> CREATE TRIGGER f BEFORE INSERT ON d FOR EACH ROW EXECUTE FUNCTION f(); TRUNCATE d; INSERT INTO d VALUES (2)
@@ -107,7 +107,7 @@ fn a_refresh_lends_no_rights_to_the_owner_of_a_view() {
         dev> CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 1'; CREATE MATERIALIZED VIEW called AS SELECT f()
         dev> REFRESH MATERIALIZED VIEW called
         admin> REFRESH MATERIALIZED VIEW called => 42501
-        dev> CREATE TABLE t (id int PRIMARY KEY); CREATE MATERIALIZED VIEW live AS TABLE t
+        dev> CREATE TABLE t (id int PRIMARY KEY); CREATE MATERIALIZED VIEW live WITH (live = true) AS TABLE t
         admin> ALTER TABLE t OWNER TO pat
         dev> TABLE live => 42501
         dev> GRANT SELECT ON live TO dev => 42501",

@@ -57,7 +57,7 @@ fn each_statement_needs_its_permissions() {
     // A denial outlives a rewrite, and extends to materialized views.
     reql(server, "r.db('test').grant('ann', {read: true, write: true})");
     run(admin, "REVOKE SELECT ON t FROM ann; ALTER TABLE t ADD b int DEFAULT 1; CREATE VIEW plain AS SELECT id FROM t;
-        CREATE MATERIALIZED VIEW live AS SELECT id FROM t; CREATE MATERIALIZED VIEW refreshed AS TABLE t LIMIT 1");
+        CREATE MATERIALIZED VIEW live WITH (live = true) AS SELECT id FROM t; CREATE MATERIALIZED VIEW refreshed AS TABLE t LIMIT 1");
     expect(
         "42501",
         &[

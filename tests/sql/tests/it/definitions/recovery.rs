@@ -99,9 +99,9 @@ fn a_dump_keeps_definitions_and_microseconds() {
     run(&mut source.connect(), "CREATE TABLE sensors (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, name text UNIQUE DEFAULT 'new', v vector(2));
         CREATE TABLE readings (sensor int REFERENCES sensors, at timestamptz, value numeric CHECK (value > 0), seen timestamp[],
         PRIMARY KEY (sensor, at)); CREATE INDEX ON readings (sensor, value); COMMENT ON TABLE sensors IS 'All of them';
-        INSERT INTO sensors DEFAULT VALUES; INSERT INTO readings VALUES (1, '2030-01-01 00:00:00.000001', 1.5, NULL),
+        INSERT INTO sensors DEFAULT VALUES; INSERT INTO readings VALUES (1, '2030-01-01 00:00:00.000001', 1.50, NULL),
         (1, '2030-01-01', 2, '{1969-12-31 23:59:59.999999,NULL,9999-12-31 23:59:59.999999}');
-        CREATE VIEW v AS SELECT * FROM readings; CREATE MATERIALIZED VIEW m AS SELECT sensor, count(*) FROM readings GROUP BY 1");
+        CREATE VIEW v AS SELECT * FROM readings; CREATE MATERIALIZED VIEW m WITH (live = true) AS SELECT sensor, count(*) FROM readings GROUP BY 1");
     tool(&["dump", "--file"], &source);
     tool(&["restore"], &target);
     let client = &mut target.connect();
@@ -109,7 +109,10 @@ fn a_dump_keeps_definitions_and_microseconds() {
         SELECT indexdef FROM pg_indexes ORDER BY 1; SELECT conname, pg_get_constraintdef(oid) FROM pg_constraint ORDER BY 1;
         SELECT * FROM information_schema.columns WHERE table_name IN ('sensors', 'readings') ORDER BY column_name";
     let restored = answer(client, everything);
-    assert!(restored.contains(":00.000001") && restored.contains(":59.999999"), "{restored}");
+    assert!(
+        restored.contains(":00.000001") && restored.contains("1.50") && restored.contains(":59.999999"),
+        "{restored}"
+    );
     assert_eq!(restored, answer(&mut source.connect(), everything));
     assert_eq!(answer(client, "INSERT INTO sensors (name) VALUES ('next') RETURNING id"), "2");
     assert_eq!(

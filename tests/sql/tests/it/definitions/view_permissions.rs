@@ -16,7 +16,7 @@ fn materialized_views_follow_their_tables() {
         admin,
         "CREATE TABLE pay (id int PRIMARY KEY); INSERT INTO pay VALUES (1); CREATE VIEW plain AS TABLE pay;
         CREATE FUNCTION top() RETURNS int LANGUAGE sql AS 'SELECT max(id) FROM pay';
-        CREATE MATERIALIZED VIEW live AS SELECT id FROM pay;
+        CREATE MATERIALIZED VIEW live WITH (live = true) AS SELECT id FROM pay;
         CREATE MATERIALIZED VIEW snapshot AS TABLE PAY LIMIT 1;
         CREATE MATERIALIZED VIEW through_view AS TABLE plain LIMIT 1;
         CREATE MATERIALIZED VIEW through_function AS SELECT top();
@@ -45,7 +45,10 @@ fn the_owner_of_a_live_view_cannot_grant_what_was_revoked() {
     reql(&database.server, "r.db('rethinkdb').table('users').insert({id: 'ann', password: false})");
     run(admin, "GRANT CREATE ON SCHEMA public TO ann");
     let ann = &mut connect(&database.server, "ann");
-    run(ann, "CREATE TABLE pay (id int PRIMARY KEY); CREATE MATERIALIZED VIEW own AS SELECT id FROM pay");
+    run(
+        ann,
+        "CREATE TABLE pay (id int PRIMARY KEY); CREATE MATERIALIZED VIEW own WITH (live = true) AS SELECT id FROM pay",
+    );
 
     run(admin, "ALTER TABLE pay OWNER TO admin");
     for statement in ["TABLE own", "GRANT SELECT ON own TO ann"] {

@@ -91,7 +91,7 @@ fn special_indexes_and_live_views_are_those_of_the_core() {
         CREATE INDEX near ON t USING hnsw (v vector_cosine_ops) WITH (m = 16);
         CREATE INDEX words ON t USING text (body) WITH (language = 'english');
         INSERT INTO t VALUES (1, 1, 'foxes', '[1,0]'), (2, 1, 'dogs', '[0,1]'); ALTER TABLE t RENAME v TO w;
-        CREATE MATERIALIZED VIEW m AS SELECT p.body, sum(t.id) FROM t JOIN t p ON p.id = t.parent GROUP BY 1");
+        CREATE MATERIALIZED VIEW m WITH (live = true) AS SELECT p.body, sum(t.id) FROM t JOIN t p ON p.id = t.parent GROUP BY 1");
     let nearest = "SELECT id FROM t ORDER BY w <=> '[0.1,1]' LIMIT 1";
     assert_eq!(answer(client, nearest), "2");
     assert!(answer(client, &format!("EXPLAIN {nearest}")).contains("near"));

@@ -1,6 +1,7 @@
-//! Long numbers and exact times mean the same in SQL and ReQL.
+//! Declared values and the indexes of SQL mean the same in SQL and ReQL.
 
 use photondb_reql::text::TextQuery;
+use photondb_test_support::Server;
 use serde_json::Value;
 
 use super::cold_tier::{Site, TIMEOUT};
@@ -23,6 +24,202 @@ const INTEGERS: [&str; 9] = [
 /// A list of ids from ReQL, as [`run`] returns one.
 fn ids(json: &str) -> String {
     json.trim_matches(['[', ']']).replace(',', " ")
+}
+
+/// The error of a query.
+#[track_caller]
+fn refusal(server: &Server, query: &str) -> String {
+    let ast = TextQuery::parse(query).expect(query).ast;
+    let term = String::from_utf8(photondb_reql::encode(&ast, ast.root())).expect("JSON");
+    format!("{:?}", server.connect().expect("a connection").value(&term).expect_err(query))
+}
+
+#[test]
+fn each_spelling_of_a_write_selects_the_same_rows() {
+    let site = Site::new();
+    let server = site.start("data");
+    let client = &mut connect(&server);
+    let uuids = [
+        "0A000000000000000000000000000000",
+        "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11",
+        "B0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11",
+    ];
+    for (sql_type, values) in [
+        ("date", ["-Infinity", "2010-01-31", "2030-01-31"]),
+        ("timestamp", ["2020-01-01 09:00:00", "2020-01-01T09:00:00.000001", "Infinity"]),
+        ("timestamptz", ["2020-01-01T10:00:00+02:00", "2020-01-01T09:00:00Z", "2020-01-01T05:00:00-05:00"]),
+        ("time", ["9:30", "10:00:00.50", "23:00"]),
+        ("interval", ["PT24H", "P1D", "P10D"]),
+        ("uuid", uuids),
+        ("char(4)", ["a ", "a b", "b   "]),
+        ("numeric(6, 2)", ["-1", "9.5", "10.00"]),
+        ("double precision", ["-Infinity", "Infinity", "NaN"]),
+    ] {
+        run(client, &format!("CREATE TABLE t (id int PRIMARY KEY, v {sql_type}); CREATE INDEX v ON t (v)"));
+        for (id, value) in values.iter().rev().enumerate() {
+            reql(&server, &format!("r.table('t').insert({{id: {id}, v: '{value}'}})"));
+        }
+        let mut compare = |condition: &str, query: &str| {
+            let expected = run(client, &format!("SELECT id FROM t {condition}"));
+            assert_eq!(
+                ids(&reql(&server, &format!("r.table('t').{query}('id')"))),
+                expected,
+                "{sql_type}: {query}"
+            );
+        };
+        compare("ORDER BY v, id", "orderBy('v', 'id')");
+        compare("ORDER BY v DESC, id DESC", "orderBy({index: r.desc('v')})");
+        for value in values {
+            for (operator, query) in [
+                ("<", "filter(r.row('v').lt(X))"),
+                ("<", "between(r.minval, X, {index: 'v'})"),
+                (">=", "filter(row => r.expr(X).le(row('v').default(null)))"),
+                ("<>", "filter(r.row('v').ne(X))"),
+                ("=", "filter({v: X})"),
+                ("=", "getAll(X, {index: 'v'})"),
+            ] {
+                let query = query.replace('X', &format!("'{value}'"));
+                compare(
+                    &format!("WHERE v {operator} '{value}' ORDER BY id"),
+                    &format!("{query}.orderBy('id')"),
+                );
+            }
+        }
+        run(client, "DROP TABLE t");
+    }
+}
+
+#[test]
+fn keys_sets_and_sums_follow_their_types() {
+    const KEY: &str = "A0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11";
+    let site = Site::new();
+    let server = site.start("data");
+    run(
+        &mut connect(&server),
+        &format!(
+            "CREATE TABLE t (id uuid PRIMARY KEY, day date, sizes numeric[], price numeric(6, 2), n numeric, b bigint);
+            INSERT INTO t VALUES ('{KEY}', '2030-01-31', '{{1.5}}', 0.1, 100.1, 9007199254740993),
+                (gen_random_uuid(), NULL, NULL, 0.2, -100, -9007199254740992), (gen_random_uuid(), NULL, NULL, NULL, NULL, 0)"
+        ),
+    );
+    for (query, expected) in [
+        ("r.table('t').get(KEY)('price')", "0.1"),
+        ("r.expr([{key: KEY}]).eqJoin('key', r.table('t'))('right')('price')", "[0.1]"),
+        ("r.table('t').get(KEY)('sizes').setInsert(1.5).count()", "1"),
+        ("r.expr([1.5, 2]).setIntersection(r.table('t').get(KEY)('sizes')).count()", "1"),
+        ("[r.table('t').sum('price'), r.table('t').sum('n'), r.table('t').limit(0).sum('n')]", "[0.3,0.1,0]"),
+        ("r.table('t').group(row => 1).sum('price').ungroup()('reduction')", "[0.3]"),
+        ("r.table('t').group(row => 1).sum('n').ungroup()('reduction')", "[0.1]"),
+    ] {
+        assert_eq!(reql(&server, &query.replace("KEY", &format!("'{KEY}'"))), expected, "{query}");
+    }
+    for (query, reason) in [
+        ("r.table('t').sum('b')", "more digits"),
+        ("r.table('t').filter(r.row('day').lt('2020'))", "Cannot compare"),
+        ("r.table(r.expr('T').downcase()).filter(r.row('day').lt('2020-01-01'))", "Cannot tell"),
+    ] {
+        assert!(refusal(&server, query).contains(reason), "{query}");
+    }
+}
+
+#[test]
+fn an_index_of_sql_gives_the_rows_of_its_definition() {
+    let site = Site::new();
+    let server = site.start("data");
+    run(
+        &mut connect(&server),
+        r#"CREATE TABLE t (id int PRIMARY KEY, a int, day date, n numeric, name text, j jsonb);
+        CREATE INDEX ad ON t (a, day); CREATE INDEX an ON t (a, n); CREATE INDEX hash ON t (md5(name));
+        CREATE INDEX part ON t (day) WHERE a > 1; CREATE INDEX member ON t ((j->>'k'));
+        CREATE UNIQUE INDEX one ON t (name) NULLS NOT DISTINCT;
+        INSERT INTO t VALUES (1, 1, '2020-01-01', 10, 'x', '{"k": "a"}'), (2, 5, '2020-01-01', 9, 'y', '{"k": "b"}'),
+            (3, 1, NULL, 9, NULL, '{}'), (4, NULL, NULL, NULL, 'z', NULL)"#,
+    );
+    for (query, expected) in [
+        ("getAll([1, '2020-01-01'], {index: 'ad'})('id')", "[1]"),
+        ("getAll(r.args([[1, null]]), {index: 'ad'})('id')", "[3]"),
+        ("between(r.minval, [2], {index: 'ad'})('id').coerceTo('array').orderBy(id => id)", "[1,3]"),
+        ("between([1, r.minval], [1, '2021-01-01'], {index: 'ad'})('id')", "[1]"),
+        ("orderBy({index: 'ad'})('id')", "[1,3,2,4]"),
+        ("orderBy({index: 'an'})('id')", "[3,1,2,4]"),
+        ("between([1, 9.5], [5, 9.5], {index: 'an'}).orderBy('id')('id')", "[1,2]"),
+        ("distinct({index: 'one'})", r#"["x","y","z",null]"#),
+        ("group({index: 'ad'}).count().ungroup()('group').map(key => key(0))", "[null,1,1,5]"),
+        ("getAll('x', {index: 'one'})('id')", "[1]"),
+        ("getAll('2020-01-01', {index: 'part'})('id')", "[2]"),
+        ("getAll('b', {index: 'member'})('id')", "[2]"),
+        ("getAll(2).eqJoin('name', r.table('t'), {index: 'one'})('right')('id')", "[2]"),
+        (
+            "getAll(2).eqJoin(row => [row('a'), row('day')], r.table('t'), {index: 'ad'})('right')('id')",
+            "[2]",
+        ),
+    ] {
+        assert_eq!(reql(&server, &format!("r.table('t').{query}")), expected, "{query}");
+    }
+    for (query, reason) in [
+        ("orderBy({index: 'hash'})", "has no entries"),
+        ("getAll([1, 2], {index: r.expr('AD').downcase()})", "with literals"),
+        ("eqJoin('name', r.table('t'), {index: 'member'})", "may lack rows"),
+    ] {
+        assert!(refusal(&server, &format!("r.table('t').{query}")).contains(reason), "{query}");
+    }
+}
+
+#[test]
+fn decimals_keep_their_zeros_and_stay_equal() {
+    let site = Site::new();
+    let server = site.start("data");
+    let client = &mut connect(&server);
+    run(
+        client,
+        "CREATE TABLE t (id serial PRIMARY KEY, n numeric, list numeric[], other int); CREATE INDEX n ON t (n);
+        INSERT INTO t (n, list) VALUES (1.50, '{2.0,3}'), (1.5, NULL), (1.5000000000, NULL), (100, NULL)",
+    );
+    let expected = "1.50 {2.0,3} 1.5 NULL 1.5000000000 NULL 100 NULL";
+    reql(&server, "r.table('t').update({other: 1})");
+    for change in [
+        "SELECT 1",
+        "UPDATE t SET other = 2, id = id + 10",
+        "ALTER TABLE t ADD more int DEFAULT 1",
+        "ALTER TABLE t RENAME n TO m; ALTER TABLE t RENAME m TO n",
+        "ALTER TABLE t ALTER other TYPE bigint",
+    ] {
+        run(client, change);
+        assert_eq!(run(client, "SELECT n, list FROM t ORDER BY id"), expected, "{change}");
+    }
+    assert_eq!(run(client, "SELECT count(*), count(DISTINCT n) FROM t WHERE n = 1.5"), "3 1");
+    assert_eq!(
+        reql(
+            &server,
+            "[r.table('t').getAll(1.5, {index: 'n'}).count(), r.table('t')('n').distinct().count()]"
+        ),
+        "[3,2]"
+    );
+    assert_eq!(reql(&server, "r.table('t').get(11).do(r.js('builtin:writtenDigits'))('n')"), r#""1.50""#);
+
+    run(client, "UPDATE t SET n = 1.5 WHERE id = 11; UPDATE t SET n = 1.500 WHERE id = 12");
+    assert_eq!(run(client, "SELECT n FROM t WHERE id <= 12 ORDER BY id"), "1.5 1.500");
+}
+
+#[test]
+fn json_keeps_its_times_and_its_zeros() {
+    let site = Site::new();
+    let server = site.start("data");
+    let client = &mut connect(&server);
+    run(client, "CREATE TABLE t (id int PRIMARY KEY, j jsonb)");
+    reql(
+        &server,
+        "r.table('t').insert({id: 1, j: {at: r.ISO8601('2020-01-01T00:00:00+02:00'), b: [r.binary('x')]}})",
+    );
+    run(client, r#"INSERT INTO t SELECT DISTINCT id + 1, j || '{"price": 1.50}' FROM t ORDER BY 2"#);
+    assert_eq!(
+        reql(
+            &server,
+            "r.table('t').get(2)('j').do(j => [j('at').timezone(), j('b')(0).typeOf(), j('price')])"
+        ),
+        r#"["+02:00","PTYPE<BINARY>",1.5]"#
+    );
+    assert_eq!(run(client, "SELECT j->>'price' FROM t WHERE id = 2"), "1.50");
 }
 
 #[test]
@@ -169,9 +366,6 @@ fn results_are_exact_or_refused() {
         assert_eq!(reql(&server, &format!("r.table('t').{query}")), expected, "{query}");
     }
     for query in ["get(1)('b').add(1)", "getAll(100, {index: 'f'})", "orderBy({index: 'f'})"] {
-        let ast = TextQuery::parse(&format!("r.table('t').{query}")).expect(query).ast;
-        let term = String::from_utf8(photondb_reql::encode(&ast, ast.root())).expect("JSON");
-        let failure = server.connect().expect("a connection").value(&term).expect_err(query);
-        assert!(format!("{failure:?}").contains("coerceTo"), "{query}: {failure:?}");
+        assert!(refusal(&server, &format!("r.table('t').{query}")).contains("coerceTo"), "{query}");
     }
 }

@@ -107,7 +107,7 @@ fn copies_use_the_zone_and_incomplete_views_fail() {
     copy.finish().expect("its end");
     assert_eq!(run(client, "SELECT at = localtimestamp, lastval() FROM t; COMMIT"), "t 1");
 
-    run(client, "CREATE MATERIALIZED VIEW m AS SELECT kind, sum(n) FROM t GROUP BY kind");
+    run(client, "CREATE MATERIALIZED VIEW m WITH (live = true) AS SELECT kind, sum(n) FROM t GROUP BY kind");
     run(client, "INSERT INTO t (kind, n) SELECT 2, 9999999999 FROM generate_series(1, 1001)");
     for statement in ["REFRESH MATERIALIZED VIEW m", "TABLE m", "CREATE TABLE u AS SELECT * FROM m"] {
         assert_fails(client, statement, "22003");
@@ -148,7 +148,10 @@ fn a_follower_rewrites_shards_and_uses_sequences_and_temporary_tables() {
 
     assert_eq!(run(&mut connect(&other), "SELECT 1 INTO TEMP t; TABLE t"), "1");
     wait_until(|| reql(&leader, TEMPORARY_SCHEMAS) == "0");
-    run(client, "CREATE MATERIALIZED VIEW m AS SELECT n, count(*) FROM t GROUP BY n; TABLE m");
+    run(
+        client,
+        "CREATE MATERIALIZED VIEW m WITH (live = true) AS SELECT n, count(*) FROM t GROUP BY n; TABLE m",
+    );
     run(client, "DROP TABLE t CASCADE; CREATE TABLE t (id serial); SELECT setval('t_id_seq', 70)");
     run(client, "CREATE TEMP TABLE t (id int)");
     let mut observer = connect(&other);

@@ -146,9 +146,11 @@ fn administration_does_not_split_a_block_of_do() {
 fn refresh_belongs_to_its_transaction() {
     let (database, mut client) = start();
     let other = &mut database.connect();
-    // Only the first view is live.
-    for query in ["SELECT n, count(*) FROM u GROUP BY n", "SELECT DISTINCT n, count(*) OVER () FROM u"] {
-        run(&mut client, &format!("CREATE MATERIALIZED VIEW m AS {query}"));
+    for query in [
+        "WITH (live = true) AS SELECT n, count(*) FROM u GROUP BY n",
+        "AS SELECT DISTINCT n, count(*) OVER () FROM u",
+    ] {
+        run(&mut client, &format!("CREATE MATERIALIZED VIEW m {query}"));
         let refresh =
             "BEGIN; UPDATE t SET n = n + 1; DELETE FROM u WHERE id = 2; REFRESH MATERIALIZED VIEW m; TABLE m";
         assert_eq!(run(&mut client, refresh), "1 1", "{query}");

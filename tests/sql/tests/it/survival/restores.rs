@@ -143,7 +143,7 @@ fn an_interrupted_restore_is_finished_but_a_complete_table_keeps_its_settings() 
 fn force_finds_an_order_for_foreign_keys_and_refuses_a_tree() {
     let site = Site::start(
         "CREATE TABLE z (id serial PRIMARY KEY); CREATE TABLE a (id int PRIMARY KEY, z int REFERENCES z);
-        INSERT INTO z DEFAULT VALUES; INSERT INTO a VALUES (1, 1); CREATE MATERIALIZED VIEW m AS SELECT z, count(*) FROM a GROUP BY z",
+        INSERT INTO z DEFAULT VALUES; INSERT INTO a VALUES (1, 1); CREATE MATERIALIZED VIEW m WITH (live = true) AS SELECT z, count(*) FROM a GROUP BY z",
     );
     ask(&site.server, "tree", "PUT /a.json 1");
     site.run(&site.server, "dump -f d.tar.gz");
@@ -192,7 +192,7 @@ fn denials_close_every_copy() {
 #[test]
 fn a_copy_of_a_view_stays_closed_like_its_source() {
     let site = Site::start(&format!(
-        "{WORKER}; CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); CREATE MATERIALIZED VIEW m AS SELECT id FROM t"
+        "{WORKER}; CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); CREATE MATERIALIZED VIEW m WITH (live = true) AS SELECT id FROM t"
     ));
     site.notices("REVOKE ALL ON t FROM worker; BACKUP DATABASE test TO 'b'; RESTORE DATABASE copy FROM 'b'");
     let set = site.backup_task("POST /api/backups {}")["sets"][0]["name"].as_str().unwrap().to_owned();

@@ -42,18 +42,36 @@ fn the_query_of_a_view_has_the_names_of_its_columns() {
 }
 
 #[test]
-fn a_materialized_view_can_be_a_snapshot() {
+fn a_materialized_view_is_only_live_on_request() {
     let database = start_with(&[]);
     check(
         &mut database.connect(),
         "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 100)
-        CREATE MATERIALIZED VIEW kept WITH (live = false) AS SELECT * FROM t
+        CREATE MATERIALIZED VIEW kept AS SELECT * FROM t
         CREATE MATERIALIZED VIEW following WITH (live = 'on') AS SELECT * FROM t
         UPDATE t SET n = 0
         REFRESH MATERIALIZED VIEW following
         SELECT kept.n, following.n FROM kept, following => 100,0
         REFRESH MATERIALIZED VIEW kept
         SELECT n FROM kept => 0
-        CREATE MATERIALIZED VIEW other WITH (live = 7) AS SELECT * FROM t => error 22023",
+        CREATE MATERIALIZED VIEW other WITH (live = 7) AS SELECT * FROM t => error 22023
+        CREATE MATERIALIZED VIEW other WITH (live = true) AS SELECT rank() OVER () FROM t => error 0A000
+        SELECT relname, reloptions FROM pg_class WHERE relkind = 'm' ORDER BY 1 => following,{live=true}; kept,NULL",
+    );
+}
+
+#[test]
+fn a_view_without_data_is_not_read_before_its_refresh() {
+    let database = start_with(&[]);
+    check(
+        &mut database.connect(),
+        "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (0)
+        CREATE MATERIALIZED VIEW failing AS SELECT 1 / id FROM t WITH NO DATA
+        CREATE MATERIALIZED VIEW m (n) WITH (fillfactor = 50) AS SELECT id FROM t WITH NO DATA
+        SELECT count(*) FROM m => error 55000
+        BEGIN; REFRESH MATERIALIZED VIEW m; SELECT n FROM m => 0
+        ROLLBACK; SELECT n FROM m => error 55000
+        REFRESH MATERIALIZED VIEW m; SELECT n FROM m => 0
+        SELECT matviewname, ispopulated FROM pg_matviews ORDER BY 1 => failing,f; m,t",
     );
 }

@@ -2,15 +2,13 @@
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::sync::mpsc;
 use std::time::Duration;
 
 use photondb_sql::PhotonDb;
 use photondb_test_support::{Server, ServerOptions};
-use postgres::NoTls;
 use serde_json::json;
 
-use super::{check, columns, config, outcome, reql, term};
+use super::{check, columns, outcome, reql, term};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -82,7 +80,7 @@ fn writes_never_take_a_missed_value_for_null() {
 }
 
 #[test]
-fn values_that_the_sample_has_missed_are_null_with_one_warning() {
+fn values_that_the_sample_has_missed_are_never_null() {
     let database = PhotonDb::start();
     let server = &database.server;
     reql(server, "r.tableCreate('t')");
@@ -91,15 +89,14 @@ fn values_that_the_sample_has_missed_are_null_with_one_warning() {
         server,
         "[r.table('t').getAll(1, 2).update({n: 'many'}), r.table('t').get(2999).update({late: true})]",
     );
-    let (sender, warnings) = mpsc::channel();
-    let mut config = config(server, "admin", "");
-    config.notice_callback(move |notice| sender.send(notice.message().to_owned()).expect("the test waits"));
-    let client = &mut config.connect(NoTls).expect("it connects");
-    check(client, "SELECT count(*), sum(n), count(late) FROM t => 3000,2998,1");
-    let warning = "column \"n\" of \"t\" has values that do not fit its type bigint; they were read as NULL";
-    assert_eq!(warnings.try_iter().collect::<Vec<_>>(), [warning]);
-    check(client, "UPDATE t SET late = false WHERE id = 1 RETURNING _doc->>'n' => many");
-    assert_eq!(warnings.try_iter().count(), 0);
+    check(
+        &mut database.connect(),
+        "SELECT count(*), count(n), count(late) FROM t => 3000,3000,1
+        SELECT sum(n) FROM t => error 42804
+        UPDATE t SET late = false WHERE id = 1 RETURNING n => error 42804
+        SELECT count(late) FROM t => 1
+        UPDATE t SET late = false WHERE id = 1 RETURNING _doc->>'n' => many",
+    );
 }
 
 #[test]

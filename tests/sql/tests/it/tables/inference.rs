@@ -128,8 +128,39 @@ fn a_rare_string_does_not_prevent_arithmetic() {
     check(
         &mut database.connect(),
         "SELECT zip - 1 FROM docs WHERE id = 0 => 4
-        SELECT sum(zip), sum(rare) FROM docs => 14995,2
-        SELECT id < 0 AS negative, sum(zip) FROM docs GROUP BY negative => f,14995",
+        SELECT sum(zip), sum(rare) FROM docs => error 42804
+        SELECT sum(zip) FROM docs WHERE id >= 2 => 14990
+        SELECT id < 0 AS negative, sum(zip) FROM docs WHERE id >= 2 GROUP BY negative => f,14990",
+    );
+}
+
+#[test]
+fn a_division_does_not_depend_on_the_fractions_of_other_rows() {
+    for change in ["{}", "{zip: 1.5}"] {
+        check(
+            &mut start(3, change).connect(),
+            "SELECT zip / 2, (zip + 2) / 2, coalesce(zip, 0) / 2, 1 / zip FROM docs WHERE id = 0 => 2.5,3.5,2.5,0.2
+            SELECT n / 2 FROM (SELECT max(zip) AS n FROM docs) AS d => 2.5
+            SELECT (SELECT zip FROM docs WHERE id = 0) / 2, max(zip) OVER () / 2 FROM docs LIMIT 1 => 2.5,2.5
+            SELECT zip::bigint / 2 FROM docs WHERE id = 0 => 2
+            SELECT count(zip) / 2 FROM docs => 1
+            UPDATE docs SET zip = zip / 2 WHERE id = 0 RETURNING zip => 2.5",
+        );
+    }
+}
+
+#[test]
+fn a_read_under_rules_begins_again_with_the_value_that_its_sample_has_missed() {
+    let database = start_with(&[]);
+    let server = &database.server;
+    reql(server, "r.tableCreate('docs')");
+    reql(server, "r.table('docs').insert(r.range(1100).map(id => ({id: id, by: 'ann', zip: 'K1A'})))");
+    reql(server, "r.table('docs').get(1099).update({zip: 90210})");
+    set_rules(server, "docs", "{owner: 'by'}");
+    check(
+        &mut restricted_user(server, "ann"),
+        "SELECT count(*) FROM docs WHERE zip IS NULL => 0
+        SELECT id FROM docs WHERE zip = '90210' => 1099",
     );
 }
 

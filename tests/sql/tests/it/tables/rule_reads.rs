@@ -83,7 +83,7 @@ fn closed_tables_look_like_missing_ones_and_views_show_no_more() {
         CREATE TABLE notes (id int PRIMARY KEY, author text); INSERT INTO notes VALUES (1, 'ann'), (2, 'bob')
         CREATE VIEW plain AS SELECT id FROM notes
         CREATE VIEW indirect AS SELECT secret AS n FROM closed
-        CREATE MATERIALIZED VIEW totals AS SELECT author, count(*) FROM notes GROUP BY author",
+        CREATE MATERIALIZED VIEW totals WITH (live = true) AS SELECT author, count(*) FROM notes GROUP BY author",
     );
     set_rules(&database.server, "notes", "{owner: 'author'}");
     let ann = &mut restricted_user(&database.server, "ann");

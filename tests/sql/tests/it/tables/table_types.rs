@@ -116,7 +116,7 @@ fn only_volatile_streams_are_empty_after_a_restart() {
         &mut connect(&server),
         "CREATE STREAM TABLE gone (id int PRIMARY KEY, n int UNIQUE) TTL 1h VOLATILE
         CREATE STREAM TABLE kept (id int) WITH (TTL_SECONDS = 3600, VOLATILE = true)
-        CREATE MATERIALIZED VIEW copied AS SELECT id FROM gone
+        CREATE MATERIALIZED VIEW copied WITH (live = true) AS SELECT id FROM gone
         INSERT INTO kept VALUES (1); ALTER TABLE kept RESET (volatile); CREATE TABLE durable (id int)",
     );
     for signal in ["TERM", "KILL"] {
@@ -140,6 +140,11 @@ fn only_volatile_streams_are_empty_after_a_restart() {
 #[test]
 fn deleted_rows_are_recovered_after_rewrites_and_a_restore() {
     run_with_restore(&script("deletion"));
+}
+
+#[test]
+fn rows_that_reql_or_a_cascade_deletes_are_kept() {
+    run(&start_with(&[]).server, &script("deletion_by_reql"));
 }
 
 #[test]

@@ -28,6 +28,7 @@ impl WindowDocuments {
     pub(super) fn describe(&self, id: Datum, summary: &Summary) -> Datum {
         let rule = &self.rollup.rule;
         let by = if let Datum::Array(parts) = &id { parts.to_vec() } else { Vec::new() };
+        let by = by.into_iter().map(|key| self.rollup.setup.group_value(key));
         let mut fields: Vec<(Text, Datum)> = rule.by.iter().cloned().zip(by).collect();
         fields.push((rule.time.clone(), self.start(&id)));
         fields.push((Text::from_static(COUNT_FIELD), Datum::Number(summary.count as f64)));

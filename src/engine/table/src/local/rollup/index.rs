@@ -58,10 +58,14 @@ impl RollupIndex {
         Self { rule, setup }
     }
 
-    /// The payload of a document's entry. `None` if it should be the result of a rollup, but is not.
+    /// The payload of a document's entry. `None` if it has a value that cannot be summarized.
     fn payload(&self, document: &Datum, seconds: f64) -> Option<Vec<u8>> {
         let values = self.rule.fields.iter().map(|name| self.setup.field(document, name));
         if !self.setup.merges() {
+            let is_misfit = |value: Datum| !value.is_null() && value.as_number().is_none();
+            if self.setup.is_complete() && values.clone().flatten().any(is_misfit) {
+                return None;
+            }
             return Some(encode_values(values.map(|value| value?.as_number())));
         }
         let count =
@@ -78,7 +82,8 @@ impl RollupIndex {
         let time = field(&self.rule.time)?;
         let seconds = pseudo::epoch_time(time.as_object().filter(|_| time.is_time())?);
         let start = Datum::Number(self.setup.start_at(seconds)?);
-        let mut window = self.rule.by.iter().map(field).collect::<Option<Vec<Datum>>>()?;
+        let groups = self.rule.by.iter().map(|name| self.setup.group_key(field(name)));
+        let mut window = groups.collect::<Option<Vec<Datum>>>()?;
         let window = if window.is_empty() {
             start
         } else {

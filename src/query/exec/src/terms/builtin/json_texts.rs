@@ -37,6 +37,17 @@ pub(super) fn attach(_: &Environment, arguments: &[Datum]) -> Result<Datum> {
     Ok(Datum::array(elements.collect::<Result<Vec<_>>>()?))
 }
 
+/// The spellings of a row's decimals that end with zeros, by their columns.
+pub(super) fn digits(_: &Environment, arguments: &[Datum]) -> Result<Datum> {
+    let none = || Datum::Object(photondb_datum::ObjectBuilder::new().build());
+    Ok(photondb_table::written_digits(arguments[0].view()).unwrap_or_else(none))
+}
+
+/// A row with the result of [`digits`] as its spellings.
+pub(super) fn attach_digits(_: &Environment, arguments: &[Datum]) -> Result<Datum> {
+    Ok(photondb_table::keeping_digits(arguments[0].clone(), &arguments[1]))
+}
+
 fn kept_text(value: &Datum) -> Option<Datum> {
     str::from_utf8(packed::annotation(value.view())?).ok().map(Datum::string)
 }

@@ -1,11 +1,14 @@
 //! Documents as the rows of triggers, and back.
 
+use std::sync::Arc;
+
 use photondb_catalog::Table as StoredTable;
 use photondb_datum::{Datum, Object};
 use photondb_sql_plan::{Table, TableColumn};
+use photondb_sql_value::budget::{MemoryBudget, Reservation};
 use photondb_sql_value::{Error, Kind, Record, Result, SqlState, Type, Value, stored};
 
-use crate::interpreter::{RowKind, RowValue};
+use crate::interpreter::{RowKind, RowValue, TransitionTable};
 
 /// A table whose rows go to triggers.
 #[derive(Clone, Copy)]
@@ -50,7 +53,11 @@ impl RowForm<'_> {
             return Ok(Value::Null);
         };
         let declared = self.stored.declarations().column(&column.name);
-        let converted = declared.and_then(|declared| declared.column_type.stored_form(&given).ok());
+        let converted = if stored::keeps_digits(column.ty) {
+            photondb_table::written_digits(document.view()).and_then(|digits| digits.get(&column.name))
+        } else {
+            declared.and_then(|declared| declared.column_type.stored_form(&given).ok())
+        };
         stored::from_datum(converted.as_ref().unwrap_or(&given), column.ty).ok_or_else(|| {
             let message = format!("the value of column \"{}\" is not of type {}", column.name, column.ty);
             Error::new(SqlState::DATATYPE_MISMATCH, message).with_column(&column.name)
@@ -75,6 +82,29 @@ impl RowForm<'_> {
             }
         }
         Ok(RowValue { fields, kind, is_null: document.is_null() })
+    }
+
+    /// `OLD TABLE` or `NEW TABLE`. It has the declared columns.
+    pub(super) fn transition_table<'d>(
+        &self,
+        documents: impl Iterator<Item = &'d Datum>,
+        budget: &Arc<dyn MemoryBudget>,
+    ) -> Result<Arc<TransitionTable>> {
+        let mut memory = Reservation::new(budget);
+        let mut columns: Vec<_> = self.declared_columns().map(|column| (column, Vec::new())).collect();
+        for document in documents {
+            for (column, values) in &mut columns {
+                let value = self.value(document, column)?;
+                memory.grow(value.size_bytes())?;
+                values.push(value);
+            }
+        }
+
+        let columns = columns
+            .into_iter()
+            .map(|(column, values)| (column.name.clone(), column.ty, Value::Array(values.into())))
+            .collect();
+        Ok(Arc::new(TransitionTable { columns, _memory: memory }))
     }
 
     /// The document after a trigger has got it as `given`, and has returned a row. Unchanged fields keep their stored form.
@@ -114,6 +144,7 @@ impl RowForm<'_> {
             Value::Numeric(number) if !is_declared => {
                 Datum::Number(number.to_string().parse().map_err(|_| Error::out_of_range(Kind::Float8))?)
             }
+            _ if is_declared => stored::to_written(value, ty)?,
             _ => stored::to_datum(value, ty)?,
         };
         Ok(document.with(name.into(), datum))

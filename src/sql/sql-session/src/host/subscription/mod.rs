@@ -242,7 +242,7 @@ impl Subscription {
             let (binding, pipeline) = former.as_ref().filter(is_former).unwrap_or(&current);
             let side = |document: Option<Datum>| {
                 let Some(document) = document else { return Ok(None) };
-                let row = pipeline.apply(binding.decoder.row(&document))?;
+                let row = pipeline.apply(binding.decoder.row(&document)?)?;
                 row.map(|row| binding.writer.text(&row, environment)).transpose()
             };
             Ok::<_, Error>((side(old)?, side(new)?))
@@ -297,7 +297,7 @@ fn bind_query(query: &Statement, names: &Names) -> Result<BoundQuery> {
     for used in lookup.used.take() {
         names.check_readable(&used.stored)?;
         names.check_row_security(&used.table)?;
-        check_complete(names.descriptions.sources.shards.as_ref(), &used.stored)?;
+        check_complete(&names.state, names.descriptions.sources.shards.as_ref(), &used.stored)?;
     }
     Ok(BoundQuery { plan, parameter_types: parameters, columns, has_wildcard })
 }

@@ -113,7 +113,7 @@ impl Export<'_> {
             .map_err(table_error)?;
         let mut rows = Vec::new();
         for table in tables {
-            check_complete(shards, table)?;
+            check_complete(state, shards, table)?;
             let namespace = state.database_name(table);
             rows.push(moved_row(&namespace, table, &self.write_table(&namespace, table, snapshot.clone())?));
         }
