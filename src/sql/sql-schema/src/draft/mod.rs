@@ -5,6 +5,7 @@ mod computed;
 mod computed_indexes;
 mod constraints;
 mod indexes;
+mod lexeme_indexes;
 mod like;
 mod sequences;
 mod settings;
@@ -17,6 +18,8 @@ use std::sync::Arc;
 use photondb_base::{DatabaseId, TableId};
 use photondb_catalog::{self as catalog, IndexOptions, State};
 use photondb_datum::{Datum, Text};
+use photondb_reql::TermType;
+use photondb_reql::text::TextQuery;
 use photondb_sql_functions::quote_identifier;
 use photondb_sql_plan::{BoundStatement, Expr, Table, TableColumn, ast, identifier, parse_expression};
 use photondb_sql_value::{Error, Result, SqlState, Type};
@@ -60,6 +63,8 @@ pub(crate) struct Draft<'a> {
     pub is_requested: bool,
     /// The identity columns that start again.
     pub restarted: Vec<Text>,
+    /// The generated columns of a new table, whose calls are bound when all columns are known.
+    unbound_columns: Vec<String>,
     /// The columns that row rules read. Rules distinguish a missing field from null, so a copy must not add these.
     pub ruled_columns: Vec<Text>,
     /// Whether its keys and indexes begin with the user.
@@ -118,6 +123,7 @@ impl<'a> Draft<'a> {
             is_per_user: false,
             ruled_columns: Vec::new(),
             restarted: Vec::new(),
+            unbound_columns: Vec::new(),
             settings: Settings::default(),
             predecessors: BTreeMap::new(),
         }
@@ -152,6 +158,7 @@ impl<'a> Draft<'a> {
             is_per_user: old.declarations().is_per_user(),
             ruled_columns: Vec::new(),
             restarted: Vec::new(),
+            unbound_columns: Vec::new(),
             settings: Settings::default(),
             predecessors: BTreeMap::new(),
         }
@@ -226,6 +233,19 @@ impl<'a> Draft<'a> {
 
 /// Calls `visit` for each column that an expression names, and removes the names of tables from it.
 fn visit_columns(expr: &mut ast::Expr, mut visit: impl FnMut(&mut ast::Ident)) {
+    // The parser takes the name of an argument for an expression.
+    let ControlFlow::<Infallible>::Continue(()) = ast::visit_expressions_mut(expr, |expr| {
+        if let ast::Expr::Function(ast::Function { args: ast::FunctionArguments::List(list), .. }) = expr {
+            for argument in &mut list.args {
+                if let ast::FunctionArg::ExprNamed { name: ast::Expr::Identifier(name), arg, operator } = argument {
+                    let (name, arg, operator) = (name.clone(), arg.clone(), operator.clone());
+                    *argument = ast::FunctionArg::Named { name, arg, operator };
+                }
+            }
+        }
+        ControlFlow::Continue(())
+    });
+
     let ControlFlow::<Infallible>::Continue(()) = ast::visit_expressions_mut(expr, |expr| {
         if let ast::Expr::CompoundIdentifier(parts) = expr
             && let Some(last) = parts.pop()
@@ -256,6 +276,15 @@ pub(crate) fn normalized(mut expr: &ast::Expr) -> (String, Vec<Text>) {
     (expr.to_string(), names)
 }
 
+/// The text of an expression in which each `nextval` keeps its usual form. `sqlparser` writes the names of types in capitals.
+pub(crate) fn stored_text(expr: &ast::Expr) -> String {
+    with_usual_sequences(&expr.to_string())
+}
+
+fn with_usual_sequences(text: &str) -> String {
+    text.replace("'::REGCLASS)", "'::regclass)")
+}
+
 /// An identifier that is only quoted if necessary.
 pub(crate) fn column_ident(name: &str) -> ast::Ident {
     let needs_quotes =
@@ -276,6 +305,26 @@ fn with_renamed_column(text: &str, old: &str, new: &str) -> Result<String> {
         }
     });
     Ok(expr.to_string())
+}
+
+/// Whether the text of a ReQL query may read a field, also as the key of an object, like `filter({city: "Oslo"})`.
+pub(crate) fn reql_query_mentions(text: &str, field: &str) -> bool {
+    fn has_name(value: &Datum, field: &str) -> bool {
+        match value {
+            Datum::Array(items) => items.iter().any(|item| has_name(&item, field)),
+            Datum::Object(fields) => fields.iter().any(|(key, value)| key.as_str() == field || has_name(&value, field)),
+            value => value.as_str() == Some(field),
+        }
+    }
+    let is_in_tree = |TextQuery { ast, .. }: TextQuery| {
+        ast.terms().any(|(id, term)| {
+            let options = ast.optargs(id);
+            let mut operands = ast.args(id).iter().chain(options.iter().map(|(_, value)| value));
+            term == TermType::MakeObj && options.iter().any(|(key, _)| key.as_str() == field)
+                || operands.any(|operand| ast.constant(*operand).is_some_and(|value| has_name(value, field)))
+        })
+    };
+    reql_mentions(text, field) || TextQuery::parse(text).is_ok_and(is_in_tree)
 }
 
 /// Whether the text of a ReQL function may read a field.

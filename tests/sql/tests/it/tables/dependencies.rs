@@ -47,7 +47,7 @@ fn stored_and_built_in_functions_compete_by_their_types() {
 fn a_further_overload_changes_no_definition() {
     run("CREATE FUNCTION f(x bigint, y int DEFAULT 0) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT x::int'
         CREATE FUNCTION skip() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'
-        CREATE TABLE t (id int PRIMARY KEY CHECK (f(id) > 0), d int DEFAULT f(7), g int GENERATED ALWAYS AS (f(id) + sqrt(id)) STORED)
+        CREATE TABLE t (id int PRIMARY KEY CHECK (f(id) > 0), d int DEFAULT f(7), g int GENERATED ALWAYS AS (f(x=>id) + sqrt(id)) STORED)
         CREATE UNIQUE INDEX ON t (f(id))
         CREATE TRIGGER skip BEFORE INSERT ON t FOR EACH ROW WHEN (f(NEW.id) = 2 OR sqrt(NEW.id) = 3) EXECUTE FUNCTION skip()
         CREATE VIEW v AS SELECT f(id) AS a, sqrt(id) AS b, c FROM t, f(5) c
