@@ -96,6 +96,8 @@ export interface WriteResult<T> {
   unchanged: number;
   deleted: number;
   skipped: number;
+  /** How many of the skipped documents a trigger has skipped. Missing if there are none. */
+  skipped_by_triggers?: number;
   errors: number;
   first_error?: string;
   generated_keys?: string[];

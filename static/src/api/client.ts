@@ -133,6 +133,7 @@ export interface WriteSummary {
   unchanged: number;
   errors: number;
   skipped: number;
+  skipped_by_triggers?: number;
   first_error?: string;
   warnings?: string[];
   generated_keys?: string[];

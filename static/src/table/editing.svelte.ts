@@ -56,7 +56,9 @@ class Editing {
     const table = catalog.declarations(step.place);
     const writes = step.edits.map((edit) => editQuery(step.place, table, edit));
     const summaries = await run<WriteSummary[]>(new Query(`r.expr([${writes.join(",\n")}])`), { read_mode: "serializable" });
-    this.record({ ...step, edits: summaries.flatMap(editsOf) });
+    const skipped = summaries.filter((summary) => summary.skipped_by_triggers).length;
+    const label = skipped > 0 ? `${step.label} A trigger has skipped ${plural(skipped, "document")}.` : step.label;
+    this.record({ ...step, label, edits: summaries.flatMap(editsOf) });
     this.refresh();
   }
 
@@ -164,6 +166,7 @@ async function store(place: TableName, edit: Edit): Promise<Edit[]> {
   const summary = await run<WriteSummary>(editQuery(place, catalog.declarations(place), edit));
   const reason = summary.first_error;
   if (reason !== undefined) throw new Refusal(reason.startsWith("Duplicate primary key") ? CHANGED_MEANWHILE : reason);
+  if (summary.skipped_by_triggers) throw new Refusal("A trigger of the table has skipped this write.");
   return editsOf(summary);
 }
 

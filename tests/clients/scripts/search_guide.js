@@ -55,7 +55,7 @@ async function vectors(connection) {
   await expect(nearest(binary(0, 250, 0))("dist"), [5]);
   await expect(nearest({ vector: binary(0, 250, 0) })("dist"), [5]);
   await expect(nearest({ vector: [0, 250, 0], where: { id: "red" } })("doc")("id"), ["red"]);
-  await expect(colors.indexStatus("look")("skipped"), [1]);
+  await expect(colors.getAll("lime", "short")("id"), ["lime"]);
   await expect(r.distance([1, 0], [0, 2], { unit: "cosine" }), [1]);
   await expect(r.distance([1, 2], [3, 4], { unit: "dot" }), [-11]);
 }

@@ -108,7 +108,7 @@ def vectors():
     expect(nearest(struct.pack("<3f", 0, 250, 0))["dist"], [5])
     expect(nearest({"vector": struct.pack("<3f", 0, 250, 0)})["dist"], [5])
     expect(nearest({"vector": [0, 250, 0], "where": {"id": "red"}})["doc"]["id"], ["red"])
-    expect(colors.index_status("look")["skipped"], [1])
+    expect(colors.get_all("lime", "short")["id"], ["lime"])
     expect(r.distance([1, 0], [0, 2], unit="cosine"), [1])
     expect(r.distance([1, 2], [3, 4], unit="dot"), [-11])
 

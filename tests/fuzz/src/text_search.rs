@@ -36,7 +36,7 @@ fn check_entries(method: &dyn IndexMethod, text: &str) {
     method.entries(Datum::string(text), &mut values).expect("the built-in analyzer never fails");
     let key = |value| match value {
         IndexValue::Raw(entry) => entry.key,
-        IndexValue::Datum(datum) => panic!("{datum:?} is no entry of a text"),
+        other => panic!("{other:?} is no entry of a text"),
     };
     let mut keys: Vec<_> = values.into_iter().map(key).collect();
     keys.sort();

@@ -143,6 +143,9 @@ pub enum IndexValue {
     /// An entry whose order the method defines, such as a geometry cell. In an index, all keys must
     /// have the same length, or none may be a prefix of another one.
     Raw(IndexEntry),
+    /// No entry, but the reason why the document's value is wrong for the index. Writes refuse such a value. Builds accept
+    /// the documents that have one already.
+    Unfit(RowError),
 }
 
 /// The bytes of an entry. The primary key of the document is stored between them.

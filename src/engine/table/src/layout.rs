@@ -45,10 +45,15 @@ pub struct TableLayout {
 pub trait TableLayouts: Send + Sync {
     /// The current layout of a table. `None` if it does not exist.
     fn layout(&self, table: TableId) -> Option<TableLayout>;
+
+    /// Where the deleted rows of a table are kept, if they are.
+    fn deleted_rows(&self, _table: TableId) -> Option<crate::DeletedRows> {
+        None
+    }
 }
 
-/// How documents expire: a fixed time after the time in one of their fields. Documents without a
-/// time in this field never expire.
+/// How documents expire: a fixed time after the time in one of their fields. Documents in which
+/// this field is missing or null never expire. Writes refuse other values that are no times.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ExpiryLayout {
     /// Identifies the index of expiry times. A table that gets another rule gets a new id.

@@ -88,6 +88,11 @@ impl RefusedRow {
         Self { message: message.into(), violation: Some(Box::new(violation)) }
     }
 
+    /// The error for a row that a trigger has skipped, where only success or failure can be reported.
+    pub fn skipped_by_trigger() -> Self {
+        Self::new(Violation::WriteHook, "A trigger of the table has skipped this write.")
+    }
+
     /// The reason of the query that fails because of this row.
     pub fn reason(&self) -> Reason {
         let Some(violation) = self.violation.as_deref() else { return Reason::Other };

@@ -36,6 +36,11 @@ pub trait WriteRules: Send + Sync {
         None
     }
 
+    /// Whether row rules apply to the writer, and not only permissions.
+    fn is_restricted(&self) -> bool {
+        false
+    }
+
     /// Whether a new row may bring its own `_updated`, as one from a dump does.
     fn may_set_time(&self) -> bool {
         false

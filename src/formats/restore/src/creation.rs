@@ -21,7 +21,7 @@ const PLACEMENT_SECONDS_MAX: f64 = 120.0;
 #[derive(PartialEq)]
 pub(crate) enum Expiry {
     AtOnce,
-    /// After its rollups have begun to count its documents.
+    /// After its rollups have begun to count its documents. It would refuse those without a time, which are older than it.
     InTheEnd,
     Paused,
 }
@@ -83,10 +83,8 @@ impl<D: Destination> Restorer<'_, D> {
             Expiry::AtOnce
         } else if self.options.pauses_expiry {
             Expiry::Paused
-        } else if target.saved_config("rollups").is_some() {
-            Expiry::InTheEnd
         } else {
-            Expiry::AtOnce
+            Expiry::InTheEnd
         }
     }
 

@@ -88,6 +88,48 @@ fn unique_index_over_duplicates_is_an_error() {
 }
 
 #[test]
+fn documents_that_a_setting_cannot_handle_are_refused() {
+    let database = Database::open(&DatabaseOptions::in_memory()).expect("opens");
+    run(&database, "r.tableCreate('t')");
+    run(&database, "r.table('t').insert({id: 'old', seat: {row: 1}, v: [1], at: 'soon', mail: 5})");
+    run(&database, "r.table('t').config().update({ttl: {field: 'at'}})");
+    for index in [
+        "'seat', {unique: true}",
+        "'tags', {unique: true, multi: true}",
+        "'pair', row => [row('a'), row('b')], {unique: true}",
+        "'mail', row => row('mail').downcase(), {unique: true}",
+        "'near', row => ({vector: row('v'), dimensions: 2})",
+    ] {
+        run(&database, &format!("r.table('t').indexCreate({index})"));
+    }
+    run(&database, "r.table('t').indexWait()");
+
+    let error = |write: &str| text(&run(&database, &format!("r.table('t').{write}('first_error').default(null)")));
+    for (fields, reason) in [
+        ("seat: {row: 2}", "`seat`"),
+        ("seat: r.point(1, 2)", "`seat`"),
+        ("tags: ['a', {}]", "`tags`"),
+        ("a: 1, b: {}", "`pair`"),
+        ("mail: 6", "Expected type STRING"),
+        ("v: [1, 2, 3]", "2 dimensions"),
+        ("v: 'text'", "`near`"),
+        ("at: '2020-01-01T00:00:00Z'", "`ttl`"),
+        ("at: 1577836800", "`ttl`"),
+    ] {
+        let found = error(&format!("insert({{{fields}}})"));
+        assert!(found.contains(reason), "{fields}: {found}");
+    }
+    assert_eq!(run(&database, "r.table('t').count()"), 1.into());
+
+    let exempt = "{seat: null, tags: [null], a: 1, b: null, mail: null, v: null, at: null}";
+    assert_eq!(error(&format!("insert([{{}}, {exempt}, {exempt}])")), "null");
+
+    // A document keeps the values that are older than the settings, but gets no further ones.
+    assert_eq!(error("get('old').update({note: 1})"), "null");
+    assert!(error("get('old').update({at: 'later'})").contains("`ttl`"));
+}
+
+#[test]
 fn expiry_is_part_of_the_config() {
     let database = Database::open(&DatabaseOptions::in_memory()).expect("opens");
     let created = run(&database, "r.tableCreate('t', {ttl: {field: 'at', seconds: 3600}})");

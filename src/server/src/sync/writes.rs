@@ -7,7 +7,8 @@ use photondb_exec::{AccessError, StatementTable, StatementTables};
 use photondb_reql::{Constraint, Reason, ReqlError};
 use photondb_sync::{Rejection, RejectionKind, RowWrite};
 use photondb_table::{
-    Conflict, DeclarationLayout, MergeRules, ReturnChanges, RowError, Verb, WriteFunction, WriteKind,
+    Conflict, DeclarationLayout, MergeRules, RefusedRow, ReturnChanges, RowError, Verb, WriteFunction,
+    WriteKind, WriteSummary,
 };
 
 /// Why the writes of a mutation have stopped.
@@ -62,8 +63,8 @@ fn write(table: &StatementTable, writes: &[RowWrite]) -> Result<(), Stop> {
 
         let mut documents: Vec<_> = writes.iter().filter_map(|write| stored(write).new).collect();
         table.complete(&mut documents)?;
-        table.write(WriteKind::Insert { documents, conflict: Conflict::Error }, ReturnChanges::No)?;
-        return Ok(());
+        let kind = WriteKind::Insert { documents, conflict: Conflict::Error };
+        return check_not_skipped(&table.write(kind, ReturnChanges::No)?);
     }
 
     former.extend(undeclared_changes(table, first));
@@ -76,14 +77,25 @@ fn write(table: &StatementTable, writes: &[RowWrite]) -> Result<(), Stop> {
     });
     let kind = WriteKind::Replace { keys: vec![merge.write.key.clone()], function: merge.clone(), verb };
     let summary = table.write(kind, ReturnChanges::No);
-    let conflict = match merge.conflict.get() {
-        Some(conflict) => &conflict.message,
-        None if summary?.skipped > 0 && verb == Verb::Update => {
-            "The row has been deleted, or is no longer visible."
-        }
-        None => return Ok(()),
-    };
-    Err(Stop::Rejected(RejectionKind::Conflict.with(conflict)))
+    if let Some(conflict) = merge.conflict.get() {
+        return Err(Stop::Rejected(RejectionKind::Conflict.with(&conflict.message)));
+    }
+
+    let summary = summary?;
+    check_not_skipped(&summary)?;
+    if summary.skipped > 0 && verb == Verb::Update {
+        let message = "The row has been deleted, or is no longer visible.";
+        return Err(Stop::Rejected(RejectionKind::Conflict.with(message)));
+    }
+    Ok(())
+}
+
+/// A mutation applies as a whole, so a row that a trigger has skipped rejects it.
+fn check_not_skipped(summary: &WriteSummary) -> Result<(), Stop> {
+    if summary.skipped_keys.is_empty() {
+        return Ok(());
+    }
+    Err(AccessError::Refused(RefusedRow::skipped_by_trigger()).into())
 }
 
 /// The fields of the old row that an update changes, and that are not among the columns of a table that has some.

@@ -49,7 +49,9 @@ impl CatalogBranch {
     pub fn new(parent: &Arc<Catalog>) -> Self {
         let tables = parent.tables.branch();
         let pending = Arc::new(Pending::new(Arc::clone(parent), Arc::clone(&tables)));
-        Self { catalog: parent.with_pending(tables, Arc::clone(&pending)), pending }
+        let catalog = parent.with_pending(tables, Arc::clone(&pending));
+        catalog.tables.open_when_used(Arc::new(crate::catalog::StoredLayouts(Arc::downgrade(&catalog))));
+        Self { catalog, pending }
     }
 
     /// The private catalog.

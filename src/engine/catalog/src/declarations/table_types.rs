@@ -1,11 +1,13 @@
 //! What follows from the types of tables: who may use them, and where their deleted rows are.
 
+use std::collections::BTreeSet;
+use std::ops::Bound;
 use std::sync::Arc;
 
-use photondb_base::IndexId;
+use photondb_base::{IndexId, TableId};
 use photondb_datum::{Datum, Text};
 use photondb_storage::memory_trees;
-use photondb_table::{AccessLevel, TableType};
+use photondb_table::{AccessLevel, DatumRange, DeletedRows, RowOwners, Source, TableType};
 
 use super::{Result, invalid};
 use crate::catalog::Catalog;
@@ -36,7 +38,7 @@ impl Table {
         memory_trees::number(self.tree)
     }
 
-    /// Whether it has the rows that SQL has deleted from another table.
+    /// Whether it has the rows that were deleted from another table.
     pub fn holds_deleted_rows(&self) -> bool {
         self.declarations().table_type == Some(TableType::DeletedRows)
     }
@@ -58,10 +60,21 @@ impl Table {
 }
 
 impl State {
-    /// The table with the rows that SQL has deleted from a table, if they are kept.
+    /// The table with the rows that were deleted from a table, if they are kept.
     pub fn deleted_rows_of(&self, table: &Table) -> Option<&Arc<Table>> {
         let name = table.keeps_deleted_rows().then(|| format!("{}{DELETED_ROWS_SUFFIX}", table.name))?;
         self.sibling(table, &name).filter(|found| found.holds_deleted_rows())
+    }
+
+    /// What the writers of a table need to keep its deleted rows.
+    pub(crate) fn kept_rows(&self, table: TableId) -> Option<DeletedRows> {
+        let origin = self.table_by_id(table)?;
+        let rules = origin.rules.as_ref().map(|stored| &stored.rules);
+        Some(DeletedRows {
+            table: self.deleted_rows_of(origin)?.id,
+            owners: rules.and_then(|rules| rules.owner.clone()).map(|field| Arc::new(field) as _),
+            rows_max: rules.and_then(|rules| rules.rows_max),
+        })
     }
 
     /// Whether a name is that of a table with the deleted rows of another one, which lists leave out.
@@ -112,6 +125,28 @@ impl State {
                 user.is_some_and(|user| user.grants.allows(permission, self.governing_scope(scope)))
             }
             _ => true,
+        }
+    }
+}
+
+impl RowOwners for RuleField {
+    fn of(&self, row: &Datum) -> BTreeSet<Datum> {
+        self.values(row.view()).map(|value| value.to_datum()).filter(Self::is_comparable).collect()
+    }
+
+    fn are_in_key(&self) -> bool {
+        self.kind() != FieldKind::Ordinary
+    }
+
+    fn keys_of(&self, owner: &Datum) -> Source {
+        match self.kind() {
+            FieldKind::PrimaryKey => Source::PrimaryKeys(vec![owner.clone()]),
+            FieldKind::KeyPrefix => {
+                let first = Datum::array([owner.clone()]);
+                let last = Datum::array([owner.clone(), Datum::MaxVal]);
+                Source::Primary(DatumRange::new(Bound::Included(first), Bound::Included(last)))
+            }
+            FieldKind::Ordinary => Source::Primary(DatumRange::all()),
         }
     }
 }

@@ -240,7 +240,7 @@ impl<'a> ByteReader<'a> {
 /// Implements [`ByteForm`] for a struct, field by field.
 #[macro_export]
 macro_rules! byte_form_of_fields {
-    ($($type:ident { $($field:ident),+ $(,)? })+) => {$(
+    ($($type:ident { $($field:ident),+ $(,)? $(; local $local:ident)? })+) => {$(
         impl ByteForm for $type {
             fn write(&self, out: &mut ByteWriter) -> Option<()> {
                 $(self.$field.write(out)?;)+
@@ -248,7 +248,7 @@ macro_rules! byte_form_of_fields {
             }
 
             fn read(input: &mut ByteReader<'_>) -> Result<Self, ByteFormError> {
-                Ok(Self { $($field: ByteForm::read(input)?),+ })
+                Ok(Self { $($field: ByteForm::read(input)?,)+ $($local: Default::default())? })
             }
         }
     )+};

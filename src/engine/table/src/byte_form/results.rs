@@ -14,7 +14,9 @@ byte_form_of_fields! {
     Acknowledgement { written, durable }
     WriteSummary {
         inserted, replaced, unchanged, deleted, skipped, errors, first_error, changes, warnings, acknowledgement,
-        generated_keys, first_violation,
+        generated_keys, first_violation;
+        // Triggers run on the server that evaluates the query.
+        local skipped_keys
     }
     PartSummary { summary, changed, first_refused, interruption }
     ChangePair { old, new, error }

@@ -5,8 +5,8 @@
 //! frozen meanwhile, so those indexes stay complete.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::{Mutex, RwLock};
 use photondb_base::{TableId, TreeId};
@@ -15,8 +15,9 @@ use rustc_hash::FxHashMap;
 use super::LocalShards;
 use super::build::Builder;
 use super::table::{OpenIndex, OpenTable, TableState};
+use crate::deleted_rows::DeletedRows;
 use crate::error::TableError;
-use crate::layout::{IndexLayout, TableLayout};
+use crate::layout::{IndexLayout, TableLayout, TableLayouts};
 use crate::shards::{Tables, WritePause};
 
 pub(super) struct Branch {
@@ -26,6 +27,8 @@ pub(super) struct Branch {
     frozen: Mutex<BTreeMap<TableId, WritePause>>,
     /// The tables whose stored documents it has changed.
     reshaped: Mutex<BTreeSet<TableId>>,
+    /// Its private metadata.
+    pub(super) layouts: OnceLock<Arc<dyn TableLayouts>>,
 }
 
 impl LocalShards {
@@ -39,8 +42,15 @@ impl LocalShards {
             tables: RwLock::default(),
             frozen: Mutex::default(),
             reshaped: Mutex::default(),
+            layouts: OnceLock::new(),
         };
         Self { builder, branch: Some(Arc::new(branch)), ..self.share() }
+    }
+
+    /// Where the deleted rows of a table are kept, according to the metadata that these tables follow.
+    pub(super) fn deleted_rows(&self, table: TableId) -> Option<DeletedRows> {
+        let layouts = self.branch.as_ref().map_or(&self.tables.layouts, |branch| &branch.layouts);
+        layouts.get()?.deleted_rows(table)
     }
 
     /// The builder that looks after the indexes of a table.

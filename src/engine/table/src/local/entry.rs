@@ -24,6 +24,9 @@ use crate::limits::{INDEX_ENTRIES_PER_ROW_MAX, INDEX_KEY_BYTES_MAX};
 /// Length of the fixed part before an entry's payload.
 const HEAD_BYTES: usize = 5;
 
+const NOT_A_KEY: &str =
+    "A unique value must be a string, a number, a boolean, a time, binary data, or an array of these.";
+
 /// An entry that will be stored in an index tree.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Entry {
@@ -39,6 +42,7 @@ impl Entry {
             IndexValue::Datum(datum) => {
                 (key::encode_secondary_before(&datum, primary.len()).ok()?, Bytes::new())
             }
+            IndexValue::Unfit(_) => return None,
             IndexValue::Raw(entry) if entry.key.len() > INDEX_KEY_BYTES_MAX => return None,
             IndexValue::Raw(entry) => {
                 let mut key = Vec::with_capacity(entry.key.len() + primary.len());
@@ -96,33 +100,55 @@ impl Entry {
     }
 }
 
-/// Appends the entries of a document in an index, in key order without duplicates.
+/// Appends the entries of a document in an index, in key order without duplicates. Returns why the index cannot keep its
+/// promise for the document: a unique value, an expiry or a place among vectors.
 pub(crate) fn entries_of(
     index: &OpenIndex,
     primary: &[u8],
     document: &Datum,
     values: &mut Vec<IndexValue>,
     out: &mut Vec<Entry>,
-) -> Result<(), RowError> {
+) -> Result<Option<RowError>, RowError> {
     if index.failure().is_some() {
-        return Ok(());
+        return Ok(None);
     }
-    let Ok(definition) = index.definition() else { return Ok(()) };
+    let Ok(definition) = index.definition() else { return Ok(None) };
     values.clear();
-    let Some(value) = definition.function.value(document)? else { return Ok(()) };
+    let Some(value) = definition.function.value(document)? else {
+        return Ok(if index.unique { definition.function.type_error(document) } else { None });
+    };
     definition.method.entries(value, values)?;
-    if !matches!(index.kind, IndexKind::Named(_)) {
+
+    let mut unfit = None;
+    if !matches!(index.kind, IndexKind::Named(_)) && values.len() > INDEX_ENTRIES_PER_ROW_MAX {
         values.truncate(INDEX_ENTRIES_PER_ROW_MAX);
+        let message = format!("A document can have at most {INDEX_ENTRIES_PER_ROW_MAX} unique values.");
+        unfit = index.unique.then(|| RowError::new(message));
     }
     for value in values.drain(..) {
-        // Documents whose value cannot be a key are not indexed, as in RethinkDB.
-        out.extend(Entry::new(value, primary));
+        match value {
+            IndexValue::Unfit(reason) => unfit = Some(reason),
+            IndexValue::Datum(datum) if index.unique => {
+                match Entry::new(IndexValue::Datum(datum.clone()), primary) {
+                    Some(entry) => out.push(entry),
+                    None if lacks_value(&datum) => {}
+                    None => unfit = Some(RowError::new(NOT_A_KEY)),
+                }
+            }
+            // Other documents whose value cannot be a key are not indexed, as in RethinkDB.
+            value => out.extend(Entry::new(value, primary)),
+        }
     }
     if out.len() > 1 {
         out.sort_unstable();
         number_equal_entries(out);
     }
-    Ok(())
+    Ok(unfit)
+}
+
+/// Whether a value or one of its parts is null. As in SQL, such a key equals no other.
+fn lacks_value(key: &Datum) -> bool {
+    key.is_null() || key.as_array().is_some_and(|parts| parts.iter().any(|part| part.is_null()))
 }
 
 /// The index values of a document whose key bytes are `secondary`.

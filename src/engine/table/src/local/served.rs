@@ -20,7 +20,7 @@ pub(crate) struct Served {
     is_replicated: bool,
     tables: RwLock<Tables>,
     /// Provides the layouts of tables that are not open yet.
-    layouts: OnceLock<Arc<dyn TableLayouts>>,
+    pub(super) layouts: OnceLock<Arc<dyn TableLayouts>>,
 }
 
 #[derive(Default)]

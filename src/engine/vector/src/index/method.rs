@@ -95,9 +95,14 @@ impl IndexMethod for VectorMethod {
         if value.is_null() {
             return Ok(());
         }
-        let Ok(codes) = read_vector(&value).and_then(|vector| self.coder.encode(&vector)) else {
-            out.push(IndexValue::Raw(IndexEntry::new(keys::SKIPPED, &[][..])));
-            return Ok(());
+        let codes = match read_vector(&value).and_then(|vector| self.coder.encode(&vector)) {
+            Ok(codes) => codes,
+            Err(error) => {
+                // The entry counts a document that is older than the index.
+                out.push(IndexValue::Raw(IndexEntry::new(keys::SKIPPED, &[][..])));
+                out.push(IndexValue::Unfit(RowError::new(error.to_string())));
+                return Ok(());
+            }
         };
         let stamp = stamp(&codes);
         out.push(IndexValue::Raw(IndexEntry::new(keys::STAMP, stamp.to_le_bytes().to_vec())));

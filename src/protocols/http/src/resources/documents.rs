@@ -78,9 +78,6 @@ pub(super) async fn replace(
     options.push(("conflict", replace));
     let root = query.term_with(TermType::Insert, &[table, document], &options);
     let summary = written(&shared, &caller, query, root, &path.table()).await?;
-    if count(&summary, "skipped") > 0 {
-        return Err(skipped_by_trigger());
-    }
     let status = if count(&summary, "inserted") > 0 { StatusCode::CREATED } else { StatusCode::OK };
     respond(status, &summary)
 }
@@ -122,14 +119,15 @@ pub(super) async fn remove(
     if count(&summary, "skipped") > 0 {
         return Err(missing(&shared, &caller, &path, parameters.key_style()).await);
     }
-    if count(&summary, "unchanged") > 0 {
-        return Err(skipped_by_trigger());
-    }
     Ok(StatusCode::NO_CONTENT)
 }
 
-fn skipped_by_trigger() -> HttpError {
-    conflict("A trigger of the table has skipped this write.")
+/// Fails if a trigger has skipped the only document of a write.
+fn check_not_skipped(summary: &Datum) -> Result<(), HttpError> {
+    if count(summary, "skipped_by_triggers") > 0 {
+        return Err(conflict("A trigger of the table has skipped this write."));
+    }
+    Ok(())
 }
 
 /// Inserts a document, an array of documents, JSON Lines, or a file.
@@ -173,9 +171,7 @@ pub(super) async fn insert(
     if count(&summary, "errors") > 0 {
         return Err(conflict(first_error(&summary).unwrap_or_default()));
     }
-    if count(&summary, "skipped") > 0 {
-        return Err(skipped_by_trigger());
-    }
+    check_not_skipped(&summary)?;
     let made = summary.get("generated_keys").and_then(|keys| keys.as_array()?.iter().next());
     let body = respond(StatusCode::CREATED, &summary)?;
     match made.or(own_key) {
@@ -247,7 +243,7 @@ async fn written(
     let summary = run(shared, caller, query, root, path).await?;
     match first_error(&summary) {
         Some(error) => Err(HttpError::bad_request(error)),
-        None => Ok(summary),
+        None => check_not_skipped(&summary).map(|()| summary),
     }
 }
 

@@ -1,12 +1,11 @@
 //! What the principal of a write may do with each row: the rules of the table, and the permission to delete.
 
-use std::ops::Bound;
 use std::sync::Arc;
 
 use photondb_base::IndexId;
 use photondb_catalog::{FieldKind, RuleField};
 use photondb_datum::{Datum, ObjectBuilder, Text};
-use photondb_table::{DatumRange, Quota, RowError, Source, TableError, WriteRules};
+use photondb_table::{DatumRange, Quota, RowError, RowOwners, Source, TableError, WriteRules};
 
 use crate::restricted::LIMIT_REACHED;
 use crate::rules::{Denial, Referrers, RowView, ViewClause, WriteKind};
@@ -60,6 +59,10 @@ impl RowView {
 impl WriteRules for PrincipalRules {
     fn caller(&self) -> Option<&Text> {
         self.caller.as_ref()
+    }
+
+    fn is_restricted(&self) -> bool {
+        self.view.is_some()
     }
 
     fn may_set_time(&self) -> bool {
@@ -129,7 +132,7 @@ impl Quota for Owner {
     fn source(&self) -> Source {
         let uid = Datum::String(self.uid.clone());
         let index = self.view.owner_clause().and_then(ViewClause::index);
-        rows_of_owner(self.view.rules().owner().map(RuleField::kind), index, uid)
+        rows_of_owner(self.view.rules().owner(), index, uid)
     }
 
     fn counts(&self, row: &Datum) -> bool {
@@ -143,18 +146,13 @@ impl Quota for Owner {
 }
 
 /// A source with all rows of an owner, and perhaps others. `index` is the hidden one on the field.
-pub(super) fn rows_of_owner(kind: Option<FieldKind>, index: Option<IndexId>, uid: Datum) -> Source {
-    match (kind, index) {
-        (Some(FieldKind::Ordinary), Some(index)) => {
+fn rows_of_owner(field: Option<&RuleField>, index: Option<IndexId>, uid: Datum) -> Source {
+    match (field, index) {
+        (Some(field), Some(index)) if field.kind() == FieldKind::Ordinary => {
             Source::Index { index, ranges: vec![DatumRange::point(uid)] }
         }
-        (Some(FieldKind::PrimaryKey), _) => Source::PrimaryKeys(vec![uid]),
-        (Some(FieldKind::KeyPrefix), _) => {
-            let first = Datum::array([uid.clone()]);
-            let last = Datum::array([uid, Datum::MaxVal]);
-            Source::Primary(DatumRange::new(Bound::Included(first), Bound::Included(last)))
-        }
-        _ => Source::Primary(DatumRange::all()),
+        (Some(field), _) => field.keys_of(&uid),
+        (None, _) => Source::Primary(DatumRange::all()),
     }
 }
 

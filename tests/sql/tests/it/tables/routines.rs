@@ -163,13 +163,17 @@ fn a_skipped_row_is_not_reported_as_written() {
         client,
         "CREATE TABLE frozen (id int PRIMARY KEY); INSERT INTO frozen VALUES (1)
         CREATE FUNCTION skip() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN NULL; END $$
-        CREATE TRIGGER skip BEFORE INSERT OR DELETE ON frozen FOR EACH ROW EXECUTE FUNCTION skip()",
+        CREATE TRIGGER skip BEFORE INSERT OR UPDATE OR DELETE ON frozen FOR EACH ROW EXECUTE FUNCTION skip()",
     );
 
     let port = server.http_port().expect("HTTP is on");
-    for (method, path, body) in
-        [("POST", "", "{\"id\": 2}"), ("PUT", "/2?json_key=true", "{}"), ("DELETE", "/1?json_key=true", "")]
-    {
+    for (method, path, body) in [
+        ("POST", "", "{\"id\": 2}"),
+        ("PUT", "/2?json_key=true", "{}"),
+        ("PUT", "/1?json_key=true", "{\"n\": 1}"),
+        ("PATCH", "/1?json_key=true", "{\"n\": 1}"),
+        ("DELETE", "/1?json_key=true", ""),
+    ] {
         let mut stream = TcpStream::connect(("127.0.0.1", port)).expect("it connects");
         let request = format!(
             "{method} /api/tables/frozen/documents{path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\
@@ -179,6 +183,24 @@ fn a_skipped_row_is_not_reported_as_written() {
         stream.write_all(request.as_bytes()).expect("it is sent");
         let response = std::io::read_to_string(stream).expect("a response");
         assert!(response.starts_with("HTTP/1.1 409") && response.contains("trigger"), "{method}: {response}");
+    }
+
+    check(
+        client,
+        "CREATE TABLE named (id uuid PRIMARY KEY, n int); CREATE TABLE numbered (id serial PRIMARY KEY, n int)
+        CREATE TRIGGER skip BEFORE INSERT OR UPDATE ON named FOR EACH ROW WHEN (NEW.n = 0) EXECUTE FUNCTION skip()
+        CREATE TRIGGER skip BEFORE INSERT OR UPDATE ON numbered FOR EACH ROW WHEN (NEW.n = 0) EXECUTE FUNCTION skip()",
+    );
+    for table in ["r.table('named')", "r.table('numbered')"] {
+        let keys = reql(server, &format!("{table}.insert([{{n: 0}}, {{n: 1}}, {{n: 0}}])('generated_keys')"));
+        assert_eq!(keys, reql(server, &format!("{table}('id').coerceTo('array')")));
+
+        let update = "update({n: 0}, {returnChanges: 'always'})";
+        let counts = "pluck('changes', 'skipped', 'skipped_by_triggers', 'unchanged')";
+        assert_eq!(
+            reql(server, &format!("{table}.filter({{n: 1}}).{update}.{counts}")),
+            json!({"changes": [{"new_val": null, "old_val": null}], "skipped": 1, "skipped_by_triggers": 1, "unchanged": 0})
+        );
     }
 
     let renamed = attempt(server, "r.table('function-skip').config().update({name: 'other'})");

@@ -35,7 +35,8 @@ impl StatementTable {
                 .map_err(AccessError::from)?;
         }
         work()?;
-        writes.finish(query.principal.is_admin()).map_err(AccessError::from)?.map_err(AccessError::from)?;
+        let finished = StatementTables(self.statement.clone()).finish_writes(query, writes);
+        finished.map_err(AccessError::from)?.map_err(AccessError::from)?;
         Ok(())
     }
 }

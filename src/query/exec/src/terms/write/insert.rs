@@ -1,5 +1,6 @@
 //! `insert`
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -161,6 +162,10 @@ impl ConflictFunction for Resolve {
             .map_err(|error| function_error(&self.env, error))
     }
 
+    fn may_delete(&self) -> bool {
+        true
+    }
+
     fn encode(&self) -> Option<Vec<u8>> {
         encoding::encode(&self.env, |out| {
             self.function.encode(out)?;
@@ -198,10 +203,31 @@ impl Inserter<'_> {
         }
         let kind = WriteKind::Insert { documents, conflict: self.conflict.clone() };
         self.written.send(self.env, self.table, kind, &self.options)?;
+        if !self.written.summary.skipped_keys.is_empty() {
+            self.forget_skipped_keys();
+        }
         let declared_keys = &mut self.written.summary.generated_keys;
         self.omitted_declared_keys += declared_keys.len().saturating_sub(self.env.options.array_size_max);
         declared_keys.truncate(self.env.options.array_size_max);
         Ok(())
+    }
+
+    /// Takes back the generated keys of the documents that triggers have skipped in the last operation.
+    #[cold]
+    fn forget_skipped_keys(&mut self) {
+        let owner = self.key_owner();
+        let summary = &mut self.written.summary;
+        let skipped: BTreeSet<_> = summary.skipped_keys.iter().collect();
+        summary.generated_keys.retain(|key| !skipped.contains(key));
+
+        let listed = self.generated.len();
+        self.generated.retain(|key| {
+            !skipped.contains(&match &owner {
+                None => Datum::from(key.to_string()),
+                Some((_, uid)) => owned_key(uid, &key.to_string()),
+            })
+        });
+        self.generated_count -= listed - self.generated.len();
     }
 
     /// Adds a primary key to a document without one. Returns whether it did.

@@ -146,6 +146,7 @@ impl Modifier<'_> {
             self.run(target)?;
 
             if !has_lost_all(&self.written.summary)
+                || self.written.skipped_by_triggers > 0
                 || selections == SELECTIONS_MAX
                 || call.first.is_some()
                 || has_effects(&call.env.ast, call.expression(0)?.site)
