@@ -25,6 +25,7 @@ mod live;
 mod mutation;
 mod operation;
 mod order;
+mod page;
 mod request;
 mod response;
 mod row_limit;

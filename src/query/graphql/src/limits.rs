@@ -18,9 +18,9 @@ pub const SELECTIONS_MAX: usize = 10_000;
 pub const CONDITIONS_MAX: usize = 10_000;
 /// Maximum number of fields by which a list is ordered.
 pub const SORT_KEYS_MAX: usize = 16;
-/// The length of a list without `first`.
+/// The length of a page without `first`.
 pub const FIRST_DEFAULT: usize = 100;
-/// Maximum value of `first`.
+/// Maximum value of `first`. A list that is no page and has no `first` has all its rows, and fails if they are more.
 pub const FIRST_MAX: usize = 1000;
 /// Maximum number of rows of a response.
 pub const ROWS_MAX: usize = 100_000;

@@ -4,7 +4,7 @@ use photondb_datum::Datum;
 use photondb_reql::{TermId, TermType as T};
 
 use crate::error::Result;
-use crate::limits::FIRST_DEFAULT;
+use crate::limits::FIRST_MAX;
 use crate::order::Order;
 use crate::response::{Output, Selected};
 use crate::rows::{Projection, document_of};
@@ -82,11 +82,12 @@ impl<'a> Planner<'a> {
         let tree = &self.tree;
         let order = Order::read(source, &self.arguments, &self.arguments.get(merged.field, "orderBy")?)?;
         let requested = self.first(merged.field)?;
-        let first = requested.unwrap_or(FIRST_DEFAULT);
+        let first = requested.unwrap_or(FIRST_MAX + 1);
         let mut projection = Projection::new(source);
         projection.columns.extend(order.keys.iter().map(|key| key.column.clone()));
         let fields = self.object(&merged.selections, |nodes| {
-            Ok(Output::Nodes(first, self.row(nodes, &mut projection)?))
+            let fields = self.row(nodes, &mut projection)?;
+            Ok(if requested.is_some() { Output::Nodes(first, fields) } else { Output::AllNodes(fields) })
         })?;
         self.request_rows(requested.unwrap_or(1), &projection)?;
         let rows = self.access(source, merged.field, false)?.live(&order)?;

@@ -17,6 +17,8 @@ use crate::scalars::to_written;
 use crate::selection::{Merged, Planner, RootTerm};
 use crate::source::Source;
 
+const ROWS_TOO_LARGE: &str = "The written rows are too large to return. Select only `count`, or write fewer.";
+
 impl<'a> Planner<'a> {
     pub(crate) fn mutation(
         &self,
@@ -58,11 +60,16 @@ impl<'a> Planner<'a> {
                 )
             };
             let rows = returns_rows.then(|| {
-                let changes = tree.term(T::Default, [tree.field(summary, "changes"), tree.empty_array()]);
-                // A row that the rules hide from its writer is null.
-                let visible = tree.each(T::Filter, changes, |change| tree.has(change, side));
+                let changes = || tree.term(T::Default, [tree.field(summary, "changes"), tree.empty_array()]);
+                // A row is null if a trigger has skipped it, or the rules hide it from its writer.
+                let visible = tree.each(T::Filter, changes(), |change| tree.has(change, side));
                 let rows = tree.each(T::Map, visible, |change| tree.field(change, side));
-                within_limit(tree, count(), projection.array(tree, rows, ROWS_MAX))
+
+                // ReQL leaves out the changes that exceed the memory of the query, with a warning.
+                let is_cut = tree.term(T::Lt, [tree.term(T::Count, [changes()]), count()]);
+                let refusal = tree.term(T::Error, [tree.value(ROWS_TOO_LARGE)]);
+                let whole = tree.term(T::Branch, [is_cut, refusal, projection.array(tree, rows, ROWS_MAX)]);
+                within_limit(tree, count(), whole)
             });
             tree.term(T::MakeArray, [count()].into_iter().chain(rows))
         });

@@ -15,7 +15,7 @@ use crate::error::{Error, Result};
 use crate::introspection::Introspection;
 use crate::limits::FIRST_DEFAULT;
 use crate::live::LiveResult;
-use crate::order::Order;
+use crate::page::Page;
 use crate::request::Request;
 use crate::response::{Output, Responder, Selected};
 use crate::row_limit::{self, Extent};
@@ -79,7 +79,7 @@ impl Operation {
             let slot = terms.len();
             let part = |(term, fields)| (term, Output::Part(slot, fields));
             let (term, output) = match root {
-                RootField::List if operation.is_query() => part(planner.page(source, merged)?),
+                RootField::List if operation.is_query() => part(planner.list(source, merged)?),
                 RootField::List | RootField::Changes => {
                     let plan = if root == RootField::List { Planner::live_list } else { Planner::changes };
                     let (term, fields, result) = plan(&planner, source, merged)?;
@@ -127,34 +127,12 @@ impl<'a> Planner<'a> {
         row_limit::array_of(&self.tree, values.collect())
     }
 
-    fn page(&self, source: &'a Source, merged: &Merged<'a>) -> Result<(RootTerm<'a>, Vec<Selected>)> {
+    fn list(&self, source: &'a Source, merged: &Merged<'a>) -> Result<(RootTerm<'a>, Vec<Selected>)> {
         let tree = &self.tree;
-        let order = Order::read(source, &self.arguments, &self.arguments.get(merged.field, "orderBy")?)?;
-        let cursor = self
-            .arguments
-            .get(merged.field, "after")?
-            .as_str()
-            .map(|it| order.read_cursor(it))
-            .transpose()?;
-        let requested = self.first(merged.field)?;
-        let first = requested.unwrap_or(FIRST_DEFAULT);
-        let mut length = first;
-        let mut projection = Projection::new(source);
-        let fields = self.object(&merged.selections, |merged| {
-            if merged.field.name == "nodes" {
-                return Ok(Output::Nodes(first, self.row(merged, &mut projection)?));
-            }
-            let info = self.object(&merged.selections, |merged| {
-                if merged.field.name == "hasNextPage" {
-                    length = first + 1;
-                    return Ok(Output::HasNextPage(first));
-                }
-                projection.columns.extend(order.keys.iter().map(|key| key.column.clone()));
-                Ok(Output::EndCursor(first, order.clone()))
-            });
-            info.map(Output::Object)
-        })?;
+        let Page { order, cursor, requested, length, projection, fields } = self.page(source, merged)?;
         self.request_rows(requested.unwrap_or(1), &projection)?;
+
+        let first = requested.unwrap_or(FIRST_DEFAULT);
         let rows = self.access(source, merged.field, false)?.ordered(&order, cursor.as_deref());
         let term = projection.array(tree, tree.term(T::Limit, [rows, tree.number(length)]), first);
         Ok((RootTerm { term, rows: Some((Extent::List(first), projection)) }, fields))

@@ -62,6 +62,14 @@ impl Order {
         Ok(Self { table: source.table().name.clone(), keys })
     }
 
+    /// Whether the rows of one value in an index have this order. Long numbers are stored as strings, which have another.
+    pub(crate) fn is_that_of_stored_keys(&self, source: &Source) -> bool {
+        let has_long_numbers = source.key_fields().iter().any(|field| {
+            field.is_declared && field.column_type.stores_numbers_as_strings()
+        });
+        matches!(self.keys[..], [SortKey { is_descending: false, .. }]) && !has_long_numbers
+    }
+
     /// Sorts without an index, with nulls last.
     pub(crate) fn sort(&self, tree: &Tree, source: &Source, rows: TermId) -> TermId {
         let mut arguments = vec![rows];

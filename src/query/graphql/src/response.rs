@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::error::{Error, Result, locate};
 use crate::introspection::Introspection;
-use crate::limits::{ERRORS_MAX, RESPONSE_BYTES_MAX, ROWS_MAX};
+use crate::limits::{ERRORS_MAX, FIRST_MAX, RESPONSE_BYTES_MAX, ROWS_MAX};
 use crate::order::Order;
 use crate::rows::document_of;
 use crate::scalars;
@@ -42,6 +42,8 @@ pub(crate) enum Output {
     Object(Vec<Selected>),
     /// The first so many rows of a page.
     Nodes(usize, Vec<Selected>),
+    /// All rows of a list. It fails if they exceed the limit, because it could not show that it lacks some.
+    AllNodes(Vec<Selected>),
     /// Whether a page has more rows than this.
     HasNextPage(usize),
     /// The cursor after at most so many rows.
@@ -163,6 +165,10 @@ impl<'a> Writer<'a> {
             Output::Part(slot, fields) => self.nested((key, None), fields, item(*slot)),
             Output::Object(fields) => self.nested((key, None), fields, value),
             Output::Nodes(first, fields) => self.rows(key, fields, value, *first),
+            Output::AllNodes(_) if length() > FIRST_MAX => Err(Error::TooLarge(format!(
+                "The list has more than {FIRST_MAX} rows. Give it `first`, or narrow `where`."
+            ))),
+            Output::AllNodes(fields) => self.rows(key, fields, value, FIRST_MAX),
             Output::HasNextPage(first) => self.json(DatumRef::Bool(length() > *first)),
             Output::EndCursor(first, order) => {
                 let cursor = length()

@@ -6,7 +6,7 @@ use photondb_datum::Datum;
 use photondb_reql::{TermId, TermType as T};
 
 use crate::error::Error;
-use crate::limits::{FIRST_DEFAULT, ROWS_MAX};
+use crate::limits::ROWS_MAX;
 use crate::rows::Projection;
 use crate::tree::{Tree, Variable};
 
@@ -29,7 +29,7 @@ pub(crate) fn rows_max((extent, projection): Rows<'_>) -> usize {
         Extent::List(length) => length,
         Extent::Written => ROWS_MAX,
     };
-    length.saturating_mul(projection.rows_max(FIRST_DEFAULT))
+    length.saturating_mul(projection.rows_with(|lookup| lookup.length()))
 }
 
 /// Evaluates to `value`, or fails if `count` exceeds the limit.

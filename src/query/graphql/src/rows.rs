@@ -10,10 +10,11 @@ use photondb_datum::{Datum, DatumRef, Text};
 use photondb_reql::{TermId, TermType as T};
 
 use crate::condition::{Condition, filter};
-use crate::limits::{FIRST_DEFAULT, ROWS_MAX};
+use crate::limits::{FIRST_MAX, ROWS_MAX};
+use crate::order::Order;
 use crate::row_limit::{self, Extent, Rows};
 use crate::scalars::is_indexable;
-use crate::source::Source;
+use crate::source::{PAGES_SUFFIX, Source};
 use crate::tree::{Tree, Variable};
 
 /// The types of ReQL that can be looked up, also as the elements of an array.
@@ -33,8 +34,20 @@ pub(crate) struct Lookup<'a> {
     /// The caller's `uid`, if the index has that before the columns of the relation.
     pub(crate) prefix: Option<Datum>,
     pub(crate) conditions: Vec<Condition>,
+    /// The value of `first`, if it is given.
     pub(crate) first: Option<usize>,
+    pub(crate) cut: Cut,
     pub(crate) projection: Projection<'a>,
+}
+
+/// Which of the matching rows a relation fetches.
+pub(crate) enum Cut {
+    /// All. A list fails if they exceed the limit, because it could not show that it lacks some.
+    Whole,
+    /// So many, in the order of their primary keys.
+    First(usize),
+    /// So many, in this order.
+    Sorted(usize, Order),
 }
 
 /// The document of a fetched row.
@@ -47,11 +60,11 @@ impl<'a> Projection<'a> {
         Self { source, columns: BTreeSet::new(), needs_document: false, lookups: Vec::new() }
     }
 
-    /// How many rows a fetched row contains with itself, if lists are full, and those without `first` have `usual` rows.
-    pub(crate) fn rows_max(&self, usual: usize) -> usize {
+    /// How many rows a fetched row contains with itself, if each list has the rows that `length_of` says.
+    pub(crate) fn rows_with(&self, length_of: fn(&Lookup<'_>) -> usize) -> usize {
         let of_lookup = |lookup: &Lookup<'_>| {
-            let length = if lookup.relation.is_list { lookup.first.unwrap_or(usual) } else { 1 };
-            length.saturating_mul(lookup.projection.rows_max(usual))
+            let length = if lookup.relation.is_list { length_of(lookup) } else { 1 };
+            length.saturating_mul(lookup.projection.rows_with(length_of))
         };
         self.lookups.iter().map(of_lookup).fold(1, usize::saturating_add)
     }
@@ -102,13 +115,37 @@ impl<'a> Projection<'a> {
 }
 
 impl Lookup<'_> {
+    /// The most rows that it has as a list.
+    pub(crate) fn length(&self) -> usize {
+        match self.cut {
+            Cut::Whole => FIRST_MAX,
+            Cut::First(length) | Cut::Sorted(length, _) => length,
+        }
+    }
+
     pub(crate) fn rows(&self) -> Rows<'_> {
-        let extent = if self.relation.is_list {
-            Extent::List(self.first.unwrap_or(FIRST_DEFAULT))
-        } else {
-            Extent::Row
-        };
+        let extent = if self.relation.is_list { Extent::List(self.length()) } else { Extent::Row };
         (extent, &self.projection)
+    }
+
+    /// Fetches the rows of a list. The entries of one value in an index have the order of their primary keys.
+    fn list(&self, tree: &Tree, matches: TermId) -> TermId {
+        let fetch = |rows, length| {
+            self.projection.array(tree, tree.term(T::Limit, [rows, tree.number(length)]), length)
+        };
+        match &self.cut {
+            Cut::First(length) => fetch(matches, *length),
+            Cut::Sorted(length, order) => fetch(order.sort(tree, self.projection.source, matches), *length),
+            Cut::Whole => tree.bind(fetch(matches, FIRST_MAX + 1), |rows| {
+                let name = &self.relation.name;
+                let message = format!(
+                    "`{name}` has more than {FIRST_MAX} rows. Give it `first`, or read its pages from `{name}{PAGES_SUFFIX}`."
+                );
+                let count = tree.term(T::Count, [tree.variable(rows)]);
+                let is_cut = tree.term(T::Gt, [count, tree.number(FIRST_MAX)]);
+                tree.term(T::Branch, [is_cut, tree.term(T::Error, [tree.value(message)]), tree.variable(rows)])
+            }),
+        }
     }
 
     fn term(&self, tree: &Tree, parent: &Source, row: Variable) -> TermId {
@@ -124,9 +161,7 @@ impl Lookup<'_> {
             filter(tree, target, rows, &self.conditions)
         };
         let found = if *is_list {
-            let first = self.first.unwrap_or(FIRST_DEFAULT);
-            // The entries of one value have the order of their primary keys.
-            self.projection.array(tree, tree.term(T::Limit, [matches(), tree.number(first)]), first)
+            self.list(tree, matches())
         } else if *index == target.table().primary_key && self.conditions.is_empty() {
             self.projection.optional(tree, tree.term(T::Get, arguments))
         } else {

@@ -118,6 +118,7 @@ fn write_scalar(scalar: S, value: DatumRef<'_>, out: &mut Vec<u8>) -> Option<()>
         | (S::Json | S::Jsonb, _)
         | (S::Boolean, DatumRef::Bool(_))
         | (S::Real | S::Double, DatumRef::Number(_))
+        | (S::TsVector | S::TsQuery | S::RegConfig, DatumRef::String(_))
         | (S::Text | S::VarChar(_) | S::Char(_) | S::Time | S::Interval | S::Uuid, DatumRef::String(_)) => {
             return json::write_ref(value, out).ok();
         }

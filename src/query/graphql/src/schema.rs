@@ -9,7 +9,7 @@ use photondb_table::UPDATED_COLUMN;
 
 use crate::error::Result;
 use crate::scalars::is_ordered;
-use crate::source::Source;
+use crate::source::{PAGES_SUFFIX, Source};
 
 const SHARED_TYPES: &str = r#"
 "An integer of 64 bits, as a string." scalar BigInt
@@ -21,6 +21,7 @@ const SHARED_TYPES: &str = r#"
 type PageInfo { "The value of `after` for the next page." endCursor: String hasNextPage: Boolean! }
 "#;
 const FIRST: &str = r#""100 by default, and at most 1000." first: Int"#;
+const FIRST_OR_ALL: &str = r#""At most 1000. Without it, the list has all rows, or fails if they are more." first: Int"#;
 /// The keys of `where` that are no fields.
 const CONNECTIVES: [&str; 3] = ["and", "or", "not"];
 
@@ -81,12 +82,11 @@ impl RootTypes {
         let row = &source.exposed.type_name;
         let [list, by_key, count, insert, update, delete, changes] =
             RootField::ALL.map(|root| root.name(&source.exposed));
-        let has_order = source.exposed.fields.iter().any(is_ordered);
-        let order = if has_order { format!("orderBy: [{row}OrderBy!]") } else { String::new() };
+        let order = order_argument(source);
         let key = if let [field] = source.key_fields()[..] { field_type(field) } else { "JSON".to_owned() };
-        self.query += &format!("{list}(where: {row}Where {order} {FIRST} after: String): {row}Connection!\n");
+        self.query += &page_field(&list, source);
         self.query += &format!("{by_key}(key: {key}!): {row}\n{count}(where: {row}Where): Int!\n");
-        self.subscription += &format!("{list}(where: {row}Where {order} {FIRST}): {row}LiveList!\n");
+        self.subscription += &format!("{list}(where: {row}Where {order} {FIRST_OR_ALL}): {row}LiveList!\n");
         self.subscription += &format!("{changes}(where: {row}Where): {row}ChangeEvent!\n");
         if source.is_writable {
             self.mutation += &format!("{insert}(rows: [{row}Insert!]!): {row}MutationResult!\n");
@@ -94,6 +94,17 @@ impl RootTypes {
             self.mutation += &format!("{delete}(where: {row}Where!): {row}MutationResult!\n");
         }
     }
+}
+
+fn order_argument(source: &Source) -> String {
+    let has_order = source.exposed.fields.iter().any(is_ordered);
+    if has_order { format!("orderBy: [{}OrderBy!]", source.exposed.type_name) } else { String::new() }
+}
+
+/// A field that returns a page of a table's rows.
+fn page_field(name: &str, source: &Source) -> String {
+    let (row, order) = (&source.exposed.type_name, order_argument(source));
+    format!("{name}(where: {row}Where {order} {FIRST} after: String): {row}Connection!\n")
 }
 
 fn field_type(field: &ExposedField) -> String {
@@ -114,10 +125,15 @@ fn output_types(source: &Source, sources: &[Source], visible: &[bool]) -> String
         fields += &relation.name;
         // Rules can hide a referenced row, so no reference is required.
         fields += &if relation.is_list {
-            format!("(where: {target}Where {FIRST}): [{target}!]!\n")
+            format!("(where: {target}Where {FIRST_OR_ALL}): [{target}!]!\n")
         } else {
             format!(": {target}\n")
         };
+
+        let pages = format!("{}{PAGES_SUFFIX}", relation.name);
+        if source.paged_relation(&pages).is_some() {
+            fields += &page_field(&pages, &sources[relation.target]);
+        }
     }
     let mut text = format!("type {row} {{ {fields} \"The whole document.\" {DOCUMENT_FIELD}: JSON! }}\n");
     text += &format!("type {row}Connection {{ nodes: [{row}!]! pageInfo: PageInfo! }}\n");

@@ -16,9 +16,10 @@ use crate::arguments::Arguments;
 use crate::condition::{Condition, ConditionReader};
 use crate::error::{Error, Result};
 use crate::limits::{FIRST_MAX, ROWS_MAX};
+use crate::page::Page;
 use crate::response::{Output, Selected};
 use crate::row_limit::Extent;
-use crate::rows::{Lookup, Projection};
+use crate::rows::{Cut, Lookup, Projection};
 use crate::source::Source;
 use crate::tree::Tree;
 
@@ -115,6 +116,9 @@ impl<'a> Planner<'a> {
             if let Some(relation) = source.exposed.relations.iter().find(|relation| relation.name == name) {
                 return self.relation(merged, relation, projection);
             }
+            if let Some(relation) = source.paged_relation(name) {
+                return self.relation_page(merged, relation, projection);
+            }
             let field = source.field(name)?;
             projection.columns.insert(field.column.clone());
             Ok(Output::Column(field.clone()))
@@ -127,22 +131,49 @@ impl<'a> Planner<'a> {
         relation: &'a ExposedRelation,
         parent: &mut Projection<'a>,
     ) -> Result<Output> {
-        let target = &self.sources[relation.target];
-        let mut projection = Projection::new(target);
+        let mut projection = Projection::new(&self.sources[relation.target]);
         let fields = self.row(merged, &mut projection)?;
+        parent.lookups.push(self.lookup(merged, relation, projection)?);
+        let slot = parent.lookups.len();
+        Ok(if relation.is_list { Output::Rows(slot, fields) } else { Output::Row(slot, fields) })
+    }
+
+    fn relation_page(
+        &self,
+        merged: &Merged<'a>,
+        relation: &'a ExposedRelation,
+        parent: &mut Projection<'a>,
+    ) -> Result<Output> {
+        let target = &self.sources[relation.target];
+        let Page { order, cursor, length, projection, fields, .. } = self.page(target, merged)?;
+        let mut lookup = self.lookup(merged, relation, projection)?;
+        lookup.conditions.extend(cursor.map(|cursor| order.after(&cursor)));
+        lookup.cut =
+            if order.is_that_of_stored_keys(target) { Cut::First(length) } else { Cut::Sorted(length, order) };
+        parent.lookups.push(lookup);
+        Ok(Output::Part(parent.lookups.len(), fields))
+    }
+
+    fn lookup(
+        &self,
+        merged: &Merged<'a>,
+        relation: &'a ExposedRelation,
+        projection: Projection<'a>,
+    ) -> Result<Lookup<'a>> {
+        let target = projection.source;
         let index = target.indexes.iter().find(|index| index.name == relation.index);
         let lacks_user = target.is_per_user()
             && index.is_some_and(|index| index.columns[0] == *USER_COLUMN)
             && relation.columns[0] != *USER_COLUMN;
-        parent.lookups.push(Lookup {
+        let first = self.first(merged.field)?;
+        Ok(Lookup {
             relation,
             prefix: lacks_user.then(|| self.uid()).transpose()?,
             conditions: self.access(target, merged.field, false)?.conditions,
-            first: self.first(merged.field)?,
+            first,
+            cut: first.map_or(Cut::Whole, Cut::First),
             projection,
-        });
-        let slot = parent.lookups.len();
-        Ok(if relation.is_list { Output::Rows(slot, fields) } else { Output::Row(slot, fields) })
+        })
     }
 
     /// The rows that `where` selects. In a user table, all callers have only their own, as in SQL.
@@ -172,7 +203,8 @@ impl<'a> Planner<'a> {
 
     /// Refuses an operation whose values of `first` alone ask for too many rows.
     pub(crate) fn request_rows(&self, length: usize, projection: &Projection<'_>) -> Result<()> {
-        let rows = self.requested_rows.get().saturating_add(length.saturating_mul(projection.rows_max(1)));
+        let each = projection.rows_with(|lookup| lookup.first.unwrap_or(1));
+        let rows = self.requested_rows.get().saturating_add(length.saturating_mul(each));
         self.requested_rows.set(rows);
         if rows > ROWS_MAX { Err(Error::too_many_rows()) } else { Ok(()) }
     }

@@ -2,12 +2,15 @@
 
 use photondb_base::IndexKind;
 use photondb_catalog::Table;
-use photondb_catalog::graphql::{ExposedField, ExposedTable};
+use photondb_catalog::graphql::{ExposedField, ExposedRelation, ExposedTable};
 use photondb_datum::Text;
 use photondb_reql::index_function::IndexFunction;
 use photondb_table::USER_COLUMN;
 
 use crate::error::{Error, Result};
+
+/// Follows the name of a nested list in that of its pages.
+pub(crate) const PAGES_SUFFIX: &str = "Connection";
 
 pub(crate) struct Source {
     pub(crate) exposed: ExposedTable,
@@ -60,6 +63,16 @@ impl Source {
     pub(crate) fn field(&self, name: &str) -> Result<&ExposedField> {
         let found = self.exposed.fields.iter().find(|field| field.name == name);
         found.ok_or_else(|| Error::Invalid(format!("`{}` has no field `{name}`.", self.exposed.type_name)))
+    }
+
+    /// The list whose pages have a name. A field or a relation that the user has named so comes first.
+    pub(crate) fn paged_relation(&self, name: &str) -> Option<&ExposedRelation> {
+        let ExposedTable { fields, relations, .. } = &self.exposed;
+        let list = name.strip_suffix(PAGES_SUFFIX)?;
+        if fields.iter().any(|it| it.name == name) || relations.iter().any(|it| it.name == name) {
+            return None;
+        }
+        relations.iter().find(|relation| relation.is_list && relation.name == list)
     }
 
     /// A field by its name in documents.

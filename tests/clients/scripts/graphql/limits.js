@@ -4,7 +4,7 @@ const assert = require("node:assert/strict");
 const { readFileSync } = require("node:fs");
 const { test, before } = require("node:test");
 const { getIntrospectionQuery } = require("graphql");
-const { configure, expose, keyOf, metric, refused, sql, times, value } = require("./support");
+const { configure, connect, expose, follow, keyOf, metric, refused, sql, times, value } = require("./support");
 
 const GROWTH_MAX_KB = 300_000;
 const aliased = (count, field) => times(count, (n) => `a${n}: ${field}`).join(" ");
@@ -22,7 +22,7 @@ async function rowsRead(work) {
 before(async () => {
   await sql(`CREATE TABLE teams (id int PRIMARY KEY, name text); INSERT INTO teams SELECT n, 'x' FROM generate_series(0, 1999) n;
     CREATE TABLE players (id int PRIMARY KEY, team int REFERENCES teams, score int NOT NULL); CREATE INDEX ON players (score);
-    INSERT INTO players SELECT n, least(n, 1999), -n FROM generate_series(0, 2999) n; UPDATE teams SET name = repeat('x', 500000) WHERE id = 1000`);
+    INSERT INTO players SELECT n, least(n, 1999), -n FROM generate_series(0, 2998) n; UPDATE teams SET name = repeat('x', 500000) WHERE id = 1000`);
   await expose("teams", "players");
   for (const table of ["teams", "players"]) await configure(table, { rules: { read: true } });
   ann = await keyOf("ann");
@@ -94,6 +94,20 @@ test("large results end at a limit", async () => {
   const explosion = `${"playersByTeam { teamRef { ".repeat(3)} playersByTeam { id } ${"} } ".repeat(3)}`;
   await refused(/100000 rows/, `mutation { updateTeams(where: {id: {eq: 1999}}, set: {name: "y"}) { rows { ${explosion} } } }`);
   assert.deepEqual(await value("{ teamsByKey(key: 1999) { name } }"), { name: "x" });
+});
+
+test("a list without `first` is whole, or fails", async (context) => {
+  const query = "{ teamsByKey(key: 1999) { playersByTeam { id } } }";
+  assert.equal((await value(query)).playersByTeam.length, 1000);
+  await sql("INSERT INTO players VALUES (5000, 1999, 1)");
+  await refused(/more than 1000 rows.*playersByTeamConnection/, query);
+  await refused(/more than 1000 rows/, 'mutation { updateTeams(where: {id: {eq: 1999}}, set: {name: "y"}) { rows { playersByTeam { id } } } }');
+  assert.deepEqual(await value("{ teamsByKey(key: 1999) { name } }"), { name: "x" });
+
+  const client = connect(context);
+  const some = await follow(client, "subscription { players(where: {id: {lt: 150}}) { nodes { id } } }");
+  await some.reaches({ nodes: times(150, (id) => ({ id })) });
+  assert.match(await (await follow(client, "subscription { players { nodes { id } } }")).ended(), /more than 1000 rows/);
 });
 
 test("the process has stayed small", { skip: !isLinux }, () => assert.ok(peakKb() - startKb < GROWTH_MAX_KB, `from ${startKb} to ${peakKb()} KB`));

@@ -174,6 +174,23 @@ rounds("pages have each row once", ROUNDS, async (table, uid) => {
   assert.equal(`${found} ${uid} ${literal(input)}`, `${select(table, uid, input).map((row) => row.id)} ${uid} ${literal(input)}`);
 });
 
+rounds("pages of a nested list have each row once", ROUNDS / 2, async (table, uid) => {
+  const [parent, name, [child, own, other]] = table === "studios" ? [table, "filmsByStudio", RELATIONS.studios.filmsByStudio] : ["films", "reviews", RELATIONS.films.reviews];
+  const row = pick(select(parent, uid, {}).slice(0, 4));
+  if (!row) return;
+  const input = { where: randomWhere(child, 0), orderBy: randomOrder(child) };
+  const query = `query ($where: ${typeOf(child)}Where, $orderBy: [${typeOf(child)}OrderBy!], $after: String) { ${parent}ByKey(key: ${literal(row.id)}) {
+    page: ${name}Connection(where: $where, orderBy: $orderBy, after: $after, first: ${1 + below(3)}) { nodes { id } pageInfo { endCursor hasNextPage } } } }`;
+  const found = [];
+  for (let info = { endCursor: null, hasNextPage: true }; info.hasNextPage && found.length < 100; ) {
+    const { page } = await value(query, { ...input, after: info.endCursor }, tokens[uid]);
+    found.push(...page.nodes.map(({ id }) => id));
+    info = page.pageInfo;
+  }
+  const wanted = select(child, uid, input).filter((item) => item[other] === row[own]);
+  assert.equal(`${found} ${uid} ${literal(input)}`, `${wanted.map(({ id }) => id)} ${uid} ${literal(input)}`);
+});
+
 rounds("subscriptions reach the answer of their query", ROUNDS / 5, async (table, uid, context) => {
   const column = pick({ studios: ["id"], films: ["id", "year", "title", "seen", "studio"], reviews: ["id", "stars"] }[table]);
   const where = literal({ and: [randomWhere(table)], [column]: { isNull: false } });

@@ -45,7 +45,7 @@ test("mistakes and clashing names are refused where they are made", async () => 
   await configure("query", { graphql: { name: "searches" } });
   assert.deepEqual(await value("mutation { insertSearches(rows: {id: 1}) { count } }"), { count: 1 });
   await sql("ALTER TABLE items ADD size int; TRUNCATE items");
-  assert.deepEqual(await fieldsOf("Items"), ["id", "parent", "u540d", "size", "parentRef", "itemsByParent", "_doc"]);
+  assert.deepEqual(await fieldsOf("Items"), ["id", "parent", "u540d", "size", "parentRef", "itemsByParent", "itemsByParentConnection", "_doc"]);
 });
 
 test("views have no mutations", async () => {
