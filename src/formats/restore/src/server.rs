@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use photondb_client::Term;
-use photondb_datum::Datum;
+use photondb_datum::{Datum, pseudo};
 use photondb_reql::{ErrorKind, Reason, TermType};
 
 /// Runs queries with the permissions of one user.
@@ -68,7 +68,43 @@ pub fn method(term: TermType, receiver: &Term) -> Term {
 
 /// Replaces some fields in the row of a table in `table_config`. Null removes one.
 pub(crate) fn configure<S: Server>(server: &mut S, table: &Term, settings: &Datum) -> Result<(), S::Error> {
-    write(server, &configuration(table, settings))
+    let settings = match (settings.as_object(), settings.get("columns")) {
+        (Some(fields), columns @ Some(Datum::Array(_))) => {
+            let columns = items(columns).into_iter().map(with_exact_default);
+            Datum::Object(fields.clone().with("columns".into(), Datum::array(columns)))
+        }
+        _ => settings.clone(),
+    };
+    write(server, &configuration(table, &settings))
+}
+
+/// A query rounds its times to milliseconds. So the default of a timestamp column is sent as text, which the column converts.
+fn with_exact_default(column: Datum) -> Datum {
+    let has_timestamps = text(&column, "type").is_some_and(|name| name.starts_with("timestamp"));
+    match (column.as_object(), column.get("default")) {
+        (Some(fields), Some(default)) if has_timestamps => {
+            let exact = match default.as_array() {
+                Some(times) => Datum::array(times.iter().map(|time| exact_text(&time).unwrap_or(time))),
+                None => exact_text(&default).unwrap_or(default),
+            };
+            Datum::Object(fields.clone().with("default".into(), exact))
+        }
+        _ => column,
+    }
+}
+
+/// A time in ISO 8601, if it is no whole millisecond.
+fn exact_text(time: &Datum) -> Option<Datum> {
+    let fields = time.as_object().filter(|_| time.is_time())?;
+    let microseconds = pseudo::epoch_microseconds(pseudo::epoch_time(fields))?;
+    if microseconds % 1000 == 0 {
+        return None;
+    }
+
+    let second = pseudo::time(microseconds.div_euclid(1_000_000) as f64, "+00:00");
+    let printed = pseudo::print_iso8601(second.as_object()?).ok()?;
+    let fraction = microseconds.rem_euclid(1_000_000);
+    Some(Datum::string(format!("{}.{fraction:06}Z", printed.strip_suffix("+00:00")?)))
 }
 
 /// The write that replaces some settings of a table or a database. Null removes one.
