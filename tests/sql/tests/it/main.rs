@@ -8,6 +8,7 @@ mod drivers;
 mod exchange;
 mod interfaces;
 mod logic;
+mod matrix;
 mod rights;
 mod sessions;
 mod storages;
