@@ -28,8 +28,15 @@ fn check_payload(text: &str) {
         let (Kind::Insert, Ok(Value::Array(expected))) = (kind, serde_json::from_str(text)) else { continue };
         assert_eq!(records.len(), expected.len());
         for (record, expected) in records.iter().zip(expected) {
-            for (name, read) in [("col", &record.col), ("doc", &record.doc), ("data", &record.data)] {
+            for (name, read) in [("col", &record.col), ("doc", &record.doc)] {
                 assert_eq!(read, expected[name].as_str().unwrap_or_default());
+            }
+            match expected.get("data") {
+                None => assert_eq!(record.data, ""),
+                Some(Value::String(text)) => assert_eq!(record.data, text.as_str()),
+                Some(json) => {
+                    assert_eq!(serde_json::from_str::<Value>(&record.data).ok().as_ref(), Some(json))
+                }
             }
             assert!(expected["ts"].as_i64().is_none_or(|ts| ts == record.ts));
         }

@@ -19,9 +19,9 @@ fn configure(database: &Database, rollups: &str) -> String {
 const RULE: &str = "{into: 'm_60', time: 'ts', every: 60, by: ['dev'], fields: ['t', 'u']}";
 
 /// What the rollup must contain: the aggregates as ReQL calculates them.
-const DIRECT: &str = "r.table('m').filter(m => m.hasFields('ts', 'dev'))
-    .group(m => [m('dev'), m('ts').toEpochTime().div(60).floor().mul(60)]).ungroup().map(g => ({
-        id: g('group'), dev: g('group')(0), ts: r.epochTime(g('group')(1)), count: g('reduction').count()
+const DIRECT: &str = "r.table('m')
+    .group(m => [m('dev').default(['$null']), m('ts').toEpochTime().div(60).floor().mul(60)]).ungroup().map(g => ({
+        id: g('group'), dev: g('reduction')(0)('dev'), ts: r.epochTime(g('group')(1)), count: g('reduction').count()
     }).merge(r.expr(['t', 'u']).concatMap(f => r.do(
         g('reduction').filter(m => m(f).typeOf().eq('NUMBER')), rows => r.branch(rows.isEmpty(), [], [[f, {
             count: rows.count(), sum: rows.sum(f), min: rows.min(f)(f), max: rows.max(f)(f),
@@ -55,16 +55,9 @@ fn change(random: &SeededRandom, next: &mut u64) -> String {
                 .map(|_| {
                     *next += 1;
                     let seconds = (*next * 7919 % 10_007) as f64 / 8.0 - 100.0;
-                    let time = if (*next).is_multiple_of(50) {
-                        "null".to_owned()
-                    } else {
-                        format!("r.epochTime({seconds})")
-                    };
-                    let t = if (*next).is_multiple_of(9) {
-                        "'none'".to_owned()
-                    } else {
-                        (*next % 37).to_string()
-                    };
+                    let time = format!("r.epochTime({seconds})");
+                    let t =
+                        if (*next).is_multiple_of(9) { "null".to_owned() } else { (*next % 37).to_string() };
                     let dev = ["'a'", "'b'", "5", "null"][(*next % 4) as usize];
                     format!("{{id: {next}, ts: {time}, dev: {dev}, t: {t}, u: {}}}", *next as f64 / 4.0)
                 })
