@@ -8,13 +8,15 @@ use std::cell::{Cell, OnceCell};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
+use parking_lot::Mutex;
 use photondb_base::IndexId;
+use photondb_reql::TermId;
 
 use super::analysis::Analysis;
 use super::formula::{BASE, Formula};
 use super::table_facts::TableFacts;
 use crate::environment::Environment;
-use crate::sequence::Sequence;
+use crate::sequence::{Sequence, Source, Stage, TableSource};
 
 /// Collecting and sorting a key of an index.
 pub(super) const KEY_COST: u64 = 2;
@@ -33,6 +35,14 @@ const FREE_IN_REMOTE_READ: u64 = 512;
 const REMOTE_ROWS_MAX: u64 = 1024;
 /// A query that writes is only revised while it looks for its first batch, because it would read its own writes afterwards.
 const ROWS_BEFORE_WRITING_MAX: u64 = 64;
+
+/// A query remembers so many [`EarlyEnders`].
+const EARLY_ENDERS_MAX: usize = 16;
+
+/// The `table` terms of subqueries that have ended before a plan gained anything. Planning is work in advance too, so their
+/// next runs begin without it.
+#[derive(Default)]
+pub(super) struct EarlyEnders(Mutex<Vec<TermId>>);
 
 /// How much work a read may do before its next row.
 pub(super) struct Advance {
@@ -186,9 +196,49 @@ impl Analysis<'_> {
             _ => ReadOrder::Unknown,
         }
     }
+
+    /// Notes a subquery that still scans its table after it has been planned, and may end early.
+    pub(crate) fn note_fruitless(&self, planned: &Sequence) {
+        let Source::Table(read) = &planned.source else { return };
+        let has_subquery = |stage: &Stage| matches!(stage, Stage::Filter { predicate, .. } if !predicate.determinism().allows_folding());
+        let is_fruitless = read.index.is_none()
+            && matches!(read.source, TableSource::All)
+            && !self.advance.is_final()
+            && !self.advance.is_explained
+            && self.advance.free == FREE_IN_SUBQUERY
+            && self.stages.iter().all(|stage| !stage.has_evaluated_subquery)
+            && !planned.stages.iter().any(has_subquery);
+        if is_fruitless && let Ok(query) = self.env.query() {
+            let mut sites = query.planner().early_enders.0.lock();
+            if sites.len() < EARLY_ENDERS_MAX && !sites.contains(&read.site) {
+                sites.push(read.site);
+            }
+        }
+    }
 }
 
 impl Proviso {
+    /// The terms on which a sequence can begin without any plan, if its last run has ended early.
+    pub(crate) fn of_early_ender(env: &Environment, sequence: &Sequence) -> Option<Self> {
+        let (Source::Table(read), Some(needed)) = (&sequence.source, sequence.rows_needed) else {
+            return None;
+        };
+        let is_scanned = read.index.is_none() && matches!(read.source, TableSource::All);
+        if !is_scanned || sequence.stages.is_empty() || needed > ROWS_BEFORE_WRITING_MAX {
+            return None;
+        }
+        let is_known = env.query().ok()?.planner_if_used()?.early_enders.0.lock().contains(&read.site);
+        is_known.then(|| Self { rows_max: Some(needed + FREE_IN_SUBQUERY), ..Self::default() })
+    }
+
+    /// Notes that a sequence has not ended early.
+    pub(crate) fn forget_early_ender(env: &Environment, sequence: &Sequence) {
+        let planner = env.query().ok().and_then(|query| query.planner_if_used());
+        if let Some((planner, read)) = planner.zip(sequence.base_read()) {
+            planner.early_enders.0.lock().retain(|site| *site != read.site);
+        }
+    }
+
     /// Whether the plan holds until the end of its read, whatever happens.
     pub(crate) fn is_empty(&self) -> bool {
         self.rows_max.is_none() && self.index.is_none() && self.ledger.is_none()

@@ -54,6 +54,7 @@ pub(crate) struct PlannerState {
     is_repeatable: OnceLock<bool>,
     scans: repeated_scans::RepeatedScans,
     searches: searches::Searches,
+    early_enders: advance::EarlyEnders,
     /// Whether a subquery that does not use the row was too dear to be evaluated in advance.
     has_left_subquery: AtomicBool,
     advised_reads: AtomicU32,

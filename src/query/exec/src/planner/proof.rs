@@ -13,7 +13,7 @@ use super::table_facts::TableFacts;
 use crate::path::Path;
 use crate::terms::string;
 
-/// A survey may read so many documents for each one that the query would read without it.
+/// A survey may read so many documents for each one that the query has paid for in full.
 const SURVEYED_PER_READ_ROW: u64 = 4;
 /// A calculation with at most so many nodes does not overflow. See [`Types::NUMBER_MAX`].
 const CALCULATION_SIZE_MAX: usize = 11;
@@ -250,7 +250,7 @@ impl<'a> Analysis<'a> {
         }
 
         let paid = if self.env.explainer().is_some() { cost } else { cost.min(self.advance.credit()) };
-        let found = survey(paid.saturating_mul(SURVEYED_PER_READ_ROW));
+        let found = survey(if paid < cost { paid } else { cost.saturating_mul(SURVEYED_PER_READ_ROW) });
         // A transaction never gets a survey.
         if found.is_none() && paid < cost && self.env.transaction().is_none() {
             self.advance.try_again_later();

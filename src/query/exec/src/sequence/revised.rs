@@ -57,11 +57,16 @@ struct Plan {
 impl Sequence {
     /// Plans and opens a sequence whose rows are returned.
     pub(super) fn open_planned(mut self, env: &Arc<Environment>) -> Result<Box<dyn RowStream>> {
+        if let Some(proviso) = Proviso::of_early_ender(env, &self)
+            && let Some(written) = self.try_clone()
+        {
+            return self.open_revised(env, written, proviso);
+        }
         let mut analysis = self.analyze(env, None);
         let written = analysis.as_ref().and_then(|_| self.try_clone());
         self.plan_with(env, analysis.as_deref_mut(), None)?;
 
-        let proviso = analysis.map(|analysis| analysis.proviso()).filter(|proviso| !proviso.is_empty());
+        let proviso = analysis.as_ref().map(|it| it.proviso()).filter(|proviso| !proviso.is_empty());
         let (Some(written), Some(proviso)) = (written, proviso) else {
             return self.open_with(env, None, Output::Rows);
         };
@@ -76,6 +81,18 @@ impl Sequence {
             return self.open_with(env, None, Output::Rows);
         }
 
+        if let Some(analysis) = analysis {
+            analysis.note_fruitless(&self);
+        }
+        self.open_revised(env, written, proviso)
+    }
+
+    fn open_revised(
+        mut self,
+        env: &Arc<Environment>,
+        written: Self,
+        proviso: Proviso,
+    ) -> Result<Box<dyn RowStream>> {
         let (head, mut proviso) = self.take_planned_head(env, proviso)?;
         let order = std::mem::take(&mut proviso.order);
         let returned = matches!(order, ReadOrder::Value(_)).then(HashSet::new);
@@ -132,6 +149,7 @@ impl RevisedRead {
 
     fn revise(&mut self) -> Result<()> {
         let mut sequence = self.copy_as_written();
+        Proviso::forget_early_ender(&self.env, &sequence);
         let proviso = sequence.plan(&self.env)?;
         let (head, proviso) = sequence.take_planned_head(&self.env, proviso)?;
         self.begin(head, proviso)
