@@ -38,3 +38,9 @@ CREATE TRIGGER after_all AFTER UPDATE OR DELETE ON offer FOR EACH STATEMENT EXEC
 ALTER TABLE offer DISABLE TRIGGER after_all;
 CREATE FUNCTION split(whole text, OUT head text, OUT tail text) LANGUAGE sql IMMUTABLE PARALLEL SAFE AS 'SELECT left(whole, 1), substr(whole, 2)';
 INSERT INTO "odd: name" (k, facts, seen, ms) VALUES (1, '{"id": 1234567890123456789}', NULL, NULL);
+CREATE TABLE post (id int PRIMARY KEY, body text, language regconfig DEFAULT 'english', kept tsvector, saved tsquery,
+  words tsvector GENERATED ALWAYS AS (setweight(to_tsvector(language, body), 'A')) STORED);
+CREATE INDEX ON post USING gin (words);
+CREATE INDEX by_text ON post USING gist (to_tsvector('english', coalesce(body, '') || ' post'));
+CREATE TRIGGER keep BEFORE INSERT OR UPDATE ON post FOR EACH ROW EXECUTE FUNCTION tsvector_update_trigger_column(kept, language, body);
+INSERT INTO post (id, body, saved) VALUES (1, 'The cat''s whiskers', 'cat & !dog:*');

@@ -61,7 +61,7 @@ const COLUMN: Shape = Record(&[
 const INDEX: Shape = Record(&[
     ("parts", List(&Tuple(&[Words, Words]))),
     ("predicate", Words),
-    ("method", Variant(&["ordered", "empty"], &[("text", Words), ("vector", Words)])),
+    ("method", Variant(&["ordered", "lexemes", "empty"], &[("text", Words), ("vector", Words)])),
     ("access_method", Words),
     ("is_unique", Flag),
     ("is_constraint", Flag),
@@ -100,6 +100,8 @@ const TRIGGER: Shape = Record(&[
     ("events", List(&OneOf(&["insert", "delete", "update"]))),
     ("columns", List(&Words)),
     ("is_for_rows", Flag),
+    ("old_table", Words),
+    ("new_table", Words),
     ("condition", Words),
     ("function", OBJECT_NAME),
     ("arguments", List(&Words)),
