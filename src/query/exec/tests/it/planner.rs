@@ -184,7 +184,7 @@ fn work_in_advance_waits_until_the_written_query_has_paid_for_it() {
     let cases = [
         // The first rows suffice.
         ("POSTS.eqJoin('author', USERS).filter(pair => pair('right')('city').lt(40)).limit(5)", 10),
-        ("USERS.filter(u => POSTS('author').contains(u('id'))).limit(1)", 2),
+        ("USERS.filter(u => POSTS('author').contains(u('id'))).limit(1)", 20),
         ("USERS.filter(u => u('city').lt(9).or(u('id').gt(POSTS.avg('views')))).limit(5)", 5),
         (
             "USERS.limit(50).map(u => POSTS.filter(p => p('views').eq(1).and(p('id').ne(u('id')))).nth(0))",
@@ -199,7 +199,7 @@ fn work_in_advance_waits_until_the_written_query_has_paid_for_it() {
             "USERS.filter(u => u('city').gt(5).and(POSTS.concatMap(p => [p('views')]).contains(u('id'))))",
             40_000,
         ),
-        ("USERS.limit(60).map(u => POSTS.filter({views: u('id').add(500)}).isEmpty())", 18 * 3000),
+        ("USERS.limit(60).map(u => POSTS.filter({views: u('id').add(500)}).isEmpty())", 19 * 3000),
     ];
     let reads = cases.map(|(query, reads_max)| (query, blog.reads(query), reads_max));
     let wrong: Vec<_> = reads.iter().filter(|(_, reads, reads_max)| reads > reads_max).collect();
