@@ -31,7 +31,8 @@ impl Rewriter<'_> {
         let is_equality = matches!(term, T::Eq | T::Ne);
         let literal = sources.iter().copied().find(|id| self.source.constant(*id).is_some());
         let spelled = operands.iter().map(|operand| &operand.shape).find(|shape| shape.has_spellings());
-        let spelled = spelled.filter(|_| !matches!(long, Some(Shape::Long(_))));
+        let tests_null = operands.iter().any(|operand| self.constant(operand.id).is_some_and(Datum::is_null));
+        let spelled = spelled.filter(|_| !tests_null && !matches!(long, Some(Shape::Long(_))));
         let conversion = if is_equality { Conversion::Stored } else { Conversion::Bound };
 
         let mut ids = Vec::new();

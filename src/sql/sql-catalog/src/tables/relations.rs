@@ -162,7 +162,7 @@ fn classes(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
             relispopulated: !(is_stored && table.is_unpopulated),
             relreplident: if is_stored { 'd' } else { 'n' },
             // Without it, loading a dump would make a snapshot of the view.
-            reloptions: (is_stored && table.is_live).then(|| vec!["live=true"]),
+            reloptions: (relation.kind() == 'm' && table.is_live).then(|| vec!["live=true"]),
         }
     }
     Ok(())
