@@ -161,6 +161,8 @@ struct Writer<'a> {
     /// What the other servers have answered, if the table is an ephemeral stream.
     has_remote_subscribers: Option<bool>,
     stage: Stage,
+    /// The stored row, if this write is a part of its move to another primary key.
+    moved: Option<&'a Datum>,
     /// Set while it writes a row that needs the triggers or the constraints of its statement.
     triggers: Option<Arc<dyn Triggers>>,
     summary: WriteSummary,
@@ -181,6 +183,7 @@ impl<'a> Writer<'a> {
             staged: None,
             has_remote_subscribers: None,
             stage: Stage::Whole,
+            moved: None,
             triggers: None,
             summary,
         }
@@ -416,7 +419,9 @@ impl<'a> Writer<'a> {
             if let Err(error) = effect.prepare(pending.state, &mut pending.scratch) {
                 return self.refused(&old, error.into());
             }
-            if let Some(error) = pending.scratch.unfit.take().filter(|_| self.reshapes.is_none()) {
+            if let Some(error) = pending.scratch.unfit.take().filter(|_| self.reshapes.is_none())
+                && !self.was_unfit_before_move(pending.state, &effect)
+            {
                 return self.refused(&old, error.into());
             }
             let duplicate = self.duplicate(pending, &effect)?;

@@ -8,6 +8,7 @@ use photondb_base::TableId;
 use photondb_datum::Datum;
 
 use super::{Refusal, Writer};
+use crate::declarations::written_digits::with_written_digits;
 use crate::declarations::{TableType, UPDATED_COLUMN, updated_seconds};
 use crate::deleted_rows::{DeletedRows, Deleter, RowOwners};
 use crate::local::declared::visit_all;
@@ -109,7 +110,7 @@ impl Keeper<'_> {
             if self.is_key_taken(origin, kept, row)? {
                 warnings.push(KEY_TAKEN);
             } else if let Some(fields) = row.as_object() {
-                documents.push(Datum::Object(fields.clone().without(UPDATED_COLUMN)));
+                documents.push(Datum::Object(with_written_digits(fields).without(UPDATED_COLUMN)));
             }
         }
 

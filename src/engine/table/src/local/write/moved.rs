@@ -10,6 +10,7 @@ use super::{Refusal, Stage, Task, Writer, run};
 use crate::declarations::UPDATED_COLUMN;
 use crate::error::{RowError, TableError};
 use crate::function::{Assignment, WriteFunction};
+use crate::local::effect::{Effect, Scratch};
 use crate::local::table::TableState;
 use crate::violation::{RefusedRow, Violation};
 use crate::write::{ChangePair, Conflict, ReturnChanges, Verb, WriteKind, WriteOp};
@@ -70,14 +71,14 @@ impl Writer<'_> {
 
         let deletion = transaction.write_count();
         let function = Arc::new(Deletion);
-        self.write_part(WriteKind::Replace { keys: vec![key.clone()], function, verb: Verb::Delete })?;
-        self.write_part(WriteKind::Insert { documents: vec![new], conflict: Conflict::Error })?;
+        self.write_part(old, WriteKind::Replace { keys: vec![key.clone()], function, verb: Verb::Delete })?;
+        self.write_part(old, WriteKind::Insert { documents: vec![new], conflict: Conflict::Error })?;
 
         // A stream without subscribers drops the row.
         Ok(transaction.note_move(deletion).unwrap_or(Datum::Null))
     }
 
-    fn write_part(&self, kind: WriteKind) -> Result<(), Refusal> {
+    fn write_part(&self, old: &Datum, kind: WriteKind) -> Result<(), Refusal> {
         let op = WriteOp {
             kind,
             return_changes: ReturnChanges::No,
@@ -89,10 +90,20 @@ impl Writer<'_> {
             transaction: self.transaction,
             are_foreign_keys_enforced: true,
             stage: Stage::PartOfMove,
+            moved: Some(old),
             ..Writer::new(self.engine, self.table, &op)
         };
         let summary = run(writer).map_err(|(error, _)| error)?;
         summary.refusal().map_or(Ok(()), |refusal| Err(refusal.into()))
+    }
+
+    /// Whether the insert of a move only keeps values that an index could not hold before. An update may keep those.
+    #[cold]
+    pub(super) fn was_unfit_before_move(&self, state: &TableState, insert: &Effect) -> bool {
+        let Some(old) = self.moved else { return false };
+        let update = Effect { old: Some(old.clone()), ..insert.clone() };
+        let mut scratch = Scratch::default();
+        update.prepare(state, &mut scratch).is_ok() && scratch.unfit.is_none()
     }
 
     /// Prepares a stored row for its insert.
