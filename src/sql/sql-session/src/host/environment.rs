@@ -229,6 +229,8 @@ impl Environment for StatementEnvironment {
     }
 
     fn system_function(&self, name: &str, arguments: &[Value]) -> Result<Value> {
+        self.check_system_call(name)?;
+
         let column = |oid: &i64| self.catalog.sequence(self, *oid as u32);
         let number = match (name, arguments) {
             ("nextval" | "setval", [Value::Int(oid), rest @ ..]) => {

@@ -203,6 +203,70 @@ fn an_erasure_fires_triggers() {
 }
 
 #[test]
+fn an_erasure_lends_its_rights_to_no_definition() {
+    let database = start_with(&[]);
+    let (server, admin) = (&database.server, &mut database.connect());
+    let ann = &mut new_user(server, "ann", "role: 'service',");
+    check(
+        admin,
+        "CREATE USER TABLE notes (id int PRIMARY KEY); CREATE TABLE secrets (id serial PRIMARY KEY)
+        CREATE FUNCTION pass() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN OLD; END'
+        CREATE FUNCTION is_dev(n int) RETURNS bool LANGUAGE plpgsql AS $$ BEGIN IF current_setting('photondb.erased_user') <> '' THEN RAISE 'as %', current_user; END IF; RETURN true; END $$
+        CREATE USER dev PASSWORD 'secret'; ALTER FUNCTION is_dev OWNER TO dev",
+    );
+    check(ann, "INSERT INTO notes VALUES (1)");
+
+    // One transaction replaces the trigger, because the server also retries the erasure by itself.
+    let refusal = |admin: &mut postgres::Client, condition: &str| {
+        let trigger =
+            format!("t BEFORE DELETE ON notes FOR EACH ROW WHEN ({condition}) EXECUTE FUNCTION pass()");
+        check(admin, &format!("BEGIN; DROP TRIGGER IF EXISTS t ON notes; CREATE TRIGGER {trigger}; COMMIT"));
+        failure(admin, "DROP USER ann PURGE").message().to_owned()
+    };
+
+    for (condition, reason) in [
+        ("is_dev(OLD.id)", "as dev"),
+        ("setval('secrets_id_seq', 7) > 0", "cannot call setval()"),
+        ("nextval('secrets_id_seq') > 0", "cannot call nextval()"),
+        ("pg_sequence_last_value('secrets_id_seq') > 0", "cannot call pg_sequence_last_value()"),
+        ("set_config('a.b', 'c', true) = 'c'", "cannot call set_config()"),
+    ] {
+        let found = refusal(admin, condition);
+        assert!(found.contains(reason), "{condition}: {found}");
+    }
+
+    check(admin, "ALTER FUNCTION pass OWNER TO dev\nDROP USER dev PURGE");
+    let found = refusal(admin, "current_setting('photondb.erased_user') = 'ann'");
+    assert!(found.contains("test.pass") && found.contains("OWNER TO"), "{found}");
+    check(
+        admin,
+        "ALTER FUNCTION pass OWNER TO admin
+        DROP USER IF EXISTS ann PURGE
+        SELECT count(*) FROM notes => 0
+        SELECT nextval('secrets_id_seq') => 1",
+    );
+}
+
+#[test]
+fn a_row_that_an_index_cannot_hold_keeps_its_value_under_a_new_key() {
+    let database = start_with(&[]);
+    let (server, client) = (&database.server, &mut database.connect());
+    check(
+        client,
+        "CREATE TABLE t (id int PRIMARY KEY, seat jsonb)\nINSERT INTO t VALUES (1, '{\"row\": 1}')",
+    );
+    reql(server, "r.table('t').indexCreate('seat', {unique: true})");
+    reql(server, "r.table('t').indexWait()");
+    check(
+        client,
+        r#"UPDATE t SET id = 2 => count 1
+        UPDATE t SET id = 3, seat = '{"row": 2}' => error
+        INSERT INTO t VALUES (4, '{"row": 1}') => error
+        SELECT id FROM t => 2"#,
+    );
+}
+
+#[test]
 fn stored_rows_that_violate_constraints_are_found() {
     let directory = TempDir::new().expect("a temporary directory");
     let data = directory.path().join("data");

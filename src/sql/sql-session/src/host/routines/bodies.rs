@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use photondb_sql_plan::{Language, Routine, RoutineType};
 use photondb_sql_plan::procedural::{Block, Query, parse_body, parse_condition};
-use photondb_sql_value::Result;
+use photondb_sql_plan::{Language, Routine, RoutineType};
 use photondb_sql_value::budget::measure;
+use photondb_sql_value::{Error, Result};
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
 
@@ -72,6 +72,13 @@ impl Bodies {
     }
 
     pub(super) fn condition(&self, text: &str) -> Result<Arc<Query>> {
-        self.conditions.get_or_insert_with(text, || Ok(Arc::new(measure(|| parse_condition(text))?.0)))
+        self.conditions.get_or_insert_with(text, || {
+            let (condition, _) = measure(|| parse_condition(text))?;
+            // Also a stored one is tested, because ReQL can edit it, and it reads with the rights of each writer.
+            if condition.reads_tables {
+                return Err(Error::unsupported("a subquery in the condition of a trigger"));
+            }
+            Ok(Arc::new(condition))
+        })
     }
 }

@@ -12,20 +12,23 @@ use photondb_exec::{HeldMemory, StatementCaller};
 use photondb_sql_catalog::Source;
 use photondb_sql_exec::Row;
 use photondb_sql_functions::quote_identifier;
-use photondb_sql_plan::{Command, OutputColumn, Routine, RoutineType, Stability, Syntax};
+use photondb_sql_plan::{Enumeration, OutputColumn, Routine, RoutineType, Stability, Syntax};
 use photondb_sql_schema::{root_database, schema_name};
 use photondb_sql_tables::access_error;
 use photondb_sql_value::budget::{MemoryBudget, Reservation};
 use photondb_sql_value::{Environment, Error, Reason, Result, SqlState, Type, Value};
 use photondb_table::Savepoint;
 
+use super::commands::{self, NestedCommand};
+use super::erasure::check_has_owner;
 use super::{Nesting, Writes};
 use crate::errors::from_reql;
 use crate::host::Host;
 use crate::host::environment::StatementEnvironment;
 use crate::host::execution::{Resources, Runner};
+use crate::host::locks::ValidatedWriter;
 use crate::host::names::Names;
-use crate::interpreter::{Backend, Started};
+use crate::interpreter::{Backend, CallSite, Started};
 use crate::limits::memory_of;
 use crate::reply::Notice;
 use crate::request::{Execution, Inputs, SessionFacts, SettingChange, row_bytes};
@@ -50,6 +53,7 @@ pub(super) struct Frame<'a> {
     /// The settings whose changes end with it.
     own_settings: Vec<String>,
     marks: Vec<Mark>,
+    call_site: Option<Arc<CallSite>>,
     budget: Arc<dyn MemoryBudget>,
     _settings_memory: Reservation,
 }
@@ -88,15 +92,22 @@ impl<'a> Frame<'a> {
         let Names { state, caller, facts, .. } = &outer.names;
         let home = &routine.place.database;
         frame.is_trigger = routine.result == RoutineType::Trigger;
+
+        // The server erases as an administrator, whose rights the author of a function may lack.
+        let is_definer = routine.is_definer || frame.nesting.has_server_rights;
+        if frame.nesting.has_server_rights {
+            check_has_owner(routine)?;
+        }
+
         // Those who could gain by it do not choose what the names in a body mean.
-        if routine.is_definer
+        if is_definer
             || caller.restricted_limits().is_some()
             || facts.process_id == 0
             || root_database(state, home) != &*facts.database
         {
             frame.fix_search_path(home)?;
         }
-        if routine.is_definer {
+        if is_definer {
             frame.become_owner(&routine.owner)?;
         } else if frame.has_owner_rights {
             frame.check_trusted(routine)?;
@@ -132,6 +143,7 @@ impl<'a> Frame<'a> {
             has_owner_rights: nesting.has_owner_rights,
             own_settings: Vec::new(),
             marks: Vec::new(),
+            call_site: None,
         })
     }
 
@@ -213,9 +225,11 @@ impl<'a> Frame<'a> {
             writes: self.writes,
             depth: nesting.depth + 1,
             has_owner_rights: self.has_owner_rights,
+            has_server_rights: nesting.has_server_rights && !self.has_owner_rights,
             triggers_around: nesting.trigger_depth() + i32::from(self.is_trigger),
             is_in_actions: AtomicBool::new(false),
             session_user: nesting.session_user.clone(),
+            call_site: self.call_site.clone(),
             turn: ReentrantMutex::new(()),
         });
         let sequences = outer.sequences.lock().begin_nested();
@@ -223,7 +237,13 @@ impl<'a> Frame<'a> {
         runner.lock_rows_on(&resources, sequences.transaction.clone());
         *environment.sequences.lock() = sequences;
 
-        let result = work(runner, &resources);
+        let result = match resources.handle.fork().filter(|_| locks.is_none()) {
+            Some(fork) => match fork.with_noted_locks(|| work(runner, &resources)) {
+                (result, noted) if noted.is_empty() => result,
+                (result, noted) => ValidatedWriter::new(host, caller).want_noted(fork, noted).and(result),
+            },
+            None => work(runner, &resources),
+        };
 
         outer.sequences.lock().end_nested(std::mem::take(&mut environment.sequences.lock()));
         let mut changes = std::mem::take(&mut *environment.changes.lock());
@@ -258,7 +278,7 @@ impl<'a> Frame<'a> {
                 environment.check_nested_write(command)?;
             }
             environment.changes.lock().has_nested_locks |=
-                effects.has_locking_clause || effects.takes_advisory_locks;
+                effects.locks_rows || effects.takes_advisory_locks;
             let ready = runner.plan(resources, execution, false)?;
             if let Some(used) = ready.plan.used.first().filter(|_| !sees_own_writes) {
                 handle.share_snapshot(outer_handle, used.stored.id).map_err(access_error)?;
@@ -286,21 +306,22 @@ impl<'a> Frame<'a> {
     }
 
     fn run_command(&mut self, statement: &Statement) -> Result<()> {
-        match statement.syntax() {
-            Syntax::Command(Command::Notify(channel, payload)) => self.with_statement(|_, resources| {
+        match NestedCommand::of(statement)? {
+            NestedCommand::Notify { channel, payload } => self.with_statement(|_, resources| {
                 resources.environment.notify(&Value::text(channel), &Value::text(payload)).map(drop)
             }),
-            Syntax::Command(Command::Set { name, values, is_local }) if !values.is_empty() => {
+            NestedCommand::Set { name, values: [], is_local } => self.set(name, None, is_local),
+            NestedCommand::Set { name, values, is_local } => {
                 let mut settings = self.facts.settings.clone();
                 settings.set_list(name, values)?;
-                self.set(name, Some(&settings.show(name)?.1), *is_local)
+                self.set(name, Some(&settings.show(name)?.1), is_local)
             }
-            Syntax::Command(Command::Set { name, is_local, .. }) => self.set(name, None, *is_local),
-            Syntax::Command(Command::Reset(Some(name))) => self.set(name, None, false),
-            _ => Err(Error::unsupported(format!("\"{:.40}\" in a stored function", statement.text()))
-                .with_hint(
-                    "Stored functions read and write rows. Run other statements directly, or with DO.",
-                )),
+            NestedCommand::Lock { tables, mode, never_waits } => self
+                .with_statement(|runner, resources| commands::lock(runner, resources, tables, mode, never_waits)),
+            NestedCommand::Truncate(truncate) => {
+                self.with_statement(|runner, resources| commands::truncate(runner, resources, truncate))
+            }
+            NestedCommand::Ignored => Ok(()),
         }
     }
 }
@@ -381,6 +402,18 @@ impl Backend for Frame<'_> {
 
     fn notify(&mut self, notice: Notice) {
         self.outer.add_notice(notice);
+    }
+
+    fn enumeration(&self, oid: u32) -> Option<Arc<Enumeration>> {
+        photondb_sql_schema::enumeration_with_oid(&self.outer.names.state, &self.facts.database, oid)
+    }
+
+    fn callers(&self) -> Option<Arc<CallSite>> {
+        self.nesting.call_site.clone()
+    }
+
+    fn set_call_site(&mut self, site: CallSite) {
+        self.call_site = Some(Arc::new(site));
     }
 
     fn limits(&self) -> (Arc<dyn MemoryBudget>, Cancel) {

@@ -4,6 +4,7 @@
 mod bodies;
 mod commands;
 mod constraints;
+mod erasure;
 mod frame;
 mod lookup;
 mod queue;
@@ -58,6 +59,8 @@ pub(super) struct Nesting {
     depth: usize,
     /// Whether one of them has `SECURITY DEFINER`.
     has_owner_rights: bool,
+    /// Whether it has the rights with which the server erases a user. No function inherits them.
+    has_server_rights: bool,
     /// The triggers among them.
     triggers_around: i32,
     /// Whether its foreign keys are carrying out their actions.
@@ -85,6 +88,7 @@ impl StatementEnvironment {
             writes,
             depth: 0,
             has_owner_rights: false,
+            has_server_rights: handle.erased_user().is_some(),
             triggers_around: 0,
             is_in_actions: AtomicBool::new(false),
             session_user,

@@ -11,7 +11,7 @@ use photondb_datum::{Datum, Object, Text};
 use photondb_exec::StatementTables;
 use photondb_server::database::OpenDatabase;
 use photondb_sql_exec::Context;
-use photondb_sql_plan::{Routine, RoutineType, Table, Timing, Trigger, TriggerEvent, TriggerState};
+use photondb_sql_plan::{RoutineType, Table, Timing, Trigger, TriggerEvent, TriggerState};
 use photondb_sql_schema::{mentions, root_database, schema_name};
 use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value, budget};
 use photondb_table::{
@@ -286,11 +286,7 @@ impl StatementTriggers {
             .chain(rows())
             .chain(self.transition_tables(firing, trigger, change)?)
             .collect();
-        let mut function = function.ok_or_else(missing)?;
-        if environment.nesting()?.handle.erased_user().is_some() {
-            // The server erases as an administrator, whose rights the author of a trigger may lack.
-            function = Arc::new(Routine { is_definer: true, ..Routine::clone(&function) });
-        }
+        let function = function.ok_or_else(missing)?;
         Ok(environment.run_function(&function, Vec::new(), Expected::Record, implicit)?.pop())
     }
 
@@ -506,9 +502,6 @@ impl StatementEnvironment {
         let row = RowForm { stored, table }.row(&Datum::Null)?;
         let host = self.host()?;
         let condition = host.bodies.condition(condition)?;
-        if condition.reads_tables {
-            return Err(Error::unsupported("a subquery in the condition of a trigger"));
-        }
         let ty = Frame::at_home(self, &host, &table.schema)?.run(async |frame| {
             let mut interpreter = Interpreter::new(frame);
             ["old", "new"]
