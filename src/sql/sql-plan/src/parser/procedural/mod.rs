@@ -1,5 +1,6 @@
 //! Parses the bodies of functions, `DO`, and the definitions and calls of temporary functions.
 
+mod activities;
 mod blocks;
 mod cursors;
 mod names;
