@@ -50,7 +50,7 @@ use super::transaction::{LOAD_ROWS_MIN, RowLock, RowModes, Transaction};
 use super::unique::{Latched, ValueLatches};
 use crate::error::TableError;
 use crate::function::WriteFunction;
-use crate::limits::{RETURN_CHANGES_ROWS_MAX, WRITE_CHUNK_ROWS_MAX};
+use crate::limits::WRITE_CHUNK_ROWS_MAX;
 use crate::shards::Tables;
 use crate::triggers::Triggers;
 use crate::violation::RefusedRow;
@@ -479,40 +479,6 @@ impl<'a> Writer<'a> {
         let snapshot = pending.snapshot().clone();
         let found = effect.duplicate(pending.state, &pending.scratch, &snapshot)?;
         found.map(|(index, duplicate)| self.duplicate_refusal(pending, index, &duplicate)).transpose()
-    }
-
-    /// Counts a document that can never be inserted.
-    fn invalid(&mut self, error: RefusedRow) -> Result<(), TableError> {
-        self.summary.errors += 1;
-        if self.op.return_changes == ReturnChanges::No {
-            return Ok(());
-        }
-        self.report_change(ChangePair { old: Datum::Null, new: Datum::Null, error: Some(error.message) })
-    }
-
-    fn refused(&mut self, old: &Datum, error: RefusedRow) -> Result<(), TableError> {
-        self.summary.errors += 1;
-        self.summary.note_refusal(&error);
-        if self.op.return_changes == ReturnChanges::Always {
-            self.report_change(ChangePair {
-                old: old.clone(),
-                new: old.clone(),
-                error: Some(error.message),
-            })?;
-        }
-        Ok(())
-    }
-
-    fn report_change(&mut self, pair: ChangePair) -> Result<(), TableError> {
-        if self.summary.changes.len() < RETURN_CHANGES_ROWS_MAX {
-            self.summary.changes.push(pair);
-            return Ok(());
-        }
-        let warning = format!("Too many changes, array truncated to {RETURN_CHANGES_ROWS_MAX}.");
-        if !self.summary.warnings.contains(&warning) {
-            self.summary.warnings.push(warning);
-        }
-        Ok(())
     }
 
     fn commit(&mut self, pending: &mut Pending<'_>) -> Result<(), TableError> {

@@ -1,9 +1,11 @@
-//! Counting the rows that a write does not store.
+//! Counting the rows that a write does not store, and reporting changes.
 
 use photondb_datum::Datum;
 
 use super::{Refusal, Task, Writer};
 use crate::error::TableError;
+use crate::limits::RETURN_CHANGES_ROWS_MAX;
+use crate::violation::RefusedRow;
 use crate::write::{ChangePair, ReturnChanges};
 
 impl Writer<'_> {
@@ -24,6 +26,40 @@ impl Writer<'_> {
         if self.op.return_changes == ReturnChanges::Always {
             // As for a missing row, so that no client takes the stored row for the result of its write.
             self.report_change(ChangePair { old: Datum::Null, new: Datum::Null, error: None })?;
+        }
+        Ok(())
+    }
+
+    /// Counts a document that can never be inserted.
+    pub(super) fn invalid(&mut self, error: RefusedRow) -> Result<(), TableError> {
+        self.summary.errors += 1;
+        if self.op.return_changes == ReturnChanges::No {
+            return Ok(());
+        }
+        self.report_change(ChangePair { old: Datum::Null, new: Datum::Null, error: Some(error.message) })
+    }
+
+    pub(super) fn refused(&mut self, old: &Datum, error: RefusedRow) -> Result<(), TableError> {
+        self.summary.errors += 1;
+        self.summary.note_refusal(&error);
+        if self.op.return_changes == ReturnChanges::Always {
+            self.report_change(ChangePair {
+                old: old.clone(),
+                new: old.clone(),
+                error: Some(error.message),
+            })?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn report_change(&mut self, pair: ChangePair) -> Result<(), TableError> {
+        if self.summary.changes.len() < RETURN_CHANGES_ROWS_MAX {
+            self.summary.changes.push(pair);
+            return Ok(());
+        }
+        let warning = format!("Too many changes, array truncated to {RETURN_CHANGES_ROWS_MAX}.");
+        if !self.summary.warnings.contains(&warning) {
+            self.summary.warnings.push(warning);
         }
         Ok(())
     }
