@@ -280,6 +280,7 @@ fn with_derived_tables() -> (Fixture, Connection, Connection) {
     let (fixture, mut admin, ann) = with_closed_table();
     for text in [
         "r.db('test').grant('ann', {read: true, write: true})",
+        "r.table('t').update({ts: r.epochTime(0)})",
         "r.table('t').config().update({rollups: [{into: 'sums', time: 'ts', every: 1}]})",
         "r.table('t').config().update({views: [{into: 'total', query: `r.table('t').count()`}]})",
         "r.table('total').config().update({views: [{into: 'copy', query: `r.table('total').count()`}]})",

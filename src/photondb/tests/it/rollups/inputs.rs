@@ -46,6 +46,7 @@ fn skipped_documents_are_counted() {
     wait(&database, issues, r#"["empty_rollup"]"#);
     run(&database, "r.table('m').get(3).update({dev: 'a', n: 20})").expect("updated");
     wait(&database, issues, r#"["incomplete_rollup"]"#);
+    run(&database, "r.table('sums').sync()").expect("synced");
     assert!(answer(&database, "r.table('sums').count()").contains("is incomplete"));
     // Times that are numbers or strings never expire.
     assert_eq!(update_config(&database, "m", "{ttl: {field: 'ts', seconds: 1}}"), "");

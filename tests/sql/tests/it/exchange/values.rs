@@ -103,7 +103,8 @@ fn random_value(column: &str, random: &mut fastrand::Rng) -> Option<String> {
     Some(match column {
         "price" => format!("{}.{}", digits(12), digits(3)),
         "wide" => format!("-{}.{}", digits(20), digits(18)),
-        "plain" => format!("{}.{}", digits(20), digits(20)),
+        // Files and drivers carry the stored form, which has no trailing zeros of its own.
+        "plain" => format!("{}.{}1", digits(20), digits(19)),
         "big" => (random.i64(..) >> random.u32(..32)).to_string(),
         "single" => format!("{:e}", f32::from_bits(random.u32(..0x7f80_0000))),
         "double" => format!("{:e}", f64::from_bits(random.u64(..0x7ff0_0000_0000_0000))),
