@@ -359,8 +359,7 @@ fn incomplete_rollups(sources: &Sources) -> Vec<Issue> {
                 rollup.target.and_then(|id| state.table_by_id(id)).filter(|target| target.expiry.is_none());
             let is_empty = target.and_then(|target| rows(target.id)) == Some(0)
                 && rows(table.id).is_some_and(|rows| rows <= skipped);
-            let (kind, amount) =
-                if is_empty { ("empty_rollup", "all") } else { ("incomplete_rollup", "some") };
+            let amount = if is_empty { "all" } else { "some" };
             let (database, into) = (state.database_name(table), &rollup.rule.into);
             let description = format!(
                 "The rollup of table `{database}.{}` into `{into}` leaves out {amount} documents. Each needs a ReQL time in \
@@ -374,7 +373,11 @@ fn incomplete_rollups(sources: &Sources) -> Vec<Issue> {
                 ("skipped", Datum::Number(skipped as f64)),
                 ("table", Datum::String(table.name.clone())),
             ];
-            issues.push(Issue { kind, is_critical: false, description, info });
+            issues.push(if is_empty {
+                Issue { kind: "empty_rollup", is_critical: false, description, info }
+            } else {
+                Issue { kind: "incomplete_rollup", is_critical: false, description, info }
+            });
         }
     }
     issues

@@ -47,6 +47,7 @@ mod seal;
 mod sql_copy;
 mod sql_function;
 mod sql_peer;
+mod sql_search;
 mod sql_text;
 mod sql_value;
 mod storage_definition;
@@ -78,7 +79,7 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 36] = [
+pub const TARGETS: [Target; 37] = [
     Target { name: "accounts", check: accounts::check, input_bytes_max: 2048 },
     Target { name: "archive", check: archive::check, input_bytes_max: 8192 },
     Target { name: "backup", check: backup::check, input_bytes_max: 2048 },
@@ -103,6 +104,7 @@ pub const TARGETS: [Target; 36] = [
     Target { name: "sql_function", check: sql_function::check, input_bytes_max: 256 },
     Target { name: "sql_peer", check: sql_peer::check, input_bytes_max: 1024 },
     Target { name: "sql_text", check: sql_text::check, input_bytes_max: 2048 },
+    Target { name: "sql_search", check: sql_search::check, input_bytes_max: 512 },
     Target { name: "sql_value", check: sql_value::check, input_bytes_max: 256 },
     Target { name: "storage_definition", check: storage_definition::check, input_bytes_max: 512 },
     Target { name: "sync", check: sync::check, input_bytes_max: 1024 },

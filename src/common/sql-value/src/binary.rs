@@ -31,6 +31,9 @@ pub fn write_binary(value: &Value, value_type: Type, out: &mut Vec<u8>) -> Resul
             out.push(JSONB_VERSION);
             out.extend_from_slice(path.as_bytes());
         }
+        Value::Text(text) if value_type.kind.is_text_search() => {
+            crate::search::write_binary(text, value_type.kind, out)?;
+        }
         Value::Text(_) => write_text(value, value_type, &FixedEnvironment::default(), out)?,
         Value::Bytes(bytes) => out.extend_from_slice(bytes),
         Value::Date(days) if is_finite_date(*days) => {
@@ -151,6 +154,7 @@ fn read(input: &mut &[u8], target: Type) -> Result<Value> {
             months: i32::from_be_bytes(take(input)?),
         }),
         Kind::Uuid => Value::Uuid(take(input)?),
+        Kind::Tsvector | Kind::Tsquery | Kind::Regconfig => crate::search::read_binary(input, target.kind)?,
         Kind::Vector => {
             let [high, low, 0, 0] = take(input)? else { return Err(invalid()) };
             vector::collect(
@@ -228,10 +232,10 @@ fn read_array(input: &mut &[u8], target: Type) -> Result<Value> {
     collect(elements, Value::size_bytes).map(Value::Array)
 }
 
-fn take<const N: usize>(input: &mut &[u8]) -> Result<[u8; N]> {
+pub(crate) fn take<const N: usize>(input: &mut &[u8]) -> Result<[u8; N]> {
     input.split_off(..N).and_then(|bytes| bytes.try_into().ok()).ok_or_else(invalid)
 }
 
-fn invalid() -> Error {
+pub(crate) fn invalid() -> Error {
     Error::new(SqlState::INVALID_BINARY_REPRESENTATION, "incorrect binary data format")
 }

@@ -42,6 +42,10 @@ fn convert(value: Value, from: Type, to: Type, environment: &dyn Environment) ->
         Value::Text(text) if from.is(Kind::Char) && to.is(Kind::Int4) => {
             Value::Int(text.bytes().next().map_or(0, |byte| (byte as i8).into()))
         }
+        Value::Text(name) if from.is(Kind::Regconfig) && kind == Kind::Oid => {
+            crate::search::configuration(name)?.oid().into()
+        }
+        Value::Int(oid) if kind == Kind::Regconfig => parse_unmodified(&oid.to_string(), to, environment)?,
         Value::Text(text) => parse_unmodified(text, to, environment)?,
         Value::Array(rows) if to.is_array && value.is_nested_array(from) => Value::Array(collect(
             rows.iter().map(|row| convert(row.clone(), from, to, environment)),

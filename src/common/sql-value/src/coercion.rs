@@ -50,6 +50,7 @@ fn scalar_context(from: Kind, to: Kind) -> Option<CastContext> {
         (Name | Char, Text) | (Text | Varchar, Regclass) => Implicit,
         (Kind::Regproc, Kind::Regprocedure) | (Kind::Regprocedure, Kind::Regproc) => Implicit,
         (Int2 | Int4 | Int8 | Oid, _) if to.is_oid() => Implicit,
+        (Int2 | Int4 | Int8 | Oid, Kind::Regconfig) | (Kind::Regconfig, Oid) => Implicit,
         (_, Oid) if from.is_oid() => Implicit,
         (_, Int4 | Int8) if from.is_oid() => Assignment,
         (Timestamp | Timestamptz, Time) | (Json, Jsonb) | (Jsonb, Json) => Assignment,

@@ -21,6 +21,7 @@ pub mod json;
 mod key;
 mod numeric;
 mod packing;
+pub mod search;
 mod state;
 pub mod stored;
 mod text;

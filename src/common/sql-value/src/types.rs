@@ -117,12 +117,15 @@ kinds! {
     Regprocedure "regprocedure" "regprocedure" 2202 2207 4 Numeric,
     Jsonpath "jsonpath" "jsonpath" 4072 4073 -1 User,
     Enum "anyenum" "anyenum" 3500 0 4 Enum,
+    Tsvector "tsvector" "tsvector" 3614 3643 -1 User,
+    Tsquery "tsquery" "tsquery" 3615 3645 -1 User,
+    Regconfig "regconfig" "regconfig" 3734 3735 4 Numeric,
 }
 
 /// Types of PostgreSQL that are refused as unsupported rather than as unknown.
 const UNSUPPORTED_TYPES: &str = "timetz,time with time zone,money,inet,cidr,macaddr,macaddr8,bit,varbit,\
-    bit varying,xml,point,line,lseg,box,path,polygon,circle,tsvector,tsquery,int4range,int8range,\
-    numrange,tsrange,tstzrange,daterange,pg_lsn,tid,xid,regrole,regconfig,regoper,\
+    bit varying,xml,point,line,lseg,box,path,polygon,circle,int4range,int8range,\
+    numrange,tsrange,tstzrange,daterange,pg_lsn,tid,xid,regrole,regoper,\
     regoperator,regcollation,regdictionary,cid,xid8,pg_snapshot,txid_snapshot,refcursor,cstring,aclitem,\
     int4multirange,int8multirange,nummultirange,tsmultirange,tstzmultirange,datemultirange";
 
@@ -153,6 +156,11 @@ impl Kind {
     /// Whether it is `text`, `varchar`, `char` or `name`.
     pub const fn is_string(self) -> bool {
         matches!(self.category(), Category::String)
+    }
+
+    /// Whether it is `tsvector`, `tsquery` or `regconfig`, whose values are their canonical texts.
+    pub const fn is_text_search(self) -> bool {
+        matches!(self, Self::Tsvector | Self::Tsquery | Self::Regconfig)
     }
 
     /// Whether it is `oid` or one of the types that print an object id as a name.

@@ -19,7 +19,7 @@ pub enum Value {
     Float(f64),
     /// A decimal.
     Numeric(Numeric),
-    /// Any string, `unknown`, and `json` as written. `char(n)` has no padding here.
+    /// Any string, `unknown`, `json` as written, and the types of [`crate::search`]. `char(n)` has no padding here.
     Text(Arc<str>),
     /// A `bytea`.
     Bytes(Arc<[u8]>),

@@ -10,6 +10,8 @@ pub const AUTH_DATABASE: &str = "photondb_auth";
 pub const TREE_DATABASE: &str = "tree";
 /// Ends the name of the table with the rules of a tree.
 pub const TREE_META_SUFFIX: &str = "_meta";
+/// Ends the name of the table with the indexes of a tree.
+pub const TREE_ORDER_SUFFIX: &str = "_order";
 /// The restricted user as which accounts and visitors act.
 pub const APP: &str = "app";
 

@@ -141,6 +141,9 @@ pub enum CatalogError {
     /// Declarations that documents violate, or that prevent a change.
     #[error("{0}")]
     Declarations(String),
+    /// A change of something that a definition of SQL or a tree relies on.
+    #[error("{0}")]
+    Needed(String),
     /// Something that partitioned tables cannot have.
     #[error("{0}")]
     Partitions(String),

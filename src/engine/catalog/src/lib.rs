@@ -74,8 +74,8 @@ mod table_directory;
 mod table_entry;
 mod table_set;
 mod tables;
-mod text_search;
 mod temporary;
+mod text_search;
 mod tree_tables;
 mod users;
 mod view;
@@ -89,7 +89,9 @@ pub use check::{CheckProgress, CheckReport, check};
 pub use codec::METADATA_TREE;
 pub use cold::stored_storage;
 pub use command::{Command, DatabaseChoice, NewPassword, TableChoice};
-pub use credential::{APP, AUTH_DATABASE, CredentialLimits, KeyScope, TREE_DATABASE, TREE_META_SUFFIX, TREE_ORDER_SUFFIX};
+pub use credential::{
+    APP, AUTH_DATABASE, CredentialLimits, KeyScope, TREE_DATABASE, TREE_META_SUFFIX, TREE_ORDER_SUFFIX,
+};
 pub use databases::{DatabaseChange, DatabaseDrop};
 pub use declarations::function_users::{FUNCTION_TABLE_PREFIX, users_of_functions, without_function_user};
 pub use declarations::identities::NEXT_IDENTITIES;

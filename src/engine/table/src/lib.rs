@@ -131,8 +131,9 @@ pub use error::{ProgramError, RemoteError, RemoteErrorKind, RowError, TableError
 pub use exact_sum::ExactSum;
 pub use forwarded::{Forwarded, ForwardedWrite, PendingWrite, collect_forwarded};
 pub use function::{
-    Assignment, CheckFunction, ConflictFunction, DefaultFunction, Evaluator, Flow, IndexFunction, Omission, Program,
-    Row, RowMachine, RowOrder, WriteCondition, WriteFunction, WriteHook, WriteHookContext, no_index_kind,
+    Assignment, CheckFunction, ConflictFunction, DefaultFunction, Evaluator, Flow, IndexFunction, Omission,
+    Program, Row, RowMachine, RowOrder, WriteCondition, WriteFunction, WriteHook, WriteHookContext,
+    no_index_kind,
 };
 pub use index_method::{
     DocumentFilter, DocumentValues, IndexDefinition, IndexEntries, IndexEntry, IndexMatch, IndexMethod,
@@ -164,8 +165,8 @@ pub use rollup::{RollupError, RollupRule};
 pub use rollup_setup::RollupSetup;
 pub use shard_map::{SHARD_MAPS, Shard, ShardMap};
 pub use shards::{
-    ComputedFields, IndexFailures, IndexObserver, IndexProgress, KeyVisitor, RollupTargets, Shards, TableSizes,
-    TableStatistics, Tables, WritePause,
+    ComputedFields, IndexFailures, IndexObserver, IndexProgress, KeyVisitor, RollupTargets, Shards,
+    TableSizes, TableStatistics, Tables, WritePause,
 };
 pub use triggers::{Checked, Proposal, RowChange, Triggers};
 pub use types::{SurveyOp, Types};

@@ -192,7 +192,8 @@ pub fn check<S: Server>(server: &mut S, targets: &[Target], may_exist: bool) -> 
         let is_saved_tree = name.database == TREE_DATABASE && target.description.is_some();
         if is_saved_tree
             && !target.is_unfinished
-            && server.run(&method(TermType::IsEmpty, &target.term()))? != Datum::Bool(true)
+            && (name.table.ends_with(photondb_catalog::TREE_META_SUFFIX)
+                || server.run(&method(TermType::IsEmpty, &target.term()))? != Datum::Bool(true))
         {
             return Err(S::refusal(format!(
                 "table {name} belongs to a tree, whose values and rules cannot be mixed with saved ones; drop the \

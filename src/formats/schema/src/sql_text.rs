@@ -12,7 +12,9 @@ pub(crate) struct QualifiedName {
 
 pub(crate) fn qualified_names(sql: &str) -> Vec<QualifiedName> {
     let names = sql_text::qualified_names(sql).into_iter();
-    names.map(|it| QualifiedName { name: TableName::new(&it.database, &it.name), is_relation: it.is_relation }).collect()
+    names
+        .map(|it| QualifiedName { name: TableName::new(&it.database, &it.name), is_relation: it.is_relation })
+        .collect()
 }
 
 /// Whether a name occurs where it can mean a column, and not a function, a type or the definition of an alias.

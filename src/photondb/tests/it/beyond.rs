@@ -104,7 +104,8 @@ fn documents_that_a_setting_cannot_handle_are_refused() {
     }
     run(&database, "r.table('t').indexWait()");
 
-    let error = |write: &str| text(&run(&database, &format!("r.table('t').{write}('first_error').default(null)")));
+    let error =
+        |write: &str| text(&run(&database, &format!("r.table('t').{write}('first_error').default(null)")));
     for (fields, reason) in [
         ("seat: {row: 2}", "`seat`"),
         ("seat: r.point(1, 2)", "`seat`"),

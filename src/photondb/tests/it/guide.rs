@@ -184,6 +184,7 @@ fn sql() {
     assert!(read(&page("sql.md")) >= 6);
     assert!(read(&page("user-tables.md")) >= 3);
     assert!(read(&page("sql-admin.md")) >= 4);
+    assert!(read(&page("sql-search.md")) >= 1);
     assert!(read(&page("triggers.md")) >= 3);
 }
 

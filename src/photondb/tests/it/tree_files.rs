@@ -207,6 +207,7 @@ fn check_repairs_the_order_after_writes_with_reql() {
         desk.did("check", "").output,
         "Checked 2 rows of the tree default: its indexes are complete\n"
     );
+    desk.server.did("query r.db('tree').table('default').config().update({data:{allow_unsafe_writes:true}})");
     desk.server.did("query r.db('tree').table('default').get(['users','bob','age']).update({value:40})");
     desk.assert_fails("check --dry-run", "", 1, "need a repair");
     let report = desk.json("check -o json");

@@ -291,7 +291,8 @@ impl IndexFunction for LoadedIndexFunction {
     fn position_of_field(&self, field: &str) -> Option<usize> {
         let (template, _) = self.function.as_closure()?;
         let photondb_plan::Operation::Call(array) = &template.body.operation else { return None };
-        let is_field = |item| crate::sequence::field_of_parameter(item).is_some_and(|name| name.as_str() == field);
+        let is_field =
+            |item| crate::sequence::field_of_parameter(item).is_some_and(|name| name.as_str() == field);
         let is_array = array.term == photondb_reql::TermType::MakeArray && !array.spliced;
         array.arguments.iter().position(is_field).filter(|_| is_array)
     }

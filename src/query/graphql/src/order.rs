@@ -64,9 +64,10 @@ impl Order {
 
     /// Whether the rows of one value in an index have this order. Long numbers are stored as strings, which have another.
     pub(crate) fn is_that_of_stored_keys(&self, source: &Source) -> bool {
-        let has_long_numbers = source.key_fields().iter().any(|field| {
-            field.is_declared && field.column_type.stores_numbers_as_strings()
-        });
+        let has_long_numbers = source
+            .key_fields()
+            .iter()
+            .any(|field| field.is_declared && field.column_type.stores_numbers_as_strings());
         matches!(self.keys[..], [SortKey { is_descending: false, .. }]) && !has_long_numbers
     }
 

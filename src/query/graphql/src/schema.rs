@@ -21,7 +21,8 @@ const SHARED_TYPES: &str = r#"
 type PageInfo { "The value of `after` for the next page." endCursor: String hasNextPage: Boolean! }
 "#;
 const FIRST: &str = r#""100 by default, and at most 1000." first: Int"#;
-const FIRST_OR_ALL: &str = r#""At most 1000. Without it, the list has all rows, or fails if they are more." first: Int"#;
+const FIRST_OR_ALL: &str =
+    r#""At most 1000. Without it, the list has all rows, or fails if they are more." first: Int"#;
 /// The keys of `where` that are no fields.
 const CONNECTIVES: [&str; 3] = ["and", "or", "not"];
 

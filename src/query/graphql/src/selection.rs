@@ -148,8 +148,11 @@ impl<'a> Planner<'a> {
         let Page { order, cursor, length, projection, fields, .. } = self.page(target, merged)?;
         let mut lookup = self.lookup(merged, relation, projection)?;
         lookup.conditions.extend(cursor.map(|cursor| order.after(&cursor)));
-        lookup.cut =
-            if order.is_that_of_stored_keys(target) { Cut::First(length) } else { Cut::Sorted(length, order) };
+        lookup.cut = if order.is_that_of_stored_keys(target) {
+            Cut::First(length)
+        } else {
+            Cut::Sorted(length, order)
+        };
         parent.lookups.push(lookup);
         Ok(Output::Part(parent.lookups.len(), fields))
     }

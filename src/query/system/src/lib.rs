@@ -9,7 +9,6 @@ mod db_config;
 mod debug_scratch;
 pub mod fields;
 mod shards;
-mod sql_views;
 mod table_config;
 mod table_graphql;
 mod table_identities;

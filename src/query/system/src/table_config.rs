@@ -16,7 +16,6 @@ use photondb_table::{Declarations, Durability, MergeRules, Retention, RollupRule
 
 use super::fields::{self, Fields, within, wrong_format};
 use super::shards::ServerNames;
-use super::sql_views::check_table_rename;
 use super::table_graphql::define_graphql;
 use super::table_identities::NextIdentities;
 use super::table_permissions::{check_move, check_rollups, require};
@@ -150,7 +149,6 @@ impl TableConfig {
         if row.database.id != table.database {
             check_move(state, write, table, row.database.id)?;
         }
-        check_table_rename(state, table, &row.database, &row.name)?;
         if row.primary_key.is_some_and(|primary_key| primary_key != table.primary_key) {
             return Err(ReqlError::op_failed("It's illegal to change a table's primary key"));
         }

@@ -257,8 +257,11 @@ impl Objects {
                 (&place.database, &place.name) == (&trigger.function.database, &trigger.function.name)
                     && function.routine.parameters.is_empty()
             };
-            let Some(function_oid) = self.functions.iter().find(is_called).map(|function| function.oid)
-            else {
+            let function_oid = match trigger.function.is_built_in() {
+                true => crate::routines::ROUTINES.named(&trigger.function.name).first().copied(),
+                false => self.functions.iter().find(is_called).map(|function| function.oid),
+            };
+            let Some(function_oid) = function_oid else {
                 continue;
             };
             let oid = self.allocator.derive(owner.oid, &format!("trigger {}", trigger.name));

@@ -14,7 +14,7 @@ const FIRST_OID: u32 = 7000;
 
 pub(crate) static ROUTINES: LazyLock<Routines> = LazyLock::new(Routines::new);
 
-/// A function, or the conversion of a type. Conversions cannot be called, but drivers choose their codecs by their names.
+/// A function, a trigger function, or the conversion of a type. Conversions cannot be called, but drivers choose their codecs by their names.
 pub(crate) struct Routine {
     pub name: String,
     pub function: Option<&'static Function>,
@@ -30,7 +30,9 @@ impl Routines {
     fn new() -> Self {
         let conversions: BTreeSet<String> =
             all_types().flat_map(|ty| CONVERSIONS.map(|ending| conversion_name(ty, ending))).collect();
-        let conversions = conversions.into_iter().map(|name| Routine { name, function: None });
+        let triggers = photondb_sql_plan::VECTOR_TRIGGER_FUNCTIONS.map(str::to_owned);
+        let conversions =
+            conversions.into_iter().chain(triggers).map(|name| Routine { name, function: None });
         let functions =
             all_functions().filter(|function| !function.is_operator() && function.name != "enum_in");
         let functions =

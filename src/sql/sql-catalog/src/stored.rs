@@ -220,7 +220,10 @@ impl<'a> Context<'a> {
             stored.trigger.arguments.iter().map(|text| format!("'{}'", text.replace('\'', "''"))).collect();
         format!(
             "EXECUTE FUNCTION {}({})",
-            function.map(|function| self.function_name(function)).unwrap_or_default(),
+            function.map_or_else(
+                || stored.trigger.function.name.clone(),
+                |function| self.function_name(function)
+            ),
             arguments.join(", ")
         )
     }
@@ -246,8 +249,13 @@ impl<'a> Context<'a> {
             }
             other => other.keyword().to_owned(),
         };
+        let tables: String = [("OLD", &trigger.old_table), ("NEW", &trigger.new_table)]
+            .into_iter()
+            .filter_map(|(version, name)| Some(format!(" {version} TABLE AS {}", quoted(name.as_ref()?))))
+            .collect();
+        let referencing = if tables.is_empty() { tables } else { format!(" REFERENCING{tables}") };
         format!(
-            "CREATE TRIGGER {} {} {} ON {} FOR EACH {} {}{}",
+            "CREATE TRIGGER {} {} {} ON {}{referencing} FOR EACH {} {}{}",
             quoted(&trigger.name),
             trigger.timing.keyword(),
             trigger.events.iter().map(event).collect::<Vec<_>>().join(" OR "),

@@ -95,6 +95,13 @@ pub enum Access<'a> {
         /// For the primary key: a secondary index, and values for all of its columns. Only rows with those are needed.
         within: Option<(usize, &'a [Value])>,
     },
+    /// At least the rows whose vectors match a query, in any order.
+    Lexemes {
+        /// The index of their lexemes.
+        index: usize,
+        /// The text of a `tsquery`. `None` if it is null or empty, so that no row matches.
+        query: Option<&'a str>,
+    },
     /// Exactly the rows that a text index finds.
     Search {
         /// The text index.

@@ -45,6 +45,11 @@ static TABLES: &[&[Function]] = &[
     crate::arrays::FUNCTIONS,
     crate::general::FUNCTIONS,
     crate::window::FUNCTIONS,
+    crate::search::headline::FUNCTIONS,
+    crate::search::json::FUNCTIONS,
+    crate::search::queries::FUNCTIONS,
+    crate::search::ranking::FUNCTIONS,
+    crate::search::vectors::FUNCTIONS,
 ];
 
 static BY_NAME: LazyLock<FxHashMap<&str, Vec<&Function>>> = LazyLock::new(|| {

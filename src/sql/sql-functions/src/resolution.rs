@@ -24,6 +24,77 @@ pub struct Resolution {
     pub columns: Vec<(&'static str, Type)>,
 }
 
+/// Which kind of function fits a call best.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BestFit {
+    /// A built-in one, or none at all.
+    BuiltIn,
+    /// A stored one.
+    Stored,
+    /// One of each, equally.
+    Both,
+}
+
+/// A function that takes part in a choice.
+trait Overload: Copy {
+    /// The parameter for an argument.
+    fn parameter(self, index: usize) -> TypePattern;
+
+    fn accepts(self, types: &[Type]) -> bool;
+}
+
+impl Overload for &Function {
+    fn parameter(self, index: usize) -> TypePattern {
+        self.parameters[index.min(self.parameters.len() - 1)]
+    }
+
+    fn accepts(self, types: &[Type]) -> bool {
+        takes(self, types.len()) && fits(self, types) && polymorphic_type(self, types).is_some()
+    }
+}
+
+#[derive(Clone, Copy)]
+enum Rival<'a> {
+    BuiltIn(&'static Function),
+    Stored(&'a [TypePattern]),
+}
+
+impl Overload for Rival<'_> {
+    fn parameter(self, index: usize) -> TypePattern {
+        match self {
+            Self::BuiltIn(function) => function.parameter(index),
+            Self::Stored(parameters) => parameters[index],
+        }
+    }
+
+    fn accepts(self, types: &[Type]) -> bool {
+        match self {
+            Self::BuiltIn(function) => function.accepts(types),
+            Self::Stored(_) => fits(self, types),
+        }
+    }
+}
+
+/// Lets the built-in functions of a name compete with stored ones that accept the arguments. Each of these is given by its
+/// parameters for the arguments. `pg_catalog` comes first in every search path, so it wins if the types are the same.
+pub fn best_fit(name: &str, types: &[Type], stored: &[Vec<TypePattern>]) -> BestFit {
+    let built_in = overloads(name).iter().copied().filter(|function| function.accepts(types));
+    let is_hidden = |parameters: &[TypePattern]| {
+        let mut functions = built_in.clone();
+        functions
+            .any(|function| pairs(function, types).map(|(pattern, _)| pattern).eq(parameters.iter().copied()))
+    };
+    let stored = stored.iter().map(Vec::as_slice).filter(|parameters| !is_hidden(parameters));
+    let rivals = built_in.clone().map(Rival::BuiltIn).chain(stored.map(Rival::Stored)).collect();
+
+    let best = narrowed(rivals, types);
+    match best.iter().filter(|rival| matches!(rival, Rival::Stored(_))).count() {
+        0 => BestFit::BuiltIn,
+        count if count == best.len() => BestFit::Stored,
+        _ => BestFit::Both,
+    }
+}
+
 /// Finds the function to call with arguments of these types.
 pub fn resolve_function(name: &str, types: &[Type]) -> Result<Resolution> {
     let candidates = best_matches(name, types);
@@ -84,18 +155,14 @@ fn takes(function: &Function, count: usize) -> bool {
     count + function.optional_parameters >= declared && (count <= declared || function.is_variadic)
 }
 
-fn parameter(function: &Function, index: usize) -> TypePattern {
-    function.parameters[index.min(function.parameters.len() - 1)]
-}
-
 /// Each argument's parameter and type.
-fn pairs(function: &Function, types: &[Type]) -> impl Iterator<Item = (TypePattern, Type)> {
-    types.iter().enumerate().map(|(index, ty)| (parameter(function, index), *ty))
+fn pairs(function: impl Overload, types: &[Type]) -> impl Iterator<Item = (TypePattern, Type)> {
+    types.iter().enumerate().map(move |(index, ty)| (function.parameter(index), *ty))
 }
 
 fn exact_match(name: &str, types: &[Type]) -> Option<&'static Function> {
     overloads(name).iter().copied().find(|function| {
-        takes(function, types.len()) && pairs(function, types).all(|(pattern, ty)| is_exact(pattern, ty))
+        takes(function, types.len()) && pairs(*function, types).all(|(pattern, ty)| is_exact(pattern, ty))
     })
 }
 
@@ -104,8 +171,11 @@ fn best_matches(name: &str, types: &[Type]) -> Vec<&'static Function> {
     if let Some(function) = exact_match(name, types) {
         return vec![function];
     }
-    let mut candidates: Vec<_> =
-        overloads(name).iter().copied().filter(|function| accepts(function, types)).collect();
+    narrowed(overloads(name).iter().copied().filter(|function| function.accepts(types)).collect(), types)
+}
+
+/// Those that fit best among some overloads that accept the arguments.
+fn narrowed<T: Overload>(mut candidates: Vec<T>, types: &[Type]) -> Vec<T> {
     keep_most(&mut candidates, types, is_exact);
     keep_most(&mut candidates, types, |pattern, ty| {
         is_exact(pattern, ty) || (is_preferred(pattern) && same_category(pattern, TypePattern::Exact(ty)))
@@ -119,20 +189,19 @@ fn best_matches(name: &str, types: &[Type]) -> Vec<&'static Function> {
         && known.all(|ty| ty == first)
     {
         let assumed = vec![first; types.len()];
-        keep_if_any(&mut candidates, |function| accepts(function, &assumed));
+        keep_if_any(&mut candidates, |function| function.accepts(&assumed));
     }
     candidates
 }
 
 /// Keeps the candidates for which the most arguments pass the test.
-fn keep_most(candidates: &mut Vec<&Function>, types: &[Type], test: fn(TypePattern, Type) -> bool) {
-    let score =
-        |function: &&Function| pairs(function, types).filter(|&(pattern, ty)| test(pattern, ty)).count();
+fn keep_most<T: Overload>(candidates: &mut Vec<T>, types: &[Type], test: fn(TypePattern, Type) -> bool) {
+    let score = |function: &T| pairs(*function, types).filter(|&(pattern, ty)| test(pattern, ty)).count();
     let best = candidates.iter().map(score).max();
     candidates.retain(|function| Some(score(function)) == best);
 }
 
-fn keep_if_any(candidates: &mut Vec<&Function>, test: impl Fn(&&Function) -> bool) {
+fn keep_if_any<T>(candidates: &mut Vec<T>, test: impl Fn(&T) -> bool) {
     if candidates.iter().any(&test) {
         candidates.retain(test);
     }
@@ -151,11 +220,11 @@ fn same_category(left: TypePattern, right: TypePattern) -> bool {
 }
 
 /// Takes each unknown argument as a string if a candidate wants one, or else as the category that all want.
-fn narrow_by_categories(candidates: &mut Vec<&Function>, types: &[Type]) {
+fn narrow_by_categories<T: Overload>(candidates: &mut Vec<T>, types: &[Type]) {
     let mut choices = Vec::new();
     for index in (0..types.len()).filter(|index| is_unknown(types[*index])) {
-        let patterns = || candidates.iter().map(|function| parameter(function, index));
-        let first = parameter(candidates[0], index);
+        let patterns = || candidates.iter().map(|function| function.parameter(index));
+        let first = candidates[0].parameter(index);
         let category = match patterns().find(|pattern| same_category(*pattern, TypePattern::Exact(TEXT))) {
             Some(string) => string,
             None if patterns().all(|pattern| same_category(pattern, first)) => first,
@@ -167,7 +236,7 @@ fn narrow_by_categories(candidates: &mut Vec<&Function>, types: &[Type]) {
     }
     keep_if_any(candidates, |function| {
         choices.iter().all(|&(index, category, has_preferred)| {
-            let pattern = parameter(function, index);
+            let pattern = function.parameter(index);
             same_category(pattern, category) && is_preferred(pattern) == has_preferred
         })
     });
@@ -177,14 +246,12 @@ fn is_coercible(from: Type, to: Type) -> bool {
     is_unknown(from) || from.without_modifier() == to || cast_context(from, to) == Some(CastContext::Implicit)
 }
 
-fn accepts(function: &Function, types: &[Type]) -> bool {
-    takes(function, types.len())
-        && pairs(function, types).all(|(pattern, ty)| match pattern {
-            TypePattern::Exact(wanted) => is_coercible(ty, wanted),
-            TypePattern::NonArray => !ty.is_array,
-            _ => true,
-        })
-        && polymorphic_type(function, types).is_some()
+fn fits(function: impl Overload, types: &[Type]) -> bool {
+    pairs(function, types).all(|(pattern, ty)| match pattern {
+        TypePattern::Exact(wanted) => is_coercible(ty, wanted),
+        TypePattern::NonArray => !ty.is_array,
+        _ => true,
+    })
 }
 
 /// The type of the elements, if the type is an array.

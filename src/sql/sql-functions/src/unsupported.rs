@@ -15,9 +15,8 @@ const GROUPS: &[(&str, &str)] = &[
     ),
     ("lo_* loread lowrite", "There are no large objects. Use a column of type bytea."),
     (
-        "json_to_tsvector jsonb_to_tsvector \
-         to_tsvector to_tsquery plainto_tsquery phraseto_tsquery websearch_to_tsquery ts_* tsvector_* setweight",
-        "Create a text index, and search it with column @@ 'words'.",
+        "ts_debug ts_lexize ts_parse ts_token_type ts_stat ts_rewrite",
+        "Take vectors apart with unnest, and combine queries with their operators.",
     ),
     (
         "json_populate_* jsonb_populate_* json_to_record* jsonb_to_record*",

@@ -28,11 +28,13 @@ mod schema;
 mod statement;
 pub mod template;
 mod traversal;
+mod vector_trigger;
 
 pub use administration::{
     Administration, BackupStatement, Inspection, Secret, StorageOption, StorageStatement, Subscription,
     TableSelection, UserOptions, UserStatement,
 };
+pub use binder::{BoundCalls, Destination, bind_view_query};
 pub use binder::{
     bind, bind_copy, bind_query, bind_row_expression, bind_table_expression, bind_with_enums, may_be_routine,
     qualified_text, renaming_subquery, with_absolute_times, with_column_names,
@@ -66,3 +68,4 @@ pub use statement::{
     Action, Assignment, BoundStatement, Change, Insert, InsertSource, OnConflict, OutputColumn, Step,
     Targets, Write,
 };
+pub use vector_trigger::{TriggerConfiguration, VECTOR_TRIGGER_FUNCTIONS, VectorTrigger};

@@ -153,6 +153,12 @@ pub struct Trigger {
     pub columns: Vec<String>,
     /// Whether it runs for each row, or else once for a statement.
     pub is_for_rows: bool,
+    /// The name under which its function reads the changed rows as they were.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub old_table: Option<String>,
+    /// The same for these rows as they are now.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub new_table: Option<String>,
     /// The text of `WHEN`.
     pub condition: Option<String>,
     /// Its function.

@@ -88,7 +88,9 @@ pub fn catalog_error(error: CatalogError) -> Error {
         | CatalogError::DatabaseExists(_) => SqlState::SERIALIZATION_FAILURE,
         CatalogError::NoStorage(_) => SqlState::UNDEFINED_OBJECT,
         CatalogError::StorageExists(_) => SqlState::DUPLICATE_OBJECT,
-        CatalogError::StorageInUse { .. } => SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
+        CatalogError::StorageInUse { .. } | CatalogError::Needed(_) => {
+            SqlState::DEPENDENT_OBJECTS_STILL_EXIST
+        }
         CatalogError::InvalidName { .. } | CatalogError::InvalidSqlName(_) | CatalogError::Partitions(_) => {
             SqlState::FEATURE_NOT_SUPPORTED
         }

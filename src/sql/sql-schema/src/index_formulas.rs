@@ -35,6 +35,11 @@ pub(crate) fn add_formulas(described: &mut Table, table: &catalog::Table, notes:
     for position in 0..described.indexes.len() {
         let Some(name) = described.indexes[position].stored_name.as_deref() else { continue };
         let Some((note, stored)) = notes.indexes.get(name).zip(table.indexes.get(name)) else { continue };
+        if note.method == IndexMethod::Lexemes && stored.ready && note.describes(&stored.function) {
+            let bind = |text: &str| bind_row_expression(&parse_expression(text).ok()?, described, None).ok();
+            let parts = note.parts.iter().filter_map(|(text, _)| bind(text));
+            described.indexes[position].vectors = parts.filter(|part| part.ty.is(Kind::Tsvector)).collect();
+        }
         if note.method == IndexMethod::Ordered
             && (note.columns.is_empty() || note.predicate.is_some())
             && !note.are_nulls_equal

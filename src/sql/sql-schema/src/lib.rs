@@ -17,6 +17,7 @@
 //! A user table is declared with `_user` before each key. `sql-schema` hides that from the planner, and `sql-tables`
 //! puts the caller before each range (`docs/decisions/034-table-types.md`).
 
+mod calls;
 mod change;
 mod compile;
 mod dependents;
@@ -29,7 +30,6 @@ mod hidden_columns;
 mod host;
 mod index_formulas;
 mod lookup;
-mod namespaces;
 mod notes;
 mod routines;
 mod sequence;
@@ -37,6 +37,8 @@ mod statements;
 mod types;
 mod versions;
 mod violations;
+
+use photondb_catalog::namespaces;
 
 pub use change::ViewRows;
 pub use dependents::notes_in_schema;
@@ -46,12 +48,14 @@ pub use enums::{enumeration, enumeration_with_oid};
 pub use errors::{catalog_error, conflict, reql_error, table_error};
 pub use host::{Host, OpenWork, RowFunction};
 pub use lookup::TEMPORARY_SCHEMA;
-pub use namespaces::{root_database, schema_database, schema_name, schemas_of};
+pub use photondb_catalog::namespaces::{
+    function_databases, root_database, schema_database, schema_name, schemas_of,
+};
 pub use routines::{check_execute, function_table, holds_functions, is_granted};
 pub use sequence::Sequence;
 pub use statements::{
     check_complete, define, define_object, define_routine, discard_temporary_tables, drop_committed_tables,
-    refresh, replace_for_load, table_options,
+    refresh, replace_for_load, table_options, truncate_on_fork,
 };
 pub use versions::{SchemaVersion, VersionColumn, schema_versions};
 pub use violations::{refused_row, refused_write};

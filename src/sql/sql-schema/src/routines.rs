@@ -3,10 +3,10 @@
 //! The overloads of a name are the note of an empty table, and triggers are a note of their own table. So backups, dumps,
 //! replication and transactions treat them like any other definition.
 
-use std::fmt::Write;
 use std::sync::Arc;
 
 use photondb_base::TableId;
+pub use photondb_catalog::sql_text::function_table;
 use photondb_catalog::{FUNCTION_TABLE_PREFIX, Permission, Principal, Scope, State, Table};
 use photondb_sql_plan::{
     Expr, ExprKind, ObjectName, PUBLIC_ROLE, Routine, RoutinePlace, RoutineType, Trigger,
@@ -15,18 +15,6 @@ use photondb_sql_value::{Error, Result, SqlState, Value};
 
 use crate::namespaces::{root_database, schema_database, schema_name};
 use crate::notes::Notes;
-
-/// The name of the table for the functions of a name. It has `-` and two digits for each byte that a table's name cannot have.
-pub fn function_table(name: &str) -> String {
-    let mut table = FUNCTION_TABLE_PREFIX.to_owned();
-    for byte in name.bytes() {
-        match byte {
-            _ if byte.is_ascii_alphanumeric() || byte == b'_' => table.push(byte.into()),
-            _ => _ = write!(table, "-{byte:02x}"),
-        }
-    }
-    table
-}
 
 /// The name of the functions that a table stands for.
 pub(crate) fn function_name(table: &Table) -> String {

@@ -176,6 +176,12 @@ impl<'a> Sequence<'a> {
             .map_err(table_error)
     }
 
+    /// Continues with its first number once a transaction commits.
+    pub(crate) fn restart_on(self, fork: &photondb_table::Transaction) {
+        let start = self.facts(&Notes::read(self.table)).start;
+        fork.restart_identity(self.table.id, &self.column.name, self.declared_start, start as u64);
+    }
+
     /// Continues with a number, or else with its first one.
     pub(crate) fn restart(self, host: &dyn Host, number: Option<i64>) -> Result<()> {
         let facts = self.facts(&Notes::read(self.table));

@@ -86,7 +86,7 @@ impl Violations<'_> {
             .with_hint("Use an AFTER trigger instead of a BEFORE trigger to change other rows."),
             Some(Violation::TooLarge) => plain(SqlState::PROGRAM_LIMIT_EXCEEDED),
         };
-        if error.table().is_some() { error } else { in_table(error, self.table) }
+        if error.table().is_some() { error } else { self.in_table(error, self.table) }
     }
 
     fn null_value(&self, column: &str) -> Error {
@@ -183,7 +183,7 @@ impl Violations<'_> {
             format!("{key} is not present in table \"{}\".", self.described(reference.referenced).name)
         };
         let error = Error::new(SqlState::FOREIGN_KEY_VIOLATION, text);
-        in_table(error, &referring).with_constraint(name).with_detail(detail)
+        self.in_table(error, &referring).with_constraint(name).with_detail(detail)
     }
 
     fn still_referenced(&self, reference: &BrokenReference, message: &str) -> Error {
@@ -199,7 +199,7 @@ impl Violations<'_> {
             None => message.to_owned(),
         };
         let error = Error::new(SqlState::FOREIGN_KEY_VIOLATION, text);
-        in_table(error, &referring).with_constraint(name).with_detail(detail)
+        self.in_table(error, &referring).with_constraint(name).with_detail(detail)
     }
 
     /// The table that declares a foreign key, and its name in SQL. A cascade can reach those of other tables.
@@ -274,6 +274,11 @@ fn notes_of(state: &State, table: TableId) -> Notes {
     state.table_by_id(table).map(|table| Notes::read(table)).unwrap_or_default()
 }
 
-fn in_table(error: Error, table: &Table) -> Error {
-    error.with_schema(&table.schema).with_table(&table.name)
+impl Violations<'_> {
+    /// Names a table, and its schema as the connection knows it.
+    fn in_table(&self, error: Error, table: &Table) -> Error {
+        let connected = self.environment.system_function("current_database", &[]).unwrap_or_default();
+        let own = connected.as_text().unwrap_or_else(|| crate::root_database(self.state, &table.schema));
+        error.with_schema(crate::schema_name(self.state, own, &table.schema)).with_table(&table.name)
+    }
 }

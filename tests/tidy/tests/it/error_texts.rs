@@ -13,7 +13,6 @@ const EXCEPTIONS: &[(&str, usize, &str)] = &[
     ("src/formats/archive/src/reader.rs", 1, "the errors of `flate2`, which all have one kind"),
     ("src/formats/schema/src/files/document.rs", 2, "finds the line to show beside a message"),
     ("src/photondb/src/main/plugin/examples.rs", 1, "the author of a plugin states the expected text"),
-    ("src/query/exec/src/tables/statement/retention.rs", 1, "avoids repeating a warning"),
     ("src/query/exec/src/transaction/attempt.rs", 1, "finds the original of a copied error"),
     ("src/query/reql/src/outcome.rs", 1, "removes advice from a message"),
     ("src/query/script/src/lib.rs", 2, "the errors of QuickJS"),

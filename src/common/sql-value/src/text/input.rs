@@ -50,6 +50,7 @@ pub(crate) fn parse_unmodified(text: &str, target: Type, environment: &dyn Envir
         Kind::Json => json::validate(text).map(|()| Value::text(text))?,
         Kind::Jsonb => Value::Jsonb(Json::parse(text)?),
         Kind::Vector => vector::parse(text)?,
+        Kind::Tsvector | Kind::Tsquery | Kind::Regconfig => crate::search::parse(text, kind)?,
         Kind::Record => return Err(Error::unsupported("input of anonymous composite types")),
         Kind::Int2Vector | Kind::OidVector => {
             Value::Array(collect(text.split_ascii_whitespace().map(element), Value::size_bytes)?)

@@ -35,6 +35,7 @@ pub fn scalar_name(scalar: ScalarType) -> &'static str {
         S::SmallInt | S::Integer => "Int",
         S::Real | S::Double => "Float",
         S::Text | S::VarChar(_) | S::Char(_) | S::Time | S::Interval | S::Uuid => "String",
+        S::TsVector | S::TsQuery | S::RegConfig => "String",
         S::BigInt => "BigInt",
         S::Numeric { .. } | S::UnconstrainedNumeric => "Decimal",
         S::Date | S::Timestamp | S::TimestampTz => "DateTime",

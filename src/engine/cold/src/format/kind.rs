@@ -80,6 +80,9 @@ impl Kind {
             | ScalarType::Char(_)
             | ScalarType::Time
             | ScalarType::Interval
+            | ScalarType::TsVector
+            | ScalarType::TsQuery
+            | ScalarType::RegConfig
             | ScalarType::Uuid => Self::Text,
             ScalarType::Bytea => Self::Binary,
             ScalarType::Json | ScalarType::Jsonb => Self::Json,

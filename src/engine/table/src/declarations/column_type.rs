@@ -70,6 +70,12 @@ pub enum ScalarType {
     Interval,
     /// A UUID, as a string.
     Uuid,
+    /// The lexemes of a text, as a string such as `'cat':3 'fat':2A`.
+    TsVector,
+    /// A search for lexemes, as a string such as `'cat' & !'dog'`.
+    TsQuery,
+    /// The name of a configuration of text search.
+    RegConfig,
 }
 
 impl ColumnType {
@@ -107,6 +113,11 @@ impl ColumnType {
         matches!(self.scalar, ScalarType::Timestamp | ScalarType::TimestampTz)
     }
 
+    /// Whether it is one of the types of text search, or an array of one.
+    pub fn is_text_search(self) -> bool {
+        matches!(self.scalar, ScalarType::TsVector | ScalarType::TsQuery | ScalarType::RegConfig)
+    }
+
     /// Whether it has more digits than the metadata format 4 allows.
     pub fn is_wide_numeric(self) -> bool {
         matches!(self.scalar, ScalarType::Numeric { precision, .. } if precision > FORMER_PRECISION_MAX)
@@ -131,7 +142,7 @@ impl ColumnType {
 
     /// Whether a UUID is a value of this type.
     pub(super) fn holds_uuids(self) -> bool {
-        self.stored_form(&uuid::Uuid::nil().to_string().into()).is_ok()
+        !self.is_text_search() && self.stored_form(&uuid::Uuid::nil().to_string().into()).is_ok()
     }
 }
 
@@ -139,8 +150,8 @@ fn unknown(text: &str) -> String {
     let shown: String = text.chars().take(60).collect();
     format!(
         "There is no type `{shown}`. The types are boolean, smallint, integer, bigint, serial, real, double precision, \
-         numeric(p, s), text, varchar(n), char(n), bytea, json, jsonb, date, timestamp, timestamptz, time, interval and \
-         uuid, and arrays such as text[]."
+         numeric(p, s), text, varchar(n), char(n), bytea, json, jsonb, date, timestamp, timestamptz, time, interval, \
+         uuid, tsvector, tsquery and regconfig, and arrays such as text[]."
     )
 }
 
@@ -168,6 +179,9 @@ impl ScalarType {
             ("time" | "time without time zone", []) => Self::Time,
             ("interval", []) => Self::Interval,
             ("uuid", []) => Self::Uuid,
+            ("tsvector", []) => Self::TsVector,
+            ("tsquery", []) => Self::TsQuery,
+            ("regconfig", []) => Self::RegConfig,
             _ => return None,
         })
     }
@@ -217,6 +231,9 @@ impl fmt::Display for ScalarType {
             Self::Time => "time",
             Self::Interval => "interval",
             Self::Uuid => "uuid",
+            Self::TsVector => "tsvector",
+            Self::TsQuery => "tsquery",
+            Self::RegConfig => "regconfig",
         })
     }
 }

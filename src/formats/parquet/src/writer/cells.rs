@@ -53,6 +53,9 @@ pub fn element_type(name: &str, column: &FileColumn) -> Result<Type, ParquetErro
         }
         // Parquet's intervals have neither signs nor microseconds.
         ScalarType::Interval
+        | ScalarType::TsVector
+        | ScalarType::TsQuery
+        | ScalarType::RegConfig
         | ScalarType::Numeric { .. }
         | ScalarType::UnconstrainedNumeric
         | ScalarType::Text

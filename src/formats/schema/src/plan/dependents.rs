@@ -130,7 +130,12 @@ impl Planner {
                 if let Some(row) = ty.get("row") {
                     let database = text(&row, "database").filter(|it| !it.is_empty() && it != "public");
                     let name = text(&row, "name").unwrap_or_default();
-                    need(TableName::new(database.as_deref().unwrap_or(home), &name), "sql.functions", "The function", false);
+                    need(
+                        TableName::new(database.as_deref().unwrap_or(home), &name),
+                        "sql.functions",
+                        "The function",
+                        false,
+                    );
                 }
             }
         }
@@ -313,9 +318,12 @@ fn check_own_users(present: &Table, wanted: &Table) -> Result<(), Mistake> {
         // A view that joins may mean a field of another table, and a changed one may give that name to a result.
         let reads_column = |view: &Datum| {
             let query = text(view, "query").unwrap_or_default();
-            present.list("views").contains(view) && tables_in(&query).len() == 1 && strings_in(&query).contains(&column)
+            present.list("views").contains(view)
+                && tables_in(&query).len() == 1
+                && strings_in(&query).contains(&column)
         };
-        let in_view = || Some(format!("views[{}].query", wanted.list("views").iter().position(reads_column)?));
+        let in_view =
+            || Some(format!("views[{}].query", wanted.list("views").iter().position(reads_column)?));
         if let Some(place) = place.or_else(in_view) {
             let message = format!("In `{place}`: The column `{column}` {fate}. Change this, too.");
             return Err(wanted.source.mistake(&place, message));

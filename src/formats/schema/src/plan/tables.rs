@@ -181,7 +181,8 @@ impl Planner {
         // Deleted rows may have gone together with the type of their table.
         if holds_deleted_rows(&table) {
             let configs = Term::db(photondb_catalog::SYSTEM_DATABASE).table_of("table_config");
-            let own = Term::object(&[("db", name.database.as_str().into()), ("name", name.table.as_str().into())]);
+            let own =
+                Term::object(&[("db", name.database.as_str().into()), ("name", name.table.as_str().into())]);
             step.queries = vec![configs.filter(own).delete()];
         }
     }

@@ -63,7 +63,9 @@ impl Session {
     /// The same for a query that reads documents. One that cannot be read is an error after which the rows go on.
     pub fn receive_documents(&mut self, ticket: Ticket) -> Result<Rows<'_>, CommandError> {
         match (self, ticket) {
-            (Self::Remote(connection), Ticket::Remote(token)) => Ok(Rows::Remote(connection.tolerant_cursor_of(token)?)),
+            (Self::Remote(connection), Ticket::Remote(token)) => {
+                Ok(Rows::Remote(connection.tolerant_cursor_of(token)?))
+            }
             (session, ticket) => session.receive(ticket),
         }
     }

@@ -35,7 +35,7 @@ pub(super) fn run(tree: &TreeArguments, arguments: &CheckArguments) -> Result<()
     if invalid > 0 {
         return Err(CommandError::Refused(format!(
             "the table tree.{name} has {} without a place in the tree, which clients do not see; \
-             correct or delete them with ReQL",
+             correct or delete them with ReQL, after setting `data: {{allow_unsafe_writes: true}}` in its `config()`",
             counted(invalid, "row")
         )));
     }

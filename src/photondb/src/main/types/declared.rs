@@ -25,6 +25,9 @@ pub fn column_type(column: &DeclaredColumn, sampled: Option<String>) -> String {
         | ScalarType::Char(_)
         | ScalarType::Time
         | ScalarType::Interval
+        | ScalarType::TsVector
+        | ScalarType::TsQuery
+        | ScalarType::RegConfig
         | ScalarType::Uuid => "string",
     };
     if column.column_type.is_array {

@@ -192,6 +192,9 @@ fn scalar_type(scalar: ScalarType) -> &'static str {
         | ScalarType::Char(_)
         | ScalarType::Time
         | ScalarType::Interval
+        | ScalarType::TsVector
+        | ScalarType::TsQuery
+        | ScalarType::RegConfig
         | ScalarType::Uuid => "str",
     }
 }

@@ -57,7 +57,7 @@ pub const JOURNAL: &str = "journal";
 pub const SETUP: TableSetup =
     TableSetup { expiry_field: None, durability: Durability::Hard, is_named_by_client: false };
 
-const ORDER_SUFFIX: &str = "_order";
+const ORDER_SUFFIX: &str = photondb_catalog::TREE_ORDER_SUFFIX;
 const META_SUFFIX: &str = photondb_catalog::TREE_META_SUFFIX;
 
 /// The name of the table with the rules and the journal of a namespace.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use photondb_catalog::plugins::{Reference, Version};
 use photondb_datum::Datum;
 use photondb_table::{IndexMethod, RowError};
-use photondb_text::{TextMethod, Word};
+use photondb_text::{LexemeMethod, TextMethod, Word};
 use photondb_vector::VectorMethod;
 
 use super::{CodeKind, PluginError, Plugins, Runtime};
@@ -61,6 +61,7 @@ impl Default for Registry {
         });
         let index_methods = HashMap::from([("text".into(), text)]);
         Self { natives: BTreeMap::new(), index_methods, runtimes: HashMap::new() }
+            .with_index_method("lexemes", |options| Ok(Arc::new(LexemeMethod::new(options)?)))
             .with_index_method("vector", |options| Ok(Arc::new(VectorMethod::new(options)?)))
     }
 }

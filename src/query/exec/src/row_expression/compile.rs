@@ -141,7 +141,9 @@ impl<'a> Compiler<'a> {
             T::Round => RowExpression::Rounded(f64::round, boxed(0)?),
             T::ToEpochTime => RowExpression::EpochTime(boxed(0)?),
             T::During => self.during(&call.arguments, depth)?,
-            T::CoerceTo if matches!(conversion(call)?, Conversion::Number | Conversion::Addend) => RowExpression::NoString(boxed(0)?),
+            T::CoerceTo if matches!(conversion(call)?, Conversion::Number | Conversion::Addend) => {
+                RowExpression::NoString(boxed(0)?)
+            }
             T::Not => RowExpression::Not(boxed(0)?),
             T::And => RowExpression::And(all()?),
             T::Or => any_of(all()?),

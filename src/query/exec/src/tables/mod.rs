@@ -25,7 +25,9 @@ use photondb_base::{IndexId, IndexKind, TableId};
 use photondb_catalog::{Permission, Scope};
 use photondb_datum::Datum;
 use photondb_plan::feed::FeedOpener;
-use photondb_table::{IndexMethod, IndexFailures, IndexProgress, ReadSnapshot, RowError, Shards, Transaction};
+use photondb_table::{
+    IndexFailures, IndexMethod, IndexProgress, ReadSnapshot, RowError, Shards, Transaction,
+};
 
 use crate::environment::QueryContext;
 use crate::error::{EvalError, Result};

@@ -227,13 +227,22 @@ impl Rewriter<'_> {
             return Ok(selector);
         }
 
+        // A join leaves out the rows whose key is null, so that one is not wrapped.
+        let wrap = self.add_function(|this, variable| {
+            let operands = [this.add_variable(variable), this.literal(Datum::Null)];
+            let is_null = this.add(T::Eq, operands);
+            let null = this.literal(Datum::Null);
+            let key = this.add_variable(variable);
+            let wrapped = this.wrapped(key, index.wrapped_places());
+            Ok(this.add(T::Branch, [is_null, null, wrapped]))
+        })?;
         self.add_function(|this, variable| {
             let row = this.add_variable(variable);
             let key = match this.term_type(selector) {
                 T::Func => this.add(T::Funcall, [selector, row]),
                 _ => this.add(T::Bracket, [row, selector]),
             };
-            Ok(this.wrapped(key, index.wrapped_places()))
+            Ok(this.add(T::Funcall, [wrap, key]))
         })
     }
 

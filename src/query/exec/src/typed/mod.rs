@@ -118,6 +118,12 @@ impl<'a> Tables<'a> {
         })
     }
 
+    /// Whether a server of the last release may have to evaluate a part of a query.
+    fn may_run_on_last_release(&self, ast: &Ast) -> bool {
+        let stores_function = ast.has(TermType::IndexCreate) || ast.has(TermType::SetWriteHook);
+        !self.state.is_upgraded() && (stores_function || self.uses(ast, |table| table.partitioning.is_used()))
+    }
+
     /// Whether the times in a query keep their microseconds.
     pub(crate) fn has_timestamps(&self, ast: &Ast) -> bool {
         self.uses(ast, |table| table.declarations().columns.iter().any(|it| it.column_type.is_timestamp()))
@@ -136,6 +142,12 @@ impl<'a> Tables<'a> {
         let mut rewriter = Rewriter::new(ast, Some(self), placeholders);
         rewriter.keeps_microseconds = self.has_timestamps(ast);
         let root = rewriter.visit(ast.root())?.id;
+        if rewriter.measures_intervals && self.may_run_on_last_release(ast) {
+            // Such a server would compare the text of an interval with a length.
+            let message = "Intervals cannot be compared in partitions, indexes and hooks until the upgrade of the cluster is finished.";
+            return Err(rewriter.error(message.to_owned()));
+        }
+
         let options = options.iter().map(|(name, id)| Ok((name.clone(), rewriter.visit(*id)?.id)));
         let options = options.collect::<Result<_>>()?;
         let probes = std::mem::take(&mut rewriter.probes);

@@ -33,6 +33,8 @@ pub(super) struct Rewriter<'a> {
     pub(super) is_changed: bool,
     /// Whether the original would take a declared value for its stored form in a way that matters, apart from the order of a `bigint`.
     pub(super) has_misread_values: bool,
+    /// Whether it has replaced intervals by their lengths.
+    pub(super) measures_intervals: bool,
     pub(super) probes: Vec<Probe>,
     /// The nodes of the copy that calculate with long numbers.
     pub(super) exact_results: HashSet<TermId>,
@@ -61,6 +63,7 @@ impl<'a> Rewriter<'a> {
             is_feed: source.has(T::Changes),
             is_changed: false,
             has_misread_values: false,
+            measures_intervals: false,
             probes: Vec::new(),
             exact_results: HashSet::new(),
             placeholders,

@@ -144,6 +144,7 @@ impl Rewriter<'_> {
     pub(super) fn by_length(&mut self, value: TermId, shape: &Shape) -> TermId {
         let places = shape.interval_places();
         self.has_misread_values |= !places.is_null();
+        self.measures_intervals |= !places.is_null();
         self.convert(value, Conversion::OrderOfParts, places)
     }
 }

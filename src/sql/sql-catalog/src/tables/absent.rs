@@ -41,7 +41,6 @@ pub(super) static TABLES: &[Definition] = &[
          subtwophasestate:char subdisableonerr:bool subconninfo:text subslotname subsynccommit:text subpublications:_text",
     ),
     empty(3576, "pg_transform", "oid:oid trftype:oid trflang:oid trffromsql:regproc trftosql:regproc"),
-    empty(3602, "pg_ts_config", "oid:oid cfgname cfgnamespace:oid cfgowner:oid cfgparser:oid"),
     empty(
         3600,
         "pg_ts_dict",

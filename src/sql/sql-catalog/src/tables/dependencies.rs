@@ -93,7 +93,9 @@ fn dependencies(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
     add((LANGUAGES, super::stored::PLPGSQL), (EXTENSIONS, oids::PLPGSQL_EXTENSION, 0), 'e')?;
     for stored in &objects.triggers {
         add((TRIGGERS, stored.oid), (CLASSES, stored.relation.oid, 0), 'a')?;
-        add((TRIGGERS, stored.oid), (FUNCTIONS, stored.function_oid, 0), 'n')?;
+        if !stored.trigger.function.is_built_in() {
+            add((TRIGGERS, stored.oid), (FUNCTIONS, stored.function_oid, 0), 'n')?;
+        }
     }
     let mut used_types = BTreeSet::new();
     for function in &objects.functions {

@@ -159,6 +159,7 @@ fn triggers(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
             },
             tgnargs: trigger.arguments.len(), tgattr: columns.collect::<Vec<_>>(),
             tgargs: Value::Bytes(arguments.collect()), tgqual: context.trigger_condition(stored),
+            tgoldtable: trigger.old_table.as_ref(), tgnewtable: trigger.new_table.as_ref(),
         }
     }
     Ok(())
@@ -242,7 +243,8 @@ fn standard_triggers(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
                 event_object_schema: &relation.schema, event_object_table: &relation.name, action_order: order,
                 action_condition: context.trigger_condition(stored), action_statement: context.trigger_action(stored),
                 action_orientation: if trigger.is_for_rows { "ROW" } else { "STATEMENT" },
-                action_timing: trigger.timing.keyword(),
+                action_timing: trigger.timing.keyword(), action_reference_old_table: trigger.old_table.as_ref(),
+                action_reference_new_table: trigger.new_table.as_ref(),
             }
         }
     }

@@ -1,6 +1,7 @@
 //! The tables of `pg_catalog` that describe types and functions.
 
 use photondb_sql_functions::{Class, Volatility, all_functions};
+use photondb_sql_value::search::Configuration;
 use photondb_sql_value::{CastContext, Category, Kind, Result, Type, cast_context};
 
 use super::{Definition, Rows};
@@ -32,6 +33,12 @@ pub(super) static TABLES: &[Definition] = &[
         name: "pg_enum",
         columns: "oid:oid enumtypid:oid enumsortorder:float4 enumlabel",
         rows: labels,
+    },
+    Definition {
+        oid: 3602,
+        name: "pg_ts_config",
+        columns: "oid:oid cfgname cfgnamespace:oid=11 cfgowner:oid=10 cfgparser:oid=3722",
+        rows: configurations,
     },
     Definition {
         oid: 2605,
@@ -142,6 +149,13 @@ fn labels(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
         for (position, label) in (1_u32..).zip(&ty.facts.labels) {
             add_row! { rows, oid: allocator.derive(*oid, label), enumtypid: *oid, enumsortorder: f64::from(position), enumlabel: label }
         }
+    }
+    Ok(())
+}
+
+fn configurations(_: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
+    for configuration in Configuration::all() {
+        add_row! { rows, oid: configuration.oid(), cfgname: configuration.name() }
     }
     Ok(())
 }

@@ -6,7 +6,7 @@ use photondb_sql_value::Result;
 use super::Optimizer;
 use super::analysis::has_subquery;
 use super::conditions::{conjuncts, disjuncts};
-use super::constraints::{Constraints, LOWER_BOUNDS, Test, UPPER_BOUNDS};
+use super::constraints::{Constraints, LOWER_BOUNDS, Test, UPPER_BOUNDS, lexeme_part};
 use super::paths::Path;
 
 /// So many `OR`s of one scan are considered.
@@ -101,6 +101,7 @@ fn applied_tests(path: &Path, table: &Table, constraints: &Constraints<Expr>) ->
         Path::Keys { length, .. } => (length, Vec::new()),
         Path::Range { length, .. } => (length, [&LOWER_BOUNDS[..], &UPPER_BOUNDS, &[Test::NotNull]].concat()),
         Path::Nulls { .. } => (0, vec![Test::Null]),
+        Path::Lexemes { index } => return vec![(lexeme_part(index), Test::Matches)],
         Path::All | Path::Search { .. } | Path::Nearest { .. } => return Vec::new(),
     };
     let listed = parts[..length]

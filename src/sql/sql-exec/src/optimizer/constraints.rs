@@ -5,7 +5,7 @@ use photondb_sql_value::{Kind, Result, Value};
 
 use super::analysis::{ColumnSet, as_column, has_subquery, is_volatile, reads};
 use super::conditions::conjuncts;
-use super::formulas::{computed_part, implied_indexes};
+use super::formulas::{computed_part, implied_indexes, index_of_lexemes};
 
 /// How a column relates to a value. All tests but `Null` exclude null.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -21,6 +21,13 @@ pub(crate) enum Test {
     NotNull,
     /// The value is ignored.
     Null,
+    /// The value is a `tsquery`, and the part is a [`lexeme_part`].
+    Matches,
+}
+
+/// The number that stands for the vectors of an index among the parts of all indexes.
+pub(crate) fn lexeme_part(index: usize) -> usize {
+    usize::MAX - index
 }
 
 pub(crate) const LOWER_BOUNDS: [Test; 2] = [Test::Above, Test::AtLeast];
@@ -135,6 +142,14 @@ fn tests(condition: &Expr, scan: &Scan) -> Vec<(usize, Test, Expr)> {
                 && let Some([lower, upper]) = prefix_range(&arguments[1]) =>
         {
             [on(&arguments[0], Test::AtLeast, &lower), on(&arguments[0], Test::Below, &upper)]
+        }
+        ExprKind::Call(function, arguments)
+            if function.name == "@@"
+                && let [left, right] = &arguments[..] =>
+        {
+            [(left, right), (right, left)].map(|(vector, query)| {
+                Some((lexeme_part(index_of_lexemes(vector, scan)?), Test::Matches, query.clone()))
+            })
         }
         ExprKind::Or(branches) => return alternatives(branches, scan),
         _ => [None, None],

@@ -13,6 +13,14 @@ pub(super) fn computed_part(expr: &Expr, scan: &Scan) -> Option<usize> {
     Some(FIRST_COMPUTED_PART + position)
 }
 
+/// The index that lists the lexemes of a vector.
+pub(super) fn index_of_lexemes(vector: &Expr, scan: &Scan) -> Option<usize> {
+    scan.table
+        .indexes
+        .iter()
+        .position(|index| index.vectors.iter().any(|listed| is_same(vector, listed, scan)))
+}
+
 /// The partial indexes whose conditions follow from those of a scan, with the guards under which they do.
 pub(super) fn implied_indexes(
     scan: &Scan,

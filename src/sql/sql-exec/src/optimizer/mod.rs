@@ -31,7 +31,7 @@ pub(crate) use analysis::{
 };
 pub(crate) use candidates::Candidates;
 pub(crate) use conditions::{EquiJoin, conjunction, conjuncts, join_key};
-pub(crate) use constraints::{Constraints, LOWER_BOUNDS, Test, UPPER_BOUNDS};
+pub(crate) use constraints::{Constraints, LOWER_BOUNDS, Test, UPPER_BOUNDS, lexeme_part};
 pub use constraints::{SingleRow, single_row};
 pub(crate) use ordered_plan::{Lookups, OrderedPlan};
 pub(crate) use paths::{Path, is_usable};

@@ -9,12 +9,14 @@ use photondb_sql_value::{Kind, Type, Value};
 use super::Optimizer;
 use super::analysis::{is_volatile, is_volatile_plan, reads};
 use super::conditions::{conjuncts, filtered, substitute};
-use super::constraints::{Constraints, LOWER_BOUNDS, Test, UPPER_BOUNDS, indexed_column};
+use super::constraints::{Constraints, LOWER_BOUNDS, Test, UPPER_BOUNDS, indexed_column, lexeme_part};
 use super::ordered_plan::{Lookups, filtered_scan};
 use crate::reader::Nulls;
 
 /// The share of the rows that an equality on a column of an index is assumed to leave.
 pub(super) const KEY_SELECTIVITY: f64 = 0.01;
+/// The same for a `tsquery`. It is low enough to beat an order with a limit, which may read all rows in vain.
+const MATCH_SELECTIVITY: f64 = 0.01;
 /// The share of the rows that one bound is assumed to leave.
 const BOUND_SELECTIVITY: f64 = 0.3;
 /// The share of the rows that a list of unique keys is assumed to leave.
@@ -42,6 +44,10 @@ pub(crate) enum Path {
     Nulls {
         index: usize,
     },
+    /// The rows whose vectors may match a `tsquery`.
+    Lexemes {
+        index: usize,
+    },
     Search {
         index: usize,
     },
@@ -58,6 +64,7 @@ impl Path {
             Self::Keys { index, .. }
             | Self::Range { index, .. }
             | Self::Nulls { index }
+            | Self::Lexemes { index }
             | Self::Search { index }
             | Self::Nearest { index, .. } => Some(index),
         }
@@ -96,6 +103,7 @@ impl Path {
                     .count();
                 KEY_SELECTIVITY.powi(length as i32) * BOUND_SELECTIVITY.powi(bounds as i32)
             }
+            Self::Lexemes { .. } => MATCH_SELECTIVITY,
             Self::All | Self::Nulls { .. } | Self::Search { .. } | Self::Nearest { .. } => 1.0,
         }
     }
@@ -183,6 +191,9 @@ impl Optimizer<'_> {
                 paths.push(Path::Nulls { index: position });
             }
         }
+
+        let is_searched = |index: &usize| constraints.has_any(lexeme_part(*index), &[Test::Matches]);
+        paths.extend((0..table.indexes.len()).filter(is_searched).map(|index| Path::Lexemes { index }));
         paths
     }
 

@@ -153,7 +153,7 @@ impl TableReader for Database {
                 rows.sort_by_key(|row| key(row, 0).abs_diff(vector[0] as i64));
                 rows.truncate(count);
             }
-            Access::Search { .. } => panic!("there is no text index"),
+            Access::Search { .. } | Access::Lexemes { .. } => panic!("there is no text index"),
         }
         let value = |row: &Row, field: &Field| {
             if let Field::Column(column) = field {

@@ -82,7 +82,7 @@ fn slow_functions_can_be_cancelled() {
 
 #[test]
 fn missing_features_name_an_alternative() {
-    for name in ["pg_read_file", "lo_import", "to_tsvector"] {
+    for name in ["pg_read_file", "lo_import", "ts_stat"] {
         let error = evaluate(name, &["1"]).unwrap_err();
         assert_eq!(error.state(), SqlState::FEATURE_NOT_SUPPORTED, "{name}");
         assert!(error.hint().is_some());

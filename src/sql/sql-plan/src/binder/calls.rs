@@ -124,21 +124,26 @@ impl Binder<'_> {
             FunctionArguments::List(list) => list,
         };
         let class = class_of(&name);
+        let has_modifiers = list.duplicate_treatment.is_some()
+            || !list.clauses.is_empty()
+            || !call.within_group.is_empty()
+            || call.filter.is_some()
+            || call.over.is_some();
+        let is_aggregate = matches!(class, Some(Class::Aggregate | Class::OrderedSet | Class::Window));
+        let has_star = matches!(list.args[..], [FunctionArg::Unnamed(FunctionArgExpr::Wildcard)]);
         let routines = self.routines_named(&written);
-        if routines.is_empty() && matches!(class, Some(Class::Aggregate | Class::OrderedSet | Class::Window))
-        {
-            return self.aggregate_or_window(&name, call, list);
-        }
-        let result = if !routines.is_empty() {
-            self.routine_value(&written, &routines, &list.args)?
-        } else if class == Some(Class::Set) {
-            self.set_value(&name, &list.args)?
+        let stored = if routines.is_empty() || is_aggregate && (has_modifiers || has_star) {
+            None
         } else {
-            self.scalar(&name, &list.args)?
+            self.routine_value(&call.name, &routines, &list.args)?
         };
-        let has_modifiers =
-            list.duplicate_treatment.is_some() || !list.clauses.is_empty() || !call.within_group.is_empty();
-        if has_modifiers || call.filter.is_some() || call.over.is_some() {
+        let result = match stored {
+            Some(result) => result,
+            None if is_aggregate => return self.aggregate_or_window(&name, call, list),
+            None if class == Some(Class::Set) => self.set_value(&name, &list.args)?,
+            None => self.scalar(&name, &list.args)?,
+        };
+        if has_modifiers {
             return fail(
                 SqlState::WRONG_OBJECT_TYPE,
                 format!("{name} is not an aggregate or window function"),
@@ -153,6 +158,9 @@ impl Binder<'_> {
             "grouping" if !written.is_empty() => return self.grouping(written),
             "make_interval" => return self.make_interval(written),
             crate::procedural::ROW_FUNCTION => return self.row_of_variable(written),
+            _ if let Some(function) = super::row_types::Populating::named(name) => {
+                return self.populated_value(function, written);
+            }
             "row" => {
                 return self.record(&positional(written).ok_or_else(|| Error::unsupported("ROW with *"))?);
             }

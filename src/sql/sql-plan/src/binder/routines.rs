@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use photondb_sql_functions::{BestFit, Class, TypePattern, Volatility, best_fit, resolve_function, stored_call};
+use photondb_sql_functions::{
+    BestFit, Class, TypePattern, Volatility, best_fit, resolve_function, stored_call,
+};
 use photondb_sql_value::{CastContext, Error, Kind, Record, Result, SqlState, Type, Value};
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr};
 
@@ -206,7 +208,9 @@ impl Binder<'_> {
     /// The stored functions that a call can mean. In a stored text, they only add overloads to scalar built-in ones.
     pub(super) fn routines_named(&self, name: &TableName) -> Vec<Arc<Routine>> {
         let may_overload = can_be_overloaded(name)
-            && (self.home.is_none() || class_of(&name.name) == Some(Class::Scalar) || can_be_hidden(&name.name));
+            && (self.home.is_none()
+                || class_of(&name.name) == Some(Class::Scalar)
+                || can_be_hidden(&name.name));
         match self.routine_schema {
             Some(schema) if may_overload || may_be_routine(name) => {
                 schema.routines(self.home.as_deref(), name)
@@ -262,7 +266,8 @@ impl Binder<'_> {
             return Ok(routines.is_empty());
         }
         let bind = |binder: &mut Self| binder.routine_arguments(written);
-        self.laterally(|binder| binder.without_columns("functions in FROM", bind))?.prefers_built_in(name, routines)
+        self.laterally(|binder| binder.without_columns("functions in FROM", bind))?
+            .prefers_built_in(name, routines)
     }
 
     /// Binds a call in an expression. `None` if it means a built-in function that binds its arguments in its own way.
@@ -292,7 +297,10 @@ impl Binder<'_> {
         let volatility = volatility(found.routine);
         let arguments = self.call_arguments(&found, arguments.values, fields.as_ref())?;
         if !found.routine.is_set {
-            return Ok(Some(Expr { kind: ExprKind::Call(stored_call(Class::Scalar, volatility), arguments), ty }));
+            return Ok(Some(Expr {
+                kind: ExprKind::Call(stored_call(Class::Scalar, volatility), arguments),
+                ty,
+            }));
         }
 
         self.check_set_allowed()?;

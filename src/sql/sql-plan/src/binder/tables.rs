@@ -102,10 +102,12 @@ impl Binder<'_> {
                 ..
             }
             | TableFactor::Function { name, alias, args, with_ordinality, .. } => {
-                let name = table_name(name)?;
-                match &self.routines_named(&name)[..] {
-                    [] => self.function_source(&name.name, args, *with_ordinality, alias.as_ref()),
-                    routines => self.routine_source(&name, routines, args, *with_ordinality, alias.as_ref()),
+                let called = table_name(name)?;
+                let routines = self.routines_named(&called);
+                if self.is_built_in_source(&called, &routines, args)? {
+                    self.function_source(&called.name, args, *with_ordinality, alias.as_ref())
+                } else {
+                    self.routine_source(name, &routines, args, *with_ordinality, alias.as_ref())
                 }
             }
             TableFactor::UNNEST { alias, array_exprs, with_offset: false, with_ordinality, .. } => {
@@ -224,11 +226,13 @@ impl Binder<'_> {
         let scopes = mem::take(&mut self.scopes);
         let common_tables = mem::take(&mut self.common_tables);
         let session_literals = self.session_literals.take();
+        let stored_calls = self.stored_calls.take();
         let named_tables = self.named_tables.len();
         let was_in_view = mem::replace(&mut self.is_in_view, true);
         // Positions in the text of the view would mean nothing to the client.
         let query = self.query(query).map_err(|error| Error::new(error.state(), error.message()))?;
         self.session_literals = session_literals;
+        self.stored_calls = stored_calls;
         self.scopes = scopes;
         self.is_in_view = was_in_view;
         self.common_tables = common_tables;

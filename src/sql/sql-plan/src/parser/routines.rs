@@ -347,7 +347,7 @@ fn trigger(cursor: &mut Cursor<'_>, replaces: bool) -> Result<RoutineStatement> 
     cursor.expect("on")?;
     let table = cursor.table_name()?;
     if cursor.words("referencing") {
-        return Err(Error::unsupported("a trigger with transition tables").with_hint("Use FOR EACH ROW."));
+        transition_tables(cursor, &mut trigger)?;
     }
     let level = cursor.one_of(&["for each row", "for row", "for each statement", "for statement"]);
     trigger.is_for_rows = level.is_some_and(|level| level.ends_with("row"));
@@ -362,6 +362,41 @@ fn trigger(cursor: &mut Cursor<'_>, replaces: bool) -> Result<RoutineStatement> 
         trigger.arguments = arguments.list(Cursor::value)?;
     }
     arguments.expect_end().map(|()| RoutineStatement::CreateTrigger { table, function, trigger, replaces })
+}
+
+/// Reads what follows `REFERENCING`.
+fn transition_tables(cursor: &mut Cursor<'_>, trigger: &mut Trigger) -> Result<()> {
+    let invalid = |message: &str| Err(Error::new(SqlState::INVALID_OBJECT_DEFINITION, message));
+    while let Some(clause) = cursor.one_of(&["OLD TABLE", "NEW TABLE", "OLD ROW", "NEW ROW"]) {
+        cursor.words("as");
+        let name = cursor.name()?;
+        let (table, impossible, other) = match clause {
+            "OLD TABLE" => (&mut trigger.old_table, TriggerEvent::Insert, "a DELETE"),
+            "NEW TABLE" => (&mut trigger.new_table, TriggerEvent::Delete, "an INSERT"),
+            _ => return Err(Error::unsupported("ROW variable naming in the REFERENCING clause")),
+        };
+        if trigger.timing != Timing::After {
+            return invalid("transition table name can only be specified for an AFTER trigger");
+        }
+        if trigger.events.len() > 1 {
+            return Err(Error::unsupported("a trigger with transition tables and more than one event"));
+        }
+        if !trigger.columns.is_empty() {
+            return Err(Error::unsupported("a trigger with transition tables and a column list"));
+        }
+        if trigger.events == [impossible] {
+            return invalid(&format!("{clause} can only be specified for {other} or UPDATE trigger"));
+        }
+        if table.replace(name).is_some() {
+            return invalid(&format!("{clause} cannot be specified multiple times"));
+        }
+    }
+
+    match (&trigger.old_table, &trigger.new_table) {
+        (None, None) => Err(cursor.error()),
+        (old, new) if old == new => invalid("OLD TABLE name and NEW TABLE name cannot be the same"),
+        _ => Ok(()),
+    }
 }
 
 fn trigger_change(cursor: &mut Cursor<'_>, verb: &str) -> Result<RoutineStatement> {

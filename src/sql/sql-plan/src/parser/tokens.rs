@@ -71,7 +71,8 @@ fn respell(tokens: &mut Vec<TokenWithSpan>, mut next: TokenWithSpan) {
             return tokens.extend([word("FOR"), word("SHARE"), word("OF"), weaker_lock(span)]);
         }
         // The fields of a parameter need no parentheses.
-        (_, Token::Period) if matches!(tokens.last(), Some(last) if matches!(last.token, Token::Placeholder(_))) => {
+        (_, Token::Period) if matches!(tokens.last(), Some(last) if matches!(last.token, Token::Placeholder(_))) =>
+        {
             let parameter = tokens.len() - 1;
             tokens.insert(parameter, TokenWithSpan::new(Token::LParen, tokens[parameter].span));
             tokens.push(TokenWithSpan::new(Token::RParen, span));

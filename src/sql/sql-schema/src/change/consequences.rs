@@ -132,8 +132,9 @@ impl Change<'_> {
             _ => None,
         });
         for (view, mut note) in dependent_views(self.state, table) {
+            let home = self.state.database_name(&view);
             // A view that is broken already cannot get worse.
-            let Ok(used) = note.used_columns(schema, &before) else { continue };
+            let Ok(used) = note.used_columns(&home, schema, &before) else { continue };
             let mut kept = Vec::new();
             for old in before.columns.iter().filter(|column| used.contains(&column.name)) {
                 let name =
@@ -159,9 +160,9 @@ impl Change<'_> {
                     }
                 }
             }
-            if !self.is_dropped(view.id) && note.used_columns(schema, &after).ok() != Some(used) {
+            if !self.is_dropped(view.id) && note.used_columns(&home, schema, &after).ok() != Some(used) {
                 note.pin_columns(&after, &kept)?;
-                note.used_columns(schema, &after).map_err(|error| {
+                note.used_columns(&home, schema, &after).map_err(|error| {
                     Error::new(
                         SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
                         format!("the change would break {}", described(&view)),

@@ -39,14 +39,19 @@ fn rename_casts(tree: &mut impl ast::VisitMut, schema: Option<&str>, old: &str, 
 fn has_label(caller: &Caller, text: &str, label: &str) -> bool {
     let mut find = |expr: &ast::Expr| {
         let string = match expr {
-            ast::Expr::Value(value) | ast::Expr::TypedString(ast::TypedString { value, .. }) => value.clone().into_string(),
+            ast::Expr::Value(value) | ast::Expr::TypedString(ast::TypedString { value, .. }) => {
+                value.clone().into_string()
+            }
             _ => None,
         };
-        let is_label = string.is_some_and(|it| it == label || it.trim_start().starts_with('{') && it.contains(label));
+        let is_label =
+            string.is_some_and(|it| it == label || it.trim_start().starts_with('{') && it.contains(label));
         if is_label { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     };
     match caller {
-        Caller::View => parse_query(text).is_ok_and(|query| ast::visit_expressions(&query, &mut find).is_break()),
+        Caller::View => {
+            parse_query(text).is_ok_and(|query| ast::visit_expressions(&query, &mut find).is_break())
+        }
         _ => parse_expression(text).is_ok_and(|expr| ast::visit_expressions(&expr, &mut find).is_break()),
     }
 }
@@ -118,7 +123,8 @@ impl<'a> Change<'a> {
         let columns = self.typed_columns(ty);
         let callers = enum_note(ty).map(|note| self.callers_with_type(note.oid)).unwrap_or_default();
         for table in self.tables_with_notes() {
-            let typed: Vec<_> = columns.iter().filter(|(own, _)| own.id == table.id).map(|(_, name)| name).collect();
+            let typed: Vec<_> =
+                columns.iter().filter(|(own, _)| own.id == table.id).map(|(_, name)| name).collect();
             for (caller, text) in self.current_notes(table).texts() {
                 let meets_type = match &caller {
                     // It follows.
@@ -153,7 +159,8 @@ impl<'a> Change<'a> {
             columns.iter().flat_map(|(table, _)| dependent_views(self.state, table)).map(|(view, _)| view),
         );
         if let Some(view) = views.iter().find(|view| {
-            view_note(view).is_some_and(|note| note.is_materialized || has_label(&Caller::View, &note.query, old))
+            view_note(view)
+                .is_some_and(|note| note.is_materialized || has_label(&Caller::View, &note.query, old))
         }) {
             return refusal(view);
         }

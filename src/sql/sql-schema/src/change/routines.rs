@@ -77,15 +77,20 @@ impl<'a> Change<'a> {
 
             for (caller, text) in notes.texts() {
                 let names = called_names(text).into_iter().filter(|(_, name)| name.name == function.name);
-                let found: Vec<_> = names.map(|(_, name)| self.host.schema().routines(Some(&home), &name)).collect();
+                let found: Vec<_> =
+                    names.map(|(_, name)| self.host.schema().routines(Some(&home), &name)).collect();
                 let is_own = |routine: &Arc<Routine>| routine.place.table == holder.id.0;
                 // To the catalog, a name needs the first table of functions that it finds.
-                let is_needed = !has_overloads && found.iter().any(|routines| routines.first().is_some_and(is_own));
+                let is_needed =
+                    !has_overloads && found.iter().any(|routines| routines.first().is_some_and(is_own));
                 let is_called = || {
                     found.iter().flatten().any(is_own)
-                        && only.is_none_or(|routine| self.calls_overload(table, &caller, text, routine).unwrap_or(true))
+                        && only.is_none_or(|routine| {
+                            self.calls_overload(table, &caller, text, routine).unwrap_or(true)
+                        })
                 };
-                let is_known = || callers.iter().any(|(other, known)| other.id == table.id && *known == caller);
+                let is_known =
+                    || callers.iter().any(|(other, known)| other.id == table.id && *known == caller);
                 if (is_needed || is_called()) && !is_known() {
                     callers.push((table, caller));
                 }
@@ -105,10 +110,12 @@ impl<'a> Change<'a> {
         let state = self.state;
         for table in self.tables_with_notes() {
             let database = state.database_name(table);
-            let (former, home) = (Home::new(state, &database), Home::new(state, &database).with_function(added));
+            let (former, home) =
+                (Home::new(state, &database), Home::new(state, &database).with_function(added));
             let could_find = |(_, name): &(usize, TableName)| {
                 name.name == function.name
-                    && function_databases(state, &database, name.schema.as_deref()).contains(&function.database.as_str())
+                    && function_databases(state, &database, name.schema.as_deref())
+                        .contains(&function.database.as_str())
             };
 
             let mut notes = self.current_notes(table);
@@ -182,7 +189,9 @@ impl<'a> Change<'a> {
                     let stored = Notes::read(table);
                     let position = overloads
                         .find(|routine| routine.inputs().map(|input| &input.ty).eq(inputs))
-                        .and_then(|routine| stored.functions.iter().position(|it| it.has_same_inputs(&routine)));
+                        .and_then(|routine| {
+                            stored.functions.iter().position(|it| it.has_same_inputs(&routine))
+                        });
                     if let Some(position) = position {
                         // Defaults can call each other, so the function goes before its own callers.
                         let routine = &described_functions(self.state, table, &stored)[position];

@@ -6,7 +6,7 @@ use photondb_exec::{LookedUpTable, RuleInputs, UsedNames};
 use photondb_sql_value::{Error, Result, SqlState};
 
 use super::Change;
-use crate::draft::{Content, Draft, Step, reql_mentions};
+use crate::draft::{Content, Draft, Step, reql_mentions, reql_query_mentions};
 
 /// How the rules of a table depend on the fields of some table.
 #[derive(Clone, Copy)]
@@ -92,7 +92,7 @@ impl Dependency<'_> {
     fn names(self, name: &str) -> bool {
         match self {
             Self::Rows(names) | Self::Lookup(names) => names.contains(name),
-            Self::View(query) => reql_mentions(query, name),
+            Self::View(query) => reql_query_mentions(query, name),
         }
     }
 

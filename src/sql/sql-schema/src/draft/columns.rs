@@ -11,7 +11,9 @@ use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value, stored};
 use photondb_table::ids::IdKind;
 use photondb_table::{Column, ColumnDefault};
 
-use super::{Draft, Step, column_ident, mentions, normalized, repeated_column, reql_mentions, reql_query_mentions};
+use super::{
+    Draft, Step, column_ident, mentions, normalized, repeated_column, reql_mentions, reql_query_mentions,
+};
 use crate::compile::Compiler;
 use crate::describe::HIDDEN_KEY;
 use crate::hidden_columns;
@@ -422,7 +424,8 @@ impl Draft<'_> {
 
         // The keys of an object in the function of an index are its options.
         let index = self.opaque_indexes().find(|index| reql_mentions(&index.query, field));
-        let other = || users.into_iter().find(|(_, text)| reql_query_mentions(text, field)).map(|(user, _)| user);
+        let other =
+            || users.into_iter().find(|(_, text)| reql_query_mentions(text, field)).map(|(user, _)| user);
         let Some(user) = index.map(|index| format!("index {}", index.name)).or_else(other) else {
             return Ok(());
         };

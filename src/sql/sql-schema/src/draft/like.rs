@@ -12,6 +12,11 @@ use crate::notes::IndexNote;
 impl Draft<'_> {
     /// Gives a new table the columns of a model, and the parts that `includes` accepts by their names in SQL.
     pub fn imitate(&mut self, mut model: Draft<'_>, includes: impl Fn(&str) -> bool) -> Result<()> {
+        if model.database != self.database && model.notes.view.is_none() {
+            let home = crate::calls::Home::new(&self.state, &self.table.schema);
+            model.notes.triggers.clear();
+            home.adopt_all(&mut model.notes, &model.table, self.host.schema())?;
+        }
         for column in &model.table.columns {
             let name = &column.name;
             self.add_field(name, column.ty)?;

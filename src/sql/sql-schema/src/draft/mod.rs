@@ -237,7 +237,9 @@ fn visit_columns(expr: &mut ast::Expr, mut visit: impl FnMut(&mut ast::Ident)) {
     let ControlFlow::<Infallible>::Continue(()) = ast::visit_expressions_mut(expr, |expr| {
         if let ast::Expr::Function(ast::Function { args: ast::FunctionArguments::List(list), .. }) = expr {
             for argument in &mut list.args {
-                if let ast::FunctionArg::ExprNamed { name: ast::Expr::Identifier(name), arg, operator } = argument {
+                if let ast::FunctionArg::ExprNamed { name: ast::Expr::Identifier(name), arg, operator } =
+                    argument
+                {
                     let (name, arg, operator) = (name.clone(), arg.clone(), operator.clone());
                     *argument = ast::FunctionArg::Named { name, arg, operator };
                 }
@@ -312,7 +314,9 @@ pub(crate) fn reql_query_mentions(text: &str, field: &str) -> bool {
     fn has_name(value: &Datum, field: &str) -> bool {
         match value {
             Datum::Array(items) => items.iter().any(|item| has_name(&item, field)),
-            Datum::Object(fields) => fields.iter().any(|(key, value)| key.as_str() == field || has_name(&value, field)),
+            Datum::Object(fields) => {
+                fields.iter().any(|(key, value)| key.as_str() == field || has_name(&value, field))
+            }
             value => value.as_str() == Some(field),
         }
     }

@@ -9,7 +9,7 @@ use photondb_sql_plan::{
 use photondb_sql_value::{Error, Result, SqlState};
 use photondb_table::ColumnDefault;
 
-use super::{Draft, normalized};
+use super::{Draft, normalized, with_usual_sequences};
 use crate::compile::quoted;
 use crate::lookup::Lookup;
 use crate::notes::{REFUSING_DEFAULT, Translation};
@@ -91,8 +91,7 @@ impl Draft<'_> {
             respell(expr).map_or_else(ControlFlow::Break, ControlFlow::Continue)
         });
         outcome.break_value().map_or(Ok(()), Err)?;
-        // `sqlparser` writes the names of types in capitals.
-        Ok((normalized(&default).0.replace("'::REGCLASS)", "'::regclass)"), names))
+        Ok((with_usual_sequences(&normalized(&default).0), names))
     }
 
     /// Sets a default that only statements of SQL can compute, and returns it.

@@ -83,6 +83,14 @@ pub(super) fn signature(host: &dyn Host, function: &NewFunction, database: &str)
         is_set: function.is_set,
         ..Routine::default()
     };
+    let home = Table { schema: database.to_owned(), ..Table::default() };
+    for text in routine.parameters.iter_mut().filter_map(|parameter| parameter.default.as_mut()) {
+        let written = parse_expression(text)?;
+        let bound = crate::calls::bound_expression(host, &home, &written)?;
+        if bound != written {
+            *text = bound.to_string();
+        }
+    }
     check_parameters(host, &routine, database)?;
 
     let implied = match Vec::from_iter(routine.outputs())[..] {

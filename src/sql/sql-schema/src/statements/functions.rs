@@ -11,6 +11,7 @@ use photondb_sql_value::{Error, Result, SqlState};
 
 use super::function_types;
 use super::grants::no_role;
+use crate::calls::Home;
 use crate::change::Change;
 use crate::errors::conflict;
 use crate::host::Host;
@@ -98,6 +99,18 @@ fn take_over(change: &Change<'_>, routine: &mut Routine) -> Result<()> {
 /// Adds a function to a database, in the place of the overload with the same inputs. The caller checks the right to that one.
 fn store(change: &mut Change<'_>, database: &Database, name: &str, routine: Routine) -> Result<()> {
     let state = change.state;
+    let place = RoutinePlace {
+        database: database.name.to_string(),
+        name: name.to_owned(),
+        ..RoutinePlace::default()
+    };
+    let routine = Routine { place, ..routine };
+    let defaults = |routine: &Routine| routine.inputs().filter(|input| input.default.is_some()).count();
+    let is_known = |old: &Arc<Routine>| old.has_same_inputs(&routine) && defaults(old) == defaults(&routine);
+    if !overloads(change, database, name).iter().any(is_known) {
+        change.keep_calls_beside(&routine)?;
+    }
+
     let table = function_table(name);
     let draft = match state.table_in(database, &table) {
         Ok(holder) if holds_functions(holder) && change.lookup().creates_as_owner(database.id) => {
@@ -214,6 +227,13 @@ pub(super) fn alter(change: &mut Change<'_>, signature: &Signature, edit: &Funct
             }
             // In another schema, the names in its body mean other tables.
             take_over(change, &mut routine)?;
+            if target.id != database.id {
+                let former =
+                    photondb_sql_plan::Table { schema: database.name.to_string(), ..Default::default() };
+                let mut notes = Notes { functions: vec![routine], ..Notes::default() };
+                Home::new(change.state, &target.name).adopt_all(&mut notes, &former, change.host.schema())?;
+                routine = notes.functions.remove(0);
+            }
             change.move_function(
                 table,
                 &routine,

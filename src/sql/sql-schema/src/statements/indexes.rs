@@ -36,9 +36,15 @@ pub(super) fn create(change: &mut Change<'_>, create: &ast::CreateIndex) -> Resu
     if skippable(host, create.if_not_exists, draft.check_relation_name(&name))?.is_none() {
         return Ok(());
     }
+    let mut columns = create.columns.clone();
+    for part in &mut columns {
+        part.column.expr = draft.with_bound_calls(&part.column.expr)?;
+    }
+    let predicate =
+        create.predicate.as_ref().map(|predicate| draft.with_bound_calls(&draft.absolute(predicate)));
     let mut note = IndexNote {
-        parts: create.columns.iter().map(part).collect(),
-        predicate: create.predicate.as_ref().map(|predicate| normalized(&draft.absolute(predicate)).0),
+        parts: columns.iter().map(part).collect(),
+        predicate: predicate.transpose()?.map(|predicate| normalized(&predicate).0),
         method: method(create)?,
         access_method: create
             .using
@@ -55,7 +61,9 @@ pub(super) fn create(change: &mut Change<'_>, create: &ast::CreateIndex) -> Resu
         host.notice(format!("index \"{name}\" is not unique, because a live view cannot refuse rows"));
         note.is_unique = false;
     }
-    if note.method == IndexMethod::Empty {
+    // The draft decides about these, which can list lexemes.
+    let is_inverted = matches!(note.access_method.as_deref(), Some("gin" | "gist"));
+    if note.method == IndexMethod::Empty && !is_inverted {
         host.notice(format!(
             "index \"{name}\" has no entries and speeds nothing up, because its access method is missing"
         ));

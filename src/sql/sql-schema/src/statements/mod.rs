@@ -60,6 +60,16 @@ const EXTENSIONS: [(&str, Option<&str>); 7] = [
     ("btree_gist", Some("the indexes of \"btree_gist\" stay empty")),
 ];
 
+/// Runs `TRUNCATE` for a function, on the fork of its statement. `delete` deletes all rows of some tables there.
+pub fn truncate_on_fork(
+    host: &dyn Host,
+    truncate: &photondb_sql_plan::ast::Truncate,
+    fork: &photondb_table::Transaction,
+    delete: &dyn Fn(&[photondb_base::TableId]) -> Result<()>,
+) -> Result<()> {
+    tables::truncate_on_fork(&Change::new(host, &host.state()), truncate, fork, delete)
+}
+
 /// Runs `CREATE`, `ALTER`, `DROP`, `TRUNCATE`, `COMMENT`, `GRANT` or `REVOKE`, and returns its command tag. The caller
 /// waits until the position of the catalog is durable.
 pub fn define(host: &dyn Host, statement: &Statement) -> Result<String> {

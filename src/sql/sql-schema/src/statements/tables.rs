@@ -143,12 +143,38 @@ pub(super) fn truncate(mut change: Change<'_>, truncate: &ast::Truncate) -> Resu
     owned_sequences.into_iter().try_for_each(|sequence| sequence.restart(host, None))
 }
 
-/// Empties the tables, and lists the sequences of their own that have to restart afterwards.
-fn empty<'a>(
-    change: &mut Change<'a>,
+/// The same within a function, which can only delete the rows in the transaction of its statement.
+pub(super) fn truncate_on_fork(
+    change: &Change<'_>,
+    truncate: &ast::Truncate,
+    fork: &photondb_table::Transaction,
+    delete: &dyn Fn(&[photondb_base::TableId]) -> Result<()>,
+) -> Result<()> {
+    let mut sequences = Vec::new();
+    let (tables, restarts) = lock_for_truncation(change, truncate, &mut sequences)?;
+    if let Some(table) = tables.iter().find(|table| restarts && table.declarations().is_per_user()) {
+        return Err(shared_by_users(table));
+    }
+
+    delete(&tables.iter().map(|table| table.id).collect::<Vec<_>>())?;
+    let identities = tables.iter().filter(|_| restarts).flat_map(|table| Sequence::all(table));
+    identities.for_each(|sequence| sequence.restart_on(fork));
+    sequences.into_iter().for_each(|sequence| sequence.restart_on(fork));
+    Ok(())
+}
+
+fn shared_by_users(table: &Table) -> Error {
+    let message = format!("cannot truncate user table \"{}\" without affecting other users", table.name);
+    Error::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_hint("Use DELETE.")
+}
+
+/// Finds and locks the tables, and lists the sequences of their own that have to restart afterwards. Also returns whether
+/// their identities restart.
+fn lock_for_truncation<'a>(
+    change: &Change<'a>,
     truncate: &ast::Truncate,
     owned_sequences: &mut Vec<Sequence<'a>>,
-) -> Result<()> {
+) -> Result<(Vec<Arc<Table>>, bool)> {
     if truncate.partitions.is_some() || truncate.on_cluster.is_some() || truncate.if_exists {
         return Err(Error::unsupported("this form of TRUNCATE"));
     }
@@ -190,8 +216,6 @@ fn empty<'a>(
     }
     let restarts = truncate.identity == Some(ast::TruncateIdentityOption::Restart)
         && tables.iter().any(|table| Sequence::all(table).next().is_some());
-    let user_table = tables.iter().find(|table| table.declarations().is_per_user());
-    let is_in_transaction = change.host.open_work().is_some();
     if restarts {
         tables.iter().try_for_each(|table| lookup.require(table, &[Permission::Config]))?;
     }
@@ -203,13 +227,24 @@ fn empty<'a>(
             if is_shared { TableLockMode::AccessExclusive } else { TableLockMode::RowExclusive },
         )?;
     }
+    Ok((tables, restarts))
+}
+
+fn empty<'a>(
+    change: &mut Change<'a>,
+    truncate: &ast::Truncate,
+    owned_sequences: &mut Vec<Sequence<'a>>,
+) -> Result<()> {
+    let (tables, restarts) = lock_for_truncation(change, truncate, owned_sequences)?;
+    let lookup = change.lookup();
+    let user_table = tables.iter().find(|table| table.declarations().is_per_user());
+    let is_in_transaction = change.host.open_work().is_some();
     if (!restarts || is_in_transaction && user_table.is_none()) && delete_rows(change, &tables)? {
         let mut sequences = tables.iter().filter(|_| restarts).flat_map(|table| Sequence::all(table));
         return sequences.try_for_each(|sequence| sequence.restart(change.host, None));
     }
     if let Some(table) = user_table {
-        let message = format!("cannot truncate user table \"{}\" without affecting other users", table.name);
-        return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_hint("Use DELETE."));
+        return Err(shared_by_users(table));
     }
     let is_permanent = |table: &Arc<Table>| !is_temporary_database(&lookup.state.database_name(table));
 

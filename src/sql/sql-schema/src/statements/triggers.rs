@@ -7,7 +7,7 @@ use photondb_sql_plan::ast::{self, AlterTableOperation as Operation};
 use photondb_sql_plan::procedural::parse_condition;
 use photondb_sql_plan::{
     ObjectName, RoutineType, TableName, Timing, Trigger, TriggerChange, TriggerEvent, TriggerState,
-    identifier,
+    VectorTrigger, identifier,
 };
 use photondb_sql_value::{Error, Result, SqlState};
 
@@ -17,10 +17,6 @@ use crate::draft::repeated_column;
 use crate::lookup::{RelationKind, skippable};
 use crate::notes::Notes;
 use crate::routines::{check_execute, relative};
-
-/// The trigger functions that PostgreSQL provides.
-const BUILT_IN_FUNCTIONS: [&str; 3] =
-    ["suppress_redundant_updates_trigger", "tsvector_update_trigger", "tsvector_update_trigger_column"];
 
 fn no_trigger(table: &Table, name: &str) -> Error {
     Error::new(
@@ -37,6 +33,46 @@ fn check_unused(table: &Table, triggers: &[Trigger], name: &str) -> Result<()> {
     Err(Error::new(SqlState::DUPLICATE_OBJECT, message))
 }
 
+/// Finds the function of a new trigger, and returns its name as the table stores it.
+fn trigger_function(
+    change: &Change<'_>,
+    table: &Table,
+    name: &TableName,
+    trigger: &Trigger,
+) -> Result<ObjectName> {
+    let (host, state) = (change.host, change.state);
+    let routines = host.schema().routines(None, name);
+    let Some(routine) = routines.iter().find(|routine| routine.inputs().next().is_none()) else {
+        return built_in_function(&describe(state, table, &[]), name, trigger);
+    };
+    if routine.result != RoutineType::Trigger {
+        let message = format!("function {name} must return type trigger");
+        return Err(Error::new(SqlState::INVALID_OBJECT_DEFINITION, message));
+    }
+    check_execute(state, host.principal(), routine)?;
+
+    let database = state.database_name(table);
+    let function = ObjectName { database: routine.place.database.clone(), name: routine.place.name.clone() };
+    Ok(if is_temporary_database(&database) { function } else { relative(state, &database, function) })
+}
+
+fn built_in_function(
+    table: &photondb_sql_plan::Table,
+    name: &TableName,
+    trigger: &Trigger,
+) -> Result<ObjectName> {
+    let Some(function) = ObjectName::of_built_in(name) else {
+        if name.name == "suppress_redundant_updates_trigger" {
+            return Err(Error::unsupported(format!("the trigger function {name}()"))
+                .with_hint("Write it in PL/pgSQL."));
+        }
+        return Err(Error::new(SqlState::UNDEFINED_FUNCTION, format!("function {name}() does not exist")));
+    };
+    // Earlier versions could not run it, but they cannot have a column for its vector either.
+    VectorTrigger::new(&Trigger { function: function.clone(), ..trigger.clone() }, table)?;
+    Ok(function)
+}
+
 pub(super) fn create(
     change: &mut Change<'_>,
     table: &TableName,
@@ -51,6 +87,9 @@ pub(super) fn create(
     }
     RelationKind::Table.check(&table)?;
     change.lookup().require(&table, &[Permission::Config])?;
+    if trigger.old_table.is_some() || trigger.new_table.is_some() {
+        check_transition_tables(state, &table)?;
+    }
     // Logins rely on their writes being stored as they are, and no file of a schema describes these tables.
     if state.database_name(&table) == *AUTH_DATABASE {
         return Err(Error::unsupported("a trigger on a table with credentials").with_hint(
@@ -58,31 +97,13 @@ pub(super) fn create(
         ));
     }
 
-    let missing = || {
-        if BUILT_IN_FUNCTIONS.contains(&function.name.as_str()) {
-            return Error::unsupported(format!("the trigger function {function}()"))
-                .with_hint("Write it in PL/pgSQL.");
-        }
-        Error::new(SqlState::UNDEFINED_FUNCTION, format!("function {function}() does not exist"))
-    };
-    let routines = host.schema().routines(None, function);
-    let routine = routines.iter().find(|routine| routine.inputs().next().is_none()).ok_or_else(missing)?;
-    if routine.result != RoutineType::Trigger {
-        let message = format!("function {function} must return type trigger");
-        return Err(Error::new(SqlState::INVALID_OBJECT_DEFINITION, message));
-    }
-    check_execute(state, host.principal(), routine)?;
+    let function = trigger_function(change, &table, function, trigger)?;
     if let Some(condition) = &trigger.condition {
         let described = describe(state, &table, &[]);
         check_rows_of_condition(trigger, condition)?;
         check_generated_in_condition(trigger, condition, &described)?;
-        host.check_condition(&described, condition)?;
     }
 
-    let database = state.database_name(&table);
-    let function = ObjectName { database: routine.place.database.clone(), name: routine.place.name.clone() };
-    let function =
-        if is_temporary_database(&database) { function } else { relative(state, &database, function) };
     let draft = change.alter(&table)?;
     for (position, column) in trigger.columns.iter().enumerate() {
         draft.position(column)?;
@@ -94,10 +115,14 @@ pub(super) fn create(
     let mut condition = trigger.condition.clone();
     if let Some(text) = &mut condition
         && let Ok(written) = photondb_sql_plan::parse_expression(text)
-        && let absolute = draft.absolute(&written)
+        && let absolute = draft.with_bound_calls(&draft.absolute(&written))?
         && absolute != written
     {
         *text = absolute.to_string();
+    }
+
+    if let Some(condition) = &condition {
+        host.check_condition(&describe(state, &table, &[]), condition)?;
     }
 
     let triggers = &mut draft.notes.triggers;
@@ -106,6 +131,21 @@ pub(super) fn create(
     check_unused(&table, triggers, &trigger.name)?;
     triggers.push(Trigger { function, comment, condition, ..trigger.clone() });
     triggers.sort_by(|a, b| a.name.cmp(&b.name));
+    Ok(())
+}
+
+fn check_transition_tables(state: &photondb_catalog::State, table: &Table) -> Result<()> {
+    // An earlier version would run the trigger without them.
+    if !state.is_upgraded() {
+        return Err(Error::unsupported("a trigger with transition tables during an upgrade")
+            .with_hint("Finish the upgrade of all servers first."));
+    }
+    if table.declarations().columns.is_empty() {
+        return Err(Error::unsupported(
+            "a trigger with transition tables on a table without declared columns",
+        )
+        .with_hint("Declare the columns that it reads, or use FOR EACH ROW with NEW and OLD."));
+    }
     Ok(())
 }
 

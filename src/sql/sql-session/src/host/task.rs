@@ -240,8 +240,9 @@ impl Task {
         let host = Arc::clone(&self.host);
         let principal = self.caller.principal().clone();
         let limits = self.caller.restricted_limits();
-        let holds_up_workers = self.transaction.as_ref().is_some_and(|transaction| transaction.holds_tables())
-            || self.locks.is_some() && host.locks.blocks_workers();
+        let holds_up_workers =
+            self.transaction.as_ref().is_some_and(|transaction| transaction.holds_tables())
+                || self.locks.is_some() && host.locks.blocks_workers();
         let work = move || {
             let _job = self.begin_job(&jobs);
             let ran = Seen::collect(|| self.run());

@@ -176,7 +176,7 @@ impl SqlSession {
         for (name, content) in results {
             match content {
                 Content::Value(value) => items.push(parameter(&name, value)),
-                Content::Alias(_) => {}
+                Content::Alias(_) | Content::Table(_) => {}
                 Content::Row(row) => {
                     let fields: Vec<_> =
                         row.fields.into_iter().map(|(name, value)| parameter(&name, value)).collect();

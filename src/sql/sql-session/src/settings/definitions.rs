@@ -89,7 +89,12 @@ pub(super) static DEFINITIONS: &[Definition] = &[
     reported("DateStyle", "ISO, MDY", DateStyle, "The text form of dates."),
     plain("default_table_access_method", "heap", Only(&["heap"]), NO_EFFECT),
     plain("default_tablespace", "", Only(&["", "pg_default"]), NO_EFFECT),
-    plain("default_text_search_config", "pg_catalog.english", Rule::Configuration, "The language of text search."),
+    plain(
+        "default_text_search_config",
+        "pg_catalog.english",
+        Rule::Configuration,
+        "The language of text search.",
+    ),
     plain("default_transaction_deferrable", "off", Boolean, NO_EFFECT),
     plain("default_transaction_isolation", "read committed", ISOLATION, "The level of new transactions."),
     reported("default_transaction_read_only", "off", Boolean, "New transactions refuse writes."),

@@ -1,6 +1,6 @@
 //! Checking the values of settings, and their canonical forms.
 
-use photondb_sql_value::{Error, Result, SqlState, TimeZone};
+use photondb_sql_value::{Error, Result, SqlState, TimeZone, search};
 
 use super::definitions::{Definition, Rule};
 
@@ -46,6 +46,9 @@ impl Definition {
             }
             Rule::Names => parse_names(value).map(|_| value.to_owned()).ok_or_else(invalid),
             Rule::Zone => TimeZone::parse(value).map(|zone| zone.name().to_owned()).map_err(|_| invalid()),
+            Rule::Configuration => {
+                search::configuration(value).map(|found| format!("pg_catalog.{found}")).map_err(|_| invalid())
+            }
             Rule::DateStyle => {
                 for word in parse_names(value).ok_or_else(invalid)? {
                     match word.to_ascii_lowercase().as_str() {

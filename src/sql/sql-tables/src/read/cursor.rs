@@ -137,7 +137,7 @@ impl DocumentCursor {
             has_more = next_batch(stream.as_mut(), usize::MAX, &mut self.fetched)?;
             for document in self.fetched.drain(..) {
                 let mut key = Vec::new();
-                for value in keys.row(&document) {
+                for value in keys.row(&document)? {
                     key.push(u8::from(value.is_null()));
                     value.write_key(&mut key);
                 }

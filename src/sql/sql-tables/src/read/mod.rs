@@ -40,7 +40,7 @@ pub(crate) fn open(
         Access::Nearest { index, vector, count } => {
             return search::nearest(handle, projection, index, vector, count);
         }
-        _ => complete_segments(&projection, access)?,
+        _ => complete_segments(&projection, search::readable(handle, &projection, access))?,
     };
     Ok(Box::new(DocumentCursor::new(projection, segments, handle.row_memory())))
 }
@@ -53,7 +53,8 @@ pub(crate) fn open_union(
 ) -> Result<Box<dyn Cursor>> {
     let mut segments = Vec::new();
     for access in accesses {
-        segments.extend(complete_segments(&projection, *access)?.into_iter().map(Segment::overlapping));
+        let access = search::readable(handle, &projection, *access);
+        segments.extend(complete_segments(&projection, access)?.into_iter().map(Segment::overlapping));
     }
     Ok(Box::new(DocumentCursor::new(projection, segments, handle.row_memory())))
 }
@@ -109,6 +110,7 @@ fn segments(table: &Table, stored: &StatementTable, access: Access<'_>) -> Resul
             }
             Ok(segments)
         }
+        Access::Lexemes { index, query } => search::candidates(table, stored, index, query),
         Access::All | Access::Search { .. } | Access::Nearest { .. } => Ok(vec![Segment::all()]),
     }
 }

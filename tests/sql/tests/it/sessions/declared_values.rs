@@ -148,6 +148,10 @@ fn an_index_of_sql_gives_the_rows_of_its_definition() {
         ("getAll('x', {index: 'one'})('id')", "[1]"),
         ("getAll('2020-01-01', {index: 'part'})('id')", "[2]"),
         ("getAll('b', {index: 'member'})('id')", "[2]"),
+        (
+            "getAll(2, 3).map(row => row.merge({name: row('name').default(null)})).eqJoin('name', r.table('t'), {index: 'one'})('right')('id')",
+            "[2]",
+        ),
         ("getAll(2).eqJoin('name', r.table('t'), {index: 'one'})('right')('id')", "[2]"),
         (
             "getAll(2).eqJoin(row => [row('a'), row('day')], r.table('t'), {index: 'ad'})('right')('id')",

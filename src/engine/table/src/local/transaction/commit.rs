@@ -72,6 +72,7 @@ impl Transaction {
             return Ok(Acknowledgement::of(fork.base().position(), Durability::Hard));
         }
 
+        let locks = self.take_commit_locks()?;
         let subject = changes.first().map_or(Subject::Server, |changes| Subject::Table(changes.table.id));
         let _work = self.shards.tracker().begin(WorkKind::Commit, subject).enter();
         let reads = self.reads_with_homes(&fork)?;
@@ -93,7 +94,8 @@ impl Transaction {
         };
         let frozen = tables.iter().find(|table| table.is_frozen() && self.is_frozen_by_others(table));
         if let Some(frozen) = frozen.cloned().or_else(|| self.fenced_table()) {
-            drop(gates);
+            // The transaction that has frozen the table may need the locks.
+            drop((gates, locks));
             if self.closed.is_some() {
                 self.stopped_by.get_or_init(|| frozen);
             } else if may_wait {
@@ -120,7 +122,7 @@ impl Transaction {
             }
             Some(view) => self.store_with_partitions(view, changes, (reads, &quotas), metadata)?,
         };
-        drop(gates);
+        drop((gates, locks));
         for table in &tables {
             self.shards.builder_of(table).keep_up_table(table);
         }

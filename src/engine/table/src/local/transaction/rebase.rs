@@ -175,7 +175,13 @@ impl Transaction {
                 let [old, new] = [&write.state, &state].map(|state| &state.layout);
                 let revisions =
                     [old, new].map(|layout| layout.declarations.as_ref().map_or(0, |it| it.revision));
-                if revisions[0] != revisions[1] || old.write_hook != new.write_hook {
+                let triggers = [old, new].map(|layout| {
+                    layout.declarations.as_ref().and_then(|it| it.current.sql_note("triggers"))
+                });
+                if revisions[0] != revisions[1]
+                    || old.write_hook != new.write_hook
+                    || triggers[0] != triggers[1]
+                {
                     return Err(RebaseError::Changed);
                 }
                 redeclared.extend((old.declarations != new.declarations).then_some(id));

@@ -4,6 +4,7 @@ use photondb_base::{IndexId, IndexKind, LogPosition, ManualClock, TableId, TreeI
 use photondb_storage::{Batch, MemoryEngine};
 
 use super::*;
+use crate::local::effect::Effect;
 use crate::local::invariants::check_transaction;
 use crate::local::recorder::Recorder;
 use crate::local::table::OpenIndex;

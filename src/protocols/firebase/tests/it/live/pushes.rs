@@ -152,6 +152,8 @@ async fn a_gap_in_the_journal_leads_to_a_new_value() {
     let mut client = Client::new(&site.owner);
     client.listen("a", json!({})).await;
     client.listen("b", json!({})).await;
+    site.run("r.db('rethinkdb').table('table_config').filter({db: 'tree'}).update({data: {allow_unsafe_writes: true}})")
+        .await;
     site.run("r.db('tree').table('default').get(['a']).update({value: 2})").await;
     site.run("r.db('tree').table('default_meta').get('journal').update(row => ({sequence: row('sequence').add(5)}))")
         .await;

@@ -66,6 +66,8 @@ async fn only_rest_needs_the_index_in_the_rules() {
     );
 }
 
+const ALLOW_QUERIES: &str = "r.db('rethinkdb').table('table_config').filter({db: 'tree'}).update({data: {allow_unsafe_writes: true}})";
+
 #[tokio::test]
 async fn a_check_repairs_what_queries_have_written() {
     let app = App::start(json!({"list": {".indexOn": "n"}})).await;
@@ -74,6 +76,7 @@ async fn a_check_repairs_what_queries_have_written() {
     let rows = "[{id: ['list', 'new', 'n'], value: -1}, {id: ['list', 'k00007', 'n'], value: 1e6},
         {id: ['list', 'k00001', '.priority'], value: 1},
         {id: 'no path', value: 1}, {id: ['a.b'], value: 1}, {id: ['c'], value: [1]}, {id: ['leaf', 'below'], value: 1}]";
+    app.query(ALLOW_QUERIES).await;
     app.query(&format!("LEAVES.insert({rows}, {{conflict: 'replace'}})")).await;
     app.query("[LEAVES.get(['list', 'k00000', 'n']).delete(), ORDER.insert({id: 'no position'})]").await;
     let end = async |from| select(&app.owner, "list", json!({"i": "n", "l": 1, "vf": from})).await.unwrap();
@@ -93,6 +96,7 @@ async fn a_check_repairs_what_queries_have_written() {
 async fn leaves_that_were_restored_alone_get_their_order_rows() {
     let app = App::open().await;
     put(&app.owner, "list", json!({"a": {".value": 1, ".priority": 2}, "b": 1})).await.unwrap();
+    app.query(ALLOW_QUERIES).await;
     app.query("[ORDER.delete(), META.delete()]").await;
     assert!(matches!(put(&app.owner, "a", json!(1)).await, Err(TreeError::NoNamespace(_))));
     app.set_rules(json!({})).await;

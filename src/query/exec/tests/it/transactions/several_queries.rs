@@ -67,7 +67,8 @@ fn only_changes_of_what_was_read_are_conflicts() {
     let touch =
         |id: u32| format!("r.table('log').get({id}).update(row => ({{v: row('v').default(0).add(1)}}))");
     let insert = |id: f64| format!("r.table('log').insert({{id: {id}, n: {id}}})");
-    let range = "r.table('log').between(10, 20, {index: 'n'}).sum('id')";
+    let range = "r.table('log').between(10, 20, {index: 'n'}).map(row => row('v').default(0)).sum()";
+    let entries_only = "r.table('log').between(10, 20, {index: 'n'}).sum('id')";
     let first = "r.table('log').orderBy({index: 'id'}).limit(1)";
     for (read, write, expected) in [
         ("r.table('log').get(5)", touch(5), true),
@@ -78,6 +79,8 @@ fn only_changes_of_what_was_read_are_conflicts() {
         (range, insert(20.5), false),
         (range, touch(12), true),
         (range, "r.table('log').get(13).delete()".to_owned(), true),
+        (entries_only, touch(12), false),
+        (entries_only, insert(16.5), true),
         (first, touch(2), false),
         (first, insert(-1.0), true),
         ("r.table('log').filter({n: 40})", insert(4000.0), false),

@@ -100,7 +100,7 @@ impl TableScan {
     fn count(&self, selection: Selection, scope: &Scope) -> Option<Counted> {
         let access = selection.access();
         let rows = scope.context().reader.estimate(&self.table, access)?;
-        let is_secondary = matches!(access, Access::Keys { index, .. } | Access::Range { index, .. } if self.table.indexes[index].stored_name.is_some());
+        let is_secondary = matches!(access, Access::Keys { index, .. } | Access::Lexemes { index, .. } | Access::Range { index, .. } if self.table.indexes[index].stored_name.is_some());
         let cost = rows as f64 * if is_secondary { FETCH_COST } else { 1.0 };
         Some(Counted { selections: [selection].into(), rows, cost })
     }

@@ -161,7 +161,7 @@ impl Operator for TableScan {
         let method = match self.path {
             _ if indexes.is_empty() => return format!("Seq Scan on {}", self.table.name),
             Path::Range { is_reverse: true, .. } => "Index Scan Backward",
-            Path::Search { .. } => "Text Index Scan",
+            Path::Search { .. } | Path::Lexemes { .. } => "Text Index Scan",
             Path::Nearest { .. } => "Vector Index Scan",
             _ => "Index Scan",
         };

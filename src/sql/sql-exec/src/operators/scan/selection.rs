@@ -10,7 +10,7 @@ use smallvec::SmallVec;
 use super::{ColumnKeys, keys_for};
 use crate::Row;
 use crate::expression::{Scalar, sorted_set};
-use crate::optimizer::{Constraints, LOWER_BOUNDS, Path, Test, UPPER_BOUNDS};
+use crate::optimizer::{Constraints, LOWER_BOUNDS, Path, Test, UPPER_BOUNDS, lexeme_part};
 use crate::reader::{Access, Nulls};
 use crate::scope::Scope;
 
@@ -22,6 +22,7 @@ pub(super) enum Selection {
     All,
     Keys { index: usize, keys: SmallVec<[Row; 1]> },
     Range(Box<Range>),
+    Lexemes { index: usize, query: Option<String> },
 }
 
 pub(super) struct Range {
@@ -43,6 +44,7 @@ impl Selection {
         match self {
             Self::All => Access::All,
             Self::Keys { index, keys } => Access::Keys { index: *index, keys },
+            Self::Lexemes { index, query } => Access::Lexemes { index: *index, query: query.as_deref() },
             Self::Range(range) => Access::Range {
                 index: range.index,
                 prefix: &range.prefix,
@@ -75,6 +77,7 @@ impl Selector<'_> {
             Path::Keys { index, length } => self.keys(index, length, &[]),
             Path::Range { index, length, is_reverse, nulls } => self.range(index, length, is_reverse, nulls),
             Path::Nulls { index } => Ok(Selection::Keys { index, keys: [vec![Value::Null]].into() }),
+            Path::Lexemes { index } => self.lexemes(index),
             Path::All | Path::Search { .. } | Path::Nearest { .. } => Ok(Selection::All),
         }
     }
@@ -102,6 +105,19 @@ impl Selector<'_> {
                 .collect();
         }
         Ok(Selection::Keys { index, keys })
+    }
+
+    /// The search for one of the queries that the vectors of an index must match.
+    fn lexemes(&self, index: usize) -> Result<Selection> {
+        let mut queries = Vec::new();
+        for query in self.operands(lexeme_part(index), Test::Matches) {
+            match query?.as_text() {
+                None | Some("") => return Ok(Selection::Lexemes { index, query: None }),
+                Some(query) => queries.push(query.to_owned()),
+            }
+        }
+        // The longest query is likely to find the fewest rows.
+        Ok(Selection::Lexemes { index, query: queries.into_iter().max_by_key(String::len) })
     }
 
     fn range(&self, index: usize, length: usize, is_reverse: bool, nulls: Nulls) -> Result<Selection> {

@@ -236,7 +236,8 @@ impl LockSet {
     /// Whether it could take a lock without a wait.
     pub(super) fn is_free(&self, lock: Lock) -> bool {
         let state = self.table.state.lock();
-        let is_free = |queue: &Queue| queue.blockers(self.holder.session, lock, queue.waiters.len()).next().is_none();
+        let is_free =
+            |queue: &Queue| queue.blockers(self.holder.session, lock, queue.waiters.len()).next().is_none();
         state.queues.get(&lock.target).is_none_or(is_free)
     }
 

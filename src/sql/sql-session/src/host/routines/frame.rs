@@ -277,8 +277,7 @@ impl<'a> Frame<'a> {
             {
                 environment.check_nested_write(command)?;
             }
-            environment.changes.lock().has_nested_locks |=
-                effects.locks_rows || effects.takes_advisory_locks;
+            environment.changes.lock().has_nested_locks |= effects.locks_rows || effects.takes_advisory_locks;
             let ready = runner.plan(resources, execution, false)?;
             if let Some(used) = ready.plan.used.first().filter(|_| !sees_own_writes) {
                 handle.share_snapshot(outer_handle, used.stored.id).map_err(access_error)?;
@@ -316,8 +315,9 @@ impl<'a> Frame<'a> {
                 settings.set_list(name, values)?;
                 self.set(name, Some(&settings.show(name)?.1), is_local)
             }
-            NestedCommand::Lock { tables, mode, never_waits } => self
-                .with_statement(|runner, resources| commands::lock(runner, resources, tables, mode, never_waits)),
+            NestedCommand::Lock { tables, mode, never_waits } => self.with_statement(|runner, resources| {
+                commands::lock(runner, resources, tables, mode, never_waits)
+            }),
             NestedCommand::Truncate(truncate) => {
                 self.with_statement(|runner, resources| commands::truncate(runner, resources, truncate))
             }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use photondb_catalog::Table as StoredTable;
 use photondb_sql_plan::{ObjectName, Routine, Table, TableKind, TableName};
-use photondb_sql_schema::{function_table, holds_functions, is_granted, root_database, schema_database};
+use photondb_sql_schema::{function_databases, function_table, holds_functions, is_granted};
 
 use crate::host::names::Names;
 
@@ -25,11 +25,9 @@ impl Names {
     pub(in crate::host) fn routines(&self, home: Option<&str>, name: &TableName) -> Vec<Arc<Routine>> {
         // A temporary table or view belongs to its session, and so does the search path.
         let home = home.filter(|home| self.facts.temporary_schema.as_deref() != Some(home));
-        let root = home.map(|home| root_database(&self.state, home));
-        let databases: Vec<&str> = match (name.schema.as_deref(), home.zip(root)) {
-            (Some(schema), Some((_, root))) => vec![schema_database(&self.state, root, schema)],
+        let databases: Vec<&str> = match (name.schema.as_deref(), home) {
+            (schema, Some(home)) => function_databases(&self.state, home, schema),
             (Some(schema), None) => vec![self.database_of(schema)],
-            (None, Some((home, root))) => vec![home, root],
             (None, None) => self.search_path().collect(),
         };
 

@@ -178,13 +178,8 @@ impl StatementEnvironment {
     ) -> Result<Vec<Value>> {
         let host = self.host()?;
         let body = host.bodies.of(routine, self.names.state.version())?;
-        let invocation = Invocation {
-            routine,
-            body: &body.block,
-            title: Arc::clone(&body.title),
-            parameters,
-            expected,
-        };
+        let invocation =
+            Invocation { routine, body: &body.block, title: Arc::clone(&body.title), parameters, expected };
         Frame::new(self, &host, routine)?.run(async |frame| {
             let mut interpreter = Interpreter::new(frame);
             implicit.into_iter().try_for_each(|slot| interpreter.push(slot))?;
@@ -263,14 +258,16 @@ impl StatementEnvironment {
             None => Expected::Value(result),
         };
         let parameters = self.parameters(routine, Vec::new())?;
-        let invocation =
-            Invocation { routine, body: &block, title: Arc::default(), parameters, expected };
+        let invocation = Invocation { routine, body: &block, title: Arc::default(), parameters, expected };
         frame.run(async |frame| Interpreter::new(frame).check_stored(invocation).await)
     }
 }
 
 /// Whether a table has other triggers in a newer state of the catalog.
-pub(super) fn has_other_triggers(newer: &photondb_catalog::State, table: &Arc<photondb_catalog::Table>) -> bool {
+pub(super) fn has_other_triggers(
+    newer: &photondb_catalog::State,
+    table: &Arc<photondb_catalog::Table>,
+) -> bool {
     newer.table_by_id(table.id).is_some_and(|known| {
         !Arc::ptr_eq(known, table)
             && known.declarations().sql_note("triggers") != table.declarations().sql_note("triggers")

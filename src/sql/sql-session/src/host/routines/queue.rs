@@ -27,7 +27,8 @@ impl Change {
             None => self.old.get(column) != self.new.get(column),
         };
         // A vector is only computed again if the update sets a column that the arguments name after it.
-        let is_built_in_idle = trigger.function.is_built_in() && !trigger.arguments.iter().skip(1).any(is_set);
+        let is_built_in_idle =
+            trigger.function.is_built_in() && !trigger.arguments.iter().skip(1).any(is_set);
         trigger.events.contains(&self.event)
             && !(self.event == TriggerEvent::Update && is_built_in_idle)
             && (self.event != TriggerEvent::Update

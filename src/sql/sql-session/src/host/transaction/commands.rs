@@ -9,7 +9,7 @@ use photondb_sql_value::{Error, Result, SqlState};
 use super::progress::Progress;
 use crate::errors::{denied_to_restricted, registration_lost, require_worker, too_many};
 use crate::host::execution::Runner;
-use crate::host::locks::{Lock, RequestLocks};
+use crate::host::locks::{Lock, ValidatedWriter};
 use crate::host::names::Sampling;
 use crate::host::registration::ChannelAction;
 use crate::host::{NOTIFICATIONS_BYTES_MAX, Served};
@@ -29,10 +29,10 @@ impl Progress {
                 self.set_constraints(runner, names, *is_deferred).map(|()| "SET CONSTRAINTS")
             }
             Command::Lock(tables, mode, never_waits) => {
-                let locks = locks()?;
+                locks()?;
                 tables
                     .iter()
-                    .try_for_each(|table| lock_table(runner, locks, table, *mode, *never_waits))
+                    .try_for_each(|table| lock_table(runner, None, table, *mode, *never_waits))
                     .map(|()| "LOCK TABLE")
             }
             Command::Listen(channel) => {
@@ -115,9 +115,10 @@ fn check_deferrable(runner: Runner<'_>, name: &TableName, is_deferred: bool) -> 
     }
 }
 
-fn lock_table(
+/// A function of a writer without locks passes its `fork`, whose commit then takes the lock.
+pub(in crate::host) fn lock_table(
     runner: Runner<'_>,
-    locks: &RequestLocks,
+    fork: Option<&photondb_table::Transaction>,
     name: &TableName,
     mode: TableLockMode,
     never_waits: bool,
@@ -137,12 +138,18 @@ fn lock_table(
             ));
         }
         let lock = Lock::explicit(table.id, mode);
-        if mode == TableLockMode::AccessExclusive {
+        if let Some(locks) = runner.locks.filter(|_| mode == TableLockMode::AccessExclusive) {
             locks.held().announce_seal();
         }
-        if !never_waits {
-            locks.take(lock)?;
-        } else if !locks.held().try_take(lock) {
+        let validated = || ValidatedWriter::new(runner.host, runner.caller);
+        let is_granted = match (runner.locks, fork) {
+            (Some(locks), _) if never_waits => locks.held().try_take(lock),
+            (Some(locks), _) => locks.take(lock).map(|()| true)?,
+            (None, Some(fork)) if never_waits => validated().try_want(fork, &[lock])?,
+            (None, Some(fork)) => validated().want(fork, [lock]).map(|()| true)?,
+            (None, None) => return Err(denied_to_restricted("locks")),
+        };
+        if !is_granted {
             return Err(Error::new(
                 SqlState::LOCK_NOT_AVAILABLE,
                 format!("could not obtain lock on relation \"{name}\""),

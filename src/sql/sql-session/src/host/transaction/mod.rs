@@ -25,6 +25,7 @@ use photondb_sql_value::{Error, Result, SqlState};
 use photondb_table::Acknowledgement;
 use uuid::Uuid;
 
+pub(super) use self::commands::lock_table;
 pub(super) use self::enclosing::Enclosing;
 pub(super) use self::progress::Overlay;
 use self::progress::Progress;

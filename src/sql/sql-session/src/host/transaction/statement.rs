@@ -21,6 +21,7 @@ use crate::host::locks::Lock;
 use crate::host::plans::Plan;
 use crate::host::registration::ChannelAction;
 use crate::host::replay::{Conditions, error_digest};
+use crate::host::routines::has_other_triggers;
 use crate::host::sequences::SequenceLog;
 use crate::reply::Notification;
 use crate::request::{Execution, Output};
@@ -38,6 +39,8 @@ struct Findings {
     wants_restart: bool,
     /// Whether it has read the newest state instead of the fork.
     is_beside_fork: bool,
+    /// The number of the transaction's locks, if an earlier run has moved it to the newest state.
+    locks_before_advance: Option<usize>,
 }
 
 impl Progress {
@@ -47,10 +50,11 @@ impl Progress {
         }
         let conditions = self.conditions(runner, execution);
         let mut is_behind = self.is_behind(runner);
-        for _ in 0..if self.replays { REPLANS_MAX } else { REBASED_RUNS_MAX } {
-            let mut findings = Findings::default();
+        for number in 0..if self.replays { REPLANS_MAX } else { REBASED_RUNS_MAX } {
             let version = runner.state().version();
             let locks_before = runner.locks.map(|locks| (locks, locks.held().len()));
+            let locks_before_advance = locks_before.map(|(_, count)| count).filter(|_| number > 0);
+            let mut findings = Findings { locks_before_advance, ..Findings::default() };
             let result = self.run(runner, execution, &conditions, is_behind, &mut findings)?;
             let is_stopped = result.is_err() && runner.locks.is_some_and(|locks| locks.is_stopped());
             let wants_restart = result
@@ -214,7 +218,10 @@ impl StatementRun<'_> {
             targets().try_for_each(|table| locks.take(Lock::table(table.id, TableLockMode::RowExclusive)))?;
         }
         // A definition may have ended between the plan and the lock.
-        let is_replaced = targets().any(|table| !is_known(&runner.state(), table));
+        let is_replaced = targets().any(|table| {
+            let newest = runner.state();
+            !is_known(&newest, table) || has_other_triggers(&newest, table)
+        });
         // It is not known in advance which tables a function uses.
         let may_be_unknown =
             plan.runs_routines() && self.catalog.version() != resources.environment.names.state.version();
@@ -254,7 +261,15 @@ impl StatementRun<'_> {
             locks.take_noted(attempt.fork())?;
         }
         // What a function reads after it has taken a lock must be as new as that lock.
-        let needs_newest = environment.has_nested_locks() && runner.facts.settings.is_read_committed();
+        let is_newer_than_locks = || {
+            runner
+                .locks
+                .zip(findings.locks_before_advance)
+                .is_some_and(|(locks, count)| locks.has_kept_all(count))
+        };
+        let needs_newest = environment.has_nested_locks()
+            && runner.facts.settings.is_read_committed()
+            && !is_newer_than_locks();
         findings.wants_restart = needs_newest && !attempt.fork().are_reads_current().map_err(access_error)?
             || !findings.is_beside_fork && !self.is_current(runner, attempt, plan, &result, first_write)?;
         if findings.wants_restart { Err(conflict()) } else { result }
