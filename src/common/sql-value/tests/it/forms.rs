@@ -62,6 +62,10 @@ proptest! {
             text.insert_str(text.floor_char_boundary(at.index(text.len() + 1)), &inserted);
             match parse_text(&text, target, &FixedEnvironment::default()) {
                 Ok(value) => assert_round_trips(&value, target),
+                // As in PostgreSQL, these report wrong syntax and unknown names.
+                Err(error) if matches!(value_type.kind, Kind::Tsvector | Kind::Tsquery | Kind::Regconfig) => {
+                    assert!(matches!(&error.state().code()[..2], "22" | "42" | "54"), "{error}");
+                }
                 Err(error) => assert!(matches!(&error.state().code()[..2], "22" | "0A"), "{error}"),
             }
         }

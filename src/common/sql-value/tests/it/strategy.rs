@@ -29,7 +29,7 @@ const PATTERNS: &[(Kind, &str)] = &[
     ),
     (Kind::Tsvector, r"(([abé]{1,2}|'a ''\\\\')(:[1-3][ABd]?(,[1-9]{1,6})?)? ){0,4}"),
     (Kind::Tsquery, r"(!?([ab](:\*?[AC]{0,2})?|\('a' (\||&|<->) !?b\)) (\||&|<->|<[0-9]>) ){0,4}é"),
-    (Kind::Regconfig, "simple|English|pg_catalog.german"),
+    (Kind::Regconfig, r"simple|English|pg_catalog\.german"),
     (Kind::Vector, r"\[(-?[01]\.[1-9],){0,2}1\]"),
 ];
 

@@ -6,10 +6,10 @@ use photondb_datum::Datum;
 use photondb_reql::TermType;
 
 /// Returns the term for the documents of a table in the order of their stored keys.
-pub fn in_order(table: &TableDescription, read_outdated: bool) -> Term {
+pub fn in_order(table: &TableDescription, read_mode: Option<&str>) -> Term {
     let mut documents = Term::db(&table.database).table_of(&table.table);
-    if read_outdated {
-        documents = documents.option("read_mode", "outdated");
+    if let Some(mode) = read_mode {
+        documents = documents.option("read_mode", mode);
     }
     if !has_long_key(table) {
         let order = [("index", table.primary_key.as_str().into())];

@@ -219,16 +219,29 @@ impl Reading<'_> {
 
     fn json_texts(&self, table: &TableDescription) -> Option<JsonTexts> {
         let texts = JsonTexts::for_table(table)?;
+        (JsonTexts::are_essential(table) || self.is_current_release()).then_some(texts)
+    }
+
+    /// Whether the server is PhotonDB after 0.1.5.
+    fn is_current_release(&self) -> bool {
         let probe =
             || self.pool.open().is_ok_and(|mut session| session.value(&JsonTexts::probe().start()).is_ok());
-        (JsonTexts::are_essential(table) || *self.has_json_texts.get_or_init(probe)).then_some(texts)
+        *self.has_json_texts.get_or_init(probe)
+    }
+
+    fn read_mode(&self) -> Option<&'static str> {
+        if self.read_outdated {
+            return Some("outdated");
+        }
+        // Any other mode refuses an incomplete view or rollup. In RethinkDB, this one would only read the local replica.
+        self.is_current_release().then_some("_debug_direct")
     }
 
     fn documents(&self, table: &TableDescription) -> Term {
         match table.is_in_memory() || table.settings(&["sql"]).as_ref().is_some_and(describes_plain_view) {
             true => Term::call(TermType::Range, &[0.into()], &[]),
             false => {
-                let documents = in_order(table, self.read_outdated);
+                let documents = in_order(table, self.read_mode());
                 self.json_texts(table).map(|texts| texts.select(&documents)).unwrap_or(documents)
             }
         }

@@ -87,6 +87,9 @@ pub(crate) fn default_database(call: &Invocation<'_>) -> Result<DatabaseRef> {
     }
 }
 
+/// RethinkDB's read mode for whatever a table has stored.
+const AS_STORED: &str = "_debug_direct";
+
 pub(crate) fn table(call: &Invocation<'_>) -> Result<Value> {
     let first = call.value(0)?;
     let (mode, identifiers) = options(call)?;
@@ -96,7 +99,13 @@ pub(crate) fn table(call: &Invocation<'_>) -> Result<Value> {
         kind => return Err(Value::new(kind, first.site).type_error("DATABASE")),
     };
     let name = table_name(call, &database, name)?;
-    let table = TableRef { identifiers, ..resolve(call, database, name)? };
+    let mut table = TableRef { identifiers, ..resolve(call, database, name)? };
+    // A dump has to save a view or a rollup as it is, also while that lacks documents.
+    if table.may_lack_documents
+        && call.option_text("read_mode")?.is_some_and(|mode| mode.as_str() == AS_STORED)
+    {
+        table.may_lack_documents = false;
+    }
     Ok(Value::new(Kind::Table(Box::new(TableRead::all(Arc::new(table), mode, call.site))), call.site))
 }
 
@@ -110,7 +119,7 @@ fn options(call: &Invocation<'_>) -> Result<(ReadMode, IdentifierFormat)> {
     let mode = match call.option_text("read_mode")? {
         None => ReadMode::Single,
         Some(mode) => match mode.as_str() {
-            "single" | "_debug_direct" => ReadMode::Single,
+            "single" | AS_STORED => ReadMode::Single,
             "majority" => ReadMode::Majority,
             "outdated" if call.env.query()?.is_restricted() => {
                 return Err(allow_list::refused("The read mode `outdated`"));

@@ -8,6 +8,7 @@
 
 mod arithmetic;
 mod comparisons;
+mod index_key;
 mod indexes;
 mod methods;
 mod rewriter;
@@ -25,8 +26,8 @@ use photondb_plan::{FunctionTemplate, lower_function};
 use photondb_reql::text::TextQuery;
 use photondb_reql::{Ast, Query, ReqlError, StartQuery, TermId, TermType, decode_query};
 
-pub(crate) use self::indexes::Probe;
-use self::indexes::has_sql_indexes;
+pub(crate) use self::index_key::Probe;
+use self::index_key::has_sql_indexes;
 use self::rewriter::Rewriter;
 use self::shape::Shape;
 pub(crate) use self::values::Conversion;

@@ -156,6 +156,24 @@ fn force_finds_an_order_for_foreign_keys_and_refuses_a_tree() {
 }
 
 #[test]
+fn a_dump_saves_a_rollup_that_lacks_a_document() {
+    let site = Site::start(
+        "CREATE TABLE t (id int PRIMARY KEY, ts timestamptz); INSERT INTO t VALUES (1, now()), (2, NULL)",
+    );
+    reql(&site.server, "r.table('t').config().update({rollups: [{into: 'sums', time: 'ts', every: 60}]})");
+    let status = || {
+        reql(
+            &site.server,
+            "r.table('t').status()('rollups')(0).do(it => it('ready').and(it('skipped').eq(1)))",
+        )
+    };
+    assert_eq!(wait_for(status, |found| found == "true"), "true");
+
+    assert!(site.fail(&site.server, "export -e test.sums").contains("is incomplete"));
+    site.run(&site.server, "dump -f d.tar.gz");
+}
+
+#[test]
 fn denials_close_every_copy() {
     let site = Site::start(&format!(
         "{WORKER}; CREATE SCHEMA hr; CREATE TABLE hr.t (id int PRIMARY KEY); CREATE TABLE late (id int PRIMARY KEY)"

@@ -69,7 +69,7 @@ impl<'a> TableFile<'a> {
 
     /// The query for the documents in the order of their keys.
     pub fn query(&self, arguments: &ExportArguments) -> Vec<u8> {
-        let mut documents = in_order(self.table, arguments.read_outdated);
+        let mut documents = in_order(self.table, arguments.read_outdated.then_some("outdated"));
         if !arguments.fields.is_empty() {
             let mut terms = vec![documents];
             terms.extend(arguments.fields.iter().map(|field| Term::from(field.as_str())));
