@@ -9,20 +9,20 @@ import re2
 from rethinkdb import r
 from rethinkdb.errors import ReqlQueryLogicError
 
-SEED = int(os.environ.get("PROPTEST_RNG_SEED", 1))
+SEED = int(os.environ.get("PROPTEST_RNG_SEED", "1"))
 TEXTS_PER_PATTERN = 12
 DIFFERENCES_MAX = 20
 
 # K and S have further cases outside of ASCII. U+0378 is not assigned.
 CHARACTERS = "aaabbbcABkKsS019_-. :[]^+&~\n\t\v\u00e9\u00c9\u00df\u017f\u212a\u03b3\u03a3\u03c2\u0301\u0378\u200b\u4e2d\U0001f600"
-SETS = r"\d \D \s \S \w \W \pL \PL \p{Lu} \P{Ll} \p{^Greek} \p{Han} \pN \pM \pC \PC \p{Cs} \P{Cs} \p{Any} \p{Sc} \pZ".split()
-ESCAPES = r"\. \- \] \[ \\ \^ \_ \n \t \v \a \x41 \x{e9} \x{D800} \x{DFFF} \x{10FFFF} \101 \0 \07".split()
-NAMED = "[:alpha:] [:^alpha:] [:upper:] [:space:] [:word:] [:punct:] [:^digit:] [: :]".split()
-ASSERTIONS = r". . ^ $ \A \z \b \B \C".split()
-REPETITIONS = "* + ? * + ? *? +? ?? {2} {0} {1,} {0,2} {1,2}? {,2} {01} {2".split()
-FLAGS = "i i m s U -i ii i-s im-sU i-i".split() + [""]
+SETS = [r"\d", r"\D", r"\s", r"\S", r"\w", r"\W", r"\pL", r"\PL", r"\p{Lu}", r"\P{Ll}", r"\p{^Greek}", r"\p{Han}", r"\pN", r"\pM", r"\pC", r"\PC", r"\p{Cs}", r"\P{Cs}", r"\p{Any}", r"\p{Sc}", r"\pZ"]
+ESCAPES = [r"\.", r"\-", r"\]", r"\[", r"\\", r"\^", r"\_", r"\n", r"\t", r"\v", r"\a", r"\x41", r"\x{e9}", r"\x{D800}", r"\x{DFFF}", r"\x{10FFFF}", r"\101", r"\0", r"\07"]
+NAMED = ["[:alpha:]", "[:^alpha:]", "[:upper:]", "[:space:]", "[:word:]", "[:punct:]", "[:^digit:]", "[:", ":]"]
+ASSERTIONS = [r".", r".", r"^", r"$", r"\A", r"\z", r"\b", r"\B", r"\C"]
+REPETITIONS = ["*", "+", "?", "*", "+", "?", "*?", "+?", "??", "{2}", "{0}", "{1,}", "{0,2}", "{1,2}?", "{,2}", "{01}", "{2"]
+FLAGS = ["i", "i", "m", "s", "U", "-i", "ii", "i-s", "im-sU", "i-i"] + [""]
 # What mutations insert. Most of it makes a pattern invalid.
-NOISE = list("()[]{}*+?|\\-^:") + r"(? (?P< (?= (?- \Q \E \8 \1 \x \x{ \x{110000} \p \p{ \p{Foo} \Z \e [:foo:] {1001} {2,1} {600}".split()
+NOISE = list("()[]{}*+?|\\-^:") + [r"(?", r"(?P<", r"(?=", r"(?-", r"\Q", r"\E", r"\8", r"\1", r"\x", r"\x{", r"\x{110000}", r"\p", r"\p{", r"\p{Foo}", r"\Z", r"\e", r"[:foo:]", r"{1001}", r"{2,1}", r"{600}"]
 
 dice = random.Random(SEED)
 
