@@ -131,7 +131,8 @@ impl KnownQueries {
         let (plan, bindings) = PreparedQuery::new(query, &placeholders)?;
         let (noreply, limits) = (query.flag("noreply", false), BatchLimits::of(query));
         let writes = TERMS.iter().any(|info| info.effect.is_write() && query.ast.has(info.term));
-        let (is_urgent, long_runs) = (is_job_control(&query.ast), AtomicU32::new(0));
+        let is_urgent = is_job_control(&query.ast);
+        let long_runs = AtomicU32::new(0);
         let count = |wanted| query.ast.terms().filter(|(_, term)| *term == wanted).count();
         let reads_ranges = !writes && count(TermType::Table) > count(TermType::Get);
         let known = KnownQuery { shape, plan, noreply, writes, limits, is_urgent, reads_ranges, long_runs };
@@ -175,12 +176,14 @@ mod tests {
         let mut known = KnownQueries::default();
         assert!(learn(&mut known, r#"[1,[78,[[15,["t"]],1]],{}]"#));
         let query = &known.queries[0];
-        let attempts = (0..=RUNS_PER_RETRY).filter(|_| {
-            let is_attempted = !query.is_probably_long();
+        let mut attempts = Vec::new();
+        for run in 0..=RUNS_PER_RETRY {
+            if !query.is_probably_long() {
+                attempts.push(run);
+            }
             query.note_long_run();
-            is_attempted
-        });
-        assert_eq!(attempts.collect::<Vec<_>>(), [0, 1, 2, 3, RUNS_PER_RETRY]);
+        }
+        assert_eq!(attempts, [0, 1, 2, 3, RUNS_PER_RETRY]);
 
         query.note_short_run();
         assert!(!query.is_probably_long());

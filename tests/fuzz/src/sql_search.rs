@@ -38,7 +38,8 @@ pub(crate) fn check(bytes: &[u8]) {
 }
 
 fn check_vector(vector: &TsVector<'_>, query: &TsQuery, indexed: &Datum) {
-    let (vector_text, query_text) = (vector.to_string(), query.to_string());
+    let vector_text = vector.to_string();
+    let query_text = query.to_string();
     assert_eq!(TsVector::parse(&vector_text).as_ref(), Ok(vector));
 
     let is_candidate = LexemeMethod.matches(&query_text.as_str().into(), &Datum::array([indexed.clone()]));

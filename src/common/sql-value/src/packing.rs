@@ -133,7 +133,7 @@ fn pack_json(json: &Json, originals: Originals, out: &mut Vec<u8>) {
         Json::Bool(flag) => Value::Bool(*flag).pack(out),
         Json::Number(number) => Value::Numeric(number.clone()).pack(out),
         Json::String(text) => {
-            let original = text.original().filter(|_| originals == Originals::Kept);
+            let original = if originals == Originals::Kept { text.original() } else { None };
             out.push(if original.is_some() { BYTES } else { TEXT });
             pack_bytes(text.as_bytes(), out);
             if let Some(original) = original {

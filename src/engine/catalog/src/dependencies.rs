@@ -233,7 +233,8 @@ pub(crate) fn check(old: &State, new: &State) -> Result<(), CatalogError> {
         return Ok(());
     }
 
-    let (former, future) = (Resolver::new(old), Resolver::new(new));
+    let former = Resolver::new(old);
+    let future = Resolver::new(new);
     for user in new.tables().filter(|table| table.declarations().sql.is_some() && !is_staged(&table.name)) {
         let Some(before) = old.table_by_id(user.id).filter(|before| !is_being_restored(before)) else {
             continue;
@@ -297,7 +298,9 @@ fn refusal(old: &State, new: &State, part: &str, user: &Table, needed: &Table) -
 /// The statements of SQL that give a table its name in a newer state, if that differs.
 fn renaming(old: &State, new: &State, before: &Table) -> Option<String> {
     let after = new.table_by_id(before.id)?;
-    let (kind, former, future) = (kind(before), old.database_name(before), new.database_name(after));
+    let kind = kind(before);
+    let former = old.database_name(before);
+    let future = new.database_name(after);
     let mut statements = Vec::new();
     if before.name != after.name {
         statements

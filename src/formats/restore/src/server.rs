@@ -95,7 +95,10 @@ fn with_exact_default(column: Datum) -> Datum {
 
 /// A time in ISO 8601, if it is no whole millisecond.
 fn exact_text(time: &Datum) -> Option<Datum> {
-    let fields = time.as_object().filter(|_| time.is_time())?;
+    if !time.is_time() {
+        return None;
+    }
+    let fields = time.as_object()?;
     let microseconds = pseudo::epoch_microseconds(pseudo::epoch_time(fields))?;
     if microseconds % 1000 == 0 {
         return None;

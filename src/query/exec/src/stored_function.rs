@@ -294,7 +294,7 @@ impl IndexFunction for LoadedIndexFunction {
         let is_field =
             |item| crate::sequence::field_of_parameter(item).is_some_and(|name| name.as_str() == field);
         let is_array = array.term == photondb_reql::TermType::MakeArray && !array.spliced;
-        array.arguments.iter().position(is_field).filter(|_| is_array)
+        if is_array { array.arguments.iter().position(is_field) } else { None }
     }
 
     fn type_error(&self, document: &Datum) -> Option<RowError> {

@@ -104,7 +104,8 @@ fn order_argument(source: &Source) -> String {
 
 /// A field that returns a page of a table's rows.
 fn page_field(name: &str, source: &Source) -> String {
-    let (row, order) = (&source.exposed.type_name, order_argument(source));
+    let row = &source.exposed.type_name;
+    let order = order_argument(source);
     format!("{name}(where: {row}Where {order} {FIRST} after: String): {row}Connection!\n")
 }
 

@@ -313,7 +313,8 @@ impl Cutter<'_> {
 
     fn variable(&mut self) -> Option<()> {
         self.lexer.kind().ok()?;
-        let (start, number) = (self.lexer.position(), variable_number(self.lexer.rest())?);
+        let start = self.lexer.position();
+        let number = variable_number(self.lexer.rest())?;
         let position = position_of(self.variables.as_mut()?, number);
         self.lexer.go_to(start + number.len());
         self.blank(start..start + number.len(), Content::Variable(position))

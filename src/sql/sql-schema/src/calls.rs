@@ -165,7 +165,8 @@ fn bind_new<T: ast::VisitMut + ToString>(
     tree: &mut T,
     bind: impl Fn(&T, Option<&str>) -> Result<BoundCalls>,
 ) -> Result<bool> {
-    let (state, connection) = (host.state(), host.database());
+    let state = host.state();
+    let connection = host.database();
     let is_temporary = is_temporary_database(database);
     let home = Home { is_temporary, ..Home::new(&state, if is_temporary { &connection } else { database }) };
     let text = tree.to_string();

@@ -131,7 +131,8 @@ fn rewrites_read_little_more_than_the_written_query() {
 
     let first = number("PHOTONDB_DIFFERENTIAL_FIRST_SEED").unwrap_or(0);
     let count = number("PHOTONDB_DIFFERENTIAL_QUERIES").unwrap_or(photondb_sample::size(24, 2000, "queries"));
-    let (mut saved, mut reports) = (0, Vec::new());
+    let mut saved = 0;
+    let mut reports = Vec::new();
     for seed in first..first + count {
         // Different users share the plan of a shape. The first query has to make it, and the second one finds it.
         for (turn, query) in early::queries(seed).iter().enumerate() {

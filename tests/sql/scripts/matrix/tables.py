@@ -61,7 +61,7 @@ TYPES = {
 REFUSED_BY_TYPE = {"smallint", "numeric(6, 2)", "varchar(3)", "char(3)"}
 UNORDERED = {"json", "jsonb", "tsvector", "tsquery"}
 
-# What a table can have besides typed columns. `mode` tells triggers and the hook what to do with a row.
+# What a table can have besides typed columns. `mode` decides what triggers and the hook do with a row.
 FEATURES = {
     "check": "ALTER TABLE t ADD CHECK (n % 11 <> 0)",
     "check with a function": """

@@ -75,10 +75,10 @@ impl Configuration {
         let is_foreign = word.is_ascii() && self.name() == "russian";
         let language = if is_foreign { Language::named("english") } else { self.0 };
 
-        let lexeme = match language.filter(|_| has_stem) {
-            Some(language) if is_stop_word(language, &word) => return None,
-            Some(language) => language.stem(&word).into_owned(),
-            None => word,
+        let lexeme = match language {
+            Some(language) if has_stem && is_stop_word(language, &word) => return None,
+            Some(language) if has_stem => language.stem(&word).into_owned(),
+            _ => word,
         };
         (1..=LEXEME_BYTES_MAX).contains(&lexeme.len()).then_some(lexeme)
     }
@@ -106,7 +106,8 @@ impl Configuration {
     /// The vector of some texts, as `to_tsvector` makes it. No phrase continues in the next text.
     pub fn vector<'a>(self, texts: impl IntoIterator<Item = &'a str>) -> Result<TsVector<'static>, Error> {
         let mut found = BTreeMap::<String, Vec<Position>>::new();
-        let (mut number, mut bytes) = (0_u32, 0);
+        let mut number = 0_u32;
+        let mut bytes = 0;
         for text in texts {
             let mut has_lexeme = false;
             for lexeme in self.lexemes(text) {

@@ -37,7 +37,8 @@ impl Places {
         if !test(!is_nowhere[0], !is_nowhere[1]) {
             return Some(Self::default());
         }
-        let (left, right) = (left?, right?);
+        let left = left?;
+        let right = right?;
 
         // The sides of `&` and `|` begin at the same word, and their match is as wide as the wider one.
         let [left_width, right_width] =
@@ -78,7 +79,7 @@ impl<'a> Matcher<'a> {
         Self { query, is_in_phrase }
     }
 
-    /// Whether a vector matches, as `@@` tells. A lexeme without positions has every weight, and is in no phrase.
+    /// Whether a vector matches, which is the result of `@@`. A lexeme without positions has every weight, and is in no phrase.
     pub fn matches(&self, vector: &TsVector<'_>) -> bool {
         self.matches_where(|_, operand| {
             let mut numbers = Vec::new();

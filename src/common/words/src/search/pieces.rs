@@ -62,7 +62,8 @@ impl Reader<'_> {
 
     /// Reads what begins with the next character.
     fn read(&mut self) {
-        let (start, rest) = (self.at, &self.text[self.at..]);
+        let start = self.at;
+        let rest = &self.text[self.at..];
         if let Some(length) = tag_length(rest) {
             return self.add(start..start + length, PieceKind::Tag);
         }

@@ -90,7 +90,8 @@ impl LocalShards {
             return Ok(documents);
         }
 
-        let (snapshot, tree) = (self.engine().snapshot(), table.state().layout.tree);
+        let snapshot = self.engine().snapshot();
+        let tree = table.state().layout.tree;
         let rows = snapshot.count(tree, &KeyRange::all())?;
         let parts = rows.min(SAMPLE_ROWS_MAX);
         let mut bytes = 0;

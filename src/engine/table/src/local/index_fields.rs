@@ -54,7 +54,7 @@ impl IndexFields {
         is_answered.then(|| Self(needed.take().into()))
     }
 
-    /// A document with these fields of an entry that is not truncated. `None` if its key does not tell them exactly.
+    /// A document with these fields of an entry that is not truncated. `None` if its key does not determine them exactly.
     pub(crate) fn document(&self, entry: &FoundEntry) -> Option<Bytes> {
         let mut value = None;
         let mut fields = Vec::with_capacity(self.0.len());

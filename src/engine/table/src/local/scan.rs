@@ -299,7 +299,7 @@ impl Path {
                     Some(program) if !program.reads_documents() => Contents::Values,
                     _ => Contents::Both,
                 };
-                let program = op.program.as_deref().filter(|_| contents == Contents::Documents);
+                let program = if contents == Contents::Documents { op.program.as_deref() } else { None };
                 let fields = program.and_then(|it| IndexFields::of(&index, &state.layout.primary_key, it));
                 let walk = IndexWalk::new(index, documents, ranges, op.direction, contents, false);
                 Ok(Self::Index(Box::new(walk.with_fields(fields))))

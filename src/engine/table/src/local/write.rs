@@ -318,7 +318,9 @@ impl<'a> Writer<'a> {
         if state.layout.partitions.is_some() && self.transaction.is_none() && !self.expires {
             return Ok(Outcome::Partitioned);
         }
-        if let Some(error) = state.hook_error.as_ref().filter(|_| !self.op.skip.hook()) {
+        if !self.op.skip.hook()
+            && let Some(error) = &state.hook_error
+        {
             return Err(TableError::WriteHookBroken(error.clone()));
         }
         // Decided here, because the state only stays the same behind the gate.

@@ -134,12 +134,12 @@ impl Analysis<'_> {
             if self.is_repeated() && self.read_exact_point(read, &bounds) {
                 return Ok(IndexUse::Used);
             }
-            outcome = self.narrow_within_credit(read, &bounds, rows_per_key_min)?;
+            outcome = self.narrow_within_budget(read, &bounds, rows_per_key_min)?;
             if outcome == IndexUse::TooManyRows {
                 if self.rows_needed.is_some() && self.stream_point(read, &bounds) {
                     return Ok(IndexUse::Used);
                 }
-                outcome = self.narrow_beyond_credit(read, &bounds, rows_per_key_min)?;
+                outcome = self.narrow_beyond_budget(read, &bounds, rows_per_key_min)?;
             }
         }
 
@@ -159,13 +159,13 @@ impl Analysis<'_> {
         bounds: &Bounds,
         rows_per_key_min: u64,
     ) -> Result<IndexUse> {
-        match self.narrow_within_credit(read, bounds, rows_per_key_min)? {
-            IndexUse::TooManyRows => self.narrow_beyond_credit(read, bounds, rows_per_key_min),
+        match self.narrow_within_budget(read, bounds, rows_per_key_min)? {
+            IndexUse::TooManyRows => self.narrow_beyond_budget(read, bounds, rows_per_key_min),
             outcome => Ok(outcome),
         }
     }
 
-    fn narrow_within_credit(
+    fn narrow_within_budget(
         &self,
         read: &mut TableRead,
         bounds: &Bounds,
@@ -174,12 +174,12 @@ impl Analysis<'_> {
         if self.advance.is_final() {
             return self.collect_keys(read, bounds, rows_per_key_min);
         }
-        let keys_max = (self.advance.credit() / KEY_COST).max(1);
+        let keys_max = (self.advance.budget() / KEY_COST).max(1);
         self.collect_keys(read, bounds, rows_per_key_min.max(self.base().rows / keys_max))
     }
 
-    /// Asks for the credit that the keys need, if they would be worth collecting for all rows.
-    fn narrow_beyond_credit(
+    /// Asks for the budget that the keys need, if they would be worth collecting for all rows.
+    fn narrow_beyond_budget(
         &self,
         read: &mut TableRead,
         bounds: &Bounds,

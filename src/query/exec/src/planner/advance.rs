@@ -48,9 +48,9 @@ pub(super) struct EarlyEnders(Mutex<Vec<TermId>>);
 pub(super) struct Advance {
     /// What is allowed before any row has been read.
     free: u64,
-    credit: u64,
-    /// The credit at the end of the read. Dearer work never pays.
-    credit_max: u64,
+    budget: u64,
+    /// The budget at the end of the read. Dearer work never pays.
+    budget_max: u64,
     /// An explained query shows the plan that would be used in the end.
     is_explained: bool,
     /// The cost of the cheapest work that has to wait.
@@ -77,7 +77,7 @@ pub(crate) enum ReadOrder {
     Keys,
     /// By a value, and then by their primary keys.
     Value(Formula),
-    /// A document does not tell how far the read has come.
+    /// A document does not show how far the read has come.
     Unknown,
 }
 
@@ -91,7 +91,7 @@ pub(super) struct Reliance {
 impl Advance {
     pub(super) const fn unlimited() -> Self {
         let postponed = Cell::new(None);
-        Self { free: 0, credit: u64::MAX, credit_max: u64::MAX, is_explained: false, postponed }
+        Self { free: 0, budget: u64::MAX, budget_max: u64::MAX, is_explained: false, postponed }
     }
 
     pub(super) fn of(
@@ -123,28 +123,28 @@ impl Advance {
         };
         Self {
             free,
-            credit: free + paid_rows,
-            credit_max: free + all_rows,
+            budget: free + paid_rows,
+            budget_max: free + all_rows,
             is_explained: env.explainer().is_some(),
             postponed: Cell::new(None),
         }
     }
 
-    pub(super) fn credit(&self) -> u64 {
-        self.credit
+    pub(super) fn budget(&self) -> u64 {
+        self.budget
     }
 
-    /// Whether the credit will not grow any more.
+    /// Whether the budget will not grow any more.
     pub(super) fn is_final(&self) -> bool {
-        self.credit == self.credit_max
+        self.budget == self.budget_max
     }
 
     /// Whether some work may be done now. If it may only be done later, the read will be revised then.
     pub(super) fn affords(&self, cost: u64) -> bool {
-        if cost <= self.credit {
+        if cost <= self.budget {
             return true;
         }
-        if cost > self.credit_max {
+        if cost > self.budget_max {
             return false;
         }
         self.postponed.set(Some(self.postponed.get().map_or(cost, |cheapest| cheapest.min(cost))));
@@ -156,9 +156,9 @@ impl Advance {
         self.affords(self.free.min(cost) + cost.saturating_sub(self.free).div_ceil(SUBQUERY_COST))
     }
 
-    /// Notes that work of an unknown cost was given up, so that it is tried again with a multiple of the credit.
+    /// Notes that work of an unknown cost was given up, so that it is tried again with a multiple of the budget.
     pub(super) fn try_again_later(&self) {
-        self.affords(self.credit.saturating_mul(4).min(self.credit_max));
+        self.affords(self.budget.saturating_mul(4).min(self.budget_max));
     }
 
     pub(super) fn has_postponed(&self) -> bool {
@@ -169,17 +169,18 @@ impl Advance {
 impl Analysis<'_> {
     /// The terms on which the rewrites so far hold.
     pub(crate) fn proviso(&self) -> Proviso {
-        let Advance { credit, postponed, .. } = &self.advance;
-        let (index, ledger) = (self.reliance.index.get(), self.reliance.ledger.get().cloned());
+        let Advance { budget, postponed, .. } = &self.advance;
+        let index = self.reliance.index.get();
+        let ledger = self.reliance.ledger.get().cloned();
         if postponed.get().is_none() && index.is_none() && ledger.is_none() {
             return Proviso::default();
         }
 
         let order = self.read_order();
-        // The credit at least doubles, so that a read is planned only a few times.
+        // The budget at least doubles, so that a read is planned only a few times.
         let rows_max = match (postponed.get(), &order) {
             (None, _) | (_, ReadOrder::Unknown) => None,
-            (Some(cost), _) if self.base().is_stored_here => Some((cost - credit).max(*credit)),
+            (Some(cost), _) if self.base().is_stored_here => Some((cost - budget).max(*budget)),
             (Some(_), _) => Some(REMOTE_ROWS_MAX),
         };
         Proviso { rows_max, index, ledger, order }

@@ -249,7 +249,7 @@ impl<'a> Analysis<'a> {
             return None;
         }
 
-        let paid = if self.env.explainer().is_some() { cost } else { cost.min(self.advance.credit()) };
+        let paid = if self.env.explainer().is_some() { cost } else { cost.min(self.advance.budget()) };
         let found = survey(if paid < cost { paid } else { cost.saturating_mul(SURVEYED_PER_READ_ROW) });
         // A transaction never gets a survey.
         if found.is_none() && paid < cost && self.env.transaction().is_none() {

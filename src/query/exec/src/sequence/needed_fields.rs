@@ -13,7 +13,7 @@ use crate::sequence::{Stage, Terminal};
 /// Deeper functions are assumed to need everything.
 const DEPTH_MAX: u32 = 32;
 
-/// Tells whether a field is available.
+/// Returns whether a field is available.
 type Has<'h> = &'h dyn Fn(&Text) -> bool;
 
 /// See [`Program::needs_only`](photondb_table::Program::needs_only).

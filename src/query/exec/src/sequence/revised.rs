@@ -246,7 +246,8 @@ impl RowStream for RevisedRead {
                 }
             };
 
-            let (index, results) = (plan.index, out.len());
+            let index = plan.index;
+            let results = out.len();
             let has_more = plan.stream.next_batch(&batch.left(out), out);
             if plan.watch.is_none() && index.is_some() && out.len() > results {
                 self.position = out.last().cloned().map(Position::After);

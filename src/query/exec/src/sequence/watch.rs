@@ -109,7 +109,9 @@ impl WatchedMachine {
 
     /// Whether an earlier plan has processed a document.
     fn is_known(&mut self, document: &Datum) -> Result<bool> {
-        if let Some(start) = self.watch.start.as_ref().filter(|_| !self.has_reached_start) {
+        if !self.has_reached_start
+            && let Some(start) = &self.watch.start
+        {
             let env = &self.machine.pipeline().env;
             self.has_reached_start = start.is_reached_by(env, document, &self.key_of(document))?;
         }

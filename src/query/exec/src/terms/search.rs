@@ -149,7 +149,8 @@ impl Missing {
     fn search(&mut self, env: &Arc<Environment>, mut sequence: Sequence) -> Result<(bool, u64)> {
         sequence.rows_needed = Some(SEARCH_BUDGET.rows_max as u64);
         let mut stream = sequence.open(env)?;
-        let (mut rows, mut rows_read) = (Vec::new(), 0);
+        let mut rows = Vec::new();
+        let mut rows_read = 0;
         loop {
             env.check_cancelled()?;
             let more = stream.next_batch(&SEARCH_BUDGET, &mut rows)?;

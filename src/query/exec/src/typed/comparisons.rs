@@ -32,7 +32,7 @@ impl Rewriter<'_> {
         let literal = sources.iter().copied().find(|id| self.source.constant(*id).is_some());
         let spelled = operands.iter().map(|operand| &operand.shape).find(|shape| shape.has_spellings());
         let tests_null = operands.iter().any(|operand| self.constant(operand.id).is_some_and(Datum::is_null));
-        let spelled = spelled.filter(|_| !tests_null && !matches!(long, Some(Shape::Long(_))));
+        let spelled = if tests_null || matches!(long, Some(Shape::Long(_))) { None } else { spelled };
         let conversion = if is_equality { Conversion::Stored } else { Conversion::Bound };
 
         let mut ids = Vec::new();

@@ -285,7 +285,7 @@ impl<'a> Rewriter<'a> {
     /// The value of a node of the copy that is a literal, and no placeholder.
     pub(super) fn constant(&self, id: TermId) -> Option<&Datum> {
         let is_known = self.copied_placeholders.iter().all(|(placeholder, _)| *placeholder != id);
-        self.ast.constant(id).filter(|_| is_known)
+        if is_known { self.ast.constant(id) } else { None }
     }
 
     /// Whether the strings of an operand may be converted. The claims of a user may not: two names could mean the same value.

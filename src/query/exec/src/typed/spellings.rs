@@ -87,7 +87,7 @@ pub(super) fn check(value: &Datum, type_names: &Datum, other: &Datum, is_equalit
     let types = names.filter_map(|name| ColumnType::parse(name.as_str()?).ok());
     match types.filter(is_telling).find(|it| !value.is_null() && is_in_doubt(*it)) {
         Some(column_type) => Err(EvalError::logic(format!(
-            "Cannot tell whether a value is from a declared column of the type {column_type}. Name its table and its \
+            "Cannot determine whether a value is from a declared column of the type {column_type}. Name its table and its \
              field with literals, or compare it with a value in the stored form."
         ))),
         None => Ok(()),

@@ -215,7 +215,8 @@ fn a_cursor_outlives_an_index_that_it_has_not_named() {
         format!("r.table('users').limit(3).concatMap(u => {posts_of_user}('id'))"),
         "r.table('posts').between(0, 2900).filter({author: 1, status: 1})('id')".to_owned(),
     ] {
-        let (principal, cancel) = (Principal::embedded_admin(), Cancel::default());
+        let principal = Principal::embedded_admin();
+        let cancel = Cancel::default();
         let request = Request { query: query_of(&query, "{}"), principal, cancel, memory: Arc::default() };
         let Ok(Outcome::Stream(mut cursor)) = blog.executor.run(request).map(|answer| answer.outcome) else {
             panic!("{query}")

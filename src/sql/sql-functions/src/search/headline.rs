@@ -87,7 +87,8 @@ impl Headlines {
     /// The words of a text, and the ranges of them that are covers.
     fn divide<'a>(&'a self, text: &'a str) -> Result<(Document<'a>, Vec<Range<usize>>)> {
         let mut document = Document { text, options: &self.options, words: Vec::new(), tags: Vec::new() };
-        let (mut occurrences, mut their_words) = (Vec::new(), Vec::new());
+        let mut occurrences = Vec::new();
+        let mut their_words = Vec::new();
         let mut position = 0;
         for piece in pieces(text) {
             check_room(size_of_val(&document.words[..]) + size_of_val(&occurrences[..]))?;
@@ -248,9 +249,13 @@ impl Document<'_> {
 impl Options {
     /// Reads a list such as `MaxWords=10, StartSel='<em>'`.
     fn parse(text: &str, environment: &dyn Environment) -> Result<Self> {
-        let (mut words_max, mut words_min, mut short_word, mut fragments_max) = (35, 15, 3, 0);
-        let (mut keeps_all, mut marks, mut delimiter) =
-            (false, ["<b>", "</b>"].map(str::to_owned), " ... ".to_owned());
+        let mut words_max = 35;
+        let mut words_min = 15;
+        let mut short_word = 3;
+        let mut fragments_max = 0;
+        let mut keeps_all = false;
+        let mut marks = ["<b>", "</b>"].map(str::to_owned);
+        let mut delimiter = " ... ".to_owned();
         for (name, value) in pairs(text)? {
             let number = || {
                 parse_text(&value, Kind::Int4.into(), environment).map(|number| number.as_int().unwrap_or(0))

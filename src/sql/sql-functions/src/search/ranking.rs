@@ -99,7 +99,8 @@ impl<'a> Ranking<'a> {
         for positions in operands.iter().flat_map(|operand| self.occurrences(operand)) {
             check_time(positions.len())?;
             let mut sum = 0.0;
-            let (mut heaviest, mut share_of_heaviest) = (-1.0, 0.0);
+            let mut heaviest = -1.0;
+            let mut share_of_heaviest = 0.0;
             for (number, position) in (1_u32..).zip(positions) {
                 let share = self.weight(position) / (number * number) as f32;
                 sum += share;

@@ -18,9 +18,10 @@ use crate::schema::IndexKind;
 const DEFAULT_MATCHES: i64 = 100;
 
 impl Binder<'_> {
-    /// Binds `@@`. Between two strings, it tells whether the text index of the left one finds the row.
+    /// Binds `@@`. Between two strings, it returns whether the text index of the left one finds the row.
     pub(super) fn text_match(&mut self, column: &ast::Expr, query: &ast::Expr) -> Result<Expr> {
-        let (column, query) = (self.expr(column)?, self.expr(query)?);
+        let column = self.expr(column)?;
+        let query = self.expr(query)?;
         if column.ty.kind.is_text_search() || query.ty.kind.is_text_search() {
             return self.operator("@@", vec![column, query]);
         }

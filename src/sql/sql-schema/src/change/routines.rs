@@ -51,7 +51,8 @@ impl<'a> Change<'a> {
 
     /// Whether a text of a table calls one overload. `None` if it cannot be bound.
     fn calls_overload(&self, table: &Table, caller: &Caller, text: &str, routine: &Routine) -> Option<bool> {
-        let (described, schema) = (describe(self.state, table, &[]), self.host.schema());
+        let described = describe(self.state, table, &[]);
+        let schema = self.host.schema();
         let home = Some(described.schema.as_str());
         let calls = match caller {
             Caller::View => BoundCalls::of_query(&parse_query(text).ok()?, home, schema),
@@ -153,7 +154,8 @@ impl<'a> Change<'a> {
 
     /// Keeps the functions that the definitions of a table call when it moves to another database.
     pub fn move_calls(&mut self, table: &Arc<Table>, database: &str) -> Result<()> {
-        let (state, schema) = (self.state, self.host.schema());
+        let state = self.state;
+        let schema = self.host.schema();
         if state.may_have_triggers() && table.declarations().sql.is_some() {
             let described = describe(state, table, &[]);
             Home::new(state, database).adopt_all(&mut self.adapt(table).notes, &described, schema)?;
@@ -161,7 +163,7 @@ impl<'a> Change<'a> {
         Ok(())
     }
 
-    /// The callers of one overload. The texts of earlier releases first learn to tell it from a built-in function.
+    /// The callers of one overload. The texts of earlier releases are first rewritten to distinguish it from a built-in function.
     fn callers_of(&mut self, holder: &Table, routine: &Routine) -> Result<Vec<(&'a Arc<Table>, Caller)>> {
         self.rebind_calls(&self.name_of_functions(holder), None, |_, _| Ok(()))?;
         Ok(self.callers(holder, Some(routine)))

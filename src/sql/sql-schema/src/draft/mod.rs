@@ -240,7 +240,9 @@ fn visit_columns(expr: &mut ast::Expr, mut visit: impl FnMut(&mut ast::Ident)) {
                 if let ast::FunctionArg::ExprNamed { name: ast::Expr::Identifier(name), arg, operator } =
                     argument
                 {
-                    let (name, arg, operator) = (name.clone(), arg.clone(), operator.clone());
+                    let name = name.clone();
+                    let arg = arg.clone();
+                    let operator = operator.clone();
                     *argument = ast::FunctionArg::Named { name, arg, operator };
                 }
             }

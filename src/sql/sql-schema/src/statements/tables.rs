@@ -157,8 +157,10 @@ pub(super) fn truncate_on_fork(
     }
 
     delete(&tables.iter().map(|table| table.id).collect::<Vec<_>>())?;
-    let identities = tables.iter().filter(|_| restarts).flat_map(|table| Sequence::all(table));
-    identities.for_each(|sequence| sequence.restart_on(fork));
+    if restarts {
+        let identities = tables.iter().flat_map(|table| Sequence::all(table));
+        identities.for_each(|sequence| sequence.restart_on(fork));
+    }
     sequences.into_iter().for_each(|sequence| sequence.restart_on(fork));
     Ok(())
 }

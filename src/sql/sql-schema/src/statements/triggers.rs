@@ -40,7 +40,8 @@ fn trigger_function(
     name: &TableName,
     trigger: &Trigger,
 ) -> Result<ObjectName> {
-    let (host, state) = (change.host, change.state);
+    let host = change.host;
+    let state = change.state;
     let routines = host.schema().routines(None, name);
     let Some(routine) = routines.iter().find(|routine| routine.inputs().next().is_none()) else {
         return built_in_function(&describe(state, table, &[]), name, trigger);

@@ -57,7 +57,9 @@ impl AdvisoryFunction {
             locks.registered.iter().for_each(|registered| registered.unlock_all());
             return Ok(void);
         };
-        if let Some(delay) = delay_after_failover(environment)?.filter(|_| !self.unlocks) {
+        if let Some(delay) = delay_after_failover(environment)?
+            && !self.unlocks
+        {
             return Err(locks.stop(Obstacle::Delay(delay)));
         }
         let succeeds = if self.ends_with_transaction {

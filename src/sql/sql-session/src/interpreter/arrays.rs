@@ -78,7 +78,8 @@ impl<B: Backend> Interpreter<'_, B> {
         if position < 1 || position > 1 && elements.is_empty() {
             return Err(Error::unsupported("an array that does not begin at 1"));
         }
-        let (index, value) = (position as usize - 1, self.convert(value, ty.element())?);
+        let index = position as usize - 1;
+        let value = self.convert(value, ty.element())?;
         if self.array_length(place).is_some() {
             // Another reference would force a copy.
             drop(array);

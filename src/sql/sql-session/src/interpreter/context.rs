@@ -46,7 +46,7 @@ pub(super) fn statement_line(text: &str) -> String {
 }
 
 impl<B: Backend> Interpreter<'_, B> {
-    /// Tells the backend where its next statement comes from.
+    /// Passes the origin of the next statement to the backend.
     pub(super) fn announce(&mut self, statement: Option<String>) {
         let site = CallSite { statement, location: self.location.clone(), outer: self.backend.callers() };
         self.backend.set_call_site(site);

@@ -49,7 +49,8 @@ impl Portal {
 
     /// Moves, and returns the number of rows that a `FETCH` would give.
     fn advance(&mut self, direction: Direction, distance: i64) -> Result<u64> {
-        let (from, end) = (self.position, self.rows.len() as i64 + 1);
+        let from = self.position;
+        let end = self.rows.len() as i64 + 1;
         let to = match direction {
             Direction::Absolute if distance < 0 => end + distance,
             Direction::Absolute => distance,
@@ -203,7 +204,8 @@ impl<B: Backend> Interpreter<'_, B> {
         let portal = self.portals.open.get_mut(name).ok_or_else(|| no_cursor(name))?;
         let count = portal.advance(direction, distance)?;
         if !into.is_empty() {
-            let (columns, row) = (portal.columns.clone(), portal.current().cloned());
+            let columns = portal.columns.clone();
+            let row = portal.current().cloned();
             self.assign_row(into, &columns, row)?;
         }
         Ok(count)

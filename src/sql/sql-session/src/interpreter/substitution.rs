@@ -268,7 +268,7 @@ impl<B: Backend> Interpreter<'_, B> {
         form: Form,
         rewriting: &mut Rewriting<'p>,
     ) -> Result<String> {
-        let padded = self.padded_array(place).filter(|_| form == Form::Padded);
+        let padded = if form == Form::Padded { self.padded_array(place) } else { None };
         let key = (place, if padded.is_some() { Form::Padded } else { Form::Exact });
         if let Some((_, known)) = rewriting.known.iter().find(|(known, _)| *known == key) {
             return Ok(known.clone());

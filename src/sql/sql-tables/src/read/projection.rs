@@ -94,8 +94,10 @@ impl Projection {
             match field {
                 (Field::Document, Some(decoder)) => sink.push(column, decoder.convert(document.view())),
                 (_, Some(decoder)) => {
-                    let spelling =
-                        spellings.filter(|_| decoder.keeps_digits()).and_then(|all| decoder.field.of(all));
+                    let spelling = match spellings {
+                        Some(all) if decoder.keeps_digits() => decoder.field.of(all),
+                        _ => None,
+                    };
                     let value = spelling.or_else(|| object.and_then(|object| decoder.field.of(object)));
                     decoder.push(value.unwrap_or(DatumRef::Null), column, sink);
                 }

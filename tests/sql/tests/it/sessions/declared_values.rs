@@ -116,7 +116,7 @@ fn keys_sets_and_sums_follow_their_types() {
     for (query, reason) in [
         ("r.table('t').sum('b')", "more digits"),
         ("r.table('t').filter(r.row('day').lt('2020'))", "Cannot compare"),
-        ("r.table(r.expr('T').downcase()).filter(r.row('day').lt('2020-01-01'))", "Cannot tell"),
+        ("r.table(r.expr('T').downcase()).filter(r.row('day').lt('2020-01-01'))", "Cannot determine"),
     ] {
         assert!(refusal(&server, query).contains(reason), "{query}");
     }

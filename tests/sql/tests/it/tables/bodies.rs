@@ -46,7 +46,8 @@ fn writes_of_reql_have_transition_tables_and_can_truncate() {
 #[test]
 fn a_lock_in_a_function_lasts_until_the_commit() {
     let database = start_with(&[]);
-    let (holder, other) = (&mut database.connect(), &mut database.connect());
+    let holder = &mut database.connect();
+    let other = &mut database.connect();
     check(
         holder,
         "CREATE TABLE rooms (id int PRIMARY KEY)

@@ -55,7 +55,8 @@ fn wait_for_waiter(client: &mut Client) {
 fn other_writers_wait_for_the_lock_of_a_trigger() {
     for lock in LOCKS {
         let database = hotel(lock);
-        let (holder, watcher) = (&mut database.connect(), &mut database.connect());
+        let holder = &mut database.connect();
+        let watcher = &mut database.connect();
         let ann = &mut restricted_user(&database.server, "ann");
         for (room, end, is_taken) in [(1, "COMMIT", true), (2, "COMMIT", true), (3, "ROLLBACK", false)] {
             check(holder, &format!("BEGIN\nINSERT INTO bookings VALUES ({room}, {room})"));

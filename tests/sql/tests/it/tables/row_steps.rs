@@ -28,7 +28,8 @@ fn written(server: &Server, query: &str) -> Value {
 #[test]
 fn no_option_skips_a_constraint() {
     let database = start_with(&[]);
-    let (server, client) = (&database.server, &mut database.connect());
+    let server = &database.server;
+    let client = &mut database.connect();
     check(client, GUARDED);
     check(client, TRAIL);
     check(
@@ -58,7 +59,8 @@ fn no_option_skips_a_constraint() {
 #[test]
 fn the_hook_runs_between_triggers_and_constraints() {
     let database = start_with(&[]);
-    let (server, client) = (&database.server, &mut database.connect());
+    let server = &database.server;
+    let client = &mut database.connect();
     check(
         client,
         "CREATE TABLE people (id int PRIMARY KEY, mail text, shown text GENERATED ALWAYS AS ('<' || mail || '>') STORED)
@@ -84,7 +86,8 @@ fn the_hook_runs_between_triggers_and_constraints() {
 #[test]
 fn a_new_key_is_one_update() {
     let database = start_with(&[]);
-    let (server, client) = (&database.server, &mut database.connect());
+    let server = &database.server;
+    let client = &mut database.connect();
     check(client, TRAIL);
     check(
         client,
@@ -111,7 +114,8 @@ fn a_new_key_is_one_update() {
 #[test]
 fn a_primary_key_can_be_generated() {
     let database = start_with(&[]);
-    let (server, client) = (&database.server, &mut database.connect());
+    let server = &database.server;
+    let client = &mut database.connect();
     check(client, "CREATE TABLE t (n int, id int GENERATED ALWAYS AS (2 * n) STORED PRIMARY KEY)");
     reql(server, "r.table('t').insert({n: 1})");
     check(
@@ -146,7 +150,8 @@ fn cascades_fire_statement_triggers_after_their_cause() {
 #[test]
 fn transition_tables_have_the_stored_rows_of_every_writer() {
     let database = start_with(&[]);
-    let (server, client) = (&database.server, &mut database.connect());
+    let server = &database.server;
+    let client = &mut database.connect();
     check(
         client,
         "CREATE TABLE parent (id int PRIMARY KEY); INSERT INTO parent VALUES (1), (2)
@@ -166,7 +171,8 @@ fn transition_tables_have_the_stored_rows_of_every_writer() {
 #[test]
 fn triggers_share_the_numbers_of_their_session() {
     let database = start_with(&[]);
-    let (server, client) = (&database.server, &mut database.connect());
+    let server = &database.server;
+    let client = &mut database.connect();
     check(client, TRAIL);
     check(
         client,
@@ -184,7 +190,8 @@ fn triggers_share_the_numbers_of_their_session() {
 #[test]
 fn an_erasure_fires_triggers() {
     let database = start_with(&[]);
-    let (server, admin) = (&database.server, &mut database.connect());
+    let server = &database.server;
+    let admin = &mut database.connect();
     check(
         admin,
         "CREATE USER TABLE notes (id int PRIMARY KEY); CREATE TABLE gone (id int PRIMARY KEY, cause text)
@@ -205,7 +212,8 @@ fn an_erasure_fires_triggers() {
 #[test]
 fn an_erasure_lends_its_rights_to_no_definition() {
     let database = start_with(&[]);
-    let (server, admin) = (&database.server, &mut database.connect());
+    let server = &database.server;
+    let admin = &mut database.connect();
     let ann = &mut new_user(server, "ann", "role: 'service',");
     check(
         admin,
@@ -250,7 +258,8 @@ fn an_erasure_lends_its_rights_to_no_definition() {
 #[test]
 fn a_row_that_an_index_cannot_hold_keeps_its_value_under_a_new_key() {
     let database = start_with(&[]);
-    let (server, client) = (&database.server, &mut database.connect());
+    let server = &database.server;
+    let client = &mut database.connect();
     check(
         client,
         "CREATE TABLE t (id int PRIMARY KEY, seat jsonb)\nINSERT INTO t VALUES (1, '{\"row\": 1}')",

@@ -204,7 +204,10 @@ impl Enforcer<'_> {
 
             let summary =
                 self.write(referrer, WriteKind::Replace { keys, function: action.clone(), verb })?;
-            if let Some(refusal) = summary.refusal().filter(|_| moves && self.cause.reads_all) {
+            if moves
+                && self.cause.reads_all
+                && let Some(refusal) = summary.refusal()
+            {
                 return Err(refusal.into());
             }
             if summary.deleted + summary.replaced < count {

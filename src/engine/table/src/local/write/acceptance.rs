@@ -40,12 +40,14 @@ impl Writer<'_> {
             }
         }
         if changed && !(old.is_null() && self.discards_inserts(pending.state)?) {
-            let (before, after) = (present(old.clone()), present(new.clone()));
+            let before = present(old.clone());
+            let after = present(new.clone());
             let effect = Effect { key: key.clone(), old: before, new: after };
             if let Err(error) = effect.prepare(pending.state, &mut pending.scratch) {
                 return self.refused(&old, error.into());
             }
-            if let Some(error) = pending.scratch.unfit.take().filter(|_| self.reshapes.is_none())
+            if let Some(error) = pending.scratch.unfit.take()
+                && self.reshapes.is_none()
                 && !self.was_unfit_before_move(pending.state, &effect)
             {
                 return self.refused(&old, error.into());
@@ -58,7 +60,9 @@ impl Writer<'_> {
                 return self.refused(&old, error);
             }
             pending.add(effect, self.expires)?;
-        } else if let Some(transaction) = self.locking_transaction().filter(|_| !old.is_null()) {
+        } else if !old.is_null()
+            && let Some(transaction) = self.locking_transaction()
+        {
             transaction.expect(self.table, key.clone(), old.clone());
         }
         let summary = &mut self.summary;
@@ -95,7 +99,9 @@ impl Writer<'_> {
             self.commit(pending)?;
             pending.wait_for_claims()?;
         }
-        if let Some(transaction) = self.transaction.filter(|_| pending.state.layout.partitions.is_some()) {
+        if let Some(transaction) = self.transaction
+            && pending.state.layout.partitions.is_some()
+        {
             pending.forget_snapshot();
             transaction.fetch_rivals(self.table, pending.state, std::slice::from_ref(effect))?;
         }

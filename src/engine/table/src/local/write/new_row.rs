@@ -101,7 +101,7 @@ impl Writer<'_> {
             new = Datum::Object(fields);
         }
 
-        let hook = state.hook.as_ref().filter(|_| !self.op.skip.hook());
+        let hook = if self.op.skip.hook() { None } else { state.hook.as_ref() };
         let (new, is_checked) = match hook {
             Some(hook) => (self.hooked_in_stored_form(state, hook.as_ref(), old, &new)?, false),
             None => (new, is_checked),

@@ -107,7 +107,8 @@ impl Listing {
         }
 
         Ok((!suspects.is_empty()).then(|| {
-            let (wanted, present) = (counted(original.entries, "key"), copy.entries);
+            let wanted = counted(original.entries, "key");
+            let present = copy.entries;
             format!("has other entries: it lists {wanted} at the source, and {present} at the destination")
         }))
     }

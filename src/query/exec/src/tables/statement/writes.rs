@@ -206,7 +206,7 @@ impl StatementWriter<'_> {
         Ok(found.pop())
     }
 
-    /// The stored document with a primary key, even if the principal may only write. It tells whether a function of the
+    /// The stored document with a primary key, even if the principal may only write. It shows whether a function of the
     /// statement has changed a row.
     pub fn stored_row(&self, key: &Datum) -> Result<Option<Datum>> {
         let shards = &self.env.query()?.services.tables.shards;

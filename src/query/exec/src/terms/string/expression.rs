@@ -193,7 +193,8 @@ impl<'a> Rewriter<'a> {
 
     /// Begins something that can be repeated.
     fn item(&mut self, text: &str) {
-        let (wanted, written) = (self.flags, std::mem::replace(&mut self.written_flags, self.flags));
+        let wanted = self.flags;
+        let written = std::mem::replace(&mut self.written_flags, self.flags);
         for (letter, is_wanted, is_written) in [
             ("i)", wanted.any_case, written.any_case),
             ("m)", wanted.multi_line, written.multi_line),
@@ -470,7 +471,8 @@ impl<'a> Rewriter<'a> {
     /// Reads `7f` or `{1F600}`. It stops after the first wrong character, where RE2's message ends.
     fn hexadecimal(&mut self) -> Option<u32> {
         if !self.take("{") {
-            let (high, low) = (self.next()?, self.next()?);
+            let high = self.next()?;
+            let low = self.next()?;
             return Some(high.to_digit(16)? * 16 + low.to_digit(16)?);
         }
 

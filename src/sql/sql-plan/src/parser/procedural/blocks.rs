@@ -257,7 +257,8 @@ impl<'a> Parser<'a> {
         let mut instructions = Vec::new();
         while { self.words }.one_of(&["end", "exception", "when", "else", "elsif", "elseif"]).is_none() {
             if !self.words.take("null") {
-                let (line, keyword) = (self.line(), self.words.peek());
+                let line = self.line();
+                let keyword = self.words.peek();
                 let instruction = self.instruction()?;
                 let position = Position { line, activity: activity(keyword, &instruction) };
                 instructions.extend([Instruction::At(position), instruction]);

@@ -48,7 +48,10 @@ impl Parser<'_> {
         }
         let given = self.list(|parser| {
             let mut after = parser.words;
-            let label = after.name().ok().filter(|_| after.one_of(&[":=", "= >"]).is_some());
+            let label = match after.name() {
+                Ok(name) if after.one_of(&[":=", "= >"]).is_some() => Some(name),
+                _ => None,
+            };
             if label.is_some() {
                 parser.words = after;
             }

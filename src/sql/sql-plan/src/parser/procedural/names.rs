@@ -82,7 +82,7 @@ fn built_in_call(expr: &ast::Expr) -> Option<(String, &[FunctionArg])> {
     name.schema.is_none_or(|schema| schema == "pg_catalog").then_some((name.name, &list.args))
 }
 
-/// What stands in the parentheses of `(row).*`. The parser gives `$1.*` this form, too.
+/// The expression in the parentheses of `(row).*`. The parser gives `$1.*` this form, too.
 fn expanded_record(expr: &ast::Expr) -> Option<&ast::Expr> {
     let ast::Expr::CompoundFieldAccess { root, access_chain } = expr else { return None };
     match (&**root, &access_chain[..]) {

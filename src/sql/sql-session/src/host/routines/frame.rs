@@ -237,12 +237,12 @@ impl<'a> Frame<'a> {
         runner.lock_rows_on(&resources, sequences.transaction.clone());
         *environment.sequences.lock() = sequences;
 
-        let result = match resources.handle.fork().filter(|_| locks.is_none()) {
-            Some(fork) => match fork.with_noted_locks(|| work(runner, &resources)) {
+        let result = match (resources.handle.fork(), &locks) {
+            (Some(fork), None) => match fork.with_noted_locks(|| work(runner, &resources)) {
                 (result, noted) if noted.is_empty() => result,
                 (result, noted) => ValidatedWriter::new(host, caller).want_noted(fork, noted).and(result),
             },
-            None => work(runner, &resources),
+            _ => work(runner, &resources),
         };
 
         outer.sequences.lock().end_nested(std::mem::take(&mut environment.sequences.lock()));

@@ -138,7 +138,9 @@ pub(in crate::host) fn lock_table(
             ));
         }
         let lock = Lock::explicit(table.id, mode);
-        if let Some(locks) = runner.locks.filter(|_| mode == TableLockMode::AccessExclusive) {
+        if let Some(locks) = runner.locks
+            && mode == TableLockMode::AccessExclusive
+        {
             locks.held().announce_seal();
         }
         let validated = || ValidatedWriter::new(runner.host, runner.caller);

@@ -53,7 +53,7 @@ impl Progress {
         for number in 0..if self.replays { REPLANS_MAX } else { REBASED_RUNS_MAX } {
             let version = runner.state().version();
             let locks_before = runner.locks.map(|locks| (locks, locks.held().len()));
-            let locks_before_advance = locks_before.map(|(_, count)| count).filter(|_| number > 0);
+            let locks_before_advance = if number > 0 { locks_before.map(|(_, count)| count) } else { None };
             let mut findings = Findings { locks_before_advance, ..Findings::default() };
             let result = self.run(runner, execution, &conditions, is_behind, &mut findings)?;
             let is_stopped = result.is_err() && runner.locks.is_some_and(|locks| locks.is_stopped());
