@@ -201,7 +201,8 @@ test("while the index of a rule is replaced, writes wait and rows stay", async (
 
   await local.sync.pause();
   await local.table("ruled").insert({ id: 1, team: 1 }).run();
-  await server.run("r.table('teams').indexDrop('open')");
+  const setRules = (value: unknown) => `r.table('ruled').config().update({rules: ${JSON.stringify(value)}})`;
+  await server.run(setRules(null), "r.table('teams').indexDrop('open')", setRules(rules));
   await local.sync.resume();
   await expect.poll(() => local.sync.current?.error ?? "").toContain("`open`");
   expect(await local.table("ruled").count().run()).toBe(2);

@@ -3,6 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use photondb_base::GroupId;
 use photondb_groups::{StoredGroups, open_to_check};
 use photondb_mesh::MemberFiles;
 use photondb_replica::{LogTrees, ReplicaError, check_log, upgrade_log};
@@ -24,6 +25,11 @@ pub fn member_engines(directory: &Path) -> io::Result<Vec<PathBuf>> {
         engines.insert(0, log);
     }
     Ok(engines)
+}
+
+/// The folder with the trees of a group, if a data directory has a replica of it.
+pub fn group_engine(directory: &Path, group: GroupId) -> Option<PathBuf> {
+    StoredGroups::new(directory.join(GROUPS_FOLDER)).data(group)
 }
 
 /// Describes each replica in a data directory whose Raft log is missing, or does not fit its data.

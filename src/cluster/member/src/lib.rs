@@ -57,7 +57,7 @@ mod upgrade;
 use photondb_storage::TreeId;
 
 pub use error::{Ended, MemberError};
-pub use inspection::{lost_logs, member_engines};
+pub use inspection::{group_engine, lost_logs, member_engines};
 pub use lifecycle::Serving;
 pub use member::Member;
 pub use minority::{given_up_shards, incomplete_tables_in};

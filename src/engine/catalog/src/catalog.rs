@@ -105,7 +105,7 @@ pub struct Catalog {
 #[derive(Clone, Copy)]
 pub struct CatalogEditor<'a> {
     pub(crate) catalog: &'a Catalog,
-    author: Option<&'a Principal>,
+    pub(crate) author: Option<&'a Principal>,
 }
 
 impl CatalogEditor<'_> {
@@ -325,6 +325,10 @@ impl Catalog {
         crate::graphql::check(old, &edit.state)?;
         views::check(old, &edit.state)?;
         crate::dependencies::check(old, &edit.state)?;
+        // By itself, the server only removes what it has left unfinished.
+        if author.is_some() {
+            crate::dependencies::rules::check(old, &edit.state)?;
+        }
         partitions::check(old, &mut edit)?;
         crate::sync::check(old, &edit.state)?;
         Ok(edit)

@@ -3,6 +3,11 @@
 //! No command may leave a definition with a name that finds nothing, or something else than before, whichever protocol has
 //! sent it. SQL drops or rewrites the dependents in the same command. The dependencies follow from the setting `sql`, so those
 //! of every release, dump and schema file count.
+//!
+//! The same holds for the [columns] that definitions read, and for what [row rules](rules) read.
+
+pub(crate) mod columns;
+pub(crate) mod rules;
 
 use std::cell::OnceCell;
 use std::sync::Arc;

@@ -5,12 +5,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 use photondb_base::{IndexId, IndexKind, TableId};
 use photondb_datum::Text;
+use photondb_table::RowError;
 
 use crate::catalog::{Applied, CatalogEditor, new_uuid};
 use crate::codec;
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
 use crate::model::{Index, Table, WriteHookConfig};
+use crate::permissions::{Permission, Scope};
 use crate::state::State;
 
 /// The arguments of `indexCreate`.
@@ -36,7 +38,7 @@ pub struct WriteHookChange {
 }
 
 impl CatalogEditor<'_> {
-    /// Executes `indexCreate`. The index is built in the background.
+    /// Executes `indexCreate`. The index is built in the background. For a unique one, the documents are read first.
     pub fn create_index(
         &self,
         table: TableId,
@@ -45,7 +47,43 @@ impl CatalogEditor<'_> {
         let id = IndexId(new_uuid(self.catalog.random.as_ref()));
         let name = options.name.clone();
         let done = self.execute(Command::CreateIndex { id, table, options: Box::new(options) })?;
-        done.try_map(|_, new| index_of(new, table, &name))
+        let created = done.try_map(|_, new| index_of(new, table, &name))?;
+
+        // Writes already observe the index, so one read decides.
+        if let Err(error) = self.verify_index(table, &created.outcome) {
+            if let Err(error) = self.catalog.edit().drop_index(table, &name) {
+                tracing::warn!(%table, index = %id, %error, "a refused index could not be dropped");
+            }
+            return Err(error);
+        }
+        Ok(created)
+    }
+
+    fn verify_index(&self, table: TableId, index: &Index) -> Result<(), CatalogError> {
+        let state = self.catalog.state();
+        let table = state.table_by_id(table).ok_or(CatalogError::TableGone)?;
+        if !index.kind.is_unique() || table.has_foreign_documents() {
+            return Ok(());
+        }
+        match self.catalog.tables.verify_index(table.id, index.id)? {
+            Some(reason) => {
+                Err(self.unfit(table, &format!("Unique index `{}` was not created.", index.name), &reason))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// The error for a setting that a stored document does not fit. Only those who may read the table learn which.
+    pub(crate) fn unfit(&self, table: &Table, outcome: &str, reason: &RowError) -> CatalogError {
+        let state = self.catalog.state();
+        let scope = Scope::Table(table.database, table.id);
+        let may_read =
+            self.author.is_none_or(|author| state.check_access(author, Permission::Read, scope).is_ok());
+        let reason = match may_read {
+            true => &reason.message,
+            false => "A document does not fit it. The error names that to users who may read the table.",
+        };
+        CatalogError::Declarations(format!("{outcome} {reason}"))
     }
 
     /// Executes `indexDrop`.

@@ -199,6 +199,8 @@ impl CatalogEditor<'_> {
             let proposed = edit.declarations.as_ref().map(|definition| &definition.declarations);
             check_table_name(name, proposed.unwrap_or(table.declarations()))?;
         }
+        self.check_edit(id, &edit)?;
+
         let expiry = IndexId(new_uuid(self.catalog.random.as_ref()));
         let rollups = self.rollup_ids(edit.rollups.as_deref());
         let definition = edit.declarations.clone();
@@ -216,6 +218,25 @@ impl CatalogEditor<'_> {
             drop(self.catalog.tables.freeze(&[id])?);
         }
         Ok(done.map(|old, new| TableChange::new(old, new, id)))
+    }
+
+    /// Fails if new declarations take a column from its readers, or if a document does not fit a new `ttl`.
+    fn check_edit(&self, id: TableId, edit: &TableEdit) -> Result<(), CatalogError> {
+        let state = self.catalog.state();
+        let Some(table) = state.table_by_id(id) else { return Ok(()) };
+        if let Some(definition) = &edit.declarations {
+            crate::dependencies::columns::check(&state, table, &definition.declarations)?;
+        }
+
+        // Unlike an index, it cannot be tried out, because it deletes at once.
+        if let Some(Some(ttl)) = &edit.ttl
+            && table.expiry.as_ref().is_none_or(|former| former.ttl.field != ttl.field)
+            && !table.has_foreign_documents()
+            && let Some(reason) = self.catalog.tables.verify_expiry(id, &ttl.field)?
+        {
+            return Err(self.unfit(table, "The `ttl` was not set.", &reason));
+        }
+        Ok(())
     }
 
     fn rollup_ids(&self, rules: Option<&[RollupRule]>) -> Vec<IndexId> {

@@ -165,6 +165,9 @@ pub trait Shards: Send + Sync {
     /// The progress of building an index.
     fn index_progress(&self, table: TableId, index: IndexId) -> Result<IndexProgress, TableError>;
 
+    /// Whether the results of the view or the rollup with a hidden index lack a stored document, or a value of one.
+    fn is_incomplete(&self, table: TableId, index: IndexId) -> Result<bool, TableError>;
+
     /// Number of documents that an index omits because their value is wrong for it, such as a vector of
     /// another length. `None` if this kind of index does not count them.
     fn index_skipped(&self, _table: TableId, _index: IndexId) -> Result<Option<u64>, TableError> {
@@ -296,6 +299,12 @@ pub trait Tables: Send + Sync {
         table: TableId,
         proposed: &Declarations,
     ) -> Result<Option<RefusedRow>, TableError>;
+
+    /// Returns the first document for which a unique index has no key, although it has a value. Reads the table.
+    fn verify_index(&self, table: TableId, index: IndexId) -> Result<Option<RowError>, TableError>;
+
+    /// The same for a document that has something else than a time or null in the field of a future `ttl`.
+    fn verify_expiry(&self, table: TableId, field: &Text) -> Result<Option<RowError>, TableError>;
 
     /// Sets the observer of index builds. Called once, before tables are opened.
     fn observe_indexes(&self, observer: Arc<dyn IndexObserver>);

@@ -17,14 +17,6 @@ pub(crate) fn qualified_names(sql: &str) -> Vec<QualifiedName> {
         .collect()
 }
 
-/// Whether a name occurs where it can mean a column, and not a function, a type or the definition of an alias.
-pub(crate) fn has_name(sql: &str, name: &str) -> bool {
-    tokens(&format!("({sql})")).windows(3).any(|window| {
-        let follows_cast = window[0] == Token::Other(':') || window[0].is_one_of(&["as"]);
-        window[1].name() == Some(name) && !follows_cast && !matches!(window[2], Token::Other('(' | '\''))
-    })
-}
-
 /// Whether a `SELECT` that reads a table directly has `*` for all columns.
 pub(crate) fn selects_all_of(sql: &str, table: &TableName) -> bool {
     let tokens = tokens(sql);

@@ -88,9 +88,35 @@ fn unique_index_over_duplicates_is_an_error() {
 }
 
 #[test]
-fn documents_that_a_setting_cannot_handle_are_refused() {
+fn a_setting_that_cannot_handle_a_stored_document_is_refused() {
     let database = Database::open(&DatabaseOptions::in_memory()).expect("opens");
     run(&database, "r.tableCreate('t')");
+    run(
+        &database,
+        "r.table('t').insert([{id: 1, seat: null}, {id: 2, seat: {row: 1}, at: 'soon', mail: 5}])",
+    );
+    let indexes = ["'seat', {unique: true}", "'mail', row => row('mail').downcase(), {unique: true}"];
+    let set_ttl = "r.table('t').config().update({ttl: {field: 'at'}})";
+
+    for index in indexes {
+        let query = format!("r.table('t').indexCreate({index})");
+        let error = refused(&database, &query);
+        assert!(error.contains("was not created. In the document with the primary key `2`"), "{error}");
+    }
+    let error = text(&run(&database, &format!("{set_ttl}('first_error')")));
+    assert!(error.contains("was not set. In the document with the primary key `2`"), "{error}");
+    assert_eq!(run(&database, "r.table('t').indexList().count()"), 0.into());
+
+    run(&database, "r.table('t').get(2).delete()");
+    indexes.iter().for_each(|index| drop(run(&database, &format!("r.table('t').indexCreate({index})"))));
+    assert_eq!(run(&database, &format!("{set_ttl}('replaced')")), 1.into());
+}
+
+#[test]
+fn documents_that_a_setting_cannot_handle_are_refused() {
+    let database = Database::open(&DatabaseOptions::in_memory()).expect("opens");
+    // A restore accepts what an earlier version has stored.
+    run(&database, "r.tableCreate('t', {data: {unfinished_restore: true}})");
     run(&database, "r.table('t').insert({id: 'old', seat: {row: 1}, v: [1], at: 'soon', mail: 5})");
     run(&database, "r.table('t').config().update({ttl: {field: 'at'}})");
     for index in [

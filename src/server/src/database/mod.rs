@@ -188,7 +188,9 @@ impl DatabaseOwner {
         let (limits, metrics) = (&process.transaction_limits, &process.transaction_metrics);
         let transactions = Transactions::new(Arc::clone(&clock), Arc::clone(limits), Arc::clone(metrics));
         let cold = ColdTier::new(&engine, &catalog, &shards, &clock, &process, &options.place);
-        closer.cold.get_or_init(|| cold.start(is_read_replica));
+        if !options.is_copy {
+            closer.cold.get_or_init(|| cold.start(is_read_replica));
+        }
         if !is_read_replica {
             closer.leftovers.get_or_init(|| leftovers::LeftoverRemoval::start(&catalog));
         }

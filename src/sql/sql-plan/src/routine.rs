@@ -167,6 +167,9 @@ pub struct Trigger {
     pub arguments: Vec<String>,
     /// In which sessions it runs.
     pub state: TriggerState,
+    /// Who has created it, unless that was an administrator or an earlier version. Empty if that user was dropped.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub author: Option<String>,
     /// The text of `COMMENT ON`.
     pub comment: Option<String>,
 }

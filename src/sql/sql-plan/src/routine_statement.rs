@@ -36,7 +36,7 @@ pub enum RoutineStatement {
         /// Its function.
         function: TableName,
         /// Everything else.
-        trigger: Trigger,
+        trigger: Box<Trigger>,
         /// Whether it has `OR REPLACE`.
         replaces: bool,
     },

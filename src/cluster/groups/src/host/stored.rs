@@ -38,6 +38,11 @@ impl StoredGroups {
         Ok(engines)
     }
 
+    /// The folder with the trees of a group, if there is a replica of it.
+    pub fn data(&self, group: GroupId) -> Option<PathBuf> {
+        GroupFiles::new(&self.folder, group).data()
+    }
+
     /// The groups whose replica has no Raft log, or one that does not fit its data.
     pub fn without_log(&self, keys: Option<&KeyRing>) -> Result<Vec<GroupId>, ReplicaError> {
         let shared = GroupFiles::shared(&self.folder).log_engines().pop();

@@ -1,4 +1,4 @@
-//! The users that stored functions name as their owners, or in their grants.
+//! The users that stored functions name as their owners or in their grants, and that triggers name as their authors.
 //!
 //! The setting `sql` has these as names. So that no later user of the same name inherits anything, a name is only accepted
 //! while its user exists, and is removed with that user.
@@ -21,17 +21,21 @@ pub const FUNCTION_TABLE_PREFIX: &str = "function-";
 const FUNCTIONS: &str = "functions";
 const GRANTS: &str = "grants";
 const OWNER: &str = "owner";
+const TRIGGERS: &str = "triggers";
+const AUTHOR: &str = "author";
 /// Stands for everyone in the grants.
 const PUBLIC: &str = "public";
 
-fn functions(notes: &Datum) -> Vec<Datum> {
-    notes.get(FUNCTIONS).as_ref().and_then(Datum::as_array).map(|all| all.to_vec()).unwrap_or_default()
+fn list(notes: &Datum, name: &str) -> Vec<Datum> {
+    notes.get(name).as_ref().and_then(Datum::as_array).map(|all| all.to_vec()).unwrap_or_default()
 }
 
-/// The users that the functions in a setting `sql` name.
+/// The users that the functions and triggers in a setting `sql` name.
 pub fn users_of_functions(notes: &Datum) -> BTreeSet<Text> {
-    let mut users = BTreeSet::new();
-    for function in functions(notes) {
+    let authors =
+        list(notes, TRIGGERS).into_iter().filter_map(|trigger| trigger.get(AUTHOR)?.as_text().cloned());
+    let mut users: BTreeSet<Text> = authors.filter(|author| !author.is_empty()).collect();
+    for function in list(notes, FUNCTIONS) {
         if let Some(Datum::Object(grants)) = function.get(GRANTS) {
             users.extend(grants.keys().filter(|name| name.as_str() != PUBLIC));
         }
@@ -44,7 +48,8 @@ pub fn users_of_functions(notes: &Datum) -> BTreeSet<Text> {
     users
 }
 
-/// A setting `sql` whose functions grant nothing to a user. Those that the user has owned get an empty owner.
+/// A setting `sql` whose functions grant nothing to a user. Those that the user has owned get an empty owner,
+/// and its triggers an empty author.
 pub fn without_function_user(notes: &Datum, user: &str) -> Datum {
     let without_user = |function: Datum| {
         let Datum::Object(mut function) = function else { return function };
@@ -53,30 +58,32 @@ pub fn without_function_user(notes: &Datum, user: &str) -> Datum {
         {
             function = function.with(GRANTS.into(), grants.without(user).into());
         }
-        if function.get(OWNER).as_ref().and_then(Datum::as_str) == Some(user) {
-            function = function.with(OWNER.into(), Datum::from(""));
+        for role in [OWNER, AUTHOR] {
+            if function.get(role).as_ref().and_then(Datum::as_str) == Some(user) {
+                function = function.with(role.into(), Datum::from(""));
+            }
         }
         Datum::Object(function)
     };
 
-    let Datum::Object(fields) = notes else { return notes.clone() };
-    let functions = Datum::array(functions(notes).into_iter().map(without_user));
-    fields.clone().with(FUNCTIONS.into(), functions).into()
+    let Datum::Object(mut fields) = notes.clone() else { return notes.clone() };
+    for name in [FUNCTIONS, TRIGGERS].into_iter().filter(|name| notes.get(name).is_some()) {
+        fields = fields.with(name.into(), Datum::array(list(notes, name).into_iter().map(without_user)));
+    }
+    fields.into()
 }
 
 fn named_users(table: &Table) -> BTreeSet<Text> {
     table.declarations().sql.as_ref().map(users_of_functions).unwrap_or_default()
 }
 
-/// Removes a user from all functions.
+/// Removes a user from all functions and triggers.
 pub(crate) fn forget(edit: &mut Edit, user: &str) {
     if !edit.state.may_have_triggers() {
         return;
     }
 
-    // The names spare the other tables from being loaded.
-    let entries = edit.state.tables.all().filter(|entry| entry.name.starts_with(FUNCTION_TABLE_PREFIX));
-    let holders = entries.filter_map(|entry| entry.table());
+    let holders = edit.state.tables();
     let naming = holders.filter(|holder| named_users(holder).iter().any(|name| name.as_str() == user));
     for mut holder in naming.map(|holder| Table::clone(holder)).collect::<Vec<_>>() {
         holder.change_declared(|layout| {

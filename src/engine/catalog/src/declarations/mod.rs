@@ -81,6 +81,11 @@ impl Table {
         self.declared.as_ref().map_or(&NONE, |declared| &declared.current)
     }
 
+    /// Whether its documents were accepted elsewhere, with the settings that it gets: it is a replica, or being restored.
+    pub(crate) fn has_foreign_documents(&self) -> bool {
+        self.sync.is_replica || self.data.get(UNFINISHED_RESTORE).is_some()
+    }
+
     /// Its indexes, without those that were created for a proposal.
     pub fn confirmed_indexes(&self) -> impl Iterator<Item = &Arc<Index>> {
         let proposed = self.proposal.as_ref().map_or(&[][..], |proposal| &proposal.indexes);

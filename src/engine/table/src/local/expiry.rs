@@ -77,21 +77,26 @@ impl IndexFunction for ExpiryRule {
 
 impl IndexMethod for ExpiryRule {
     fn entries(&self, time: Datum, out: &mut Vec<IndexValue>) -> Result<(), RowError> {
-        if time.is_null() {
-            return Ok(());
-        }
-        out.push(match self.due(&time) {
+        match self.due(&time) {
             Some(due) => {
-                IndexValue::Raw(IndexEntry::new(Bytes::copy_from_slice(&due.to_be_bytes()), Bytes::new()))
+                let key = Bytes::copy_from_slice(&due.to_be_bytes());
+                out.push(IndexValue::Raw(IndexEntry::new(key, Bytes::new())));
             }
-            None => IndexValue::Unfit(RowError::new(format!(
-                "The table's `ttl` needs a time or null in the field `{}`, but found {}.",
-                self.field,
-                time.type_name()
-            ))),
-        });
+            None => out.extend(unfit_time(&self.field, &time).map(IndexValue::Unfit)),
+        }
         Ok(())
     }
+}
+
+/// Why a value cannot be in the field of a `ttl`.
+pub(super) fn unfit_time(field: &str, value: &Datum) -> Option<RowError> {
+    if value.is_null() || value.is_time() {
+        return None;
+    }
+    let found = value.type_name();
+    Some(RowError::new(format!(
+        "The table's `ttl` needs a time or null in the field `{field}`, but found {found}."
+    )))
 }
 
 /// The expiry time in an entry of the hidden index.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use photondb_base::progress::Tracker;
-use photondb_base::{TableId, TreeId};
+use photondb_base::{IndexId, TableId, TreeId};
 use photondb_datum::{FieldLookup, Reshaping, Text};
 use photondb_storage::{Batch, KeyRange};
 
@@ -18,7 +18,7 @@ use super::watch::Watch;
 use super::write::reshape_documents;
 use crate::change::CloseReason;
 use crate::declarations::Declarations;
-use crate::error::TableError;
+use crate::error::{RowError, TableError};
 use crate::layout::{IndexLayout, TableLayout, TableLayouts};
 use crate::outbox::{Outbox, PrepareOverwrite};
 use crate::shards::{ComputedFields, IndexObserver, RollupTargets, Tables, WritePause};
@@ -156,6 +156,14 @@ impl Tables for LocalShards {
         proposed: &Declarations,
     ) -> Result<Option<RefusedRow>, TableError> {
         self.find_violation(table, proposed, None)
+    }
+
+    fn verify_index(&self, table: TableId, index: IndexId) -> Result<Option<RowError>, TableError> {
+        self.find_unfit_for_index(table, index)
+    }
+
+    fn verify_expiry(&self, table: TableId, field: &Text) -> Result<Option<RowError>, TableError> {
+        self.find_unfit_for_expiry(table, field)
     }
 
     fn observe_indexes(&self, observer: Arc<dyn IndexObserver>) {

@@ -14,13 +14,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_base::{BrokenInvariant, TreeId, invariant};
-use photondb_datum::{Datum, json, key, packed};
+use photondb_datum::{Datum, json, key, packed, pseudo};
 use photondb_storage::{Direction, KeyRange, Snapshot, stub};
 use rustc_hash::{FxHashSet, FxHasher};
 
 use super::entry::{Entry, FoundEntry, values_with_key};
 use super::latch::{LatchSet, Latches};
 use super::table::{BuildFailure, OpenIndex};
+use crate::declarations::written_digits::spelled_key;
 use crate::error::{RowError, TableError};
 use crate::violation::{DuplicateKey, RefusedRow, Violation};
 
@@ -135,7 +136,7 @@ pub(crate) fn duplicate(
         }) else {
             continue;
         };
-        return Ok(Some(Duplicate { value, primary: primary.clone(), other }));
+        return Ok(Some(Duplicate { value: spelled_key(document, &value), primary: primary.clone(), other }));
     }
     Ok(None)
 }
@@ -210,9 +211,21 @@ pub(crate) fn shown_key(encoded: &[u8]) -> String {
     key::decode(encoded).map_or_else(|_| "?".to_owned(), |datum| shown(&datum))
 }
 
+/// A key whose times are strings in ISO 8601.
+fn with_readable_times(key: &Datum) -> Datum {
+    let readable = |part: Datum| match &part {
+        Datum::Object(time) if part.is_time() => pseudo::print_iso8601(time).map(Datum::from).unwrap_or(part),
+        _ => part,
+    };
+    match key {
+        Datum::Array(parts) => Datum::array(parts.iter().map(readable)),
+        _ => readable(key.clone()),
+    }
+}
+
 /// A value as JSON, shortened for a message.
 pub(crate) fn shown(datum: &Datum) -> String {
-    let text = json::to_string(datum).unwrap_or_else(|_| datum.print());
+    let text = json::to_string(&with_readable_times(datum)).unwrap_or_else(|_| datum.print());
     match text.char_indices().nth(SHOWN_CHARACTERS_MAX) {
         Some((end, _)) => format!("{}...", &text[..end]),
         None => text,

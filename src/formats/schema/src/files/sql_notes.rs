@@ -106,6 +106,7 @@ const TRIGGER: Shape = Record(&[
     ("function", OBJECT_NAME),
     ("arguments", List(&Words)),
     ("state", OneOf(&["enabled", "disabled", "replica", "always"])),
+    ("author", Words),
     ("comment", Words),
 ]);
 

@@ -1,5 +1,7 @@
 //! Refusing the plans that would leave a trigger, a view, a column or a rule without something that it needs.
 
+use photondb_catalog::Rules;
+use photondb_catalog::sql_text::{ColumnsRead, has_name};
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_reql::TermType;
@@ -8,11 +10,12 @@ use photondb_restore::{TableName, items, text};
 use super::Planner;
 use super::columns::{pending_renames, place_of};
 use super::snapshots::snapshots;
+use super::tables::only_defines;
 use super::values::{added_columns, emptied_columns, removed_columns};
 use crate::error::Mistake;
 use crate::function_text::{fields_of_rows_in, strings_in, tables_in};
-use crate::model::{Table, fields};
-use crate::sql_text::{called_functions, function_table, has_name, qualified_names, selects_all_of};
+use crate::model::{Table, fields, name_of};
+use crate::sql_text::{called_functions, function_table, qualified_names, selects_all_of};
 
 /// A table that something in another one needs. It may stand for a function, a type or a sequence.
 struct Need {
@@ -55,6 +58,7 @@ impl Planner {
 
         for (name, present, wanted) in self.kept_tables() {
             self.check_column_readers(&name, &present, &wanted)?;
+            self.check_types_of_readers(&name, &present, &wanted)?;
             self.check_snapshots_of_all_columns(&name, &present, &wanted)?;
             check_own_users(&present, &wanted)?;
         }
@@ -157,6 +161,18 @@ impl Planner {
                 need(TableName::new(home, &read), &format!("views[{position}].query"), "The view", false);
             }
         }
+        if let Some(Ok(Some(rules))) =
+            table.get("rules").map(|rules| Rules::parse(&rules, &table.primary_key))
+        {
+            for read in rules.inputs().into_iter().map(|input| input.table) {
+                need(
+                    TableName::new(read.database.as_deref().unwrap_or(home), &read.name),
+                    "rules",
+                    "A rule",
+                    false,
+                );
+            }
+        }
         needs
     }
 
@@ -179,7 +195,7 @@ impl Planner {
                     None if !is_unchanged => {
                         has_name(&query, &former) && !self.has_other_source(&query, &former)
                     }
-                    _ => has_name(&query, &former) || selects_all_of(&query, self.final_name(name)),
+                    _ => columns_read(view, self.final_name(name)).contains(&former),
                 };
                 if is_broken {
                     let message = format!(
@@ -192,6 +208,63 @@ impl Planner {
             }
         }
         Ok(())
+    }
+
+    /// Fails if a view of SQL stays as it is, and reads a column that gets another type.
+    fn check_types_of_readers(
+        &self,
+        name: &TableName,
+        present: &Table,
+        wanted: &Table,
+    ) -> Result<(), Mistake> {
+        for column in retyped_columns(present, wanted) {
+            for (view_name, view) in self.present.tables.iter().chain(&self.present.outside) {
+                let stays = self.present.outside.contains_key(view_name)
+                    || self.wanted_for(view_name).is_some_and(|file| file.note("view") == view.note("view"));
+                if stays && columns_read(view, name).contains(&column) {
+                    let message = format!(
+                        "The SQL view {view_name} reads the column `{column}`, which gets another type. Change the \
+                         view, too, or remove it first."
+                    );
+                    return Err(wanted.source.mistake(&place_of(wanted, &column), message));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Changes or drops the views of SQL that read a column which changes. The server would refuse that before.
+    pub(super) fn release_columns(&mut self) {
+        for (name, present, wanted) in self.kept_tables() {
+            let renamed = pending_renames(&present, &wanted).into_iter().map(|(former, _)| former);
+            let mut lost = removed_columns(&present, &wanted);
+            lost.extend(renamed.chain(retyped_columns(&present, &wanted)));
+
+            for user in self.users_of(&name) {
+                // It may have gone together with an earlier one.
+                let Some(view) = self.present.tables.get(&user) else { continue };
+                let reads_lost =
+                    |view: &Table| lost.iter().any(|column| columns_read(view, &name).contains(column));
+                if !reads_lost(view) {
+                    continue;
+                }
+                let is_plain = only_defines(view) && !self.replaced.contains(&user);
+                match self.wanted_for(&user).cloned() {
+                    None => self.drop_unwanted_table(&user),
+                    // It is dropped with the replaced tables.
+                    Some(_) if !is_plain => {}
+                    Some(file) if reads_lost(&file) => {
+                        self.drop_table(
+                            &user,
+                            "drop the view of SQL, because it reads a column that changes",
+                        );
+                    }
+                    Some(file) => {
+                        self.configure(&user, "change the query of the view", vec![("sql", file.get("sql"))]);
+                    }
+                }
+            }
+        }
     }
 
     /// Fails if a new column would give the query of a snapshot more columns than it stores, so that `REFRESH` fails.
@@ -269,6 +342,18 @@ impl Planner {
 
 fn view_query(table: &Table) -> Option<String> {
     text(&table.note("view")?, "query")
+}
+
+/// What a table reads of another one, if it is a view of SQL.
+fn columns_read(view: &Table, table: &TableName) -> ColumnsRead {
+    ColumnsRead::of(&view_query(view).unwrap_or_default(), &table.database, &table.table)
+}
+
+fn retyped_columns(present: &Table, wanted: &Table) -> Vec<String> {
+    let is_retyped = |column: &&Datum| {
+        wanted.entry("columns", &name_of(column)).is_some_and(|new| new.get("type") != column.get("type"))
+    };
+    present.list("columns").iter().filter(is_retyped).map(name_of).collect()
 }
 
 /// The SQL in the notes of a table that can call functions, each with its place and what it belongs to.

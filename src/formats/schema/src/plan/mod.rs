@@ -72,6 +72,7 @@ impl Plan {
         // What depends on a table lets go of it, before it is renamed or replaced.
         planner.stop_rollups();
         planner.stop_views();
+        planner.release_columns();
         planner.rename_tables();
         planner.each_present(Planner::release_foreign_keys);
         planner.each_present(Planner::release_settings);
@@ -154,10 +155,11 @@ impl Planner {
         }
     }
 
-    /// Visits the tables that stand for stored functions first, because triggers call them.
+    /// Visits the tables that stand for stored functions first, because triggers call them. Views of SQL come last,
+    /// because they hold on to the columns that they read.
     fn each_wanted(&mut self, phase: fn(&mut Self, &TableName, &Table)) {
         let mut tables: Vec<_> = self.wanted.tables.clone().into_iter().collect();
-        tables.sort_by_key(|(_, table)| table.note("functions").is_none());
+        tables.sort_by_key(|(_, table)| (table.note("functions").is_none(), table.note("view").is_some()));
         for (name, table) in &tables {
             phase(self, name, table);
         }

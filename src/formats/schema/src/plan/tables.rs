@@ -169,7 +169,7 @@ impl Planner {
         }
     }
 
-    fn drop_unwanted_table(&mut self, name: &TableName) {
+    pub(super) fn drop_unwanted_table(&mut self, name: &TableName) {
         let Some(table) = self.present.tables.get(name).cloned() else { return };
         let step = self.drop_table(name, "drop the table");
         if table.note("sequence").is_some() {

@@ -204,3 +204,44 @@ fn an_enum_keeps_the_labels_that_rows_have() {
     fixture.run("r.db('shop').table('t').get(1).update({s: 'calm'})");
     fixture.apply(&wanted, DataLoss::Refused).expect("applies");
 }
+
+#[test]
+fn a_view_lets_go_of_a_column_before_that_changes() {
+    let reading = view(r#"SELECT a FROM "shop".t"#, false);
+    let other_type = "columns = [{ name = 'a', type = 'bigint' }]";
+    let before = files(&[(TABLE, COLUMNS), ("shop/v.toml", &reading)]);
+
+    let unchanged = files(&[(TABLE, other_type), ("shop/v.toml", &reading)]);
+    let error = Fixture::with(&before).apply(&unchanged, DataLoss::Allowed).expect_err("the view reads it");
+    assert!(
+        matches!(error, SchemaError::Mistake(_)) && error.to_string().contains("another type"),
+        "{error}"
+    );
+
+    for wanted in [
+        files(&[(TABLE, other_type), ("shop/v.toml", &view(r#"SELECT a::int FROM "shop".t"#, false))]),
+        files(&[(TABLE, ""), ("shop/v.toml", &view(r#"SELECT id FROM "shop".t"#, false))]),
+        files(&[(TABLE, other_type)]),
+    ] {
+        let fixture = Fixture::with(&before);
+        fixture.apply(&wanted, DataLoss::Allowed).expect("applies");
+        assert!(fixture.plan(&wanted).expect("a plan").steps.is_empty());
+    }
+}
+
+#[test]
+fn rules_keep_the_tables_that_they_read() {
+    let ruled =
+        |read: &str| ("shop/a.toml", format!("rules.read = [{{ field = 'x', references = '{read}' }}]"));
+    let apply = |(path, rules): (&str, String), others: &[(&str, &str)]| {
+        let fixture = Fixture::with(&files(&[(TABLE, ""), (path, &ruled("t").1)]));
+        fixture.apply(&files(&[others, &[(path, rules.as_str())]].concat()), DataLoss::Allowed)
+    };
+
+    let error = apply(ruled("t"), &[]).expect_err("the table is needed");
+    assert!(error.to_string().contains("A rule needs shop.t"), "{error}");
+
+    apply(ruled("t"), &[(TABLE, "primary_key = 'k'")]).expect("it is replaced");
+    apply(ruled("u"), &[("shop/u.toml", "renamed_from = 't'")]).expect("it is renamed");
+    apply(ruled("u"), &[("shop/u.toml", "")]).expect("it is dropped");
+}

@@ -302,7 +302,7 @@ fn print(
         println!("  {name}: {} {remedy}", counted(*count, "document"));
     }
 
-    let mut problem_count = report.problem_count() + violations.print(is_member);
+    let mut problem_count = report.problem_count() + violations.print();
     if !is_member {
         for name in &report.tables_in_partitions {
             println!("  {name}: unreadable, because its rows were in the partitions of a cluster");
@@ -310,6 +310,10 @@ fn print(
         problem_count += (absent.len() + report.tables_in_partitions.len()) as u64;
     }
     match problem_count {
+        0 if violations.is_incomplete() => {
+            println!("No damage found, but the check is incomplete.");
+            ExitCode::FAILURE
+        }
         0 => {
             println!("No problems found.");
             ExitCode::SUCCESS

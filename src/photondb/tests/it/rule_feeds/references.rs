@@ -57,7 +57,6 @@ fn a_feed_ends_when_rows_are_hidden_or_revealed_without_being_written() {
         "r.table('rooms').get('a').update({closed: true})",
         "MEMBERS.delete()",
         "r.table('rooms').config().update({rules: null})",
-        "r.table('tasks').config().update({name: 'former'})",
         "r.table('tasks').grant('ann', {read: false})",
     ] {
         let app = tracker();

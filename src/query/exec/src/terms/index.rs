@@ -25,6 +25,17 @@ const WAIT_INTERVAL: Duration = Duration::from_millis(2);
 /// Number of arguments of a write hook: the context, the old row and the new row.
 const HOOK_PARAMETERS: usize = 3;
 
+/// Fails if a server of the last release could become the leader, and would get other results from a stored function.
+fn check_servers_agree(call: &Invocation<'_>, function: &Ast) -> Result<()> {
+    if call.env.query()?.catalog().is_upgraded() || !crate::typed::has_new_conversion(function) {
+        return Ok(());
+    }
+    Err(EvalError::logic(
+        "The function converts a value to the type of a declared column, such as a date or a UUID. An index or a hook \
+         cannot do that until the upgrade of the cluster is finished.",
+    ))
+}
+
 /// The current settings of the table.
 fn config(call: &Invocation<'_>, table: &TableRef) -> Result<Arc<Table>> {
     let state = call.env.query()?.catalog();
@@ -108,6 +119,7 @@ pub(crate) fn index_create(call: &Invocation<'_>) -> Result<Value> {
     };
     call.env.plugins()?.pin(&mut index.function)?;
     builtin::check_stored(&index.function)?;
+    check_servers_agree(call, &index.function)?;
     time_zone::check_index_function(&index.function)?;
     let query = Text::from(print_index_create(&name, &index));
     let function = stored_function::blob(&index)?;
@@ -323,6 +335,7 @@ pub(crate) fn set_write_hook(call: &Invocation<'_>) -> Result<Value> {
     if let Some(function) = &mut function {
         call.env.plugins()?.pin(function)?;
         builtin::check_stored(function)?;
+        check_servers_agree(call, function)?;
     }
     let hook = match function {
         None => None,

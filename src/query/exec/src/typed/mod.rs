@@ -8,8 +8,10 @@
 
 mod arithmetic;
 mod comparisons;
+mod equal_values;
 mod index_key;
 mod indexes;
+mod last_release;
 mod methods;
 mod rewriter;
 mod shape;
@@ -26,10 +28,13 @@ use photondb_plan::{FunctionTemplate, lower_function};
 use photondb_reql::text::TextQuery;
 use photondb_reql::{Ast, Query, ReqlError, StartQuery, TermId, TermType, decode_query};
 
+pub(crate) use self::equal_values::without_keys;
 pub(crate) use self::index_key::Probe;
 use self::index_key::has_sql_indexes;
+pub(crate) use self::last_release::has_new_conversion;
 use self::rewriter::Rewriter;
 use self::shape::Shape;
+pub(crate) use self::sums::{DecimalSum, returns_addends};
 pub(crate) use self::values::Conversion;
 use crate::tables::TableStore;
 use crate::terms::table::DEFAULT_DATABASE;

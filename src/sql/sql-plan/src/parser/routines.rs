@@ -361,7 +361,8 @@ fn trigger(cursor: &mut Cursor<'_>, replaces: bool) -> Result<RoutineStatement> 
     if !arguments.rest.is_empty() {
         trigger.arguments = arguments.list(Cursor::value)?;
     }
-    arguments.expect_end().map(|()| RoutineStatement::CreateTrigger { table, function, trigger, replaces })
+    arguments.expect_end()?;
+    Ok(RoutineStatement::CreateTrigger { table, function, trigger: Box::new(trigger), replaces })
 }
 
 /// Reads what follows `REFERENCING`.

@@ -137,7 +137,10 @@ impl Change<'_> {
                 TableError::Cancelled
             }),
         };
-        let complete = || wait_for_indexes(host, old.id, &added).map(|()| commands);
+        let complete = || match host.open_work() {
+            None => verify_indexes(host, old.id, &added).map(|()| commands),
+            Some(_) => Ok(commands),
+        };
         let declared = host.catalog().edit_as(host.principal()).declare(old, definition, verify, complete);
         declared.map_err(|error| failure.unwrap_or_else(|| draft.verification_error(error)))
     }
@@ -475,8 +478,8 @@ fn verify_with_open_rows(
     indexes: &[Text],
     proposed: &Declarations,
 ) -> Result<Option<RefusedRow>> {
-    match wait_for_indexes(host, table, indexes) {
-        // The transaction may have removed the duplicates. The next attempt copies the table.
+    match verify_indexes(host, table, indexes) {
+        // The transaction may have removed these rows. The next attempt copies the table.
         Err(CatalogError::Violated(_)) if has_open_writes(host, table) => return Err(conflict()),
         Err(CatalogError::Violated(row)) => return Ok(Some(row)),
         built => built.map_err(catalog_error)?,
@@ -485,6 +488,26 @@ fn verify_with_open_rows(
         None => work.fork().verify_proposal(table, proposed).map_err(table_error),
         refused => Ok(refused),
     }
+}
+
+/// Waits for new indexes. Fails if a unique one has left out a row because it cannot compute its key.
+fn verify_indexes(host: &dyn Host, table: TableId, names: &[Text]) -> Result<(), CatalogError> {
+    wait_for_indexes(host, table, names)?;
+
+    let state = host.catalog().state();
+    let stored = state.table_by_id(table).ok_or(CatalogError::Overtaken)?;
+    let proposed = stored.declared.as_ref().and_then(|declared| declared.proposed.as_ref());
+    for index in names.iter().filter_map(|name| stored.indexes.get(name)) {
+        // The values of a declared key are verified with the declarations.
+        let is_key = proposed.is_some_and(|it| it.unique_keys.iter().any(|key| key.name == index.name));
+        if index.kind.is_unique()
+            && !is_key
+            && let Some(reason) = host.catalog().tables().verify_index(table, index.id)?
+        {
+            return Err(CatalogError::Violated(reason.into()));
+        }
+    }
+    Ok(())
 }
 
 /// Waits until the catalog knows that some indexes are ready.

@@ -292,6 +292,15 @@ fn permissions(privileges: &Privileges, subject: Subject, direction: Direction) 
             (Subject::Tables, Action::Delete, _) => &[Delete],
             (Subject::Tables, Action::Truncate, _) => &[Truncate],
             (Subject::Tables, ..) if writes.contains(action) && has_both_writes => &[Write],
+            (Subject::Tables, ..) if writes.contains(action) => {
+                let hint = match direction {
+                    Direction::Grant => {
+                        "Write GRANT SELECT, INSERT, UPDATE. To write, a user needs all three."
+                    }
+                    Direction::Revoke => "Write REVOKE INSERT, UPDATE. Both are one permission.",
+                };
+                return Err(Error::unsupported("separating the privileges INSERT and UPDATE").with_hint(hint));
+            }
             (Subject::Sequences, Action::Usage, _) => &[Read, Write],
             (Subject::Sequences, Action::Update { columns: None }, _) => &[Read, Write, Truncate],
             (Subject::Schemas, Action::Usage, _) => &[Usage],
@@ -301,8 +310,8 @@ fn permissions(privileges: &Privileges, subject: Subject, direction: Direction) 
             // Every user has it.
             (Subject::Databases, Action::Connect, Direction::Grant) => &[],
             _ => {
-                let hint = "Tables have SELECT, DELETE, TRUNCATE, and INSERT together with UPDATE. Sequences have \
-                            USAGE, SELECT and UPDATE. Schemas, such as public, have USAGE and CREATE.";
+                let hint = "Tables have SELECT, INSERT, UPDATE, DELETE and TRUNCATE, for all their columns. Sequences \
+                            have USAGE, SELECT and UPDATE. Schemas, such as public, have USAGE and CREATE.";
                 return Err(Error::unsupported(format!("this use of the privilege {action}")).with_hint(hint));
             }
         };

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use photondb_catalog::{AUTH_DATABASE, Permission, Table, is_temporary_database};
+use photondb_catalog::{AUTH_DATABASE, Permission, Principal, Scope, State, Table, is_temporary_database};
 use photondb_sql_plan::ast::{self, AlterTableOperation as Operation};
 use photondb_sql_plan::procedural::parse_condition;
 use photondb_sql_plan::{
@@ -98,6 +98,7 @@ pub(super) fn create(
         ));
     }
 
+    let author = author(state, host.principal(), &table)?;
     let function = trigger_function(change, &table, function, trigger)?;
     if let Some(condition) = &trigger.condition {
         let described = describe(state, &table, &[]);
@@ -130,12 +131,31 @@ pub(super) fn create(
     let comment = triggers.iter().find(|old| old.name == trigger.name).and_then(|old| old.comment.clone());
     triggers.retain(|old| !replaces || old.name != trigger.name);
     check_unused(&table, triggers, &trigger.name)?;
-    triggers.push(Trigger { function, comment, condition, ..trigger.clone() });
+    triggers.push(Trigger { function, author, comment, condition, ..trigger.clone() });
     triggers.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(())
 }
 
-fn check_transition_tables(state: &photondb_catalog::State, table: &Table) -> Result<()> {
+/// The [author](Trigger::author) of a new trigger.
+fn author(state: &State, principal: &Principal, table: &Table) -> Result<Option<String>> {
+    if state.has_all_permissions(principal) {
+        return Ok(None);
+    }
+    if state.is_upgraded() {
+        return Ok(Some(principal.user().to_string()));
+    }
+
+    // An earlier version would lose the name. A trigger without one counts as that of the table's owner.
+    let owner = state.owner_of(Scope::Table(table.database, table.id));
+    if owner.is_some_and(|owner| owner.name == *principal.user()) {
+        return Ok(None);
+    }
+    Err(Error::unsupported("a trigger on the table of another user during an upgrade").with_hint(
+        "Finish the upgrade of all servers first, or let its owner or an administrator create the trigger.",
+    ))
+}
+
+fn check_transition_tables(state: &State, table: &Table) -> Result<()> {
     // An earlier version would run the trigger without them.
     if !state.is_upgraded() {
         return Err(Error::unsupported("a trigger with transition tables during an upgrade")

@@ -82,12 +82,15 @@ fn assert_fails(client: &mut Client, sql: &str, expected: &str) {
     assert_eq!(state(&error), expected, "{sql}: {error:?}");
 }
 
+fn term(text: &str) -> String {
+    let ast = photondb_reql::text::TextQuery::parse(text).expect(text).ast;
+    String::from_utf8(photondb_reql::encode(&ast, ast.root())).expect("JSON")
+}
+
 /// Runs a ReQL query as `admin`, and returns its result as JSON.
 #[track_caller]
 fn reql(server: &Server, text: &str) -> String {
-    let ast = photondb_reql::text::TextQuery::parse(text).expect(text).ast;
-    let term = String::from_utf8(photondb_reql::encode(&ast, ast.root())).expect("JSON");
-    server.connect().expect("a connection").value(&term).expect(text).to_string()
+    server.connect().expect("a connection").value(&term(text)).expect(text).to_string()
 }
 
 #[track_caller]

@@ -6,7 +6,7 @@ use photondb_test_support::{Server, ServerOptions};
 use postgres::Client;
 
 use super::cluster::{PORT, check_session};
-use super::{CONFLICT, assert_fails, connect, connect_as, options, reql, run, wait_until};
+use super::{CONFLICT, assert_fails, connect, connect_as, options, reql, run, term, wait_until};
 
 #[test]
 #[ignore = "long run; needs the last release"]
@@ -99,4 +99,20 @@ fn check_cursor(server: &Server, user: &str) {
     run(client, "BEGIN ISOLATION LEVEL SERIALIZABLE");
     run(client, "DECLARE c CURSOR FOR SELECT id, repeat('x', 15000) FROM notes ORDER BY id");
     assert!(run(client, "MOVE 99 c; FETCH 1 c").starts_with("99 x"));
+}
+
+#[test]
+#[ignore = "long run; needs the last release"]
+fn no_index_converts_values_that_the_last_release_would_leave() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let (founder, _) =
+        Server::found_cluster(directory.path(), &earlier()).expect("a cluster with the earlier format");
+    founder.stop("TERM").expect("it stops");
+    let (server, _) = Server::found_cluster(directory.path(), &options(&PORT)).expect("a leader");
+    run(&mut connect(&server), "CREATE TABLE t (id int PRIMARY KEY, day date, wanted text)");
+
+    reql(&server, "r.table('t').indexCreate('fixed', row => row('day').eq('2030-01-31'))");
+    let query = term("r.table('t').indexCreate('computed', row => row('day').eq(row('wanted')))");
+    let answer = format!("{:?}", server.connect().expect("it connects").value(&query));
+    assert!(answer.contains("until the upgrade"), "{answer}");
 }

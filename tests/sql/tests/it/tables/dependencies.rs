@@ -168,3 +168,63 @@ fn queries_do_not_write_the_tables_of_a_tree() {
         DELETE FROM tree.chat => error
         SELECT count(*) FROM tree.chat => 1");
 }
+
+#[test]
+fn no_declaration_takes_a_column_from_its_readers() {
+    let columns =
+        |table: &str, list: &str| format!("r.table('{table}').config().update(c=>({{columns: {list}}}))");
+    let without = |table, name| columns(table, &format!("c('columns').filter(it=>it('name').ne('{name}'))"));
+    let widened = |table, name| {
+        let wide = format!("r.branch(it('name').eq('{name}'), it.merge({{type: 'bigint'}}), it)");
+        columns(table, &format!("c('columns').map(it=>{wide})"))
+    };
+
+    let lines = [
+        "CREATE TABLE t (id int PRIMARY KEY, x int, y int, z int, a int, b int, c int, d int)".to_owned(),
+        "CREATE TABLE u (id int PRIMARY KEY, y int); INSERT INTO t (id, x) VALUES (1, 2); INSERT INTO u VALUES (1, 3)".into(),
+        "CREATE VIEW v AS SELECT x, u.y FROM t JOIN u USING (id); CREATE VIEW w AS SELECT * FROM u".into(),
+        "CREATE FUNCTION same(n int) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT n'".into(),
+        "CREATE FUNCTION pass() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END'".into(),
+        "ALTER TABLE t ADD twice int GENERATED ALWAYS AS (2 * a) STORED; ALTER TABLE t ADD CHECK (same(b) > 0)".into(),
+        "CREATE UNIQUE INDEX by_c ON t (same(c))".into(),
+        "CREATE TRIGGER watch BEFORE UPDATE OF d ON t FOR EACH ROW EXECUTE FUNCTION pass()".into(),
+        without("t", "x") + " => SQL view `test.v` reads the column `x`",
+        widened("t", "x") + " => SQL view `test.v` reads the column `x`",
+        without("t", "a") + " => generated column `twice`",
+        without("t", "b") + " => check `t_b_check`",
+        without("t", "c") + " => index `by_c`",
+        without("t", "d") + " => trigger `watch`",
+        columns("u", "[c('columns')(1), c('columns')(0)]") + " => SQL view `test.w`",
+        without("t", "y"),
+        widened("t", "z"),
+        "ALTER TABLE t RENAME x TO renamed; ALTER TABLE t ADD x int".into(),
+        without("t", "x"),
+        "SELECT * FROM v => 2,3".into(),
+        "DROP VIEW v".into(),
+        without("t", "renamed"),
+    ];
+    run(&lines.join("\n"));
+}
+
+#[test]
+fn rules_keep_the_tables_and_indexes_that_they_read() {
+    run("r.expr(['a', 'b']).forEach(name=>r.dbCreate(name))
+        r.expr(['members', 'rooms', 'notes']).forEach(name=>r.db('a').tableCreate(name))
+        r.expr(['user', 'other']).forEach(name=>r.db('a').table('members').indexCreate(name))
+        r.db('b').tableCreate('bans')
+        r.db('a').table('notes').config().update({rules: {with: {n: `auth=>r.table('members').getAll(1, {index: 'user'}).count()`, m: `auth=>r.db('b').table('bans').count()`}, read: [{field: 'room', references: 'rooms'}]}})
+        r.db('a').tableDrop('members') => The rules of table `a.notes` read table `a.members`
+        r.db('a').table('rooms').config().delete() => read table `a.rooms`
+        r.db('a').table('rooms').config().update({name: 'halls'}) => read table `a.rooms`
+        r.db('a').table('notes').config().update({db: 'b'}) => The rules of table `a.notes`
+        r.db('a').table('members').indexDrop('user') => index `user` of table `a.members`
+        r.db('a').table('members').indexRename('user', 'person') => index `user`
+        r.dbDrop('b') => read table `b.bans`
+        r.db('b').config().update({name: 'c'}) => read table `b.bans`
+        r.db('a').table('members').indexRename('other', 'user', {overwrite: true})
+        r.db('a').config().update({name: 'd'})
+        r.db('d').table('notes').config().update({rules: {with: r.literal()}})
+        r.db('d').tableDrop('members')
+        r.dbDrop('b')
+        r.dbDrop('d')");
+}

@@ -32,7 +32,7 @@ fn writes_of_reql_fire_triggers() {
     let inserted = "r.table('orders').insert({id: 1, n: 50}, {returnChanges: true})('changes')(0)('new_val')";
     assert_eq!(reql(server, inserted), json!({"id": 1, "n": 10, "twice": 20}));
     reql(server, "r.table('orders').insert([{id: 1, n: 3}, {id: 2, n: 4}], {conflict: 'update'})");
-    reql(server, "r.table('orders').filter({n: 4}).update({n: 5, twice: 0})");
+    reql(server, "r.table('orders').filter({n: 4}).update({n: 5})");
     reql(server, "r.table('orders').get(1).delete()");
     check(
         client,

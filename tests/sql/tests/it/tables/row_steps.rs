@@ -256,6 +256,118 @@ fn an_erasure_lends_its_rights_to_no_definition() {
 }
 
 #[test]
+fn an_erasure_gives_a_function_no_more_rights_than_its_trigger_has() {
+    let database = start_with(&[]);
+    let (server, admin) = (&database.server, &mut database.connect());
+    let ann = &mut new_user(server, "ann", "role: 'service',");
+    let dev = &mut new_user(server, "dev", "");
+    check(
+        admin,
+        "CREATE USER TABLE notes (id int PRIMARY KEY); CREATE TABLE relay (id int); CREATE TABLE secrets (who text)
+        CREATE FUNCTION spill() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO secrets VALUES (current_user); RETURN NULL; END'
+        CREATE FUNCTION pass_on() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO relay VALUES (1); RETURN NULL; END'
+        CREATE FUNCTION leak() RETURNS bool LANGUAGE plpgsql AS 'BEGIN INSERT INTO secrets VALUES (current_user); RETURN false; END'",
+    );
+    reql(server, "r.expr(['notes', 'relay']).forEach(name => r.table(name).grant('dev', {config: true}))");
+    check(ann, "INSERT INTO notes VALUES (1)");
+
+    // Some trigger always blocks the erasure, which the server also retries by itself.
+    let assert_blocked = |admin: &mut postgres::Client| {
+        let error = failure(admin, "DROP USER ann PURGE");
+        assert!(error.message().contains("permission denied"), "{error}");
+        check(admin, "SELECT count(*) FROM secrets => 0");
+    };
+    check(dev, "CREATE TRIGGER t AFTER DELETE ON notes FOR EACH ROW EXECUTE FUNCTION spill()");
+    assert_blocked(admin);
+    check(
+        dev,
+        "CREATE OR REPLACE TRIGGER t AFTER DELETE ON notes FOR EACH ROW WHEN (leak()) EXECUTE FUNCTION spill()",
+    );
+    assert_blocked(admin);
+    check(dev, "CREATE TRIGGER t AFTER INSERT ON relay FOR EACH ROW EXECUTE FUNCTION spill()");
+    check(admin, "CREATE OR REPLACE TRIGGER t AFTER DELETE ON notes FOR EACH ROW EXECUTE FUNCTION pass_on()");
+    assert_blocked(admin);
+
+    check(
+        admin,
+        "GRANT SELECT, INSERT, UPDATE ON secrets TO dev
+        DROP USER IF EXISTS ann PURGE
+        SELECT who FROM secrets => dev
+        DROP USER dev PURGE",
+    );
+    assert_eq!(reql(server, "r.table('relay').config()('sql')('triggers')('author')"), json!([""]));
+}
+
+#[test]
+fn a_value_for_a_generated_column_is_not_lost() {
+    let database = start_with(&[]);
+    let (server, client) = (&database.server, &mut database.connect());
+    check(client, "CREATE TABLE t (id int PRIMARY KEY, n int, twice int GENERATED ALWAYS AS (2 * n) STORED)");
+
+    reql(server, "r.table('t').insert([{id: 1, n: 1, twice: 2}, {id: 2, n: 2, twice: null}])");
+    reql(server, "r.table('t').get(1).replace(row => row.merge({n: 5}))");
+    for write in
+        ["insert({id: 3, n: 3, twice: 0})", "get(1).update({twice: 0})", "get(2).replace({id: 2, twice: 1})"]
+    {
+        let error = &written(server, &format!("r.table('t').{write}"))["first_error"];
+        assert!(
+            error.as_str().is_some_and(|error| error.contains("`twice` is generated")),
+            "{write}: {error}"
+        );
+    }
+    check(client, "SELECT * FROM t ORDER BY id => 1,5,10; 2,2,4");
+}
+
+#[test]
+fn a_duplicate_date_is_shown_as_one() {
+    let database = start_with(&[]);
+    check(&mut database.connect(), "CREATE TABLE t (id int PRIMARY KEY, day date UNIQUE)");
+    let rows = "[{id: 1, day: '2030-01-31'}, {id: 2, day: '2030-01-31'}]";
+    let error = &written(&database.server, &format!("r.table('t').insert({rows})"))["first_error"];
+    assert!(
+        error.as_str().is_some_and(|error| error.starts_with("Duplicate value `\"2030-01-31T00")),
+        "{error}"
+    );
+}
+
+#[test]
+fn violations_are_found_in_cold_rows_and_in_partitions() {
+    let options =
+        ServerOptions { arguments: vec!["--postgres-port".into(), "0".into()], ..ServerOptions::default() };
+    for is_cold in [true, false] {
+        let directory = TempDir::new().expect("a temporary directory");
+        let data = directory.path().join("data");
+        let (server, _) = Server::found_cluster(&data, &options).expect("the server starts");
+        let client = &mut config(&server, "admin", "").connect(NoTls).expect("it connects");
+        check(client, "CREATE FUNCTION allowed(n int) RETURNS bool LANGUAGE sql IMMUTABLE AS 'SELECT n > 0'");
+        check(
+            client,
+            "CREATE TABLE t (id int PRIMARY KEY CHECK (allowed(id))); INSERT INTO t VALUES (1), (2), (3)",
+        );
+        if is_cold {
+            check(client, "CREATE STORAGE archive TYPE filesystem PATH 'archive'");
+            check(client, "ALTER TABLE t SET (STORAGE_ID = 'archive')");
+            client.batch_execute("FLUSH TABLE t").expect("it is flushed");
+        } else {
+            reql(&server, "r.table('t').reconfigure({shards: 2, replicas: 1, partition: 'key'})");
+            reql(&server, "r.table('t').wait()");
+        }
+        check(
+            client,
+            "ALTER TABLE t VALIDATE CONSTRAINT t_id_check
+            CREATE OR REPLACE FUNCTION allowed(n int) RETURNS bool LANGUAGE sql IMMUTABLE AS 'SELECT n = 2'
+            ALTER TABLE t VALIDATE CONSTRAINT t_id_check => error 23514",
+        );
+        server.stop("TERM").expect("it stops");
+
+        let output = Command::new(server_binary()).arg("check").arg(&data).output().expect("the check runs");
+        let report = String::from_utf8_lossy(&output.stdout);
+        let findings = ["`1` fails the check", "`3` fails the check", "2 problems found."];
+        assert!(!output.status.success() && findings.iter().all(|it| report.contains(it)), "{report}");
+    }
+}
+
+#[test]
 fn a_row_that_an_index_cannot_hold_keeps_its_value_under_a_new_key() {
     let database = start_with(&[]);
     let server = &database.server;
@@ -264,7 +376,10 @@ fn a_row_that_an_index_cannot_hold_keeps_its_value_under_a_new_key() {
         client,
         "CREATE TABLE t (id int PRIMARY KEY, seat jsonb)\nINSERT INTO t VALUES (1, '{\"row\": 1}')",
     );
+    // A restore accepts what an earlier version has stored.
+    reql(server, "r.table('t').config().update({data: {unfinished_restore: true}})");
     reql(server, "r.table('t').indexCreate('seat', {unique: true})");
+    reql(server, "r.table('t').config().update({data: null})");
     reql(server, "r.table('t').indexWait()");
     check(
         client,

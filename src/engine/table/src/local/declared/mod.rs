@@ -1,6 +1,7 @@
 //! Enforcing the declarations of tables.
 
 mod field_search;
+mod fitness;
 mod key_search;
 mod references;
 mod sequences;

@@ -1,8 +1,9 @@
 //! The rows of a table that has declarations: their defaults, and their validation.
 
-use photondb_datum::{Datum, Object, Text};
+use photondb_datum::{Datum, Object, Text, pseudo};
 use photondb_storage::Engine;
 
+use super::triggered::Stage;
 use super::{Refusal, Task, Writer, insert_key};
 use crate::error::{RowError, TableError};
 use crate::local::declared::{LoadedColumn, LoadedDefault, OpenDeclarations, Sequences};
@@ -141,6 +142,53 @@ impl Writer<'_> {
         })
     }
 
+    /// Whether the rows may have values for generated columns that are meant. SQL has refused those, and a restore brings
+    /// the ones that were once computed.
+    #[inline]
+    pub(super) fn may_give_generated(&self, state: &TableState) -> bool {
+        self.needs_constraints(state)
+            && self.op.revision.is_none()
+            && !self.op.skip.hook()
+            && self.stage != Stage::PartOfMove
+    }
+
+    /// Fails if a writer has given a generated column a value that would be lost. A row that was read can be written back.
+    #[inline(never)]
+    pub(super) fn check_generated(
+        &self,
+        state: &TableState,
+        old: &Datum,
+        given: &Datum,
+        new: &Datum,
+    ) -> Result<(), Refusal> {
+        let (Some(declared), Some(fields)) = (&state.declarations, plain_object(given)) else {
+            return Ok(());
+        };
+        let declarations = &declared.layout.current;
+        for column in declarations.columns.iter().filter(|column| declarations.is_generated(&column.name)) {
+            let Some(value) = fields.get(&column.name).filter(|value| !value.is_null()) else { continue };
+            let value = column.column_type.stored_form(&value).unwrap_or(value);
+            let is_same =
+                |known: Option<Datum>| known.is_some_and(|known| is_same_for_drivers(&known, &value));
+            if is_same(old.get(&column.name)) || is_same(new.get(&column.name)) {
+                continue;
+            }
+
+            // A trigger or the hook may have changed what it is computed from.
+            if let Some(constraints) = self.constraints(state)?
+                && let Ok(computed) = constraints.generate(self.table.id, fields.clone())?
+                && is_same(computed.get(&column.name))
+            {
+                continue;
+            }
+            let name = &column.name;
+            let message =
+                format!("Column `{name}` is generated, so it cannot get another value. Leave it out.");
+            return Err(RowError::new(message).into());
+        }
+        Ok(())
+    }
+
     /// Whether SQL gives a `json` column another text for the same value. Other writers know no such text, and keep it.
     pub(super) fn respells_json(&self, old: &Datum, new: &Datum) -> bool {
         self.op.revision.is_some() && differ_in_json_texts(old, new)
@@ -231,6 +279,12 @@ impl DefaultSource<'_> {
         }
         Ok(Some(value))
     }
+}
+
+/// Whether two values are equal, apart from the microseconds that many drivers lose.
+fn is_same_for_drivers(one: &Datum, other: &Datum) -> bool {
+    let seconds = |value: &Datum| value.as_object().filter(|_| value.is_time()).map(pseudo::epoch_time);
+    one == other || seconds(one).zip(seconds(other)).is_some_and(|(one, other)| (one - other).abs() < 0.001)
 }
 
 /// The fields of a row. Other values are refused later, with RethinkDB's errors.

@@ -90,6 +90,7 @@ impl Writer<'_> {
             Some(declared) if task.is_new_row(old) => self.with_defaults(state, declared, new)?,
             _ => new,
         };
+        let given = self.may_give_generated(state).then(|| new.clone());
         let mut new = if self.triggers.is_some() { self.before_triggers(state, old, new)? } else { new };
         if self.assignment().is_some()
             && let Some(fields) = plain_object(&new)
@@ -115,6 +116,9 @@ impl Writer<'_> {
             Some(declared) => (self.stamped(declared, old, self.validated(state, old, new)?)?, false),
             None => (new, is_checked),
         };
+        if let Some(given) = given {
+            self.check_generated(state, old, &given, &new)?;
+        }
         if !is_checked {
             row::check_replacement(old, &new, &task.key_datum, primary_key)?;
         }

@@ -37,11 +37,11 @@ fn a_row_is_visible_with_the_row_that_it_refers_to() {
     site.set_rules("projects", "null");
     assert_eq!(site.visible(ANN), "[]");
 
-    site.admin("r.tableDrop('projects')");
+    site.set_rules("tasks", "{read: [{field: 'project', references: 'missing'}]}");
     let error = site.ask(ANN, "r.table('t').count()");
     assert!(
         error.starts_with(
-            "The rule `read[0]` of table `test.tasks` cannot be evaluated. Table `test.projects`"
+            "The rule `read[0]` of table `test.tasks` cannot be evaluated. Table `test.missing`"
         ),
         "{error}"
     );

@@ -95,15 +95,14 @@ fn the_changes_of_an_update_are_counted_in_small_batches() {
 }
 
 #[test]
-fn rules_open_no_rows_when_a_table_that_they_read_is_gone() {
+fn rules_open_no_rows_when_a_table_that_they_read_is_missing() {
     let site = Site::with("[{id: 1}]", "{owner: 'by'}");
-    site.admin("r.tableCreate('bans')");
     site.set_rules(
         "t",
         "{with: {ok: `auth => r.table('bans').isEmpty().default(true)`}, read: [{auth: 'ok', value: true}]}",
     );
-    assert_eq!(site.ask(ANN, "r.table('t').count()"), "1");
-    site.admin("r.tableDrop('bans')");
     let answer = site.ask(ANN, "r.table('t').count()");
     assert!(answer.contains("`with.ok` of table `test.t` cannot be evaluated"), "{answer}");
+    site.admin("r.tableCreate('bans')");
+    assert_eq!(site.ask(ANN, "r.table('t').count()"), "1");
 }

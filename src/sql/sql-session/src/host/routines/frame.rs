@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::task::{Context, Poll, Waker};
 
-use parking_lot::ReentrantMutex;
+use parking_lot::{Mutex, ReentrantMutex};
 use photondb_base::Cancel;
 use photondb_catalog::KeyScope;
 use photondb_exec::{HeldMemory, StatementCaller};
@@ -20,7 +20,7 @@ use photondb_sql_value::{Environment, Error, Reason, Result, SqlState, Type, Val
 use photondb_table::Savepoint;
 
 use super::commands::{self, NestedCommand};
-use super::erasure::check_has_owner;
+use super::erasure::{Author, NOBODY};
 use super::{Nesting, Writes};
 use crate::errors::from_reql;
 use crate::host::Host;
@@ -50,6 +50,8 @@ pub(super) struct Frame<'a> {
     writes: Writes,
     is_trigger: bool,
     has_owner_rights: bool,
+    /// See [`Nesting::author`].
+    author: Option<Author>,
     /// The settings whose changes end with it.
     own_settings: Vec<String>,
     marks: Vec<Mark>,
@@ -93,22 +95,23 @@ impl<'a> Frame<'a> {
         let home = &routine.place.database;
         frame.is_trigger = routine.result == RoutineType::Trigger;
 
-        // The server erases as an administrator, whose rights the author of a function may lack.
-        let is_definer = routine.is_definer || frame.nesting.has_server_rights;
-        if frame.nesting.has_server_rights {
-            check_has_owner(routine)?;
-        }
+        // The server erases as an administrator, whose rights the authors of definitions may lack.
+        let author = frame.author.take();
+        let other_user = match &author {
+            Some(author) => Some(author.user_for(state, caller.principal(), routine)?),
+            None => routine.is_definer.then_some(routine.owner.as_str()),
+        };
 
         // Those who could gain by it do not choose what the names in a body mean.
-        if is_definer
+        if other_user.is_some()
             || caller.restricted_limits().is_some()
             || facts.process_id == 0
             || root_database(state, home) != &*facts.database
         {
             frame.fix_search_path(home)?;
         }
-        if is_definer {
-            frame.become_owner(&routine.owner)?;
+        if let Some(user) = other_user {
+            frame.become_owner(user)?;
         } else if frame.has_owner_rights {
             frame.check_trusted(routine)?;
         }
@@ -141,6 +144,7 @@ impl<'a> Frame<'a> {
             writes: nesting.writes,
             is_trigger: false,
             has_owner_rights: nesting.has_owner_rights,
+            author: nesting.author.lock().clone(),
             own_settings: Vec::new(),
             marks: Vec::new(),
             call_site: None,
@@ -162,7 +166,11 @@ impl<'a> Frame<'a> {
     fn check_trusted(&self, routine: &Routine) -> Result<()> {
         let principal = self.caller.principal();
         let author = principal.switched_to(routine.owner.as_str());
-        if author.user() == principal.user() || self.outer.names.state.has_all_permissions(&author) {
+        let has_no_rights = principal.user().as_str() == NOBODY;
+        if has_no_rights
+            || author.user() == principal.user()
+            || self.outer.names.state.has_all_permissions(&author)
+        {
             return Ok(());
         }
         let message = format!(
@@ -225,7 +233,8 @@ impl<'a> Frame<'a> {
             writes: self.writes,
             depth: nesting.depth + 1,
             has_owner_rights: self.has_owner_rights,
-            has_server_rights: nesting.has_server_rights && !self.has_owner_rights,
+            is_erasure: nesting.is_erasure,
+            author: Mutex::new(self.author.clone()),
             triggers_around: nesting.trigger_depth() + i32::from(self.is_trigger),
             is_in_actions: AtomicBool::new(false),
             session_user: nesting.session_user.clone(),

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 
-use parking_lot::ReentrantMutex;
+use parking_lot::{Mutex, ReentrantMutex};
 use photondb_base::TableId;
 use photondb_datum::Text;
 use photondb_exec::StatementTables;
@@ -27,6 +27,7 @@ use photondb_sql_value::{Error, Kind, Result, RoutineCall, SqlState, Type, Value
 use photondb_table::Transaction;
 
 pub(super) use self::bodies::Bodies;
+use self::erasure::Author;
 use self::frame::Frame;
 pub(super) use self::triggers::StatementTriggers;
 pub(crate) use self::triggers::triggers_for_reql;
@@ -59,8 +60,10 @@ pub(super) struct Nesting {
     depth: usize,
     /// Whether one of them has `SECURITY DEFINER`.
     has_owner_rights: bool,
-    /// Whether it has the rights with which the server erases a user. No function inherits them.
-    has_server_rights: bool,
+    /// Whether it is a part of the erasure of a user.
+    is_erasure: bool,
+    /// If it has the rights of an erasure, who has written the definition that it evaluates. No function inherits these rights.
+    author: Mutex<Option<Author>>,
     /// The triggers among them.
     triggers_around: i32,
     /// Whether its foreign keys are carrying out their actions.
@@ -88,7 +91,8 @@ impl StatementEnvironment {
             writes,
             depth: 0,
             has_owner_rights: false,
-            has_server_rights: handle.erased_user().is_some(),
+            is_erasure: handle.erased_user().is_some(),
+            author: Mutex::new(handle.erased_user().map(|_| Author::Unknown)),
             triggers_around: 0,
             is_in_actions: AtomicBool::new(false),
             session_user,

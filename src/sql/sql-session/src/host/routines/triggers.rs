@@ -131,6 +131,11 @@ fn with_inputs(trigger: &Trigger, table: &Table) -> Trigger {
     trigger
 }
 
+/// Whether an error says nothing about the row for which a function has run.
+pub(super) fn is_of_server(error: &Error) -> bool {
+    matches!(&error.state().code()[..2], "08" | "40" | "57" | "58" | "XX")
+}
+
 fn has_transition_tables(trigger: &Trigger) -> bool {
     trigger.old_table.is_some() || trigger.new_table.is_some()
 }
@@ -223,6 +228,16 @@ impl StatementTriggers {
 
     /// Runs a trigger, unless its condition is not true. Returns its result.
     fn run(
+        &self,
+        firing: &FiringTable,
+        trigger: &Trigger,
+        change: &Change,
+        rows: [&RowValue; 2],
+    ) -> Result<Option<Value>> {
+        self.environment.for_author_of(&firing.stored, trigger, || self.call(firing, trigger, change, rows))
+    }
+
+    fn call(
         &self,
         firing: &FiringTable,
         trigger: &Trigger,
@@ -391,11 +406,13 @@ impl StatementTriggers {
         };
 
         let message = format!("Error in {culprit} ({}): {}", error.state(), error.message());
-        match &error.state().code()[..2] {
-            _ if cancel.is_cancelled() => Err(TableError::Cancelled),
-            "08" | "40" | "57" | "58" | "XX" => Err(TableError::unavailable(message)),
-            _ => Ok(Err(RefusedRow::new(Violation::WriteHook, message))),
+        if cancel.is_cancelled() {
+            return Err(TableError::Cancelled);
         }
+        if is_of_server(&error) {
+            return Err(TableError::unavailable(message));
+        }
+        Ok(Err(RefusedRow::new(Violation::WriteHook, message)))
     }
 }
 
