@@ -37,6 +37,24 @@ pub(crate) fn is_current(index: &IndexReader<'_>) -> Result<bool, TableError> {
     Ok(index.count(&KeyRange::new(start, Bound::Excluded(Bytes::from_static(SKIPPED_KEY))))? == 1)
 }
 
+/// The functions of `IndexMethod` that follow from this layout: how an index is built, and when it is outdated.
+macro_rules! index_lifecycle {
+    () => {
+        fn build(&self, _index: &IndexReader<'_>) -> Result<Vec<photondb_table::IndexEntry>, TableError> {
+            Ok(vec![$crate::layout::version_entry()])
+        }
+
+        fn is_built_in_order(&self) -> bool {
+            true
+        }
+
+        fn is_current(&self, index: &IndexReader<'_>) -> Result<bool, TableError> {
+            $crate::layout::is_current(index)
+        }
+    };
+}
+pub(crate) use index_lifecycle;
+
 /// What the keys of all terms with a prefix begin with.
 pub(crate) fn prefix_key(prefix: &str) -> Vec<u8> {
     [TERM_MARK, prefix.as_bytes()].concat()

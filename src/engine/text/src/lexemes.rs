@@ -44,17 +44,7 @@ impl IndexMethod for LexemeMethod {
         Ok(())
     }
 
-    fn build(&self, _index: &IndexReader<'_>) -> Result<Vec<IndexEntry>, TableError> {
-        Ok(vec![layout::version_entry()])
-    }
-
-    fn is_built_in_order(&self) -> bool {
-        true
-    }
-
-    fn is_current(&self, index: &IndexReader<'_>) -> Result<bool, TableError> {
-        layout::is_current(index)
-    }
+    layout::index_lifecycle!();
 
     fn search(
         &self,

@@ -6,8 +6,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_datum::Datum;
 use photondb_table::{
-    DocumentFilter, IndexEntry, IndexMatch, IndexMethod, IndexReader, IndexValue, KeyRange, RowError,
-    TableError,
+    DocumentFilter, IndexMatch, IndexMethod, IndexReader, IndexValue, KeyRange, RowError, TableError,
 };
 
 use crate::analyzer::Analyzer;
@@ -125,17 +124,7 @@ impl IndexMethod for TextMethod {
         document::entries(&value, self.analyzer(), out)
     }
 
-    fn build(&self, _index: &IndexReader<'_>) -> Result<Vec<IndexEntry>, TableError> {
-        Ok(vec![layout::version_entry()])
-    }
-
-    fn is_built_in_order(&self) -> bool {
-        true
-    }
-
-    fn is_current(&self, index: &IndexReader<'_>) -> Result<bool, TableError> {
-        layout::is_current(index)
-    }
+    layout::index_lifecycle!();
 
     fn skipped(&self, index: &IndexReader<'_>) -> Result<Option<u64>, TableError> {
         index.count(&KeyRange::prefix(SKIPPED_KEY)).map(Some)

@@ -56,7 +56,7 @@ pub use text::{
     Encoding, EncodingError, TextReader, Transcoder, decode, open_unicode, read_text, read_text_of,
 };
 pub use value::{ColumnType, TypeList, TypedColumn};
-pub use workbook::{FINE_TIME_FORMAT, serial_of_time};
+pub use workbook::{FINE_TIME_FORMAT, scaled_format, serial_of_time};
 
 use declared::Conversion;
 use json::JsonRows;

@@ -9,6 +9,7 @@
 mod cold;
 mod footer;
 mod implied;
+mod scales;
 mod spooled;
 mod survey;
 mod values;
@@ -33,6 +34,7 @@ use photondb_files::{
 use cold::ColdLayout;
 use footer::{Footer, take_leaves};
 use implied::ImpliedColumn;
+use scales::ScaleReader;
 use spooled::Spooled;
 use survey::Survey;
 use values::{Converter, Receiver};
@@ -52,6 +54,8 @@ struct Column {
     is_json_text: bool,
     /// Whether null is a missing field.
     is_sparse: bool,
+    /// For decimals whose trailing zeros the table keeps.
+    scales: Option<ScaleReader>,
 }
 
 struct ParquetRows {
@@ -100,7 +104,7 @@ impl ParquetRows {
         let cold = ColdLayout::from_footer(&footer);
         let is_reserved = |name: &str| cold.is_some() && ColdLayout::RESERVED.contains(&name);
         let sparse = footer.annotations(writer::EXPORT_KEY, writer::SPARSE_COLUMNS);
-        let mut columns = stored_columns(&footer, options, sparse.as_deref().unwrap_or_default());
+        let mut columns = stored_columns(&footer, options, sparse.as_deref());
         columns.retain(|column| is_reserved(&column.name) || options.wants(&column.name));
         let mut names = HashSet::new();
         if let Some(column) = columns.iter().find(|column| !names.insert(column.name.clone())) {
@@ -144,15 +148,24 @@ impl ParquetRows {
     }
 }
 
-/// All columns of a file. `sparse` are the names of those in which null is a missing field.
-fn stored_columns(footer: &Footer, options: &ReadOptions, sparse: &[Datum]) -> Vec<Column> {
+/// All columns of a file. `sparse` are the names of those in which null is a missing field, if it is an export.
+fn stored_columns(footer: &Footer, options: &ReadOptions, sparse: Option<&[Datum]>) -> Vec<Column> {
     let schema = footer.metadata.schema();
     let mut remaining_leaves = footer.leaves.as_slice();
     let columns = schema.fields().iter().enumerate().map(|(position, field)| {
         let leaves = take_leaves(&mut remaining_leaves, field.data_type());
         let declared = options.declared_column(field.name(), |other| schema.index_of(other).is_ok());
         let is_json = declared.is_some_and(|column| column.has_json() && !column.column_type.is_array);
+        let keeps_digits = declared.is_some_and(DeclaredColumn::keeps_digits);
+        let scales = match leaves {
+            [leaf] if keeps_digits && leaf.converted_type() == ConvertedType::DECIMAL => Some(match sparse {
+                Some(_) => ScaleReader::exported(footer, field.name()),
+                None => ScaleReader::uniform(leaf.type_scale().try_into().unwrap_or_default()),
+            }),
+            _ => None,
+        };
         Column {
+            scales,
             name: field.name().as_str().into(),
             position,
             leaves: leaves.to_vec(),
@@ -162,7 +175,7 @@ fn stored_columns(footer: &Footer, options: &ReadOptions, sparse: &[Datum]) -> V
                 None => Receiver::Field,
             },
             is_json_text: is_json && matches!(leaves, [leaf] if leaf.converted_type() == ConvertedType::UTF8),
-            is_sparse: sparse.iter().any(|name| name.as_str() == Some(field.name())),
+            is_sparse: sparse.into_iter().flatten().any(|name| name.as_str() == Some(field.name())),
         }
     });
     columns.collect()
@@ -245,14 +258,18 @@ impl RowReader for ParquetRows {
         self.rows_left -= 1;
         let line = self.converter.begin_row();
         let mut fields = Vec::with_capacity(self.columns.len());
-        for (column, array) in self.columns.iter().zip(batch.columns()) {
+        for (column, array) in self.columns.iter_mut().zip(batch.columns()) {
             self.converter.receiver = column.receiver;
             let value = match self.converter.value(array, *position, &column.leaves) {
                 Ok(Datum::Null) if column.is_sparse => continue,
                 Ok(Datum::String(text)) if column.is_json_text && self.cold.is_none() => {
                     self.converter.json(&text)
                 }
-                other => other,
+                Ok(value) => Ok(match &mut column.scales {
+                    Some(scales) => scales.written(value),
+                    None => value,
+                }),
+                Err(text) => Err(text),
             };
             let name = &column.name;
             let value =

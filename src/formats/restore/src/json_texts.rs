@@ -18,7 +18,8 @@ pub struct JsonTexts {
     /// Has an object with the results of the built-in functions `jsonText` and `writtenDigits`, by their columns.
     field: Text,
     columns: Vec<String>,
-    has_plain_decimals: bool,
+    /// The columns of plain `numeric`. Only known for a table that is being saved.
+    decimals: Vec<String>,
 }
 
 impl JsonTexts {
@@ -26,14 +27,12 @@ impl JsonTexts {
     pub fn for_table(table: &TableDescription) -> Option<Self> {
         // A restored table has another id, so the name is in no document yet.
         let field = format!("$json_texts_{}", table.field("id")?.as_str()?);
-        let is_plain =
-            |column: &Datum| matches!(text(column, "type").as_deref(), Some("numeric" | "numeric[]"));
-        let has_plain_decimals = items(table.field("columns")).iter().any(is_plain);
         let columns = json_columns(table);
-        (has_plain_decimals || !columns.is_empty()).then(|| Self {
+        let decimals = columns_of_types(table, &["numeric", "numeric[]"]);
+        (!decimals.is_empty() || !columns.is_empty()).then(|| Self {
             field: field.as_str().into(),
             columns,
-            has_plain_decimals,
+            decimals,
         })
     }
 
@@ -52,7 +51,7 @@ impl JsonTexts {
     /// For a saved table. `None` if its documents have no texts.
     pub fn saved(table: &TableDescription) -> Option<Self> {
         let field = table.field(JSON_TEXTS)?.as_text()?.clone();
-        Some(Self { field, columns: json_columns(table), has_plain_decimals: false })
+        Some(Self { field, columns: json_columns(table), decimals: Vec::new() })
     }
 
     /// The description to save with such documents.
@@ -66,14 +65,48 @@ impl JsonTexts {
             let read = |column: &str| builtin("jsonText", &[row.field(column).default(Datum::Null)]);
             let texts: Vec<_> = self.columns.iter().map(|column| (column.as_str(), read(column))).collect();
             let mut texts = Term::object(&texts);
-            if self.has_plain_decimals {
+            if !self.decimals.is_empty() {
                 texts = texts.merge(builtin("writtenDigits", std::slice::from_ref(&row)));
             }
             row.merge(Term::object(&[(self.field.as_str(), texts)]))
         }))
     }
 
-    /// Does the same to a stored document.
+    /// Makes a query return its documents with the spellings of their decimals in the place of the stored forms.
+    pub fn select_digits(documents: &Term) -> Term {
+        documents.map(Term::function(|row| row.merge(builtin("writtenDigits", std::slice::from_ref(&row)))))
+    }
+
+    /// A document of [`select`](Self::select) without its texts.
+    pub fn values(&self, document: &Datum) -> Datum {
+        document
+            .as_object()
+            .map_or_else(|| document.clone(), |fields| fields.clone().without(&self.field).into())
+    }
+
+    /// The same without only those of some columns.
+    pub fn without_columns(&self, document: Datum, columns: &[Text]) -> Datum {
+        let Datum::Object(fields) = document else { return document };
+        let (false, Some(Datum::Object(texts))) = (columns.is_empty(), fields.get(&self.field)) else {
+            return fields.into();
+        };
+        let texts = columns.iter().fold(texts, |texts, column| texts.without(column));
+        fields.with(self.field.clone(), texts.into()).into()
+    }
+
+    /// A document of [`select`](Self::select) for replacing another one, whose zeros a stored form would inherit.
+    pub fn for_replacing(&self, document: Datum) -> Datum {
+        let Datum::Object(mut fields) = document else { return document };
+        let texts = fields.get(&self.field).unwrap_or(Datum::Null);
+        for column in self.decimals.iter().filter(|column| texts.get(column).is_none()) {
+            if let Some(stored) = fields.get(column) {
+                fields = fields.with(column.as_str().into(), unpadded(stored));
+            }
+        }
+        fields.into()
+    }
+
+    /// Does the same as [`select`](Self::select) to a stored document.
     pub fn detach(&self, document: Datum) -> Datum {
         let digits = written_digits(document.view());
         let Datum::Object(fields) = document else { return document };
@@ -131,10 +164,21 @@ impl JsonTexts {
 }
 
 fn json_columns(table: &TableDescription) -> Vec<String> {
-    let is_json = |column: &&Datum| {
-        matches!(text(column, "type").as_deref(), Some("json" | "json[]" | "jsonb" | "jsonb[]"))
-    };
-    items(table.field("columns")).iter().filter(is_json).filter_map(|column| text(column, "name")).collect()
+    columns_of_types(table, &["json", "json[]", "jsonb", "jsonb[]"])
+}
+
+fn columns_of_types(table: &TableDescription, types: &[&str]) -> Vec<String> {
+    let is_wanted = |column: &&Datum| text(column, "type").is_some_and(|name| types.contains(&name.as_str()));
+    items(table.field("columns")).iter().filter(is_wanted).filter_map(|column| text(column, "name")).collect()
+}
+
+/// A stored decimal, or an array of them, without the zeros that fill its fraction.
+fn unpadded(stored: Datum) -> Datum {
+    match &stored {
+        Datum::Array(elements) => Datum::array(elements.iter().map(unpadded)),
+        Datum::String(text) if text.contains('.') => text.trim_end_matches('0').trim_end_matches('.').into(),
+        _ => stored,
+    }
 }
 
 fn builtin(name: &str, arguments: &[Term]) -> Term {

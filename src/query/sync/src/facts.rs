@@ -119,7 +119,7 @@ fn describe_column(column: &Column) -> Datum {
     let mut fields =
         vec![("name", Datum::String(column.name.clone())), ("type", column.column_type.to_string().into())];
     if let Some(ColumnDefault::Value(value)) = &column.default {
-        fields.push(("default", value.clone()));
+        fields.push(("default", column.column_type.stored_form(value).unwrap_or_else(|_| value.clone())));
     }
     Datum::object(fields)
 }

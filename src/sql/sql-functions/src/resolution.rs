@@ -175,7 +175,20 @@ fn best_matches(name: &str, types: &[Type]) -> Vec<&'static Function> {
 }
 
 /// Those that fit best among some overloads that accept the arguments.
-fn narrowed<T: Overload>(mut candidates: Vec<T>, types: &[Type]) -> Vec<T> {
+///
+/// PostgreSQL finds `'[1]' <-> '[2]'` ambiguous. Here, literals are only taken for values of text search if nothing else fits.
+fn narrowed<T: Overload>(candidates: Vec<T>, types: &[Type]) -> Vec<T> {
+    let mut best = by_postgresql_rules(candidates, types);
+    let guesses_search = |(pattern, ty)| {
+        is_unknown(ty)
+            && matches!(pattern, TypePattern::Exact(wanted) if matches!(wanted.kind, Kind::Tsvector | Kind::Tsquery))
+    };
+    let count = best.len();
+    keep_if_any(&mut best, |function| !pairs(*function, types).any(guesses_search));
+    if best.len() < count { by_postgresql_rules(best, types) } else { best }
+}
+
+fn by_postgresql_rules<T: Overload>(mut candidates: Vec<T>, types: &[Type]) -> Vec<T> {
     keep_most(&mut candidates, types, is_exact);
     keep_most(&mut candidates, types, |pattern, ty| {
         is_exact(pattern, ty) || (is_preferred(pattern) && same_category(pattern, TypePattern::Exact(ty)))

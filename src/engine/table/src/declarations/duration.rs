@@ -31,9 +31,9 @@ pub(super) fn interval(text: &str) -> Option<String> {
 }
 
 /// The length by which SQL compares intervals, with months of 30 days.
-pub(super) fn interval_length_us(text: &str) -> Option<f64> {
+pub(super) fn interval_length_us(text: &str) -> Option<i128> {
     let [months, days, time_us] = interval_parts(text)?;
-    Some((months * 30 + days) as f64 * (24 * HOUR_US) as f64 + time_us as f64)
+    Some(i128::from(months * 30 + days) * i128::from(24 * HOUR_US) + i128::from(time_us))
 }
 
 /// The months, days and microseconds of a duration.

@@ -185,13 +185,13 @@ fn default(entry: &Entry<'_>, column_type: ColumnType, is_identity: bool) -> Res
         }
         (Some(value), None, false) => {
             value.check_storable().map_err(|error| entry.invalid("default", error.to_string()))?;
-            let stored = column_type.stored_form(&value).map_err(|expected| {
+            let written = column_type.written_form(&value).map_err(|expected| {
                 entry.invalid(
                     "default",
                     format!("Expected {expected}. For a function, use `default_function`."),
                 )
             })?;
-            ColumnDefault::Value(stored.detached())
+            ColumnDefault::Value(written.detached())
         }
         (None, None, true) if !column_type.is_integer() => {
             return Err(entry.invalid("type", "An identity must be a smallint, an integer or a bigint."));

@@ -33,7 +33,9 @@ impl ColumnType {
                 Some(Datum::array(elements.iter().map(|element| element_type.magnitude(&element))))
             }
             Datum::String(text) if self.scalar == ScalarType::Interval => {
-                duration::interval_length_us(text).map(Datum::Number)
+                // A double would lose the microseconds of an interval of three centuries.
+                let order_key = |length: i128| (length ^ i128::MIN).to_be_bytes().to_vec();
+                duration::interval_length_us(text).map(|length| Datum::Binary(order_key(length).into()))
             }
             _ if self.stores_numbers_as_strings() => {
                 Decimal::from_value(stored.view()).map(|decimal| Datum::Binary(decimal.order_key().into()))

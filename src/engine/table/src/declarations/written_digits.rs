@@ -1,7 +1,7 @@
 //! The trailing zeros of plain `numeric`.
 //!
 //! Equal values must be equal keys, so `1.5` and `1.50` have one stored form. The spellings that end with zeros are kept in the
-//! annotation of their row, which only SQL and dumps read. Any change of the row's fields drops it, so it is never stale.
+//! annotation of their row, which only SQL and the tools that copy tables read. Any change of the row's fields drops it, so it is never stale.
 
 use bytes::Bytes;
 use photondb_datum::{Datum, DatumRef, Object, Text, packed};
@@ -35,6 +35,25 @@ pub fn keeping_digits(row: Datum, spellings: &Datum) -> Datum {
     };
     let kept: Vec<_> = spellings.as_object().into_iter().flat_map(Object::iter).filter(is_spelling).collect();
     if kept.is_empty() { row } else { annotated(row, kept) }
+}
+
+impl ColumnType {
+    /// The [stored form](Self::stored_form), or the value as it is if a write would keep its trailing zeros.
+    pub fn written_form(self, value: &Datum) -> Result<Datum, String> {
+        let stored = self.stored_form(value)?;
+        let has_zeros = self.scalar == ScalarType::UnconstrainedNumeric && is_worth_keeping(value);
+        Ok(if has_zeros { value.clone() } else { stored })
+    }
+}
+
+/// The value of an index for a row, with the spellings of that row.
+pub(crate) fn spelled_key(row: &Datum, key: &Datum) -> Datum {
+    let mut kept = row.as_object().map(spellings).unwrap_or_default().into_iter();
+    match (kept.find(|(name, _)| row.get(name).as_ref() == Some(key)), key) {
+        (Some((_, spelling)), _) => spelling,
+        (None, Datum::Array(parts)) => Datum::array(parts.iter().map(|part| spelled_key(row, &part))),
+        (None, _) => key.clone(),
+    }
 }
 
 /// A row with the spellings of another one, where their values are equal.

@@ -93,6 +93,20 @@ impl DeclaredColumn {
         self.sql_type.kind == Kind::Numeric
     }
 
+    /// Whether the table keeps the trailing zeros with which its decimals are written.
+    pub fn keeps_digits(&self) -> bool {
+        self.is_enforced && stored::keeps_digits(self.sql_type)
+    }
+
+    /// The stored form of a value, or its spelling if the table keeps that.
+    fn written_form(&self, value: &Datum) -> Result<Datum, String> {
+        if self.keeps_digits() {
+            self.column_type.written_form(value)
+        } else {
+            self.column_type.stored_form(value)
+        }
+    }
+
     /// Whether its values, or their elements, are any JSON.
     pub fn has_json(&self) -> bool {
         matches!(self.sql_type.kind, Kind::Json | Kind::Jsonb)
@@ -108,7 +122,7 @@ impl DeclaredColumn {
         self.has_timestamps() || self.sql_type.kind == Kind::Date
     }
 
-    /// The stored form of a text as SQL writes it. An array may also be JSON. Returns a message if it does not fit.
+    /// The value to insert for a text as SQL writes it. An array may also be JSON. Returns a message if it does not fit.
     pub fn parse(&self, text: &str) -> Result<Datum, String> {
         self.parse_in_order(text, None)
     }
@@ -131,9 +145,9 @@ impl DeclaredColumn {
             let number = Numeric::parse(&text).ok().filter(|_| self.sql_type.kind.is_integer());
             number.and_then(|number| parse(&number.trim_scale().to_string()).ok()).ok_or(error)
         });
-        value
-            .and_then(|value| stored::to_datum(&value, self.sql_type))
-            .map_err(|error| error.message().to_owned())
+        let written = value.and_then(|value| stored::to_written(&value, self.sql_type));
+        let written = written.map_err(|error| error.message().to_owned())?;
+        if stored::keeps_digits(self.sql_type) { self.written_form(&written) } else { Ok(written) }
     }
 
     fn json_array(&self, text: &str) -> Option<Datum> {
@@ -142,9 +156,9 @@ impl DeclaredColumn {
         json::parse(&quote_numbers(text, |_| is_quoted), ParseLimits::default()).ok()
     }
 
-    /// The stored form of a value from a format that has types. Returns a message if it does not fit.
+    /// The same for a value from a format that has types. Returns a message if it does not fit.
     pub fn convert(&self, value: &Datum) -> Result<Datum, String> {
-        let expected = match self.column_type.stored_form(value) {
+        let expected = match self.written_form(value) {
             Ok(stored) => return Ok(stored),
             Err(expected) => expected,
         };

@@ -108,6 +108,8 @@ pub(super) fn with_exact_values_of_file<'a>(text: &'a [u8], columns: &DeclaredCo
         let column = columns.for_field(name, |other| has_field(text, other))?;
         if column.has_texts() {
             quoted(value, |_| true)
+        } else if column.keeps_digits() && !value.contains(&b'{') {
+            with_written_decimals(value)
         } else if column.is_enforced && column.has_json() {
             with_long_numbers(value)
         } else if column.is_enforced && column.has_floats() {
@@ -116,6 +118,17 @@ pub(super) fn with_exact_values_of_file<'a>(text: &'a [u8], columns: &DeclaredCo
             exact_value(column, value)
         }
     })
+}
+
+/// A number or an array with strings that have all digits, including trailing zeros. `None` if there is no number.
+fn with_written_decimals(value: &[u8]) -> Option<Vec<u8>> {
+    let scalar = ScalarType::UnconstrainedNumeric;
+    let decimal = DeclaredColumn::new("", ColumnType { scalar, is_array: false });
+    let replaced = replace_words(value, |word| {
+        let written = decimal.parse(as_number(word)?).ok()?;
+        Some(in_quotes(written.as_str()?.as_bytes()))
+    });
+    (replaced != value).then_some(replaced)
 }
 
 /// A JSON value whose numbers that no double holds have the form in which SQL stores them. `None` if there is none.

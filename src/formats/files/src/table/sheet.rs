@@ -55,6 +55,7 @@ pub fn value(column: &Column, cell: &str, is_quoted: bool) -> Result<Option<Datu
         return match own_value(cell, is_quoted) {
             None => Ok(declared.null()),
             Some(Datum::String(text)) => column.value(&text, true),
+            Some(Datum::Number(_)) if declared.column.keeps_digits() => declared.column.parse(cell).map(Some),
             // Unlike the value, the text has the microseconds.
             Some(own)
                 if own.is_time() && (declared.column.has_timestamps() || declared.column.has_texts()) =>

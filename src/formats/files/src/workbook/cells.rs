@@ -33,6 +33,11 @@ pub fn written(value: &DataRef<'_>, format: Option<&NumberFormat>, counts_from_1
         (DataRef::DateTime(time), Some(NumberFormat::FineTime)) if !counts_from_1904 => {
             written_fine_time(time.as_f64()).unwrap_or_else(|| written_time(time, counts_from_1904))
         }
+        (DataRef::Float(number), Some(NumberFormat::Scaled(scale))) => {
+            let text = number.to_string();
+            let (whole, fraction) = text.split_once('.').unwrap_or((&text, ""));
+            format!("{whole}.{fraction:0<scale$}")
+        }
         (DataRef::Float(number), _) => number.to_string(),
         (DataRef::Int(number), _) => number.to_string(),
         (DataRef::Bool(truth), _) => truth.to_string(),

@@ -22,7 +22,7 @@ use crate::source::{Seekable, Source, spool};
 use crate::table::{ErrorCell, TableRows, edited, quote_sheet_text};
 pub use cells::serial_of_time;
 use header::StackedHeader;
-pub use number_format::FINE_TIME_FORMAT;
+pub use number_format::{FINE_TIME_FORMAT, scaled_format};
 use number_format::NumberFormat;
 use outline::Outline;
 

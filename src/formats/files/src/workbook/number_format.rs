@@ -10,6 +10,16 @@ const TIME_PARTS: [&str; 6] = [":", "yy", "dd", "mmm", "ss", "s.0"];
 /// digits are rounding errors.
 pub const FINE_TIME_FORMAT: &str = "yyyy-mm-dd hh:mm:ss.000\"...\"";
 
+/// Ends the format of a decimal whose trailing zeros belong to its value. It shows nothing.
+const SCALED_MARK: &str = "\"\"";
+/// Spreadsheets show at most this many digits after the point.
+const SCALE_MAX: usize = 30;
+
+/// The format of a decimal that was written with this many digits after the point, if there is one.
+pub fn scaled_format(scale: usize) -> Option<String> {
+    (1..=SCALE_MAX).contains(&scale).then(|| format!("0.{}{SCALED_MARK}", "0".repeat(scale)))
+}
+
 /// The meaning of a format.
 #[derive(Debug, PartialEq, Eq)]
 pub enum NumberFormat {
@@ -21,6 +31,8 @@ pub enum NumberFormat {
     Clock,
     /// [`FINE_TIME_FORMAT`].
     FineTime,
+    /// A [`scaled_format`].
+    Scaled(usize),
     Other,
 }
 
@@ -34,8 +46,11 @@ impl NumberFormat {
             && shown.chars().all(|character| "0- ./".contains(character))
             && !symbols.contains(['.', '/']);
         let has_time = TIME_PARTS.iter().any(|part| symbols.contains(part));
+        let scale = shown.len().saturating_sub("0.".len());
         if format == FINE_TIME_FORMAT {
             Self::FineTime
+        } else if scaled_format(scale).is_some_and(|scaled| scaled == format) {
+            Self::Scaled(scale)
         } else if is_code && !has_condition {
             Self::Code(shown)
         } else if symbols.contains(DIGIT_PLACES) && !has_time {

@@ -12,6 +12,7 @@ use photondb_sql_value::{Numeric, Value};
 use photondb_table::ScalarType;
 
 use super::FileColumn;
+use crate::scales::ScaleWriter;
 
 /// Maximum precision of a decimal that Arrow reads.
 pub const DECIMAL_DIGITS_MAX: u32 = 76;
@@ -78,6 +79,8 @@ pub struct Cells {
     integers: Vec<i64>,
     floats: Vec<f64>,
     bytes: Vec<ByteArray>,
+    /// Those of all row groups so far.
+    pub scales: ScaleWriter,
 }
 
 impl Cells {
@@ -130,10 +133,22 @@ impl Cells {
             Value::Bytes(bytes) => self.bytes.push(bytes.to_vec().into()),
             Value::Uuid(bytes) => self.bytes.push(bytes.to_vec().into()),
             Value::Interval(interval) => self.bytes.push(interval.to_string().into_bytes().into()),
-            Value::Numeric(number) => self.bytes.push(decimal(number, column.digits)?.into()),
+            Value::Numeric(number) => {
+                if column.digits.is_some() && column.column.keeps_digits() {
+                    self.scales.push(number);
+                }
+                self.bytes.push(decimal(number, column.digits)?.into());
+            }
             _ => return Err("Parquet has no type for the value".to_owned()),
         }
         Ok(())
+    }
+
+    /// Removes the cells, but not their scales.
+    pub fn take(&mut self) -> Self {
+        let mut taken = std::mem::take(self);
+        self.scales = std::mem::take(&mut taken.scales);
+        taken
     }
 
     /// Writes all cells.

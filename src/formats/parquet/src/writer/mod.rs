@@ -17,6 +17,8 @@ use photondb_files::DeclaredColumn;
 pub use cells::DECIMAL_DIGITS_MAX;
 use cells::{Cells, element_type};
 
+use crate::scales::ScaleWriter;
+
 /// The key of the metadata that marks a file of this writer, and its list of columns in which null is a missing field.
 pub(crate) const EXPORT_KEY: &str = "photondb.export";
 pub(crate) const SPARSE_COLUMNS: &str = "sparse_columns";
@@ -39,6 +41,7 @@ pub struct FileColumn {
 pub struct ParquetWriter<W: Write + Send> {
     file: SerializedFileWriter<W>,
     columns: Vec<(FileColumn, Cells)>,
+    rows_total: u64,
     rows: usize,
     bytes: usize,
 }
@@ -60,6 +63,7 @@ impl<W: Write + Send> ParquetWriter<W> {
         Ok(Self {
             file: file.map_err(|error| error.to_string())?,
             columns: columns.into_iter().map(|column| (column, Cells::default())).collect(),
+            rows_total: 0,
             rows: 0,
             bytes: 0,
         })
@@ -72,6 +76,7 @@ impl<W: Write + Send> ParquetWriter<W> {
             let value = document.get(name).unwrap_or(Datum::Null);
             cells.push(column, &value).map_err(|text| format!("`{name}`: {text}"))?;
         }
+        self.rows_total += 1;
         self.rows += 1;
         self.bytes += document.packed_bytes() + self.columns.len() * size_of::<i16>();
         if self.rows >= GROUP_ROWS_MAX || self.bytes >= GROUP_BYTES_MAX {
@@ -80,8 +85,17 @@ impl<W: Write + Send> ParquetWriter<W> {
         Ok(())
     }
 
+    /// For each column, the number of decimals whose trailing zeros the footer has no room for.
+    pub fn omitted_scales(&self) -> impl Iterator<Item = (&str, u64)> {
+        self.columns.iter().map(|(column, cells)| (column.column.name.as_str(), cells.scales.omitted))
+    }
+
     /// Writes the remaining rows and the footer.
     pub fn finish(mut self) -> Result<(), String> {
+        let scales = self.columns.iter().map(|(column, cells)| (&column.column.name, &cells.scales));
+        if let Some(metadata) = ScaleWriter::metadata(scales, self.rows_total) {
+            self.file.append_key_value_metadata(metadata);
+        }
         self.write_group().and_then(|()| self.file.close()).map(drop).map_err(|error| error.to_string())
     }
 
@@ -93,7 +107,7 @@ impl<W: Write + Send> ParquetWriter<W> {
         let mut group = self.file.next_row_group()?;
         for (_, cells) in &mut self.columns {
             let Some(mut writer) = group.next_column()? else { break };
-            std::mem::take(cells).write(writer.untyped())?;
+            cells.take().write(writer.untyped())?;
             writer.close()?;
         }
         group.close().map(drop)

@@ -94,6 +94,11 @@ impl Encode for Terminal {
                 out.byte(8);
                 out.functions(&collector.functions)?;
             }
+            Self::Decimals { is_average, by } => {
+                out.byte(9);
+                out.flag(*is_average);
+                optional(out, by)?;
+            }
         }
         Some(())
     }
@@ -149,6 +154,7 @@ impl Decoder<'_> {
                 let functions = self.list(Self::function)?;
                 Terminal::Numbers(Arc::new(NumberCollector { functions, statistic: None }))
             }
+            9 => Terminal::Decimals { is_average: self.flag()?, by: self.optional(Self::function)? },
             _ => return unknown(),
         })
     }

@@ -17,6 +17,7 @@ use crate::error::Result;
 use crate::memory::{Purpose, Reservation};
 use crate::sequence::{Batch, Density, Partial, RowDetacher, RowRef, Terminal, finite};
 use crate::terms::grouping::ungrouped;
+use crate::typed::without_keys;
 
 /// Number of rows that `min` and `max` keep of each group at first.
 const BEST_ROWS_MIN: usize = 16;
@@ -220,6 +221,12 @@ impl Groups {
                 group.sum.add(if sign == Sign::Add { number } else { -number });
                 (0, 0)
             }
+            Partial::Decimals(addend) => {
+                for part in addend.to_doubles() {
+                    group.sum.add(if sign == Sign::Add { part } else { -part });
+                }
+                (0, 0)
+            }
             Partial::Extreme(Some((key, row))) => {
                 let row = Candidate { key, place: place(), row };
                 match sign {
@@ -247,13 +254,19 @@ impl Groups {
     fn publish(&mut self) -> Result<Vec<Difference>> {
         let mut differences = Vec::new();
         for key in std::mem::take(&mut self.touched) {
-            let Some(group) = self.groups.get_mut(&key) else { continue };
+            // Readers know a group by the key with which it began. That of a later row can be another spelling.
+            let Some((key, group)) = self.groups.range_mut(&key..=&key).next() else { continue };
+            let key = key.clone();
             let new = match &self.terminal {
                 _ if group.rows == 0 && self.is_grouped => None,
                 Terminal::Count => Some(Datum::Number(group.rows as f64)),
-                Terminal::Sum(_) => Some(finite(group.sum.value())?),
+                Terminal::Sum(_) | Terminal::Decimals { is_average: false, .. } => {
+                    Some(finite(group.sum.value())?)
+                }
                 _ if group.rows == 0 => None,
-                Terminal::Average(_) => Some(finite(group.sum.value() / group.rows as f64)?),
+                Terminal::Average(_) | Terminal::Decimals { .. } => {
+                    Some(finite(group.sum.value() / group.rows as f64)?)
+                }
                 _ => group.best.best().cloned(),
             };
             let old = std::mem::replace(&mut group.shown, new.clone());
@@ -272,7 +285,7 @@ impl Groups {
 
 /// The value of a group in a feed.
 fn value_of(is_grouped: bool, group: Datum, reduction: Datum) -> Datum {
-    if is_grouped { ungrouped(group, reduction) } else { reduction }
+    if is_grouped { ungrouped(without_keys(group), reduction) } else { reduction }
 }
 
 /// The values of all groups at one time.

@@ -180,8 +180,8 @@ impl Planner<'_> {
                 }
                 Terminal::Count
             }
-            Aggregate::Sum => Terminal::Sum(by()?),
-            Aggregate::Average => Terminal::Average(by()?),
+            Aggregate::Sum => Terminal::sum(by()?),
+            Aggregate::Average => Terminal::average(by()?),
             Aggregate::Minimum => Terminal::Extreme { maximum: false, by: by()? },
             Aggregate::Maximum => Terminal::Extreme { maximum: true, by: by()? },
         })

@@ -19,6 +19,7 @@ use crate::sequence::terminal::{Partial, Terminal, mismatch};
 use crate::sequence::{Batch, into_grouped_datum};
 use crate::sort::{Sorter, Taken};
 use crate::terms::order::OrderKeys;
+use crate::typed::without_keys;
 
 /// The groups of a sequence with their values.
 pub(crate) enum Groups {
@@ -135,7 +136,7 @@ fn finish_few(
         while let Some((_, next)) = partials.next_if(|(other, _)| *other == group) {
             whole = terminal.merge(env, whole, terminal.partial(next)?)?;
         }
-        answers.extend(value(terminal, whole)?.map(|answer| (group, answer)));
+        answers.extend(value(terminal, whole)?.map(|answer| (without_keys(group), answer)));
     }
     Ok(answers.into_iter().collect())
 }
@@ -203,7 +204,7 @@ impl MergedGroups {
         if let Some((group, partial)) = self.current.take()
             && let Some(answer) = value(&self.terminal, partial)?
         {
-            out.push(Datum::from(vec![group, answer]));
+            out.push(Datum::from(vec![without_keys(group), answer]));
         }
         Ok(())
     }

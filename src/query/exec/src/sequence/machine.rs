@@ -87,9 +87,13 @@ impl Program for PipelineProgram {
     fn row_order(&self) -> RowOrder {
         match &self.0.terminal {
             None => RowOrder::Kept,
-            Some(Terminal::Count | Terminal::Sum(_) | Terminal::Average(_) | Terminal::Distinct { .. }) => {
-                RowOrder::Irrelevant
-            }
+            Some(
+                Terminal::Count
+                | Terminal::Sum(_)
+                | Terminal::Average(_)
+                | Terminal::Decimals { .. }
+                | Terminal::Distinct { .. },
+            ) => RowOrder::Irrelevant,
             // For equal rows, the first one counts.
             Some(_) => RowOrder::Needed,
         }
@@ -374,6 +378,10 @@ impl Pipeline {
         let mut parts = [DatumRef::Null; GROUP_PARTS_MAX];
         if let Some(group) = stage.known(&self.env, row.view(), &mut parts) {
             let companions = Companions { group: Some(group), ..companions };
+            return self.stage(run, rest, row.again(), companions, out);
+        }
+        if let Some(group) = stage.written(&self.env, row.view(), &mut run.writer) {
+            let companions = Companions { group: Some(GroupRef::One(group.view())), ..companions };
             return self.stage(run, rest, row.again(), companions, out);
         }
         let mut groups = Vec::new();

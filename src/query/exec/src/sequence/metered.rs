@@ -86,8 +86,8 @@ impl Terminal {
         match self {
             Self::Collect => "array",
             Self::Count => "count",
-            Self::Sum(_) => "sum",
-            Self::Average(_) => "avg",
+            Self::Sum(_) | Self::Decimals { is_average: false, .. } => "sum",
+            Self::Average(_) | Self::Decimals { .. } => "avg",
             Self::Extreme { maximum: true, .. } => "max",
             Self::Extreme { .. } => "min",
             Self::Reduce(_) => "reduce",

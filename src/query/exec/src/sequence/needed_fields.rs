@@ -29,7 +29,14 @@ pub(crate) fn needs_only(stages: &[Stage], terminal: Option<&Terminal>, has: Has
             _ => false,
         },
         (None, Some(Terminal::Count)) => true,
-        (None, Some(Terminal::Sum(Some(by)) | Terminal::Average(Some(by)))) => function_needs_only(by, has),
+        (
+            None,
+            Some(
+                Terminal::Sum(Some(by))
+                | Terminal::Average(Some(by))
+                | Terminal::Decimals { by: Some(by), .. },
+            ),
+        ) => function_needs_only(by, has),
         _ => false,
     };
     is_replaced

@@ -16,6 +16,7 @@ use crate::sequence::numbers::{NumberCollector, Numbers};
 use crate::sequence::row_detacher::RowDetacher;
 use crate::sequence::row_ref::RowRef;
 use crate::sort::{FirstRows, FirstSoFar};
+use crate::typed::{DecimalSum, returns_addends};
 use crate::value::number;
 
 /// The kind of aggregation.
@@ -25,6 +26,11 @@ pub(crate) enum Terminal {
     Count,
     Sum(Option<Arc<Function>>),
     Average(Option<Arc<Function>>),
+    /// The sum or the average of declared decimals or of `bigint`.
+    Decimals {
+        is_average: bool,
+        by: Option<Arc<Function>>,
+    },
     Extreme {
         maximum: bool,
         by: Option<Arc<Function>>,
@@ -53,6 +59,7 @@ pub(crate) enum Partial {
         sum: f64,
         count: u64,
     },
+    Decimals(Box<DecimalSum>),
     /// The lowest or highest key so far, with its row.
     Extreme(Option<(Datum, Datum)>),
     Reduced(Option<Datum>),
@@ -65,12 +72,27 @@ pub(crate) enum Partial {
 }
 
 impl Terminal {
+    pub(crate) fn sum(by: Option<Arc<Function>>) -> Self {
+        match by {
+            Some(by) if returns_addends(&by) => Self::Decimals { is_average: false, by: Some(by) },
+            by => Self::Sum(by),
+        }
+    }
+
+    pub(crate) fn average(by: Option<Arc<Function>>) -> Self {
+        match by {
+            Some(by) if returns_addends(&by) => Self::Decimals { is_average: true, by: Some(by) },
+            by => Self::Average(by),
+        }
+    }
+
     pub(crate) fn start(&self) -> Partial {
         match self {
             Self::Collect => Partial::Items(Vec::new()),
             Self::Count => Partial::Count(0),
             Self::Sum(_) => Partial::Sum(0.0),
             Self::Average(_) => Partial::Average { sum: 0.0, count: 0 },
+            Self::Decimals { .. } => Partial::Decimals(Box::new(DecimalSum::new())),
             Self::Extreme { .. } => Partial::Extreme(None),
             Self::Reduce(_) => Partial::Reduced(None),
             Self::Distinct { .. } => Partial::Distinct(DistinctRows::default()),
@@ -110,6 +132,10 @@ impl Terminal {
                     None => return Ok(None),
                 }
             }
+            (Self::Decimals { by, .. }, Partial::Decimals(sum)) => match addend(env, by.as_deref(), &row)? {
+                None | Some(Datum::Null) => return Ok(None),
+                Some(addend) => sum.add(&addend)?,
+            },
             (Self::Extreme { maximum, by }, Partial::Extreme(best)) => {
                 return add_extreme(env, *maximum, by.as_deref(), row_detacher, best, row);
             }
@@ -186,6 +212,10 @@ impl Terminal {
             (Partial::Average { sum, count }, Partial::Average { sum: s, count: c }) => {
                 Partial::Average { sum: sum + s, count: count + c }
             }
+            (Partial::Decimals(mut left), Partial::Decimals(right)) => {
+                left.merge(&right);
+                Partial::Decimals(left)
+            }
             (Partial::Extreme(left), Partial::Extreme(right)) => Partial::Extreme(match (left, right) {
                 (Some(left), Some(right)) => {
                     let Self::Extreme { maximum, .. } = self else { return Err(mismatch()) };
@@ -230,6 +260,10 @@ impl Terminal {
             (_, Partial::Sum(sum)) => finite(sum),
             (_, Partial::Average { count: 0, .. }) => Err(empty("take the average of", "avg")),
             (_, Partial::Average { sum, count }) => finite(sum / count as f64),
+            (Self::Decimals { is_average: true, .. }, Partial::Decimals(sum)) => {
+                finite(sum.average().ok_or_else(|| empty("take the average of", "avg"))?)
+            }
+            (_, Partial::Decimals(sum)) => sum.sum(),
             (_, Partial::Extreme(Some((_, row)))) => Ok(row),
             (Self::Extreme { maximum: true, .. }, _) => Err(empty("take the max of", "max")),
             (Self::Extreme { .. }, _) => Err(empty("take the min of", "min")),
@@ -259,6 +293,9 @@ impl Terminal {
                 }
                 _ => return Err(mismatch()),
             },
+            (Self::Decimals { .. }, datum) => {
+                Partial::Decimals(Box::new(DecimalSum::from_datum(&datum).ok_or_else(mismatch)?))
+            }
             (Self::Extreme { .. }, Datum::Array(pair)) => Partial::Extreme(pair.get(0).zip(pair.get(1))),
             (Self::Reduce(_), Datum::Array(one)) => Partial::Reduced(one.get(0)),
             (Self::First(first), datum) => Partial::First(first.so_far(&datum).ok_or_else(mismatch)?),
@@ -278,6 +315,7 @@ impl Partial {
             Self::Count(count) => Datum::Number(count as f64),
             Self::Sum(sum) => Datum::Number(sum),
             Self::Average { sum, count } => list(vec![Datum::Number(sum), Datum::Number(count as f64)]),
+            Self::Decimals(sum) => sum.to_datum(),
             Self::Extreme(best) => list(best.map(|(key, row)| vec![key, row]).unwrap_or_default()),
             Self::Reduced(value) => list(value.into_iter().collect()),
             Self::Distinct(rows) => Datum::Array(rows.into_rows().collect()),
@@ -328,6 +366,15 @@ fn numeric(env: &Arc<Environment>, by: Option<&Function>, row: &RowRef<'_>) -> R
         Ok(_) | Err(Fallback::Unsure) => {}
     }
     unless_absent(by.datum(env, slice::from_ref(&*row.datum())).and_then(|datum| number(&datum)))
+}
+
+/// The same for a number that may be a string.
+fn addend(env: &Arc<Environment>, by: Option<&Function>, row: &RowRef<'_>) -> Result<Option<Datum>> {
+    let Some(by) = by else { return Ok(Some(row.datum().into_owned())) };
+    match by.number(env, row.view()) {
+        Some(number) => Ok(Some(Datum::Number(number))),
+        None => unless_absent(by.datum(env, slice::from_ref(&*row.datum()))),
+    }
 }
 
 fn unless_absent<T>(result: Result<T>) -> Result<Option<T>> {

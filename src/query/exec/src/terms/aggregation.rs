@@ -57,14 +57,14 @@ pub(crate) fn count(call: &Invocation<'_>) -> Result<Value> {
 
 pub(crate) fn sum(call: &Invocation<'_>) -> Result<Value> {
     match accumulated(call, "sum")? {
-        Accumulated::Rows(sequence, by) => finish(call, sequence, Terminal::Sum(by)),
+        Accumulated::Rows(sequence, by) => finish(call, sequence, Terminal::sum(by)),
         Accumulated::Index(..) => Err(EvalError::logic("Cannot call sum on an index.")),
     }
 }
 
 pub(crate) fn avg(call: &Invocation<'_>) -> Result<Value> {
     match accumulated(call, "avg")? {
-        Accumulated::Rows(sequence, by) => finish(call, sequence, Terminal::Average(by)),
+        Accumulated::Rows(sequence, by) => finish(call, sequence, Terminal::average(by)),
         Accumulated::Index(..) => Err(EvalError::logic("Cannot call avg on an index.")),
     }
 }

@@ -99,7 +99,7 @@ pub(super) fn exact(
 }
 
 /// The number `mantissa × 10^exponent`.
-type Scaled = (i128, i64);
+pub(super) type Scaled = (i128, i64);
 
 pub(super) fn apply(operator: &str, left: Scaled, right: Scaled) -> Option<Scaled> {
     if operator == "*" {

@@ -15,6 +15,8 @@ pub(super) enum Need {
     Number,
     /// What an [exact sum](super::sums) adds up.
     Addend,
+    /// What is the same for [equal values](super::equal_values).
+    Key,
     /// Values in the stored form of the index in which they are looked up.
     Value,
 }
@@ -234,7 +236,8 @@ impl Rewriter<'_> {
                     }
                     Need::Order => !shape.sorts_as_it_is(),
                     Need::Number => shape.has_long_numbers(),
-                    Need::Addend => Self::is_summed_exactly(&shape),
+                    Need::Addend => shape.has_long_numbers() || self.addend_scale(&shape).is_some(),
+                    Need::Key => !self.key_places(&shape).is_null(),
                 };
                 if !is_needed || need == Need::Value && wanted.is_plain() {
                     return Ok(Typed { id: self.visit(id)?.id, shape });
@@ -259,6 +262,7 @@ impl Rewriter<'_> {
             }
             (Need::Number, _) => value.id,
             (Need::Addend, _) => self.addend(value),
+            (Need::Key, shape) => self.as_key(value.id, shape),
             (Need::Value, shape) if shape.has_same_form(wanted) => value.id,
             (Need::Value, _) => self.stored(value, wanted),
         }

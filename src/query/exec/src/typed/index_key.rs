@@ -139,6 +139,13 @@ impl IndexKey {
         !self.wrapped_places().is_null()
     }
 
+    /// Whether it indexes one column, which is an array of intervals.
+    pub(super) fn has_interval_array(&self) -> bool {
+        let KeyValue::Fields(fields) = &self.value else { return false };
+        let [field] = &fields[..] else { return false };
+        self.shape.has_intervals() && matches!(Shape::of_rows(&self.table).field(field), Shape::List(_))
+    }
+
     /// Whether equal numbers may be different keys.
     pub(super) fn computes_decimals(&self) -> bool {
         let is_computed = match &self.value {

@@ -97,13 +97,53 @@ impl Rewriter<'_> {
             Ok(this.add(T::Branch, [is_null, null, wrapped]))
         })?;
         self.add_function(|this, variable| {
-            let row = this.add_variable(variable);
-            let key = match this.term_type(selector) {
-                T::Func => this.add(T::Funcall, [selector, row]),
-                _ => this.add(T::Bracket, [row, selector]),
-            };
+            let key = this.selected(selector, variable);
             Ok(this.add(T::Funcall, [wrap, key]))
         })
+    }
+
+    /// `eqJoin` on an index of intervals, which has equal ones under different keys. It becomes a join with a condition.
+    fn join_by_length(&mut self, id: TermId, left: TermId, row: Shape) -> Result<Option<Typed>> {
+        let source = self.source;
+        let &[_, selector, table] = source.args(id) else { return Ok(None) };
+        let index = self.index_of(table, id)?;
+        let Some(index) = index.filter(|index| index.shape.has_intervals()) else { return Ok(None) };
+        if self.is_feed {
+            return Err(self.error(format!(
+                "A changefeed cannot join on the index `{}`, which has equal intervals under different keys.",
+                index.name
+            )));
+        }
+        let term = match source.optarg(id, "outer").map(|outer| source.constant(outer)) {
+            None | Some(Some(Datum::Bool(false))) => T::InnerJoin,
+            Some(Some(Datum::Bool(true))) => T::OuterJoin,
+            Some(_) => {
+                return Err(self.error("For this index, `outer` must be a literal boolean.".to_owned()));
+            }
+        };
+
+        let table = self.visit(table)?;
+        let right = self.listed_rows(id, table.id, &index)?;
+        let selector = self.selector(selector, &row, Need::Value, &index.shape)?.id;
+        let is_match = self.add_function_of_two(|this, left, right| {
+            // A row without a key joins nothing, not even the rows that have null.
+            let parts = [this.selected(selector, left), this.literal(false)];
+            let key = this.add(T::Default, parts);
+            let key = this.ordered(key, &index.shape);
+            let value = this.ordered_value(&index, right);
+            if index.is_multi { this.add(T::Contains, [value, key]) } else { this.add(T::Eq, [key, value]) }
+        });
+        let shape = Shape::object([("left".into(), row), ("right".into(), table.shape.element())]).list();
+        Ok(Some(Typed { id: self.add(term, [left, right, is_match]), shape }))
+    }
+
+    /// What a field's name or a function selects of the row in a variable.
+    fn selected(&mut self, selector: TermId, row: i64) -> TermId {
+        let row = self.add_variable(row);
+        match self.term_type(selector) {
+            T::Func => self.add(T::Funcall, [selector, row]),
+            _ => self.add(T::Bracket, [row, selector]),
+        }
     }
 
     fn wrapped(&mut self, key: TermId, places: Datum) -> TermId {
@@ -194,6 +234,7 @@ impl Rewriter<'_> {
     ) -> Result<Option<Typed>> {
         let source = self.source;
         let uses_index = match term {
+            T::EqJoin => return self.join_by_length(id, input, shape.element()),
             T::Get | T::GetAll | T::Between => true,
             T::OrderBy | T::Min | T::Max | T::Sum | T::Avg | T::Distinct | T::Group => {
                 source.optarg(id, "index").is_some()
@@ -214,9 +255,11 @@ impl Rewriter<'_> {
         let is_complete = self.is_complete(&index);
         let mut ids = vec![input];
         let copy = match term {
-            T::Group if is_complete && !index.is_wrapped() => return Ok(None),
+            T::Group if is_complete && !index.is_wrapped() && self.key_places(&index.shape).is_null() => {
+                return Ok(None);
+            }
             T::Group => return self.groups_without_index(id, input, &index).map(Some),
-            T::GetAll if !is_complete || index.shape.has_intervals() && !index.is_multi => {
+            T::GetAll if !is_complete || index.shape.has_intervals() => {
                 self.without_index(id, input, &index, Need::Order)?
             }
             T::Distinct if !is_complete => self.without_index(id, input, &index, Need::Value)?,
@@ -297,7 +340,12 @@ impl Rewriter<'_> {
     fn listed_rows(&mut self, id: TermId, input: TermId, index: &IndexKey) -> Result<TermId> {
         let source = self.source;
         let term = source.term_type(id);
-        if index.is_multi || matches!(index.value, KeyValue::Function) || self.is_feed && term == T::OrderBy {
+        let is_scannable = match index.value {
+            KeyValue::Function => false,
+            _ if index.is_multi => matches!(term, T::GetAll | T::EqJoin) && index.has_interval_array(),
+            _ => true,
+        };
+        if !is_scannable || self.is_feed && term == T::OrderBy {
             let (problem, remedy) = match &index.shape {
                 shape if shape.has_intervals() => {
                     ("has intervals in the order of their strings", "Use `filter`")
@@ -361,9 +409,20 @@ impl Rewriter<'_> {
         let keys = keys.iter().map(|key| self.key(*key, &index.shape)).collect::<Result<Vec<_>>>()?;
         let keys = self.add(T::MakeArray, keys);
         let keys = self.ordered(keys, &index.shape.clone().list());
+        let value = self.ordered_value(index, row);
+        if !index.is_multi {
+            return Ok(self.add(T::Contains, [keys, value]));
+        }
+        let shared = self.add(T::SetIntersection, [keys, value]);
+        let is_empty = self.add(T::IsEmpty, [shared]);
+        Ok(self.add(T::Not, [is_empty]))
+    }
+
+    /// The value of an index for the row in a variable, as its type compares it. For a multi index, an array of them.
+    fn ordered_value(&mut self, index: &IndexKey, row: i64) -> TermId {
         let value = self.index_value(index, row);
-        let value = self.ordered(value, &index.shape);
-        Ok(self.add(T::Contains, [keys, value]))
+        let shape = if index.is_multi { index.shape.clone().list() } else { index.shape.clone() };
+        self.ordered(value, &shape)
     }
 
     /// A value that sorts as a key or a bound would in a faithful index.
@@ -376,9 +435,12 @@ impl Rewriter<'_> {
         let source = self.source;
         let row = Shape::of_rows(&index.table);
         let mut arguments = vec![self.listed_rows(id, input, index)?];
-        let (selectors, mut keys) = self.selectors(&source.args(id)[1..], &row, Need::Value)?;
+        let (selectors, mut keys) = self.selectors(&source.args(id)[1..], &row, Need::Key)?;
         arguments.extend(selectors);
-        arguments.push(self.add_function(|this, row| Ok(this.index_value(index, row)))?);
+        arguments.push(self.add_function(|this, row| {
+            let value = this.index_value(index, row);
+            Ok(this.as_key(value, &index.shape))
+        })?);
         keys.push(index.shape.clone());
 
         let mut key = if keys.len() == 1 { keys.remove(0) } else { Shape::tuple(keys) };

@@ -21,13 +21,14 @@ impl Rewriter<'_> {
         };
         let rows = Typed { id: first.id, shape: input.clone() };
         let mut special = self.indexed(id, term, first.id, &input)?;
-        if special.is_none() && term == T::Sum {
-            special = self.exact_sum(id, &rows, key.is_some())?;
+        if special.is_none() && matches!(term, T::Sum | T::Avg) {
+            special = self.exact_sum(id, term, &rows)?;
         }
         let Typed { id: copy, shape } = match special {
             Some(copy) => copy,
             None => self.unindexed(id, term, rows)?,
         };
+        let copy = if term == T::Distinct { self.distinct_values(id, copy, &shape)? } else { copy };
         let shape = match key {
             Some(key) if term == T::Ungroup => {
                 Shape::object([("group".into(), key), ("reduction".into(), input)]).list()
@@ -99,6 +100,9 @@ impl Rewriter<'_> {
             T::IndexCreate | T::SetWriteHook => self.stored_function(term, arguments, &row)?,
             _ => self.other_arguments(id, term, &first.shape)?,
         };
+        if let Some(id) = self.set_operation(term, first.id, &rest, &shape)? {
+            return Ok(Typed { id, shape });
+        }
         let parameters = match term {
             T::Insert => vec![Shape::Plain, row.clone(), Shape::Plain],
             T::Fold => vec![shape.clone(), row, shape.clone()],
@@ -162,7 +166,8 @@ impl Rewriter<'_> {
             if self.source.term_type(*argument) == T::Func {
                 ids.push(self.function(*argument, std::slice::from_ref(&element))?.id);
             } else if !element.is_plain() {
-                ids.push(self.key(*argument, &element)?);
+                let value = self.key(*argument, &element)?;
+                ids.push(self.sought(value, &element)?);
             } else {
                 let value = self.visit(*argument)?;
                 // A stream would have to be read as a whole.
@@ -170,16 +175,16 @@ impl Rewriter<'_> {
                     self.term_type(sequence.id),
                     T::Datum | T::MakeArray | T::Var | T::Bracket | T::GetField
                 ) {
-                    sequence.id = self.stored(sequence.clone(), &value.shape.list());
+                    sequence.id = self.stored(sequence.clone(), &value.shape.clone().list());
                 }
-                ids.push(value.id);
+                ids.push(self.sought(value.id, &value.shape)?);
             }
         }
         Ok(ids)
     }
 
     fn groups(&mut self, id: TermId, arguments: &[TermId], input: &Shape) -> Result<Rest> {
-        let (ids, mut keys) = self.selectors(arguments, &input.element(), Need::Value)?;
+        let (ids, mut keys) = self.selectors(arguments, &input.element(), Need::Key)?;
         if self.source.optarg(id, "index").is_some() {
             keys.push(self.index_shape(self.source.args(id)[0], id)?);
         }

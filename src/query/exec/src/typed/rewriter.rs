@@ -134,11 +134,6 @@ impl<'a> Rewriter<'a> {
             fields.push((name.clone(), value.shape));
         }
         let shapes = arguments.iter().map(|argument| argument.shape.clone());
-        // Null is no other spelling of anything.
-        let is_null = |argument: &Typed| self.constant(argument.id).is_some_and(Datum::is_null);
-        let any = |results: &mut dyn Iterator<Item = &Typed>| {
-            Shape::any_of(results.filter(|result| !is_null(result)).map(|result| result.shape.clone()))
-        };
         let shape = match term {
             T::Var => {
                 let bound = self.variables.iter().rfind(|(name, _)| Some(*name) == self.source.variable(id));
@@ -148,11 +143,44 @@ impl<'a> Rewriter<'a> {
             T::Table => self.rows(id).list(),
             T::MakeArray => Shape::tuple(shapes),
             T::MakeObj => Shape::object(fields),
-            T::Branch => any(&mut arguments.iter().skip(1).step_by(2).chain(arguments.last())),
-            T::And | T::Or | T::Default => any(&mut arguments.iter()),
+            T::Branch => self.one_of(arguments.iter().skip(1).step_by(2).chain(arguments.last())),
+            T::And | T::Or | T::Default => self.one_of(arguments.iter()),
             _ => Shape::Literal,
         };
         Ok(Typed { id: self.add_with(term, arguments.iter().map(|argument| argument.id), options), shape })
+    }
+
+    /// The shape of a term that returns one of some results.
+    fn one_of<'r>(&self, results: impl Iterator<Item = &'r Typed> + Clone) -> Shape {
+        let is_spelled_list = |result: &Typed| {
+            let shape = &result.shape;
+            matches!(shape, Shape::List(_)) && shape.has_spellings() && !shape.has_long_numbers()
+        };
+        let has_spelled_list = results.clone().any(is_spelled_list);
+
+        let shapes = results.filter(|result| !self.has_no_values(result.id)).map(|result| {
+            let is_written = matches!(result.shape, Shape::Literal)
+                || result.shape.is_plain() && self.term_type(result.id) == T::MakeArray;
+            // The elements of an array in the query may be other spellings of the column's.
+            if has_spelled_list && is_written {
+                Shape::List(Shape::Literal.into())
+            } else {
+                result.shape.clone()
+            }
+        });
+        // The columns come first, because two written arrays together would be plain.
+        let mut shapes: Vec<Shape> = shapes.collect();
+        shapes.sort_by_key(|shape| !shape.has_spellings());
+        Shape::any_of(shapes)
+    }
+
+    /// Whether a node of the copy is null or an empty array. Neither is another spelling of anything.
+    fn has_no_values(&self, id: TermId) -> bool {
+        match self.constant(id) {
+            Some(Datum::Array(elements)) => elements.is_empty(),
+            Some(value) => value.is_null(),
+            None => self.term_type(id) == T::MakeArray && self.ast.args(id).is_empty(),
+        }
     }
 
     /// The shape of the documents of a term `table`.
@@ -272,6 +300,11 @@ impl<'a> Rewriter<'a> {
         copy
     }
 
+    /// Whether the copy may have exact sums and keys. Stored functions keep their results, and the last release lacks both.
+    pub(super) fn has_current_conversions(&self) -> bool {
+        self.tables.is_some_and(|tables| tables.shards.is_some() && tables.state.is_upgraded())
+    }
+
     /// Whether a node of the copy is a literal or a placeholder.
     pub(super) fn is_literal(&self, id: TermId) -> bool {
         self.ast.constant(id).is_some()
@@ -357,16 +390,11 @@ impl<'a> Rewriter<'a> {
         Ok(self.add(T::Func, [list, body]))
     }
 
-    /// Adds a function of two values. `body` gets their variables.
-    pub(super) fn add_function_of_two(
-        &mut self,
-        body: impl FnOnce(&mut Self, TermId, TermId) -> TermId,
-    ) -> TermId {
+    /// The same for a function of two values.
+    pub(super) fn add_function_of_two(&mut self, body: impl FnOnce(&mut Self, i64, i64) -> TermId) -> TermId {
         let first = FIRST_VARIABLE - self.ast.len() as i64;
-        let names = [first, first - 1];
-        let list = self.literal(Datum::array(names.map(|name| Datum::Number(name as f64))));
-        let [left, right] = names.map(|name| self.add_variable(name));
-        let body = body(self, left, right);
+        let list = self.literal(Datum::array([first, first - 1].map(|name| Datum::Number(name as f64))));
+        let body = body(self, first, first - 1);
         self.is_changed = true;
         self.add(T::Func, [list, body])
     }

@@ -1,138 +1,198 @@
-//! Sums of declared decimals and of `bigint`. They are exact, or fail if no double holds them.
+//! Sums and averages of declared decimals and of `bigint`. A sum is exact, or fails if no double holds it.
+//!
+//! The rewriter marks their addends with [`Conversion::Addend`]. The evaluator then adds those up in a [`DecimalSum`].
 
 use photondb_datum::Datum;
+use photondb_plan::Operation;
 use photondb_reql::{TermId, TermType as T};
 use photondb_table::{Decimal, ScalarType};
 
-use super::arithmetic::apply;
+use super::arithmetic::{Scaled, apply};
 use super::comparisons::Need;
 use super::rewriter::{Rewriter, Typed};
 use super::shape::Shape;
 use super::values::{EXACT_INTEGER_MAX, operand, too_many_digits};
 use super::{Conversion, Result};
-use crate::error::EvalError;
-
-/// How the values of a column are added up.
-#[derive(Clone, Copy)]
-enum Summation {
-    /// As whole numbers of the last of so many digits after the point, which doubles add without errors.
-    Units(u32),
-    /// As strings of digits.
-    Digits,
-}
-
-impl Summation {
-    fn of(shape: &Shape) -> Option<Self> {
-        match shape {
-            Shape::Spelled { scalar: ScalarType::Numeric { scale, .. }, is_stored: true } => {
-                Some(Self::Units(*scale))
-            }
-            Shape::Long(_) if shape.has_decimals() => Some(Self::Digits),
-            Shape::Long(_) => Some(Self::Units(0)),
-            _ => None,
-        }
-    }
-}
+use crate::error;
+use crate::function::{Definition, Function};
+use crate::value::wrong_type;
 
 impl Rewriter<'_> {
-    /// Copies `sum`. `None` if it has to stay a plain one.
-    pub(super) fn exact_sum(&mut self, id: TermId, input: &Typed, is_grouped: bool) -> Result<Option<Typed>> {
-        // Stored functions keep their results, and servers of the last release lack these conversions.
-        let is_adaptable =
-            self.tables.is_some_and(|tables| tables.shards.is_some() && tables.state.is_upgraded());
+    /// Copies `sum` or `avg`. `None` if it has to stay a plain one.
+    pub(super) fn exact_sum(&mut self, id: TermId, term: T, input: &Typed) -> Result<Option<Typed>> {
         let arguments = &self.source.args(id)[1..];
-        if !is_adaptable || self.is_feed || arguments.len() > 1 || !self.source.optargs(id).is_empty() {
+        if !self.has_current_conversions() || !self.source.optargs(id).is_empty() {
             return Ok(None);
         }
 
         let row = input.shape.element();
         let selector = match arguments {
-            [selector] => Some(self.selector(*selector, &row, Need::Addend, &Shape::Plain)?),
-            _ => None,
+            [selector] => self.selector(*selector, &row, Need::Addend, &Shape::Plain)?,
+            [] if self.addend_scale(&row).is_some() => {
+                let id = self.add_function(|this, variable| {
+                    let value = Typed { id: this.add_variable(variable), shape: row.clone() };
+                    Ok(this.addend(value))
+                })?;
+                Typed { id, shape: row }
+            }
+            _ => return Ok(None),
         };
-        let addend = selector.as_ref().map_or(&row, |selector| &selector.shape);
-        let Some(summation) = Summation::of(addend) else {
-            let ids = [input.id].into_iter().chain(selector.map(|selector| selector.id));
-            return Ok(Some(Typed { id: self.add(T::Sum, ids), shape: Shape::Literal }));
-        };
-        let selector = match selector {
-            Some(selector) => selector.id,
-            None => self.add_function(|this, variable| {
-                let value = Typed { id: this.add_variable(variable), shape: row.clone() };
-                Ok(this.addend(value))
-            })?,
+        let units = self.add(term, [input.id, selector.id]);
+        let Some(scale @ 1..) = self.addend_scale(&selector.shape) else {
+            return Ok(Some(Typed { id: units, shape: Shape::Literal }));
         };
 
-        let (sum, scale) = match summation {
-            Summation::Units(scale) => (self.add(T::Sum, [input.id, selector]), scale),
-            Summation::Digits => (self.sum_of_digits(input.id, selector, is_grouped), 0),
-        };
-        let total = self.add_function(|this, variable| {
-            let parts = [this.add_variable(variable), this.literal(scale)];
+        let unscale = self.add_function(|this, variable| {
+            let units = this.add_variable(variable);
+            if term == T::Avg {
+                let factor = this.literal(factor(scale));
+                return Ok(this.add(T::Div, [units, factor]));
+            }
+            let parts = [units, this.literal(scale)];
             let parts = this.add(T::MakeArray, parts);
             Ok(this.coerce(parts, Conversion::Total))
         })?;
-        Ok(Some(Typed { id: self.add(T::Funcall, [total, sum]), shape: Shape::Literal }))
+        Ok(Some(Typed { id: self.add(T::Funcall, [unscale, units]), shape: Shape::Literal }))
     }
 
-    pub(super) fn is_summed_exactly(shape: &Shape) -> bool {
-        Summation::of(shape).is_some()
+    /// By how many digits values are shifted before they are added up exactly. `None` if they are added as doubles.
+    pub(super) fn addend_scale(&self, shape: &Shape) -> Option<u32> {
+        match shape {
+            Shape::Long(_) if !shape.has_decimals() => Some(0),
+            // A changefeed keeps a binary sum, and no term may come between that and `changes`.
+            _ if self.is_feed => None,
+            Shape::Long(_) => Some(0),
+            // Cached columns add up whole numbers without reading their digits.
+            Shape::Spelled { scalar: ScalarType::Numeric { scale, .. }, is_stored: true } => Some(*scale),
+            _ => None,
+        }
     }
 
     /// What is added up for a value.
     pub(super) fn addend(&mut self, value: Typed) -> TermId {
-        match Summation::of(&value.shape) {
-            None => value.id,
-            Some(Summation::Units(0)) => self.coerce(value.id, Conversion::Addend),
-            Some(Summation::Units(scale)) => {
-                let factor = self.literal(Datum::Number(10u64.pow(scale) as f64));
-                let units = self.add(T::Mul, [value.id, factor]);
-                self.add(T::Round, [units])
+        let units = match self.addend_scale(&value.shape) {
+            None => return self.needed(value, Need::Number, &Shape::Plain),
+            Some(0) => value.id,
+            Some(scale) => {
+                let factor = self.literal(factor(scale));
+                let shifted = self.add(T::Mul, [value.id, factor]);
+                self.add(T::Round, [shifted])
             }
-            Some(Summation::Digits) => {
-                let null = self.literal(Datum::Null);
-                self.add(T::Default, [value.id, null])
-            }
-        }
-    }
-
-    fn sum_of_digits(&mut self, rows: TermId, selector: TermId, is_grouped: bool) -> TermId {
-        let addends = self.add(T::Map, [rows, selector]);
-        let plus = self.add_function_of_two(|this, left, right| {
-            let both = this.add(T::MakeArray, [left, right]);
-            this.coerce(both, Conversion::Plus)
-        });
-        // Only `reduce` takes groups, and none of these is empty.
-        if is_grouped {
-            return self.add(T::Reduce, [addends, plus]);
-        }
-        let zero = self.literal(0);
-        self.add(T::Fold, [addends, zero, plus])
+        };
+        self.coerce(units, Conversion::Addend)
     }
 }
 
-/// The sum of two decimals as a string. Null counts as zero.
-pub(super) fn plus(left: &Datum, right: &Datum) -> crate::error::Result<Datum> {
-    let scaled = |value: &Datum| {
-        if value.is_null() {
-            return Ok((0, 0));
-        }
-        let decimal = Decimal::from_value(value.view()).ok_or_else(|| {
-            EvalError::logic(format!("Expected type NUMBER but found {}.", value.type_name()))
-        })?;
-        decimal.to_scaled().ok_or_else(too_many_digits)
-    };
-    let (mantissa, exponent) = apply("+", scaled(left)?, scaled(right)?).ok_or_else(too_many_digits)?;
-    Ok(format!("{mantissa}e{exponent}").into())
+fn factor(scale: u32) -> Datum {
+    Datum::Number(10u64.pow(scale) as f64)
 }
 
-/// The number for a sum of units or of digits.
-pub(super) fn total(sum: Datum, scale: &Datum) -> crate::error::Result<Datum> {
-    match sum {
-        Datum::Null => Ok(Datum::Number(0.0)),
-        // From here on, doubles lack the odd numbers.
-        Datum::Number(units) if units.abs() >= EXACT_INTEGER_MAX => Err(too_many_digits()),
-        Datum::Number(units) => operand(format!("{units}e-{}", scale.as_number().unwrap_or_default()).into()),
-        digits => operand(digits),
+/// The number for a sum of shifted values.
+pub(super) fn total(units: &Datum, scale: &Datum) -> error::Result<Datum> {
+    let units = units.as_number().ok_or_else(|| wrong_type("NUMBER", units))?;
+    operand(format!("{units}e-{}", scale.as_number().unwrap_or_default()).into())
+}
+
+/// Whether the rewriter has marked the results of a function for a [`DecimalSum`].
+pub(crate) fn returns_addends(function: &Function) -> bool {
+    let Definition::Closure(template, _) = function.definition() else { return false };
+    let Operation::Call(call) = &template.body.operation else { return false };
+    let name = call.arguments.get(1).map(|name| &name.operation);
+    call.term == T::CoerceTo
+        && matches!(name, Some(Operation::Constant(name)) if name.as_str() == Some(Conversion::Addend.name()))
+}
+
+/// A sum of decimals that does not depend on their order.
+pub(crate) struct DecimalSum {
+    /// `None` once it has needed more than 38 digits. The exponent is never positive.
+    exact: Option<Scaled>,
+    /// The same with doubles, from which an average is taken then.
+    rounded: f64,
+    count: u64,
+}
+
+impl DecimalSum {
+    pub(crate) fn new() -> Self {
+        Self { exact: Some((0, 0)), rounded: 0.0, count: 0 }
+    }
+
+    /// Whether doubles add up so many numbers like this one without an error.
+    pub(crate) fn is_small_integer(number: f64, count: usize) -> bool {
+        number.abs() * count as f64 <= EXACT_INTEGER_MAX && number as i64 as f64 == number
+    }
+
+    /// Adds a number, or a string with its digits.
+    pub(crate) fn add(&mut self, value: &Datum) -> error::Result<()> {
+        if let Datum::Number(number) = value
+            && Self::is_small_integer(*number, 1)
+        {
+            self.add_integers(*number, 1);
+            return Ok(());
+        }
+
+        let decimal = Decimal::from_value(value.view()).ok_or_else(|| wrong_type("NUMBER", value))?;
+        let nearest = value.as_number().or_else(|| value.as_str()?.parse().ok()).unwrap_or_default();
+        self.merge(&Self { exact: decimal.to_scaled(), rounded: nearest, count: 1 });
+        Ok(())
+    }
+
+    /// Adds the sum of some [small integers](Self::is_small_integer).
+    pub(crate) fn add_integers(&mut self, sum: f64, count: u64) {
+        self.merge(&Self { exact: Some(((sum as i64).into(), 0)), rounded: sum, count });
+    }
+
+    pub(crate) fn merge(&mut self, other: &Self) {
+        self.exact = match (self.exact, other.exact) {
+            (Some((left, 0)), Some((right, 0))) => left.checked_add(right).map(|sum| (sum, 0)),
+            (Some(left), Some(right)) => apply("+", left, right),
+            _ => None,
+        };
+        self.rounded += other.rounded;
+        self.count += other.count;
+    }
+
+    fn digits(&self) -> Option<String> {
+        self.exact.map(|(mantissa, exponent)| format!("{mantissa}e{exponent}"))
+    }
+
+    pub(crate) fn sum(&self) -> error::Result<Datum> {
+        match self.exact {
+            Some((whole, 0)) if whole.unsigned_abs() <= EXACT_INTEGER_MAX as u128 => {
+                Ok(Datum::Number(whole as f64))
+            }
+            _ => operand(self.digits().ok_or_else(too_many_digits)?.into()),
+        }
+    }
+
+    /// `None` without any addend.
+    pub(crate) fn average(&self) -> Option<f64> {
+        let sum = self.digits().and_then(|digits| digits.parse().ok()).unwrap_or(self.rounded);
+        (self.count > 0).then(|| sum / self.count as f64)
+    }
+
+    /// Two doubles that add up to it, exactly if it is a `bigint`.
+    pub(crate) fn to_doubles(&self) -> [f64; 2] {
+        let Some((whole, 0)) = self.exact else { return [self.rounded, 0.0] };
+        let nearest = whole as f64;
+        [nearest, (whole - nearest as i128) as f64]
+    }
+
+    /// The form in which it leaves a shard.
+    pub(crate) fn to_datum(&self) -> Datum {
+        let digits = self.digits().map_or(Datum::Null, Datum::from);
+        Datum::array([digits, Datum::Number(self.rounded), Datum::Number(self.count as f64)])
+    }
+
+    /// The inverse of [`to_datum`](Self::to_datum).
+    pub(crate) fn from_datum(datum: &Datum) -> Option<Self> {
+        let parts = datum.as_array()?;
+        let exact = match parts.get(0)?.as_str() {
+            Some(digits) => {
+                let (mantissa, exponent) = digits.split_once('e')?;
+                Some((mantissa.parse().ok()?, exponent.parse().ok()?))
+            }
+            None => None,
+        };
+        Some(Self { exact, rounded: parts.get(1)?.as_number()?, count: parts.get(2)?.as_number()? as u64 })
     }
 }

@@ -5,7 +5,7 @@ use photondb_pattern::case::{lowercase, uppercase};
 use photondb_table::{ColumnType, Decimal, ScalarType};
 
 use super::arithmetic::exact;
-use super::{spellings, sql_keys, sums};
+use super::{equal_values, spellings, sql_keys, sums};
 use crate::error::{EvalError, Result};
 
 /// Up to this magnitude, a `bigint` is stored as a number.
@@ -42,19 +42,21 @@ pub(crate) enum Conversion {
     Lower,
     /// SQL's `upper`.
     Upper,
-    /// From a string to the number with the same value. Fails if there is none.
+    /// Changes nothing, and marks the addends of an [exact sum](sums).
     Addend,
-    /// From two decimals to their [sum](sums::plus).
-    Plus,
     /// From a sum and its scale to the [number](sums::total).
     Total,
     /// To the key of an index that [wraps](sql_keys) some parts.
     Wrapped,
     /// From such a key.
     Unwrapped,
+    /// To a [key](equal_values) that equals those of all equal values.
+    Key,
+    /// From a value with such keys.
+    FromKeys,
 }
 
-const NAMES: [(Conversion, &str); 18] = [
+const NAMES: [(Conversion, &str); 19] = [
     (Conversion::Order, "_ORDER_"),
     (Conversion::Number, "_NUMBER_"),
     (Conversion::NoNumber, "_NO_NUMBER_"),
@@ -69,10 +71,11 @@ const NAMES: [(Conversion, &str); 18] = [
     (Conversion::Lower, "_LOWER_"),
     (Conversion::Upper, "_UPPER_"),
     (Conversion::Addend, "_ADDEND_"),
-    (Conversion::Plus, "_PLUS_"),
     (Conversion::Total, "_TOTAL_"),
     (Conversion::Wrapped, "_WRAPPED_"),
     (Conversion::Unwrapped, "_UNWRAPPED_"),
+    (Conversion::Key, "_KEY_"),
+    (Conversion::FromKeys, "_FROM_KEYS_"),
 ];
 
 impl Conversion {
@@ -99,9 +102,9 @@ impl Conversion {
             Self::Lower => Ok(argument.as_str().map(lowercase).map_or(argument, Datum::from)),
             Self::Upper => Ok(argument.as_str().map(uppercase).map_or(argument, Datum::from)),
             Self::Exact => exact(part(0), &part(1), &part(2), &part(3)),
-            Self::Addend => operand(argument),
-            Self::Plus => sums::plus(&part(0), &part(1)),
-            Self::Total => sums::total(part(0), &part(1)),
+            Self::Addend => Ok(argument),
+            Self::Total => sums::total(&part(0), &part(1)),
+            Self::FromKeys => Ok(equal_values::without_keys(argument)),
             Self::Checked => {
                 let is_equality = !part(2).is_null();
                 spellings::check(&part(0), &part(3), &part(if is_equality { 2 } else { 4 }), is_equality)?;
@@ -129,13 +132,21 @@ impl Conversion {
             Self::Unwrapped => convert(value, places, &|value, _| Ok(sql_keys::unwrap(&value))),
             Self::Operands if joins_strings(&value, places) => Ok(value),
             Self::Operands => convert(value, places, &|value, _| operand(value)),
+            Self::Key => convert(value, places, &|value, name| {
+                let compared = match ColumnType::parse(name) {
+                    Ok(it) if it.scalar == ScalarType::Interval => spellings::length(&value),
+                    Ok(it) if spellings::has_spellings(it) => stored(value.clone(), name),
+                    _ => order(value.clone()),
+                };
+                Ok(equal_values::key(&value, compared))
+            }),
             Self::Exact
             | Self::NoNumber
             | Self::Lower
             | Self::Upper
             | Self::Addend
-            | Self::Plus
-            | Self::Total => Ok(value),
+            | Self::Total
+            | Self::FromKeys => Ok(value),
             Self::Checked => checked(value, places),
             Self::Microseconds => Ok(with_microseconds(&value, places).unwrap_or(value)),
         }

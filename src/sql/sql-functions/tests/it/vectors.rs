@@ -6,11 +6,11 @@ use crate::evaluate;
 
 #[test]
 fn distances_follow_their_definitions() {
-    for (operator, distance) in [("l2_distance", 4.0), ("<=>", 0.4), ("<#>", -9.0), ("<+>", 4.0)] {
+    for (operator, distance) in [("<->", 4.0), ("<=>", 0.4), ("<#>", -9.0), ("<+>", 4.0)] {
         assert_eq!(evaluate(operator, &["[3,4]", "[3,0]"]), Ok(distance.into()), "{operator}");
         assert_eq!(evaluate(operator, &["[3,4]", "[3]"]).unwrap_err().state(), SqlState::DATA_EXCEPTION);
     }
-    assert_eq!(evaluate("l2_distance", &["[3,4]", "[0,0]"]), Ok(5.0.into()));
+    assert_eq!(evaluate("<->", &["[3,4]", "[0,0]"]), Ok(5.0.into()));
     assert_eq!(evaluate("<+>", &["[3,4]", "[0,0]"]), Ok(7.0.into()));
     assert_eq!(evaluate("<=>", &["[3,4]", "[0,0]"]), Ok(f64::NAN.into()));
 }

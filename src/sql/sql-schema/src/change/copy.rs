@@ -284,7 +284,7 @@ fn apply(
         (Step::Number(_), _) => {}
         (Step::Compute(name, ty, _) | Step::Complete(name, ty, _), computation) => {
             let value = computation.map_or(Ok(Value::Null), |computation| computation.value(original))?;
-            document.insert(name.clone(), stored::to_datum(&value, *ty)?);
+            document.insert(name.clone(), stored::to_written(&value, *ty)?);
         }
     }
     Ok(())

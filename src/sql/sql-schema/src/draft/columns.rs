@@ -215,8 +215,8 @@ impl Draft<'_> {
         let compiled = match constant.clone() {
             Some(Value::Null) => return Ok(None),
             Some(value) => {
-                let value = stored::to_datum(&value, ty)?;
-                ColumnDefault::Value(declared_type(ty)?.stored_form(&value).unwrap_or(value))
+                let value = stored::to_written(&value, ty)?;
+                ColumnDefault::Value(declared_type(ty)?.written_form(&value).unwrap_or(value))
             }
             None => match generator(&bound) {
                 Some(generator) => generator,

@@ -1,4 +1,4 @@
-//! Changes the arrays of variables in place, so that a loop fills one in linear time.
+//! Changes the arrays of variables and of their fields in place, so that a loop fills one in linear time.
 //!
 //! Such an array has nulls after its elements as room to grow, and its slot knows its true length.
 
@@ -8,24 +8,30 @@ use photondb_sql_plan::procedural::{Query, Usage};
 use photondb_sql_value::{Error, Kind, Result, SqlState, Value};
 
 use super::variables::Place;
-use super::{Backend, Content, Interpreter, Typed};
+use super::{Backend, Interpreter, Typed};
 
 fn has_several_dimensions(elements: &[Value]) -> bool {
     matches!(elements.first(), Some(Value::Array(_)))
 }
 
+fn lost_array() -> Error {
+    Error::internal("a variable has lost its array")
+}
+
 impl<B: Backend> Interpreter<'_, B> {
-    /// The length of a variable that holds an array of one dimension.
+    /// The length of a variable or a field that holds an array of one dimension.
     pub(super) fn array_length(&self, place: Place<'_>) -> Option<usize> {
         let slot = &self.variables[place.slot];
-        let Content::Value((Value::Array(elements), ty)) = &slot.content else { return None };
-        (ty.is_array && !has_several_dimensions(elements)).then(|| slot.length.unwrap_or(elements.len()))
+        let (position, (Value::Array(elements), ty)) = slot.content.find(place.field)? else { return None };
+        let length = slot.lengths.get(&position).copied().unwrap_or(elements.len());
+        (ty.is_array && !has_several_dimensions(elements)).then_some(length)
     }
 
-    /// The array of a variable with its room to grow, if it has any.
+    /// An array with its room to grow, if it has any.
     pub(super) fn padded_array(&self, place: Place<'_>) -> Option<Typed> {
         let slot = &self.variables[place.slot];
-        slot.length.map(|_| slot.content.typed())
+        let (position, array) = slot.content.find(place.field)?;
+        slot.lengths.contains_key(&position).then(|| array.clone())
     }
 
     /// Runs `target := query`.
@@ -34,7 +40,9 @@ impl<B: Backend> Interpreter<'_, B> {
         let is_appended = |name: &&photondb_sql_plan::procedural::Name| {
             name.usage == Usage::Appended
                 && !query.reads_tables
-                && self.whole_place(&name.path).is_ok_and(|own| own.slot == place.slot)
+                && self
+                    .whole_place(&name.path)
+                    .is_ok_and(|own| own.slot == place.slot && own.field == place.field)
         };
         let Some((name, length)) = query.names.first().filter(is_appended).zip(self.array_length(place))
         else {
@@ -43,7 +51,7 @@ impl<B: Backend> Interpreter<'_, B> {
         };
 
         // With an empty array in its place, the query computes only the new elements.
-        let ty = self.variables[place.slot].content.typed().1;
+        let (_, &(_, ty)) = self.variables[place.slot].content.find(place.field).ok_or_else(lost_array)?;
         self.learn_enums().await?;
         let prepared = self.prepare_with(query, Some((name, (Value::Array(Arc::default()), ty))))?;
         let added = self.evaluate_prepared(prepared).await?;
@@ -86,23 +94,19 @@ impl<B: Backend> Interpreter<'_, B> {
             return self.overwrite(place, index, &[value]);
         }
 
-        // It is null, or the field of a row.
-        let length = elements.len().max(index + 1);
-        drop(self.reserve((length - elements.len()) * size_of::<Value>())?);
-        let mut elements = elements.to_vec();
-        elements.resize(length, Value::Null);
-        elements[index] = value;
-        self.assign(target, (Value::Array(elements.into()), ty))
+        // It is null, so the element is its first one.
+        self.assign(target, (Value::Array([value].into()), ty))
     }
 
     /// Writes elements from an index on, into a variable for which [`Self::array_length`] has a result.
     fn overwrite(&mut self, place: Place<'_>, start: usize, new: &[Value]) -> Result<()> {
         let slot = &mut self.variables[place.slot];
         slot.check_changeable()?;
-        let Content::Value((Value::Array(elements), _)) = &mut slot.content else {
-            return Err(Error::internal("a variable has lost its array"));
+        let (position, _) = slot.content.find(place.field).ok_or_else(lost_array)?;
+        let Some((Value::Array(elements), _)) = slot.content.value_mut(position) else {
+            return Err(lost_array());
         };
-        let length = slot.length.unwrap_or(elements.len());
+        let length = slot.lengths.get(&position).copied().unwrap_or(elements.len());
         let end = start + new.len();
         let capacity = if end > elements.len() { end.max(length + length / 2) } else { elements.len() };
 
@@ -119,7 +123,7 @@ impl<B: Backend> Interpreter<'_, B> {
             *elements = elements.iter().cloned().chain(room).collect();
         }
         Arc::make_mut(elements)[start..end].clone_from_slice(new);
-        slot.length = Some(length.max(end));
+        slot.lengths.insert(position, length.max(end));
         Ok(())
     }
 }

@@ -1,5 +1,6 @@
 //! Declaring, finding and assigning variables.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use photondb_sql_plan::OutputColumn;
@@ -21,8 +22,8 @@ pub(crate) struct Slot {
     label: Option<String>,
     /// As it is stored. [`Slot::exact`] gives its value.
     pub(super) content: Content,
-    /// The number of elements of an array that has room to grow.
-    pub(super) length: Option<usize>,
+    /// The number of elements of each array that has room to grow, by its position in [`Content::find`].
+    pub(super) lengths: BTreeMap<usize, usize>,
     pub(super) cursor: Option<CursorVariable>,
     is_constant: bool,
     is_required: bool,
@@ -65,7 +66,7 @@ pub(crate) enum RowKind {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Place<'a> {
     pub(super) slot: usize,
-    field: Option<&'a str>,
+    pub(super) field: Option<&'a str>,
     /// The number of these parts.
     pub(super) length: usize,
 }
@@ -76,7 +77,7 @@ impl Slot {
             name: name.to_owned(),
             label: None,
             content,
-            length: None,
+            lengths: BTreeMap::new(),
             cursor: None,
             is_constant: false,
             is_required: false,
@@ -93,13 +94,24 @@ impl Slot {
         (self.name, content)
     }
 
-    /// What it holds, without the room of an array.
+    /// What it holds, without the room of its arrays.
     pub(super) fn exact(&self) -> Content {
-        match (&self.content, self.length) {
-            (Content::Value((Value::Array(padded), ty)), Some(length)) if length < padded.len() => {
-                Content::Value((Value::Array(padded[..length].into()), *ty))
+        let mut content = self.content.clone();
+        for position in self.lengths.keys() {
+            if let Some(value) = content.value_mut(*position) {
+                *value = self.exact_value(*position, value);
             }
-            (content, _) => content.clone(),
+        }
+        content
+    }
+
+    /// The same for the value at a position.
+    fn exact_value(&self, position: usize, (value, ty): &Typed) -> Typed {
+        match (value, self.lengths.get(&position)) {
+            (Value::Array(padded), Some(&length)) if length < padded.len() => {
+                (Value::Array(padded[..length].into()), *ty)
+            }
+            _ => (value.clone(), *ty),
         }
     }
 
@@ -122,6 +134,26 @@ impl Content {
                 row.fields.iter().map(|(name, (value, _))| name.len() + value.size_bytes()).sum()
             }
             Self::Alias(_) | Self::Table(_) => 0,
+        }
+    }
+
+    /// The value of a plain variable or of a field, with its position. That of a plain variable is 0.
+    pub(super) fn find(&self, field: Option<&str>) -> Option<(usize, &Typed)> {
+        match (self, field) {
+            (Self::Value(value), None) => Some((0, value)),
+            (Self::Row(row), Some(field)) => {
+                let position = row.fields.iter().position(|(name, _)| name == field)?;
+                Some((position, &row.fields[position].1))
+            }
+            _ => None,
+        }
+    }
+
+    pub(super) fn value_mut(&mut self, position: usize) -> Option<&mut Typed> {
+        match self {
+            Self::Value(value) => Some(value),
+            Self::Row(row) => row.fields.get_mut(position).map(|(_, value)| value),
+            Self::Alias(_) | Self::Table(_) => None,
         }
     }
 
@@ -304,8 +336,8 @@ impl<B: Backend> Interpreter<'_, B> {
     pub(super) fn read(&self, place: Place<'_>) -> Result<Content> {
         let slot = &self.variables[place.slot];
         let (Content::Row(row), Some(field)) = (&slot.content, place.field) else { return Ok(slot.exact()) };
-        match row.fields.iter().find(|(name, _)| name == field) {
-            Some((_, value)) => Ok(Content::Value(value.clone())),
+        match slot.content.find(Some(field)) {
+            Some((position, value)) => Ok(Content::Value(slot.exact_value(position, value))),
             None if matches!(row.kind, RowKind::Document(_)) => {
                 Ok(Content::Value((Value::Null, Kind::Unknown.into())))
             }
@@ -357,11 +389,21 @@ impl<B: Backend> Interpreter<'_, B> {
             }
         };
 
-        let bytes = size_of::<Slot>() + content.size_bytes();
+        // The other fields of a row stay as they are, and measuring an array takes as long as copying it.
         let variable = &mut self.variables[slot];
+        let replaced = variable.content.find(field).zip(content.find(field));
+        let bytes = match replaced {
+            Some(((_, (old, _)), (_, (new, _)))) if field.is_some() => {
+                variable.bytes + new.size_bytes() - old.size_bytes()
+            }
+            _ => size_of::<Slot>() + content.size_bytes(),
+        };
         self.memory.resize(self.memory.used_bytes() - variable.bytes + bytes)?;
+        match content.find(field) {
+            Some((position, _)) => _ = variable.lengths.remove(&position),
+            None => variable.lengths.clear(),
+        }
         variable.content = content;
-        variable.length = None;
         variable.bytes = bytes;
         Ok(())
     }

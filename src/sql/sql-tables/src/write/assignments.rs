@@ -14,7 +14,7 @@ const REPACKED_FIELDS_MAX: usize = 3;
 /// Where a value is written.
 pub(super) enum Slot {
     Column(Text, Type),
-    /// A declared column whose decimals keep their trailing zeros. Those of keys do not, because rows are looked up by them.
+    /// A declared column whose decimals keep their trailing zeros. Those of the primary key do not, because rows are looked up by them.
     Digits(Text, Type),
     /// An inferred column of numbers or times. Without a declaration, large integers and infinities would look like strings.
     Inferred(Text, Type),
@@ -37,7 +37,7 @@ impl Slot {
                     Self::Json(name)
                 } else if !column.is_inferred
                     && stored::keeps_digits(column.ty)
-                    && !may_be_key(table, position)
+                    && !is_in_primary_key(table, position)
                 {
                     Self::Digits(name, column.ty)
                 } else {
@@ -50,11 +50,8 @@ impl Slot {
     }
 }
 
-fn may_be_key(table: &Table, column: usize) -> bool {
-    table
-        .indexes
-        .iter()
-        .any(|index| index.is_unique && (index.columns.is_empty() || index.columns.contains(&column)))
+fn is_in_primary_key(table: &Table, column: usize) -> bool {
+    table.indexes.iter().any(|index| index.stored_name.is_none() && index.columns.contains(&column))
 }
 
 /// The changes of one document, in their stored form.

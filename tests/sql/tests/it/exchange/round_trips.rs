@@ -83,14 +83,20 @@ impl Source {
         self.exchange.database.server.connect().expect("it connects").value(&term).expect(table)
     }
 
-    /// The values in which some rows differ from the source's. A workbook reports that it loses blank texts.
+    /// The values in which some rows differ from the source's. A workbook reports that it loses blank texts. ReQL and
+    /// HTTP return the stored form of a plain decimal, which has no trailing zeros.
     fn differences(&self, way: &str, copy: &Rows) -> Vec<String> {
         assert_eq!(copy.len(), self.rows.len(), "{way}");
         let mut differences = Vec::new();
         for (expected, found) in self.rows.iter().zip(copy) {
             assert_eq!(expected.len(), found.len(), "{way}");
-            for (expected, found) in expected.iter().zip(found).filter(|(expected, found)| expected != found)
-            {
+            let names = ["id"].into_iter().chain(self.columns.iter().map(|column| column.name));
+            for ((expected, found), name) in expected.iter().zip(found).zip(names) {
+                let is_stored_form = name == "plain" && (way.starts_with("ReQL") || way.starts_with("GET"));
+                if expected == found || is_stored_form && expected.as_deref().map(trimmed) == found.as_deref()
+                {
+                    continue;
+                }
                 let is_blank = expected.as_deref().is_some_and(|text| text.trim().is_empty());
                 if !(way.contains("xlsx") && is_blank && found.is_none()) {
                     differences.push(format!("{way}: {expected:?} became {found:?}"));
@@ -105,7 +111,7 @@ impl Source {
         let copy = self.exchange.sql(&all(table));
         let differences = self.differences(way, &copy);
         assert!(differences.is_empty(), "{}", differences.join("\n"));
-        if copy == self.rows {
+        if !way.contains("xlsx") || copy == self.rows {
             assert_eq!(
                 without_nulls(self.documents(table)),
                 without_nulls(self.documents("source")),
@@ -142,6 +148,11 @@ impl Source {
             self.assert_same(&format!("{way}, POST of {kind}"), &table);
         }
     }
+}
+
+/// A decimal without trailing zeros.
+fn trimmed(decimal: &str) -> &str {
+    if decimal.contains('.') { decimal.trim_end_matches('0').trim_end_matches('.') } else { decimal }
 }
 
 /// In a declared column, null and a missing field are the same.
@@ -190,6 +201,38 @@ fn exports_come_back_by_every_way() {
     source.exchange.run("export -d marked -e test.source --format csv --spreadsheet --delimiter ;");
     source.exchange.run("import -f marked/test/source.csv --table marked");
     source.assert_same("CSV for spreadsheets", "marked");
+}
+
+#[test]
+fn files_and_migrations_keep_trailing_zeros() {
+    let mut exchange = Exchange::start();
+    exchange.sql(
+        r#"CREATE TABLE t (id int PRIMARY KEY, n numeric, list numeric[], j jsonb);
+        INSERT INTO t VALUES (1, 1.50, '{1.0,NULL,2.25}', '{"a": 1.50}'), (2, 1.5, NULL, NULL), (3, 100, '{3.000}', NULL)"#,
+    );
+    let decimals = |table: &str| format!("SELECT n, list FROM {table} ORDER BY id");
+    let expected = exchange.sql(&decimals("t"));
+    for format in ["csv", "json", "parquet", "xlsx"] {
+        exchange.run(&format!("export -d {format} -e test.t --format {format}"));
+        exchange.run(&format!("import -f {format}/test/t.{format} --table t_{format}"));
+        assert_eq!(exchange.sql(&decimals(&format!("t_{format}"))), expected, "{format}");
+    }
+    exchange.sql("TRUNCATE t_json");
+    exchange.write(
+        "numbers.json",
+        r#"[{"id": 1, "n": 1.50, "list": [1.0, null, 2.25]}, {"id": 2, "n": 1.5}, {"id": 3, "n": 1e2, "list": [3.000]}]"#,
+    );
+    exchange.run("import -f numbers.json --table t_json --force");
+    assert_eq!(exchange.sql(&decimals("t_json")), expected);
+
+    let mut destination = Exchange::start();
+    let migrate = format!("migrate --from 127.0.0.1:{}", exchange.database.server.port());
+    destination.run(&migrate);
+    assert_eq!(destination.sql(&all("t")), exchange.sql(&all("t")));
+    exchange
+        .sql(r#"UPDATE t SET n = 1.5, j = '{"a": 1.5}' WHERE id = 1; UPDATE t SET n = 1.500 WHERE id = 2"#);
+    destination.run(&format!("{migrate} --resume"));
+    assert_eq!(destination.sql(&all("t")), exchange.sql(&all("t")));
 }
 
 #[test]

@@ -40,7 +40,7 @@ const COLUMNS: [[&str; 4]; 28] = [
         "",
     ],
     ["widest", "numeric(200, 100)", "1e99|-1e-100|5", ""],
-    ["plain", "numeric", "1e30|0.333333333333333333333333|-5|0", "NaN"],
+    ["plain", "numeric", "1e30|0.333333333333333333333333|-5|0|1.50|1.5|0.00|1.5000000000|100.0", "NaN"],
     [
         "words",
         "text",
@@ -103,8 +103,7 @@ fn random_value(column: &str, random: &mut fastrand::Rng) -> Option<String> {
     Some(match column {
         "price" => format!("{}.{}", digits(12), digits(3)),
         "wide" => format!("-{}.{}", digits(20), digits(18)),
-        // Files and drivers carry the stored form, which has no trailing zeros of its own.
-        "plain" => format!("{}.{}1", digits(20), digits(19)),
+        "plain" => format!("{}.{}", digits(20), digits(20)),
         "big" => (random.i64(..) >> random.u32(..32)).to_string(),
         "single" => format!("{:e}", f32::from_bits(random.u32(..0x7f80_0000))),
         "double" => format!("{:e}", f64::from_bits(random.u64(..0x7ff0_0000_0000_0000))),

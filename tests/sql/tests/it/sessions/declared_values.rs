@@ -98,6 +98,7 @@ fn keys_sets_and_sums_follow_their_types() {
         &mut connect(&server),
         &format!(
             "CREATE TABLE t (id uuid PRIMARY KEY, day date, sizes numeric[], price numeric(6, 2), n numeric, b bigint);
+            CREATE TABLE u (id int PRIMARY KEY, keys uuid[]); INSERT INTO u VALUES (1, '{{{KEY}}}'), (2, NULL);
             INSERT INTO t VALUES ('{KEY}', '2030-01-31', '{{1.5}}', 0.1, 100.1, 9007199254740993),
                 (gen_random_uuid(), NULL, NULL, 0.2, -100, -9007199254740992), (gen_random_uuid(), NULL, NULL, NULL, NULL, 0)"
         ),
@@ -106,6 +107,9 @@ fn keys_sets_and_sums_follow_their_types() {
         ("r.table('t').get(KEY)('price')", "0.1"),
         ("r.expr([{key: KEY}]).eqJoin('key', r.table('t'))('right')('price')", "[0.1]"),
         ("r.table('t').get(KEY)('sizes').setInsert(1.5).count()", "1"),
+        ("r.table('t').get(KEY)('sizes').default([]).setInsert(1.5).count()", "1"),
+        ("r.table('u').get(1)('keys').default([]).contains(KEY)", "true"),
+        ("r.table('u').filter(row => row('keys').default([KEY]).eq([KEY])).count()", "2"),
         ("r.expr([1.5, 2]).setIntersection(r.table('t').get(KEY)('sizes')).count()", "1"),
         ("[r.table('t').sum('price'), r.table('t').sum('n'), r.table('t').limit(0).sum('n')]", "[0.3,0.1,0]"),
         ("r.table('t').group(row => 1).sum('price').ungroup()('reduction')", "[0.3]"),
@@ -114,12 +118,87 @@ fn keys_sets_and_sums_follow_their_types() {
         assert_eq!(reql(&server, &query.replace("KEY", &format!("'{KEY}'"))), expected, "{query}");
     }
     for (query, reason) in [
-        ("r.table('t').sum('b')", "more digits"),
+        ("r.table('t').filter(r.row('b').gt(0)).sum('b')", "more digits"),
         ("r.table('t').filter(r.row('day').lt('2020'))", "Cannot compare"),
         ("r.table(r.expr('T').downcase()).filter(r.row('day').lt('2020-01-01'))", "Cannot determine"),
     ] {
         assert!(refusal(&server, query).contains(reason), "{query}");
     }
+}
+
+#[test]
+fn partial_sums_may_exceed_the_integers_of_doubles() {
+    let site = Site::new();
+    let server = site.start("data");
+    run(
+        &mut connect(&server),
+        "CREATE TABLE t (id int PRIMARY KEY, g int, b bigint, n numeric, price numeric(15, 2));
+        INSERT INTO t VALUES (1, 1, 9007199254740991, 1e20, NULL), (2, 1, 2, 1, NULL), (3, 1, -9007199254740991, -1e20, NULL),
+            (4, 2, 9007199254740993, NULL, NULL), (5, 2, -9007199254740992, NULL, NULL);
+        INSERT INTO t SELECT id, 3, sign * 9007199254741, NULL, sign * 9999999999999.99
+            FROM generate_series(10, 4009) id, LATERAL (SELECT CASE WHEN id < 2010 THEN 1 ELSE -1 END) s (sign);
+        INSERT INTO t VALUES (5000, 3, 4001, NULL, 0.01)",
+    );
+    for (query, expected) in [
+        ("sum('b')", "4004"),
+        ("sum('price')", "0.01"),
+        ("filter({g: 2})('b').avg()", "0.5"),
+        ("getAll(1, 2, 3).avg('n').mul(3)", "1"),
+        ("group('g').sum('b').ungroup()('reduction')", "[2,1,4001]"),
+        ("group('g').avg('b').ungroup().slice(1)('reduction')", "[0.5,1]"),
+        ("limit(0).avg('price').default('none')", r#""none""#),
+    ] {
+        // Repeated scans read cached columns.
+        for _ in 0..4 {
+            assert_eq!(reql(&server, &format!("r.table('t').{query}")), expected, "{query}");
+        }
+    }
+    let feed = "r.table('t').filter({g: 2}).sum('b').changes({includeInitial: true}).limit(1)('new_val')";
+    assert_eq!(reql(&server, feed), "[1]");
+}
+
+#[test]
+fn groups_sets_and_joins_compare_as_filters_do() {
+    let site = Site::new();
+    let server = site.start("data");
+    run(
+        &mut connect(&server),
+        "CREATE TABLE t (id int PRIMARY KEY, v interval, list interval[], n numeric, day date); CREATE INDEX v ON t (v);
+        INSERT INTO t VALUES (1, '1 day', '{1 day}', 0, '2020-01-01'), (2, '24 hours', '{24 hours,3 days}', NULL, NULL),
+            (3, '45 days', NULL, 1.50, NULL), (4, NULL, NULL, 1.5, NULL),
+            (5, '300 years', NULL, NULL, NULL), (6, '300 years 0.000001 s', NULL, NULL, NULL)",
+    );
+    reql(&server, "r.table('t').indexCreate('list', {multi: true})");
+    reql(&server, "r.table('t').indexWait()");
+    for (query, expected) in [
+        ("group('v').count().ungroup()('reduction')", "[1,2,1,1,1]"),
+        ("getAll(2, 3).group('v', row => 0).count().ungroup()('group')", r#"[["P45D",0],["PT24H",0]]"#),
+        ("group({index: 'v'}).count().ungroup()('reduction')", "[2,1,1,1]"),
+        ("hasFields('list').group('list', {multi: true}).count().ungroup()('reduction').max()", "2"),
+        ("group(row => row('n').default(0)).count().ungroup()('reduction')", "[4,2]"),
+        ("getAll(2, 3, 4).map(row => row('v')).distinct()", r#"[null,"PT24H","P45D"]"#),
+        ("pluck('v').distinct().count()", "5"),
+        ("distinct({index: 'v'}).count()", "4"),
+        ("map(row => row('day').default('2020-01-01')).distinct().count()", "1"),
+        ("eqJoin('v', r.table('t'), {index: 'v'}).count()", "7"),
+        ("eqJoin(row => row('v'), r.table('t'), {index: 'v', outer: true}).count()", "8"),
+        ("eqJoin('v', r.table('t'), {index: 'list'}).count()", "4"),
+        ("getAll('PT24H', {index: 'list'}).count()", "2"),
+        ("filter({v: 'P300Y'}).count()", "1"),
+        ("map(row => row('v')).count('P1D')", "2"),
+        ("get(2)('list').setInsert('P1D')", r#"["PT24H","P3D"]"#),
+        ("get(2)('list').difference(['P1D'])", r#"["P3D"]"#),
+        ("get(2)('list').setIntersection(['PT72H']).count()", "1"),
+        ("get(2)('list').offsetsOf('PT72H')", "[1]"),
+    ] {
+        assert_eq!(reql(&server, &format!("r.table('t').{query}")), expected, "{query}");
+    }
+    let feed =
+        "r.table('t').getAll(1, 2).group('v').count().changes({includeInitial: true}).limit(1)('new_val')";
+    assert_eq!(
+        reql(&server, &format!("{feed}.map(it => [it('group').typeOf(), it('reduction')])")),
+        r#"[["STRING",2]]"#
+    );
 }
 
 #[test]
@@ -203,6 +282,27 @@ fn decimals_keep_their_zeros_and_stay_equal() {
 
     run(client, "UPDATE t SET n = 1.5 WHERE id = 11; UPDATE t SET n = 1.500 WHERE id = 12");
     assert_eq!(run(client, "SELECT n FROM t WHERE id <= 12 ORDER BY id"), "1.5 1.500");
+}
+
+#[test]
+fn unique_keys_and_defaults_keep_their_zeros() {
+    let site = Site::new();
+    let server = site.start("data");
+    let client = &mut connect(&server);
+    run(
+        client,
+        "CREATE TABLE t (id int PRIMARY KEY, n numeric UNIQUE, d numeric DEFAULT 2.50); INSERT INTO t VALUES (1, 1.50)",
+    );
+    reql(&server, "r.table('t').insert({id: 2, n: '3.0'})");
+    assert_eq!(run(client, "SELECT n, d FROM t ORDER BY id"), "1.50 2.50 3.0 2.50");
+
+    let error = client.batch_execute("INSERT INTO t VALUES (3, 1.500)").expect_err("the key exists");
+    assert_eq!(error.as_db_error().and_then(|error| error.detail()), Some("Key (n)=(1.500) already exists."));
+    let upsert =
+        "INSERT INTO t VALUES (3, 1.500) ON CONFLICT (n) DO UPDATE SET d = excluded.n RETURNING id, n, d";
+    assert_eq!(run(client, upsert), "1 1.50 1.500");
+    run(client, "ALTER TABLE t ALTER d TYPE numeric USING d * 2.0");
+    assert_eq!(run(client, "SELECT d FROM t ORDER BY id"), "3.0000 5.000");
 }
 
 #[test]

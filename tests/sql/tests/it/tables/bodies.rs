@@ -91,6 +91,9 @@ fn a_loop_changes_a_large_array_in_place() {
     check(
         &mut database.connect(),
         "CREATE FUNCTION filled() RETURNS int LANGUAGE plpgsql AS $$ DECLARE a int[] := array_fill(0, ARRAY[500000]); BEGIN FOR i IN 1..1000 LOOP a := a || i; a[i + 1] := a[i] + cardinality(a) - 500000; END LOOP; RETURN a[1001] + a[501000]; END $$
-        SELECT filled() => 501500",
+        SELECT filled() => 501500
+        CREATE TABLE pair (a int[], b int[], n int)
+        CREATE FUNCTION fields() RETURNS int LANGUAGE plpgsql AS $$ DECLARE p pair; BEGIN p.a := array_fill(0, ARRAY[500000]); FOR i IN 1..1000 LOOP p.a := p.a || i; p.n := cardinality(p.a) - 500000; p.a[i + 1] := p.a[i] + p.n; p.b[i] := i; END LOOP; RETURN p.a[1001] + p.b[1000]; END $$
+        SELECT fields() => 501500",
     );
 }

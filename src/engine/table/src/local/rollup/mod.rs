@@ -328,7 +328,9 @@ impl Step<'_> {
             && let Some(mut total) = Summary::decode(&payload_of(&stored))
         {
             total.merge(added);
-            return Ok(total);
+            if !total.lacks_digits() {
+                return Ok(total);
+            }
         }
         self.summarize(snapshot, window)
     }

@@ -6,6 +6,8 @@ use crate::rollup::AGGREGATES;
 
 /// Numbers that are stored for each field.
 const FIELD_NUMBERS: usize = 8;
+/// From this magnitude on, doubles lack some integers.
+const EXACT_INTEGER_MAX: f64 = (1u64 << 53) as f64;
 
 /// The aggregates of some documents. They can be combined in any order.
 #[derive(Clone, Debug, PartialEq)]
@@ -19,6 +21,10 @@ pub(crate) struct Summary {
 struct FieldSummary {
     count: f64,
     sum: f64,
+    /// What additions beyond 2^53 have rounded away. It is added to `sum` before that is stored.
+    lost: f64,
+    /// Whether it includes a stored sum beyond 2^53, whose last digits are unknown.
+    has_rounded_part: bool,
     min: f64,
     max: f64,
     first_time: f64,
@@ -65,12 +71,17 @@ impl Summary {
         self.fields.iter_mut().zip(&other.fields).for_each(|(field, other)| field.merge(other));
     }
 
+    /// Whether rounded sums have cancelled each other, so that only the documents have the digits of the rest.
+    pub(crate) fn lacks_digits(&self) -> bool {
+        self.fields.iter().any(|field| field.has_rounded_part && field.total().abs() < EXACT_INTEGER_MAX)
+    }
+
     /// What gives this summary if it is merged with a part. `None` if the part has as many documents.
     pub(crate) fn without(mut self, part: &Self) -> Option<Self> {
         self.count = self.count.checked_sub(part.count).filter(|count| *count > 0)?;
         for (field, part) in self.fields.iter_mut().zip(&part.fields) {
             *field = match field.count - part.count {
-                count if count > 0.0 => FieldSummary { count, sum: field.sum - part.sum, ..*field },
+                count if count > 0.0 => FieldSummary { count, sum: field.sum - part.total(), ..*field },
                 _ => FieldSummary::default(),
             };
         }
@@ -80,8 +91,8 @@ impl Summary {
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut bytes = self.count.to_le_bytes().to_vec();
         for field in &self.fields {
-            let FieldSummary { count, sum, min, max, first_time, first, last_time, last } = field;
-            for number in [count, sum, min, max, first_time, first, last_time, last] {
+            let FieldSummary { count, min, max, first_time, first, last_time, last, .. } = *field;
+            for number in [count, field.total(), min, max, first_time, first, last_time, last] {
                 bytes.extend_from_slice(&number.to_le_bytes());
             }
         }
@@ -94,7 +105,19 @@ impl Summary {
         let numbers: Vec<f64> = numbers(rest).collect();
         let (fields, []) = numbers.as_chunks::<FIELD_NUMBERS>() else { return None };
         let field = |&[count, sum, min, max, first_time, first, last_time, last]: &[f64; FIELD_NUMBERS]| {
-            FieldSummary { count, sum, min, max, first_time, first, last_time, last }
+            let has_rounded_part = sum.abs() >= EXACT_INTEGER_MAX;
+            FieldSummary {
+                count,
+                sum,
+                lost: 0.0,
+                has_rounded_part,
+                min,
+                max,
+                first_time,
+                first,
+                last_time,
+                last,
+            }
         };
         Some(Self { count: u64::from_le_bytes(*count), fields: fields.iter().map(field).collect() })
     }
@@ -102,7 +125,7 @@ impl Summary {
     /// The aggregates of each field that has numbers, with its name.
     pub(crate) fn describe<'a>(&self, names: &'a [Text]) -> impl Iterator<Item = (&'a Text, Datum)> {
         names.iter().zip(&self.fields).filter(|(_, field)| field.count > 0.0).map(|(name, field)| {
-            let numbers = [field.count, field.sum, field.min, field.max, field.first, field.last];
+            let numbers = [field.count, field.total(), field.min, field.max, field.first, field.last];
             // The sum can be too large for a number, and merged aggregates can be unknown.
             let parts = AGGREGATES.into_iter().zip(numbers).filter(|(_, number)| number.is_finite());
             (name, Datum::object(parts.map(|(part, number)| (part, Datum::Number(number)))))
@@ -121,7 +144,12 @@ impl FieldSummary {
             first: value,
             last_time: time,
             last: value,
+            ..Self::default()
         }
+    }
+
+    fn total(&self) -> f64 {
+        if self.lost == 0.0 { self.sum } else { self.sum + self.lost }
     }
 
     /// The summary of a number, or of described aggregates. Missing ones are NaN.
@@ -131,7 +159,7 @@ impl FieldSummary {
         }
         let aggregate = |name| value.get(name).and_then(|number| number.as_number()).unwrap_or(f64::NAN);
         let [count, sum, min, max, first, last] = AGGREGATES.map(aggregate);
-        (count > 0.0).then_some(Self { count, sum, min, max, first_time: time, first, last_time: time, last })
+        (count > 0.0).then_some(Self { count, sum, min, max, first, last, ..Self::from_number(time, 0.0) })
     }
 
     fn merge(&mut self, later: &Self) {
@@ -143,7 +171,15 @@ impl FieldSummary {
             return;
         }
         self.count += later.count;
-        self.sum += later.sum;
+        let sum = self.sum + later.sum;
+        if sum.is_finite() && sum.abs() >= EXACT_INTEGER_MAX {
+            // Knuth's TwoSum gives the error of the addition.
+            let added = sum - self.sum;
+            self.lost += (self.sum - (sum - added)) + (later.sum - added);
+        }
+        self.sum = sum;
+        self.lost += later.lost;
+        self.has_rounded_part |= later.has_rounded_part;
         self.min = self.min.min(later.min);
         self.max = self.max.max(later.max);
         if later.first_time < self.first_time {
@@ -168,6 +204,22 @@ fn numbers(bytes: &[u8]) -> impl Iterator<Item = f64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn partial_sums_may_exceed_the_integers_of_doubles() {
+        let summary = |numbers: &[f64]| {
+            let mut summary = Summary::empty(1);
+            numbers.iter().for_each(|number| summary.add(0.0, &number.to_le_bytes()));
+            Summary::decode(&summary.encode()).unwrap()
+        };
+        let whole = summary(&[EXACT_INTEGER_MAX, 1.0, -EXACT_INTEGER_MAX]);
+        assert_eq!((whole.fields[0].total(), whole.lacks_digits()), (1.0, false));
+
+        let mut merged = summary(&[EXACT_INTEGER_MAX, 1.0]);
+        assert!(!merged.lacks_digits());
+        merged.merge(&summary(&[-5.0]));
+        assert!(merged.lacks_digits());
+    }
 
     #[test]
     fn summaries_can_be_combined() {

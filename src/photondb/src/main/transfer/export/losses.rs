@@ -12,7 +12,12 @@ pub struct Losses(BTreeMap<(String, &'static str), u64>);
 impl Losses {
     /// Counts a value.
     pub fn add(&mut self, column: &str, what: &'static str) {
-        *self.0.entry((column.to_owned(), what)).or_default() += 1;
+        self.add_many(column, what, 1);
+    }
+
+    /// Counts several values.
+    pub fn add_many(&mut self, column: &str, what: &'static str, count: u64) {
+        *self.0.entry((column.to_owned(), what)).or_default() += count;
     }
 
     /// Counts a value if it is a time with another zone than UTC.

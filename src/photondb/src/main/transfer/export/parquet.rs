@@ -115,7 +115,10 @@ impl FileWriter for ParquetFile<'_> {
         self.writer.push(&document).map_err(CommandError::Refused)
     }
 
-    fn finish(self: Box<Self>) -> Result<Losses, CommandError> {
+    fn finish(mut self: Box<Self>) -> Result<Losses, CommandError> {
+        for (column, count) in self.writer.omitted_scales().filter(|(_, count)| *count > 0) {
+            self.losses.add_many(column, "trailing zeros are left out, because the footer is full", count);
+        }
         self.writer.finish().map_err(CommandError::Refused)?;
         Ok(self.losses)
     }

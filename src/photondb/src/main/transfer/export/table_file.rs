@@ -5,13 +5,13 @@ use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_files::{DeclaredColumn, DeclaredColumns, ExportedCells};
 use photondb_reql::TermType;
-use photondb_restore::declared_columns;
+use photondb_restore::{JsonTexts, declared_columns};
 
 use super::fields::{BOOL, Fields, INTEGER, NUMBER, STRING, TIME};
 use super::{ExportArguments, FileFormat};
 use crate::command_error::CommandError;
 use crate::session::Session;
-use crate::transfer::documents::in_order;
+use crate::transfer::documents::{in_order, table_term};
 
 /// The primary key of a table of SQL whose key has several columns or none. It is no column.
 const HIDDEN_KEY: &str = "_key";
@@ -24,6 +24,8 @@ pub struct TableFile<'a> {
     pub fields: Fields,
     /// The names of the columns, in order.
     pub columns: Vec<String>,
+    /// Whether the server can return the trailing zeros of its decimals.
+    has_written_digits: bool,
     #[cfg(feature = "sql")]
     pub parquet_columns: Vec<photondb_parquet::FileColumn>,
 }
@@ -35,9 +37,13 @@ impl<'a> TableFile<'a> {
         table: &'a TableDescription,
         arguments: &ExportArguments,
     ) -> Result<Self, CommandError> {
+        let declared = declared_columns(table);
+        let has_written_digits = declared.iter().any(DeclaredColumn::keeps_digits)
+            && session.value(&JsonTexts::probe().start()).is_ok();
         let mut file = Self {
             table,
-            declared: declared_columns(table),
+            declared,
+            has_written_digits,
             fields: Fields::default(),
             columns: arguments.fields.clone(),
             #[cfg(feature = "sql")]
@@ -69,7 +75,10 @@ impl<'a> TableFile<'a> {
 
     /// The query for the documents in the order of their keys.
     pub fn query(&self, arguments: &ExportArguments) -> Vec<u8> {
-        let mut documents = in_order(self.table, arguments.read_outdated.then_some("outdated"));
+        let mut documents = in_order(self.table, table_term(self.table, arguments.read_outdated));
+        if self.has_written_digits {
+            documents = JsonTexts::select_digits(&documents);
+        }
         if !arguments.fields.is_empty() {
             let mut terms = vec![documents];
             terms.extend(arguments.fields.iter().map(|field| Term::from(field.as_str())));

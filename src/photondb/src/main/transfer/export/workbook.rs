@@ -5,7 +5,7 @@ use std::path::Path;
 
 use photondb_datum::pseudo::{epoch_microseconds, epoch_time};
 use photondb_datum::{Datum, json};
-use photondb_files::{DeclaredColumn, FINE_TIME_FORMAT, serial_of_time};
+use photondb_files::{DeclaredColumn, FINE_TIME_FORMAT, scaled_format, serial_of_time};
 use photondb_table::ScalarType;
 use rust_xlsxwriter::{Format, Workbook, Worksheet, XlsxError};
 
@@ -27,6 +27,8 @@ enum Cell {
     Empty,
     Text(String),
     Number(f64),
+    /// A decimal, with the format that shows its trailing zeros.
+    Scaled(f64, String),
     Bool(bool),
     /// Days, in one of the [`TimeFormat`]s.
     Time(f64, TimeFormat),
@@ -126,6 +128,12 @@ impl FileWriter for WorkbookFile<'_> {
                 Cell::Empty => continue,
                 Cell::Text(text) => sheet.write_string(row, position, text),
                 Cell::Number(number) => sheet.write_number(row, position, number),
+                Cell::Scaled(number, format) => sheet.write_number_with_format(
+                    row,
+                    position,
+                    number,
+                    &Format::new().set_num_format(format),
+                ),
                 Cell::Bool(flag) => sheet.write_boolean(row, position, flag),
                 Cell::Time(days, format) => {
                     sheet.write_number_with_format(row, position, days, &self.time_formats[format as usize])
@@ -195,13 +203,16 @@ impl Column<'_> {
             _ if declared.has_floats() => text(),
             _ if declared.has_numbers() => {
                 let digits = declared.text(value)?;
-                Ok(short_number(&digits).map_or_else(
-                    || {
+                let fraction = digits.split_once('.').map_or("", |(_, fraction)| fraction);
+                let has_zeros = declared.keeps_digits() && fraction.ends_with('0');
+                Ok(match (short_number(&digits), scaled_format(fraction.len())) {
+                    (Some(number), _) if !has_zeros => Cell::Number(number),
+                    (Some(number), Some(format)) => Cell::Scaled(number, format),
+                    _ => {
                         losses.add(self.name, "numbers with more than 15 digits are written as text");
-                        Cell::Text(digits.clone())
-                    },
-                    Cell::Number,
-                ))
+                        Cell::Text(digits)
+                    }
+                })
             }
             _ if declared.has_dates() => match self.time_cell(value, losses) {
                 Some(Cell::Time(days, _)) if !declared.has_timestamps() => {

@@ -7,9 +7,9 @@ use std::rc::Rc;
 use std::time::Instant;
 
 use photondb_client::Term;
-use photondb_datum::{Datum, json};
+use photondb_datum::{Datum, Text, json};
 use photondb_reql::TermType;
-use photondb_restore::TableName;
+use photondb_restore::{JsonTexts, TableName};
 
 use super::MigrateArguments;
 use super::catalog::{Table, items, without};
@@ -40,6 +40,9 @@ pub(super) struct Documents {
     /// Those that could not be read as they are. Scans add to them.
     pub(super) flaws: Rc<RefCell<Flaws>>,
     has_write_times: bool,
+    texts: Option<JsonTexts>,
+    /// The destination computes these columns anew, with zeros that the source may not have stored.
+    generated_columns: Vec<Text>,
     hasher: RandomState,
 }
 
@@ -70,8 +73,14 @@ struct Fingerprint {
 type Fingerprints = BTreeMap<Datum, Fingerprint>;
 
 impl Documents {
-    pub(super) fn of(name: &TableName, original: &Table) -> Self {
+    pub(super) fn of(name: &TableName, original: &Table, texts: Option<JsonTexts>) -> Self {
+        let notes =
+            original.description.field("sql").and_then(|sql| sql.get("columns")).unwrap_or(Datum::Null);
+        let notes = notes.as_object().into_iter().flat_map(|notes| notes.iter());
+        let generated = notes.filter(|(_, note)| note.get("generated").is_some());
         Self {
+            texts,
+            generated_columns: generated.map(|(name, _)| name).collect(),
             name: name.clone(),
             primary_key: original.description.primary_key.clone(),
             estimate: original.description.documents_estimate().unwrap_or_default(),
@@ -87,7 +96,16 @@ impl Documents {
         are_packed_alike || self.text(left) == self.text(right)
     }
 
+    /// Makes a query return the documents as they are copied and compared.
+    pub(super) fn with_texts(&self, selection: &Term) -> Term {
+        self.texts.as_ref().map_or_else(|| selection.clone(), |texts| texts.select(selection))
+    }
+
     fn text(&self, document: &Datum) -> Option<String> {
+        let document = &match &self.texts {
+            Some(texts) => texts.without_columns(document.clone(), &self.generated_columns),
+            None => document.clone(),
+        };
         if self.has_write_times {
             return json::to_string(&without(document.clone(), UPDATED)).ok();
         }
@@ -100,7 +118,10 @@ impl Documents {
             key,
             Fingerprint {
                 text: self.hasher.hash_one(self.text(document)),
-                value: self.hasher.hash_one(document),
+                value: match &self.texts {
+                    Some(texts) => self.hasher.hash_one(texts.values(document)),
+                    None => self.hasher.hash_one(document),
+                },
             },
         )
     }
@@ -131,7 +152,7 @@ impl Documents {
         allowed: Action,
     ) -> Result<Reconciled, CommandError> {
         self.flaws.borrow_mut().forget(keys);
-        let selection = self.select(keys);
+        let selection = self.with_texts(&self.select(keys));
         let mut present = self.read(&mut servers.destination, &selection)?;
         let mut result = Reconciled::default();
 
@@ -188,6 +209,11 @@ impl Documents {
                 continue;
             }
 
+            let document = match &self.texts {
+                Some(texts) if copy.is_some() => texts.for_replacing(document),
+                _ => document,
+            };
+
             // A server skips the replacement of a document by one that ReQL calls equal.
             if copy.is_some_and(|copy| copy.value == fingerprint.value)
                 && let Some(fields) = document.as_object()
@@ -221,7 +247,9 @@ impl Documents {
             keeps_microseconds: product == Product::PhotonDb,
             inserts_unanswered_max,
         };
-        Loader::new(session, self.name.term(), format!("{}: document", self.name), options).counting_refused()
+        Loader::new(session, self.name.term(), format!("{}: document", self.name), options)
+            .counting_refused()
+            .with_json_texts(self.texts.clone())
     }
 }
 

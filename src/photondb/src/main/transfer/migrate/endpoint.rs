@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use photondb_archive::TableDescription;
 use photondb_catalog::SYSTEM_DATABASE;
 use photondb_client::{Connection, Term};
 use photondb_datum::Datum;
 use photondb_exec::QUERY_TIMEOUT;
 use photondb_reql::EXACT_TIMES;
-use photondb_restore::{Cause, Server};
+use photondb_restore::{Cause, JsonTexts, Server};
 
 use super::MigrateArguments;
 use crate::admin::status::{field, system_rows};
@@ -45,6 +46,8 @@ pub(super) struct Identity {
     processes: Vec<[Datum; 3]>,
     /// Whether it knows the run option that lifts its time limit. Earlier versions have no such limit.
     has_time_limits: bool,
+    /// Whether it reads and writes the texts of JSON and the trailing zeros of decimals.
+    has_texts: bool,
 }
 
 impl Identity {
@@ -74,7 +77,14 @@ impl Identity {
         let probe = Term::value(true).start_with(&[(QUERY_TIMEOUT, 0.into())]);
         let has_time_limits =
             product == Product::PhotonDb && !servers.is_empty() && session.value(&probe).is_ok();
-        Ok(Self { product, ids, processes: servers.iter().map(process).collect(), has_time_limits })
+        let has_texts = product == Product::PhotonDb && session.value(&JsonTexts::probe().start()).is_ok();
+        Ok(Self {
+            product,
+            ids,
+            processes: servers.iter().map(process).collect(),
+            has_time_limits,
+            has_texts,
+        })
     }
 
     /// Number of its connected servers, if the user may see them.
@@ -168,6 +178,15 @@ impl Servers {
             return Err(CommandError::Usage(text.to_owned()));
         }
         Ok(Self { source, destination, documents_written: 0 })
+    }
+
+    /// How the documents of a table carry what their values lack. `None` if there is nothing, or one of the servers lacks it.
+    pub(super) fn texts(&self, table: &TableDescription) -> Option<JsonTexts> {
+        if self.source.identity.has_texts && self.destination.identity.has_texts {
+            JsonTexts::for_table(table)
+        } else {
+            None
+        }
     }
 
     /// Whether one of them has only the settings of RethinkDB.

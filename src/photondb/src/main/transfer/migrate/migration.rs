@@ -89,7 +89,8 @@ impl<'a> Migration<'a> {
             }
             let is_known = outdated.get(pair.name).is_some_and(|table| table.describes(&pair));
             let known = if is_known { outdated.remove(pair.name) } else { None };
-            self.tables.insert(pair.name.clone(), known.unwrap_or_else(|| TableCopy::new(&pair)));
+            self.tables
+                .insert(pair.name.clone(), known.unwrap_or_else(|| TableCopy::new(&pair, &self.servers)));
         }
 
         for (name, mut table) in outdated {

@@ -42,7 +42,7 @@ impl Scan {
         }
         let primary_key = documents.primary_key.clone();
         let ordered = Term::call(TermType::OrderBy, &[range], &[("index", primary_key.as_str().into())]);
-        let next_batch = Some(server.session.send(&server.query(&ordered))?);
+        let next_batch = Some(server.session.send(&server.query(&documents.with_texts(&ordered)))?);
         Ok(Self { primary_key, flaws: Rc::clone(&documents.flaws), rows: VecDeque::new(), next_batch })
     }
 

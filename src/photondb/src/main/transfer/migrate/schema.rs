@@ -302,6 +302,10 @@ impl<'a> Schema<'a> {
             .filter_map(|target| self.source.tables[&target.name].description.documents_estimate());
         let progress = Progress::start(estimates.sum(), self.arguments.tool.quiet);
         let can_mark = !servers.destination.is_rethinkdb();
+        let texts = |target: &Target| {
+            (target.name.clone(), servers.texts(&self.source.tables[&target.name].description))
+        };
+        let texts: BTreeMap<_, _> = targets.iter().map(texts).collect();
         let bulk = BulkCopy {
             arguments: self.arguments,
             progress: &progress,
@@ -316,7 +320,8 @@ impl<'a> Schema<'a> {
             for name in names()
                 .filter(|name| !computed.contains_key(name) && self.source.tables[*name].stores_documents())
             {
-                let documents = Documents::of(name, &self.source.tables[name]);
+                let documents =
+                    Documents::of(name, &self.source.tables[name], texts.get(name).cloned().flatten());
                 match bulk.run(&documents, &mut servers.source, session) {
                     Ok(written) => servers.documents_written += written,
                     // The comparison meets this error again, or copies the rest.

@@ -55,9 +55,9 @@ struct Pending {
 }
 
 impl TableCopy {
-    pub(super) fn new(pair: &Pair<'_>) -> Self {
+    pub(super) fn new(pair: &Pair<'_>, servers: &Servers) -> Self {
         Self {
-            documents: Documents::of(pair.name, pair.original),
+            documents: Documents::of(pair.name, pair.original, servers.texts(&pair.original.description)),
             state: State::Waiting,
             allowed: pair.allowed,
             compared: 0,

@@ -13,6 +13,7 @@ use crate::environment::Environment;
 use crate::function::Function;
 use crate::kernel::{Kernel, Operand, key_columns, refine};
 use crate::sequence::{FilterDefault, GroupStage, Stage, Terminal};
+use crate::typed::DecimalSum;
 
 /// What remains to be done for the rows that have passed all stages.
 pub(super) enum LastStep<'a> {
@@ -118,10 +119,13 @@ impl<'a> ColumnStages<'a> {
     fn last_step(&mut self, terminal: Option<&'a Terminal>) -> Option<LastStep<'a>> {
         Some(match terminal {
             Some(Terminal::Count) => LastStep::Totals(None),
-            Some(Terminal::Sum(by) | Terminal::Average(by)) => {
+            Some(Terminal::Sum(by) | Terminal::Average(by) | Terminal::Decimals { by, .. }) => {
                 let numbers = self.column(by.as_deref())?;
                 refine(&mut self.selection, Tag::True, numbers.tags(), |tag| Tag::from(tag != Tag::Null));
                 self.require(&numbers, Tag::False, |tag| tag == Tag::Number);
+                if let Some(Terminal::Decimals { .. }) = terminal {
+                    self.require_small_integers(numbers.payloads());
+                }
                 LastStep::Totals(Some(numbers))
             }
             Some(Terminal::Extreme { maximum, by }) => {
@@ -151,6 +155,15 @@ impl<'a> ColumnStages<'a> {
         match by {
             Some(by) => self.kernel.column(&by.operand(self.env, &self.kernel, &self.row)?),
             None => self.kernel.column(&self.row),
+        }
+    }
+
+    /// Leaves the rows to their documents whose numbers could make the sum of this batch inexact.
+    fn require_small_integers(&mut self, numbers: &[f64]) {
+        for (selected, number) in self.selection.iter_mut().zip(numbers) {
+            if !DecimalSum::is_small_integer(*number, numbers.len()) && *selected == Tag::True {
+                *selected = Tag::Unknown;
+            }
         }
     }
 

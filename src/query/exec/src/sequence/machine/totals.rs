@@ -45,6 +45,7 @@ impl<'a> Totals<'a> {
         let terminal = match pipeline.terminal {
             Some(Terminal::Sum(_)) => Terminal::Sum(None),
             Some(Terminal::Average(_)) => Terminal::Average(None),
+            Some(Terminal::Decimals { is_average, .. }) => Terminal::Decimals { is_average, by: None },
             _ => Terminal::Count,
         };
         let groups = groups.map(|groups| (groups, groups.slots(selection)));
@@ -119,12 +120,16 @@ fn add_to_open(
     None
 }
 
+/// What the numbers of a batch are added to. Decimals begin anew, because only the sum of one batch is exact.
 fn sum_so_far(partial: &Partial) -> f64 {
     if let Partial::Sum(sum) | Partial::Average { sum, .. } = partial { *sum } else { 0.0 }
 }
 
 impl Total {
     fn store(self, partial: &mut Partial) {
+        if let Partial::Decimals(sum) = partial {
+            sum.add_integers(self.sum, self.added);
+        }
         if let Partial::Sum(sum) | Partial::Average { sum, .. } = partial {
             *sum = self.sum;
         }
