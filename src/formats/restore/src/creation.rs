@@ -169,7 +169,8 @@ impl<D: Destination> Restorer<'_, D> {
             Err(error) if D::cause(&error) == Cause::Fatal => return Err(error),
             Err(_) => {
                 let text = format!(
-                    "the partitions of table {} cannot have their former servers, and are placed regardless of tags",
+                    "the servers that held table {} when it was saved are not all available, so it is placed on others; \
+                     if it has to be on certain servers, move it with `reconfigure`",
                     self.label(target)
                 );
                 self.report.add(Severity::Note, text);

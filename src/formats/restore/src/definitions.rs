@@ -65,6 +65,7 @@ impl<D: Destination> Restorer<'_, D> {
         for index in target.description.iter().flat_map(|saved| &saved.indexes) {
             let name = index.name.as_str();
             if declared.iter().any(|key| text(key, "name").as_deref() == Some(name)) {
+                self.report.indexes += 1;
                 continue;
             }
             let known = present.iter().find(|status| text(status, "index").as_deref() == Some(name));

@@ -271,9 +271,11 @@ fn tags_keep_rows_off_other_servers() {
     client
         .batch_execute("INSERT INTO notes VALUES (1, 'a'), (2, 'b'); DELETE FROM notes WHERE id = 2")
         .expect("written");
-    photondb(site.folder.path(), server, &["dump", "-f", "notes.tar.gz"]);
+    let dumped = photondb(site.folder.path(), server, &["dump", "-f", "notes.tar.gz"]);
     client.batch_execute("DROP TABLE notes").expect("dropped");
-    photondb(site.folder.path(), server, &["restore", "notes.tar.gz"]);
+    let restored = photondb(site.folder.path(), server, &["restore", "notes.tar.gz"]);
+    let (counts, _) = dumped.trim_start_matches("Dumped").split_once(" to ").expect("a summary");
+    assert!(restored.contains(counts), "{dumped}{restored}");
     check();
     assert_eq!(run(server, "r.table('notes-deleted-rows')('title')"), json!(["b"]));
     let duplicate = client.batch_execute("INSERT INTO notes VALUES (3, 'a')").expect_err("it is unique");

@@ -53,11 +53,12 @@ pub fn ask(connection: &mut Connection, text: &str) -> Value {
 }
 
 /// Runs a command of the binary, which must succeed.
-pub fn photondb(folder: &Path, server: &Server, arguments: &[&str]) {
+pub fn photondb(folder: &Path, server: &Server, arguments: &[&str]) -> String {
     let mut command = Command::new(server_binary());
     command.current_dir(folder).env("PHOTONDB_CONNECT", format!("127.0.0.1:{}", server.port()));
     let output = command.args(arguments).output().expect("it runs");
     assert!(output.status.success(), "{arguments:?}: {output:?}");
+    String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
 /// Repeats an attempt until it succeeds. Panics with its last error if that takes too long.
