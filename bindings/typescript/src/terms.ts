@@ -241,7 +241,7 @@ export interface Methods {
   /** The status of indexes. */ indexStatus(...values: Input[]): Value<any[]>;
   /** Waits until indexes are ready. */ indexWait(...values: Input[]): Value<any[]>;
   /** Renames an index. */ indexRename(name1: Argument<string>, name2: Argument<string>, options?: { [Name in "overwrite"]?: Input }): Value<any>;
-  /** A table by name. */ table(name: Argument<string>, options?: { [Name in "useOutdated" | "readMode" | "identifierFormat"]?: Input }): Value<any>;
+  /** A table by name. */ table(name: Argument<string>, options?: { [Name in "useOutdated" | "readMode" | "identifierFormat" | "acceptIncomplete"]?: Input }): Value<any>;
   /** The document with a primary key. */ get(key: Input): Value<any>;
   /** The documents with any of the given keys. */ getAll(...values: Input[]): Value<any>;
   /** The documents between two keys. */ between(lower: Input, upper: Input, options?: { [Name in "index" | "leftBound" | "rightBound"]?: Input }): Value<any>;

@@ -350,21 +350,28 @@ fn incomplete_rollups(sources: &Sources) -> Vec<Issue> {
     let mut issues = Vec::new();
     for table in state.unsettled_tables() {
         for rollup in &table.rollups {
-            let Some(skipped) = skipped_documents(&sources.tables, table, rollup).filter(|count| *count > 0)
-            else {
-                continue;
+            let Some(skipped) = skipped_documents(&sources.tables, table, rollup) else { continue };
+            let is_incomplete = match rollup.setup.is_complete() {
+                true => sources.shards.is_incomplete(table.id, rollup.id).unwrap_or(false),
+                false => skipped > 0,
             };
+
             // A target whose results expire can be empty for that reason.
             let target =
                 rollup.target.and_then(|id| state.table_by_id(id)).filter(|target| target.expiry.is_none());
-            let is_empty = target.and_then(|target| rows(target.id)) == Some(0)
+            let is_empty = skipped > 0
+                && target.and_then(|target| rows(target.id)) == Some(0)
                 && rows(table.id).is_some_and(|rows| rows <= skipped);
+            if !is_empty && !is_incomplete {
+                continue;
+            }
+
             let amount = if is_empty { "all" } else { "some" };
             let (database, into) = (state.database_name(table), &rollup.rule.into);
             let description = format!(
                 "The rollup of table `{database}.{}` into `{into}` leaves out {amount} documents. Each needs a ReQL time in \
                  the field that `time` names, short values and no objects in the fields of `by`, and only numbers in its \
-                 `fields`. Correct the rule or the documents. If these have expired, set the rule again with `resume: true`.",
+                 `fields`. Correct the rule or the documents.",
                 table.name
             );
             let info = vec![

@@ -119,18 +119,22 @@ impl State {
         while let Some(id) = found.get(position).copied() {
             position += 1;
             let Some(table) = self.table_by_id(id) else { continue };
-            let (skipped, sources): (_, Vec<TableId>) = match (&table.view, self.complete_rollup(table)) {
+            let (is_incomplete, sources): (_, Vec<TableId>) = match (&table.view, self.complete_rollup(table))
+            {
                 (Some(view), _) => (
-                    shards.index_skipped(id, ViewLayout::index_id(view.tree))?,
+                    shards.is_incomplete(id, ViewLayout::index_id(view.tree)),
                     view.inputs.iter().map(|input| input.table).collect(),
                 ),
                 (None, Some((source, rollup))) => {
-                    (shards.index_skipped(source.id, rollup.id)?, vec![source.id])
+                    (shards.is_incomplete(source.id, rollup.id), vec![source.id])
                 }
                 (None, None) => continue,
             };
-            if skipped.unwrap_or_default() > 0 {
-                return Ok(true);
+            match is_incomplete {
+                Ok(true) => return Ok(true),
+                // The view or the rollup has been removed since this state.
+                Ok(false) | Err(TableError::NoTable(_) | TableError::NoIndex(_)) => {}
+                Err(error) => return Err(error),
             }
             for source in sources {
                 if !found.contains(&source) {
@@ -141,12 +145,13 @@ impl State {
         Ok(false)
     }
 
-    /// The rollup that writes to a table, with its source, if it has to count every document and has read them all.
+    /// The rollup that writes to a table, with its source, if it has to count every document. It need not be `ready`:
+    /// its results appear before the metadata records that.
     fn complete_rollup(&self, table: &Table) -> Option<(&Table, &Rollup)> {
         if self.format_version < FORMAT_VERSION_COMPLETE_ROLLUPS {
             return None;
         }
         writer_of(self, table.database, Some(table.id), &table.name)
-            .filter(|(_, rollup)| rollup.ready && rollup.setup.is_complete())
+            .filter(|(_, rollup)| rollup.setup.is_complete())
     }
 }

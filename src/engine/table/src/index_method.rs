@@ -107,6 +107,11 @@ pub trait IndexMethod: Send + Sync {
         Ok(None)
     }
 
+    /// Whether the results of the view or the rollup that has this index lack a stored document, or a value of one.
+    fn is_incomplete(&self, _index: &IndexReader<'_>) -> Result<bool, TableError> {
+        Ok(false)
+    }
+
     /// Whether builds sort all entries before they store them, which is much faster for a large index whose
     /// documents have many scattered entries. The keys of a document must differ, and none may begin with a zero.
     fn is_built_in_order(&self) -> bool {

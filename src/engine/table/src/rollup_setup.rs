@@ -75,7 +75,8 @@ impl RollupSetup {
         Self { is_complete: true, ..self }
     }
 
-    /// Whether null is a group, and the results are only read while they count every document with all its values.
+    /// Whether null is a group, and the results are only read while they count every stored document that has a time, with
+    /// all its values.
     pub fn is_complete(&self) -> bool {
         self.is_complete
     }

@@ -282,8 +282,8 @@ pub trait FeedStream: Send {
         false
     }
 
-    /// Time until changes held back by `squash` can be read. The callback is not called at that
-    /// time. `None` if nothing is held back.
+    /// Time until the reader has to ask again, for example for changes that `squash` holds back. The callback is not
+    /// called at that time. `None` if the callback is enough.
     fn due_in(&self) -> Option<Duration>;
 
     /// The kind of the feed, for the response notes.

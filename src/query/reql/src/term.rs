@@ -399,6 +399,7 @@ pub static GLOBAL_OPTARGS: &[&str] = &[
     "_EVAL_FLAGS_",
     "_NO_RECURSE_",
     "_SHORTCUT_",
+    "accept_incomplete",
     "array_limit",
     "attempts",
     "auth",

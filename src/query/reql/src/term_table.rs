@@ -85,7 +85,7 @@ terms! {
         IndexRename = 156, "INDEX_RENAME", "indexRename", exactly(3), ["overwrite"], NEVER, Write, "table.indexRename(name, name) -> object", "Renames an index.";
     }
     Selection {
-        Table = 15, "TABLE", "table", between(1, 2), ["use_outdated", "read_mode", "identifier_format"], NEVER, Read, "database.table(name) -> table", "A table by name.";
+        Table = 15, "TABLE", "table", between(1, 2), ["use_outdated", "read_mode", "identifier_format", "accept_incomplete"], NEVER, Read, "database.table(name) -> table", "A table by name.";
         Get = 16, "GET", "get", exactly(2), [], ALWAYS, Read, "table.get(key) -> document", "The document with a primary key.";
         GetAll = 78, "GET_ALL", "getAll", at_least(1), ["index"], ALWAYS, Read, "table.getAll(key, ...) -> selection", "The documents with any of the given keys.";
         BetweenDeprecated = 36, "BETWEEN_DEPRECATED", "betweenDeprecated", exactly(3), ["index", "left_bound", "right_bound"], ALWAYS, Read, "table.betweenDeprecated(lower, upper) -> selection", "Documents between two keys, where null means unbounded.";

@@ -84,10 +84,13 @@ fn describe_change_log(sources: &Sources, table: &Table) -> Option<Datum> {
 fn describe_rollup(sources: &Sources, state: &State, table: &Table, rollup: &Rollup) -> Datum {
     let skipped = skipped_documents(sources, table, rollup);
     let is_outdated = rollup.setup.is_outdated(&rollup.rule, state.source_rollup(table).is_some());
+    // The worker creates the target only after the documents have been read.
+    let has_had_target =
+        rollup.target.is_some() || state.table(&state.database_name(table), &rollup.rule.into).is_ok();
     Datum::object([
         ("into", Datum::String(rollup.rule.into.clone())),
         ("outdated", Datum::Bool(is_outdated)),
-        ("ready", Datum::Bool(skipped.is_some())),
+        ("ready", Datum::Bool(skipped.is_some() && has_had_target)),
         ("skipped", skipped.map_or(Datum::Null, |count| Datum::Number(count as f64))),
     ])
 }

@@ -176,8 +176,8 @@ impl Effect {
                 }
                 entry.put(batch, index.tree);
             });
-            if is_expired && sets.old.is_empty() {
-                touched.expire_skipped(index);
+            if is_expired {
+                touched.expire_skipped(index, &sets.old);
             }
         }
         due

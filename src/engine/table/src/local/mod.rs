@@ -262,11 +262,22 @@ impl LocalShards {
 
     /// Number of documents that an index omits because of a mistake.
     fn skipped(&self, table: &OpenTable, index: IndexId) -> Result<Option<u64>, TableError> {
+        self.ask_method(table, index, |method, reader| method.skipped(reader))
+    }
+
+    /// Lets the method of an index read its current entries. The answer for a broken index is the default.
+    fn ask_method<T: Default>(
+        &self,
+        table: &OpenTable,
+        index: IndexId,
+        ask: impl FnOnce(&dyn IndexMethod, &IndexReader<'_>) -> Result<T, TableError>,
+    ) -> Result<T, TableError> {
         let state = table.state();
         let index = state.index(index)?;
-        let Ok(definition) = index.definition() else { return Ok(None) };
-        let (snapshot, function) = (self.engine().snapshot(), definition.function.as_ref());
-        definition.method.skipped(&IndexReader::new(&snapshot, index.tree, state.layout.tree, function))
+        let Ok(definition) = index.definition() else { return Ok(T::default()) };
+        let snapshot = self.engine().snapshot();
+        let reader = IndexReader::new(&snapshot, index.tree, state.layout.tree, definition.function.as_ref());
+        ask(definition.method.as_ref(), &reader)
     }
 }
 
@@ -505,6 +516,11 @@ impl Shards for LocalShards {
             error: error.or_else(|| index.problem.lock().clone()),
             error_with_values: index.failure().and_then(|failure| failure.with_values.clone()),
         })
+    }
+
+    fn is_incomplete(&self, table: TableId, index: IndexId) -> Result<bool, TableError> {
+        let table = self.table(table)?;
+        self.ask_method(&table, index, |method, reader| method.is_incomplete(reader))
     }
 
     fn index_skipped(&self, table: TableId, index: IndexId) -> Result<Option<u64>, TableError> {

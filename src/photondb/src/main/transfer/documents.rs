@@ -5,12 +5,14 @@ use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_reql::TermType;
 
-/// Returns the term for the documents of a table in the order of their stored keys.
-pub fn in_order(table: &TableDescription, read_mode: Option<&str>) -> Term {
-    let mut documents = Term::db(&table.database).table_of(&table.table);
-    if let Some(mode) = read_mode {
-        documents = documents.option("read_mode", mode);
-    }
+/// Returns the term for a table.
+pub fn table_term(table: &TableDescription, read_outdated: bool) -> Term {
+    let term = Term::db(&table.database).table_of(&table.table);
+    if read_outdated { term.option("read_mode", "outdated") } else { term }
+}
+
+/// Puts the documents of a [`table_term`] in the order of their stored keys.
+pub fn in_order(table: &TableDescription, mut documents: Term) -> Term {
     if !has_long_key(table) {
         let order = [("index", table.primary_key.as_str().into())];
         documents = Term::call(TermType::OrderBy, &[documents], &order);

@@ -150,6 +150,7 @@ fn dump(arguments: &DumpArguments) -> Result<(), CommandError> {
         folder: arguments.temp_dir.as_deref().unwrap_or_else(|| folder_of(&path)),
         read_outdated: arguments.read_outdated,
         has_json_texts: std::sync::OnceLock::new(),
+        accepts_incomplete: std::sync::OnceLock::new(),
         clients: usize::from(arguments.clients),
         progress: &progress,
         omissions,

@@ -19,7 +19,7 @@ use crate::printable::printable;
 use crate::progress::Progress;
 use crate::session::{Rows, Session, SessionPool};
 use crate::transfer::completeness::Completeness;
-use crate::transfer::documents::in_order;
+use crate::transfer::documents::{in_order, table_term};
 use crate::transfer::dump::{add_deleted_rows, chosen_tables};
 use crate::transfer::flaws::Flaws;
 use crate::transfer::table_choice::TableChoice;
@@ -56,6 +56,8 @@ pub struct Reading<'a> {
     pub omissions: Sender<String>,
     /// Whether the server can return the texts of JSON, once it was asked.
     pub has_json_texts: std::sync::OnceLock<bool>,
+    /// Whether it has the option `accept_incomplete`, once it was asked.
+    pub accepts_incomplete: std::sync::OnceLock<bool>,
 }
 
 impl Reading<'_> {
@@ -219,29 +221,34 @@ impl Reading<'_> {
 
     fn json_texts(&self, table: &TableDescription) -> Option<JsonTexts> {
         let texts = JsonTexts::for_table(table)?;
-        (JsonTexts::are_essential(table) || self.is_current_release()).then_some(texts)
-    }
-
-    /// Whether the server is PhotonDB after 0.1.5.
-    fn is_current_release(&self) -> bool {
         let probe =
             || self.pool.open().is_ok_and(|mut session| session.value(&JsonTexts::probe().start()).is_ok());
-        *self.has_json_texts.get_or_init(probe)
+        (JsonTexts::are_essential(table) || *self.has_json_texts.get_or_init(probe)).then_some(texts)
     }
 
-    fn read_mode(&self) -> Option<&'static str> {
-        if self.read_outdated {
-            return Some("outdated");
-        }
-        // Any other mode refuses an incomplete view or rollup. In RethinkDB, this one would only read the local replica.
-        self.is_current_release().then_some("_debug_direct")
+    /// The term for what a table has stored, even if it is a view or a rollup that lacks documents.
+    fn stored(&self, table: &TableDescription) -> Term {
+        let plain = table_term(table, self.read_outdated);
+        let accepting = plain.option("accept_incomplete", true);
+
+        // RethinkDB and earlier releases lack the option, and read such tables without it.
+        let probe = || {
+            // The query has to take the way of the real one, which may end at a leader of another release.
+            let mode = if self.read_outdated { "outdated" } else { SNAPSHOT };
+            let query = accepting.type_of().start_with(&[(READ_MODE, mode.into())]);
+            match self.pool.open().and_then(|mut session| session.value(&query)) {
+                Err(error) => !is_unknown_feature(&error) && Session::cause(&error) != Cause::Denied,
+                Ok(_) => true,
+            }
+        };
+        if *self.accepts_incomplete.get_or_init(probe) { accepting } else { plain }
     }
 
     fn documents(&self, table: &TableDescription) -> Term {
         match table.is_in_memory() || table.settings(&["sql"]).as_ref().is_some_and(describes_plain_view) {
             true => Term::call(TermType::Range, &[0.into()], &[]),
             false => {
-                let documents = in_order(table, self.read_mode());
+                let documents = in_order(table, self.stored(table));
                 self.json_texts(table).map(|texts| texts.select(&documents)).unwrap_or(documents)
             }
         }

@@ -11,6 +11,9 @@ fn with_documents(options: &DatabaseOptions, documents: &str) -> Database {
     database
 }
 
+const ISSUES: &str =
+    "r.db('rethinkdb').table('current_issues').filter(issue => issue('type').match('_rollup'))('type')";
+
 #[test]
 fn paths_lead_to_nested_fields() {
     let database = with_documents(
@@ -33,7 +36,7 @@ fn paths_lead_to_nested_fields() {
 fn skipped_documents_are_counted() {
     let database = with_documents(
         &DatabaseOptions::in_memory(),
-        "[{id: 1, ts: 5, dev: 'a'}, {id: 2, ts: '1970-01-01', dev: 'a'}, {id: 3, ts: r.epochTime(1), n: '20'},
+        "[{id: 1, ts: 5, dev: 'a'}, {id: 2, ts: '1970-01-01', dev: 'a'}, {id: 3, ts: r.epochTime(1), dev: {}},
           {id: 4, ts: r.epochTime(1), dev: {}}, {id: 5, ts: r.epochTime(1), dev: ['$null']}]",
     );
     assert_eq!(answer(&database, "r.table('m').status().hasFields('rollups')"), "false");
@@ -41,30 +44,62 @@ fn skipped_documents_are_counted() {
     assert_eq!(configure(&database, &format!("[{{{rule}}}]")), "");
     let status = "r.table('m').status()('rollups')";
     wait(&database, status, r#"[{"into":"sums","outdated":false,"ready":true,"skipped":5}]"#);
-    let issues =
-        "r.db('rethinkdb').table('current_issues').filter(issue => issue('type').match('_rollup'))('type')";
-    wait(&database, issues, r#"["empty_rollup"]"#);
+    wait(&database, ISSUES, r#"["empty_rollup"]"#);
     run(&database, "r.table('m').get(3).update({dev: 'a', n: 20})").expect("updated");
-    wait(&database, issues, r#"["incomplete_rollup"]"#);
+    wait(&database, ISSUES, r#"["incomplete_rollup"]"#);
     run(&database, "r.table('sums').sync()").expect("synced");
     assert!(answer(&database, "r.table('sums').count()").contains("is incomplete"));
     // Times that are numbers or strings never expire.
     assert_eq!(update_config(&database, "m", "{ttl: {field: 'ts', seconds: 1}}"), "");
     wait(&database, "r.table('m')('id')", "[1,2]");
     assert_eq!(answer(&database, &format!("{status}('skipped')")), "[4]");
-    // The results lack the expired documents for good, unless a new rollup takes them as they are.
-    run(&database, "r.table('m').delete()").expect("deleted");
     assert!(answer(&database, "r.table('sums').count()").contains("is incomplete"));
-    assert_eq!(configure(&database, &format!("[{{{rule}, resume: true}}]")), "");
-    wait(&database, &format!("{status}('skipped')"), "[0]");
-    run(&database, "r.table('sums').sync()").expect("synced");
+    // The expired documents cannot be corrected any more, so only the stored ones matter.
+    run(&database, "r.table('m').delete()").expect("deleted");
+    assert_eq!(answer(&database, "r.table('sums')('count')"), "[1]");
+    assert_eq!(answer(&database, &format!("{status}('skipped')")), "[2]");
     // A document that is sent again counts twice.
     run(&database, "r.table('m').insert({id: 3, ts: r.epochTime(1), dev: 'a'})").expect("inserted");
     wait(&database, "r.table('sums')('count')", "[2]");
     // Results that have expired were not left out.
     assert_eq!(update_config(&database, "sums", "{ttl: {field: 'ts', seconds: 1}}"), "");
     wait(&database, "r.table('sums').count()", "0");
-    assert_eq!(answer(&database, issues), "[]");
+    assert_eq!(answer(&database, ISSUES), "[]");
+}
+
+#[test]
+fn a_document_without_a_time_is_in_no_window() {
+    let documents = "[{ts: r.epochTime(1)}, {ts: null}, {}]";
+    let database = with_documents(&DatabaseOptions::in_memory(), documents);
+    assert_eq!(configure(&database, "[{into: 'sums', time: 'ts', every: 60}]"), "");
+    wait(&database, "r.table('sums')('count')", "[1]");
+    assert_eq!(answer(&database, "r.table('m').status()('rollups')('skipped')"), "[2]");
+    assert_eq!(answer(&database, ISSUES), "[]");
+}
+
+#[test]
+fn a_wrong_value_stops_reads_until_it_is_gone() {
+    let database = with_documents(&DatabaseOptions::in_memory(), "[{id: 1, ts: r.epochTime(1), n: 10}]");
+    assert_eq!(configure(&database, "[{into: 'sums', time: 'ts', every: 60, fields: ['n']}]"), "");
+    let totals = "r.table('sums').map(w => [w('count'), w('n')('sum')])";
+    wait(&database, totals, "[[1,10]]");
+
+    let spoil = || {
+        let insert = "r.table('m').insert({id: 2, ts: r.epochTime(2), n: '20'}, {conflict: 'replace'})";
+        run(&database, insert).expect("inserted");
+        assert!(answer(&database, totals).contains("is incomplete"));
+        wait(&database, ISSUES, r#"["incomplete_rollup"]"#);
+    };
+    for (remedy, expected) in [
+        ("r.table('m').get(2).update({n: 20})", "[[2,30]]"),
+        ("r.table('m').get(2).delete()", "[[1,10]]"),
+        ("r.table('m').config().update({ttl: {field: 'ts', seconds: 1}})", "[[2,10]]"),
+    ] {
+        spoil();
+        run(&database, remedy).expect("applied");
+        wait(&database, totals, expected);
+        wait(&database, ISSUES, "[]");
+    }
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! What views contain.
 
+use std::time::Duration;
+
 use super::{apply, open, set_views, synced};
 use crate::embedded::{answer, run, update_config, wait};
 
@@ -46,12 +48,43 @@ fn failing_documents_and_groups_are_reported() {
         r#"{"ready":true,"skipped":2,"source":"t"}"#
     );
     assert_eq!(synced(&database, "numbers", ".status()('view')('skipped')"), "4");
+    assert_eq!(answer(&database, "r.table('sums', {acceptIncomplete: true})('reduction')"), "[1]");
     apply(&database, "r.tableDrop('numbers')");
     let issues = "r.db('rethinkdb').table('current_issues').filter({type: 'incomplete_view'})('info')";
     assert_eq!(answer(&database, issues), r#"[{"db":"test","skipped":2,"table":"sums"}]"#);
     apply(&database, "r.table('t').getAll(2, 4).update({n: 0})");
     assert_eq!(synced(&database, "sums", ".count()"), "2");
     assert_eq!(answer(&database, issues), "[]");
+}
+
+#[test]
+fn changefeeds_end_when_a_view_or_a_rollup_becomes_incomplete() {
+    let database = open(&["t"]);
+    apply(&database, "r.table('t').insert({n: 1, ts: r.epochTime(0)})");
+    assert_eq!(set_views(&database, "t", &[("total", "r.table('t').sum('n')")]), "");
+    assert_eq!(set_views(&database, "total", &[("rows", "r.table('total').count()")]), "");
+    let rollups = "{rollups: [{into: 'hours', time: 'ts', every: 3600, fields: ['n']}]}";
+    assert_eq!(update_config(&database, "t", rollups), "");
+    wait(&database, "r.table('hours')('count')", "[1]");
+    assert_eq!(synced(&database, "rows", "('reduction')"), "[1]");
+
+    let session = database.session("admin").expect("a session");
+    let follow = |query: &str| session.query(&format!("{query}.changes()")).expect("a feed");
+    let patience = Duration::from_secs(60);
+    let feeds =
+        ["r.table('total')", "r.table('total').count()", "r.table('rows')", "r.table('hours')"].map(follow);
+    let mut accepting = follow("r.table('total', {acceptIncomplete: true})");
+
+    // Of these tables, only the rollup has a row that changes.
+    apply(&database, "r.table('t').insert({n: '2', ts: r.epochTime(0)})");
+    for mut feed in feeds {
+        let error = feed.next_within(patience).expect("it ends").expect_err("it has no row");
+        assert!(error.to_string().contains("is incomplete"), "{error}");
+    }
+
+    apply(&database, "r.table('t').insert({n: 3, ts: r.epochTime(0)})");
+    let change = accepting.next_within(patience).expect("it goes on").expect("a row");
+    assert_eq!(change.get("new_val").and_then(|row| row.get("reduction")), Some(4.into()));
 }
 
 #[test]

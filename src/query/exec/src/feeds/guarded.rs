@@ -17,6 +17,7 @@ use super::quota::CountedFeeds;
 use crate::environment::Environment;
 use crate::error::{EvalError, Result};
 use crate::rules::RowView;
+use crate::tables::CompleteFeed;
 
 type Batch = std::result::Result<bool, ReqlError>;
 
@@ -27,6 +28,8 @@ pub(crate) struct FeedTable {
     pub(crate) view: Option<Arc<RowView>>,
     /// See [`GuardedTable::definition`].
     pub(crate) definition: Option<super::KnownDefinition>,
+    /// Whether it is a view or a rollup whose feeds end when it lacks documents.
+    pub(crate) may_lack_documents: bool,
 }
 
 /// A changefeed that ends when its user loses the permission to read, or may see other documents.
@@ -134,8 +137,9 @@ impl GuardedFeed {
         tables: &[FeedTable],
         open: impl FnOnce() -> std::result::Result<Box<dyn FeedStream>, ReqlError>,
     ) -> Result<Box<dyn FeedStream>> {
+        let open = || CompleteFeed::wrap(env, tables, open()?);
         let Some(FeedRights { guard, dependencies, counted }) = FeedRights::watch(env, tables)? else {
-            return Ok(open()?);
+            return open();
         };
         let dependent = dependencies.map(|dependencies| {
             Box::new(Dependent {

@@ -42,7 +42,13 @@ impl ReadRights {
             let watch = || {
                 let (_, view) =
                     views.open(env, &state, &DatabaseRef { id: table.database, name }, &table.name)?;
-                let table = FeedTable { database: table.database, id, view: Some(view), definition: None };
+                let table = FeedTable {
+                    database: table.database,
+                    id,
+                    view: Some(view),
+                    definition: None,
+                    may_lack_documents: false,
+                };
                 FeedRights::watch_uncounted(env, &[table])
             };
 

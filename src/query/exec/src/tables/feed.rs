@@ -95,7 +95,14 @@ impl TableHandle<'_, Read> {
             true => view.following(&self.query.services.tables.shards, &values_of),
             false => Arc::clone(view),
         });
-        FeedTable { database: self.table.database.id, id: self.table.id, view, definition: None }
+        let may_lack_documents = self.table.may_lack_documents;
+        FeedTable {
+            database: self.table.database.id,
+            id: self.table.id,
+            view,
+            definition: None,
+            may_lack_documents,
+        }
     }
 
     /// The values under which an index lists a document.

@@ -5,6 +5,7 @@
 //! module, so a rule about what a principal may see is applied here and nowhere else. Procedures, which have no
 //! query, get [`Documents`] instead. That checks the same permissions, and is closed to restricted principals.
 
+mod completeness;
 mod cursor_guard;
 mod documents;
 mod feed;
@@ -35,6 +36,7 @@ use crate::rules::{RowView, closed};
 use crate::transaction::system_table as transactions;
 use crate::value::TableRef;
 
+pub(crate) use completeness::CompleteFeed;
 pub(crate) use cursor_guard::{CursorGuard, ReadTables};
 pub(crate) use documents::Watches;
 pub use documents::{DocumentTable, Documents, GroupCall, GroupOutcome, JournalState, TableSetup, WriteMark};
@@ -93,23 +95,9 @@ impl QueryContext {
     pub(crate) fn open_table<'a, M: AccessMode>(&'a self, table: &'a TableRef) -> Result<TableHandle<'a, M>> {
         let handle = self.open_table_or_view(table)?;
         if table.may_lack_documents && M::PERMISSION == Permission::Read {
-            self.check_complete(table)?;
+            completeness::check(&self.catalog(), self.services.tables.shards.as_ref(), table.id)?;
         }
         if table.is_plain_view { Err(plain_view(table)) } else { Ok(handle) }
-    }
-
-    #[inline(never)]
-    fn check_complete(&self, table: &TableRef) -> Result<()> {
-        let state = self.catalog();
-        let Some(config) = state.table_by_id(table.id) else { return Ok(()) };
-        if !state.lacks_documents(config, self.services.tables.shards.as_ref())? {
-            return Ok(());
-        }
-        Err(EvalError::failed(format!(
-            "`{}` is incomplete, because a view or a rollup has left out documents for which its query or its rule \
-             fails. Correct these documents. The system table `current_issues` has details.",
-            table.full_name()
-        )))
     }
 
     /// The same for what concerns no rows, and so also accepts a view of SQL.

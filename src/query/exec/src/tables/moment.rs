@@ -153,6 +153,10 @@ impl Shards for ShardsAt {
         self.shards.index_progress(table, index)
     }
 
+    fn is_incomplete(&self, table: TableId, index: IndexId) -> Result<bool> {
+        self.shards.is_incomplete(table, index)
+    }
+
     fn index_values(&self, table: TableId, index: IndexId, document: &Datum) -> Result<Vec<Datum>> {
         self.shards.index_values(table, index, document)
     }

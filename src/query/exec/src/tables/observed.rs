@@ -146,6 +146,10 @@ impl Shards for Observed {
         self.shards.index_progress(table, index)
     }
 
+    fn is_incomplete(&self, table: TableId, index: IndexId) -> Result<bool> {
+        self.shards.is_incomplete(table, index)
+    }
+
     fn statistics(&self, table: TableId) -> Result<TableStatistics> {
         self.shards.statistics(table)
     }

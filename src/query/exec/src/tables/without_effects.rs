@@ -67,6 +67,10 @@ impl Shards for WithoutEffects {
         self.0.index_progress(table, index)
     }
 
+    fn is_incomplete(&self, table: TableId, index: IndexId) -> Result<bool, TableError> {
+        self.0.is_incomplete(table, index)
+    }
+
     fn statistics(&self, table: TableId) -> Result<TableStatistics, TableError> {
         self.0.statistics(table)
     }

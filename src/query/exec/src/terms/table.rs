@@ -87,9 +87,6 @@ pub(crate) fn default_database(call: &Invocation<'_>) -> Result<DatabaseRef> {
     }
 }
 
-/// RethinkDB's read mode for whatever a table has stored.
-const AS_STORED: &str = "_debug_direct";
-
 pub(crate) fn table(call: &Invocation<'_>) -> Result<Value> {
     let first = call.value(0)?;
     let (mode, identifiers) = options(call)?;
@@ -100,10 +97,7 @@ pub(crate) fn table(call: &Invocation<'_>) -> Result<Value> {
     };
     let name = table_name(call, &database, name)?;
     let mut table = TableRef { identifiers, ..resolve(call, database, name)? };
-    // A dump has to save a view or a rollup as it is, also while that lacks documents.
-    if table.may_lack_documents
-        && call.option_text("read_mode")?.is_some_and(|mode| mode.as_str() == AS_STORED)
-    {
+    if call.option_bool("accept_incomplete")? == Some(true) {
         table.may_lack_documents = false;
     }
     Ok(Value::new(Kind::Table(Box::new(TableRead::all(Arc::new(table), mode, call.site))), call.site))
@@ -119,7 +113,7 @@ fn options(call: &Invocation<'_>) -> Result<(ReadMode, IdentifierFormat)> {
     let mode = match call.option_text("read_mode")? {
         None => ReadMode::Single,
         Some(mode) => match mode.as_str() {
-            "single" | AS_STORED => ReadMode::Single,
+            "single" | "_debug_direct" => ReadMode::Single,
             "majority" => ReadMode::Majority,
             "outdated" if call.env.query()?.is_restricted() => {
                 return Err(allow_list::refused("The read mode `outdated`"));

@@ -157,9 +157,9 @@ fn force_finds_an_order_for_foreign_keys_and_refuses_a_tree() {
 
 #[test]
 fn a_dump_saves_a_rollup_that_lacks_a_document() {
-    let site = Site::start(
-        "CREATE TABLE t (id int PRIMARY KEY, ts timestamptz); INSERT INTO t VALUES (1, now()), (2, NULL)",
-    );
+    let site = Site::start("CREATE TABLE u (id int PRIMARY KEY)");
+    reql(&site.server, "r.tableCreate('t')");
+    reql(&site.server, "r.table('t').insert([{ts: r.epochTime(1)}, {ts: 'yesterday'}])");
     reql(&site.server, "r.table('t').config().update({rollups: [{into: 'sums', time: 'ts', every: 60}]})");
     let status = || {
         reql(
@@ -169,8 +169,16 @@ fn a_dump_saves_a_rollup_that_lacks_a_document() {
     };
     assert_eq!(wait_for(status, |found| found == "true"), "true");
 
-    assert!(site.fail(&site.server, "export -e test.sums").contains("is incomplete"));
+    let refusal = site.fail(&site.server, "export -e test.sums");
+    assert!(refusal.contains("is incomplete"), "{refusal}");
+    reql(&site.server, "r.table('sums').sync()");
+    site.run(&site.server, "dump -f outdated.tar.gz --read-outdated");
     site.run(&site.server, "dump -f d.tar.gz");
+
+    let other = site.other();
+    site.run(&other, "restore d.tar.gz -q");
+    assert_eq!(reql(&other, "r.table('sums', {acceptIncomplete: true}).sum('count')"), "1");
+    assert!(site.fail(&other, "export -e test.sums").contains("is incomplete"));
 }
 
 #[test]

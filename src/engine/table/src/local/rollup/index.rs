@@ -2,8 +2,8 @@
 //!
 //! Its entries contain the numbers of the documents in the order of windows and times, so that a window
 //! is summarized without reading documents. All keys begin with a byte for their purpose. Except for
-//! [`PROGRESS`] and [`SKIPPED`], it is followed by the window: the length of its primary key in the rollup as two bytes
-//! (big-endian), and the key.
+//! [`PROGRESS`], [`SKIPPED`] and [`FAULTY`], it is followed by the window: the length of its primary key in the rollup as two
+//! bytes (big-endian), and the key.
 //!
 //! | first byte | then | payload |
 //! |---|---|---|
@@ -13,13 +13,14 @@
 //! | [`EXPIRED`] | window, 255 | what its result counted beyond its documents when the rollup was resumed |
 //! | [`CHANGED`] | window, number | the summary of new documents; nothing if others have changed |
 //! | [`TOTAL`] | window | its summary in the target, to which new documents are added |
-//! | [`SKIPPED`] | | the number of expired documents that had no entry |
+//! | [`SKIPPED`] | | the number of expired documents that had no window |
+//! | [`FAULTY`] | | nothing. A complete rollup cannot count the document, or one of its values |
 //!
 //! If the documents are the results of another rollup, the payload of each is a summary. When one expires, its entry
 //! gets the first byte [`EXPIRED`].
 
 use bytes::Bytes;
-use photondb_datum::{Datum, Text, pseudo};
+use photondb_datum::{Array, Datum, Text, pseudo};
 use photondb_storage::KeyRange;
 
 use super::summary::{Summary, encode_values};
@@ -38,6 +39,7 @@ pub(crate) const EXPIRED: u8 = 2;
 pub(crate) const CHANGED: u8 = 3;
 pub(crate) const TOTAL: u8 = 4;
 pub(crate) const SKIPPED: u8 = 5;
+pub(crate) const FAULTY: u8 = 6;
 
 /// Length of the number in front of a window.
 const LENGTH_BYTES: usize = 2;
@@ -58,14 +60,10 @@ impl RollupIndex {
         Self { rule, setup }
     }
 
-    /// The payload of a document's entry. `None` if it has a value that cannot be summarized.
+    /// The payload of a document's entry. `None` if it should be the result of a rollup, but is not.
     fn payload(&self, document: &Datum, seconds: f64) -> Option<Vec<u8>> {
         let values = self.rule.fields.iter().map(|name| self.setup.field(document, name));
         if !self.setup.merges() {
-            let is_misfit = |value: Datum| !value.is_null() && value.as_number().is_none();
-            if self.setup.is_complete() && values.clone().flatten().any(is_misfit) {
-                return None;
-            }
             return Some(encode_values(values.map(|value| value?.as_number())));
         }
         let count =
@@ -76,7 +74,13 @@ impl RollupIndex {
         Some(Summary::from_result(count as u64, seconds, values, is_ordered).encode())
     }
 
-    /// The time, the primary key of the window, and the payload.
+    /// Whether one of the fields to be summarized holds neither a number nor null.
+    fn has_other_value(&self, document: &Datum) -> bool {
+        let mut values = self.rule.fields.iter().filter_map(|name| self.setup.field(document, name));
+        !self.setup.merges() && values.any(|value| !value.is_null() && value.as_number().is_none())
+    }
+
+    /// The time, the primary key of the window, the payload, and whether that lacks a value.
     fn window_entry(&self, document: &Datum) -> Option<Datum> {
         let field = |name: &Text| self.setup.field(document, name);
         let time = field(&self.rule.time)?;
@@ -91,13 +95,33 @@ impl RollupIndex {
             Datum::array(window)
         };
         let payload = Datum::Binary(self.payload(document, seconds)?.into());
-        Some(Datum::array([Datum::Number(seconds), window, payload]))
+        let lacks_value = Datum::Bool(self.has_other_value(document));
+        Some(Datum::array([Datum::Number(seconds), window, payload, lacks_value]))
     }
+}
+
+/// The entry for the parts of a [`RollupIndex::window_entry`]. `None` if there is no window that could be stored.
+fn document_entry(parts: &Array) -> Option<IndexEntry> {
+    let (Datum::Number(seconds), Datum::Binary(payload)) = (parts.get(0)?, parts.get(2)?) else {
+        return None;
+    };
+
+    // The key of a window may be too long, or contain a null.
+    let window = keys::short_primary(&parts.get(1)?).ok().filter(|key| key.len() <= WINDOW_BYTES_MAX)?;
+    let mut key = key_of(DOCUMENT, &window);
+    key.extend_from_slice(&ordered(seconds).to_be_bytes());
+    Some(IndexEntry::new(key, payload))
 }
 
 impl IndexFunction for RollupIndex {
     fn value(&self, document: &Datum) -> Result<Option<Datum>, RowError> {
-        Ok(self.window_entry(document))
+        if let Some(entry) = self.window_entry(document) {
+            return Ok(Some(entry));
+        }
+
+        // A document without a time belongs to no window, so no result lacks it.
+        let has_time = self.setup.field(document, &self.rule.time).is_some_and(|time| !time.is_null());
+        Ok(has_time.then(|| Datum::array([])))
     }
 
     fn agree(&self, old: &Datum, new: &Datum) -> bool {
@@ -109,23 +133,20 @@ impl IndexFunction for RollupIndex {
 impl IndexMethod for RollupIndex {
     fn entries(&self, value: Datum, out: &mut Vec<IndexValue>) -> Result<(), RowError> {
         let Datum::Array(parts) = &value else { return Ok(()) };
-        let (Some(Datum::Number(seconds)), Some(window), Some(Datum::Binary(payload))) =
-            (parts.get(0), parts.get(1), parts.get(2))
-        else {
-            return Ok(());
-        };
-        // A window whose key is too long or contains a null could not be stored.
-        let Ok(window) = keys::short_primary(&window) else { return Ok(()) };
-        if window.len() > WINDOW_BYTES_MAX {
-            return Ok(());
+        let entry = document_entry(parts);
+        let is_faulty = entry.is_none() || parts.get(3) == Some(Datum::Bool(true));
+        out.extend(entry.map(IndexValue::Raw));
+        if is_faulty && self.setup.is_complete() {
+            out.push(IndexValue::Raw(IndexEntry::new(vec![FAULTY], Bytes::new())));
         }
-        let mut key = key_of(DOCUMENT, &window);
-        key.extend_from_slice(&ordered(seconds).to_be_bytes());
-        out.push(IndexValue::Raw(IndexEntry::new(key, payload)));
         Ok(())
     }
 
-    /// The documents without an entry, including those that have expired.
+    fn is_incomplete(&self, index: &IndexReader<'_>) -> Result<bool, TableError> {
+        Ok(index.count(&KeyRange::prefix(vec![FAULTY]))? > 0)
+    }
+
+    /// The documents without a window, including those that have expired.
     fn skipped(&self, index: &IndexReader<'_>) -> Result<Option<u64>, TableError> {
         let present = index.document_count()?.saturating_sub(index.count(&KeyRange::prefix(vec![DOCUMENT]))?);
         Ok(Some(present + index.get(&[SKIPPED], &[])?.map_or(0, |payload| count_in(&payload))))

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use photondb_base::{LogPosition, TreeId};
 use photondb_storage::{Batch, Snapshot};
 
-use super::index::{CHANGED, EXPIRED, SKIPPED, count_in, key_of, time_of, window_of};
+use super::index::{CHANGED, DOCUMENT, EXPIRED, SKIPPED, count_in, key_of, time_of, window_of};
 use super::summary::Summary;
 use crate::error::TableError;
 use crate::index_method::IndexEntry;
@@ -44,7 +44,7 @@ impl Touched {
 
     /// Notes an entry of a new document.
     pub(crate) fn add(&mut self, index: &OpenIndex, entry: &Entry, batch: &mut Batch) {
-        if merges(index) {
+        if merges(index) && has_window(entry) {
             // A rollup writes an expired window again if it changes. That replaces what has expired.
             batch.delete(index.tree, entry.detached(EXPIRED).key);
             self.change(index, entry);
@@ -71,7 +71,7 @@ impl Touched {
 
     /// Notes an entry that is removed because its document has expired.
     pub(crate) fn expire(&mut self, index: &OpenIndex, entry: &Entry, batch: &mut Batch) {
-        if merges(index) {
+        if merges(index) && has_window(entry) {
             entry.detached(EXPIRED).put(batch, index.tree);
         } else if let Some(rollup) = &index.rollup
             && let Some((window, rest)) = window_of(entry.secondary())
@@ -83,9 +83,9 @@ impl Touched {
         }
     }
 
-    /// Notes that a document without an entry has expired.
-    pub(crate) fn expire_skipped(&mut self, index: &OpenIndex) {
-        if index.rollup.is_some() {
+    /// Counts an expired document if none of its entries has a window.
+    pub(crate) fn expire_skipped(&mut self, index: &OpenIndex, entries: &[Entry]) {
+        if index.rollup.is_some() && !entries.iter().any(has_window) {
             *self.skipped.entry(index.tree).or_default() += 1;
         }
     }
@@ -126,6 +126,11 @@ impl Touched {
         }
         Ok(())
     }
+}
+
+/// Whether the entry of a document in a rollup counts it in a window.
+fn has_window(entry: &Entry) -> bool {
+    entry.secondary().first() == Some(&DOCUMENT)
 }
 
 /// Whether an index is that of a rollup which reads the results of another one.

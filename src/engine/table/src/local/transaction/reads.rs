@@ -214,6 +214,10 @@ impl Shards for Transaction {
         self.shards.index_progress(table, index)
     }
 
+    fn is_incomplete(&self, table: TableId, index: IndexId) -> Result<bool, TableError> {
+        self.shards.is_incomplete(table, index)
+    }
+
     fn index_skipped(&self, table: TableId, index: IndexId) -> Result<Option<u64>, TableError> {
         self.shards.index_skipped(table, index)
     }

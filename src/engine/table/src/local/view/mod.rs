@@ -71,6 +71,10 @@ impl IndexMethod for NoEntries {
         let progress = index.get(&[PROGRESS], &[])?.and_then(|payload| Progress::decode(&payload));
         (progress == Some(Progress::Ready)).then(|| index.count(&KeyRange::prefix(vec![SKIPPED]))).transpose()
     }
+
+    fn is_incomplete(&self, index: &IndexReader<'_>) -> Result<bool, TableError> {
+        Ok(index.count(&KeyRange::prefix(vec![SKIPPED]))? > 0)
+    }
 }
 
 /// A view whose table is open.

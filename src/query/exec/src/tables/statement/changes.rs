@@ -55,6 +55,7 @@ impl StatementTable {
         });
         let DocumentsFeed { plan, mut table } = feed;
         table.definition = Some(feeds::KnownDefinition { table: Arc::clone(&self.config), needed });
+        table.may_lack_documents = env.query()?.catalog().may_lack_documents(&self.config);
         let opener = &env.query()?.services.tables.feeds;
         let mut snapshot = OnceLock::new();
         let stream = GuardedFeed::open(env, &[table], || {

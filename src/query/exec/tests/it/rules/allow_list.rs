@@ -74,8 +74,8 @@ const REFUSED: &[&str] = &[
 ];
 
 /// The options that are refused with any value. All others belong to terms that are tried, or to queries.
-const REFUSED_OPTIONS: &str = "attempts auth checks columns data dry_run emergency_repair foreign_keys geo header \
-    identifier_format key_columns long_keys unique_keys \
+const REFUSED_OPTIONS: &str = "accept_incomplete attempts auth checks columns data dry_run emergency_repair \
+    foreign_keys geo header identifier_format key_columns long_keys unique_keys \
     nonvoting_replica_tags overwrite page page_limit params partition primary_key primary_replica_tag redirects replicas \
     result_format return_vals shards sql table_type timeout ttl unique use_outdated verify wait_for";
 

@@ -140,6 +140,10 @@ impl Shards for RecordingShards {
         self.shards.index_progress(table, index)
     }
 
+    fn is_incomplete(&self, table: TableId, index: IndexId) -> Result<bool, TableError> {
+        self.shards.is_incomplete(table, index)
+    }
+
     fn statistics(&self, table: TableId) -> Result<TableStatistics, TableError> {
         self.shards.statistics(table)
     }
