@@ -17,6 +17,8 @@ export default defineConfig(({ mode }) => ({
     lib: { entry: mode === "sync" ? ["src/sync.ts"] : ["src/index.ts", "src/react.ts"], fileName: (_, name) => `${name}.js`, formats: ["es"] },
     rolldownOptions: {
       external: ["react"],
+      // Leaves out the comment with the name of each source file.
+      experimental: { attachDebugInfo: "none" },
       output: { comments: false, minify: { compress: true, mangle: { toplevel: false, keepNames: true }, codegen: { removeWhitespace: false } } },
     },
   },

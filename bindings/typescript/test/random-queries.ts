@@ -20,7 +20,7 @@ const FIELDS: Record<string, [type: string | null, values: unknown[]]> = {
   whole: ["integer", [1, 2, 10, -40_000]],
   big: ["bigint", BIGINTS],
   single: ["real", [0.1, 1 / 3, 16_777_217, -2]],
-  double: ["double precision", [0.1, 1 / 3, -2, 1e21]],
+  double: ["double precision", [0.1, 1 / 3, -2, 1e21, "infinity", "-Infinity", "NaN"]],
   price: ["numeric(8, 2)", DECIMALS],
   wide: ["numeric(30, 2)", [...DECIMALS, "12345678901234567890.125"]],
   exact: ["numeric", [...DECIMALS, "0.100000000000000000001"]],
@@ -30,11 +30,11 @@ const FIELDS: Record<string, [type: string | null, values: unknown[]]> = {
   data: ["bytea", [bytes(""), bytes("AQ=="), bytes("/w=="), bytes("A".repeat(120))]],
   document: ["json", ANYTHING],
   parsed: ["jsonb", ANYTHING],
-  day: ["date", ["2030-01-31", "1969-12-31", time(86_400), time(79_200, "+02:00")]],
+  day: ["date", ["2030-01-31", "1969-12-31", time(86_400), time(79_200, "+02:00"), "Infinity"]],
   local: ["timestamp", [...TIMES, "2030-01-31T12:00", "2030-01-31"]],
   moment: ["timestamptz", TIMES],
   clock: ["time", ["9:30", "09:30:00", "10:00:10.250", "24:00"]],
-  span: ["interval", ["P1DT90M", "P1DT1H30M", "P-14M", "P2W", "PT-0.50S", "P0D"]],
+  span: ["interval", ["P1DT90M", "P1DT1H30M", "P-14M", "P2W", "P10D", "PT336H", "PT-0.50S", "P0D"]],
   token: ["uuid", UUIDS],
   tags: ["text[]", [[], ["a"], ["a", "b", "a"], ["b", null]]],
   costs: ["numeric[]", [[], [9], ["10", 9], [10, null]]],
@@ -49,6 +49,10 @@ const MISFITS = ["2030-02-30", "25:00", "P", "abcd", 1.5, 1e40, true, [true], {}
 const INDEXES: Record<string, [definition: string, fields: string[]]> = {
   pair: ["row => [row('flag'), row('whole')]", ["flag", "whole"]],
   decimal_pair: ["row => [row('flag'), row('exact')]", ["flag", "exact"]],
+  span_pair: ["row => [row('flag'), row('span')]", ["flag", "span"]],
+  day_pair: ["row => [row('day'), row('title').downcase()]", ["day", "title"]],
+  each_token: ["row => row('tokens').default([]), {multi: true}", ["token"]],
+  any_day: ["row => row('day').default('2030-01-31')", ["day"]],
   big_pair: ["row => [row('big'), row('title')]", ["big", "title"]],
   each_tag: ["row => row('tags'), {multi: true}", ["short"]],
   each_cost: ["row => row('costs'), {multi: true}", ["exact"]],
@@ -108,7 +112,7 @@ export class RandomQueries {
       () => `${this.#selection()}.orderBy(${this.#directed(this.#pick(NAMES))}, ${last})${window()}`,
       () => `${ordered}${window()}`,
       () => `${range}${ordered}${window()}`,
-      () => `.orderBy({index: ${this.#directed(this.#pick([this.primaryKey, "pair", "by_flag", "each_tag"]))}})${window()}`,
+      () => `.orderBy({index: ${this.#directed(this.#pick([this.primaryKey, "pair", "by_flag", "by_span", "by_exact", "each_tag"]))}})${window()}`,
     ])}`;
   }
 
@@ -181,7 +185,15 @@ export class RandomQueries {
   #condition(): string {
     const name = this.#pick(NAMES);
     const compared = `${this.#pick(["eq", "ne", "lt", "le", "gt", "ge"])}(${json(this.#value(name))})`;
-    return this.#pick([`row('${name}').${compared}`, `row('${name}').default(${json(this.#value(name))}).${compared}`, `row.hasFields('${name}').not()`, "row('tags').default([]).contains('a')"]);
+    const ordinary = [`row('${name}').${compared}`, `row('${name}').default(${json(this.#value(name))}).${compared}`, `row.hasFields('${name}').not()`];
+    const special = [
+      "row('tags').default([]).contains('a')",
+      `row('tokens').default([]).contains(${json(this.#value("token"))})`,
+      `row('tokens').default([]).setDifference([${json(this.#value("token"))}]).eq([])`,
+      `r.expr(${json([this.#value(name), this.#value(name)])}).contains(row('${name}'))`,
+      `row('${name}').${this.#pick(["eq", "lt"])}(row('${this.#pick([name, ...NAMES])}'))`,
+    ];
+    return this.#pick([...ordinary, this.#pick(special)]);
   }
 
   #filter(): string {

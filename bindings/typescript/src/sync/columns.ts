@@ -1,8 +1,9 @@
-/** Declared columns: the one form in which the server stores each value, and how it compares long numbers. */
+/** Declared columns: the one form in which the server stores each value, and how it compares them. */
 
 import type { Json } from "../connection.js";
+import { misuse } from "../error.js";
 import { decimalOf, digitsOf, fixed, rankOf, unitsAt } from "./decimal.js";
-import { type Field, fieldIn, typeOf } from "./json.js";
+import { type Field, fieldIn, order, typeOf } from "./json.js";
 import type { Row, TableFacts } from "./records.js";
 import { intervalLength, storedInterval, storedTime, storedTimeOfDay } from "./times.js";
 
@@ -12,42 +13,76 @@ const NUMBER_DIGITS_MAX = 15;
 const PLAIN_SCALE_MIN = 10;
 const BIGINT_DIGITS = 19;
 
-/** Where a value has numbers that can be stored as strings: the name of its type, one for each part of an array, or nowhere. */
-export type LongType = string | LongType[] | undefined;
+/** The types whose values are not compared as they are written: long numbers, and values with several spellings. */
+const CONVERTED = /^(?:bigint|numeric|real|double|char|date|time|interval|uuid)/;
+/** Minus infinity is stored in an array, which sorts before numbers and times. */
+const NON_FINITE = [["-Infinity"], "Infinity", "NaN"];
 
-export const columnTypeOf = (facts: TableFacts, name: string): string | undefined => facts.columns?.find((column) => column.name === name)?.type;
-export const tupleOf = (parts: LongType[]): LongType => (parts.some(Boolean) ? parts : undefined);
+/** Where a value has parts of such types: the name of its type, one for each part of an array, or nowhere. */
+export type DeclaredType = string | DeclaredType[] | undefined;
+/** The type of a value that may come from one of several columns, so that it cannot be compared. */
+export const UNTRACED = "untraced";
+
+export const tupleOf = (parts: DeclaredType[]): DeclaredType => (parts.some(Boolean) ? parts : undefined);
 export const elementOf = (type: string): string => type.replace("[]", "");
 
-export function longTypeOf(facts: TableFacts, name: string): LongType {
-  if (name === facts.primary_key && facts.key_columns?.length) return tupleOf(facts.key_columns.map((part) => longTypeOf(facts, part)));
-  const type = columnTypeOf(facts, name);
-  const [found, precision = Infinity] = /^(?:bigint|numeric)(?:\((\d+))?/.exec(type ?? "") ?? [];
-  return found && Number(precision) > NUMBER_DIGITS_MAX ? type : undefined;
+/** Whether it has `numeric` without a precision, or with more than `NUMBER_DIGITS_MAX`. Their numbers are all strings. */
+export const hasLongDecimals = (type: DeclaredType): boolean => /numeric(?!\((?:\d|1[0-5]),)/.test(String(type));
+export const hasLongNumbers = (type: DeclaredType): boolean => hasLongDecimals(type) || String(type).includes("bigint");
+export const hasIntervals = (type: DeclaredType): boolean => String(type).includes("interval");
+export const hasArrays = (type: DeclaredType): boolean => String(type).includes("[]");
+export const hasUntraced = (type: DeclaredType): boolean => String(type).includes(UNTRACED);
+
+export function declaredTypeOf(facts: TableFacts, name: string): DeclaredType {
+  if (name === facts.primary_key && facts.key_columns?.length) return tupleOf(facts.key_columns.map((part) => declaredTypeOf(facts, part)));
+  const type = facts.columns?.find((column) => column.name === name)?.type;
+  return type && CONVERTED.test(type) ? type : undefined;
 }
 
-function mapScalars(value: Field, type: LongType, convert: (value: Field, type: string) => Field): Field {
+function mapScalars(value: Field, type: DeclaredType, convert: (value: Json, type: string) => Field): Field {
+  if (type === UNTRACED) throw misuse("A replica cannot compare a value that may come from several columns.");
+  if (value === undefined) return value;
   if (typeof type === "string" && !type.endsWith("[]")) return convert(value, type);
   if (!type || !Array.isArray(value)) return value;
   return value.map((part, at) => mapScalars(part, Array.isArray(type) ? type[at] : elementOf(type), convert)!);
 }
 
-/** A value that sorts as this one does in a query. */
-export const ranked = (value: Field, type: LongType): Field => mapScalars(value, type, rankOf);
-
-/** A value that sorts as this one does for the merge kinds `max` and `min`. */
-export function magnitudeOf(value: Field, facts: TableFacts, name: string): Field {
-  const type = columnTypeOf(facts, name);
-  if (!type?.startsWith("interval")) return ranked(value, longTypeOf(facts, name));
-  return mapScalars(value, type, (text) => (typeof text === "string" ? (intervalLength(text) ?? text) : text));
+/** The stored form of a spelling. Unlike a write, this keeps digits and characters for which the column has no room. */
+function respelled(value: Json, type: string): Field {
+  if (type.startsWith("char")) return storedForm(value, "char");
+  if (type.startsWith("numeric")) return decimalOf(value) && Number(value);
+  return storedForm(value, type);
 }
 
-/** The stored value that equals one in a query. Only numbers are converted, and never rounded. */
-export function searched(value: Json, type: LongType): Json {
+/** A value whose intervals are replaced by their lengths. */
+export function measured(value: Field, type: DeclaredType): Field {
+  return mapScalars(value, type, (text, name) => (name === "interval" && typeof text === "string" ? (intervalLength(text) ?? text) : text));
+}
+
+/** A value that sorts as a stored one does in a query. */
+export function ranked(value: Field, type: DeclaredType): Field {
+  return mapScalars(value, type, (part, name) => (hasLongNumbers(name) ? rankOf(part) : measured(part, name)));
+}
+
+/** The stored value that equals one in a query. Long numbers are never rounded. */
+export function searched(value: Json, type: DeclaredType): Json {
   return mapScalars(value, type, (given, name) => {
+    if (!hasLongNumbers(name)) return respelled(given, name) ?? given;
     const decimal = decimalOf(given);
     const stored = decimal && storedForm(fixed(decimal, Math.max(decimal.scale, 0)), name);
     return rankOf(stored) === rankOf(given) ? stored : given;
+  })!;
+}
+
+/** The same for an operand of `lt` or `between`. A string that is no spelling would sort on one side of all values. */
+export function bounding(value: Json, type: DeclaredType): Json {
+  return mapScalars(value, type, (given, name) => {
+    const stored = hasLongNumbers(name) ? given : respelled(given, name);
+    if (stored !== undefined || typeof given !== "string") return stored ?? given;
+
+    // The beginning of a UUID is a useful bound.
+    if (name === "uuid") return given.toLowerCase();
+    throw misuse(`A column of the type ${name} cannot be compared with this string.`);
   })!;
 }
 
@@ -75,6 +110,9 @@ function storedForm(value: Json, type: string): Field {
   const text = typeof value === "string" ? value : undefined;
   const number = typeof value === "number" ? value : NaN;
   const unchangedIf = (fits: boolean): Field => (fits ? value : undefined);
+  const special = /^(?:real|double|date|timestamp)/.test(type) && NON_FINITE.find((stored) => String(stored).toLowerCase() === text?.toLowerCase() || order(stored, value) === 0);
+  if (special) return special === "NaN" && /date|time/.test(type) ? undefined : special;
+
   switch (name) {
     case "boolean":
       return unchangedIf(typeof value === "boolean");

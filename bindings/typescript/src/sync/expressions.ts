@@ -4,7 +4,7 @@ import type { Json } from "../connection.js";
 import { TERMS as T } from "../terms.js";
 import { isDocument, mapValues } from "../values.js";
 import { FUNC, isTerm, MAKE_ARRAY, type Term, VAR, type Wire } from "../wire.js";
-import { type LongType, longTypeOf, ranked, tupleOf } from "./columns.js";
+import { bounding, type DeclaredType, declaredTypeOf, elementOf, hasArrays, hasIntervals, hasLongNumbers, hasUntraced, ranked, searched, tupleOf, UNTRACED } from "./columns.js";
 import { decimalOf, fixed, rankOf, unitsAt } from "./decimal.js";
 import { fieldIn, isPlain, order, typeOf, without } from "./json.js";
 import type { TableFacts } from "./records.js";
@@ -19,7 +19,11 @@ export const WRONG_TYPE = new Error("A value has the wrong type for its operatio
 
 export interface Expression {
   of: (row: Json) => Json;
-  type?: LongType;
+  type?: DeclaredType;
+  /** Whether it is written in the query. */
+  isLiteral?: boolean;
+  /** Whether it is a column's value in some rows, and a literal in others. That may have another spelling than the stored one. */
+  isMixed?: boolean;
 }
 
 export interface Scope {
@@ -90,13 +94,13 @@ export const fieldNamed = (name: string): Term => [T.bracket.id, [[IMPLICIT_VAR,
 
 export function compile(wire: Wire | undefined, scope: Scope): Expression {
   if (wire === undefined || typeof wire === "symbol") throw unsupported(wire);
-  if (Array.isArray(wire)) return isRow(wire) ? { of: (row) => row } : compileTerm(wire, scope);
-  if (!isDocument(wire)) return { of: () => wire };
+  if (Array.isArray(wire)) return isRow(wire) ? { of: (row) => row, type: scope.facts.columns?.length ? UNTRACED : undefined } : compileTerm(wire, scope);
+  if (!isDocument(wire)) return { of: () => wire, isLiteral: true };
 
   const fields = mapValues(wire, (field) => compile(field, scope));
   // The types of its fields are not traced any further, which only a write can afford.
   if (!scope.now && Object.values(fields).some(({ type }) => type)) throw unsupported(wire);
-  return { of: (row) => mapValues(fields, (field) => field.of(row)) };
+  return { of: (row) => mapValues(fields, (field) => field.of(row)), isLiteral: Object.values(fields).every(({ isLiteral }) => isLiteral) };
 }
 
 function compileTerm(term: Term, scope: Scope): Expression {
@@ -107,19 +111,22 @@ function compileTerm(term: Term, scope: Scope): Expression {
   const parts = args.map((argument) => compile(argument, scope));
   const [first, second] = parts;
 
-  if (id === MAKE_ARRAY) return { of: (row) => parts.map((part) => part.of(row)), type: tupleOf(parts.map(({ type }) => type)) };
+  if (id === MAKE_ARRAY) {
+    const of = (row: Json): Json => parts.map((part) => part.of(row));
+    return { of, type: tupleOf(parts.map(({ type }) => type)), isLiteral: parts.every(({ isLiteral }) => isLiteral), isMixed: parts.some(({ isMixed }) => isMixed) };
+  }
   if (id === T.now.id && now) return { of: () => now };
   if (id === T.uuid.id && now && !first) return { of: () => crypto.randomUUID() };
   if (!first) throw unsupported(term);
 
   if (id === T.bracket.id || id === T.getField.id) {
     const name = nameOf(args[1]);
-    return { of: (row) => readField(term, first.of(row), name), type: isRow(args[0]) ? longTypeOf(facts, name) : undefined };
+    return { of: (row) => readField(term, first.of(row), name), type: isRow(args[0]) ? declaredTypeOf(facts, name) : undefined };
   }
   if (!second) return unary(term, first);
 
   // The server traces a long number through `default` only if the other value is a plain scalar.
-  if (id === T.default.id && !now && (second.type || (first.type && typeof args[1] === "object"))) throw unsupported(term);
+  if (id === T.default.id && !now && (hasLongNumbers(second.type) || (hasLongNumbers(first.type) && typeof args[1] === "object"))) throw unsupported(term);
   if (parts.length > 2 && !isTerm(term, T.and.id, T.or.id, T.add.id, T.sub.id, T.mul.id)) throw unsupported(term);
   return parts.reduce((left, right) => binary(term, left, right));
 }
@@ -142,39 +149,93 @@ function unary(term: Term, operand: Expression): Expression {
   throw unsupported(term);
 }
 
+/** An expression whose value is that of one of two others. */
+function either(left: Expression, right: Expression, of: Expression["of"]): Expression {
+  const type = left.type ?? right.type;
+  const isTraced = hasLongNumbers(type) || [left, right].every((side) => side.isLiteral || String(side.type) === String(type));
+  const hasNoValues = (side: Expression): boolean | undefined => side.isLiteral && order(side.of(null) ?? [], []) === 0;
+  return { of, type: isTraced ? type : type && UNTRACED, isMixed: [left, right].some((side) => side.isMixed || (!side.type && !hasNoValues(side))) };
+}
+
+/** Computes an operand that meets values of a type, in the spelling that these have. */
+function spelledLike(term: Term, operand: Expression, type: DeclaredType, convert = searched): Expression["of"] {
+  if (!type) return operand.of;
+  if (operand.isLiteral) {
+    const value = convert(operand.of(null), type);
+    return () => value;
+  }
+  if (String(operand.type) === String(type)) return operand.isMixed ? (row) => convert(operand.of(row), type) : operand.of;
+  if (hasUntraced(operand.type)) throw unsupported(term);
+
+  // Whether the server converts other values depends on how they were computed.
+  return (row) => {
+    const value = operand.of(row);
+    if (order(ranked(convert(value, type), type), ranked(value, type)) !== 0) throw unsupported(term);
+    return value;
+  };
+}
+
+function comparison(term: Term, left: Expression, right: Expression, holds: (distance: number) => boolean): Expression {
+  const type = [left.type, right.type].find(hasLongNumbers) ?? left.type ?? right.type;
+  const convert = isTerm(term, T.eq.id, T.ne.id) ? searched : bounding;
+  const first = spelledLike(term, left, type, convert);
+  const second = spelledLike(term, right, type, convert);
+  return { of: (row) => holds(order(ranked(first(row), type), ranked(second(row), type))) };
+}
+
+/** `contains`, `setInsert` and `setDifference`, for which the spellings of one value are equal. */
+function membership(term: Term, list: Expression, other: Expression, apply: (list: Json, other: Json) => Json): Expression {
+  const [id] = term;
+  const isOfList = id === T.setDifference.id;
+
+  let { type } = list;
+  if (!type && id !== T.setInsert.id) type = isOfList || typeof other.type !== "string" ? other.type : `${other.type}[]`;
+  if (!type) return { of: (row) => apply(list.of(row), other.of(row)), type: other.type && UNTRACED };
+
+  // The server also finds equal elements that stay different here.
+  const hasUnlikeEquals = hasIntervals(type) || (id !== T.contains.id && (list.isMixed || other.isMixed));
+  if (typeof type !== "string" || !hasArrays(type) || hasUnlikeEquals) throw unsupported(term);
+
+  // The server converts only one of the operands.
+  const elements = list.type ? list.of : spelledLike(term, list, type);
+  const wanted = list.type ? spelledLike(term, other, isOfList ? type : elementOf(type)) : other.of;
+  return { of: (row) => apply(elements(row), wanted(row)), type: id === T.contains.id ? undefined : type };
+}
+
 function binary(term: Term, left: Expression, right: Expression): Expression {
   const [id] = term;
-  const type = left.type ?? right.type;
-  if (id === T.default.id) return { of: (row) => unlessAbsent(left, row, null) ?? right.of(row), type };
+  if (id === T.default.id) return either(left, right, (row) => unlessAbsent(left, row, null) ?? right.of(row));
   if (id === T.and.id || id === T.or.id) {
-    const of = (row: Json): Json => {
+    return either(left, right, (row) => {
       const value = left.of(row);
       return isTrue(value) === (id === T.and.id) ? right.of(row) : value;
-    };
-    return { of, type };
+    });
   }
 
   const holds = COMPARISONS[id];
-  if (holds) return { of: (row) => holds(order(ranked(left.of(row), type), ranked(right.of(row), type))) };
+  if (holds) return comparison(term, left, right, holds);
 
   const operation = OPERATIONS[id];
-  if (!operation || (type && id === T.mul.id)) throw unsupported(term);
-  const of = (row: Json): Json => {
-    const first = left.of(row);
-    const second = right.of(row);
-
+  const long = [left.type, right.type].find(hasLongNumbers);
+  if (!operation || (long && id === T.mul.id)) throw unsupported(term);
+  const apply = (first: Json, second: Json): Json => {
     let result: Json | undefined;
-    if (type && (id === T.add.id || id === T.sub.id)) {
+    if (long && (id === T.add.id || id === T.sub.id)) {
       // A string that is no long number would be joined to the other operand.
-      const isJoined = (typeof first === "string" && !left.type) || (typeof second === "string" && !right.type);
+      const isJoined = (typeof first === "string" && !hasLongNumbers(left.type)) || (typeof second === "string" && !hasLongNumbers(right.type));
       if (!isJoined) result = exactSum(first, second, id === T.add.id ? 1n : -1n);
-    } else if (!type || [first, second].flat().every((value) => typeof value !== "string")) {
+    } else if (!long || [first, second].flat().every((value) => typeof value !== "string")) {
       result = operation(first, second);
     }
     if (result === undefined) throw unsupported(term);
     return result;
   };
-  return { of, type: id === T.contains.id ? undefined : type };
+  if (!long && isTerm(term, T.contains.id, T.setInsert.id, T.setDifference.id)) return membership(term, left, right, apply);
+
+  const of = (row: Json): Json => apply(left.of(row), right.of(row));
+  if (id === T.contains.id || id === T.hasFields.id) return { of };
+  const joinsArrays = [left, right].some(({ type }) => Array.isArray(type) || hasUntraced(type) || hasArrays(type));
+  return { of, type: long ?? (joinsArrays ? UNTRACED : undefined) };
 }
 
 /** As on the server, a double must hold both operands and the result. */

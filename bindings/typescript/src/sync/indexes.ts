@@ -4,7 +4,7 @@ import type { Json } from "../connection.js";
 import { misuse } from "../error.js";
 import { TERMS as T } from "../terms.js";
 import { isTerm, MAKE_ARRAY, type Wire } from "../wire.js";
-import { elementOf, type LongType } from "./columns.js";
+import { type DeclaredType, elementOf, hasArrays, hasIntervals, hasLongDecimals, hasLongNumbers, hasUntraced, measured } from "./columns.js";
 import { ABSENT, bodyOf, compile, fieldNamed, isRow, WRONG_TYPE } from "./expressions.js";
 import { typeOf } from "./json.js";
 import type { Row, TableFacts } from "./records.js";
@@ -16,7 +16,9 @@ export interface Index {
   name: string;
   isMulti: boolean;
   /** That of its values. */
-  type: LongType;
+  type: DeclaredType;
+  /** Whether it finds intervals by their lengths. The server scans the table for that. */
+  isByLength: boolean;
   /** The value of each entry that a row has. */
   valuesOf(row: Row): Json[];
 }
@@ -33,23 +35,29 @@ export function indexOf(facts: TableFacts, name: string): Index {
 
   const body = described ? bodyOf(wireOf(JSON.parse(described.function) as Json)) : fieldNamed(name);
   const isMulti = described?.multi ?? false;
-  const { type } = compile(body, { facts });
+  const { type: computed, isMixed } = compile(body, { facts });
+  // The server converts no keys for an index whose values may have several spellings.
+  const type = isMixed && !hasLongNumbers(computed) && !hasUntraced(computed) ? undefined : computed;
   const isOfFields = isTerm(body, MAKE_ARRAY) ? !isMulti && body[1].length > 1 && body[1].every(isField) : isField(body);
-  if (type && !isOfFields) throw misuse(`A replica cannot use the index \`${name}\`, which computes long numbers.`);
+  const isByLength = hasIntervals(type) && name !== facts.primary_key;
+  const isUnknown = hasLongNumbers(type) || hasIntervals(type) || hasUntraced(type) || (isMulti && Array.isArray(type));
+
+  // An index that only SQL can evaluate has the function null, and no entries.
+  if (body === null || (isUnknown && !isOfFields) || (isByLength && (isMulti || hasArrays(type)))) throw misuse(`A replica cannot use the index \`${name}\`. Use \`filter\`, or ask the server.`);
 
   // The function of an index sees long numbers as they are stored.
   const expression = compile(body, { facts: { ...facts, columns: [] } });
   const valuesOf = (row: Row): Json[] => {
     try {
       const value = expression.of(row);
-      return (isMulti && Array.isArray(value) ? value : [value]).filter(isKey);
+      return (isMulti && Array.isArray(value) ? value : [isByLength ? measured(value, type)! : value]).filter(isKey);
     } catch (error) {
       if (error !== ABSENT && error !== WRONG_TYPE) throw error;
       return [];
     }
   };
-  return { name, isMulti, type: isMulti && typeof type === "string" ? elementOf(type) : type, valuesOf };
+  return { name, isMulti, type: isMulti && typeof type === "string" ? elementOf(type) : type, isByLength, valuesOf };
 }
 
-/** Whether its numbers are all strings. The server then scans the table for a range or an order. */
-export const hasDecimals = (index: Index): boolean => String(index.type).includes("numeric");
+/** Whether its strings are not in the order of their values. The server then scans the table for a range or an order. */
+export const isOutOfOrder = ({ type }: Index): boolean => hasLongDecimals(type) || hasIntervals(type);

@@ -1,6 +1,6 @@
 /** Merges a write into a newer version of its row, as the server will. */
 
-import { magnitudeOf, storedRow } from "./columns.js";
+import { declaredTypeOf, ranked, storedRow } from "./columns.js";
 import { type Field, fieldIn, isPlain, order, without } from "./json.js";
 import type { MergeRules, Row, RowWrite, TableFacts } from "./records.js";
 
@@ -20,7 +20,7 @@ export function merge(current: Row | undefined, write: RowWrite, facts: TableFac
 
 export function tryMerge(current: Row | undefined, write: RowWrite, facts: TableFacts): Row | undefined | typeof CONFLICT {
   if (!current !== !write.old) return CONFLICT;
-  const rules = Object.entries(facts.merge).map(([path, kind]): Rule => ({ path: path.split("."), kind, magnitude: (value) => magnitudeOf(value, facts, path) }));
+  const rules = Object.entries(facts.merge).map(([path, kind]): Rule => ({ path: path.split("."), kind, magnitude: (value) => ranked(value, declaredTypeOf(facts, path)) }));
   const merged = current ? mergeAt(rules, current, write.old, write.new ?? undefined) : write.new;
   if (merged === CONFLICT || merged === undefined) return merged;
 

@@ -3,12 +3,12 @@
 import type { Json } from "../connection.js";
 import { misuse } from "../error.js";
 import { TERMS as T } from "../terms.js";
-import { fieldOf, mapValues } from "../values.js";
+import { fieldOf } from "../values.js";
 import { FUNC, isTerm, MAKE_ARRAY, type Term, type Wire } from "../wire.js";
-import { longTypeOf, ranked, searched } from "./columns.js";
+import { bounding, declaredTypeOf, hasArrays, hasIntervals, hasLongNumbers, measured, ranked, searched } from "./columns.js";
 import { bodyOf, compile, fieldNamed, isTrue, unlessAbsent } from "./expressions.js";
-import { hasDecimals, type Index, indexOf, isKey } from "./indexes.js";
-import { type Field, hasFields, isPlain, order } from "./json.js";
+import { type Index, indexOf, isKey, isOutOfOrder } from "./indexes.js";
+import { type Field, fieldIn, hasFields, isPlain, order } from "./json.js";
 import type { Row, TableFacts } from "./records.js";
 import { isTable, nameOf, optionsOf, unsupported, valueOf } from "./terms.js";
 import type { TableView } from "./view.js";
@@ -50,7 +50,7 @@ const hasWindow = ({ start, end }: Stage): boolean => start > 0 || end < Infinit
 /** The key of `get`. */
 export function keyOf(get: Term, facts: TableFacts): Json {
   if (!isTable(get[1][0]) || get[1].length !== 2) throw unsupported(get);
-  return searched(valueOf(get[1][1]), longTypeOf(facts, facts.primary_key));
+  return searched(valueOf(get[1][1]), declaredTypeOf(facts, facts.primary_key));
 }
 
 /** Plans a sequence. Without `orderBy`, its rows have the order of their keys. */
@@ -91,8 +91,12 @@ function openStage({ stages }: Plan): Stage {
 
 function predicateOf(wire: Wire | undefined, facts: TableFacts): (row: Row) => boolean {
   if (isPlain(wire)) {
-    const pattern = mapValues(valueOf(wire) as Row, (value, name) => searched(value, longTypeOf(facts, name)));
-    return (row) => matches(row, pattern);
+    const tests = Object.entries(valueOf(wire) as Row).map(([name, value]) => {
+      const type = declaredTypeOf(facts, name);
+      const pattern = measured(searched(value, type), type)!;
+      return (row: Row) => matches(measured(fieldIn(row, name), type), pattern);
+    });
+    return (row) => tests.every((passes) => passes(row));
   }
 
   // The server takes an object in the body for a pattern.
@@ -110,6 +114,8 @@ function getAll(plan: Plan, term: Term, views: Views): Plan {
   const [input, ...args] = term[1];
   if (!isTable(input)) throw unsupported(term);
   plan.index = indexOf(plan.view.facts, nameOf(optionsOf(term, "index")["index"] ?? plan.index.name));
+  const { name, type } = plan.index;
+  if (name === plan.view.facts.primary_key && hasIntervals(type)) throw unsupported(term);
 
   const lookup: Plan["lookup"] = { keys: [], parents: [] };
   for (const argument of args) {
@@ -137,19 +143,23 @@ function walk(plan: Plan, term: Term, name: string, direction: number): void {
   if (isSecond ? name !== plan.index.name : !isTable(input)) throw misuse("`between`, and `orderBy` with an index, must follow a table and use the same index.");
 
   const index = (plan.index = indexOf(plan.view.facts, name));
-  if (index.type && (index.isMulti || String(index.type).includes("[]"))) throw misuse(`The index \`${name}\` has arrays of long numbers, so a replica cannot read it in order.`);
-  if (id === T.between.id && (isSecond || hasDecimals(index))) return;
+  const isRanked = hasLongNumbers(index.type) || hasIntervals(index.type);
+  if (isRanked && (index.isMulti || hasArrays(index.type))) throw misuse(`The index \`${name}\` has arrays, so a replica cannot read it in order.`);
+  if (id === T.between.id && (isSecond || isOutOfOrder(index))) return;
 
-  // Equal values follow their keys in the direction of the walk, unless the server has to sort.
-  const [stage] = plan.stages;
-  const byKey = { ...stage.order.at(-1)!, direction: hasDecimals(index) ? 1 : direction };
-  stage.order = [{ of: (_, value) => placeIn(index, value), direction }, byKey];
+  // Equal values follow their keys in the direction of the walk. If the server has to sort, it compares the keys by their type.
+  const { facts } = plan.view;
+  const keyType = isOutOfOrder(index) ? declaredTypeOf(facts, facts.primary_key) : undefined;
+  plan.stages[0].order = [
+    { of: (_, value) => placeIn(index, value), direction },
+    { of: (row) => ranked(row[facts.primary_key], keyType), direction },
+  ];
 }
 
 /** A value that sorts like an entry of an index. */
 function placeIn(index: Index, value: Json): Json {
   const { type } = index;
-  if (Array.isArray(type) && Array.isArray(value) && !hasDecimals(index)) {
+  if (Array.isArray(type) && Array.isArray(value) && !isOutOfOrder(index)) {
     // The order of the server then depends on rows that the replica may lack.
     const isMisplaced = (part: Json, at: number): boolean => at > 0 && type[at] === "bigint" && typeof part === "string" && Number(part) <= -(2 ** 53);
     if (value.some(isMisplaced)) throw misuse(`The index \`${index.name}\` has integers below -2^53, so a replica cannot read it in order.`);
@@ -164,7 +174,7 @@ function boundOf(wire: Wire | undefined, index: Index): Json {
   });
   const isValid = (part: Json): boolean => (Array.isArray(part) ? part.every(isValid) : part === MINVAL || part === MAXVAL || isKey(part));
   if (!isValid(bound)) throw misuse("A bound of `between` cannot contain null or an object. Use `r.minval` or `r.maxval`.");
-  return placeIn(index, bound);
+  return placeIn(index, bounding(bound, index.type));
 }
 
 function compareWith(value: Json, bound: Json): number {
@@ -197,7 +207,12 @@ function orderBy(plan: Plan, term: Term): Plan {
   const { index } = optionsOf(term, "index");
   const keys = term[1].slice(1).map(directed).map(({ key, direction }): SortKey => {
     const expression = compile(isTerm(key, FUNC) ? bodyOf(key) : fieldNamed(nameOf(key)), { facts: plan.view.facts });
-    return { of: (row) => ranked(unlessAbsent(expression, row, undefined), expression.type), direction };
+    const { type, isMixed } = expression;
+    const of = (row: Row): Field => {
+      const value = unlessAbsent(expression, row, undefined);
+      return ranked(isMixed && value !== undefined ? searched(value, type) : value, type);
+    };
+    return { of, direction };
   });
 
   if (index === undefined) {

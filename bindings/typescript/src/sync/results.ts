@@ -4,7 +4,7 @@ import type { Json } from "../connection.js";
 import { misuse, unsent } from "../error.js";
 import { TERMS as T } from "../terms.js";
 import { isTerm, type Wire } from "../wire.js";
-import { searched } from "./columns.js";
+import { measured, searched } from "./columns.js";
 import { WRONG_TYPE } from "./expressions.js";
 import { isKey } from "./indexes.js";
 import { type Field, fieldIn, identityOf, order } from "./json.js";
@@ -87,7 +87,9 @@ export class Selection {
   #want(given: Field, change: number): void {
     if (given === undefined) return;
     if (!isKey(given)) throw misuse("A key of `getAll` cannot contain null or an object.");
-    const key = searched(given, this.#plan.index.type);
+    const { type, isByLength } = this.#plan.index;
+    const stored = searched(given, type);
+    const key = isByLength ? measured(stored, type)! : stored;
     const identity = identityOf(key);
     this.#moved.set(identity, { key, change: (this.#moved.get(identity)?.change ?? 0) + change });
   }
@@ -120,7 +122,8 @@ export class Selection {
     return index.valuesOf(row).flatMap((value) => {
       const times = lookup ? this.#wanted.get(identityOf(value)) : 1;
       const entry = times && entryOf(stages[0], row, value);
-      return entry ? Array.from({ length: times }, () => entry) : [];
+      // The server's scan finds a row once, however often its key is given.
+      return entry ? Array.from({ length: index.isByLength ? 1 : times }, () => entry) : [];
     });
   }
 

@@ -18,6 +18,8 @@ import type { TableView } from "./view.js";
 
 export const WRITES = [T.insert.id, T.update.id, T.replace.id, T.delete.id];
 const OPTIONS = ["durability", "return_changes", "non_atomic"];
+/** Only the server knows the stored forms of these types. */
+const TEXT_SEARCH = /^(?:tsvector|tsquery|regconfig)/;
 
 export const failed = (message: string): PhotonError => unsent("WriteFailed", message);
 
@@ -135,6 +137,9 @@ export class Write {
     const exact = { ...computed };
     for (const { name, type } of facts.columns ?? []) {
       if (type.startsWith("timestamp") && Object.hasOwn(exact, name)) exact[name] = keepMicroseconds(exact[name]!, fieldIn(old, name));
+
+      const value = fieldIn(exact, name) ?? null;
+      if (TEXT_SEARCH.test(type) && value !== null && order(value, fieldIn(old, name)) !== 0) throw misuse(`A replica cannot write the column \`${name}\` of the type ${type}.`);
     }
 
     const row = validated(exact, facts.columns);
