@@ -13,6 +13,8 @@ pub(crate) struct Barrier {
     frozen: Option<GroupState>,
     holders: BTreeMap<ViewId, Holder>,
     waiting: BTreeMap<ViewId, BarrierRequest>,
+    /// How often the visible state has changed, or a reader has stopped waiting.
+    pub(crate) turns: u64,
 }
 
 struct Holder {
@@ -59,6 +61,9 @@ impl Barrier {
         }
 
         let next = std::mem::take(&mut self.waiting);
+        if self.is_frozen() || !next.is_empty() {
+            self.turns += 1;
+        }
         self.frozen = if next.is_empty() { None } else { Some(freeze()) };
         for (reader, request) in next {
             self.admit(reader, request, now);
@@ -77,7 +82,9 @@ impl Barrier {
 
     /// Returns the frozen state if the reader has held it until now.
     pub(crate) fn release(&mut self, reader: ViewId) -> Option<GroupState> {
-        self.waiting.remove(&reader);
+        if self.waiting.remove(&reader).is_some() {
+            self.turns += 1;
+        }
         self.holders.remove(&reader)?;
         self.frozen.clone()
     }

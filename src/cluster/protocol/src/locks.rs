@@ -48,6 +48,8 @@ struct Request {
 pub(crate) struct Locks {
     requests: BTreeMap<LockId, Request>,
     next_id: u64,
+    /// How many requests have been granted after a wait.
+    pub(crate) late_grants: u64,
 }
 
 impl Locks {
@@ -90,7 +92,9 @@ impl Locks {
     pub(crate) fn release(&mut self, id: LockId) {
         self.requests.remove(&id);
         for later in self.requests.values_mut() {
-            later.blockers.remove(&id);
+            if later.blockers.remove(&id) && later.blockers.is_empty() {
+                self.late_grants += 1;
+            }
         }
     }
 

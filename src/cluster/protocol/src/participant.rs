@@ -59,6 +59,15 @@ pub(crate) struct Overlay {
     pub(crate) trees: Arc<dyn Snapshot>,
 }
 
+/// Changes whenever a request that waits may be able to go on. Most updates concern none of them.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Progress {
+    late_grants: u64,
+    barrier_turns: u64,
+    settlement_turns: u64,
+    is_ending: bool,
+}
+
 /// The locks, prepared commits and barrier of a group's leader. The functions of [`leader`](crate::leader) change it.
 #[derive(Default)]
 pub struct Participant {
@@ -70,6 +79,8 @@ pub struct Participant {
     pauses: BTreeMap<ViewId, Pause>,
     /// Only one settlement is logged at a time, which keeps the decisions in order.
     is_settling: bool,
+    /// How often a settlement has ended, or a pause has changed.
+    settlement_turns: u64,
     is_ending: bool,
 }
 
@@ -82,6 +93,25 @@ impl Participant {
             participant.commits.insert(commit, Commit { phase: Phase::Prepared { since: now }, lock });
         }
         Ok(participant)
+    }
+
+    /// Runs a change, and then `wake` if a request that waits may now be able to go on.
+    pub fn change_and_wake<T>(&mut self, change: impl FnOnce(&mut Self) -> T, wake: impl FnOnce()) -> T {
+        let before = self.progress();
+        let result = change(self);
+        if self.progress() != before {
+            wake();
+        }
+        result
+    }
+
+    fn progress(&self) -> Progress {
+        Progress {
+            late_grants: self.locks.late_grants,
+            barrier_turns: self.barrier.turns,
+            settlement_turns: self.settlement_turns,
+            is_ending: self.is_ending,
+        }
     }
 
     /// Declines further locks and barriers. What is under way can finish.
@@ -192,10 +222,13 @@ impl Participant {
     /// Applies no decision after a number, until the reader has its state.
     pub(crate) fn pause(&mut self, reader: ViewId, after: u64, now: Duration) {
         self.pauses.insert(reader, Pause { after, until: now + PAUSE_MAX });
+        self.settlement_turns += 1;
     }
 
     pub(crate) fn resume(&mut self, reader: ViewId) {
-        self.pauses.remove(&reader);
+        if self.pauses.remove(&reader).is_some() {
+            self.settlement_turns += 1;
+        }
     }
 
     /// The highest number among the decisions that wait to be applied.
@@ -236,11 +269,13 @@ impl Participant {
         }
         self.last_overlay = None;
         self.is_settling = false;
+        self.settlement_turns += 1;
     }
 
     /// The settlement has certainly not been logged, so it can be tried again.
     pub(crate) fn on_settlement_refused(&mut self) {
         self.is_settling = false;
+        self.settlement_turns += 1;
     }
 }
 
@@ -279,6 +314,30 @@ mod tests {
 
         participant.on_decisions(&[decision(1), decision(1)]).unwrap();
         assert_eq!(promise(participant.on_abort(CommitId(1))), "a commit has one outcome");
+    }
+
+    fn wakes<T>(participant: &mut Participant, change: impl FnOnce(&mut Participant) -> T) -> bool {
+        let mut has_woken = false;
+        participant.change_and_wake(change, || has_woken = true);
+        has_woken
+    }
+
+    #[test]
+    fn only_changes_that_end_a_wait_wake_anyone() {
+        let participant = &mut with_prepared(1);
+        let first = participant.locks.request(Claim::WholeGroup);
+        let withdrawn = participant.locks.request(Claim::WholeGroup);
+        assert!(!wakes(participant, |it| it.locks.request(Claim::WholeGroup)));
+        assert!(!wakes(participant, |it| it.locks.release(withdrawn)));
+        assert!(!wakes(participant, |it| it.on_decisions(&[decision(1)])));
+        assert!(!wakes(participant, |it| it.barrier.advance(NOW, || unreachable!("no reader waits"))));
+
+        participant.begin_settlement(NOW).unwrap();
+        assert!(wakes(participant, Participant::on_settlement_refused));
+        let settlement = participant.begin_settlement(NOW).unwrap();
+        assert!(wakes(participant, |it| it.on_settled(&settlement)));
+        assert!(wakes(participant, |it| it.locks.release(first)));
+        assert!(wakes(participant, Participant::end));
     }
 
     #[test]

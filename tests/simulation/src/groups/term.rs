@@ -125,8 +125,9 @@ impl Leader for Term {
     }
 
     fn update<T>(&self, change: impl FnOnce(&mut Participant) -> T) -> T {
-        self.host.world.executor.notify(&self.updated);
-        change(&mut self.participant.borrow_mut())
+        self.participant
+            .borrow_mut()
+            .change_and_wake(change, || self.host.world.executor.notify(&self.updated))
     }
 
     async fn wait_until(

@@ -20,21 +20,21 @@ use crate::{Result, blocking};
 pub(super) const CHECK_PERIOD: Duration = Duration::from_millis(50);
 
 impl Term {
-    /// Runs a change of the participant. If that opens the barrier, feeds go on.
+    /// Runs a change of the participant, and wakes the requests that wait for it. If it opens the barrier, feeds go on.
     pub(super) fn change<T>(
         &self,
         participant: &mut Participant,
         change: impl FnOnce(&mut Participant) -> T,
     ) -> T {
         let was_frozen = participant.is_frozen();
-        let result = change(participant);
+        let result = participant.change_and_wake(change, || self.wake_waiters());
         if was_frozen && !participant.is_frozen() {
             self.store.thaw();
         }
         result
     }
 
-    pub(super) fn wake_waiters(&self) {
+    fn wake_waiters(&self) {
         self.waiting_threads.notify_all();
         self.waiting_tasks.notify_waiters();
     }
@@ -46,9 +46,7 @@ impl Leader for Term {
     }
 
     fn update<T>(&self, change: impl FnOnce(&mut Participant) -> T) -> T {
-        let result = self.change(&mut self.participant.lock(), change);
-        self.wake_waiters();
-        result
+        self.change(&mut self.participant.lock(), change)
     }
 
     async fn wait_until(

@@ -95,9 +95,7 @@ impl TermInTask<'_> {
 
 impl Leader for TermInTask<'_> {
     fn update<T>(&self, change: impl FnOnce(&mut Participant) -> T) -> T {
-        let result = self.change(change);
-        self.term.wake_waiters();
-        result
+        self.change(change)
     }
 
     async fn wait_until(&self, time: Duration, mut condition: impl FnMut(&mut Participant) -> bool) -> bool {

@@ -32,7 +32,7 @@ pub(crate) struct Term {
     pub(super) store: Arc<Store>,
     /// Locked before the store, if both are needed.
     pub(super) participant: Mutex<Participant>,
-    /// Both are notified when the participant has changed.
+    /// Both are notified when a change of the participant may end a wait.
     pub(super) waiting_threads: Condvar,
     pub(super) waiting_tasks: Notify,
     /// Held while records are changed.

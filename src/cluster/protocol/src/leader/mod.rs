@@ -26,10 +26,10 @@ pub trait Leader {
     /// The time since any fixed moment.
     fn now(&self) -> Duration;
 
-    /// Reads or changes the state of the term, and wakes those who wait for it. `change` may call the methods that return states.
+    /// Reads or changes the state of the term, through [`Participant::change_and_wake`]. `change` may call the methods that return states.
     fn update<T>(&self, change: impl FnOnce(&mut Participant) -> T) -> T;
 
-    /// Waits until a condition holds, and returns false after the timeout. It is tested after each update, and several times a
+    /// Waits until a condition holds, and returns false after the timeout. It is tested after each wake-up, and several times a
     /// second, because it may depend on the time.
     async fn wait_until(&self, timeout: Duration, condition: impl FnMut(&mut Participant) -> bool) -> bool;
 
