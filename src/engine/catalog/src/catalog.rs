@@ -327,7 +327,7 @@ impl Catalog {
         crate::dependencies::check(old, &edit.state)?;
         // By itself, the server only removes what it has left unfinished.
         if author.is_some() {
-            crate::dependencies::rules::check(old, &edit.state)?;
+            crate::dependencies::rules::check(old, &edit.state, self.tables.stored_functions())?;
         }
         partitions::check(old, &mut edit)?;
         crate::sync::check(old, &edit.state)?;

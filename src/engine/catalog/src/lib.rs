@@ -122,8 +122,8 @@ pub use replica_moves::ReplicaMoves;
 pub use role::Role;
 pub use rollup::Rollup;
 pub use rules::{
-    ClauseTest, FieldKind, LookedUpTable, ReadClause, RuleField, RuleIndex, RuleInput, Rules, RulesError,
-    TableRules, WriteRule,
+    ClauseTest, FieldKind, LookedUpTable, ReadClause, RuleField, RuleIndex, Rules, RulesError, TableRules,
+    WriteRule,
 };
 pub use server::ServerEdit;
 pub use server_record::{servers_in_record, stored_server, stored_servers};

@@ -30,6 +30,11 @@ pub trait Evaluator: Send + Sync {
         false
     }
 
+    /// What the text of a function names by constants, possibly with repetitions. Nothing if it cannot be parsed.
+    fn named_inputs(&self, _text: &str) -> Vec<NamedInput> {
+        Vec::new()
+    }
+
     /// Whether this server has indexes of a kind other than [`IndexKind::Ordered`], which tables
     /// implement themselves.
     fn has_index_kind(&self, _kind: &IndexKind) -> bool {
@@ -83,6 +88,17 @@ pub trait Evaluator: Send + Sync {
     fn decode_error(&self, encoded: Bytes) -> ProgramError {
         ProgramError::new(RowError::new(String::from_utf8_lossy(&encoded)))
     }
+}
+
+/// A table that a function reads, or an index by which it does.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NamedInput {
+    /// The table's database, or `None` for the default one.
+    pub database: Option<Text>,
+    /// The table's name.
+    pub table: Text,
+    /// The index's name.
+    pub index: Option<Text>,
 }
 
 fn no_declared_functions() -> RowError {

@@ -131,8 +131,8 @@ pub use error::{ProgramError, RemoteError, RemoteErrorKind, RowError, TableError
 pub use exact_sum::ExactSum;
 pub use forwarded::{Forwarded, ForwardedWrite, PendingWrite, collect_forwarded};
 pub use function::{
-    Assignment, CheckFunction, ConflictFunction, DefaultFunction, Evaluator, Flow, IndexFunction, Omission,
-    Program, Row, RowMachine, RowOrder, WriteCondition, WriteFunction, WriteHook, WriteHookContext,
+    Assignment, CheckFunction, ConflictFunction, DefaultFunction, Evaluator, Flow, IndexFunction, NamedInput,
+    Omission, Program, Row, RowMachine, RowOrder, WriteCondition, WriteFunction, WriteHook, WriteHookContext,
     no_index_kind,
 };
 pub use index_method::{

@@ -6,9 +6,10 @@
 
 use std::collections::BTreeSet;
 
+use photondb_catalog::{LookedUpTable, Rules};
 use photondb_datum::{Datum, json};
 use photondb_reql::text::{TextQuery, option_names};
-use photondb_reql::{Ast, Node, TermId, TermType, Variable};
+use photondb_reql::{Ast, NamedTable, Node, TermId, TermType, Variable};
 
 use crate::conversions::{arithmetic, unconverted};
 
@@ -48,6 +49,17 @@ pub(crate) fn tables_in(query: &str) -> Vec<String> {
     let Ok(TextQuery { ast, .. }) = TextQuery::parse(query) else { return Vec::new() };
     let tables = ast.terms().filter(|(_, term)| *term == TermType::Table);
     tables.filter_map(|(id, _)| Some(ast.constant(*ast.args(id).last()?)?.as_str()?.to_owned())).collect()
+}
+
+/// The tables that row rules name in `references` and `with`.
+pub(crate) fn tables_in_rules(rules: &Rules) -> Vec<NamedTable> {
+    let named = |LookedUpTable { database, name }| NamedTable { database, name };
+    let mut tables: Vec<_> = rules.referenced_tables().cloned().map(named).collect();
+    for (_, function) in &rules.with {
+        let Ok(TextQuery { ast, .. }) = TextQuery::parse(function) else { continue };
+        tables.extend(ast.terms().filter_map(|(id, _)| ast.named_table(id)));
+    }
+    tables
 }
 
 /// The fields that a function of row rules reads by name from its rows, which are the parameters after `auth`.

@@ -16,8 +16,8 @@ use photondb_reql::text::{TextLimits, TextQuery};
 use photondb_reql::{Args, Ast, ErrorKind, Node, Optargs, ReqlError, TermId, TermType};
 use photondb_table::{
     ByteFormError, ByteReader, CheckFunction, ConflictFunction, DefaultFunction, Evaluator, IndexDefinition,
-    IndexFunction, IndexMethod, Omission, Program, ProgramError, RowError, ViewProgram, WriteFunction,
-    WriteHook, WriteHookContext, no_index_kind,
+    IndexFunction, IndexMethod, NamedInput, Omission, Program, ProgramError, RowError, ViewProgram,
+    WriteFunction, WriteHook, WriteHookContext, no_index_kind,
 };
 
 use crate::compatibility;
@@ -188,6 +188,18 @@ impl Evaluator for StoredFunctions {
     fn has_view_changed(&self, query: &str) -> bool {
         TextQuery::parse_within(query, TextLimits::default())
             .is_ok_and(|query| compatibility::has_changed(&query.ast))
+    }
+
+    fn named_inputs(&self, text: &str) -> Vec<NamedInput> {
+        let Ok(TextQuery { ast, .. }) = TextQuery::parse(text) else { return Vec::new() };
+        let input_of = |(id, _)| {
+            let (table, index) = match ast.named_index(id) {
+                Some((table, index)) => (table, Some(index)),
+                None => (ast.named_table(id)?, None),
+            };
+            Some(NamedInput { database: table.database, table: table.name, index })
+        };
+        ast.terms().filter_map(input_of).collect()
     }
 
     fn has_index_kind(&self, kind: &IndexKind) -> bool {

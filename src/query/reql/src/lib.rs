@@ -21,6 +21,7 @@ mod error;
 pub mod index_function;
 mod lexer;
 mod literal;
+mod names;
 mod outcome;
 mod plugin_call;
 mod print;
@@ -48,6 +49,7 @@ pub use encode::{
     encode, encode_canonical, encode_canonical_shape, encode_query, encode_start, encode_value,
 };
 pub use error::{Backtrace, ErrorKind, Frame, ReqlError, response_type};
+pub use names::NamedTable;
 pub use outcome::{RUN_AGAIN, RUN_LATER, final_error, is_fault_of_server, may_write};
 pub use photondb_reason::{Constraint, Entity, Reason};
 pub use plugin_call::is_plugin_reference;

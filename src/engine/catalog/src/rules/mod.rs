@@ -3,14 +3,12 @@
 //! Their functions are ReQL text, which only the evaluator understands.
 
 mod field;
-mod inputs;
 mod parse;
 mod stored;
 
 use photondb_datum::{Datum, Text};
 
 pub use field::{FieldKind, RuleField};
-pub use inputs::RuleInput;
 pub use parse::RulesError;
 pub use stored::{RuleIndex, TableRules};
 pub(crate) use stored::{has_unfinished_index, set};

@@ -13,7 +13,7 @@ use super::snapshots::snapshots;
 use super::tables::only_defines;
 use super::values::{added_columns, emptied_columns, removed_columns};
 use crate::error::Mistake;
-use crate::function_text::{fields_of_rows_in, strings_in, tables_in};
+use crate::function_text::{fields_of_rows_in, strings_in, tables_in, tables_in_rules};
 use crate::model::{Table, fields, name_of};
 use crate::sql_text::{called_functions, function_table, qualified_names, selects_all_of};
 
@@ -164,7 +164,7 @@ impl Planner {
         if let Some(Ok(Some(rules))) =
             table.get("rules").map(|rules| Rules::parse(&rules, &table.primary_key))
         {
-            for read in rules.inputs().into_iter().map(|input| input.table) {
+            for read in tables_in_rules(&rules) {
                 need(
                     TableName::new(read.database.as_deref().unwrap_or(home), &read.name),
                     "rules",

@@ -5,6 +5,8 @@ use photondb_catalog::LookedUpTable;
 use photondb_datum::Text;
 use photondb_reql::{Ast, TermId, TermType};
 
+use super::lookup::named_table;
+
 /// A field of the rows of a table.
 pub(super) struct ListedField {
     pub(super) table: LookedUpTable,
@@ -35,7 +37,7 @@ fn origins(ast: &Ast, id: TermId, argument: &[Origin]) -> Vec<Origin> {
     let of =
         |position: usize| arguments.get(position).map(|id| origins(ast, *id, argument)).unwrap_or_default();
     match ast.term_type(id) {
-        TermType::Table => LookedUpTable::of_term(ast, id).map(Origin::Rows).into_iter().collect(),
+        TermType::Table => named_table(ast, id).map(Origin::Rows).into_iter().collect(),
         TermType::Var | TermType::ImplicitVar => argument.to_vec(),
         TermType::Get
         | TermType::GetAll

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use photondb_catalog::{AUTH_DATABASE, LookedUpTable, RulesError, SYSTEM_DATABASE};
 use photondb_datum::{Datum, Text};
 use photondb_plan::FunctionTemplate;
-use photondb_reql::{ErrorKind, TermType};
+use photondb_reql::{Ast, ErrorKind, NamedTable, TermId, TermType};
 
 use super::function::{Uses, parse};
 use super::listed_fields::{ListedField, listed_fields};
@@ -36,7 +36,7 @@ impl Lookup {
         let template = parse(&place, text, &["auth"], Uses::Tables)?;
         let ast = template.ast.as_ref();
         let terms = ast.terms().filter(|(_, term)| *term == TermType::Table);
-        let tables = terms.map(|(id, _)| LookedUpTable::of_term(ast, id)).collect::<Option<Vec<_>>>();
+        let tables = terms.map(|(id, _)| named_table(ast, id)).collect::<Option<Vec<_>>>();
         let tables = tables
             .ok_or_else(|| RulesError::new(&place, "Tables must be named by strings, without options."))?;
         let mut databases = tables.iter().filter_map(|table| table.database.as_ref());
@@ -90,6 +90,11 @@ impl Lookup {
             format!("The rule `with.{name}` of table `{database}.{table}` cannot be evaluated. {reason}");
         Err(EvalError::new(error.kind(), message).because(error.reason()))
     }
+}
+
+/// The table that a term names, unless that depends on the evaluation.
+pub(super) fn named_table(ast: &Ast, id: TermId) -> Option<LookedUpTable> {
+    ast.named_table(id).map(|NamedTable { database, name }| LookedUpTable { database, name })
 }
 
 /// Converts the value of a function to data. A stream becomes an array.
