@@ -89,6 +89,7 @@ pub fn hash_as_array<H: Hasher>(items: &[DatumRef<'_>], state: &mut H) {
 }
 
 /// Compares finite numbers. Negative zero equals zero.
+#[inline]
 fn compare_numbers(a: f64, b: f64) -> Ordering {
     a.partial_cmp(&b).unwrap_or(Ordering::Equal)
 }
@@ -157,14 +158,23 @@ impl Ord for DatumRef<'_> {
 
 impl Datum {
     /// ReQL's order.
+    #[inline]
     pub fn compare(&self, other: &Self) -> Ordering {
-        self.view().compare(other.view())
+        match (self, other) {
+            (Self::Number(a), Self::Number(b)) => compare_numbers(*a, *b),
+            (Self::String(a), Self::String(b)) => a.as_bytes().cmp(b.as_bytes()),
+            _ => self.view().compare(other.view()),
+        }
     }
 }
 
 impl PartialEq for Datum {
+    #[inline]
     fn eq(&self, other: &Self) -> bool {
-        self.view() == other.view()
+        match (self, other) {
+            (Self::Number(a), Self::Number(b)) => compare_numbers(*a, *b).is_eq(),
+            _ => self.view() == other.view(),
+        }
     }
 }
 
@@ -177,6 +187,7 @@ impl PartialOrd for Datum {
 }
 
 impl Ord for Datum {
+    #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
         self.compare(other)
     }

@@ -16,6 +16,9 @@ use crate::range::{Direction, KeyRange};
 use crate::seen::Watcher;
 use crate::view::View;
 
+/// A leaf assembles so many keys for each one that has been read. Most reads need only a few of its hundreds.
+const KEYS_AHEAD_PER_READ: usize = 4;
+
 /// Iterates over a range of one tree. Holds its snapshot.
 pub struct Cursor {
     view: Arc<View>,
@@ -58,7 +61,7 @@ enum Progress {
 /// The entries of the path's leaf from `low` to before `high` are in the range and have not been
 /// returned yet.
 struct Leaf {
-    /// The number of the first assembled key, and the keys up to `high`. Present if keys had to be
+    /// The number of the first assembled key, and some keys from there on. Present if keys had to be
     /// assembled from prefix and suffix, and more than one was requested.
     keys: Option<(usize, Vec<Bytes>)>,
     read: usize,
@@ -218,7 +221,7 @@ impl Cursor {
     fn peek(&mut self) -> Result<Option<(Bytes, Value)>, StorageError> {
         let Some(index) = self.find()? else { return Ok(None) };
         let (Some(leaf), Some(node)) = (&mut self.leaf, self.path.leaf()) else { return Ok(None) };
-        let key = leaf.key(node, index);
+        let key = leaf.key(node, index, self.direction);
         Ok(node.value(index).map(|value| (key, value)))
     }
 
@@ -256,10 +259,16 @@ impl Cursor {
         if let Some((tree, watcher)) = self.watcher.as_deref() {
             watcher.note(Entries::Range(*tree, &self.range))?;
         }
-        if let Source::Tree(tree) = &self.source {
-            self.source = Source::Root(self.view.root(*tree)?);
-        }
-        let Source::Root(root) = &self.source else { return Ok(()) };
+        let root = match &self.source {
+            Source::Root(root) => root,
+            Source::Tree(tree) => {
+                let tree = self.view.tree(*tree)?;
+                if self.path.leaf().is_none() {
+                    self.path = tree.take_path();
+                }
+                &tree.root
+            }
+        };
         if let (Some(Recording { tree, walk }), Some(reads)) =
             (self.recording.as_deref_mut(), &self.view.reads)
         {
@@ -346,6 +355,9 @@ impl Drop for Cursor {
         if self.recording.is_some() {
             self.end_walk();
         }
+        if let Source::Tree(tree) = self.source {
+            self.view.leave_path(tree, &mut self.path);
+        }
     }
 }
 
@@ -369,16 +381,23 @@ impl Leaf {
     }
 
     /// Key `index` of the leaf.
-    fn key(&mut self, node: &Handle, index: usize) -> Bytes {
-        if let Some((first, keys)) = &self.keys {
-            return keys.get(index.wrapping_sub(*first)).cloned().unwrap_or_default();
+    fn key(&mut self, node: &Handle, index: usize, direction: Direction) -> Bytes {
+        if let Some((first, keys)) = &self.keys
+            && let Some(key) = keys.get(index.wrapping_sub(*first))
+        {
+            return key.clone();
         }
         // In a leaf with a common prefix, keys have to be assembled. From the second key on, it
-        // pays to assemble all of them in one allocation.
+        // pays to assemble several in one allocation.
         if self.read > 0 && !node.prefix().is_empty() {
-            let keys = node.assembled_keys(self.low, self.high);
-            let key = keys.get(index - self.low).cloned().unwrap_or_default();
-            self.keys = Some((self.low, keys));
+            let count = (self.read * KEYS_AHEAD_PER_READ).min(self.high - self.low);
+            let first = match direction {
+                Direction::Forward => self.low,
+                Direction::Backward => self.high - count,
+            };
+            let keys = node.assembled_keys(first, first + count);
+            let key = keys.get(index - first).cloned().unwrap_or_default();
+            self.keys = Some((first, keys));
             return key;
         }
         node.key(index)

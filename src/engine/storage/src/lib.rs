@@ -51,6 +51,7 @@ mod health;
 mod held;
 mod internal;
 mod key_heads;
+mod known_trees;
 mod leaf;
 mod leaf_group;
 mod leaf_list;

@@ -5,6 +5,9 @@ use std::ops::Range;
 
 /// Compares a key, given as prefix and suffix, with another key.
 pub(crate) fn compare(prefix: &[u8], suffix: &[u8], key: &[u8]) -> Ordering {
+    if prefix.is_empty() {
+        return order(suffix, key);
+    }
     let (head, rest) = key.split_at_checked(prefix.len()).unwrap_or((key, &[]));
     prefix.cmp(head).then_with(|| order(suffix, rest))
 }

@@ -99,7 +99,7 @@ impl State {
             _guard: self.guard.clone(),
             _sweep: self.sweep.clone(),
             generation: self.generation.clone(),
-            roots: Default::default(),
+            trees: Default::default(),
             reads: None,
         }
     }

@@ -1,7 +1,7 @@
 //! Reading trees: a view of all trees, referred to by a catalog root.
 
 use std::ops::Bound;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_base::{LogPosition, TreeId};
@@ -13,10 +13,12 @@ use crate::engine::Snapshot;
 use crate::error::StorageError;
 use crate::handle::Handle;
 use crate::held::SweepGuard;
+use crate::known_trees::{KnownTree, KnownTrees};
 use crate::lookup::Lookup;
 use crate::memory_trees::{MemoryTrees, is_in_memory};
 use crate::node::{Body, NodeRef, Root, Value, child_index};
 use crate::page::Page;
+use crate::path::Path;
 use crate::pointer::Pointer;
 use crate::range::{Direction, KeyRange};
 use crate::read_set::ReadLog;
@@ -42,14 +44,10 @@ pub(crate) struct View {
     pub _sweep: Arc<SweepGuard>,
     /// Keeps cold files from being deleted.
     pub generation: Arc<Generation>,
-    /// Cached roots. Each place belongs to some trees and keeps the first one that is requested.
-    pub roots: [OnceLock<(TreeId, Root)>; ROOTS],
+    pub trees: KnownTrees,
     /// Where lookups and cursors record what they read, if this is the view of a fork.
     pub reads: Option<Arc<ReadLog>>,
 }
-
-/// Number of tree roots that a view can cache.
-const ROOTS: usize = 4;
 
 /// The catalog key of a tree.
 pub(crate) fn tree_key(tree: TreeId) -> [u8; 9] {
@@ -151,27 +149,28 @@ impl View {
 
     /// The root of a tree. It is empty if the tree has no entries.
     pub(crate) fn root(&self, tree: TreeId) -> Result<Root, StorageError> {
-        self.with_root(tree, Root::clone)
+        Ok(self.tree(tree)?.root.clone())
     }
 
-    fn with_root<T>(&self, tree: TreeId, read: impl FnOnce(&Root) -> T) -> Result<T, StorageError> {
+    /// A tree with its root.
+    #[inline]
+    pub(crate) fn tree(&self, tree: TreeId) -> Result<&KnownTree, StorageError> {
         self.check()?;
-        let place = self.roots.get(tree.0 as usize % ROOTS);
-        match place.and_then(OnceLock::get) {
-            Some((known, root)) if *known == tree => return Ok(read(root)),
-            _ => {}
+        self.trees.get(tree, || self.find_root(tree))
+    }
+
+    #[inline(never)]
+    fn find_root(&self, tree: TreeId) -> Result<Root, StorageError> {
+        if is_in_memory(tree) { Ok(self.memory_trees.root(tree)) } else { self.catalog_root(&tree_key(tree)) }
+    }
+
+    /// Leaves the path of a reader that has ended to the next reader of its tree.
+    pub(crate) fn leave_path(&self, tree: TreeId, path: &mut Path) {
+        if path.leaf().is_some()
+            && let Ok(tree) = self.tree(tree)
+        {
+            tree.leave_path(path);
         }
-        let root = if is_in_memory(tree) {
-            self.memory_trees.root(tree)
-        } else {
-            self.catalog_root(&tree_key(tree))?
-        };
-        let answer = read(&root);
-        if let Some(place) = place {
-            // If another thread was faster, its root is the same.
-            place.get_or_init(|| (tree, root));
-        }
-        Ok(answer)
     }
 
     /// The root under a catalog key.
@@ -192,7 +191,11 @@ impl View {
     /// Number of keys below `key`. With `inclusive`, the key itself counts, too.
     fn rank(&self, root: &Root, key: &[u8], inclusive: bool) -> Result<u64, StorageError> {
         let Some(node) = &root.node else { return Ok(0) };
-        let mut handle = self.load(node)?;
+        self.rank_below(self.load(node)?, key, inclusive)
+    }
+
+    /// The same among the keys below a node.
+    fn rank_below(&self, mut handle: Handle, key: &[u8], inclusive: bool) -> Result<u64, StorageError> {
         let mut rank = 0;
         loop {
             let found = handle.search(key);
@@ -225,6 +228,31 @@ impl View {
             Bound::Excluded(key) => self.rank(root, key, false)?,
         };
         Ok((start, end.max(start)))
+    }
+
+    /// Number of keys in a range. Both of its ends share the descent until they part, which most never do.
+    fn count(&self, root: &Root, range: &KeyRange) -> Result<u64, StorageError> {
+        use Bound::{Excluded, Included};
+        let (Some(top), Included(start) | Excluded(start), Included(end) | Excluded(end)) =
+            (&root.node, &range.start, &range.end)
+        else {
+            return self.ranks(root, range).map(|(start, end)| end - start);
+        };
+
+        let mut node = self.load(top)?;
+        while !node.is_leaf() {
+            let index = child_index(node.search(start));
+            if index + 1 < node.count() && node.compare(index + 1, end).is_le() {
+                break;
+            }
+            match self.load_child(&node, index)? {
+                Some(child) => node = child,
+                None => return Ok(0),
+            }
+        }
+        let before = self.rank_below(node.clone(), start, matches!(range.start, Excluded(_)))?;
+        let through = self.rank_below(node, end, matches!(range.end, Included(_)))?;
+        Ok(through.saturating_sub(before))
     }
 
     /// Key number `n` of a tree.
@@ -260,7 +288,7 @@ impl Snapshot for TreeSnapshot {
     }
 
     fn get(&self, tree: TreeId, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
-        let found = self.0.with_root(tree, |root| self.0.find(root, key))??;
+        let found = self.0.find(&self.0.tree(tree)?.root, key)?;
         found.map(|value| self.0.bytes(value)).transpose()
     }
 
@@ -273,27 +301,25 @@ impl Snapshot for TreeSnapshot {
     }
 
     fn count(&self, tree: TreeId, range: &KeyRange) -> Result<u64, StorageError> {
-        let root = self.0.root(tree)?;
-        let (start, end) = self.0.ranks(&root, range)?;
-        Ok(end - start)
+        self.0.count(&self.0.tree(tree)?.root, range)
     }
 
     fn nth_key(&self, tree: TreeId, range: &KeyRange, n: u64) -> Result<Option<Bytes>, StorageError> {
-        let root = self.0.root(tree)?;
-        let (start, end) = self.0.ranks(&root, range)?;
-        if n >= end - start { Ok(None) } else { self.0.select(&root, start + n) }
+        let root = &self.0.tree(tree)?.root;
+        let (start, end) = self.0.ranks(root, range)?;
+        if n >= end - start { Ok(None) } else { self.0.select(root, start + n) }
     }
 
     fn split(&self, tree: TreeId, range: &KeyRange, parts: usize) -> Result<Vec<Bytes>, StorageError> {
-        let root = self.0.root(tree)?;
-        let (start, end) = self.0.ranks(&root, range)?;
+        let root = &self.0.tree(tree)?.root;
+        let (start, end) = self.0.ranks(root, range)?;
         let (keys, parts) = (end - start, parts.max(1) as u64);
         let mut cuts = Vec::new();
         let mut last = 0;
         for part in 1..parts {
             let at = (u128::from(keys) * u128::from(part) / u128::from(parts)) as u64;
             if at > last && at < keys {
-                cuts.extend(self.0.select(&root, start + at)?);
+                cuts.extend(self.0.select(root, start + at)?);
                 last = at;
             }
         }

@@ -122,6 +122,8 @@ const ORDER: &[&str] = &[
     "$SORT, $SORT",
     "r.desc('created')",
     "'status', 'created'",
+    "$SORT, 'id'",
+    "r.desc($KEY), r.desc('id')",
     "r.desc('views')",
     "p => p('title').downcase()",
     "r.desc(p => p('meta')('lang'))",

@@ -106,6 +106,14 @@ impl Visitor for Transcoder<'_> {
         binary(bytes, self.out);
     }
 
+    fn time(&mut self, seconds: f64, zone: &[u8]) {
+        self.out.extend_from_slice(br#"{"$reql_type$":"TIME","epoch_time":"#);
+        write_number(seconds, self.out);
+        self.out.extend_from_slice(br#","timezone":"#);
+        string(zone, self.out);
+        self.out.push(b'}');
+    }
+
     fn extremum(&mut self, max: bool) {
         let name = if max { "maxval" } else { "minval" };
         self.error.get_or_insert(DatumError::ExtremumToJson(name));

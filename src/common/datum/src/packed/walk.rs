@@ -21,6 +21,8 @@ pub(crate) trait Visitor {
     /// The bytes may not be UTF-8: see [`DatumRef::String`](crate::DatumRef::String).
     fn string(&mut self, bytes: &[u8]);
     fn binary(&mut self, bytes: &[u8]);
+    /// An object with [exactly the fields of a time](crate::ObjectRef::usual_time).
+    fn time(&mut self, seconds: f64, zone: &[u8]);
     /// `r.minval` or `r.maxval`.
     fn extremum(&mut self, max: bool);
     fn begin_array(&mut self);
@@ -79,7 +81,10 @@ fn walk(bytes: &[u8], parent_depth: usize, visitor: &mut impl Visitor) {
     }
     let deep_enough = |depth: usize| depth < parent_depth && depth <= usize::from(DEPTH_READ_MAX);
     if let Some(object) = PackedObject::read(bytes).filter(|object| deep_enough(object.depth())) {
-        walk_object(object, visitor);
+        match object.usual_time() {
+            Some((seconds, zone)) => visitor.time(seconds, zone),
+            None => walk_object(object, visitor),
+        }
     } else if let Some(array) = PackedArray::read(bytes).filter(|array| deep_enough(array.depth())) {
         walk_array(array, visitor);
     } else {

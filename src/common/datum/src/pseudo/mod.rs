@@ -23,7 +23,7 @@ pub use microseconds::{
 };
 pub use time::{
     TIME_ZONE_UTC, TimeError, TimeParts, TimeZone, civil_time, clock, date, epoch_time, in_time_zone,
-    parse_time_zone, round_to_milliseconds, time, time_of_day, time_parts, time_zone,
+    parse_time_zone, round_to_milliseconds, time, time_of_day, time_parts, time_zone, usual_time_parts,
 };
 pub(crate) use time::{epoch_time_of, exact_time, is_normal_time, is_normal_zone};
 

@@ -1,7 +1,7 @@
 //! Times: an instant in seconds since 1970, with the time zone in which it is displayed.
 
 use super::civil::{CivilDate, days_from_civil, days_in_month};
-use super::{REQL_TYPE, number_field, print_object};
+use super::{PseudoType, REQL_TYPE, number_field, print_object};
 use crate::datum::Datum;
 use crate::error::DatumError;
 use crate::object::{Object, ObjectBuilder};
@@ -249,6 +249,9 @@ pub(crate) fn epoch_time_of(time: ObjectRef<'_>) -> f64 {
 
 /// The time zone of a time, as text.
 pub fn time_zone(time: &Object) -> Text {
+    if time.view().usual_time().is_some_and(|(_, zone)| zone == TIME_ZONE_UTC.as_bytes()) {
+        return Text::from_static(TIME_ZONE_UTC);
+    }
     match time.get(TIMEZONE) {
         Some(Datum::String(zone)) => zone,
         _ => Text::from_static(TIME_ZONE_UTC),
@@ -291,6 +294,11 @@ impl TimeParts {
         self.date.day_of_year()
     }
 
+    /// The beginning of the day, in seconds since 1970.
+    pub fn midnight(&self) -> f64 {
+        (self.days * DAY_SECONDS - self.time_zone.offset_seconds()) as f64
+    }
+
     /// The seconds without their fraction.
     pub(super) fn whole_seconds(&self) -> u32 {
         self.seconds.floor() as u32
@@ -322,8 +330,21 @@ pub fn clock(time: &Object) -> Result<(f64, f64, f64), TimeError> {
 
 /// Splits a time into its components in its own time zone.
 pub fn time_parts(time: &Object) -> Result<TimeParts, TimeError> {
-    let zone = parse_time_zone(&time_zone(time))?;
-    let microseconds = i64::try_from(microseconds_of(epoch_time(time))).ok();
+    parts_of(epoch_time(time), parse_time_zone(&time_zone(time))?)
+}
+
+/// The same for a [usual time](ObjectRef::usual_time), with its zone. `None` for other values, and instead of an error.
+pub fn usual_time_parts(time: ObjectRef<'_>) -> Option<(TimeParts, &[u8; 6])> {
+    if time.pseudo_type() != Some(PseudoType::Time) {
+        return None;
+    }
+    let (seconds, zone) = time.usual_time()?;
+    let offset = parse_time_zone(std::str::from_utf8(zone).ok()?).ok()?;
+    Some((parts_of(seconds, offset).ok()?, zone))
+}
+
+fn parts_of(epoch_seconds: f64, zone: TimeZone) -> Result<TimeParts, TimeError> {
+    let microseconds = i64::try_from(microseconds_of(epoch_seconds)).ok();
     let microseconds = microseconds
         .and_then(|microseconds| microseconds.checked_add(zone.offset_seconds() * 1_000_000))
         .ok_or(TimeError::Year)?;
@@ -350,9 +371,7 @@ pub fn time_parts(time: &Object) -> Result<TimeParts, TimeError> {
 
 /// The midnight before a time, in its time zone.
 pub fn date(time: &Object) -> Result<Datum, TimeError> {
-    let parts = time_parts(time)?;
-    let seconds = parts.days * DAY_SECONDS - parts.time_zone.offset_seconds();
-    Ok(time_from(seconds as f64, time_zone(time)))
+    Ok(time_from(time_parts(time)?.midnight(), time_zone(time)))
 }
 
 /// Seconds since the midnight before a time, in its time zone.

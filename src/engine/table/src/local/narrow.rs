@@ -61,8 +61,8 @@ pub(crate) fn narrow_among(
 
     let keys_max = (rows_total / op.rows_per_key_min.max(1)).min(NARROWED_KEYS_MAX);
     let Some(best) = choices.next().filter(|best| entries(best) <= keys_max) else { return Ok(None) };
-    if 2 * entries(&best) > INLINE_ROWS_MAX as u64 {
-        // The keys and their documents would exceed the budget of a short query only after much work.
+    if entries(&best) > INLINE_ROWS_MAX as u64 {
+        // The documents would exceed the budget of a short query only after much work.
         inline_budget::before_waiting().map_err(StorageError::from)?;
     }
 
@@ -98,7 +98,7 @@ fn visit_keys(
     for range in ranges.into_iter().filter(|range| !range.keys.is_empty()) {
         let mut walk = RangeWalk::new(range.tree, range.keys, Direction::Forward);
         while let Some((key, value)) = walk.next(snapshot)? {
-            inline_budget::before_row(0).map_err(StorageError::from)?;
+            inline_budget::before_steps(1).map_err(StorageError::from)?;
             visit(match range.index {
                 Some(_) => FoundEntry::parse(key, &value).ok_or_else(malformed)?.primary(),
                 // A slice would keep a whole page of documents in memory.

@@ -22,8 +22,8 @@ use crate::source::{Seekable, Source, spool};
 use crate::table::{ErrorCell, TableRows, edited, quote_sheet_text};
 pub use cells::serial_of_time;
 use header::StackedHeader;
-pub use number_format::{FINE_TIME_FORMAT, scaled_format};
 use number_format::NumberFormat;
+pub use number_format::{FINE_TIME_FORMAT, scaled_format};
 use outline::Outline;
 
 /// Maximum number of sheets that a message offers.

@@ -33,7 +33,7 @@ const FREE_IN_SUBQUERY: u64 = SUBQUERY_COST / 2;
 const FREE_IN_REMOTE_READ: u64 = 512;
 /// Such a read fetches its documents until it is revised, so that happens once, and after at most so many.
 const REMOTE_ROWS_MAX: u64 = 1024;
-/// A query that writes is only revised while it looks for its first batch, because it would read its own writes afterwards.
+/// A query that writes finds so many rows in one batch, before its first write.
 const ROWS_BEFORE_WRITING_MAX: u64 = 64;
 
 /// A query remembers so many [`EarlyEnders`].
@@ -88,6 +88,11 @@ pub(super) struct Reliance {
     pub(super) ledger: OnceCell<Arc<AtomicU64>>,
 }
 
+/// Whether a read keeps the plan that has found its first batch. A later plan could read the query's own writes.
+pub(crate) fn is_settled_by_first_batch(env: &Environment, sequence: &Sequence) -> bool {
+    sequence.rows_needed.is_some_and(|needed| needed > ROWS_BEFORE_WRITING_MAX) && !env.is_repeatable()
+}
+
 impl Advance {
     pub(super) const fn unlimited() -> Self {
         let postponed = Cell::new(None);
@@ -113,10 +118,9 @@ impl Advance {
         let all_rows =
             if table.is_partitioned { table.rows } else { table.source_rows().unwrap_or(table.rows) };
         let paid_rows = match sequence.rows_needed {
-            // A profile measures a single read.
-            _ if env.profiler().is_some() => all_rows,
             _ if !table.is_stored_here && sequence.rows_read > 0 => all_rows,
-            Some(needed) if needed <= ROWS_BEFORE_WRITING_MAX || env.is_repeatable() => {
+            // A read that could not be revised any more would go on fetching its documents.
+            Some(needed) if table.is_stored_here || !is_settled_by_first_batch(env, sequence) => {
                 needed.saturating_add(sequence.rows_read).min(all_rows)
             }
             _ => all_rows,

@@ -46,6 +46,7 @@ pub(crate) struct JoinKeys {
 
 /// An index of the right table in which the keys of left rows can be looked up.
 pub(crate) struct JoinIndex {
+    has_multi_index: bool,
     left: SideKeys,
     pub(crate) read: TableRead,
     /// About how many documents reading the whole right side takes.
@@ -159,6 +160,7 @@ impl JoinIndex {
         Some(Self {
             left: left.with_key(position).to_keys(env)?,
             read: TableRead { index: index.reference(), ..table.scan() },
+            has_multi_index: index.is_multi,
             right_rows: analysis.fewest_rows(&analysis.proven_bounds()),
         })
     }
@@ -203,7 +205,9 @@ impl JoinIndex {
             return Ok(None);
         }
 
-        for documents in found.iter_mut().filter(|documents| documents.len() > 1) {
+        // A document is only found twice by several keys, or by a value that it has twice.
+        let may_repeat = self.left.is_list || self.has_multi_index;
+        for documents in found.iter_mut().filter(|documents| may_repeat && documents.len() > 1) {
             if self.left.is_list {
                 documents.sort_by_cached_key(|document| document.get(&table.primary_key));
             }

@@ -36,7 +36,7 @@ use photondb_reql::{Effect, TermType as T};
 
 use crate::environment::{Environment, QueryContext};
 
-pub(crate) use advance::{Proviso, ReadOrder, SUBQUERY_COST};
+pub(crate) use advance::{Proviso, ReadOrder, SUBQUERY_COST, is_settled_by_first_batch};
 pub(crate) use analysis::{Analysis, JoinShape, Reshaping};
 pub(crate) use formula::{Formula, Projection};
 pub(crate) use hashed_rows::HashedRows;

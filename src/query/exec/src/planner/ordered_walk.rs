@@ -5,6 +5,7 @@
 
 use std::cmp::Reverse;
 use std::ops::Bound::{Excluded, Included, Unbounded};
+use std::ops::Range;
 use std::sync::Arc;
 
 use photondb_datum::Datum;
@@ -17,6 +18,7 @@ use super::bounds::{Bound, Bounds, is_key};
 use super::candidates::Candidate;
 use super::formula::{BASE, Formula};
 use super::formula_function::FilterRole;
+use crate::environment::Environment;
 use crate::error::Result;
 use crate::function::Function;
 use crate::sequence::{
@@ -239,12 +241,18 @@ impl Analysis<'_> {
         let table = self.base();
         let keeps_source_order =
             self.is_in_key_order() && table.read.order.unwrap_or(Direction::Forward) == direction;
+        // Entries with equal values are in the order of their primary keys.
+        let is_primary_key =
+            |key: &SortKey| key.value.is_same(&Formula::field(BASE, &table.read.table.primary_key));
+        let ends_with_key = sorted == parts.len()
+            && matches!(keys[sorted..], [last] if last.is_descending == is_descending && is_primary_key(last));
         (sorted > 0).then(|| Walk {
             sorted_parts: &parts[..sorted],
             direction,
-            has_all_keys: sorted == keys.len(),
+            has_all_keys: sorted == keys.len() || ends_with_key,
             is_exact: !bounds.is_loose && candidate.uses_all(bounds) && self.row.is_base_document(),
             are_ties_sorted: candidate.index.id.is_none()
+                || ends_with_key
                 || keeps_source_order && sorted == keys.len().max(parts.len()),
             entries_expected: goal.first.limit() as u64,
             entries_max: table.rows / self.narrowing.rows_per_key_min.max(1),
@@ -301,10 +309,12 @@ impl Analysis<'_> {
             let reached = documents.last().map(|last| parts[0].of_row(env, last)).transpose()?;
             if reached.is_some() {
                 if !walk.are_ties_sorted {
-                    documents
-                        .chunk_by_mut(are_tied)
-                        .filter(|ties| ties.len() > 1)
-                        .for_each(|ties| self.restore_order(ties));
+                    for run in runs_of_ties(env, &parts[0], &documents) {
+                        documents[run]
+                            .chunk_by_mut(are_tied)
+                            .filter(|ties| ties.len() > 1)
+                            .for_each(|ties| self.restore_order(ties));
+                    }
                 }
                 let Some(found) = self.process(sequence, goal, walk, documents) else { return Ok(None) };
                 rows.extend(found?);
@@ -442,4 +452,18 @@ impl Analysis<'_> {
             }),
         )
     }
+}
+
+/// The runs of documents that may be equal in a sort key. It is computed once for each, and most have no equal.
+fn runs_of_ties(env: &Arc<Environment>, key: &Function, documents: &[Datum]) -> Vec<Range<usize>> {
+    let values: Vec<_> = documents.iter().map(|document| key.answer(env, &[document.view()]).ok()).collect();
+    let mut runs = Vec::new();
+    let mut start = 0;
+    for run in values.chunk_by(|left, right| left.is_none() || right.is_none() || left == right) {
+        if run.len() > 1 {
+            runs.push(start..start + run.len());
+        }
+        start += run.len();
+    }
+    runs
 }

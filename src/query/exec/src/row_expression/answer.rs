@@ -1,6 +1,7 @@
 //! Evaluating compiled expressions.
 
 use photondb_datum::packed::Writer;
+use photondb_datum::pseudo::{TimeParts, usual_time_parts};
 use photondb_datum::{Datum, DatumRef, FieldLookup, ObjectRef, PseudoType, Text};
 
 use super::elements::array;
@@ -34,6 +35,7 @@ impl RowExpression {
                 let usual = time.usual_time().map(|(seconds, _)| DatumRef::Number(seconds));
                 usual.or_else(|| time.get("epoch_time")).ok_or(Fallback::Unsure)
             }
+            Self::DatePart(part, time) => Ok(DatumRef::Number(part(&time_parts(time.answer(rows)?)?.0))),
             Self::NoString(value) => match value.answer(rows)? {
                 DatumRef::String(_) => Err(Fallback::Unsure),
                 other => Ok(other),
@@ -64,6 +66,7 @@ impl RowExpression {
             Self::Case(..)
             | Self::Object(_)
             | Self::Array(_)
+            | Self::Date(_)
             | Self::Pluck(..)
             | Self::Without(..)
             | Self::Merge(..) => Err(Fallback::Unsure),
@@ -140,6 +143,10 @@ impl RowExpression {
                 }
                 out.end_array();
             }
+            Self::Date(time) => {
+                let (parts, zone) = time_parts(time.answer(rows)?)?;
+                out.time(parts.midnight(), zone);
+            }
             Self::Pluck(object, path) => path.write_projection(plain_object(object.answer(rows)?)?, out),
             Self::Without(object, path) => path.write_rest(plain_object(object.answer(rows)?)?, out)?,
             Self::Merge(object, fields) => merge(plain_object(object.answer(rows)?)?, fields, rows, out)?,
@@ -152,7 +159,12 @@ impl RowExpression {
     /// Whether the value has to be built by [`write`](Self::write).
     pub(crate) fn builds(&self) -> bool {
         match self {
-            Self::Object(_) | Self::Array(_) | Self::Pluck(..) | Self::Without(..) | Self::Merge(..) => true,
+            Self::Object(_)
+            | Self::Array(_)
+            | Self::Date(_)
+            | Self::Pluck(..)
+            | Self::Without(..)
+            | Self::Merge(..) => true,
             Self::Branch(parts) => parts.iter().any(Self::builds),
             _ => false,
         }
@@ -189,6 +201,10 @@ pub(crate) fn number_field(value: DatumRef<'_>, lookup: &FieldLookup) -> Option<
         DatumRef::Object(object) if object.pseudo_type().is_none() => lookup.number_of(object),
         _ => None,
     }
+}
+
+fn time_parts(time: DatumRef<'_>) -> Result<(TimeParts, &[u8; 6]), Fallback> {
+    time.as_object().and_then(usual_time_parts).ok_or(Fallback::Unsure)
 }
 
 /// An item of an array. Negative positions count from the end.

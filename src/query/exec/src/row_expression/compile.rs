@@ -140,6 +140,12 @@ impl<'a> Compiler<'a> {
             T::Ceil => RowExpression::Rounded(f64::ceil, boxed(0)?),
             T::Round => RowExpression::Rounded(f64::round, boxed(0)?),
             T::ToEpochTime => RowExpression::EpochTime(boxed(0)?),
+            T::Year => RowExpression::DatePart(|parts| parts.date.year as f64, boxed(0)?),
+            T::Month => RowExpression::DatePart(|parts| parts.date.month.into(), boxed(0)?),
+            T::Day => RowExpression::DatePart(|parts| parts.date.day.into(), boxed(0)?),
+            T::DayOfWeek => RowExpression::DatePart(|parts| parts.day_of_week().into(), boxed(0)?),
+            T::DayOfYear => RowExpression::DatePart(|parts| parts.day_of_year().into(), boxed(0)?),
+            T::Date => RowExpression::Date(boxed(0)?),
             T::During => self.during(&call.arguments, depth)?,
             T::CoerceTo if matches!(conversion(call)?, Conversion::Number | Conversion::Addend) => {
                 RowExpression::NoString(boxed(0)?)

@@ -18,6 +18,7 @@ mod tests;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use photondb_datum::pseudo::TimeParts;
 use photondb_datum::{Datum, DatumRef, FieldLookup, Text};
 
 use crate::path::Path;
@@ -57,6 +58,8 @@ pub(crate) enum RowExpression {
     Rounded(fn(f64) -> f64, Box<Self>),
     /// The seconds of a time.
     EpochTime(Box<Self>),
+    /// A part of the date of a time.
+    DatePart(fn(&TimeParts) -> f64, Box<Self>),
     /// A value that needs no [conversion](crate::typed::Conversion) unless it is a string.
     NoString(Box<Self>),
     Not(Box<Self>),
@@ -88,6 +91,8 @@ pub(crate) enum RowExpression {
     /// The following expressions have to build their value.
     Object(Vec<(Text, Self)>),
     Array(Vec<Self>),
+    /// The midnight before a time.
+    Date(Box<Self>),
     Pluck(Box<Self>, Path),
     Without(Box<Self>, Path),
     /// Replaces fields of the value by those of the object.

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use photondb_base::ManualClock;
 use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::packed::{self, Writer};
-use photondb_datum::{Datum, DatumRef};
+use photondb_datum::{Datum, DatumRef, pseudo};
 use photondb_plan::{FunctionTemplate, lower_function};
-use photondb_reql::decode_term;
 use photondb_reql::text::TextQuery;
+use photondb_reql::{TermType, decode_term};
 use proptest::prelude::*;
 
 use super::{Fallback, RowExpression, compile};
@@ -62,6 +62,35 @@ fn agree(env: &Arc<Environment>, body: &str, template: &FunctionTemplate, rows: 
         (result, evaluated) => panic!("{body} of {rows:?}: {result:?}, evaluated to {evaluated:?}"),
     }
     true
+}
+
+#[test]
+fn dates_and_their_parts_agree_with_the_evaluator() {
+    let env = environment();
+    for term in [
+        TermType::Date,
+        TermType::Year,
+        TermType::Month,
+        TermType::Day,
+        TermType::DayOfWeek,
+        TermType::DayOfYear,
+    ] {
+        let body = format!("[{},[[10,[1]]]]", term as u32);
+        let template = function(&body);
+        let has_result = |time: Datum| {
+            let time = packed::decode(packed::encode(&time)).unwrap();
+            agree(&env, &body, &template, &[time, Datum::Null])
+        };
+
+        for zone in ["+00:00", "-07:30", "+14:00"] {
+            for seconds in [0.0, -0.001, -86_400.0, 27_000.0, 951_782_399.999, 1_735_689_600.0] {
+                assert!(has_result(pseudo::time(seconds, zone)), "{body} of {seconds} {zone}");
+            }
+        }
+        for other in [pseudo::time(1e15, "+00:00"), Datum::Null, parse(r#"{"epoch_time":1}"#)] {
+            assert!(!has_result(other), "{body}");
+        }
+    }
 }
 
 fn constant() -> impl Strategy<Value = String> {

@@ -11,6 +11,7 @@ use crate::environment::Environment;
 use crate::error::Result;
 use crate::function::Function;
 use crate::row_expression::Fallback;
+use crate::sequence::row_ref::RowWriter;
 
 /// Maximum number of elements of a group that is determined without the evaluator.
 pub(crate) const GROUP_PARTS_MAX: usize = 4;
@@ -97,6 +98,20 @@ impl GroupStage {
         };
         let parts = parts.get(..count)?;
         parts.iter().all(|part| can_be_group(*part)).then_some(GroupRef::Array(parts))
+    }
+
+    /// The group of a row, if it has to be built, and that is possible without the evaluator.
+    pub(super) fn written(
+        &self,
+        env: &Arc<Environment>,
+        row: DatumRef<'_>,
+        writer: &mut RowWriter,
+    ) -> Option<Datum> {
+        let ([function], false) = (self.functions.as_slice(), self.multi || self.by_index) else {
+            return None;
+        };
+        let group = writer.row(row, |out| function.write(env, &[row], out))?;
+        (!group.view().contains_extremum()).then_some(group)
     }
 
     /// Whether the index value alone determines the groups.

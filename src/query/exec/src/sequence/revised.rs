@@ -15,7 +15,7 @@ use photondb_table::{Budget, DatumRange, Direction, KeyRange};
 
 use crate::environment::Environment;
 use crate::error::{EvalError, Result};
-use crate::planner::{Proviso, ReadOrder};
+use crate::planner::{Proviso, ReadOrder, is_settled_by_first_batch};
 use crate::sequence::batch::Batch;
 use crate::sequence::machine::Output;
 use crate::sequence::open::RowStream;
@@ -36,6 +36,8 @@ struct RevisedRead {
     position: Option<Position>,
     /// See [`Progress::returned`].
     returned: Option<HashSet<Datum>>,
+    /// Whether the plan must not change once the caller has a batch.
+    settles: bool,
     state: State,
 }
 
@@ -76,8 +78,8 @@ impl Sequence {
             }
             return self.open_with(env, None, Output::Rows);
         }
-        // A profile has one meter for all stages.
-        if env.profiler().is_some() && self.head_length() < self.stages.len() {
+        // A profile has one meter for all stages of a plan that stays.
+        if env.profiler().is_some() && proviso.rows_max.is_none() && self.head_length() < self.stages.len() {
             return self.open_with(env, None, Output::Rows);
         }
 
@@ -97,7 +99,9 @@ impl Sequence {
         let order = std::mem::take(&mut proviso.order);
         let returned = matches!(order, ReadOrder::Value(_)).then(HashSet::new);
         let env = Arc::clone(env);
-        let mut read = RevisedRead { env, written, order, position: None, returned, state: State::Ended };
+        let settles = is_settled_by_first_batch(&env, &written);
+        let mut read =
+            RevisedRead { env, written, order, position: None, returned, settles, state: State::Ended };
         read.begin(head, proviso)?;
 
         if matches!(self.source, Source::Table(_)) && self.stages.is_empty() {
@@ -155,6 +159,26 @@ impl RevisedRead {
         self.begin(head, proviso)
     }
 
+    /// Whether the first batch should be filled before it is returned, because that is the last chance for a better plan.
+    fn is_unsettled(&self) -> bool {
+        self.settles
+            && matches!(&self.state, State::Reading(Plan { watch: Some(watch), .. }) if watch.may_stop())
+    }
+
+    /// Called before a batch is returned. Returns whether more may follow.
+    fn end_batch(&mut self) -> Result<bool> {
+        if std::mem::take(&mut self.settles) {
+            if let State::Stopped = self.state {
+                self.state = State::Ended;
+                self.revise()?;
+            }
+            if let State::Reading(Plan { watch: Some(watch), .. }) = &self.state {
+                watch.never_stop();
+            }
+        }
+        Ok(!matches!(self.state, State::Ended))
+    }
+
     /// Continues with a plan.
     fn begin(&mut self, head: Sequence, proviso: Proviso) -> Result<()> {
         let index = proviso.index;
@@ -181,7 +205,7 @@ impl RevisedRead {
             head.watch = Some(Arc::new(Watch {
                 primary_key: read.table.primary_key.clone(),
                 is_in_key_order: matches!(self.order, ReadOrder::Keys),
-                rows_max: proviso.rows_max.unwrap_or(u64::MAX),
+                rows_max: proviso.rows_max.unwrap_or(u64::MAX).into(),
                 start,
                 ledger: proviso.ledger,
                 progress: Mutex::new(Progress { returned: self.returned.clone(), ..Progress::default() }),
@@ -253,7 +277,8 @@ impl RowStream for RevisedRead {
                 self.position = out.last().cloned().map(Position::After);
             }
             match has_more {
-                Ok(true) => return Ok(true),
+                Ok(true) if self.is_unsettled() => self.env.check_cancelled()?,
+                Ok(true) => return self.end_batch(),
                 Ok(false) => self.close(),
                 Err(error) => {
                     self.close();
@@ -261,7 +286,7 @@ impl RowStream for RevisedRead {
                 }
             }
             if batch.is_full(out) {
-                return Ok(!matches!(self.state, State::Ended));
+                return self.end_batch();
             }
         }
     }

@@ -83,6 +83,19 @@ impl Equivalent<Datum> for KeyRef<'_> {
     }
 }
 
+/// Whether a row is packed and short, or a pair of such rows from a join. The size of other trees is not known at once.
+fn is_cheap_to_copy(row: DatumRef<'_>) -> bool {
+    let is_short =
+        |value: DatumRef<'_>| value.packed_length().is_some_and(|bytes| bytes <= COPIED_ROW_BYTES_MAX);
+    match row {
+        DatumRef::Object(pair) if row.is_tree() => {
+            pair.len() <= 2 && pair.iter().all(|(_, side)| is_short(side))
+        }
+        DatumRef::Object(_) | DatumRef::Array(_) => is_short(row),
+        _ => true,
+    }
+}
+
 /// Writes computed rows into shared buffers.
 #[derive(Default)]
 pub(crate) struct RowWriter {
@@ -97,7 +110,7 @@ impl RowWriter {
         source: DatumRef<'_>,
         write: impl FnOnce(&mut Writer) -> Result<(), Fallback>,
     ) -> Option<Datum> {
-        if source.is_tree() || source.packed_length().is_some_and(|bytes| bytes > COPIED_ROW_BYTES_MAX) {
+        if !is_cheap_to_copy(source) {
             return None;
         }
         if write(&mut self.writer).is_err() {

@@ -39,7 +39,7 @@ pub(super) struct Watch {
     pub(super) primary_key: Text,
     pub(super) is_in_key_order: bool,
     /// It stops after so many documents.
-    pub(super) rows_max: u64,
+    pub(super) rows_max: AtomicU64,
     /// It ignores the documents before this.
     pub(super) start: Option<Start>,
     /// Its documents are added to this number.
@@ -65,6 +65,21 @@ struct WatchedMachine {
     watch: Arc<Watch>,
     progress: Progress,
     has_reached_start: bool,
+}
+
+impl Watch {
+    fn rows_max(&self) -> u64 {
+        self.rows_max.load(atomic::Ordering::Relaxed)
+    }
+
+    pub(super) fn may_stop(&self) -> bool {
+        self.rows_max() < u64::MAX
+    }
+
+    /// Lets the read continue to its end.
+    pub(super) fn never_stop(&self) {
+        self.rows_max.store(u64::MAX, atomic::Ordering::Relaxed);
+    }
 }
 
 impl Start {
@@ -121,7 +136,7 @@ impl WatchedMachine {
 
     /// Whether the read stops before a document. A multi index may have it twice in a row, and no position is in between.
     fn stops_before(&self, document: &Datum) -> bool {
-        self.progress.rows >= self.watch.rows_max
+        self.progress.rows >= self.watch.rows_max()
             && !matches!(&self.progress.position, Some(Position::After(last)) if self.key_of(last) == self.key_of(document))
     }
 }
@@ -139,7 +154,7 @@ impl RowMachine for WatchedMachine {
 
         let results = out.len();
         let flow = self.machine.row(row, out)?;
-        if out.len() > results && self.progress.returned.is_some() && self.watch.rows_max < u64::MAX {
+        if out.len() > results && self.progress.returned.is_some() && self.watch.may_stop() {
             let key = self.key_of(&document);
             self.progress.returned.get_or_insert_default().insert(key);
         }
@@ -153,7 +168,7 @@ impl RowMachine for WatchedMachine {
         batch: &mut ColumnBatch<'_>,
         out: &mut Vec<Datum>,
     ) -> std::result::Result<(usize, Flow), TableError> {
-        if self.progress.rows >= self.watch.rows_max {
+        if self.progress.rows >= self.watch.rows_max() {
             self.progress.position = Some(Position::Before(batch.row(0)?.to_datum()));
             return Ok((0, Flow::Stop));
         }

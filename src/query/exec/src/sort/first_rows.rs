@@ -112,7 +112,7 @@ impl FirstRows {
         row: impl FnOnce() -> Result<Datum>,
     ) -> Result<isize> {
         let FirstSoFar { rows, row_detacher, .. } = so_far;
-        let mut ranked = RankedRow { rank, position, row: Datum::Null };
+        let mut ranked = RankedRow::new(rank, position, Datum::Null);
         let mut grown = 0;
         if rows.len() >= self.limit {
             if rows.peek().is_none_or(|last| ranked >= *last) {
@@ -151,7 +151,7 @@ impl FirstRows {
             };
             let value = |value: Datum| Some(value.as_array()?.get(0));
             let values = values.iter().map(value).collect::<Option<_>>()?;
-            Some(RankedRow { rank: Rank::all(values, &self.directions), position: position as u64, row })
+            Some(RankedRow::new(Rank::all(values, &self.directions), position as u64, row))
         };
         let rows = parts.map(ranked).collect::<Option<_>>()?;
         Some(FirstSoFar { rows, seen, row_detacher: RowDetacher::new(Density::Sparse) })
@@ -172,7 +172,7 @@ impl FirstSoFar {
     /// Converts the result to data, in which form shards return it: the number of rows, and for
     /// each kept row its sort keys (each in an array), its position and the row.
     pub(crate) fn into_datum(self) -> Datum {
-        let ranked = |RankedRow { rank, position, row }: RankedRow| {
+        let ranked = |RankedRow { rank, position, row, .. }: RankedRow| {
             let value = |rank: &Rank| Datum::array(rank.value().cloned());
             Datum::array([Datum::array(rank.iter().map(value)), Datum::Number(position as f64), row])
         };

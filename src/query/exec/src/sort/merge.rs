@@ -49,7 +49,7 @@ impl MergedRuns {
         let Some(reader) = self.runs.get_mut(run) else { return Ok(()) };
         if let Some((values, row)) = reader.next()? {
             let rank = Rank::all(values, &self.directions);
-            self.heads.push(Reverse(RankedRow { rank, position: run as u64, row }));
+            self.heads.push(Reverse(RankedRow::new(rank, run as u64, row)));
         }
         Ok(())
     }

@@ -77,9 +77,9 @@ pub(crate) fn ungroup(call: &Invocation<'_>) -> Result<Value> {
 
 /// The row of `ungroup` for a group.
 pub(crate) fn ungrouped(group: Datum, reduction: Datum) -> Datum {
-    let mut row = ObjectBuilder::new();
-    row.insert(Text::from("group"), group);
-    row.insert(Text::from("reduction"), reduction);
+    let mut row = ObjectBuilder::with_capacity(2);
+    row.insert(Text::from_static("group"), group);
+    row.insert(Text::from_static("reduction"), reduction);
     Datum::Object(row.build())
 }
 

@@ -6,6 +6,7 @@ mod page;
 use std::cmp::{Ordering, Reverse};
 use std::sync::Arc;
 
+use photondb_datum::pseudo::epoch_time;
 use photondb_datum::{Datum, DatumRef, Text};
 pub(crate) use photondb_plan::feed_order::Rank;
 use photondb_plan::read::Rewrite;
@@ -86,7 +87,7 @@ impl OrderKey {
 
     /// The value of the key for a row; `None` if the row has none.
     fn value(&self, env: &Arc<Environment>, row: &Datum) -> Result<Option<Datum>> {
-        match self.by.datum(env, std::slice::from_ref(row)) {
+        match self.by.of_row(env, row) {
             Ok(value) => Ok(Some(value)),
             Err(error) if error.is_absent() => Ok(None),
             Err(error) => Err(error),
@@ -417,9 +418,24 @@ pub(crate) struct RankedRow {
     pub(crate) rank: Vec<Rank>,
     pub(crate) position: u64,
     pub(crate) row: Datum,
+    /// The seconds of the first key in its direction, if it is a time. Finding them in each comparison would be most of its cost.
+    seconds: Option<f64>,
 }
 
 impl RankedRow {
+    pub(crate) fn new(rank: Vec<Rank>, position: u64, row: Datum) -> Self {
+        let seconds_of = |time: &Datum| match time {
+            Datum::Object(object) if time.is_time() => Some(epoch_time(object)),
+            _ => None,
+        };
+        let seconds = match rank.first() {
+            Some(Rank::Ascending(Some(value))) => seconds_of(value),
+            Some(Rank::Descending(Reverse(Some(value)))) => seconds_of(value).map(|seconds| -seconds),
+            _ => None,
+        };
+        Self { rank, position, row, seconds }
+    }
+
     /// Copies the row and its keys out of larger values that they share memory with.
     pub(crate) fn keep(&mut self, row_detacher: &mut RowDetacher) {
         self.row = row_detacher.keep(RowRef::Owned(std::mem::replace(&mut self.row, Datum::Null)));
@@ -440,7 +456,11 @@ impl RankedRow {
 
 impl Ord for RankedRow {
     fn cmp(&self, other: &Self) -> Ordering {
-        self.rank.cmp(&other.rank).then(self.position.cmp(&other.position))
+        match (self.seconds, other.seconds) {
+            (Some(own), Some(other)) if own < other => Ordering::Less,
+            (Some(own), Some(other)) if own > other => Ordering::Greater,
+            _ => self.rank.cmp(&other.rank).then(self.position.cmp(&other.position)),
+        }
     }
 }
 

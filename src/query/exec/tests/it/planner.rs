@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use photondb_base::{Cancel, SystemClock};
 use photondb_datum::{Datum, json};
-use photondb_exec::{Executor, Outcome, Principal, Request, Services, StoredFunctions};
+use photondb_exec::{Answer, Executor, Outcome, Principal, Request, Services, StoredFunctions};
 use photondb_storage::MemoryEngine;
 use photondb_table::Budget;
 
@@ -50,17 +50,30 @@ impl Blog {
         self.run(query, r#"{"explain":true}"#).expect(query)[0].get(field)
     }
 
-    /// Runs a query, compares it with the same without rewrites, and returns how many documents it has read.
-    fn reads(&self, query: &str) -> u64 {
+    fn start(&self, query: &str, options: &str) -> Answer {
+        let query = query_of(&query.replace("POSTS", "r.table('posts')"), options);
+        let request = Request {
+            query,
+            principal: Principal::embedded_admin(),
+            cancel: Cancel::default(),
+            memory: Arc::default(),
+        };
+        self.executor.run(request).unwrap()
+    }
+
+    fn documents_read(&self) -> u64 {
         let state = self.services.catalog.state();
         let of_table =
             |name| self.services.shards.statistics(state.table("test", name).unwrap().id).unwrap().rows_read;
-        let total = || of_table("posts") + of_table("users");
+        of_table("posts") + of_table("users")
+    }
 
+    /// Runs a query, compares it with the same without rewrites, and returns how many documents it has read.
+    fn reads(&self, query: &str) -> u64 {
         let expected = self.run(query, AS_WRITTEN);
-        let before = total();
+        let before = self.documents_read();
         assert_eq!(self.run(query, "{}"), expected, "{query}");
-        total() - before
+        self.documents_read() - before
     }
 }
 
@@ -402,6 +415,47 @@ fn groups_keep_only_what_their_results_need() {
     let cases =
         cases.map(|(end, expected)| (format!("{groups}{end}.ungroup()('reduction')"), expected.to_owned()));
     spilling::check_answers(&spilling::executor(Files::at_most(0)), cases);
+}
+
+#[test]
+fn writes_and_profiles_wait_for_work_in_advance_too() {
+    let blog = Blog::new();
+    let source = |selection: &str| {
+        let query = format!("{selection}.update({{seen: true}})");
+        format!("{:?}", blog.start(&query, r#"{"profile":true}"#).profile)
+    };
+    // The beginning of the table has these rows, so the 240 keys of the index are not collected.
+    let early = source("POSTS.filter(p => p('author').lt(80)).limit(70)");
+    assert!(early.contains("Reading table") && !early.contains("through index"), "{early}");
+    // It has none of these.
+    let late = source("POSTS.filter(p => p('author').gt(919)).limit(70)");
+    assert!(
+        late.contains("Reading table `test.posts`.") && late.contains("through index `author`"),
+        "{late}"
+    );
+    assert_eq!(blog.run("POSTS.hasFields('seen').count()", "{}"), Ok(vec![140.into()]));
+
+    // After the first batch, the query may have written, and a new plan would find what it has added.
+    let Outcome::Stream(mut cursor) =
+        blog.start("POSTS.filter(p => p('author').lt(80)).limit(200).merge({token: r.uuid()})", "{}").outcome
+    else {
+        panic!("no cursor")
+    };
+    let before = blog.documents_read();
+    let mut found = Vec::new();
+    while cursor.next_batch(&Budget { rows_max: 10, ..Budget::default() }, &mut found).unwrap() {}
+    assert_eq!(found.len(), 200);
+    assert!(blog.documents_read() - before >= 2040);
+}
+
+#[test]
+fn an_index_has_the_order_of_its_value_and_then_the_primary_key() {
+    let blog = Blog::new();
+    for order in ["'status', 'id'", "r.desc('status'), r.desc('id')"] {
+        let query = format!("POSTS.orderBy({order}).limit(5)");
+        assert!(blog.reads(&query) <= 6, "{query}");
+    }
+    blog.reads("POSTS.orderBy('author', r.desc('id')).limit(5)");
 }
 
 #[test]
