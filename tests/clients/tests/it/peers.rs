@@ -1,8 +1,8 @@
-//! Runs `benches/peers` without peers. The benchmark checks the answers against its model.
+//! Runs `benches/peers` with tiny sizes, and with no peer but Redis. The benchmarks check their own answers.
 
 use std::time::Duration;
 
-use photondb_test_support::{PythonClient, Script, server_binary, workspace_root};
+use photondb_test_support::{PythonClient, Script, redis_program, server_binary, workspace_root};
 
 const TIMEOUT: Duration = Duration::from_secs(300);
 
@@ -46,4 +46,19 @@ fn naive_everyday_queries_get_the_answers_of_hand_written_ones() {
     let output = Script::new(python, TIMEOUT).run().expect("the benchmark starts");
     assert!(output.success, "{}\n{}", output.stdout, output.stderr);
     assert!(output.stdout.contains("48 of 48 queries were compared, and are equal"), "{}", output.stdout);
+}
+
+#[test]
+#[ignore = "needs Redis"]
+fn every_delivery_reaches_the_audience() {
+    let mut python = PythonClient::fetch().expect("the Python driver can be fetched").command();
+    python.arg(workspace_root().join("benches/peers/audience")).arg("--photondb").arg(server_binary());
+    python.arg("--redis-server").arg(redis_program("redis-server")).arg("--interfaces");
+    python.args(["--users", "60", "--queries", "150", "--rate", "500", "--seconds", "1"]);
+
+    let output = Script::new(python, TIMEOUT).run().expect("the benchmark starts");
+    assert!(output.success, "{}\n{}", output.stdout, output.stderr);
+    for part in ["| Redis | ", "| server-sent events | ", "| by key | ", "Every delivery has arrived"] {
+        assert!(output.stdout.contains(part), "{}", output.stdout);
+    }
 }
