@@ -13,9 +13,9 @@ const WAIT_MAX: Duration = Duration::from_secs(60);
 /// The name, id and data of an event.
 type Event = (String, String, Value);
 
-struct Events {
-    response: Response,
-    text: String,
+pub struct Events {
+    pub response: Response,
+    pub text: String,
 }
 
 impl Events {
@@ -31,7 +31,7 @@ impl Events {
     }
 
     /// Returns the next event. Comments are skipped.
-    async fn next(&mut self) -> Event {
+    pub async fn next(&mut self) -> Event {
         loop {
             while let Some(end) = self.text.find("\n\n") {
                 let event: String = self.text.drain(..end + 2).collect();

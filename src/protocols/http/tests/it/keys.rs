@@ -27,7 +27,7 @@ fn id(key: &str) -> &str {
     key.split('_').nth(1).expect("an id")
 }
 
-async fn revoke(fixture: &Fixture, key: &str) -> StatusCode {
+pub async fn revoke(fixture: &Fixture, key: &str) -> StatusCode {
     send(fixture.request(Method::DELETE, &format!("{KEYS}/{}", id(key)))).await.status
 }
 

@@ -1,6 +1,7 @@
 //! The integration tests of `photondb-http`.
 
 mod access;
+mod audience;
 mod backups;
 mod events;
 mod files;
