@@ -65,6 +65,18 @@ impl CatalogEditor<'_> {
         if !index.kind.is_unique() || table.has_foreign_documents() {
             return Ok(());
         }
+
+        // A rebuilt index promises no more than its original, which an earlier release may have made over unfit documents.
+        let is_original = |other: &Arc<Index>| {
+            other.id != index.id
+                && other.ready
+                && other.kind == index.kind
+                && other.function == index.function
+        };
+        if table.confirmed_indexes().any(is_original) {
+            return Ok(());
+        }
+
         match self.catalog.tables.verify_index(table.id, index.id)? {
             Some(reason) => {
                 Err(self.unfit(table, &format!("Unique index `{}` was not created.", index.name), &reason))

@@ -10,6 +10,7 @@ use photondb_table::Declarations;
 use crate::creation::Expiry;
 use crate::description::CONFIG;
 use crate::expiry::not_expiring;
+use crate::index_replacement::replace_index;
 use crate::plugins::used_in;
 use crate::report::Severity;
 use crate::restorer::{Destination, Restorer};
@@ -56,7 +57,7 @@ fn other_settings(target: &Target) -> Vec<(Text, Datum)> {
 }
 
 impl<D: Destination> Restorer<'_, D> {
-    /// Starts building the indexes. Existing ones with the same definition are kept.
+    /// Starts building the indexes. Existing ones with the same definition are kept, and others are replaced.
     pub(crate) fn create_indexes(&mut self, target: &Target) -> Result<(), D::Error> {
         let table = target.term();
         let present = items(target.existed.then(|| self.destination.run(&table.index_status())).transpose()?);
@@ -75,7 +76,7 @@ impl<D: Destination> Restorer<'_, D> {
                 }
                 self.check_plugins(&index.function)?;
                 if known.is_some() {
-                    self.destination.run(&table.index_drop(name))?;
+                    return replace_index(self.destination, &table, name, &index.function);
                 }
                 self.create_index(target, name, &index.function)
             };

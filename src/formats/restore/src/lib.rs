@@ -19,6 +19,7 @@ mod derived;
 mod description;
 mod expiry;
 mod identities;
+mod index_replacement;
 mod json_texts;
 mod namesakes;
 mod owners;
@@ -37,8 +38,10 @@ pub use description::{
 };
 pub use expiry::pause_expiry;
 pub use identities::{IDENTITIES, Identities};
+pub use index_replacement::{DRAFT_PREFIX, replace_index};
 pub use json_texts::JsonTexts;
 pub use namesakes::{Namesakes, RowOwners, UserReferences};
+pub use owners::is_trigger_author;
 pub use report::{Remark, Report, Severity};
 pub use restorer::{Destination, Load, RestoreOptions, restore};
 pub use server::{Cause, Server, configuration, items, method, text, write};

@@ -1,4 +1,4 @@
-//! The owners of tables and databases, and the users that stored functions name.
+//! The owners of tables and databases, and the users that stored functions and triggers name.
 //!
 //! Nothing is stored for a user whom the server lacks, because whoever got that name later would inherit it.
 
@@ -57,6 +57,11 @@ pub(crate) fn set_owner<S: Server>(
     Ok(())
 }
 
+/// Whether a user has created one of the triggers in a setting `sql`.
+pub fn is_trigger_author(notes: &Datum, user: &str) -> bool {
+    items(notes.get("triggers")).iter().any(|trigger| text(trigger, "author").as_deref() == Some(user))
+}
+
 impl<D: Destination> Restorer<'_, D> {
     /// Gives a new table, and its database if that is new, to their saved owners.
     pub(crate) fn set_owners(&mut self, target: &Target) -> Result<(), D::Error> {
@@ -90,7 +95,7 @@ impl<D: Destination> Restorer<'_, D> {
         Ok(())
     }
 
-    /// Some declarations whose functions only name the users that the server has.
+    /// Some declarations whose functions and triggers only name the users that the server has.
     pub(crate) fn without_missing_users(
         &mut self,
         target: &Target,
@@ -103,11 +108,18 @@ impl<D: Destination> Restorer<'_, D> {
         for user in users_of_functions(&notes).iter().filter(|user| user.as_str() != APP) {
             let row = Term::db(SYSTEM_DATABASE).table_of("users").get(user.as_str());
             if find(self.destination, &row)?.is_none() {
+                let table = self.label(target);
+                let text = if is_trigger_author(&notes, user) {
+                    format!(
+                        "the server lacks user `{user}`, who has created triggers of {table}; review them and create them \
+                         again, or they block the erasure of accounts"
+                    )
+                } else {
+                    format!(
+                        "the server lacks user `{user}`, who therefore neither owns nor may call the functions of {table}"
+                    )
+                };
                 notes = without_function_user(&notes, user);
-                let text = format!(
-                    "the server lacks user `{user}`, who therefore neither owns nor may call the functions of {}",
-                    self.label(target)
-                );
                 self.report.add(Severity::Warning, text);
             }
         }

@@ -29,6 +29,7 @@ mod query;
 mod registry;
 mod rollups;
 mod rule_feeds;
+mod rule_inputs;
 mod rules;
 mod schema_files;
 mod session;

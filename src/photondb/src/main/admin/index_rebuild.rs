@@ -6,6 +6,7 @@ use clap::Args;
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_reql::TermType;
+use photondb_restore::DRAFT_PREFIX;
 
 use crate::admin::index::wait;
 use crate::command_error::{self, CommandError};
@@ -24,8 +25,6 @@ Examples:
 The old index is used for queries until the new one is complete and replaces it.";
 
 const SYSTEM_DATABASE: &str = "rethinkdb";
-/// Prefix of the names of indexes that are being rebuilt, as in RethinkDB's tool.
-pub const DRAFT_PREFIX: &str = "$reql_temp_index$_";
 
 /// Arguments of `photondb index-rebuild`.
 #[derive(Debug, Args)]

@@ -10,10 +10,10 @@ use photondb_datum::{Datum, Text};
 use photondb_exec::{ViewQuery, ViewTable};
 use photondb_reql::index_function::{IndexFunction, decode_write_hook, encode_write_hook};
 use photondb_reql::{Ast, TermType};
+use photondb_restore::DRAFT_PREFIX;
 
 use super::installed::{self, Dependent, InstalledPlugin};
 use crate::admin::index::wait;
-use crate::admin::index_rebuild::DRAFT_PREFIX;
 use crate::command_error::CommandError;
 use crate::output::{OutputArguments, counted, number};
 use crate::session::Session;

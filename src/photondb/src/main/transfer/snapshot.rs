@@ -231,7 +231,8 @@ impl Reading<'_> {
         let plain = table_term(table, self.read_outdated);
         let accepting = plain.option("accept_incomplete", true);
 
-        // RethinkDB and earlier releases lack the option, and read such tables without it.
+        // RethinkDB and earlier releases lack the option, and read such tables without it. Restricted users, the only
+        // ones who are denied snapshots, are denied the option, too.
         let probe = || {
             // The query has to take the way of the real one, which may end at a leader of another release.
             let mode = if self.read_outdated { "outdated" } else { SNAPSHOT };

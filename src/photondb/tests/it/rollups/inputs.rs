@@ -49,8 +49,10 @@ fn skipped_documents_are_counted() {
     wait(&database, ISSUES, r#"["incomplete_rollup"]"#);
     run(&database, "r.table('sums').sync()").expect("synced");
     assert!(answer(&database, "r.table('sums').count()").contains("is incomplete"));
-    // Times that are numbers or strings never expire.
-    assert_eq!(update_config(&database, "m", "{ttl: {field: 'ts', seconds: 1}}"), "");
+    // Times that are numbers or strings never expire. Only a restore accepts a `ttl` over them.
+    for change in ["{data: {unfinished_restore: true}}", "{ttl: {field: 'ts', seconds: 1}}", "{data: null}"] {
+        assert_eq!(update_config(&database, "m", change), "");
+    }
     wait(&database, "r.table('m')('id')", "[1,2]");
     assert_eq!(answer(&database, &format!("{status}('skipped')")), "[4]");
     assert!(answer(&database, "r.table('sums').count()").contains("is incomplete"));

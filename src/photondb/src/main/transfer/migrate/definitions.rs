@@ -10,7 +10,7 @@ use photondb_reql::{Ast, TermType, encode_canonical};
 use photondb_restore::TableName;
 
 use super::catalog::{Table, config_of};
-use super::difference::{Action, Difference};
+use super::difference::{Action, Difference, Remedy};
 use super::portability::{RETHINKDB_SETTINGS, index_obstacle};
 use crate::admin::status::field;
 use crate::output::plain_text;
@@ -47,7 +47,7 @@ impl Pair<'_> {
         let list = Vec::from_iter(names.iter().copied()).join("`, `");
         let text = format!("table {} has other settings: `{list}`", self.name);
         Some(if names.iter().all(|name| RETHINKDB_SETTINGS.contains(name)) {
-            Difference::addition(text, vec![update], self.allowed)
+            Difference::addition(text, update, self.allowed)
         } else {
             // Rules or a `ttl` could open or empty a table that is more than a copy.
             Difference::removal(text, update, self.allowed)
@@ -68,7 +68,7 @@ impl Pair<'_> {
         let update = config_of(self.name).update(Datum::object([(NEXT_IDENTITIES, Datum::object(behind))]));
         Some(Difference::addition(
             format!("the identities of table {} are behind", self.name),
-            vec![update],
+            update,
             self.allowed,
         ))
     }
@@ -81,25 +81,22 @@ impl Pair<'_> {
         let mut differences = Vec::new();
 
         for (index, status) in wanted {
-            let create = table.index_create_with(index.as_str(), field(status, &["function"]));
+            let function = field(status, &["function"]);
+            let create = table.index_create_with(index.as_str(), &function);
+            let replace = Remedy::ReplaceIndex { table: table.clone(), index: index.clone(), function };
             let (predicate, remedy) = match present.get(index) {
-                Some(copy) if !is_same_index(status, copy) => {
-                    ("has another definition".to_owned(), vec![table.index_drop(index.as_str()), create])
-                }
+                Some(copy) if !is_same_index(status, copy) => ("has another definition".to_owned(), replace),
                 Some(copy) => {
                     let (None, Some(error)) = (status.get("error"), copy.get("error")) else { continue };
-                    (
-                        format!("could not be built: {}", plain_text(&error)),
-                        vec![table.index_drop(index.as_str()), create],
-                    )
+                    (format!("could not be built: {}", plain_text(&error)), replace)
                 }
                 None => match extra.iter().position(|old| is_same_index(status, &present[*old])) {
                     Some(position) if self.allowed == Action::Mirror => {
                         let arguments =
                             [table.clone(), extra.remove(position).as_str().into(), index.as_str().into()];
-                        ("is missing".to_owned(), vec![Term::call(TermType::IndexRename, &arguments, &[])])
+                        ("is missing".to_owned(), Term::call(TermType::IndexRename, &arguments, &[]).into())
                     }
-                    _ => ("is missing".to_owned(), vec![create]),
+                    _ => ("is missing".to_owned(), create.into()),
                 },
             };
             let text = format!("index `{index}` of table {} {predicate}", self.name);
@@ -127,9 +124,9 @@ impl Pair<'_> {
             (None, None) => return None,
             (Some(wanted), Some(present)) if is_same_hook(wanted, present) => return None,
             (Some(wanted), Some(_)) => {
-                Difference::addition(text("has another function"), vec![set(wanted)], self.allowed)
+                Difference::addition(text("has another function"), set(wanted), self.allowed)
             }
-            (Some(wanted), None) => Difference::addition(text("is missing"), vec![set(wanted)], self.allowed),
+            (Some(wanted), None) => Difference::addition(text("is missing"), set(wanted), self.allowed),
             (None, Some(_)) => {
                 Difference::removal(text("is only at the destination"), set(&Datum::Null), self.allowed)
             }

@@ -6,12 +6,12 @@ use photondb_catalog::AUTH_DATABASE;
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_reql::TermType;
-use photondb_restore::{Denials, EmptyDatabase, RestoreOptions, TableName, Target};
+use photondb_restore::{Denials, EmptyDatabase, RestoreOptions, TableName, Target, UNFINISHED};
 
 use super::MigrateArguments;
-use super::catalog::{Catalog, Table, mark};
+use super::catalog::{Catalog, Table, config_of, mark};
 use super::definitions::Pair;
-use super::difference::{Action, Difference, Failures};
+use super::difference::{Action, Difference, Failures, Remedy};
 use super::documents::{BulkCopy, Documents};
 use super::endpoint::{ANSWER_TIMEOUT, Servers, unless_fatal};
 use super::portability::{self, RETHINKDB_SETTINGS};
@@ -170,7 +170,7 @@ impl<'a> Schema<'a> {
         if !self.arguments.verify {
             self.create_databases(servers)?;
             self.rename_tables(servers, &before)?;
-            self.mend(servers, &mut failures, |schema, _| schema.table_differences())?;
+            self.mend(servers, &mut failures, Self::table_differences)?;
             self.load_tables(servers)?;
             self.mend(servers, &mut failures, Self::all_differences)?;
             self.mark_copies(servers)?;
@@ -366,13 +366,12 @@ impl<'a> Schema<'a> {
     }
 
     /// The databases and tables that only one side has.
-    fn table_differences(&self) -> Vec<Difference> {
-        let drop_table = |name: &TableName, predicate: &str| {
-            let remedy = Term::db(&name.database).table_drop(name.table.as_str());
-            Difference::removal(format!("table {name} {predicate}"), remedy, self.allowed(name))
+    fn table_differences(&self, servers: &Servers) -> Vec<Difference> {
+        let orphan = |name: &TableName| {
+            let text = format!("table {name} is only at the destination");
+            Difference::removal(text, table_drop(name), self.allowed(name))
         };
-        let mut differences: Vec<_> =
-            self.orphans().map(|name| drop_table(name, "is only at the destination")).collect();
+        let mut differences: Vec<_> = self.orphans().map(orphan).collect();
 
         for (name, original) in &self.source.tables {
             let predicate = match (self.destination.tables.get(name), self.destination.unreadable.get(name)) {
@@ -383,7 +382,9 @@ impl<'a> Schema<'a> {
                 }
                 (Some(copy), _) => {
                     if !has_same_key(original, copy) {
-                        differences.push(drop_table(name, "has another primary key"));
+                        let text = format!("table {name} has another primary key");
+                        let remedy = drop_for_another_copy(name, servers);
+                        differences.push(Difference::removal(text, remedy, self.allowed(name)));
                     }
                     continue;
                 }
@@ -417,7 +418,7 @@ impl<'a> Schema<'a> {
             settings
         };
 
-        let mut differences = self.table_differences();
+        let mut differences = self.table_differences(servers);
         for pair in self.pairs() {
             differences.extend(pair.copy.omissions.iter().cloned().map(Difference::without_remedy));
             if pair.original.omissions.is_empty() && pair.copy.omissions.is_empty() {
@@ -449,4 +450,17 @@ fn read_source(servers: &mut Servers, choices: &[TableChoice]) -> Result<Catalog
 
 fn has_same_key(original: &Table, copy: &Table) -> bool {
     original.description.primary_key == copy.description.primary_key
+}
+
+fn table_drop(name: &TableName) -> Term {
+    Term::db(&name.database).table_drop(name.table.as_str())
+}
+
+/// The rules and definitions that read the table stay, and the server only lets them lose one that is being restored.
+fn drop_for_another_copy(name: &TableName, servers: &Servers) -> Remedy {
+    if servers.destination.is_rethinkdb() {
+        return table_drop(name).into();
+    }
+    let unfinished = Datum::object([("data", Datum::object([(UNFINISHED, Datum::Bool(true))]))]);
+    Remedy::Queries(vec![config_of(name).update(unfinished), table_drop(name)])
 }

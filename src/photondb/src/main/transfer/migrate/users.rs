@@ -61,7 +61,7 @@ impl Scope {
         arguments.extend([self.user.as_str().into(), Datum::object(permissions).into()]);
 
         let text = format!("user `{}` has other permissions on {place}", self.user);
-        Difference::addition(text, vec![Term::call(TermType::Grant, &arguments, &[])], allowed)
+        Difference::addition(text, Term::call(TermType::Grant, &arguments, &[]), allowed)
     }
 }
 
@@ -272,7 +272,7 @@ fn shared_users(
             let text = format!("user `{user}` has another `{name}`");
             let update =
                 users_table().get(user.as_str()).update(Datum::object([(name, field(row, &[name]))]));
-            differences.push(Difference::addition(text, vec![update], allowed(user)));
+            differences.push(Difference::addition(text, update, allowed(user)));
         }
     }
 
