@@ -11,7 +11,13 @@ type SqlMessage = { subscription_id?: string | null } & (
 );
 
 /** The kinds of the errors after which another attempt may succeed, by code or SQLSTATE. */
-const PASSING: Record<string, string> = { CHANGES_LOST: "ChangesSkipped", TABLE_CHANGED: "TableChanged", RATE_LIMIT_EXCEEDED: "Busy", "57P03": "NoLeader" };
+const PASSING: Record<string, string> = {
+  CHANGES_LOST: "ChangesSkipped",
+  TABLE_CHANGED: "TableChanged",
+  TABLE_PAUSED: "Busy",
+  RATE_LIMIT_EXCEEDED: "Busy",
+  "57P03": "NoLeader",
+};
 
 /** Converts an error of SQL, whose position is a number. */
 export function sqlError({ position, ...body }: ErrorBody): ErrorBody {

@@ -67,6 +67,22 @@ test("new rules swap the rows in one step, and a closed table clears them", asyn
   await shows([1]);
 });
 
+test("live queries outlast a pause of their table", async () => {
+  await setRules("news", "{read: [{field: 'id', value: 1}]}");
+  const r = clientOf(server);
+  await r.auth.logInAsGuest();
+  const lists = [watch(r.table("news").pluck("id")), watch(r.sql`SELECT id FROM news`)];
+  for (const { shows } of lists) await shows([{ id: 1 }]);
+
+  await setRules("news", "{paused: true}");
+  for (const { shows } of lists) await shows([{ id: 1 }], "stale");
+  expect((await failureOf(r.table("news").run())).body).toMatchObject({ kind: "ReqlOpFailedError" });
+  expect((await failureOf(r.sql`SELECT id FROM news`.run())).body).toMatchObject({ code: "TABLE_PAUSED", sqlstate: "55006" });
+
+  await setRules("news", "{read: [{field: 'id', value: 2}]}");
+  for (const { shows } of lists) await shows([{ id: 2 }]);
+});
+
 test("a write that the rules refuse is undone", async () => {
   const r = clientOf(server, { optimistic: true });
   await r.auth.logInAsGuest();

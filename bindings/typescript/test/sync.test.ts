@@ -192,6 +192,22 @@ async function guestOf(): Promise<Client> {
   return r;
 }
 
+test("while a table is paused, writes wait and rows stay", async () => {
+  const setRules = (rules: string) => server.run(`r.table('deployed').config().update({rules: ${rules}})`);
+  await server.run("r.tableCreate('deployed')", "r.table('deployed').insert({id: 0})");
+  await setRules(OPEN);
+  const local = await replicaOf(await guestOf(), "deployed");
+
+  await setRules("{paused: true}");
+  await local.table("deployed").insert({ id: 1 }).run();
+  await expect.poll(() => local.sync.current?.error ?? "").toContain("is paused");
+  expect(await local.table("deployed").count().run()).toBe(2);
+
+  await setRules(OPEN);
+  await local.sync.wait(PATIENT);
+  expect([await local.sync.rejected(), await server.run("r.table('deployed').count()")]).toEqual([[], 2]);
+});
+
 test("while the index of a rule is replaced, writes wait and rows stay", async () => {
   const rules = { with: { teams: "auth => r.table('teams').getAll(true, {index: 'open'})('id')" }, read: true, insert: "(auth, row) => auth('teams').contains(row('team'))" };
   const createIndex = ["r.table('teams').indexCreate('open')", "r.table('teams').indexWait()"];

@@ -71,6 +71,8 @@ pub enum Reason {
     NotTransactional,
     /// A server cannot read the message of another one, which may have a later version.
     UnreadableMessage,
+    /// The rules of a table are paused while its schema changes, so the same request may succeed later.
+    Paused,
 }
 
 /// What is missing or was dropped.
@@ -161,6 +163,7 @@ names! {
     "temporary_tables_lost" => TemporaryTablesLost,
     "not_transactional" => NotTransactional,
     "unreadable_message" => UnreadableMessage,
+    "paused" => Paused,
 }
 
 impl Reason {

@@ -414,7 +414,10 @@ pub(crate) fn configure(
     if let Some(rules) = changes.rules {
         rules::set(edit, &mut table, rules, false)?;
     }
-    graphql::forget_hidden_sample(&mut table);
+    // A pause keeps the sample that the former rules have allowed, for the next ones to judge.
+    if !table.is_paused() || old.rules.is_none() {
+        graphql::forget_hidden_sample(&mut table);
+    }
     if let Some(definition) = changes.declarations {
         declarations::confirm(edit, &mut table, definition, proposal)?;
     }

@@ -1,7 +1,7 @@
 //! Running plans.
 
 use photondb_datum::Datum;
-use photondb_restore::{Cause, Server, items, text};
+use photondb_restore::{Cause, Server, items, text, write};
 
 use crate::error::SchemaError;
 use crate::model::Schema;
@@ -26,7 +26,7 @@ pub enum DataLoss {
 pub enum Progress<'a> {
     /// A step begins.
     Step(&'a Step),
-    /// The server has accepted a step, but thinks that it is mistaken.
+    /// The server has accepted a step, but thinks that it is mistaken, or has only accepted a substitute.
     Warning(&'a Step, &'a str),
 }
 
@@ -98,6 +98,12 @@ fn run<S: Server>(
         text(&summary, "first_error").map_or(Ok(()), |error| Err(S::refusal(error)))
     });
     let Err(error) = outcome else { return Ok(()) };
+    if let Some((fallback, difference)) = &step.fallback
+        && S::cause(&error) == Cause::Other
+    {
+        report(Progress::Warning(step, &format!("{difference} The server has answered: {error}")));
+        return write(server, fallback);
+    }
     if let Some(cleanup) = &step.cleanup
         && S::cause(&error) != Cause::Fatal
     {

@@ -7,7 +7,7 @@
 //!
 //! Invariants: both sources yield one normal form, so equal schemas have equal files. Nothing records the progress of a
 //! plan: the state after each query is a schema from which the next plan continues. Permissions are taken away first and
-//! given last, and a table whose rules would apply to a mixture of both schemas has none meanwhile.
+//! given last, and a table whose rules would apply to a mixture of both schemas is paused meanwhile.
 //!
 //! Does not know about: the disk, rows, users, the placement of tables, and the grammar of SQL. It uses ReQL for
 //! everything but filling a materialized view.

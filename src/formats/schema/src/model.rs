@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use photondb_base::{IndexFlags, TableId};
+use photondb_catalog::Rules;
 use photondb_datum::{Datum, Text};
 use photondb_reql::index_function::IndexFunction;
 use photondb_restore::{PRIMARY_KEY_DEFAULT, TableName, items, text};
@@ -108,6 +109,14 @@ impl Schema {
     /// The names of its databases.
     pub fn databases(&self) -> Vec<String> {
         self.databases.keys().cloned().collect()
+    }
+
+    /// A table whose rules a running or failed plan has paused.
+    pub fn paused_table(&self) -> Option<&TableName> {
+        self.tables
+            .iter()
+            .find(|(_, table)| table.get("rules") == Some(Rules::paused()))
+            .map(|(name, _)| name)
     }
 
     /// The number of its tables.

@@ -34,6 +34,10 @@ fn a_folder_is_pulled_checked_and_applied() {
     fs::write(table("new"), "").expect("writes");
     assert_eq!(run("schema pull").output, "Pulled 1 table into schema: 0 files written, 1 removed\n");
     assert!(table("kept").exists() && !table("new").exists());
+
+    // A failed apply must not cost the files their rules.
+    fixture.database.run("r.table('kept').config().update({rules: {paused: true}})").expect("pauses");
+    assert!(run("schema pull").errors.contains("test.kept is paused"));
 }
 
 #[test]

@@ -116,6 +116,7 @@ impl From<ReqlError> for TreeError {
             | Reason::Expired
             | Reason::OutOfMemory
             | Reason::Overloaded
+            | Reason::Paused
             | Reason::DiskFull
             | Reason::Io
             | Reason::OutdatedStatement

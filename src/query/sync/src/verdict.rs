@@ -46,6 +46,7 @@ impl Verdict {
             | Reason::RateLimited
             | Reason::Expired
             | Reason::Overloaded
+            | Reason::Paused
             | Reason::DiskFull
             | Reason::Io
             | Reason::OutdatedStatement

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use tokio::runtime::Handle;
 use tokio::time::sleep;
 
-use super::owned_rows::owner_field;
+use super::owned_rows::{check_owners_known, owner_field};
 use super::store::INTERNAL_CLIENT;
 use crate::backend::LocalBackend;
 use crate::context::Context;
@@ -26,6 +26,8 @@ const CANCEL_INTERVAL: Duration = Duration::from_millis(50);
 /// Treats all tables with an `owner` rule, because nobody knows whose rows were deleted from them earlier. Blocks.
 pub(super) fn erase_copies(database: &Arc<OpenDatabase>, cancel: &Cancel) -> Result<(), ReqlError> {
     let state = database.catalog.state();
+    check_owners_known(&state, |_| true)?;
+
     let name = |table: &Table| format!("{}.{}", state.database_name(table), table.name);
     // Each file of a user table has one owner, and is deleted with its last row.
     let mixed =

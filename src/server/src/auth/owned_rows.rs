@@ -9,7 +9,7 @@ use photondb_catalog::{Catalog, FieldKind, Principal, RuleField, State, Table};
 use photondb_datum::key::encode_primary_in;
 use photondb_datum::{Datum, Text};
 use photondb_exec::{AccessError, StatementTables};
-use photondb_reql::ReqlError;
+use photondb_reql::{Reason, ReqlError};
 use photondb_table::limits::CASCADE_BYTES_MAX;
 use photondb_table::{
     Acknowledgement, Budget, DatumRange, Deleter, Direction, ReadOp, ReturnChanges, RowError, Shards, Skip,
@@ -28,6 +28,8 @@ pub(super) fn erase_owned(
     uid: &Text,
     includes: fn(&Table) -> bool,
 ) -> Result<()> {
+    check_owners_known(state, includes)?;
+
     // A view follows its tables.
     let tables = state.tables().filter(|table| table.view.is_none() && includes(table));
     let owned = tables.filter_map(|table| {
@@ -64,6 +66,8 @@ fn delete_all(sources: &Sources, owned: Vec<OwnedRows>) -> Result<()> {
 /// Reduces the rows of some uids to their primary keys in the change logs of some tables. Blocks.
 pub(super) fn erase_logged(sources: &Sources, uids: &[Datum], includes: fn(&Table) -> bool) -> Result<()> {
     let state = sources.catalog.state();
+    check_owners_known(&state, includes)?;
+
     let uids: HashSet<_> = uids.iter().filter_map(Datum::as_str).collect();
     for table in state.unsettled_tables().filter(|table| includes(table)) {
         if let Some(field) = owner_field(&state, table)
@@ -79,6 +83,19 @@ pub(super) fn erase_logged(sources: &Sources, uids: &[Datum], includes: fn(&Tabl
 fn is_owned_only_by(field: &RuleField, row: &Datum, is_erased: impl Fn(&str) -> bool) -> bool {
     let mut owners = field.values(row.view()).peekable();
     owners.peek().is_some() && owners.all(|owner| owner.as_str().is_some_and(&is_erased))
+}
+
+/// Fails while one of some tables is paused. Its next rules may have an `owner`.
+pub(super) fn check_owners_known(state: &State, includes: fn(&Table) -> bool) -> Result<()> {
+    let Some(table) = state.tables().find(|table| table.is_paused() && includes(table)) else {
+        return Ok(());
+    };
+    let message = format!(
+        "Table `{}.{}` is paused while its schema changes, so the owners of its rows are unknown.",
+        state.database_name(table),
+        table.name
+    );
+    Err(ReqlError::op_failed(message).because(Reason::Paused))
 }
 
 /// The field that names the owners of a table's rows. Deleted rows have that of their table.

@@ -46,6 +46,7 @@ fn state_of(error: &ReqlError) -> SqlState {
         Reason::PositionLost | Reason::NeedsLeader | Reason::TemporaryTablesLost => {
             SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE
         }
+        Reason::Paused => SqlState::OBJECT_IN_USE,
         Reason::Unterminated => SqlState::SYNTAX_ERROR,
         Reason::Other
         | Reason::Missing(_)

@@ -249,9 +249,8 @@ fn check_rules(table: &Table) -> Result<()> {
     let Some(stored) = table.rules.as_ref().filter(|_| table.declarations().is_per_user()) else {
         return Ok(());
     };
-    if stored.rules.owner.as_ref().map(RuleField::kind) == Some(FieldKind::KeyPrefix)
-        && stored.rules.read.len() == 1
-    {
+    let has_owner_in_key = stored.rules.owner.as_ref().map(RuleField::kind) == Some(FieldKind::KeyPrefix);
+    if stored.rules.is_paused || has_owner_in_key && stored.rules.read.len() == 1 {
         return Ok(());
     }
     Err(invalid(format!(

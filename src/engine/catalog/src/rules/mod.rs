@@ -30,6 +30,8 @@ pub struct Rules {
     pub update: WriteRule,
     /// Which rows may be deleted.
     pub delete: WriteRule,
+    /// Whether they only stand in for rules that will follow. Then they have no clauses, and deny every write.
+    pub is_paused: bool,
     described: Datum,
 }
 
@@ -86,6 +88,11 @@ pub enum WriteRule {
 impl Rules {
     /// Maximum number of references that lead from one table to the next.
     pub const REFERENCE_DEPTH_MAX: usize = 8;
+
+    /// The value of `rules` that closes a table for a moment.
+    pub fn paused() -> Datum {
+        Datum::object([(parse::PAUSED, Datum::Bool(true))])
+    }
 
     /// The tables that the clauses refer to, possibly with repetitions.
     pub fn referenced_tables(&self) -> impl Iterator<Item = &LookedUpTable> {

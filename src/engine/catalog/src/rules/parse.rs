@@ -10,6 +10,8 @@ use crate::{AUTH_DATABASE, SYSTEM_DATABASE};
 const PARTS_MAX: usize = 16;
 const KEYS: [&str; 7] = ["owner", "rows_max", "with", "read", "insert", "update", "delete"];
 const CLAUSE_KEYS: [&str; 5] = ["field", "auth", "value", "references", "where"];
+/// The only key of paused rules.
+pub(super) const PAUSED: &str = "paused";
 /// The field of `auth` that identifies the user.
 const UID: &str = "uid";
 /// The fields of `auth` that `with` cannot replace.
@@ -44,7 +46,15 @@ impl Rules {
         if datum.is_null() {
             return Ok(None);
         }
-        let mut fields = without_nulls(object("", datum, &KEYS)?);
+        let given = object("", datum, &[])?;
+        let mut fields = without_nulls(given);
+        let is_paused = fields.get(PAUSED).is_some();
+        if !is_paused {
+            object("", &Datum::Object(given.clone().without(PAUSED)), &KEYS)?;
+        } else if Datum::Object(fields.clone()) != Self::paused() {
+            return Err(RulesError::new(PAUSED, "Paused rules are exactly `{paused: true}`."));
+        }
+
         let owner = fields.get("owner").map(|owner| field("owner", &owner, primary_key)).transpose()?;
         let mut with = Vec::new();
         if let Some(functions) = fields.get("with") {
@@ -63,6 +73,7 @@ impl Rules {
             owner,
             with,
             read,
+            is_paused,
             described: Datum::Object(fields),
         }))
     }

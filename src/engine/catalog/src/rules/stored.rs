@@ -9,7 +9,9 @@ use photondb_datum::{Datum, DatumRef, Text};
 use photondb_table::IndexLayout;
 
 use super::{FieldKind, RuleField, Rules};
-use crate::codec::{FORMAT_VERSION_ACCESS, FORMAT_VERSION_RULE_REFERENCES, uuid, whole};
+use crate::codec::{
+    FORMAT_VERSION_ACCESS, FORMAT_VERSION_PAUSED_RULES, FORMAT_VERSION_RULE_REFERENCES, uuid, whole,
+};
 use crate::command::Edit;
 use crate::error::CatalogError;
 use crate::model::Table;
@@ -22,7 +24,7 @@ pub struct TableRules {
     pub rules: Arc<Rules>,
     /// The version of the metadata that has set them. Other rules of the table have another one.
     pub version: u64,
-    /// One for each ordinary field that the clauses compare.
+    /// One for each ordinary field that the clauses compare. Paused rules keep those of their predecessors.
     pub indexes: Vec<RuleIndex>,
     compiled: Compiled,
 }
@@ -119,6 +121,13 @@ pub(crate) fn has_unfinished_index(record: DatumRef<'_>) -> bool {
     !Fields::of(record).items("indexes").is_ok_and(|mut indexes| indexes.all(is_ready))
 }
 
+impl Table {
+    /// Whether it is closed to restricted users for a moment, until it gets its next rules.
+    pub fn is_paused(&self) -> bool {
+        self.rules.as_ref().is_some_and(|stored| stored.rules.is_paused)
+    }
+}
+
 impl RuleIndex {
     /// The index in the form that tables need.
     pub(crate) fn layout(&self) -> IndexLayout {
@@ -151,6 +160,10 @@ pub(crate) fn set(
             edit.state.require_format(FORMAT_VERSION_RULE_REFERENCES);
         }
         let mut indexes: Vec<RuleIndex> = Vec::new();
+        if rules.is_paused {
+            admit_pause(edit)?;
+            indexes.append(&mut former);
+        }
         for field in rules.fields().filter(|field| field.kind() == FieldKind::Ordinary) {
             let is_on_field = |index: &RuleIndex| index.field == *field.text();
             if let Some(position) = former.iter().position(is_on_field) {
@@ -166,5 +179,15 @@ pub(crate) fn set(
         table.rules = Some(TableRules { rules, version, indexes, compiled: Compiled::default() });
     }
     former.iter().for_each(|index| edit.batch.drop_tree(index.tree));
+    Ok(())
+}
+
+/// Servers of the last release could not load a table with paused rules.
+fn admit_pause(edit: &mut Edit) -> Result<(), CatalogError> {
+    if !edit.state.is_upgraded() {
+        let message = "Rules can only be paused when the upgrade of the cluster is finished.";
+        return Err(CatalogError::Declarations(message.to_owned()));
+    }
+    edit.state.require_format(FORMAT_VERSION_PAUSED_RULES);
     Ok(())
 }

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use photondb_base::IdentifierFormat;
 use photondb_catalog::{
     CacheSetting, CatalogError, CatalogOptions, ClusterMember, LEVEL, OLDEST_LEVEL, ReplicaMoves, Replicas,
-    Server as Settings, ServerEdit, ServerId, ShardConfig, Shortfall, TableEdit, TableOptions, stored_level,
-    stored_server, stored_servers,
+    Rules, Server as Settings, ServerEdit, ServerId, ShardConfig, Shortfall, TableEdit, TableOptions,
+    stored_level, stored_server, stored_servers,
 };
 use photondb_datum::Text;
 use photondb_storage::{Engine, MemoryEngine};
@@ -281,6 +281,22 @@ fn mapped(server: &Server) -> Option<Vec<Vec<u128>>> {
 
 fn upgrade(server: &Server, name: &str) {
     server.catalog.register_server(Settings { level: LEVEL, ..settings(name) }).unwrap();
+}
+
+#[test]
+fn rules_are_only_paused_after_the_upgrade() {
+    let server = cluster();
+    let table = server.create_table("t");
+    let pause = || {
+        let rules = Some(Rules::parse(&Rules::paused(), "id").unwrap());
+        server.catalog.edit().configure_table(table, TableEdit { rules, ..TableEdit::default() }).map(drop)
+    };
+    assert!(pause().unwrap_err().to_string().contains("when the upgrade of the cluster is finished"));
+
+    ["a", "b", "c"].into_iter().for_each(|name| upgrade(&server, name));
+    server.catalog.raise_level().unwrap();
+    pause().unwrap();
+    assert!(server.catalog.state().table_by_id(table).unwrap().is_paused());
 }
 
 #[test]

@@ -140,6 +140,7 @@ impl Planner {
         let table = self.table_mut(name);
         let dropped = table.indexes.remove(index);
         table.facts.unready_indexes.remove(index);
+        self.note_missing_index(name, index);
 
         let step = self.add(name, "indexes", format!("drop index `{index}`"), name.term().index_drop(index));
         step.details.extend(dropped.map(|definition| format!("- {}", described(&definition))));

@@ -35,6 +35,12 @@ impl Planner {
         let is_verified = ["columns", "key_columns", "checks", "unique_keys", "foreign_keys"]
             .into_iter()
             .any(|setting| has_more(table, &before, setting));
+        let lost: Vec<_> =
+            before.indexes.keys().filter(|index| !table.indexes.contains_key(*index)).collect();
+        for index in lost {
+            self.note_missing_index(name, index);
+        }
+
         let step = self.steps.last_mut()?;
         if is_verified {
             step.cost = Cost::Reads(before.facts.rows);

@@ -8,6 +8,7 @@ mod columns;
 mod computed;
 mod dependents;
 mod derived;
+mod grants;
 mod indexes;
 mod keys;
 mod settings;
@@ -49,6 +50,7 @@ impl Plan {
             unfilled_views: BTreeMap::new(),
             added_columns: BTreeMap::new(),
             exposures: Vec::new(),
+            missing_indexes: Vec::new(),
             steps: Vec::new(),
         };
         planner.match_tables()?;
@@ -66,6 +68,7 @@ impl Plan {
         planner.look_for_sql();
         planner.create_users()?;
         planner.create_databases();
+        let first_restriction = planner.steps.len();
         planner.restrict_grants();
         let first_change = planner.steps.len();
 
@@ -92,12 +95,16 @@ impl Plan {
         planner.each_wanted(Planner::set_other_settings);
         planner.each_wanted(Planner::empty_columns);
         planner.refresh_snapshots();
-        planner.set_rules(present, first_change);
+        let paused = planner.end_former_rules(present, first_restriction, first_change);
+        planner.set_rules(|name| !paused.contains(name));
 
         // The former rules and views have used these until now.
         planner.each_wanted(Planner::drop_indexes);
         planner.drop_unwanted_tables();
         planner.extend_grants();
+
+        // Their rules may refer to tables that have only now got their rules and grants.
+        planner.set_rules(|name| paused.contains(name));
         Ok(Self { steps: planner.steps })
     }
 
@@ -145,6 +152,8 @@ struct Planner {
     /// The new columns of the tables that stay, by the new names of these.
     added_columns: BTreeMap<TableName, Vec<String>>,
     exposures: Vec<Exposure>,
+    /// The indexes that one step takes away and a later one brings back, each after the name of its table.
+    missing_indexes: Vec<(String, String)>,
     steps: Vec<Step>,
 }
 

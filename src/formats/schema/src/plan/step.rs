@@ -40,6 +40,8 @@ pub struct Step {
     pub(crate) queries: Vec<Term>,
     /// Follows a failure, which would otherwise stand in the way of the next run.
     pub(crate) cleanup: Option<Term>,
+    /// Takes the place of the queries if the server refuses them, with a warning about the difference.
+    pub(crate) fallback: Option<(Term, &'static str)>,
 }
 
 /// A statement of SQL.
@@ -62,6 +64,7 @@ impl Step {
             statement: None,
             queries: vec![query],
             cleanup: None,
+            fallback: None,
         }
     }
 

@@ -6,7 +6,8 @@ use photondb_datum::Datum;
 use photondb_reql::TermType;
 use photondb_restore::{TableName, configuration, method, text};
 
-use super::access::{Exposure, denials, grant};
+use super::access::Exposure;
+use super::grants::{denials, grant};
 use super::step::rows;
 use super::{Planner, Step, differences, guarded, then};
 use crate::error::Mistake;

@@ -132,6 +132,28 @@ impl Fixture {
     }
 }
 
+/// A server of the last release, which lacks pauses.
+pub struct WithoutPauses<'a>(pub &'a Fixture);
+
+impl Server for WithoutPauses<'_> {
+    type Error = Failure;
+
+    fn run(&mut self, term: &Term) -> Result<Datum, Failure> {
+        if term.wire().contains("\"paused\"") {
+            return Ok(Datum::object([("first_error", Datum::from("Unexpected key `paused`."))]));
+        }
+        Client { database: &self.0.0, queries_left: &Cell::new(None) }.run(term)
+    }
+
+    fn cause(error: &Failure) -> Cause {
+        error.cause
+    }
+
+    fn refusal(message: String) -> Failure {
+        Client::refusal(message)
+    }
+}
+
 /// The database in memory has no SQL.
 pub fn no_sql(_database: Option<&str>, _statement: &str) -> Result<(), Failure> {
     Err(Failure { message: "no SQL".to_owned(), cause: Cause::Other })

@@ -109,6 +109,12 @@ fn pull(arguments: &SchemaArguments, path: &Path, chosen: &[String]) -> Result<(
         return Err(CommandError::Refused(format!("the server has no database `{missing}`")));
     }
 
+    if let Some(table) = schema.paused_table() {
+        return Err(CommandError::Refused(format!(
+            "table {table} is paused, so the server lacks its rules; let `schema apply` succeed first"
+        )));
+    }
+
     let files = schema.write_over(&earlier, &folder.files);
     let replaced: Vec<String> = databases.iter().flat_map(|name| earlier.paths_of(name)).collect();
     let changes = folder.replace(&replaced, &files)?;

@@ -29,6 +29,35 @@ fn feeds_end_with_other_rules_roles_and_permissions() {
 }
 
 #[test]
+fn a_pause_is_no_loss_of_access() {
+    const REFERRING: &str = "{read: [{field: 'note', references: 'notes'}]}";
+    let app = App::with_rules("{owner: 'author'}");
+    app.set_rules("MEMBERS", REFERRING);
+    app.run("NOTES.grant('bob', {read: false, write: false})");
+    let hidden_trees = || {
+        let state = app.database.state();
+        state.table("test", "notes").expect("exists").rule_indexes().iter().map(|index| index.tree).collect()
+    };
+    let before: Vec<_> = hidden_trees();
+    let mut open = [IDS, "MEMBERS.changes()"].map(|query| feed(&app.ann, query));
+
+    app.set_rules("NOTES", "{paused: true}");
+    open.iter_mut().for_each(|feed| assert_ends(feed, RULES_CHANGED));
+    for query in [IDS, "NOTES.get(1)", "NOTES.insert({id: 1})", "MEMBERS.count()"] {
+        assert!(refusal(&app.ann, query).contains("`test.notes` is paused"), "{query}");
+    }
+    assert!(refusal(&app.bob, IDS).contains("has no rules that open it to you"));
+    let mixed = app.database.run("r.table('notes').config().update({rules: {paused: true, read: true}})");
+    assert!(format!("{mixed:?}").contains("rules.paused"), "{mixed:?}");
+
+    app.set_rules("NOTES", "{owner: 'author'}");
+    assert_eq!(hidden_trees(), before);
+    let mut reopened = feed(&app.ann, IDS);
+    app.run("NOTES.insert({id: 1, author: 'ann'})");
+    assert_eq!(pending(&mut reopened), json!([1]));
+}
+
+#[test]
 fn a_feed_without_rules_ends_when_its_user_becomes_restricted() {
     let app = App::with_rules("{owner: 'author'}");
     let set_role =
@@ -48,14 +77,14 @@ fn feeds_end_when_a_lookup_of_their_rules_would_find_something_else() {
     let counted = "auth => r.branch(MEMBERS.getAll(auth('uid'), {index: 'user'}).count().eq(1), 'a', 'b')";
     let (leave, join) = ("MEMBERS.get(1).delete()", "MEMBERS.insert({id: 3, user: 'ann', room: 'b'})");
     let (touch, other) = ("MEMBERS.get(1).update({seen: 1})", "MEMBERS.get(2).update({room: 'c'})");
+    let replace_index =
+        "MEMBERS.indexCreate('room').do(_ => MEMBERS.indexRename('room', 'user', {overwrite: true}))";
     for (rooms, harmless, change) in [
         (ROOMS, touch, leave),
         (ROOMS, other, join),
         (ROOMS, other, "MEMBERS.get(1).update({room: 'b'})"),
         (ROOMS, other, "MEMBERS.get(2).update({user: 'ann'})"),
-        (ROOMS, other, "MEMBERS.config().update({name: 'former'})"),
-        (ROOMS, other, "MEMBERS.indexRename('user', 'former')"),
-        (ROOMS, other, "r.tableDrop('members')"),
+        (ROOMS, other, replace_index),
         (by_filter, other, join),
         (by_filter, touch, leave),
         (nested, other, "MEMBERS.get(11).update({room: 'b'})"),

@@ -8,7 +8,7 @@ use photondb_catalog::{
     CatalogError, ClauseTest, LookedUpTable, Permission, Principal, Rules, Scope, State, Table,
 };
 use photondb_datum::{Datum, Text};
-use photondb_reql::ErrorKind;
+use photondb_reql::{ErrorKind, Reason};
 use photondb_table::WriteSummary;
 use smallvec::SmallVec;
 
@@ -32,6 +32,12 @@ struct TableView {
 pub(crate) fn closed(database: &str, table: &str) -> EvalError {
     let message = format!("Table `{database}.{table}` does not exist, or has no rules that open it to you.");
     EvalError::new(ErrorKind::Permission, message)
+}
+
+/// The error that clients retry. Only those who have a permission for the table get it.
+fn paused(database: &str, table: &str) -> EvalError {
+    let message = format!("Table `{database}.{table}` is paused while its schema changes. Try again.");
+    EvalError::failed(message).because(Reason::Paused)
 }
 
 /// The version of the rules under which a principal may read a table. `None` if it is closed.
@@ -89,7 +95,12 @@ impl Views {
         let is_allowed = |permission| state.check_access_under_rules(principal, permission, scope).is_ok();
         let stored =
             table.rules.as_ref().filter(|_| is_allowed(Permission::Read) || is_allowed(Permission::Write));
-        let rules = RowRules::of(table, stored.ok_or_else(closed)?).map_err(|_| {
+        let stored = stored.ok_or_else(closed)?;
+        if stored.rules.is_paused {
+            return Err(paused(&database.name, name));
+        }
+
+        let rules = RowRules::of(table, stored).map_err(|_| {
             EvalError::failed(format!("The rules of table `{}.{name}` cannot be loaded.", database.name))
         })?;
         let mut view = RowView::new(env, rules, principal.auth(), database.clone(), table.name.clone())?;

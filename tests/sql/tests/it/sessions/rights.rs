@@ -63,6 +63,30 @@ fn definitions_keep_the_meaning_of_rules() {
 }
 
 #[test]
+fn a_paused_table_delays_its_users_and_their_erasure() {
+    let (database, mut admin, mut ann, _) = start();
+    run(
+        &mut admin,
+        "CREATE USER TABLE own (id int PRIMARY KEY); CREATE TABLE notes (id int PRIMARY KEY, author text)",
+    );
+    set_rules(&database, "notes", "{owner: 'author'}");
+    run(&mut ann, "INSERT INTO notes VALUES (1, 'ann')");
+
+    set_rules(&database, "notes", "{paused: true}");
+    for statement in ["SELECT * FROM notes", "INSERT INTO notes VALUES (2, 'ann')", "DELETE FROM notes"] {
+        assert_fails(&mut ann, statement, "55006");
+    }
+    assert!(try_run(&mut admin, "DROP USER ann PURGE").is_err());
+
+    set_rules(&database, "notes", "{owner: 'author'}");
+    run(&mut admin, "DROP USER ann PURGE");
+    assert_eq!(run(&mut admin, "SELECT count(*) FROM notes"), "0");
+
+    set_rules(&database, "own", "{paused: true}");
+    assert_fails(&mut admin, "SELECT * FROM own", "55006");
+}
+
+#[test]
 fn a_cascade_quotes_no_hidden_row() {
     let (_database, mut admin, mut ann, mut bob) = start();
     run(

@@ -265,6 +265,24 @@ fn owners_come_back_unless_their_users_are_missing() {
 }
 
 #[test]
+fn the_triggers_of_a_missing_user_are_reported() {
+    let site = Site::start(
+        "CREATE USER dev PASSWORD 'a long password'; CREATE TABLE t (id int); ALTER TABLE t OWNER TO dev",
+    );
+    sql(&site.server, "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS E'BEGIN RETURN NEW\\x3b END'");
+    site.notices("GRANT EXECUTE ON FUNCTION f TO dev");
+    ask(&site.server, "dev", "CREATE TRIGGER log BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION f()");
+    site.notices("REVOKE EXECUTE ON FUNCTION f FROM dev; ALTER TABLE t OWNER TO admin");
+    site.run(&site.server, "schema pull");
+    let said = site.fail(&site.other(), "schema apply");
+    assert!(said.contains("no user `dev`, who has created a trigger"), "{said}");
+
+    let notices =
+        site.notices("BACKUP DATABASE test TO 'b'; DROP USER dev PURGE; RESTORE DATABASE copy FROM 'b'");
+    assert!(notices.contains("lacks user `dev`, who has created triggers of"), "{notices}");
+}
+
+#[test]
 fn a_single_table_has_its_deleted_rows_and_its_counter() {
     let site = Site::start(
         "CREATE SHARED TABLE t (id serial PRIMARY KEY, at timestamptz); INSERT INTO t (at) VALUES ('2026-01-01 0:0:0.000001Z'), (NULL); DELETE FROM t WHERE id = 2",
