@@ -103,11 +103,7 @@ impl Drop for Cursor {
 impl Source {
     async fn send_all(mut self, sender: mpsc::Sender<Result<String>>) {
         loop {
-            let room = match &mut self {
-                Self::Feed(feed) => feed.hold(sender.reserve()).await,
-                _ => sender.reserve().await,
-            };
-            let Ok(room) = room else { return };
+            let Ok(room) = sender.reserve().await else { return };
             match self.next().await {
                 Ok(Some(batch)) => room.send(Ok(batch)),
                 Ok(None) => return,

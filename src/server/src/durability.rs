@@ -72,7 +72,7 @@ pub async fn wait_for_seen(seen: Option<Seen>) -> Result<(), ReqlError> {
 }
 
 /// The error of a query that has seen a write whose sync has failed. The query may have written, too.
-pub fn seen_not_durable(error: StorageError) -> ReqlError {
+pub(crate) fn seen_not_durable(error: StorageError) -> ReqlError {
     ReqlError::op_indeterminate(format!(
         "The result depends on a write that could not be made durable: {error}"
     ))

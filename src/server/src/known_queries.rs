@@ -114,7 +114,8 @@ impl KnownQueries {
     }
 
     fn learn(&mut self, query: &StartQuery, text: &[u8]) -> Option<(Arc<KnownQuery>, Bindings)> {
-        if !text.starts_with(START) {
+        // Changefeeds share their plans in another way.
+        if !text.starts_with(START) || query.ast.has(TermType::Changes) {
             return None;
         }
         // If most queries are different, caching each of them would cost more than it saves.

@@ -52,6 +52,8 @@ pub struct ProtocolMetrics {
     latencies: [Latencies; QueryKind::ALL.len()],
     /// Number of rows sent, including those of feeds.
     pub rows: Count,
+    /// The times from a change reaching a feed until its reader takes the rows.
+    pub deliveries: Latencies,
     /// Running queries and open cursors, without feeds.
     pub queries: Arc<Gauge>,
     /// Open feeds.
@@ -88,7 +90,7 @@ pub struct Gauge {
 #[derive(Debug)]
 pub struct Counted(Arc<Gauge>);
 
-/// A histogram of the times until queries return their first result.
+/// A histogram of times, such as those until queries return their first result.
 #[derive(Debug, Default)]
 pub struct Latencies {
     classes: [AtomicU64; LATENCY_BOUNDS_US.len() + 1],
@@ -161,7 +163,7 @@ impl Drop for Counted {
 }
 
 impl Latencies {
-    fn record(&self, elapsed: Duration) {
+    pub(crate) fn record(&self, elapsed: Duration) {
         let elapsed_us = u64::try_from(elapsed.as_micros()).unwrap_or(u64::MAX);
         let class = LATENCY_BOUNDS_US.partition_point(|bound| *bound < elapsed_us);
         self.classes[class].fetch_add(1, Ordering::Relaxed);

@@ -4,12 +4,12 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tokio::sync::{Notify, Semaphore, mpsc};
+use tokio::sync::{Notify, Semaphore};
 
 use crate::box_future::BoxFuture;
 use crate::context::Context;
 use crate::metrics::ProtocolMetrics;
-use crate::protocol::{ClientSession, Identity};
+use crate::protocol::{ClientSession, Identity, MessageQueue};
 
 const NO_SQL: &str =
     "This server was built without SQL. Build it with `cargo build --release -p photondb --features sql`.";
@@ -57,19 +57,7 @@ pub struct SqlSubscriber {
     /// Limits the workers that the subscriptions of the WebSocket use at the same time.
     pub workers: Arc<Semaphore>,
     /// The queue of the WebSocket.
-    pub out: mpsc::Sender<SqlMessages>,
-}
-
-/// Messages of one subscription.
-pub struct SqlMessages {
-    /// See [`SqlSubscriber::id`].
-    pub id: Arc<str>,
-    /// See [`SqlSubscriber::number`].
-    pub number: u64,
-    /// JSON objects.
-    pub texts: Vec<String>,
-    /// Whether the subscription has ended.
-    pub is_last: bool,
+    pub out: MessageQueue,
 }
 
 /// How long settings, transactions and unread rows last.

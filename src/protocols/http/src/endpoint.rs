@@ -11,7 +11,7 @@ use photondb_server::protocol::{Identity, ProtocolState};
 use tokio::sync::Semaphore;
 
 use crate::cursors::Cursors;
-use crate::limits::REQUESTS_MAX;
+use crate::limits::{JOINING_SOCKETS_MAX, REQUESTS_MAX};
 use crate::live::LiveFeeds;
 use crate::options::HttpOptions;
 use crate::sessions::Sessions;
@@ -22,6 +22,8 @@ pub(crate) struct HttpEndpoint {
     pub(crate) sessions: Sessions,
     pub(crate) cursors: Cursors,
     pub(crate) live: Arc<LiveFeeds>,
+    /// See [`Client::wait_to_join`](crate::socket::Client::wait_to_join).
+    pub(crate) joining: Semaphore,
     pub(crate) requests: Arc<Semaphore>,
     pub(crate) answers: Answers,
     #[cfg(feature = "graphql")]
@@ -62,6 +64,7 @@ impl Shared {
             sessions: Sessions::new(server.clone()),
             cursors: Cursors::default(),
             live: Arc::new(LiveFeeds::new(server.context.process.capacity.lost_feeds_max)),
+            joining: Semaphore::new(JOINING_SOCKETS_MAX),
             requests: Arc::new(Semaphore::new(REQUESTS_MAX)),
             answers: Answers::default(),
             #[cfg(feature = "graphql")]
@@ -81,9 +84,10 @@ impl Shared {
         identity.is_password() && !self.context.logins.holds(identity)
     }
 
-    /// Removes idle sessions and cursors.
+    /// Removes idle sessions and cursors, and the old rows of feeds.
     pub(crate) fn sweep(&self) {
         self.endpoint.sessions.sweep();
+        self.endpoint.live.sweep(Instant::now());
         self.endpoint.cursors.sweep(Instant::now());
     }
 }

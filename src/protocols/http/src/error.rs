@@ -172,7 +172,7 @@ fn status_of(error: &ReqlError) -> StatusCode {
         Reason::PositionLost => StatusCode::GONE,
         Reason::NoTransaction | Reason::TransactionLost => StatusCode::NOT_FOUND,
         Reason::LeaderLost if error.kind == ErrorKind::OpIndeterminate => StatusCode::BAD_GATEWAY,
-        Reason::LeaderLost | Reason::NeedsLeader => StatusCode::SERVICE_UNAVAILABLE,
+        Reason::LeaderLost | Reason::NeedsLeader | Reason::Paused => StatusCode::SERVICE_UNAVAILABLE,
         Reason::Other
         | Reason::Missing(_)
         | Reason::Dropped(_)

@@ -26,6 +26,7 @@ mod backups;
 mod body;
 mod bundle;
 mod caller;
+mod channel_body;
 mod connection;
 mod cookies;
 mod cursors;

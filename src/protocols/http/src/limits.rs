@@ -51,20 +51,15 @@ pub const INLINE_ANSWER_BYTES_MAX: usize = 256 * 1024;
 pub const METRICS_TABLES_MAX: usize = 1000;
 /// Maximum number of open queries of a WebSocket.
 pub const QUERIES_PER_SOCKET_MAX: usize = 1024;
-/// Maximum number of messages that wait for a slow WebSocket. Above it, queries pause and changes
-/// stay in the queues of their feeds.
-pub const SOCKET_MESSAGES_MAX: usize = 16;
 /// Maximum number of requests that wait for one query of a WebSocket.
 pub const SOCKET_REQUESTS_MAX: usize = 64;
 /// Interval of pings on a WebSocket.
 pub const SOCKET_PING_INTERVAL: Duration = Duration::from_secs(30);
 /// Time after which a silent WebSocket is closed.
 pub const SOCKET_SILENCE_MAX: Duration = Duration::from_secs(100);
-/// Maximum number of bytes of one read from a WebSocket.
-pub const SOCKET_READ_BYTES: usize = 4096;
 /// Maximum time until the client confirms that a WebSocket is closed.
 pub const SOCKET_CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Maximum time to send one message.
+/// Maximum time for which the client of a WebSocket may accept nothing.
 pub const SOCKET_SEND_TIMEOUT: Duration = Duration::from_secs(60);
 /// Maximum number of parts of a response that wait for a slow client.
 pub const STREAM_PARTS_MAX: usize = 8;
@@ -76,8 +71,15 @@ pub const RESUME_TIME_MAX: Duration = Duration::from_secs(120);
 pub const RESUME_ROWS_MAX: usize = 1024;
 /// Maximum size of these rows in bytes.
 pub const RESUME_BYTES_MAX: usize = 256 * 1024;
-/// Maximum time to transfer a feed to a new connection.
-pub const RESUME_HANDOVER_MAX: Duration = Duration::from_secs(5);
+/// Maximum memory of these rows for all feeds, in bytes. Above it, the feeds that have kept theirs longest forget them.
+pub const RESUME_MEMORY_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// Time for which they are kept: until a silent connection counts as lost, and then as long as its feeds.
+pub const RESUME_ROW_AGE_MAX: Duration =
+    SOCKET_SILENCE_MAX.saturating_add(SOCKET_PING_INTERVAL).saturating_add(RESUME_TIME_MAX);
+/// Number of live queries that a WebSocket opens before it waits for its turn again.
+pub const JOINS_PER_TURN: u32 = 32;
+/// Number of WebSockets that open live queries between two turns of the other connections.
+pub const JOINING_SOCKETS_MAX: usize = 4;
 /// Time within which a WebSocket without other credentials must send its key or token.
 pub const SOCKET_LOGIN_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum size of a message to a WebSocket of SQL, in bytes.

@@ -9,9 +9,9 @@ use photondb_reql::ReqlError;
 use photondb_server::protocol::RowCursor;
 
 use crate::answer::{JSON, MESSAGE_PACK, VARY_ACCEPT, write_value};
+use crate::channel_body::ChannelBody;
 use crate::error::HttpError;
 use crate::limits::STREAM_PARTS_MAX;
-use crate::live::ChannelBody;
 use crate::negotiation::preferred;
 
 const MEDIA_TYPE: &str = "application/x-ndjson";

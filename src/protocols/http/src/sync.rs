@@ -3,32 +3,28 @@
 use std::sync::Arc;
 
 use axum::extract::State;
-use axum::extract::ws::rejection::WebSocketUpgradeRejection;
-use axum::extract::ws::{WebSocketUpgrade, close_code};
+use axum::extract::ws::close_code;
 use axum::http::request::Parts;
 use axum::response::Response;
-use photondb_server::sync::{SyncOutput, SyncRequest, serve};
+use photondb_server::sync::{SyncRequest, serve};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::mpsc::{self, Sender};
 
 use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::live::ClientMessage;
-use crate::socket::{Client, End, FirstMessage, Protocol, own_login};
+use crate::socket::{Client, End, FirstMessage, Protocol, Started, Upgrade, own_login};
 
 /// A replica has at most one `push` and one `follow` without an answer.
 const REQUESTS_MAX: usize = 2;
 
-pub(crate) async fn open(
-    State(shared): State<Arc<Shared>>,
-    upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
-    parts: Parts,
-) -> Result<Response, HttpError> {
+pub(crate) async fn open(State(shared): State<Arc<Shared>>, mut parts: Parts) -> Result<Response, HttpError> {
+    let upgrade = Upgrade::of(&mut parts).await;
     let request = own_login::request(shared, parts).await?;
     let bytes_max = request.bytes_max;
-    Ok(request.accept(upgrade, move |client, out| {
+    Ok(request.accept(upgrade, move |client, started| {
         let (requests, received) = mpsc::channel(REQUESTS_MAX);
-        tokio::spawn(serve(client.session.clone(), bytes_max, received, out));
+        started.add(|_| serve(client.session.clone(), bytes_max, received, client.out.clone()));
         Connection { requests }
     }))
 }
@@ -38,7 +34,7 @@ struct Connection {
 }
 
 impl Protocol for Connection {
-    type Outgoing = SyncOutput;
+    type Ended = ();
 
     const LOGIN_MESSAGE: &'static str = own_login::MESSAGE;
 
@@ -50,32 +46,25 @@ impl Protocol for Connection {
         own_login::accepted(client)
     }
 
-    async fn receive(&mut self, client: &mut Client, text: &str) -> Result<Vec<String>, End> {
+    async fn receive(&mut self, client: &mut Client, text: &str, _: &mut Started<()>) -> Result<(), End> {
         match own_login::read_short(text) {
             Some(ClientMessage::Auth(token)) => {
                 client.renew(&token).await?;
-                Ok(vec![Self::accepted(client)])
+                client.out.push([Self::accepted(client)]);
             }
-            Some(ClientMessage::Ping) => Ok(vec![r#"{"type":"pong"}"#.to_owned()]),
+            Some(ClientMessage::Ping) => client.out.push([r#"{"type":"pong"}"#.to_owned()]),
             _ => {
                 client.check_login()?;
-                match self
-                    .requests
-                    .try_send(SyncRequest { session: client.session.clone(), text: text.to_owned() })
-                {
-                    Err(TrySendError::Full(_)) => {
-                        Err(End::Ours(close_code::POLICY, "Too many messages wait for an answer."))
-                    }
-                    Ok(()) | Err(TrySendError::Closed(_)) => Ok(Vec::new()),
+                let request = SyncRequest { session: client.session.clone(), text: text.to_owned() };
+                if let Err(TrySendError::Full(_)) = self.requests.try_send(request) {
+                    return Err(End::Ours(close_code::POLICY, "Too many messages wait for an answer."));
                 }
             }
         }
+        Ok(())
     }
 
-    fn deliver(&mut self, _client: &Client, output: SyncOutput) -> Result<Vec<String>, End> {
-        match output {
-            SyncOutput::Message(text) => Ok(vec![text]),
-            SyncOutput::End => Err(End::Ours(close_code::AGAIN, "The last message has the reason.")),
-        }
+    fn finish(&mut self, _client: &Client, (): ()) -> Result<(), End> {
+        Err(End::Ours(close_code::AGAIN, "The last message has the reason."))
     }
 }

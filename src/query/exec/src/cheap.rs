@@ -12,6 +12,8 @@ use photondb_catalog::SYSTEM_DATABASE;
 use photondb_datum::Datum;
 use photondb_reql::{Ast, Node, TermId, TermType};
 
+use crate::feeds::is_feed;
+
 /// Maximum number of terms in such a query.
 const TERMS_MAX: usize = 256;
 
@@ -32,7 +34,28 @@ impl Deref for Candidate<'_> {
 
 /// Whether a query is probably short.
 pub(crate) fn is_cheap(ast: &Ast) -> bool {
-    is_cheap_transaction(ast) && writes_last(ast)
+    is_cheap_transaction(ast) && writes_last(ast) || is_cheap_feed(ast)
+}
+
+/// Whether a query only opens one changefeed. Dropping that undoes it, and it reads no more than its first rows.
+fn is_cheap_feed(ast: &Ast) -> bool {
+    use TermType as T;
+    if ast.len() > TERMS_MAX || !ast.has(T::Changes) || !is_feed(ast, ast.root()) {
+        return false;
+    }
+
+    let is_name = |id: &TermId| ast.constant(*id).and_then(Datum::as_str).is_some();
+    let mut id = ast.root();
+    loop {
+        id = match (ast.term_type(id), ast.args(id)) {
+            (T::Filter | T::Map | T::Merge | T::Pluck | T::Without, [rows, ..]) => *rows,
+            (T::Bracket | T::GetField, [rows, name]) if is_name(name) => *rows,
+            (T::Changes, [source]) => {
+                return is_planned(&Candidate { ast, has_small_tables: false }, Some(*source));
+            }
+            _ => return false,
+        };
+    }
 }
 
 /// The same for a restricted principal, to whom a whole table is what `getAll` is to others.
@@ -203,6 +226,8 @@ mod tests {
             "r.db('d').table('t').between(1, r.maxval, {index: 'a'}).orderBy({index: 'a'}).limit(10)",
             "r.db('d').table('t').orderBy({index: r.desc('a')}).nth(0)",
             "r.db('d').table('t').limit(10).eqJoin('a', r.db('d').table('t'), {index: 'a'}).zip()",
+            "r.db('d').table('t').changes()('new_val')",
+            "r.db('d').table('t').filter({a: 1}).orderBy('b').limit(10).changes({includeInitial: true})",
             // Computations are limited while they run.
             "r.expr([1, 2]).map(row => 1)",
             "r.db('d').table('t').get(1)('a').map(row => 1)",
@@ -226,7 +251,7 @@ mod tests {
     fn whole_tables_are_short_under_rules() {
         let is_cheap = |text| is_cheap_under_rules(&TextQuery::parse(text).expect("a query").ast);
         assert!(is_cheap("r.table('t')") && is_cheap("r.table('t').filter({a: 1}).orderBy('b')"));
-        assert!(!is_cheap("r.table('t').changes()") && !is_cheap("r.table('t').delete()"));
+        assert!(!is_cheap("r.table('t').changes().nth(0)") && !is_cheap("r.table('t').delete()"));
     }
 
     #[test]
@@ -242,7 +267,8 @@ mod tests {
             "r.db('d').table('t').insert([{}, {}])",
             "r.db('d').table('t').getAll(1).update({a: 1})",
             "r.db('d').table('t').innerJoin(r.db('d').table('t'), true)",
-            "r.db('d').table('t').changes()",
+            "r.db('d').table('t').changes().limit(1).coerceTo('array')",
+            "r.db('d').table('t').changes().merge(row => r.table('u').get(1))",
             "r.http('http://localhost')",
             "r.expr([1, 2]).forEach(row => r.db('d').table('t').insert({}))",
             "r.dbCreate('d')",

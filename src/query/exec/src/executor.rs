@@ -6,6 +6,7 @@ use parking_lot::RwLock;
 use photondb_base::Cancel;
 use photondb_catalog::{Principal, StateObserver};
 use photondb_datum::{Datum, Text};
+use photondb_plan::feed::Wake;
 use photondb_plan::read::{Narrowing, Parallelism, Rewrite, Rewrites};
 use photondb_plan::{Operation, Plan, lower, lower_expression};
 use photondb_reql::{Ast, NODES_UNCOUNTED, ReqlError, StartQuery, TermId, TermType, TransactionMode};
@@ -149,6 +150,12 @@ impl Executor {
     /// Whether there may be changefeeds that a change of users, permissions or rules has to end.
     pub fn has_guarded_feeds(&self) -> bool {
         self.options.feed_guards.is_in_use()
+    }
+
+    /// Offers the place of a changefeed that has lost its client. As long as `end` exists, it is called if the principal
+    /// would otherwise have too many, and must then drop the feed.
+    pub fn offer_feed(&self, principal: &Principal, end: &Wake) {
+        self.options.feed_guards.offer(principal, end);
     }
 
     /// The budget for reading one query.

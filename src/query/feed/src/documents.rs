@@ -1,7 +1,6 @@
 //! A feed of documents: a single one, a range, some keys, or the whole table, by primary key or by
 //! the values of an index.
 
-use photondb_datum::Datum;
 use photondb_plan::feed::{FeedRow, Wake};
 use photondb_reql::ReqlError;
 use photondb_table::{Budget, ReadSnapshot};
@@ -26,9 +25,11 @@ impl DocumentsFeed {
 }
 
 impl Member for DocumentsFeed {
-    fn initial(&mut self, budget: &Budget, out: &mut Vec<Datum>) -> Result<bool, ReqlError> {
+    fn initial(&mut self, budget: &Budget, out: &mut Vec<FeedRow>) -> Result<bool, ReqlError> {
         let Some(initial) = &mut self.initial else { return Ok(false) };
-        let more = initial.next_batch(&self.reader, budget, out)?;
+        let mut rows = Vec::new();
+        let more = initial.next_batch(&self.reader, budget, &mut rows)?;
+        out.extend(rows.into_iter().map(FeedRow::Own));
         if !more {
             self.initial = None;
         }

@@ -1,5 +1,6 @@
 //! Errors that end feeds, with RethinkDB's texts.
 
+use photondb_base::inline_budget::{self, OverBudget};
 use photondb_reql::{Entity, Reason, ReqlError};
 use photondb_table::{CloseReason, RemoteErrorKind, TableError};
 
@@ -30,4 +31,18 @@ pub(crate) fn failed(error: &TableError) -> ReqlError {
         error if error.is_unavailable() => ReqlError::op_failed(error.to_string()).because(error.into()),
         error => ReqlError::internal(error.to_string()).because(error.into()),
     }
+}
+
+/// Must be called before opening a feed waits. A connection's task then leaves the query to a worker.
+pub(crate) fn before_waiting() -> Result<(), ReqlError> {
+    inline_budget::before_waiting().map_err(over_budget)
+}
+
+/// Must be called before other feeds can find something. Work beyond its budget may have left it incomplete, without an error.
+pub(crate) fn before_sharing() -> Result<(), ReqlError> {
+    inline_budget::before_steps(1).map_err(over_budget)
+}
+
+fn over_budget(error: OverBudget) -> ReqlError {
+    ReqlError::internal(error.to_string())
 }

@@ -15,7 +15,7 @@ use photondb_table::{
 use crate::bucket::Bucket;
 use crate::channel::{Channel, PendingChanges};
 use crate::context::FeedContext;
-use crate::error::failed;
+use crate::error::{before_sharing, before_waiting, failed};
 use crate::expression::Expression;
 use crate::interest::Interest;
 use crate::limits::FEEDS_PER_TABLE_MAX;
@@ -122,10 +122,15 @@ impl Hubs {
 
     fn hub(&self, table: TableId, partition: Option<GroupId>) -> Result<Arc<Hub>, ReqlError> {
         let slot = Arc::clone(self.hubs.lock().entry((table, partition)).or_default());
-        let mut current = slot.lock();
+        let mut current = match slot.try_lock() {
+            Some(current) => current,
+            None => before_waiting().map(|()| slot.lock())?,
+        };
         if let Some(hub) = current.upgrade().filter(|hub| hub.router.state.lock().closed.is_none()) {
             return Ok(hub);
         }
+
+        before_waiting()?;
 
         // A slot that nobody else refers to is not locked.
         self.hubs.lock().retain(|_, slot| Arc::strong_count(slot) > 1 || slot.lock().strong_count() > 0);
@@ -144,6 +149,7 @@ impl Hubs {
 
 impl Hub {
     fn join(self: Arc<Self>, request: FeedRequest) -> Result<Reader, ReqlError> {
+        before_sharing()?;
         let FeedRequest { expression, identity, squash, rows_max } = request;
         if let Interest::Index { index, .. } = &expression.interest {
             // Before the reader takes its snapshot, so that no later change lacks the values.

@@ -19,8 +19,8 @@
 //!    channel once and wakes one reader.
 //! 3. That reader evaluates rules, filters and mappings for all of them, and wakes the others only if there are rows to send.
 //!    The rows are shared, and their JSON is written once.
-//! 4. A reader has no thread or task of its own. Waking it adds its token to a list of its connection, which sends the
-//!    rows of all its feeds together. Before the result of a write, the connection reads its feeds once. A gateway
+//! 4. A reader has no thread or task of its own. It wakes its connection, which sends the rows of all its feeds
+//!    together. Before the result of a write, a driver's connection reads its feeds once. A gateway
 //!    holds the result until its own server has caught up and done that.
 //! 5. If no reader comes, a background thread evaluates the changes, and drops those without rows. The others wait in
 //!    memory, and then in temporary files that all channels share (`feed::spill`). A reader that is more than its queue
@@ -73,7 +73,6 @@ mod selection;
 mod sending;
 mod shapes;
 mod shared_change;
-mod shared_values;
 mod spill;
 mod stream;
 mod top;

@@ -17,7 +17,7 @@ pub const TOTAL_BYTES_DEFAULT: usize = 64 * 1024 * 1024;
 /// Default limit of the temporary files for all readers, in bytes.
 pub const DISK_BYTES_DEFAULT: u64 = 8 << 30;
 /// Maximum number of feeds of a table.
-pub const FEEDS_PER_TABLE_MAX: usize = 1_000_000;
+pub const FEEDS_PER_TABLE_MAX: usize = 16_000_000;
 /// Maximum number of table feeds in a union.
 pub const UNION_MEMBERS_MAX: usize = 1024;
 /// Rankings, aggregates and joins may have to read documents for a change. For restricted users, that may take as many

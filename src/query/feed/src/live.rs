@@ -14,6 +14,7 @@ use photondb_base::Cancel;
 use photondb_datum::Datum;
 use photondb_plan::feed::{FeedIdentity, FeedRow, Squash, Wake};
 use photondb_plan::live::{Difference, LivePlan, LiveQuery, LiveRows};
+use photondb_plan::shared_values::SharedValues;
 use photondb_reql::ReqlError;
 use photondb_table::{Budget, ReadSnapshot};
 
@@ -29,7 +30,6 @@ use crate::member::Member;
 use crate::readers::ReaderId;
 use crate::reading::Reading;
 use crate::row::RowFormat;
-use crate::shared_values::SharedValues;
 
 /// The results that new readers can join.
 #[derive(Default)]
@@ -235,7 +235,7 @@ impl LiveFeed {
 }
 
 impl Member for LiveFeed {
-    fn initial(&mut self, budget: &Budget, out: &mut Vec<Datum>) -> Result<bool, ReqlError> {
+    fn initial(&mut self, budget: &Budget, out: &mut Vec<FeedRow>) -> Result<bool, ReqlError> {
         let mut rows = Vec::new();
         let more = self.initial.as_mut().map_or(Ok(false), |initial| {
             self.result
@@ -247,7 +247,7 @@ impl Member for LiveFeed {
             self.initial = None;
         }
         let format = &self.result.channel.expression.format;
-        out.extend(rows.into_iter().map(|row| format.initial(row, None)));
+        out.extend(rows.into_iter().map(|row| FeedRow::Own(format.initial(row, None))));
         Ok(more)
     }
 

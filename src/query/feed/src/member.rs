@@ -1,6 +1,5 @@
 //! The common interface of all kinds of feeds. A union consists of several of them.
 
-use photondb_datum::Datum;
 use photondb_plan::feed::{FeedRow, Wake};
 use photondb_reql::ReqlError;
 use photondb_table::{Budget, ReadSnapshot};
@@ -9,7 +8,7 @@ use photondb_table::{Budget, ReadSnapshot};
 pub(crate) trait Member: Send {
     /// Appends initial values within the budget. Returns `false` at the end. Called until then,
     /// before the first call of `changes`.
-    fn initial(&mut self, budget: &Budget, out: &mut Vec<Datum>) -> Result<bool, ReqlError>;
+    fn initial(&mut self, budget: &Budget, out: &mut Vec<FeedRow>) -> Result<bool, ReqlError>;
 
     /// Takes a snapshot, and skips the changes that it includes.
     fn start(&self) -> Result<ReadSnapshot, ReqlError> {

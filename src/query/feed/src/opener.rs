@@ -14,6 +14,7 @@ use photondb_table::{DatumRange, ReadSnapshot, Shards};
 
 use crate::context::FeedContext;
 use crate::documents::DocumentsFeed;
+use crate::error::before_waiting;
 use crate::expression::{Audience, Expression};
 use crate::hub::{FeedRequest, Hubs};
 use crate::initial::Initial;
@@ -22,7 +23,7 @@ use crate::limits::UNION_MEMBERS_MAX;
 use crate::live::LiveResults;
 use crate::logged::{LogWatcher, LoggedFeed};
 use crate::member::Member;
-use crate::order_limit::Rankings;
+use crate::order_limit::{Rankings, Start};
 use crate::row::{RowFormat, RowFormats};
 use crate::rows::{RowTables, RowsFeed};
 use crate::selection::Selection;
@@ -97,6 +98,7 @@ impl Feeds {
 
     fn member(&self, plan: FeedPlan, format: &Arc<RowFormat>) -> Result<Box<dyn Member>, ReqlError> {
         if let Some(table) = self.row_tables.as_ref().and_then(|tables| tables.table(plan.table)) {
+            before_waiting()?;
             let feed = RowsFeed::new(table, plan, Arc::clone(format), Arc::clone(&self.context.clock))?;
             return Ok(Box::new(feed));
         }
@@ -129,7 +131,8 @@ impl Feeds {
             FeedRequest { expression, identity, squash, rows_max: options.queue_rows_max }
         };
         if let Some(order) = Order::of(&scope, ranking, primary_key.clone(), squash) {
-            return Ok(Box::new(self.rankings.open(&self.hubs, table, request, order)?));
+            let start = if options.include_initial { Start::WithRows } else { Start::WithNextChange };
+            return Ok(Box::new(self.rankings.open(&self.hubs, table, request, order, start)?));
         }
 
         let expression = &mut request.expression;
@@ -150,6 +153,7 @@ impl FeedOpener for Feeds {
         if let [plan] = plans.as_slice()
             && let Some(since) = plan.options.since
         {
+            before_waiting()?;
             let watcher = Arc::<LogWatcher>::default();
             let watch =
                 self.watch(plan.table, &FeedScope::Primary { range: DatumRange::all() }, watcher.clone())?;
@@ -195,6 +199,7 @@ impl FeedOpener for Feeds {
     }
 
     fn open_live(&self, plan: LivePlan) -> Result<Box<dyn FeedStream>, ReqlError> {
+        before_waiting()?;
         let (kind, delivery) = (plan.kind, plan.delivery.clone());
         let (initial, states) = (plan.options.include_initial, plan.options.include_states);
         let format = self.formats.get(plan.options.include_types, false);

@@ -4,25 +4,24 @@
 //! and the resulting rows are added to a channel for all readers.
 
 use std::cell::Cell;
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
-use photondb_base::TableId;
-use photondb_datum::Datum;
-use photondb_plan::feed::{FeedIdentity, FeedRow, Squash, Wake};
+use photondb_base::{TableId, inline_budget};
+use photondb_plan::feed::{FeedIdentity, FeedRow, SharedRow, Squash, Wake};
+use photondb_plan::shared_values::SharedValues;
 use photondb_reql::ReqlError;
 use photondb_table::Budget;
 
 use crate::channel::Channel;
+use crate::error::{before_sharing, before_waiting};
 use crate::expression::{Expression, Product};
 use crate::hub::{FeedRequest, Hubs};
 use crate::member::Member;
 use crate::ranking::{Ranking, Step};
 use crate::readers::ReaderId;
 use crate::reading::Reading;
-use crate::shared_values::SharedValues;
 use crate::top::Order;
 
 /// The rankings that new readers can join.
@@ -31,9 +30,20 @@ pub(crate) struct Rankings {
     shared: SharedValues<(TableId, FeedIdentity), SharedRanking>,
 }
 
+/// With what a feed begins.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Start {
+    WithRows,
+    WithNextChange,
+}
+
+type InitialRows = Arc<[Arc<SharedRow>]>;
+
 /// A ranking with its readers.
 struct SharedRanking {
     ranking: Mutex<Ranking>,
+    /// The rows with which later readers have begun, until the ranking changes. Locked after it.
+    initial: Mutex<Option<InitialRows>>,
     /// Whether changes are held back for some time before they are applied.
     holds_back: bool,
     /// Whether changes are kept until the only reader asks for them, to combine them.
@@ -53,6 +63,7 @@ impl Rankings {
         table: TableId,
         request: FeedRequest,
         order: Order,
+        start: Start,
     ) -> Result<OrderLimitFeed, ReqlError> {
         let rows_max = request.rows_max;
         let squashes = request.squash != Squash::Off;
@@ -61,7 +72,7 @@ impl Rankings {
         let key = request.identity.clone().map(|identity| (table, identity));
         let found = key.as_ref().and_then(|key| self.shared.get(key));
         if let Some(ranking) = found.filter(|ranking| !ranking.ended.load(Ordering::Acquire)) {
-            return ranking.join(rows_max);
+            return ranking.join(rows_max, start);
         }
         let channel = hubs.channel(request.expression.clone());
         let holds_back = matches!(request.squash, Squash::Seconds(_));
@@ -70,6 +81,7 @@ impl Rankings {
         let reader = hubs.join(table, FeedRequest { expression, identity: None, ..request })?;
         let ranking = Arc::new(SharedRanking {
             ranking: Mutex::new(Ranking::new(reader, order)?),
+            initial: Mutex::default(),
             holds_back,
             squashes,
             stirred: AtomicBool::new(false),
@@ -87,29 +99,61 @@ impl Rankings {
                 }
             }
         }));
+
+        // Others find it only when it is complete.
+        let feed = ranking.join_as_first(rows_max, start)?;
+        before_sharing()?;
         if let Some(key) = key {
             self.shared.insert(key, &ranking);
         }
-        ranking.join(rows_max)
+        Ok(feed)
     }
 }
 
 impl SharedRanking {
-    /// Adds a feed that begins with the current ranking.
-    fn join(self: Arc<Self>, rows_max: usize) -> Result<OrderLimitFeed, ReqlError> {
-        let (initial, id) = {
-            let mut ranking = self.ranking.lock();
-            // The initial values must include everything written so far.
-            while self.step(&mut ranking) {}
-            (ranking.initial()?, self.channel.join(rows_max))
+    /// Adds the feed that has made the ranking. Most rankings get no other, so its initial rows are not kept.
+    fn join_as_first(self: &Arc<Self>, rows_max: usize, start: Start) -> Result<OrderLimitFeed, ReqlError> {
+        let mut ranking = self.ranking.lock();
+        while self.step(&mut ranking) {}
+        let initial = (start == Start::WithRows).then(|| initial_rows(&ranking)).transpose()?;
+        Ok(self.add_reader(rows_max, initial))
+    }
+
+    /// Adds a further feed, which begins with the current ranking.
+    fn join(self: &Arc<Self>, rows_max: usize, start: Start) -> Result<OrderLimitFeed, ReqlError> {
+        let mut ranking = match self.ranking.try_lock() {
+            Some(ranking) => ranking,
+            None => before_waiting().map(|()| self.ranking.lock())?,
         };
-        Ok(OrderLimitFeed {
-            ranking: self,
-            id,
+
+        // The initial rows must include everything written so far. A step that ran out of its budget would end all feeds.
+        if self.stirred.load(Ordering::SeqCst) || !inline_budget::is_inline() {
+            before_waiting()?;
+            while self.step(&mut ranking) {}
+        }
+        if start == Start::WithNextChange {
+            return Ok(self.add_reader(rows_max, None));
+        }
+
+        let mut initial = self.initial.lock();
+        if initial.is_none() {
+            let rows = initial_rows(&ranking)?;
+            before_sharing()?;
+            *initial = Some(rows);
+        }
+        Ok(self.add_reader(rows_max, initial.clone()))
+    }
+
+    /// The ranking must be locked, so that the reader gets exactly the changes after its initial rows.
+    fn add_reader(self: &Arc<Self>, rows_max: usize, initial: Option<InitialRows>) -> OrderLimitFeed {
+        OrderLimitFeed {
+            ranking: Arc::clone(self),
+            id: self.channel.join(rows_max),
             initial,
+            initial_sent: 0,
             reading: Reading::default(),
             has_promised: Cell::new(false),
-        })
+        }
     }
 
     /// Applies pending changes, unless another thread does. That thread then checks again at the
@@ -134,6 +178,8 @@ impl SharedRanking {
         match ranking.step() {
             Ok(Step::Nothing) => false,
             Ok(Step::Rows(rows)) => {
+                // The stages after `changes()` may have dropped the rows of a change.
+                *self.initial.lock() = None;
                 if !rows.is_empty() {
                     self.channel.send_rows(Ok(rows));
                 }
@@ -153,21 +199,31 @@ impl SharedRanking {
     }
 }
 
+fn initial_rows(ranking: &Ranking) -> Result<InitialRows, ReqlError> {
+    Ok(ranking.initial()?.into_iter().map(|row| Arc::new(SharedRow::new(row))).collect())
+}
+
 /// A feed of the first documents in an order.
 pub(crate) struct OrderLimitFeed {
     ranking: Arc<SharedRanking>,
     id: ReaderId,
-    initial: VecDeque<Datum>,
+    /// `None` when they have been sent.
+    initial: Option<InitialRows>,
+    initial_sent: usize,
     reading: Reading,
     /// Whether `may_block` has promised with its last answer that the next batch reads no documents.
     has_promised: Cell<bool>,
 }
 
 impl Member for OrderLimitFeed {
-    fn initial(&mut self, budget: &Budget, out: &mut Vec<Datum>) -> Result<bool, ReqlError> {
-        let count = self.initial.len().min(budget.rows_max);
-        out.extend(self.initial.drain(..count));
-        Ok(!self.initial.is_empty())
+    fn initial(&mut self, budget: &Budget, out: &mut Vec<FeedRow>) -> Result<bool, ReqlError> {
+        let Some(rows) = &self.initial else { return Ok(false) };
+        out.extend(rows.iter().skip(self.initial_sent).take(budget.rows_max).cloned().map(FeedRow::Shared));
+        self.initial_sent = self.initial_sent.saturating_add(budget.rows_max);
+        if self.initial_sent >= rows.len() {
+            self.initial = None;
+        }
+        Ok(self.initial.is_some())
     }
 
     fn changes(&mut self, budget: &Budget, out: &mut Vec<FeedRow>) -> Result<(), ReqlError> {

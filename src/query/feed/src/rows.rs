@@ -172,7 +172,7 @@ impl RowsFeed {
 }
 
 impl Member for RowsFeed {
-    fn initial(&mut self, budget: &Budget, out: &mut Vec<Datum>) -> Result<bool, ReqlError> {
+    fn initial(&mut self, budget: &Budget, out: &mut Vec<FeedRow>) -> Result<bool, ReqlError> {
         if !std::mem::replace(&mut self.initial_made, true) {
             let rows = self.rows.values().map(|row| self.format.initial(row.clone(), None));
             self.ready = rows.collect();
@@ -180,7 +180,7 @@ impl Member for RowsFeed {
                 self.ready.push_back(self.format.initial(Datum::Null, None));
             }
         }
-        out.extend(self.drain(budget));
+        out.extend(self.drain(budget).map(FeedRow::Own));
         Ok(!self.ready.is_empty())
     }
 

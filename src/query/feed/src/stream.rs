@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use photondb_base::TableId;
-use photondb_datum::Datum;
 use photondb_plan::feed::{FeedDelivery, FeedKind, FeedRow, FeedStream, Wake};
 use photondb_reql::ReqlError;
 use photondb_table::Budget;
@@ -68,19 +67,19 @@ impl Feed {
         Self { sources, members, kind, format, delivery, include_initial, include_states, phase, turn: 0 }
     }
 
-    fn push(&self, row: Datum, out: &mut Vec<FeedRow>) -> Result<(), ReqlError> {
+    fn push(&self, row: FeedRow, out: &mut Vec<FeedRow>) -> Result<(), ReqlError> {
         let Some(delivery) = &self.delivery else {
-            out.push(FeedRow::Own(row));
+            out.push(row);
             return Ok(());
         };
         let mut rows = Vec::new();
-        delivery.deliver(row, &mut rows)?;
+        delivery.deliver(row.into_datum(), &mut rows)?;
         out.extend(rows.into_iter().map(FeedRow::Own));
         Ok(())
     }
 
     fn push_state(&self, name: &'static str, out: &mut Vec<FeedRow>) -> Result<(), ReqlError> {
-        if self.include_states { self.push(self.format.state(name), out) } else { Ok(()) }
+        if self.include_states { self.push(FeedRow::Own(self.format.state(name)), out) } else { Ok(()) }
     }
 
     fn open(&mut self, out: &mut Vec<FeedRow>) -> Result<(), ReqlError> {

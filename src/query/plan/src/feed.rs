@@ -1,6 +1,7 @@
 //! The interface of changefeeds. `exec` creates plans and `feed` executes them, without depending
 //! on each other.
 
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -334,6 +335,14 @@ impl FeedRow {
         }
     }
 
+    /// The row in the form that several can hold.
+    pub fn into_shared(self) -> Arc<SharedRow> {
+        match self {
+            Self::Own(datum) => Arc::new(SharedRow::new(datum)),
+            Self::Shared(row) => row,
+        }
+    }
+
     /// Appends the row as JSON. If it cannot be expressed as JSON, fails after writing a part of
     /// it.
     pub fn write_json(&self, out: &mut Vec<u8>) -> Result<(), ReqlError> {
@@ -352,13 +361,25 @@ impl FeedRow {
 pub struct SharedRow {
     datum: Datum,
     is_notice: bool,
+    /// Number of readers that keep it after sending it.
+    keepers: AtomicU32,
     json: OnceLock<Result<Box<[u8]>, ReqlError>>,
 }
 
 impl SharedRow {
     /// Creates a row that is not encoded yet.
     pub fn new(datum: Datum) -> Self {
-        Self { datum, is_notice: false, json: OnceLock::new() }
+        Self { datum, is_notice: false, keepers: AtomicU32::new(0), json: OnceLock::new() }
+    }
+
+    /// Counts a reader that keeps the row. Returns whether it is the only one, so that the memory is counted once.
+    pub fn add_keeper(&self) -> bool {
+        self.keepers.fetch_add(1, Ordering::Relaxed) == 0
+    }
+
+    /// Undoes [`SharedRow::add_keeper`]. Returns whether none is left.
+    pub fn remove_keeper(&self) -> bool {
+        self.keepers.fetch_sub(1, Ordering::Relaxed) == 1
     }
 
     /// The row as a value.

@@ -23,6 +23,7 @@ pub mod live;
 mod lower;
 pub mod read;
 pub mod shapes;
+pub mod shared_values;
 pub mod spill;
 
 pub use explain::{TermNotes, explain};

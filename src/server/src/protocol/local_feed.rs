@@ -1,196 +1,444 @@
-//! A changefeed of a [`ClientSession`](super::ClientSession) that runs on this server.
+//! Reads a changefeed of this server, for every protocol.
+//!
+//! An idle feed has no task. Its reader polls it, and is woken when there may be rows. Those are taken on the reader's
+//! thread, unless that may block; then a worker takes them. Rows of writes that are not durable yet are held back.
+//!
+//! Equal feeds rely on whichever of them is woken to evaluate a change. So a feed whose reader is away does that by itself.
 
-use std::future::pending;
-use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
+use std::task::{Context, Poll, Waker};
+use std::time::Instant;
 
+use parking_lot::Mutex;
+use photondb_base::Cancel;
 use photondb_base::limits::BATCH_BYTES_MAX;
-use photondb_plan::feed::{FeedRow, FeedStream};
+use photondb_plan::feed::{FeedRow, FeedStream, Wake};
 use photondb_reql::{ReqlError, final_error};
+use photondb_storage::StorageError;
 use photondb_table::{Budget, Seen};
-use tokio::sync::Notify;
-use tokio::task::JoinHandle;
-use tokio::time::sleep;
+use tokio::runtime::Handle;
+use tokio::task::AbortHandle;
+use tokio::time::sleep_until;
 
 use super::feed::FeedBatch;
-use super::local_query::CancelOnDrop;
 use crate::auth::SessionLease;
-use crate::durability::wait_for_seen;
+use crate::durability::seen_not_durable;
 use crate::limits::FEED_BATCH_ROWS_MAX;
 use crate::query_runner::QueryRunner;
 use crate::workers::guarded;
 
 /// A changefeed. Dropping it ends the feed.
-pub(super) struct LocalFeed {
-    follows_writes: bool,
-    /// `None` while a worker reads the feed, and after its end.
-    stream: Option<Box<dyn FeedStream>>,
-    /// The current read, if it runs on a worker or its rows wait for the log.
-    reading: Option<JoinHandle<Result<ReadResult, ReqlError>>>,
-    notify: Arc<Notify>,
-    budget: Budget,
-    runner: QueryRunner,
-    /// An error that occurred after rows, reported by the next read.
-    failed: Option<Box<ReqlError>>,
-    /// The first rows, until they are read.
-    first: Option<FeedBatch>,
-    /// Whether the feed had changes while nothing was read.
-    was_notified: bool,
-    _cancel_on_drop: CancelOnDrop,
+pub struct LocalFeed(Arc<Feed>);
+
+struct Feed {
+    state: Mutex<State>,
+    /// Writers lock it, also while their own thread holds `state`.
+    signal: Mutex<Signal>,
+    runtime: Handle,
 }
 
-/// The stream, the rows that were read, and whether more may follow.
-type ReadResult = (Box<dyn FeedStream>, Vec<FeedRow>, Result<bool, ReqlError>);
+struct State {
+    stream: Stream,
+    /// The next batch, if it has been read already.
+    read: Option<Box<Read>>,
+    rows_max: usize,
+    follows_writes: bool,
+    /// Set while `squash` holds changes back.
+    timer: Option<Box<Timer>>,
+    runner: QueryRunner,
+    cancel: Cancel,
+}
+
+enum Stream {
+    Here(Box<dyn FeedStream>),
+    OnWorker,
+    Ended,
+}
+
+/// The result of reading the stream once.
+struct Read {
+    rows: Vec<FeedRow>,
+    /// Whether more may follow. An error comes after the rows.
+    more: Result<bool, ReqlError>,
+    /// The writes that must be durable first, and why their sync has failed.
+    held: Option<(Seen, Arc<OnceLock<StorageError>>)>,
+}
+
+struct Timer {
+    due: Instant,
+    task: AbortHandle,
+}
+
+struct Signal {
+    reader: Reader,
+    /// Whether reading the stream may find rows.
+    has_news: bool,
+    /// Whether the stream has called, and has been neither read nor prepared since.
+    is_called: bool,
+    /// The first call since the last batch.
+    called_at: Option<Instant>,
+}
+
+enum Reader {
+    /// It polls again when it is woken.
+    Waiting(Waker),
+    /// It is about to.
+    Woken,
+    /// It has no room for rows, or its client is gone.
+    Away,
+}
+
+/// What a worker does with a stream.
+#[derive(Clone, Copy)]
+enum Work {
+    Read(Budget),
+    Prepare,
+}
 
 impl LocalFeed {
-    pub(super) fn new(
+    /// Continues a feed after its first batch, in batches of at most `rows_max` rows. `cancel` stops its work on workers.
+    pub fn new(
         mut stream: Box<dyn FeedStream>,
-        first: FeedBatch,
         rows_max: usize,
-        cancel_on_drop: CancelOnDrop,
+        cancel: Cancel,
         runner: QueryRunner,
     ) -> Self {
-        let notify = Arc::new(Notify::new());
-        let notifier = Arc::clone(&notify);
-        stream.on_ready(Arc::new(move || notifier.notify_one()));
-        Self {
+        let state = State {
             follows_writes: stream.follows_writes(),
-            notify,
-            budget: Budget { rows_max: rows_max.min(FEED_BATCH_ROWS_MAX), bytes_max: BATCH_BYTES_MAX },
-            stream: Some(stream),
-            reading: None,
+            stream: Stream::Ended,
+            read: None,
+            rows_max: rows_max.min(FEED_BATCH_ROWS_MAX),
+            timer: None,
             runner,
-            failed: None,
-            first: Some(first).filter(|first| !first.rows.is_empty() || !first.more),
-            was_notified: false,
-            _cancel_on_drop: cancel_on_drop,
+            cancel,
+        };
+        let signal = Signal { reader: Reader::Away, has_news: true, is_called: false, called_at: None };
+        let feed = Arc::new(Feed {
+            state: Mutex::new(state),
+            signal: Mutex::new(signal),
+            runtime: Handle::current(),
+        });
+
+        // The stream may call at once, and must then be found.
+        let mut state = feed.state.lock();
+        let called = Arc::downgrade(&feed);
+        stream.on_ready(Arc::new(move || called.upgrade().iter().for_each(Feed::call)));
+        state.stream = Stream::Here(stream);
+        drop(state);
+        Self(feed)
+    }
+
+    /// Makes the feed begin with its first batch.
+    pub(super) fn starting_with(self, FeedBatch { rows, more }: FeedBatch) -> Self {
+        self.0.state.lock().accept(Read { rows, more: Ok(more), held: None });
+        self
+    }
+
+    /// Takes the next rows. The batch is empty only at the end of the feed, and an error ends the feed.
+    ///
+    /// After `Pending`, the reader must poll again when it is woken, or else call [`LocalFeed::pause`].
+    pub fn poll_next(&self, context: &Context<'_>) -> Poll<Result<FeedBatch, ReqlError>> {
+        let feed = &self.0;
+        let mut state = feed.state.lock();
+        let called_at = feed.signal.lock().wait(context.waker());
+        let Poll::Ready(batch) = feed.next_batch(&mut state) else { return Poll::Pending };
+
+        // A revocation has ended the lease before any later change could be read.
+        let batch = state.runner.lease.check().and(batch);
+        if let Ok(FeedBatch { rows, .. }) = &batch {
+            state.runner.metrics.rows.add(rows.len());
+        }
+        if let Some(called_at) = called_at {
+            state.runner.metrics.deliveries.record(called_at.elapsed());
+        }
+        if !batch.as_ref().is_ok_and(|batch| batch.more) {
+            state.end();
+        }
+
+        feed.signal.lock().called_at = None;
+        self.pause();
+        Poll::Ready(batch)
+    }
+
+    /// Notes that the reader takes no rows for now.
+    pub fn pause(&self) {
+        let mut signal = self.0.signal.lock();
+        signal.reader = Reader::Away;
+        if signal.is_called {
+            self.0.prepare_soon();
         }
     }
 
-    /// Waits for the next rows. The batch is empty only at the end of the feed, and an error ends
-    /// the feed. No rows are lost if the future is dropped.
-    pub(super) async fn next(&mut self) -> Result<FeedBatch, ReqlError> {
-        let batch = self.next_unchecked().await;
-        // A revocation has ended the lease before any later change could be read.
-        self.runner.lease.check().inspect_err(|_| self.stream = None)?;
-        batch
+    /// Makes the next poll look for changes, even if another reader has been asked to evaluate them.
+    pub fn look_again(&self) {
+        self.0.signal.lock().has_news = true;
+    }
+
+    /// Whether rows may be on their way: a worker reads, or they wait for the log.
+    pub fn is_reading(&self) -> bool {
+        let state = self.0.state.lock();
+        matches!(state.stream, Stream::OnWorker) || state.read.is_some()
     }
 
     /// Makes the feed last as long as another session.
-    pub(super) fn set_lease(&mut self, lease: SessionLease) {
-        self.runner.lease = lease;
+    pub(super) fn set_lease(&self, lease: SessionLease) {
+        self.0.state.lock().runner.lease = lease;
     }
 
-    async fn next_unchecked(&mut self) -> Result<FeedBatch, ReqlError> {
-        if let Some(first) = self.first.take() {
-            self.runner.metrics.rows.add(first.rows.len());
-            if !first.more {
-                self.stream = None;
+    /// See [`Executor::offer_feed`](photondb_exec::Executor::offer_feed).
+    pub(super) fn offer(&self, end: &Wake) {
+        let runner = &self.0.state.lock().runner;
+        runner.database.executor.offer_feed(&runner.principal, end);
+    }
+}
+
+impl Drop for LocalFeed {
+    fn drop(&mut self) {
+        let mut state = self.0.state.lock();
+        state.cancel.cancel();
+        state.end();
+    }
+}
+
+impl Feed {
+    /// The callback of the stream.
+    fn call(self: &Arc<Self>) {
+        let mut signal = self.signal.lock();
+        let was_called = std::mem::replace(&mut signal.is_called, true);
+        signal.has_news = true;
+        signal.called_at.get_or_insert_with(Instant::now);
+        if matches!(signal.reader, Reader::Away) && !was_called {
+            self.prepare_soon();
+        }
+
+        let waker = signal.take_waker();
+        drop(signal);
+        waker.into_iter().for_each(Waker::wake);
+    }
+
+    /// Continues after a worker or the log has finished.
+    fn resume(self: &Arc<Self>) {
+        let mut signal = self.signal.lock();
+        if matches!(signal.reader, Reader::Away) && signal.is_called {
+            self.prepare_soon();
+        }
+
+        let waker = signal.take_waker();
+        drop(signal);
+        waker.into_iter().for_each(Waker::wake);
+    }
+
+    fn next_batch(self: &Arc<Self>, state: &mut State) -> Poll<Result<FeedBatch, ReqlError>> {
+        if state.read.is_none() {
+            self.read(state);
+        }
+        let Some(read) = state.read.take_if(|read| read.settle()) else {
+            if state.read.is_none() && matches!(state.stream, Stream::Ended) {
+                return Poll::Ready(Ok(FeedBatch { rows: Vec::new(), more: false }));
             }
-            return Ok(first);
-        }
-        if let Some(error) = self.failed.take() {
-            self.stream = None;
-            return Err(*error);
-        }
-        loop {
-            let Some((stream, rows, more)) = self.read().await? else {
-                return Ok(FeedBatch { rows: Vec::new(), more: false });
-            };
-            let more = match more {
-                Ok(more) => more,
-                Err(error) if rows.is_empty() => return Err(error),
-                // Return the rows before the error.
-                Err(error) => {
-                    self.failed = Some(Box::new(error));
-                    true
-                }
-            };
-            self.stream = more.then_some(stream);
-            if !more || !rows.is_empty() {
-                self.runner.metrics.rows.add(rows.len());
-                return Ok(FeedBatch { rows, more });
-            }
-            self.wait().await;
-        }
-    }
-
-    /// Reads the stream once. `None` after its end.
-    async fn read(&mut self) -> Result<Option<ReadResult>, ReqlError> {
-        if self.reading.is_none() {
-            let Some(mut stream) = self.stream.take() else { return Ok(None) };
-            let (budget, may_block) = (self.budget, stream.may_block());
-            let look = move || {
-                let mut rows = Vec::new();
-                let more = stream.next_batch(&budget, &mut rows);
-                (stream, rows, more)
-            };
-            self.reading = Some(if may_block {
-                let runner = self.runner.clone();
-                tokio::spawn(async move { runner.on_worker(look).await })
-            } else {
-                match Seen::collect(|| guarded(look)) {
-                    (looked, None) => return looked.map(Some),
-                    (looked, seen) => tokio::spawn(async move { wait_for_seen(seen).await.and(looked) }),
-                }
-            });
-        }
-        let Some(reading) = &mut self.reading else { return Ok(None) };
-        let looked = reading.await;
-        self.reading = None;
-        let stopping = |_| ReqlError::stopping();
-        looked.map_err(stopping).flatten().map(Some).map_err(|error| final_error(error, self.follows_writes))
-    }
-
-    /// Waits for `room` and meanwhile evaluates changes, because other feeds may wait for the
-    /// result.
-    pub(super) async fn hold<T>(&mut self, room: impl Future<Output = T>) -> T {
-        let mut room = pin!(room);
-        loop {
-            tokio::select! {
-                value = &mut room => return value,
-                () = self.prepare_next() => {}
-            }
-        }
-    }
-
-    /// Waits for changes, and evaluates them. If the future is dropped, the next read waits for its worker.
-    async fn prepare_next(&mut self) {
-        self.notify.notified().await;
-        // The notification is consumed, so the next read must not wait for it.
-        self.was_notified = true;
-
-        let Some(mut stream) = self.stream.take_if(|stream| stream.prepares_by_reading()) else {
-            return self.stream.iter_mut().for_each(|stream| stream.prepare());
+            self.prepare(state);
+            return Poll::Pending;
         };
-        let prepare = move || {
-            stream.prepare();
-            (stream, Vec::new(), Ok(true))
-        };
-        let runner = self.runner.clone();
-        self.reading = Some(tokio::spawn(async move { runner.on_worker(prepare).await }));
 
-        match self.read().await {
-            Ok(prepared) => self.stream = prepared.map(|(stream, ..)| stream),
-            Err(error) => self.failed = Some(Box::new(error)),
+        let Read { rows, more, .. } = *read;
+        match more {
+            // It has only waited for the log.
+            Ok(true) if rows.is_empty() => self.next_batch(state),
+            Ok(more) => Poll::Ready(Ok(FeedBatch { rows, more })),
+            Err(error) if rows.is_empty() => Poll::Ready(Err(error)),
+            Err(error) => {
+                state.read = Some(Box::new(Read { rows: Vec::new(), more: Err(error), held: None }));
+                Poll::Ready(Ok(FeedBatch { rows, more: true }))
+            }
         }
     }
 
-    /// Waits until there are changes, or until changes that `squash` holds back can be read.
-    async fn wait(&mut self) {
-        if std::mem::take(&mut self.was_notified) {
+    /// Reads the stream once if it has news, or lets a worker do that.
+    fn read(self: &Arc<Self>, state: &mut State) {
+        let Stream::Here(stream) = &mut state.stream else { return };
+        if !self.signal.lock().take_news() {
             return;
         }
-        let due = self.stream.as_ref().and_then(|stream| stream.due_in());
-        let due = async {
-            match due {
-                Some(wait) => sleep(wait).await,
-                None => pending().await,
-            }
-        };
-        tokio::select! {
-            () = self.notify.notified() => {}
-            () = due => {}
+        let budget = Budget { rows_max: state.rows_max, bytes_max: BATCH_BYTES_MAX };
+        if stream.may_block() {
+            return self.on_worker(state, Work::Read(budget));
         }
+
+        let (mut read, seen) = Seen::collect(|| Work::Read(budget).run(stream.as_mut()));
+        read.held = seen.map(|seen| self.hold_until_durable(seen));
+        self.finish_read(state, read);
+    }
+
+    fn finish_read(self: &Arc<Self>, state: &mut State, read: Read) {
+        if read.rows.is_empty() {
+            self.signal.lock().called_at = None;
+            self.set_timer(state);
+        } else {
+            // The stream calls only after an empty batch.
+            self.signal.lock().has_news = true;
+        }
+        state.accept(read);
+    }
+
+    fn hold_until_durable(self: &Arc<Self>, seen: Seen) -> (Seen, Arc<OnceLock<StorageError>>) {
+        let failure = Arc::<OnceLock<_>>::default();
+        let reported = Arc::clone(&failure);
+        let feed = Arc::downgrade(self);
+        seen.when_durable(Box::new(move |synced| {
+            if let Err(error) = synced {
+                reported.get_or_init(|| error);
+            }
+            feed.upgrade().iter().for_each(Self::resume);
+        }));
+        (seen, failure)
+    }
+
+    /// Makes the feed call itself when the stream has to be read without a change.
+    fn set_timer(self: &Arc<Self>, state: &mut State) {
+        let Stream::Here(stream) = &state.stream else { return };
+        let Some(wait) = stream.due_in() else { return };
+        let now = Instant::now();
+        let Some(due) = now.checked_add(wait) else { return };
+        if state.timer.as_ref().is_some_and(|timer| now < timer.due && timer.due <= due) {
+            return;
+        }
+
+        let feed = Arc::downgrade(self);
+        let task = self.runtime.spawn(async move {
+            sleep_until(due.into()).await;
+            feed.upgrade().iter().for_each(Self::call);
+        });
+        state.timer = Some(Box::new(Timer { due, task: task.abort_handle() }));
+    }
+
+    /// Prepares on another task, because the caller may be a writer.
+    fn prepare_soon(self: &Arc<Self>) {
+        let feed = Arc::downgrade(self);
+        self.runtime.spawn(async move {
+            if let Some(feed) = feed.upgrade() {
+                feed.prepare(&mut feed.state.lock());
+            }
+        });
+    }
+
+    /// Evaluates the changes for which the stream has called, without taking them.
+    fn prepare(self: &Arc<Self>, state: &mut State) {
+        let Stream::Here(stream) = &mut state.stream else { return };
+        if !std::mem::take(&mut self.signal.lock().is_called) {
+            return;
+        }
+        if stream.prepares_by_reading() {
+            return self.on_worker(state, Work::Prepare);
+        }
+        let prepared = Work::Prepare.run(stream.as_mut());
+        state.accept(prepared);
+    }
+
+    fn on_worker(self: &Arc<Self>, state: &mut State, work: Work) {
+        let Stream::Here(mut stream) = std::mem::replace(&mut state.stream, Stream::OnWorker) else { return };
+        let runner = state.runner.clone();
+        let feed = Arc::downgrade(self);
+        self.runtime.spawn(async move {
+            let outcome = runner.on_worker(move || (work.run(stream.as_mut()), stream)).await;
+            if let Some(feed) = feed.upgrade() {
+                feed.finish_work(work, outcome);
+                feed.resume();
+            }
+        });
+    }
+
+    fn finish_work(self: &Arc<Self>, work: Work, outcome: Result<(Read, Box<dyn FeedStream>), ReqlError>) {
+        let state = &mut *self.state.lock();
+        if matches!(state.stream, Stream::Ended) {
+            return;
+        }
+        match outcome {
+            Ok((read, stream)) => {
+                state.stream = Stream::Here(stream);
+                match work {
+                    Work::Read(_) => self.finish_read(state, read),
+                    Work::Prepare => state.accept(read),
+                }
+            }
+            Err(error) => state.accept(Read::failed(final_error(error, state.follows_writes))),
+        }
+    }
+}
+
+impl State {
+    /// Keeps a result for the reader, unless it says nothing. Only an error can follow one that is still there.
+    fn accept(&mut self, read: Read) {
+        if read.more != Ok(true) {
+            self.stream = Stream::Ended;
+        } else if read.rows.is_empty() && read.held.is_none() {
+            return;
+        }
+        match &mut self.read {
+            Some(earlier) => earlier.more = read.more,
+            None => self.read = Some(Box::new(read)),
+        }
+    }
+
+    fn end(&mut self) {
+        self.stream = Stream::Ended;
+        self.read = None;
+        self.timer = None;
+    }
+}
+
+impl Read {
+    fn failed(error: ReqlError) -> Self {
+        Self { rows: Vec::new(), more: Err(error), held: None }
+    }
+
+    /// Whether it can be sent. If the sync has failed, it becomes that error.
+    fn settle(&mut self) -> bool {
+        let Some((seen, failure)) = &self.held else { return true };
+        let Some(error) = failure.get() else { return seen.is_durable() };
+        *self = Self::failed(seen_not_durable(error.clone()));
+        true
+    }
+}
+
+impl Work {
+    fn run(self, stream: &mut dyn FeedStream) -> Read {
+        let mut rows = Vec::new();
+        let more = match self {
+            Self::Read(budget) => guarded(|| stream.next_batch(&budget, &mut rows)).flatten(),
+            Self::Prepare => guarded(|| stream.prepare()).map(|()| true),
+        };
+        Read { rows, more, held: None }
+    }
+}
+
+impl Signal {
+    /// Notes that the reader is here. Returns since when the stream has been waiting for it.
+    fn wait(&mut self, waker: &Waker) -> Option<Instant> {
+        if !matches!(&self.reader, Reader::Waiting(known) if known.will_wake(waker)) {
+            self.reader = Reader::Waiting(waker.clone());
+        }
+        self.called_at
+    }
+
+    fn take_waker(&mut self) -> Option<Waker> {
+        match std::mem::replace(&mut self.reader, Reader::Woken) {
+            Reader::Waiting(waker) => Some(waker),
+            other => {
+                self.reader = other;
+                None
+            }
+        }
+    }
+
+    /// Whether the stream should be read. That also answers its call.
+    fn take_news(&mut self) -> bool {
+        self.is_called &= !self.has_news;
+        std::mem::take(&mut self.has_news)
+    }
+}
+
+impl Drop for Timer {
+    fn drop(&mut self) {
+        self.task.abort();
     }
 }

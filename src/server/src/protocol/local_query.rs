@@ -58,7 +58,7 @@ pub(super) async fn run(
     let counted = runner.metrics.queries.enter();
     let limits = ready.limits();
     let cancel = Cancel::default();
-    let cancel_on_drop = CancelOnDrop(cancel.clone());
+    let mut cancel_on_drop = CancelOnDrop(cancel.clone());
     let (started, acknowledgement) = match start(&runner, ready, wire, limits, &cancel).await {
         Ok(StartedQuery { result, profile, acknowledgement }) => (Ok((result, profile)), acknowledgement),
         Err(Failure { error, acknowledgement }) => (Err(error), acknowledgement),
@@ -77,18 +77,18 @@ pub(super) async fn run(
             let source = RowSource::Local(LocalCursor { stream, limits, cancel_on_drop, runner });
             QueryAnswer::Rows(rows, Some(RowCursor { source, _counted: counted }))
         }
-        FirstResult::Feed(stream, first) => QueryAnswer::Feed(FeedReader {
-            kind: stream.kind(),
-            includes_states: stream.includes_states(),
-            _counted: runner.metrics.feeds.enter(),
-            source: FeedSource::Local(LocalFeed::new(
-                stream,
-                first,
-                limits.rows_max(),
-                cancel_on_drop,
-                runner,
-            )),
-        }),
+        FirstResult::Feed(stream, first) => {
+            // The feed cancels its query from now on.
+            let cancel = std::mem::take(&mut cancel_on_drop.0);
+            QueryAnswer::Feed(FeedReader {
+                kind: stream.kind(),
+                includes_states: stream.includes_states(),
+                _counted: runner.metrics.feeds.enter(),
+                source: FeedSource::Local(
+                    LocalFeed::new(stream, limits.rows_max(), cancel, runner).starting_with(first),
+                ),
+            })
+        }
     };
     Ok(QueryReply { answer, profile })
 }

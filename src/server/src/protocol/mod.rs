@@ -14,6 +14,7 @@ mod listener;
 mod local_feed;
 mod local_query;
 mod login;
+mod message_queue;
 mod port_login;
 pub(crate) mod proxy_limits;
 mod query;
@@ -33,10 +34,12 @@ pub use listener::{
     Accepted, ClientSocket, Connection, ConnectionPermit, ProtocolListener, ProtocolState, RelayQueue,
     RelayedClient, Reservation, Stream,
 };
+pub use local_feed::LocalFeed;
 pub use login::{LOGIN_TEXT_BYTES_MAX, LoginError, Logins, Password};
+pub use message_queue::MessageQueue;
 pub use photondb_catalog::Principal;
 pub use photondb_frames::{Cause, QueryError};
-pub use photondb_plan::feed::{FeedKind, FeedRow};
+pub use photondb_plan::feed::{FeedKind, FeedRow, SharedRow, Wake};
 pub use query::ClientQuery;
 pub use scram_login::{ScramClient, ScramLogin};
 pub use session::{ClientSession, QueryAnswer, QueryReply};

@@ -259,7 +259,7 @@ impl ClientSession {
         let Response { mut rows, is_value, more, feed, includes_states, profile } = response?;
         let cursor = |rows| ForwardedCursor::new(rest, rows, Arc::clone(metrics));
         let answer = if let Some(kind) = feed {
-            let source = FeedSource::Forwarded(cursor(rows));
+            let source = FeedSource::forwarded(cursor(rows));
             QueryAnswer::Feed(FeedReader { source, kind, includes_states, _counted: metrics.feeds.enter() })
         } else if is_value {
             QueryAnswer::Atom(rows.pop().unwrap_or(Datum::Null))

@@ -1,4 +1,4 @@
-//! The task of one connection. It does one thing at a time, so no checkpoint contains a mutation that it has not answered.
+//! The work of one connection. It does one thing at a time, so no checkpoint contains a mutation that it has not answered.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -18,7 +18,7 @@ use super::subscription::Subscription;
 use crate::access::request_too_large;
 use crate::metrics::QueryKind;
 use crate::procedures::Call;
-use crate::protocol::ClientSession;
+use crate::protocol::{ClientSession, MessageQueue};
 use crate::routing::until_feed_can_open;
 
 /// Interval at which a connection looks for changed tables, and checks that its server still has a leader.
@@ -40,20 +40,12 @@ pub struct SyncRequest {
     pub text: String,
 }
 
-/// What a socket does next.
-pub enum SyncOutput {
-    /// It sends this JSON.
-    Message(String),
-    /// It closes. The last message has had the reason.
-    End,
-}
-
-/// Serves a replica until its socket drops a channel. That accepts messages of `bytes_max`.
+/// Serves a replica whose socket accepts messages of `bytes_max`. When this returns, the last message has the reason.
 pub async fn serve(
     session: ClientSession,
     bytes_max: usize,
     requests: mpsc::Receiver<SyncRequest>,
-    out: mpsc::Sender<SyncOutput>,
+    out: MessageQueue,
 ) {
     let restricted = session.restricted_limits();
     let limits = MutationLimits {
@@ -62,22 +54,11 @@ pub async fn serve(
     };
     let listed = session.context().process.sync_clients.add(session.principal());
     let _feed = session.metrics().feeds.enter();
-    let mut connection = Connection {
-        session,
-        limits,
-        listed,
-        out: out.clone(),
-        changed: Arc::default(),
-        subscription: None,
-        job: None,
-    };
-    tokio::select! {
-        Err(error) = connection.run(requests) => {
-            // The socket may be gone.
-            drop(connection.send([ServerMessage::Error(error.message)]).await);
-            drop(out.send(SyncOutput::End).await);
-        }
-        () = out.closed() => {}
+    let mut connection =
+        Connection { session, limits, listed, out, changed: Arc::default(), subscription: None, job: None };
+    if let Err(error) = connection.run(requests).await {
+        // A message with only a text can be encoded.
+        drop(connection.send([ServerMessage::Error(error.message)]).await);
     }
 }
 
@@ -85,7 +66,7 @@ struct Connection {
     session: ClientSession,
     limits: MutationLimits,
     listed: ListedClient,
-    out: mpsc::Sender<SyncOutput>,
+    out: MessageQueue,
     changed: Arc<Notify>,
     subscription: Option<Subscription>,
     /// It stays here while a worker has the subscription.
@@ -262,7 +243,7 @@ impl Connection {
     async fn send(&mut self, messages: impl IntoIterator<Item = ServerMessage>) -> Result<()> {
         for message in messages {
             self.listed.note(&message);
-            self.out.send(SyncOutput::Message(message.encode()?)).await.map_err(|_| ReqlError::stopping())?;
+            self.out.send([message.encode()?]).await;
         }
         Ok(())
     }

@@ -15,7 +15,7 @@ use rustix::time::{ClockId, clock_gettime};
 use tokio::time::sleep;
 
 pub(crate) use self::clients::{SyncClient, SyncClients};
-pub use self::connection::{SyncOutput, SyncRequest, serve};
+pub use self::connection::{SyncRequest, serve};
 use crate::auth::now_ms;
 use crate::context::Context;
 use crate::database::OpenDatabase;

@@ -445,7 +445,11 @@ impl Shards for LocalShards {
         self.pinned_and_delivered(&tables, &|| {
             let snapshot = self.context.snapshot();
             // Changes are applied and delivered under these locks. Holding two of them could deadlock with a commit.
-            drop(self.following.as_ref().map(Mutex::lock));
+            if let Some(following) = &self.following
+                && following.try_lock().is_none()
+            {
+                drop(contention::wait_for(|time| following.try_lock_for(time), || following.lock())?);
+            }
             for table in &tables {
                 self.table(*table)?.listeners.wait_for_delivery()?;
             }

@@ -6,7 +6,6 @@ mod call;
 mod compaction;
 mod feed;
 mod held;
-mod held_rows;
 mod open_query;
 mod sql;
 mod staged;

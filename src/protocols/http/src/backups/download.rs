@@ -13,11 +13,11 @@ use photondb_server::backups::SetReport;
 use tokio::sync::mpsc::Sender;
 
 use super::{AdminBackups, SetPath};
+use crate::channel_body::ChannelBody;
 use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::extract::PathParameters;
 use crate::limits::STREAM_PARTS_MAX;
-use crate::live::ChannelBody;
 
 /// The media type. Responses of this type are not compressed, because backups are compressed
 /// already.

@@ -1,22 +1,19 @@
 //! Server-sent events from a change log. Their ids are positions, so a client resumes at any server, at any time.
 
 use std::sync::Arc;
+use std::task::{Context, Poll, ready};
 
-use axum::body::Bytes;
 use axum::http::StatusCode;
-use axum::http::header::CONTENT_TYPE;
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use photondb_datum::Datum;
 use photondb_reql::{Ast, ReqlError, StartQuery, TermId, TermType};
-use photondb_server::protocol::{ClientQuery, FeedBatch, QueryAnswer};
-use tokio::time::interval;
+use photondb_server::access::ConnectionCount;
+use photondb_server::protocol::{ClientQuery, FeedBatch, FeedReader, QueryAnswer};
 
-use super::ChannelBody;
-use super::events::RETRY_MS;
+use super::event_body::{Events, Part, respond, write_change};
 use crate::caller::Caller;
 use crate::endpoint::Shared;
 use crate::error::HttpError;
-use crate::limits::{HEARTBEAT_INTERVAL, STREAM_PARTS_MAX};
 use crate::query_request::QuerySource;
 
 const OPTION: &str = "include_initial";
@@ -77,55 +74,44 @@ pub(super) async fn stream(
         }
         reply => (reply?, "open"),
     };
-    let QueryAnswer::Feed(mut reader) = reply.answer else {
+    let QueryAnswer::Feed(reader) = reply.answer else {
         return Err(HttpError::bad_request("This query is not a changefeed."));
     };
     // Some clients forget their last id when they receive an event before the first new one.
     let id = last_id.filter(|_| opening == "open").unwrap_or_default();
-    let mut part = Ok(Bytes::from(format!("retry: {RETRY_MS}\nevent: {opening}\nid: {id}\ndata: {{}}\n\n")));
-    let (out, body) = ChannelBody::open(STREAM_PARTS_MAX);
-    tokio::spawn(async move {
-        let _of_user = of_user;
-        let mut heartbeat = interval(HEARTBEAT_INTERVAL);
-        let sending = async {
-            loop {
-                let has_failed = part.is_err();
-                // The client reconnects, and is refused then if the error lasts.
-                let failure = |error: ReqlError| {
-                    format!("event: error\ndata: {}\n\n", source.locate(error).to_json()).into()
-                };
-                if out.send(Ok(part.unwrap_or_else(failure))).await.is_err() || has_failed {
-                    return;
-                }
-                part = tokio::select! {
-                    batch = reader.next() => batch.and_then(events),
-                    _ = heartbeat.tick() => Ok(Bytes::from_static(b": here\n\n")),
-                };
-                if shared.has_new_password(session.identity()) {
-                    return;
-                }
-            }
-        };
-        tokio::select! {
-            () = sending => {}
-            () = out.closed() => {}
-            _ = session.lease().ended() => {}
-            () = shared.server.stopped() => {}
-        }
-    });
-    Ok(([(CONTENT_TYPE, "text/event-stream")], body).into_response())
+    Ok(respond(shared, session, (opening, id), LoggedEvents { reader, source, _of_user: of_user }))
 }
 
-fn events(batch: FeedBatch) -> Result<Bytes, ReqlError> {
-    let mut out = Vec::new();
-    for row in batch.rows {
-        out.extend_from_slice(b"event: change\n");
-        if let Some(Datum::String(position)) = row.datum().get("position") {
-            out.extend_from_slice(format!("id: {position}\n").as_bytes());
-        }
-        out.extend_from_slice(b"data: ");
-        row.write_json(&mut out)?;
-        out.extend_from_slice(b"\n\n");
+struct LoggedEvents {
+    reader: FeedReader,
+    source: QuerySource,
+    _of_user: ConnectionCount,
+}
+
+impl Events for LoggedEvents {
+    fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Part> {
+        // The client reconnects, and is refused then if the error lasts.
+        let failure = |error: ReqlError| {
+            Part::Last(
+                format!("event: error\ndata: {}\n\n", self.source.locate(error).to_json()).into_bytes(),
+            )
+        };
+        Poll::Ready(ready!(self.reader.poll_next(context)).and_then(events).unwrap_or_else(failure))
     }
-    Ok(out.into())
+
+    fn pause(&self) {
+        self.reader.pause();
+    }
+
+    fn end(&mut self, _revocation: Option<ReqlError>) -> Vec<u8> {
+        Vec::new()
+    }
+}
+
+fn events(batch: FeedBatch) -> Result<Part, ReqlError> {
+    let mut out = Vec::new();
+    for row in &batch.rows {
+        write_change(row.datum().get("position").as_ref().and_then(Datum::as_str), row, &mut out)?;
+    }
+    Ok(if batch.more { Part::More(out) } else { Part::Last(out) })
 }

@@ -1,6 +1,8 @@
 //! The messages of a WebSocket.
 
 use std::collections::BTreeMap;
+use std::fmt;
+use std::io::Write;
 
 use photondb_datum::{Datum, json};
 use photondb_reql::ReqlError;
@@ -9,9 +11,13 @@ use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;
 
+use super::token::Token;
 use crate::answer::write_rows;
 use crate::error::HttpError;
-use crate::query_request::{QueryRequest, json_string};
+use crate::query_request::QueryRequest;
+
+/// Most messages with a change need no more.
+const MESSAGE_BYTES_USUAL: usize = 1024;
 
 /// A message from the client.
 pub(crate) enum ClientMessage {
@@ -94,7 +100,7 @@ pub(super) struct RowsHead<'a> {
     pub id: u64,
     pub kind: &'a str,
     pub more: bool,
-    pub resume: Option<String>,
+    pub resume: Option<Token>,
     pub restarted: bool,
     pub time_ms: Option<f64>,
     pub profile: Option<&'a Datum>,
@@ -123,17 +129,18 @@ impl RowsHead<'_> {
 
     fn write(&self, rows: impl FnOnce(&mut Vec<u8>) -> Result<(), ReqlError>) -> Result<String, ReqlError> {
         let Self { id, kind, more, .. } = self;
-        let mut out = format!("{{\"id\":{id},\"type\":\"rows\",\"kind\":\"{kind}\",\"rows\":").into_bytes();
+        let mut out = Vec::with_capacity(MESSAGE_BYTES_USUAL);
+        append(&mut out, format_args!("{{\"id\":{id},\"type\":\"rows\",\"kind\":\"{kind}\",\"rows\":"));
         rows(&mut out)?;
-        out.extend_from_slice(format!(",\"more\":{more}").as_bytes());
+        out.extend_from_slice(if *more { b",\"more\":true" } else { b",\"more\":false" });
         if let Some(resume) = &self.resume {
-            out.extend_from_slice(format!(",\"resume\":{}", json_string(resume)).as_bytes());
+            append(&mut out, format_args!(",\"resume\":\"{resume}\""));
         }
         if self.restarted {
             out.extend_from_slice(b",\"restarted\":true");
         }
         if let Some(time_ms) = self.time_ms {
-            out.extend_from_slice(format!(",\"time_ms\":{time_ms:.3}").as_bytes());
+            append(&mut out, format_args!(",\"time_ms\":{time_ms:.3}"));
         }
         if let Some(profile) = self.profile {
             out.extend_from_slice(b",\"profile\":");
@@ -142,6 +149,11 @@ impl RowsHead<'_> {
         out.push(b'}');
         String::from_utf8(out).map_err(|_| ReqlError::internal("An answer is not UTF-8."))
     }
+}
+
+fn append(out: &mut Vec<u8>, text: fmt::Arguments<'_>) {
+    // Writing to memory cannot fail.
+    drop(out.write_fmt(text));
 }
 
 /// The message that ends a query.

@@ -1,15 +1,15 @@
 //! Queries that stay open: over a WebSocket, and as server-sent events.
 
-mod channel_body;
+mod event_body;
 mod events;
-mod feed;
 mod logged_events;
 mod message;
 mod resume;
+mod sent_rows;
 mod socket;
 mod socket_query;
+mod token;
 
-pub(crate) use channel_body::ChannelBody;
 pub(crate) use events::changes;
 pub(crate) use message::ClientMessage;
 pub(crate) use resume::LiveFeeds;

@@ -1,51 +1,46 @@
-//! The WebSocket for queries and changefeeds. Each query is a task that queues its messages.
+//! The WebSocket for queries and changefeeds.
 
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use axum::extract::State;
-use axum::extract::ws::rejection::WebSocketUpgradeRejection;
-use axum::extract::ws::{WebSocketUpgrade, close_code};
+use axum::extract::ws::close_code;
 use axum::http::request::Parts;
 use axum::response::Response;
+use futures_util::future::AbortHandle;
+use photondb_reql::TermType;
 use photondb_server::access::request_too_large;
-use tokio::sync::mpsc::{self, Sender};
+use photondb_server::limits::INLINE_QUERY_BYTES_MAX;
+use tokio::sync::Semaphore;
 
 use super::message::{self, ClientMessage, QueryMessage};
-use super::socket_query::{Request, SocketQuery};
+use super::socket_query::{Decoding, Ended, SocketQuery};
 use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::limits::{QUERIES_PER_SOCKET_MAX, SOCKET_REQUESTS_MAX};
-use crate::socket::{Client, End, FirstMessage, NEW_PASSWORD, Protocol, own_login};
+use crate::socket::{Client, End, FirstMessage, NEW_PASSWORD, Protocol, Started, Upgrade, own_login};
 
 /// `/api/ws`
-pub(crate) async fn open(
-    State(shared): State<Arc<Shared>>,
-    upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
-    parts: Parts,
-) -> Result<Response, HttpError> {
+pub(crate) async fn open(State(shared): State<Arc<Shared>>, mut parts: Parts) -> Result<Response, HttpError> {
+    let upgrade = Upgrade::of(&mut parts).await;
     let request = own_login::request(shared, parts).await?;
-    Ok(request.accept(upgrade, |_, out| Connection { queries: HashMap::new(), out }))
+    Ok(request.accept(upgrade, |_, _| Connection { queries: HashMap::new() }))
 }
 
-/// The state of one WebSocket. Dropping it shows the queries that the connection is lost; feeds are kept for a while.
+/// The state of one WebSocket. Feeds that it has not cancelled are kept for a while after it.
 struct Connection {
     /// The queries by the client's ids.
-    queries: HashMap<u64, Sender<Request>>,
-    /// The channel for the messages of queries.
-    out: Sender<Outgoing>,
+    queries: HashMap<u64, Running>,
 }
 
-/// A message of a query.
-pub(super) struct Outgoing {
-    pub id: u64,
-    pub text: String,
-    /// Whether it is the query's last message.
-    pub is_last: bool,
+struct Running {
+    cancel: AbortHandle,
+    /// Counts the requests for more rows. A feed drops it.
+    requests: Weak<Semaphore>,
 }
 
 impl Protocol for Connection {
-    type Outgoing = Outgoing;
+    type Ended = Ended;
 
     const LOGIN_MESSAGE: &'static str = own_login::MESSAGE;
     const PASSWORD_CLOSE_CODE: u16 = close_code::POLICY;
@@ -58,7 +53,12 @@ impl Protocol for Connection {
         own_login::accepted(client)
     }
 
-    async fn receive(&mut self, client: &mut Client, text: &str) -> Result<Vec<String>, End> {
+    async fn receive(
+        &mut self,
+        client: &mut Client,
+        text: &str,
+        started: &mut Started<Ended>,
+    ) -> Result<(), End> {
         let answer = match ClientMessage::parse(text) {
             Err(error) => Some(message::error(None, &error)),
             Ok(ClientMessage::Auth(token)) => {
@@ -66,68 +66,100 @@ impl Protocol for Connection {
                 Some(Self::accepted(client))
             }
             Ok(ClientMessage::Ping) => Some("{\"type\":\"pong\"}".to_owned()),
-            Ok(ClientMessage::More(id)) => self.forward(id, Request::More),
-            Ok(ClientMessage::Cancel(id)) => self.forward(id, Request::Cancel),
-            Ok(ClientMessage::Query(query)) => self.start(client, query, text.len()),
+            Ok(ClientMessage::More(id)) => {
+                self.request_more(id).err().map(|error| message::error(Some(id), &error))
+            }
+            Ok(ClientMessage::Cancel(id)) => self.queries.remove(&id).map(|query| {
+                query.cancel.abort();
+                message::done(id)
+            }),
+            Ok(ClientMessage::Query(query)) => {
+                let id = query.id;
+                self.start(client, query, text.len(), started)
+                    .await
+                    .err()
+                    .map(|error| message::error(Some(id), &error))
+            }
         };
-        Ok(answer.into_iter().collect())
+        client.out.push(answer);
+        Ok(())
     }
 
-    fn deliver(&mut self, _client: &Client, message: Outgoing) -> Result<Vec<String>, End> {
-        if message.is_last {
-            self.queries.remove(&message.id);
+    fn finish(&mut self, client: &Client, Ended { id, last_message }: Ended) -> Result<(), End> {
+        if self.queries.remove(&id).is_some() {
+            client.out.push([last_message]);
         }
-        Ok(vec![message.text])
+        Ok(())
     }
 
-    async fn cancel(&mut self) {
-        for (_, query) in self.queries.drain() {
-            // Sending fails if the query has ended already.
-            query.send(Request::Cancel).await.ok();
-        }
+    fn cancel(&mut self) {
+        self.queries.values().for_each(|query| query.cancel.abort());
     }
 }
 
 impl Connection {
-    /// Starts a query. Returns the error message if that is refused.
-    fn start(&mut self, client: &Client, query: QueryMessage, bytes: usize) -> Option<String> {
-        let id = query.id;
-        let refuse = |why: String| Some(message::error(Some(id), &HttpError::bad_request(why)));
+    async fn start(
+        &mut self,
+        client: &mut Client,
+        QueryMessage { id, request, resume, restart }: QueryMessage,
+        bytes: usize,
+        started: &mut Started<Ended>,
+    ) -> Result<(), HttpError> {
         if self.queries.contains_key(&id) {
-            return refuse(format!("A query with the id {id} is already open."));
+            return Err(HttpError::bad_request(format!("A query with the id {id} is already open.")));
         }
         if self.queries.len() >= QUERIES_PER_SOCKET_MAX {
-            return refuse(format!("Too many queries are open (over {QUERIES_PER_SOCKET_MAX})."));
+            return Err(HttpError::bad_request(format!(
+                "Too many queries are open (over {QUERIES_PER_SOCKET_MAX})."
+            )));
         }
         if client.shared.has_new_password(client.session.identity()) {
-            return Some(message::error(Some(id), &HttpError::unauthorized(NEW_PASSWORD)));
+            return Err(HttpError::unauthorized(NEW_PASSWORD));
         }
-        let limits = client.shared.context.restricted_limits(client.session.principal());
+        let limits = client.session.restricted_limits();
         if let Some(bytes_max) = limits.map(|limits| limits.request_bytes_max).filter(|max| bytes > *max) {
-            return Some(message::error(
-                Some(id),
-                &HttpError::too_large(request_too_large(bytes_max).message),
-            ));
+            return Err(HttpError::too_large(request_too_large(bytes_max).message));
         }
-        let (sender, requests) = mpsc::channel(SOCKET_REQUESTS_MAX);
-        self.queries.insert(id, sender);
-        let session = client.session.clone();
-        let query_task =
-            SocketQuery::new(id, Arc::clone(&client.shared), session, requests, self.out.clone());
-        tokio::spawn(query_task.run(query));
-        None
+
+        let decoding = if bytes > INLINE_QUERY_BYTES_MAX {
+            Decoding::OnWorker(request)
+        } else {
+            Decoding::Done(request.prepare(&client.shared.context.parse_budget().within(limits))?)
+        };
+        if matches!(&decoding, Decoding::Done(prepared) if prepared.query.query().ast.has(TermType::Changes))
+        {
+            client.wait_to_join().await;
+        }
+
+        let requests = Arc::new(Semaphore::new(0));
+        let requested = Arc::downgrade(&requests);
+        let cancel = started.add(|cancel| {
+            let query = SocketQuery {
+                id,
+                shared: Arc::clone(&client.shared),
+                session: client.session.clone(),
+                out: client.out.clone(),
+                requests,
+                cancel: cancel.clone(),
+                resume,
+                restart,
+            };
+            query.run(decoding)
+        });
+        self.queries.insert(id, Running { cancel, requests: requested });
+        Ok(())
     }
 
-    /// Passes a request to a query. Requests for a query that has just ended are ignored.
-    fn forward(&mut self, id: u64, request: Request) -> Option<String> {
-        let query = self.queries.get(&id)?;
-        match query.try_send(request) {
-            Ok(()) | Err(mpsc::error::TrySendError::Closed(_)) => None,
-            Err(mpsc::error::TrySendError::Full(_)) => {
-                let why =
-                    format!("Too many requests for one query are waiting (over {SOCKET_REQUESTS_MAX}).");
-                Some(message::error(Some(id), &HttpError::bad_request(why)))
-            }
+    /// Asks a query for its next rows. Requests for a query that has just ended are ignored.
+    fn request_more(&self, id: u64) -> Result<(), HttpError> {
+        let Some(requests) = self.queries.get(&id).and_then(|query| query.requests.upgrade()) else {
+            return Ok(());
+        };
+        if requests.available_permits() >= SOCKET_REQUESTS_MAX {
+            let why = format!("Too many requests for one query are waiting (over {SOCKET_REQUESTS_MAX}).");
+            return Err(HttpError::bad_request(why));
         }
+        requests.add_permits(1);
+        Ok(())
     }
 }

@@ -1,272 +1,205 @@
 //! One query of a WebSocket.
 
+use std::future::poll_fn;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Instant;
 
 use axum::http::StatusCode;
-use photondb_server::protocol::{ClientSession, QueryAnswer, QueryReply, RowCursor};
-use tokio::sync::mpsc::{Receiver, Sender};
-use tokio::sync::oneshot;
+use futures_util::future::AbortHandle;
+use photondb_server::protocol::{ClientSession, MessageQueue, QueryAnswer, QueryReply, RowCursor};
+use tokio::sync::Semaphore;
 
-use super::feed::LiveFeed;
-use super::message::{self, QueryMessage, RowsHead};
-use super::resume::Claimed;
-use super::socket::Outgoing;
+use super::message::{self, RowsHead};
+use super::resume::{FeedEnd, LiveFeed};
 use crate::endpoint::Shared;
 use crate::error::HttpError;
-use crate::query_request::{Prepared, QuerySource};
+use crate::query_request::{Prepared, QueryRequest, QuerySource};
 
-/// A request for a running query.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Request {
-    More,
-    Cancel,
-}
-
-/// One query of a WebSocket. Its last message is `done` or an error.
+/// One query of a WebSocket.
 pub(super) struct SocketQuery {
+    pub(super) id: u64,
+    pub(super) shared: Arc<Shared>,
+    pub(super) session: ClientSession,
+    pub(super) out: MessageQueue,
+    /// Has a permit for each request for more rows.
+    pub(super) requests: Arc<Semaphore>,
+    /// Shows whether the client has cancelled the query.
+    pub(super) cancel: AbortHandle,
+    /// The token of the last received row of a feed.
+    pub(super) resume: Option<String>,
+    /// Whether to start a new feed if the token has expired.
+    pub(super) restart: bool,
+}
+
+/// Short queries are decoded when they arrive.
+pub(super) enum Decoding {
+    Done(Prepared),
+    OnWorker(QueryRequest),
+}
+
+/// A query that has ended by itself.
+pub(super) struct Ended {
+    pub(super) id: u64,
+    /// `done` or an error.
+    pub(super) last_message: String,
+}
+
+/// All that an idle feed keeps on its socket.
+struct Delivery {
     id: u64,
-    shared: Arc<Shared>,
-    session: ClientSession,
-    /// Closed when the connection is lost.
-    requests: Receiver<Request>,
-    out: Sender<Outgoing>,
-    /// Number of requests for rows that arrived before they could be served.
-    requested: usize,
-}
-
-/// Why a query ends before its result does.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Interrupt {
-    Cancelled,
-    Lost,
-}
-
-/// How a query ended.
-enum Outcome {
-    Done,
-    Failed(HttpError),
-    /// The client is gone.
-    Lost,
-}
-
-impl From<HttpError> for Outcome {
-    fn from(error: HttpError) -> Self {
-        Self::Failed(error)
-    }
-}
-
-impl From<Interrupt> for Outcome {
-    fn from(interrupt: Interrupt) -> Self {
-        match interrupt {
-            Interrupt::Cancelled => Self::Done,
-            Interrupt::Lost => Self::Lost,
-        }
-    }
+    feed: LiveFeed,
+    source: QuerySource,
+    out: MessageQueue,
+    cancel: AbortHandle,
 }
 
 impl SocketQuery {
-    pub(super) fn new(
-        id: u64,
-        shared: Arc<Shared>,
-        session: ClientSession,
-        requests: Receiver<Request>,
-        out: Sender<Outgoing>,
-    ) -> Self {
-        Self { id, shared, session, requests, out, requested: 0 }
-    }
-
     /// Runs the query to its end.
-    pub(super) async fn run(mut self, message: QueryMessage) {
-        let text = match self.answer(message).await {
-            Ok(()) | Err(Outcome::Done) => message::done(self.id),
-            Err(Outcome::Failed(error)) => message::error(Some(self.id), &error),
-            Err(Outcome::Lost) => return,
-        };
-        // Sending fails if the client is gone.
-        drop(self.out.send(Outgoing { id: self.id, text, is_last: true }).await);
+    pub(super) fn run(self, decoding: Decoding) -> impl Future<Output = Ended> + Send + 'static {
+        let id = self.id;
+        // Feeds are many and last long, so their futures have no room for what happens only once.
+        let answering = Box::pin(self.answer(decoding));
+        async move {
+            let running = async {
+                let Some(delivery) = answering.await? else { return Ok(()) };
+                let delivered = delivery.send_changes().await;
+                delivery.feed.end();
+                delivered
+            };
+            let last_message =
+                running.await.map_or_else(|error| message::error(Some(id), &error), |()| message::done(id));
+            Ended { id, last_message }
+        }
     }
 
-    async fn answer(&mut self, message: QueryMessage) -> Result<(), Outcome> {
+    /// Sends the result, or returns the feed.
+    async fn answer(self, decoding: Decoding) -> Result<Option<Delivery>, HttpError> {
         let began = Instant::now();
-        let QueryMessage { request, resume, restart, .. } = message;
-        let budget = self.shared.context.parse_budget().within(self.session.restricted_limits());
-        let decode = move || request.prepare(&budget);
-        let (context, principal) = (&self.shared.context, self.session.principal());
-        let decoded = context
-            .on_worker(principal, context.restricted_limits(principal), decode)
-            .await
-            .map_err(HttpError::from)?;
-        let Prepared { query, source, explain } = decoded?;
-        let wire = query.wire().clone();
-        let mut restarted = false;
-        if let Some(token) = resume {
-            let resumed = self.shared.endpoint.live.resume(&token, &self.session, &wire).await;
-            match resumed {
-                Ok((feed, claimed)) => return self.feed(feed, claimed, &source, false).await,
-                Err(error) if restart && error.status == StatusCode::GONE => restarted = true,
-                Err(error) => return Err(error.into()),
+        let Prepared { query, source, explain } = match decoding {
+            Decoding::Done(prepared) => prepared,
+            Decoding::OnWorker(request) => {
+                let context = &self.shared.context;
+                let limits = self.session.restricted_limits();
+                let budget = context.parse_budget().within(limits);
+                context
+                    .on_worker(self.session.principal(), limits, move || request.prepare(&budget))
+                    .await??
             }
-        }
-        let session = self.session.clone();
-        let reply = self.interruptible(session.run(query)).await?;
-        let QueryReply { answer, profile } = reply.map_err(|error| source.locate(error))?;
+        };
+
+        let live = &self.shared.endpoint.live;
+        let hash = live.hash(query.wire());
+        let restarted = match self.resume.as_ref().map(|token| live.resume(token, &self.session, hash)) {
+            None => false,
+            Some(Ok(feed)) => return self.begin_feed(feed, source, RowsHead::default()).map(Some),
+            Some(Err(error)) if self.restart && error.status == StatusCode::GONE => true,
+            Some(Err(error)) => return Err(error),
+        };
+
+        let QueryReply { answer, profile } =
+            self.session.run(query).await.map_err(|error| source.locate(error))?;
         let time_ms = Some(began.elapsed().as_secs_f64() * 1000.0);
         let head = RowsHead { id: self.id, time_ms, profile: profile.as_ref(), ..RowsHead::default() };
-        match answer {
+        let (head, rows, rest) = match answer {
             QueryAnswer::Atom(value) => {
-                let head = RowsHead { kind: if explain { "explain" } else { "atom" }, ..head };
-                self.send(head.with_rows(&[value]).map_err(|error| source.locate(error))?).await
+                (RowsHead { kind: if explain { "explain" } else { "atom" }, ..head }, vec![value], None)
             }
             QueryAnswer::Rows(rows, rest) => {
-                let head = RowsHead { kind: "sequence", more: rest.is_some(), ..head };
-                self.send(head.with_rows(&rows).map_err(|error| source.locate(error))?).await?;
-                match rest {
-                    Some(cursor) => self.rows(cursor, &source).await,
-                    None => Ok(()),
-                }
+                (RowsHead { kind: "sequence", more: rest.is_some(), ..head }, rows, rest)
             }
             QueryAnswer::Feed(reader) => {
-                let feed = LiveFeed::new(self.session.principal().clone(), wire, reader);
-                let claimed = self.shared.endpoint.live.hold(&feed);
-                self.feed(feed, claimed, &source, restarted).await
+                let feed = live.add(self.session.principal().clone(), hash, reader);
+                return self
+                    .begin_feed(feed, source, RowsHead { restarted, ..RowsHead::default() })
+                    .map(Some);
             }
+        };
+
+        let first = head.with_rows(&rows).map_err(|error| source.locate(error))?;
+        drop(rows);
+        self.out.send([first]).await;
+        if let Some(cursor) = rest {
+            self.send_rest(cursor, &source).await?;
         }
+        Ok(None)
     }
 
     /// Sends the remaining rows of a sequence, one batch for each request.
-    async fn rows(&mut self, mut cursor: RowCursor, source: &QuerySource) -> Result<(), Outcome> {
-        loop {
-            self.wait_for_request().await?;
+    async fn send_rest(&self, mut cursor: RowCursor, source: &QuerySource) -> Result<(), HttpError> {
+        while let Ok(request) = self.requests.acquire().await {
+            request.forget();
+            self.out.room().await;
+
             let began = Instant::now();
-            let batch = self.interruptible(cursor.next()).await?.map_err(|error| source.locate(error))?;
+            let batch = cursor.next().await.map_err(|error| source.locate(error))?;
             let time_ms = Some(began.elapsed().as_secs_f64() * 1000.0);
             let head =
                 RowsHead { id: self.id, kind: "sequence", more: batch.more, time_ms, ..RowsHead::default() };
-            self.send(head.with_rows(&batch.rows).map_err(|error| source.locate(error))?).await?;
+            self.out.push([head.with_rows(&batch.rows).map_err(|error| source.locate(error))?]);
             if !batch.more {
-                return Ok(());
+                break;
             }
         }
+        Ok(())
     }
 
+    /// Sends the first message of a feed at once, because there may never be a change.
+    fn begin_feed(
+        &self,
+        feed: LiveFeed,
+        source: QuerySource,
+        head: RowsHead<'_>,
+    ) -> Result<Delivery, HttpError> {
+        let head =
+            RowsHead { id: self.id, kind: "feed", more: true, resume: Some(feed.first_token()), ..head };
+        self.out.push([head.with_changes(&[])?]);
+        Ok(Delivery { id: self.id, feed, source, out: self.out.clone(), cancel: self.cancel.clone() })
+    }
+}
+
+impl Delivery {
     /// Sends changes as they occur.
-    async fn feed(
-        &mut self,
-        mut feed: LiveFeed,
-        mut claimed: Claimed,
-        source: &QuerySource,
-        restarted: bool,
-    ) -> Result<(), Outcome> {
-        let live = Arc::clone(&self.shared.endpoint.live);
-        // The first message is sent at once because there may never be a change.
-        let token = |last| Some(live.token(feed.id, last));
-        let head = RowsHead { id: self.id, kind: "feed", more: true, ..RowsHead::default() };
-        let opened = RowsHead { resume: token(feed.last_sent()), restarted, ..head }.with_changes(&[]);
-        let mut text = opened.map_err(|error| source.locate(error))?;
-        let mut more = true;
+    async fn send_changes(&self) -> Result<(), HttpError> {
         loop {
-            let out = self.out.clone();
-            let sent = tokio::select! {
-                // Cancellation is checked first: a client that cancels its queries before it
-                // disconnects does not continue them.
-                biased;
-                interrupt = interrupted(&mut self.requests, &mut self.requested) => Err(interrupt),
-                permit = feed.hold(out.reserve()) => match permit {
-                    Ok(permit) => {
-                        permit.send(Outgoing { id: self.id, text, is_last: false });
-                        Ok(())
-                    }
-                    Err(_) => Err(Interrupt::Lost),
-                },
-                claimant = claimed.wait() => return hand_over(feed, claimant),
-            };
-            if let Err(interrupt) = sent {
-                return self.leave(feed, claimed, interrupt);
-            }
-            if !more {
-                live.end(feed.id);
+            self.out.room().await;
+            // The socket may stall while the feed waits.
+            let next = poll_fn(|context| {
+                if self.out.has_room() {
+                    return self.feed.poll_next(context).map(Some);
+                }
+                self.feed.pause();
+                Poll::Ready(None)
+            });
+            let Some(rows) = next.await else { continue };
+            let rows = rows.map_err(|end| self.failure(end))?;
+
+            let resume = Some(self.feed.token(rows.last));
+            let head = RowsHead { id: self.id, kind: "feed", more: rows.more, resume, ..RowsHead::default() };
+            self.out.push([head.with_changes(&rows.rows).map_err(|error| self.source.locate(error))?]);
+            if !rows.more {
                 return Ok(());
             }
-            let rows = tokio::select! {
-                rows = feed.next() => rows,
-                interrupt = interrupted(&mut self.requests, &mut self.requested) => {
-                    return self.leave(feed, claimed, interrupt);
-                }
-                claimant = claimed.wait() => return hand_over(feed, claimant),
-            };
-            let rows = rows.inspect_err(|_| live.end(feed.id)).map_err(|error| source.locate(error))?;
-            let head = RowsHead {
-                id: self.id,
-                kind: "feed",
-                more: rows.more,
-                resume: Some(live.token(feed.id, rows.last)),
-                ..RowsHead::default()
-            };
-            text = head.with_changes(&rows.rows).map_err(|error| source.locate(error))?;
-            more = rows.more;
         }
     }
 
-    /// Ends a feed, or keeps it for a while if the connection was lost.
-    fn leave(&self, feed: LiveFeed, claimed: Claimed, interrupt: Interrupt) -> Result<(), Outcome> {
-        match interrupt {
-            Interrupt::Cancelled => self.shared.endpoint.live.end(feed.id),
-            Interrupt::Lost => self.shared.endpoint.live.keep(feed, claimed),
-        }
-        Err(interrupt.into())
-    }
-
-    /// Waits until the client requests more rows.
-    async fn wait_for_request(&mut self) -> Result<(), Outcome> {
-        if self.requested > 0 {
-            self.requested -= 1;
-            return Ok(());
-        }
-        match self.requests.recv().await {
-            Some(Request::More) => Ok(()),
-            Some(Request::Cancel) => Err(Interrupt::Cancelled.into()),
-            None => Err(Interrupt::Lost.into()),
-        }
-    }
-
-    /// Waits for `work` unless the client cancels the query or disconnects.
-    async fn interruptible<T>(&mut self, work: impl Future<Output = T>) -> Result<T, Outcome> {
-        tokio::select! {
-            biased;
-            interrupt = interrupted(&mut self.requests, &mut self.requested) => Err(interrupt.into()),
-            value = work => Ok(value),
-        }
-    }
-
-    async fn send(&mut self, text: String) -> Result<(), Outcome> {
-        let (id, out) = (self.id, self.out.clone());
-        let sent = self.interruptible(out.send(Outgoing { id, text, is_last: false })).await?;
-        sent.map_err(|_| Outcome::Lost)
-    }
-}
-
-/// Waits until the client cancels the query or disconnects. Meanwhile, counts the requests for more
-/// rows.
-async fn interrupted(requests: &mut Receiver<Request>, requested: &mut usize) -> Interrupt {
-    loop {
-        match requests.recv().await {
-            Some(Request::More) => *requested += 1,
-            Some(Request::Cancel) => return Interrupt::Cancelled,
-            None => return Interrupt::Lost,
+    fn failure(&self, end: FeedEnd) -> HttpError {
+        match end {
+            FeedEnd::Failed(error) => self.source.locate(error),
+            FeedEnd::ResumedElsewhere => HttpError::new(
+                StatusCode::GONE,
+                "ResumedElsewhere",
+                "Another connection has resumed this changefeed.",
+            ),
         }
     }
 }
 
-/// Transfers a feed to the connection that continues it.
-fn hand_over(feed: LiveFeed, claimant: Option<oneshot::Sender<LiveFeed>>) -> Result<(), Outcome> {
-    if let Some(claimant) = claimant {
-        // If the other connection is gone too, the feed ends here.
-        drop(claimant.send(feed));
+impl Drop for Delivery {
+    fn drop(&mut self) {
+        // A client that cancels its queries before it disconnects does not continue them.
+        if self.cancel.is_aborted() {
+            self.feed.end();
+        }
     }
-    Err(Outcome::Failed(HttpError::new(
-        StatusCode::GONE,
-        "ResumedElsewhere",
-        "Another connection has resumed this changefeed.",
-    )))
 }

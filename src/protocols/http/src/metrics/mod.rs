@@ -124,6 +124,14 @@ fn protocols(context: &Context, families: &mut Families) {
             counts.queries.now() as f64,
         );
         families.gauge("photondb_feeds_open", "Open changefeeds.", &labels, counts.feeds.now() as f64);
+        families.histogram(
+            "photondb_feed_delay_seconds",
+            "Time from the arrival of a change at a changefeed until its connection takes the rows.",
+            &labels,
+            &LATENCY_BOUNDS_US.map(|bound| bound as f64 / 1e6),
+            &counts.deliveries.classes(),
+            counts.deliveries.total_seconds(),
+        );
         let (now, total) = (counts.connections.now(), counts.connections.total());
         families.gauge("photondb_connections", "Open connections.", &labels, now as f64);
         // OpenMetrics treats a counter and a gauge whose names differ only by `_total` as one
@@ -209,6 +217,11 @@ fn live(endpoint: &HttpEndpoint, context: &Context, families: &mut Families) {
         "photondb_http_feeds_lost",
         "Changefeeds kept for clients that lost their connection.",
         endpoint.live.lost(),
+    );
+    gauge(
+        "photondb_feed_resume_bytes",
+        "Memory of the sent rows that are kept for resuming changefeeds, in bytes.",
+        endpoint.live.sent_bytes(),
     );
     gauge(
         "photondb_feed_queue_bytes",

@@ -1,11 +1,11 @@
 //! How a WebSocket ends.
 
-use axum::extract::ws::{CloseFrame, Message, WebSocket, close_code};
+use axum::extract::ws::close_code;
 use tokio::time::timeout;
-use tokio_tungstenite::tungstenite::Error as SocketError;
-use tokio_tungstenite::tungstenite::error::ProtocolError;
+use tokio_tungstenite::tungstenite::protocol::CloseFrame;
+use tokio_tungstenite::tungstenite::{Error as SocketError, Message};
 
-use super::{Protocol, send};
+use super::{Protocol, WebSocket, send};
 use crate::limits::SOCKET_CLOSE_TIMEOUT;
 
 /// The close code for a credential that is refused, has expired or was revoked.
@@ -27,14 +27,11 @@ pub(crate) enum End {
 
 impl End {
     /// How the connection ends after an invalid frame.
-    pub(super) fn after_error(error: axum::Error) -> Self {
-        match error.into_inner().downcast_ref::<SocketError>() {
-            Some(SocketError::Utf8(_)) => Self::Ours(close_code::INVALID, "Expected text in UTF-8."),
-            Some(SocketError::Capacity(_)) => Self::Ours(close_code::SIZE, "The message is too large."),
-            Some(SocketError::Protocol(ProtocolError::ResetWithoutClosingHandshake)) => Self::Lost,
-            Some(SocketError::Protocol(_)) => {
-                Self::Ours(close_code::PROTOCOL, "This is not a WebSocket frame.")
-            }
+    pub(super) fn after_error(error: SocketError) -> Self {
+        match error {
+            SocketError::Utf8(_) => Self::Ours(close_code::INVALID, "Expected text in UTF-8."),
+            SocketError::Capacity(_) => Self::Ours(close_code::SIZE, "The message is too large."),
+            SocketError::Protocol(_) => Self::Ours(close_code::PROTOCOL, "This is not a WebSocket frame."),
             _ => Self::Lost,
         }
     }
@@ -42,22 +39,25 @@ impl End {
     /// Sends the server's close frame and waits for the reply, or else replies to the client's. If the connection ended
     /// earlier, the client would report an error.
     pub(super) async fn close<P: Protocol>(self, socket: &mut WebSocket) {
-        // The socket is dropped anyway if sending fails.
-        match self {
-            Self::Closed | Self::Lost => {}
-            Self::Ours(code, reason) => drop(send(socket, [close_frame(code, reason)]).await),
+        let (code, reason) = match &self {
+            Self::Closed | Self::Lost => return drop(timeout(SOCKET_CLOSE_TIMEOUT, send(socket, &[])).await),
+            Self::Ours(code, reason) => (*code, *reason),
             Self::Refused(code, reason) => {
-                let code = if code == UNAUTHORIZED { P::REFUSED_CLOSE_CODE } else { code };
-                let notice = P::refused(&reason).map(Message::from);
-                drop(send(socket, notice.into_iter().chain([close_frame(code, &reason)])).await);
+                socket.add_texts(P::refused(reason).as_slice());
+                (if *code == UNAUTHORIZED { P::REFUSED_CLOSE_CODE } else { *code }, reason.as_str())
             }
-        }
-        let closed = async { while let Some(Ok(_)) = socket.recv().await {} };
+        };
+        socket.add_control(close_frame(code, reason));
+
+        // The socket is dropped anyway if sending fails.
+        drop(send(socket, &[]).await);
+        let closed =
+            async { while socket.receive().await.is_some_and(|it| it.is_ok_and(|it| !it.is_close())) {} };
         drop(timeout(SOCKET_CLOSE_TIMEOUT, closed).await);
     }
 }
 
 fn close_frame(code: u16, reason: &str) -> Message {
     let reason = &reason[..reason.floor_char_boundary(REASON_BYTES_MAX)];
-    Message::Close(Some(CloseFrame { code, reason: reason.into() }))
+    Message::Close(Some(CloseFrame { code: code.into(), reason: reason.into() }))
 }

@@ -3,16 +3,18 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use axum::extract::ws::{WebSocket, close_code};
+use axum::extract::ws::close_code;
+use futures_util::future::BoxFuture;
 use photondb_server::access::ConnectionCount;
-use photondb_server::protocol::{ClientSession, Identity, LoginError};
+use photondb_server::protocol::{ClientSession, Identity, LoginError, MessageQueue};
+use tokio::task::yield_now;
 use tokio::time::timeout;
 
-use super::{End, Protocol, UNAUTHORIZED, send, text_of};
+use super::{End, Protocol, UNAUTHORIZED, WebSocket, send, text_of};
 use crate::caller::Caller;
 use crate::endpoint::Shared;
 use crate::error::HttpError;
-use crate::limits::SOCKET_LOGIN_TIMEOUT;
+use crate::limits::{JOINS_PER_TURN, SOCKET_LOGIN_TIMEOUT};
 
 /// Why a login with a password has ended.
 pub(crate) const NEW_PASSWORD: &str = "The user was dropped or has another password.";
@@ -53,9 +55,25 @@ pub(crate) enum FirstMessage {
 pub(crate) struct Client {
     pub(crate) shared: Arc<Shared>,
     pub(crate) session: ClientSession,
+    /// The messages for it.
+    pub(crate) out: MessageQueue,
     address: SocketAddr,
     of_user: ConnectionCount,
     password_close_code: u16,
+    /// Counts its further tokens.
+    tokens: u32,
+    /// Counts the live queries that it has opened.
+    joins: u32,
+}
+
+/// What shows whether the current login of a client still holds.
+pub(super) struct Validity {
+    shared: Arc<Shared>,
+    session: ClientSession,
+    password_close_code: u16,
+    tokens: u32,
+    /// Ends with the login or the server.
+    pub(super) ending: BoxFuture<'static, End>,
 }
 
 impl Client {
@@ -80,9 +98,18 @@ impl Client {
             }
         };
         let session = shared.server.session(identity, address);
-        let client = Self { shared, session, address, of_user, password_close_code: P::PASSWORD_CLOSE_CODE };
+        let client = Self {
+            shared,
+            session,
+            out: MessageQueue::default(),
+            address,
+            of_user,
+            password_close_code: P::PASSWORD_CLOSE_CODE,
+            tokens: 0,
+            joins: 0,
+        };
         if is_by_message {
-            send(socket, [P::accepted(&client)]).await?;
+            send(socket, &[P::accepted(&client)]).await?;
         }
         Ok(client)
     }
@@ -92,6 +119,7 @@ impl Client {
         let renewed = self.session.renewed(check_token(&self.shared, token, self.address).await?);
         self.session = renewed
             .ok_or_else(|| unauthorized("The token has another user or other claims. Connect again."))?;
+        self.tokens = self.tokens.wrapping_add(1);
         Ok(())
     }
 
@@ -102,29 +130,79 @@ impl Client {
             self.of_user = count(&self.shared, &identity)?;
         }
         self.session = self.shared.server.session(identity, self.address);
+        self.tokens = self.tokens.wrapping_add(1);
         Ok(())
+    }
+
+    /// Fails if the login has expired or was revoked, or its password was replaced.
+    pub(crate) fn check_login(&self) -> Result<(), End> {
+        check_login(&self.shared, &self.session, self.password_close_code)
+    }
+
+    /// Waits until the client may open a live query.
+    ///
+    /// After a deploy or a failover, all clients do that at once, on the threads that also run writes and deliveries. So only
+    /// a few pass each time that the other tasks have had their turn. The messages of the rest stay in the network.
+    pub(crate) async fn wait_to_join(&mut self) {
+        if self.joins.is_multiple_of(JOINS_PER_TURN) {
+            let _turn = self.shared.endpoint.joining.acquire().await;
+            yield_now().await;
+        }
+        self.joins = self.joins.wrapping_add(1);
+    }
+
+    pub(super) fn validity(&self) -> Validity {
+        let Self { password_close_code, tokens, .. } = *self;
+        let shared = Arc::clone(&self.shared);
+        let session = self.session.clone();
+        let ending = Box::pin(async move {
+            tokio::select! {
+                reason = session.lease().ended() => revoked(&session, password_close_code, reason),
+                () = shared.server.stopped() => End::Ours(close_code::AWAY, "The server is shutting down."),
+            }
+        });
+        Validity {
+            shared: Arc::clone(&self.shared),
+            session: self.session.clone(),
+            password_close_code,
+            tokens,
+            ending,
+        }
+    }
+}
+
+impl Validity {
+    pub(super) fn is_of(&self, client: &Client) -> bool {
+        self.tokens == client.tokens
     }
 
     /// Fails if the login has expired or was revoked.
     pub(super) fn check_lease(&self) -> Result<(), End> {
-        self.session.lease().check().map_err(|error| self.revoked(&error.message))
+        check_lease(&self.session, self.password_close_code)
     }
 
     /// The same, and also if its password was replaced. That takes longer to find out.
-    pub(crate) fn check_login(&self) -> Result<(), End> {
-        self.check_lease()?;
-        if self.shared.has_new_password(self.session.identity()) {
-            return Err(self.revoked(NEW_PASSWORD));
-        }
-        Ok(())
+    pub(super) fn check_login(&self) -> Result<(), End> {
+        check_login(&self.shared, &self.session, self.password_close_code)
     }
+}
 
-    /// How the socket ends when its login has.
-    pub(super) fn revoked(&self, reason: &str) -> End {
-        let code =
-            if self.session.identity().is_password() { self.password_close_code } else { UNAUTHORIZED };
-        End::Refused(code, reason.to_owned())
+fn check_lease(session: &ClientSession, password_close_code: u16) -> Result<(), End> {
+    session.lease().check().map_err(|error| revoked(session, password_close_code, &error.message))
+}
+
+fn check_login(shared: &Shared, session: &ClientSession, password_close_code: u16) -> Result<(), End> {
+    check_lease(session, password_close_code)?;
+    if shared.has_new_password(session.identity()) {
+        return Err(revoked(session, password_close_code, NEW_PASSWORD));
     }
+    Ok(())
+}
+
+/// How a socket ends when its login has.
+fn revoked(session: &ClientSession, password_close_code: u16, reason: &str) -> End {
+    let code = if session.identity().is_password() { password_close_code } else { UNAUTHORIZED };
+    End::Refused(code, reason.to_owned())
 }
 
 /// Waits for the message that logs in. Returns `None` if it refers to the user of the request.
@@ -137,12 +215,12 @@ async fn receive_token<P: Protocol>(socket: &mut WebSocket) -> Result<Option<Str
         )
     };
     let receiving = async {
-        while let Ok(text) = text_of(socket.recv().await) {
+        while let Ok(text) = text_of(socket.receive().await) {
             match text.map_or(FirstMessage::Ignored, |text| P::read_first(&text)) {
                 FirstMessage::Token(token) => return Ok(Some(token)),
                 FirstMessage::UserOfRequest => return Ok(None),
                 FirstMessage::Ignored => {}
-                FirstMessage::Answered(answer) => send(socket, [answer]).await?,
+                FirstMessage::Answered(answer) => send(socket, &[answer.to_owned()]).await?,
                 FirstMessage::Ends(end) => return Err(end),
                 FirstMessage::Invalid => break,
             }
@@ -153,7 +231,7 @@ async fn receive_token<P: Protocol>(socket: &mut WebSocket) -> Result<Option<Str
 }
 
 async fn check_token(shared: &Shared, token: &str, address: SocketAddr) -> Result<Identity, End> {
-    // Idle sockets should need no room for this future.
+    // The futures of other messages should need no room for this one.
     Box::pin(shared.context.logins.log_in_bearer(token, address)).await.map_err(|error| {
         // Otherwise the credential may be valid, and the client should try again or at another server.
         let is_refused = matches!(error, LoginError::Wrong | LoginError::Credential(_));

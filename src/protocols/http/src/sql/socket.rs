@@ -1,4 +1,4 @@
-//! `/v1/ws` and `/ws`. Each subscription is a task that queues its messages.
+//! `/v1/ws` and `/ws`: the WebSockets for subscriptions.
 
 use std::collections::HashMap;
 use std::panic::AssertUnwindSafe;
@@ -6,17 +6,15 @@ use std::sync::Arc;
 
 use axum::Extension;
 use axum::extract::State;
-use axum::extract::ws::WebSocketUpgrade;
-use axum::extract::ws::rejection::WebSocketUpgradeRejection;
 use axum::http::StatusCode;
 use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
 use axum::response::Response;
 use futures_util::FutureExt;
-use photondb_server::sql_text::{SqlForm, SqlLifetime, SqlMessages, SqlSubscriber};
+use futures_util::future::AbortHandle;
+use photondb_server::sql_text::{SqlForm, SqlLifetime, SqlSubscriber};
 use serde_json::{Value, json};
-use tokio::sync::{Notify, Semaphore, mpsc};
-use tokio::task::AbortHandle;
+use tokio::sync::{Notify, Semaphore};
 use uuid::Uuid;
 
 use super::error_json;
@@ -27,16 +25,16 @@ use crate::connection::Peer;
 use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::limits::{QUERIES_PER_SOCKET_MAX, SQL_MESSAGE_BYTES_MAX, WORKERS_PER_SOCKET_MAX};
-use crate::socket::{Client, End, FirstMessage, Login, Protocol, SocketRequest};
+use crate::socket::{Client, End, FirstMessage, Login, Protocol, SocketRequest, Started, Upgrade};
 
 /// Opens a socket. A page of any origin may do so, and then has only the rights of the token that it sends.
 pub(super) async fn open(
     State(shared): State<Arc<Shared>>,
     Extension(form): Extension<SqlForm>,
     caller: Result<Caller, HttpError>,
-    upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
-    parts: Parts,
+    mut parts: Parts,
 ) -> Result<Response, HttpError> {
+    let upgrade = Upgrade::of(&mut parts).await;
     let has_header = parts.headers.contains_key(AUTHORIZATION);
     let caller = if has_header { Some(caller?) } else { caller.ok() };
     let login = match caller {
@@ -46,7 +44,7 @@ pub(super) async fn open(
     };
     let peer = Peer::of_request(&parts.extensions)?;
     let request = SocketRequest { shared, peer, login, bytes_max: SQL_MESSAGE_BYTES_MAX };
-    Ok(request.accept(upgrade, move |_, out| Connection::new(form, out)))
+    Ok(request.accept(upgrade, move |_, _| Connection::new(form)))
 }
 
 /// The state of one WebSocket.
@@ -56,26 +54,31 @@ struct Connection {
     subscriptions: HashMap<Arc<str>, Subscription>,
     last_number: u64,
     workers: Arc<Semaphore>,
-    out: mpsc::Sender<SqlMessages>,
 }
 
-/// Dropping it ends its task.
+/// Dropping it ends it.
 struct Subscription {
-    number: u64,
     next_batch: Arc<Notify>,
-    task: AbortHandle,
+    cancel: AbortHandle,
+}
+
+/// A subscription that has ended by itself.
+struct Ended {
+    id: Arc<str>,
+    error: Value,
 }
 
 impl Drop for Subscription {
     fn drop(&mut self) {
-        self.task.abort();
+        self.cancel.abort();
     }
 }
 
 impl Protocol for Connection {
-    type Outgoing = SqlMessages;
+    type Ended = Ended;
 
     const LOGIN_MESSAGE: &'static str = "a message of the type `authenticate` with a token,";
+    const CHECKS_PASSWORD_ALWAYS: bool = true;
 
     fn read_first(text: &str) -> FirstMessage {
         match ClientMessage::parse(text) {
@@ -103,7 +106,12 @@ impl Protocol for Connection {
         Some(json!({ "type": "auth_error", "message": reason }).to_string())
     }
 
-    async fn receive(&mut self, client: &mut Client, text: &str) -> Result<Vec<String>, End> {
+    async fn receive(
+        &mut self,
+        client: &mut Client,
+        text: &str,
+        started: &mut Started<Ended>,
+    ) -> Result<(), End> {
         let form = self.form;
         let refuse = |id: Option<&str>, error: HttpError| error_message(form, id, error_json(&error));
         let mut answers = Vec::new();
@@ -119,8 +127,9 @@ impl Protocol for Connection {
             }
             Ok(ClientMessage::Subscribe(list)) => {
                 for (id, definition) in list {
+                    client.wait_to_join().await;
                     answers.extend(
-                        self.subscribe(client, Arc::clone(&id), definition)
+                        self.subscribe(client, Arc::clone(&id), definition, started)
                             .err()
                             .map(|error| refuse(Some(&id), error)),
                     );
@@ -137,35 +146,36 @@ impl Protocol for Connection {
             }
         }
         client.check_login()?;
-        Ok(answers)
+        client.out.push(answers);
+        Ok(())
     }
 
-    /// Drops the messages of a subscription that the client has ended while they were queued.
-    fn deliver(&mut self, client: &Client, messages: SqlMessages) -> Result<Vec<String>, End> {
-        client.check_login()?;
-        if self.subscriptions.get(&messages.id).is_none_or(|open| open.number != messages.number) {
-            return Ok(Vec::new());
+    fn finish(&mut self, client: &Client, Ended { id, error }: Ended) -> Result<(), End> {
+        if self.subscriptions.remove(&id).is_some() {
+            client.out.push([error_message(self.form, Some(&id), error)]);
         }
-        if messages.is_last {
-            self.subscriptions.remove(&messages.id);
-        }
-        Ok(messages.texts)
+        Ok(())
     }
 }
 
 impl Connection {
-    fn new(form: SqlForm, out: mpsc::Sender<SqlMessages>) -> Self {
+    fn new(form: SqlForm) -> Self {
         Self {
             form,
             id: Uuid::new_v4().simple().to_string().into(),
             subscriptions: HashMap::new(),
             last_number: 0,
             workers: Arc::new(Semaphore::new(WORKERS_PER_SOCKET_MAX)),
-            out,
         }
     }
 
-    fn subscribe(&mut self, client: &Client, id: Arc<str>, definition: String) -> Result<(), HttpError> {
+    fn subscribe(
+        &mut self,
+        client: &Client,
+        id: Arc<str>,
+        definition: String,
+        started: &mut Started<Ended>,
+    ) -> Result<(), HttpError> {
         if self.subscriptions.contains_key(&id) {
             return Err(HttpError::bad_request(
                 "A subscription with this id is open already, and continues.",
@@ -178,7 +188,6 @@ impl Connection {
         self.last_number += 1;
         let Self { form, last_number: number, .. } = *self;
         let next_batch = Arc::new(Notify::new());
-        let out = self.out.clone();
         let running =
             client.session.clone().into_sql_channel(SqlLifetime::Request).subscribe(SqlSubscriber {
                 form,
@@ -188,17 +197,14 @@ impl Connection {
                 definition,
                 next_batch: Arc::clone(&next_batch),
                 workers: Arc::clone(&self.workers),
-                out: out.clone(),
+                out: client.out.clone(),
             });
         let key = Arc::clone(&id);
-        let task = tokio::spawn(async move {
+        let cancel = started.add(|_| async move {
             let crashed = |_| json!({ "code": "INTERNAL_ERROR", "sqlstate": "XX000", "message": "The subscription crashed in the server." });
-            let error = AssertUnwindSafe(running).catch_unwind().await.unwrap_or_else(crashed);
-            let texts = vec![error_message(form, Some(&id), error)];
-            // Sending fails if the socket has been closed.
-            drop(out.send(SqlMessages { id, number, texts, is_last: true }).await);
+            Ended { error: AssertUnwindSafe(running).catch_unwind().await.unwrap_or_else(crashed), id }
         });
-        self.subscriptions.insert(key, Subscription { number, next_batch, task: task.abort_handle() });
+        self.subscriptions.insert(key, Subscription { next_batch, cancel });
         Ok(())
     }
 }

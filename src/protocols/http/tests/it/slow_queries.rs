@@ -10,18 +10,20 @@ async fn slow_queries_are_counted_until_they_are_deleted() {
     let fixture = Fixture::start().await;
     assert_eq!(fixture.result(SLOW).await, json!([]));
     let mut count = 100_000;
-    // Increase the number until the query is slow on this machine.
-    while fixture.result(SLOW).await == json!([]) {
-        fixture.result(&format!("r.range({count}).map(n => n.mul(2)).sum()")).await;
+    // Queries with the same number share an entry. Increase it until both runs are slow on this machine.
+    let is_twice = |query: &&serde_json::Value| query["count"] == 2;
+    let found = loop {
+        for _ in 0..2 {
+            fixture.result(&format!("r.range({count}).map(n => n.mul(2)).sum()")).await;
+        }
+        let found = fixture.result(SLOW).await.as_array().expect("a list").clone();
+        if found.iter().any(|query| is_twice(&query)) {
+            break found;
+        }
         count *= 2;
-    }
-    // Queries with the same number share an entry.
-    for _ in 0..2 {
-        fixture.result(&format!("r.range({count}).map(n => n.mul(2)).sum()")).await;
-    }
-    let found = fixture.result(SLOW).await;
-    let found = found.as_array().expect("a list");
-    let query = found.iter().find(|query| query["count"] == 2).expect("the last two are one entry");
+        assert!(count < 1_000_000_000, "{found:?}");
+    };
+    let query = found.iter().find(is_twice).expect("the last two are one entry");
     assert_eq!((&query["user"], &query["database"]), (&json!("admin"), &json!(null)));
     let text = query["query"].as_str().expect("a text");
     assert!(text.starts_with("r.range(") && text.ends_with(").sum()"), "{text}");

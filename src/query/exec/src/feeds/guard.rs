@@ -11,9 +11,12 @@ use photondb_base::{DatabaseId, TableId};
 use photondb_catalog::{Permission, Principal, SYSTEM_DATABASE_ID, Scope, State, StateObserver, Table};
 use photondb_datum::Text;
 use photondb_plan::feed::Wake;
+use photondb_plan::shared_values::SharedValues;
 use photondb_reql::ReqlError;
 use photondb_table::Column;
+use smallvec::SmallVec;
 
+use super::lookups::{FollowedLookups, LookupKey};
 use super::quota::FeedCounts;
 use crate::error::EvalError;
 use crate::rules::{Reference, readable_rules};
@@ -21,10 +24,15 @@ use crate::rules::{Reference, readable_rules};
 /// The open changefeeds of all users but `admin`, those on credentials, and all subscriptions of SQL.
 #[derive(Debug, Default)]
 pub(crate) struct FeedGuards {
-    guards: Mutex<Vec<Weak<Guard>>>,
+    guards: Mutex<GuardList>,
+    pub(super) lookups: SharedValues<LookupKey, FollowedLookups>,
     pub(super) counts: Arc<FeedCounts>,
     pub(super) shape_counts: Arc<FeedCounts>,
 }
+
+/// Guards, which are not kept alive.
+#[derive(Debug, Default)]
+pub(super) struct GuardList(Vec<Weak<Guard>>);
 
 /// The rights with which a changefeed was opened, and the error after they have changed.
 pub(crate) struct Guard {
@@ -77,6 +85,23 @@ impl std::fmt::Debug for Guard {
     }
 }
 
+impl GuardList {
+    pub(super) fn add(&mut self, guard: &Arc<Guard>) {
+        // Remove ended feeds when the list is full, and leave room for as many as remain, so that the costs are amortised.
+        if self.0.len() == self.0.capacity() {
+            self.0.retain(|guard| guard.strong_count() > 0);
+            self.0.reserve(self.0.len());
+        }
+        self.0.push(Arc::downgrade(guard));
+    }
+
+    /// The guards of the feeds that are still open.
+    pub(super) fn open(&mut self) -> Vec<Arc<Guard>> {
+        self.0.retain(|guard| guard.strong_count() > 0);
+        self.0.iter().filter_map(Weak::upgrade).collect()
+    }
+}
+
 impl FeedGuards {
     /// Creates the guard of a feed. It learns about all later changes of the metadata.
     pub(super) fn add(
@@ -94,28 +119,22 @@ impl FeedGuards {
             ended: OnceLock::new(),
             wake: Mutex::default(),
         });
-        let mut guards = self.guards.lock();
-        // Remove ended feeds when the list is full, and leave room for as many as remain, so that the costs are amortised.
-        if guards.len() == guards.capacity() {
-            guards.retain(|guard| guard.strong_count() > 0);
-            let remaining = guards.len();
-            guards.reserve(remaining);
-        }
-        guards.push(Arc::downgrade(&guard));
+        self.guards.lock().add(&guard);
         guard
+    }
+
+    /// Lets a principal's further feeds end one that has lost its client. See [`Executor::offer_feed`](crate::Executor::offer_feed).
+    pub(crate) fn offer(&self, principal: &Principal, end: &Wake) {
+        self.counts.offer(principal, end);
     }
 
     /// Whether there may be a feed that a change of the metadata ends.
     pub(crate) fn is_in_use(&self) -> bool {
-        !self.guards.lock().is_empty()
+        !self.guards.lock().0.is_empty()
     }
 
     fn check_all(&self, state: &State) {
-        let guards: Vec<Arc<Guard>> = {
-            let mut guards = self.guards.lock();
-            guards.retain(|guard| guard.strong_count() > 0);
-            guards.iter().filter_map(Weak::upgrade).collect()
-        };
+        let guards = self.guards.lock().open();
         let wakes: Vec<Wake> = guards.iter().filter_map(|guard| guard.check(state)).collect();
         wakes.into_iter().for_each(|wake| wake());
     }
@@ -157,6 +176,7 @@ impl Guard {
     pub(super) fn add_read_by_rules(&self, state: &State, table: TableId) {
         let mut tables = self.read_by_rules.lock();
         if tables.iter().all(|(known, _)| *known != table) {
+            tables.reserve_exact(1);
             tables.push((table, names(state, table)));
         }
     }
@@ -169,7 +189,7 @@ impl Guard {
     }
 
     /// The tables that rules have read.
-    pub(super) fn tables_read_by_rules(&self) -> Vec<TableId> {
+    pub(super) fn tables_read_by_rules(&self) -> SmallVec<[TableId; 1]> {
         self.read_by_rules.lock().iter().map(|(table, _)| *table).collect()
     }
 

@@ -2,9 +2,9 @@
 
 use std::cell::Cell;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use photondb_base::inline_budget::{InlineBudget, OverBudget, run_inline};
 use photondb_base::{DatabaseId, TableId};
 use photondb_catalog::AUTH_DATABASE;
 use photondb_plan::feed::{FeedKind, FeedRow, FeedStream, Wake};
@@ -18,6 +18,8 @@ use crate::environment::Environment;
 use crate::error::{EvalError, Result};
 use crate::rules::RowView;
 use crate::tables::CompleteFeed;
+
+const NO_READS: InlineBudget = InlineBudget { rows_max: 0, bytes_max: 0 };
 
 type Batch = std::result::Result<bool, ReqlError>;
 
@@ -41,11 +43,9 @@ pub(crate) struct GuardedFeed {
 }
 
 /// The state of a feed whose rules have read tables. One commit may change those and the feed's own, and reach the feed
-/// first. So its rows wait for the rest of the commit, which only some threads may do.
+/// first. So its rows wait for the rest of the commit. Mostly there is none; otherwise only some threads may wait.
 struct Dependent {
     dependencies: Dependencies,
-    /// Whether the reader was woken since it last asked for rows.
-    is_woken: Arc<AtomicBool>,
     /// Whether `may_block` has promised with its last answer that reading does not block.
     has_promised: Cell<bool>,
     /// A batch that was taken after that promise.
@@ -142,12 +142,7 @@ impl GuardedFeed {
             return open();
         };
         let dependent = dependencies.map(|dependencies| {
-            Box::new(Dependent {
-                dependencies,
-                is_woken: Arc::default(),
-                has_promised: Cell::new(false),
-                held: None,
-            })
+            Box::new(Dependent { dependencies, has_promised: Cell::new(false), held: None })
         });
         Ok(Box::new(Self { inner: open()?, guard, dependent, _counted: counted }))
     }
@@ -176,7 +171,6 @@ impl Dependent {
         out: &mut Vec<FeedRow>,
         take: impl FnOnce(&mut Vec<FeedRow>) -> Batch,
     ) -> Batch {
-        self.is_woken.store(false, Ordering::SeqCst);
         let (rows, batch) = self.held.take().unwrap_or_else(|| {
             let mut rows = Vec::new();
             let batch = take(&mut rows);
@@ -186,12 +180,17 @@ impl Dependent {
         if rows.is_empty() && batch.is_ok() && !self.dependencies.is_unsettled() {
             return batch;
         }
-        if self.has_promised.get() {
-            self.held = Some((rows, batch));
-            guard.waker().into_iter().for_each(|wake| wake());
-            return Ok(true);
+
+        let settle = || self.dependencies.settle();
+        let settled = if self.has_promised.get() { run_inline(NO_READS, settle) } else { Ok(settle()) };
+        match settled {
+            Ok(settled) => settled?,
+            Err(OverBudget) => {
+                self.held = Some((rows, batch));
+                guard.waker().into_iter().for_each(|wake| wake());
+                return Ok(true);
+            }
         }
-        self.dependencies.settle()?;
         out.extend(rows);
         batch
     }
@@ -206,14 +205,7 @@ impl FeedStream for GuardedFeed {
         self.batch(out, |inner, rows| inner.next_batch(budget, rows))
     }
 
-    fn on_ready(&mut self, mut wake: Wake) {
-        if let Some(dependent) = &self.dependent {
-            let (is_woken, reader) = (Arc::clone(&dependent.is_woken), wake);
-            wake = Arc::new(move || {
-                is_woken.store(true, Ordering::SeqCst);
-                reader();
-            });
-        }
+    fn on_ready(&mut self, wake: Wake) {
         self.guard.on_ready(Arc::clone(&wake));
         self.inner.on_ready(wake);
     }
@@ -225,7 +217,7 @@ impl FeedStream for GuardedFeed {
     fn may_block(&self) -> bool {
         let may_block = self.inner.may_block();
         let Some(dependent) = &self.dependent else { return may_block };
-        let may_block = may_block || dependent.held.is_some() || dependent.is_woken.load(Ordering::SeqCst);
+        let may_block = may_block || dependent.held.is_some();
         dependent.has_promised.set(!may_block);
         may_block
     }

@@ -7,6 +7,7 @@ mod guard;
 mod guarded;
 mod identity;
 mod joined;
+mod lookups;
 mod mixed;
 mod quota;
 mod read_rights;
@@ -30,6 +31,7 @@ pub use guard::NeededColumns;
 pub(crate) use guard::{FeedGuards, KnownDefinition};
 pub(crate) use guarded::{FeedRights, FeedTable, GuardedFeed};
 pub(crate) use identity::{SharedQuery, is_feed};
+pub(crate) use lookups::{FollowedLookups, LookupKey};
 pub(crate) use references::selected_values;
 pub(crate) use rows::{FeedInput, FeedRows};
 

@@ -1,12 +1,13 @@
 //! Counting the open changefeeds of each restricted user.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use photondb_catalog::Principal;
 use photondb_datum::Text;
+use photondb_plan::feed::Wake;
 use photondb_reql::Reason;
 
 use crate::error::{EvalError, Result};
@@ -17,7 +18,14 @@ const SHAPES_PER_FEED: usize = 32;
 
 /// The users who have open feeds, with their numbers.
 #[derive(Debug, Default)]
-pub(super) struct FeedCounts(Mutex<HashMap<Subject, usize>>);
+pub(super) struct FeedCounts(Mutex<HashMap<Subject, Count>>);
+
+#[derive(Debug, Default)]
+struct Count {
+    open: usize,
+    /// What ends those that have lost their client, oldest first.
+    lost: VecDeque<Weak<dyn Fn() + Send + Sync>>,
+}
 
 /// To whom a feed is counted.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -25,6 +33,13 @@ enum Subject {
     User(Text),
     /// A visitor who has not logged in. The embedding program has no address.
     Visitor(Option<IpAddr>),
+}
+
+impl Subject {
+    fn of(principal: &Principal) -> Self {
+        let visitor = || Self::Visitor(principal.client().map(|client| client_network(client.ip())));
+        principal.uid().map_or_else(visitor, Self::User)
+    }
 }
 
 /// Feeds that count until this is dropped.
@@ -53,24 +68,43 @@ impl FeedCounts {
         })
     }
 
-    /// Counts more feeds of a principal. Fails if it would have more than `count_max`.
+    /// Counts more feeds of a principal. Fails if it would have more than `count_max`, even after its lost ones have ended.
     pub(super) fn add(
         self: &Arc<Self>,
         principal: &Principal,
         count: usize,
         count_max: usize,
     ) -> Result<CountedFeeds> {
-        let visitor = || Subject::Visitor(principal.client().map(|client| client_network(client.ip())));
-        let subject = principal.uid().map_or_else(visitor, Subject::User);
-        let mut counts = self.0.lock();
-        let total = counts.get(&subject).copied().unwrap_or(0) + count;
-        if total > count_max {
-            return Err(EvalError::resource(format!(
+        let too_many = || {
+            EvalError::resource(format!(
                 "Limit reached: a user may have at most {count_max} open changefeeds.  Close those that are not needed."
-            )));
+            ))
+        };
+        let room = count_max.checked_sub(count).ok_or_else(too_many)?;
+        let subject = Subject::of(principal);
+        loop {
+            let mut counts = self.0.lock();
+            let known = counts.entry(subject.clone()).or_default();
+            if known.open <= room {
+                known.open += count;
+                return Ok(CountedFeeds { counts: Arc::clone(self), subject, count });
+            }
+
+            // The feed that ends needs the lock.
+            let oldest = known.lost.pop_front().ok_or_else(too_many)?;
+            drop(counts);
+            if let Some(end) = oldest.upgrade() {
+                end();
+            }
         }
-        counts.insert(subject.clone(), total);
-        Ok(CountedFeeds { counts: Arc::clone(self), subject, count })
+    }
+
+    /// Notes how a feed that has lost its client can be ended.
+    pub(super) fn offer(&self, principal: &Principal, end: &Wake) {
+        if let Some(known) = self.0.lock().get_mut(&Subject::of(principal)) {
+            known.lost.retain(|end| end.strong_count() > 0);
+            known.lost.push_back(Arc::downgrade(end));
+        }
     }
 }
 
@@ -78,7 +112,7 @@ impl Drop for CountedFeeds {
     fn drop(&mut self) {
         let mut counts = self.counts.0.lock();
         match counts.get_mut(&self.subject) {
-            Some(total) if *total > self.count => *total -= self.count,
+            Some(known) if known.open > self.count => known.open -= self.count,
             _ => drop(counts.remove(&self.subject)),
         }
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use photondb_base::IndexId;
 use photondb_catalog::{ClauseTest, RuleField};
 use photondb_datum::{Datum, DatumRef, Text};
+use photondb_reql::TermType;
 use smallvec::SmallVec;
 
 use super::compiled::Clause;
@@ -14,6 +15,7 @@ use super::report::Report;
 use super::{LookedUpTable, Reference, RowRules};
 use crate::environment::Environment;
 use crate::error::Result;
+use crate::feeds::{FollowedLookups, LookupKey, is_feed};
 use crate::function::Function;
 use crate::value::{DatabaseRef, TableRef};
 
@@ -59,7 +61,10 @@ impl RowView {
         database: DatabaseRef,
         table: Text,
     ) -> Result<Self> {
-        let auth = with_lookups(env, &rules, &own_auth, &database, &table)?;
+        let auth = match followed_lookups(env, &rules, &own_auth, &database)? {
+            Some(auth) => auth,
+            None => with_lookups(env, &rules, &own_auth, &database, &table)?,
+        };
         let clauses = rules.clauses.iter().filter_map(|clause| ViewClause::new(clause, &auth)).collect();
         let now_seconds = if rules.uses_time() { env.now_seconds() } else { 0.0 };
         Ok(Self { rules, auth, own_auth, clauses, database, table, now_seconds, report: None })
@@ -119,9 +124,14 @@ impl RowView {
         format!("{}.{}", self.database.name, self.table)
     }
 
-    /// Whether the view depends on documents, which the functions in `with` have read, or to which rows refer.
-    pub(crate) fn has_dependencies(&self) -> bool {
-        self.has_references() || self.rules.lookups.iter().any(|lookup| !lookup.tables.is_empty())
+    /// Whether the view depends on documents that the functions in `with` have read.
+    pub(crate) fn has_lookups(&self) -> bool {
+        reads_tables(&self.rules)
+    }
+
+    /// What determines the results of `with`.
+    pub(crate) fn lookup_key(&self) -> LookupKey {
+        lookup_key(&self.rules, &self.own_auth, &self.database)
     }
 
     /// Whether a function in `with` reads a table, in these rules or in those of a referenced table.
@@ -137,10 +147,34 @@ impl RowView {
                 .any(|view| view.looks_up(table))
     }
 
-    /// Evaluates the functions in `with` again, over the tables of `env`. Returns whether their results are the same.
-    pub(crate) fn is_current(&self, env: &Environment) -> Result<bool> {
-        Ok(with_lookups(env, &self.rules, &self.own_auth, &self.database, &self.table)? == self.auth)
+    /// Evaluates the functions in `with` again, over the tables of `env`. Returns `auth` with their results.
+    pub(crate) fn look_up_again(&self, env: &Environment) -> Result<Datum> {
+        with_lookups(env, &self.rules, &self.own_auth, &self.database, &self.table)
     }
+}
+
+fn reads_tables(rules: &RowRules) -> bool {
+    rules.lookups.iter().any(|lookup| !lookup.tables.is_empty())
+}
+
+fn lookup_key(rules: &RowRules, auth: &Datum, database: &DatabaseRef) -> LookupKey {
+    LookupKey { database: database.id, functions: rules.stored().with.clone(), auth: auth.clone() }
+}
+
+/// `auth` with the results of `with`, if the query only opens a changefeed, and another one of the user follows them.
+fn followed_lookups(
+    env: &Environment,
+    rules: &RowRules,
+    auth: &Datum,
+    database: &DatabaseRef,
+) -> Result<Option<Datum>> {
+    // Other queries may read an earlier state, or their own writes.
+    let only_follows = || env.ast.has(TermType::Changes) && is_feed(&env.ast, env.ast.root());
+    if !reads_tables(rules) || env.transaction().is_some() || !only_follows() {
+        return Ok(None);
+    }
+    let followed = FollowedLookups::find(env, &lookup_key(rules, auth, database))?;
+    Ok(followed.map(|followed| followed.auth.clone()))
 }
 
 /// Adds the results of `with` to `auth`. A claim with the name of a function never takes its place.

@@ -14,7 +14,7 @@ use photondb_base::{Cancel, Clock, LogPositions};
 use photondb_datum::Datum;
 use photondb_plan::feed::{Squash, Wake};
 use photondb_reql::ReqlError;
-use photondb_table::{Budget, CloseReason};
+use photondb_table::{Budget, CloseReason, Seen};
 
 use self::state::State;
 use crate::event::{Event, Rows};
@@ -24,6 +24,9 @@ use crate::limits::{RECENT_BYTES_MAX, RECENT_EVENTS_MAX};
 use crate::queue::Waiting;
 use crate::readers::{Place, ReaderId};
 use crate::routes::Wakes;
+
+/// Number of waiting readers from which it pays to wake them only once for a write.
+const CROWD_READERS_MIN: usize = 4;
 
 /// The events of a feed, shared by all its readers.
 pub(crate) struct Channel {
@@ -148,18 +151,19 @@ impl Channel {
 
     /// Adds an event that needs no evaluation, after those that do.
     pub(crate) fn send_finished(self: &Arc<Self>, event: Event) {
-        let mut wakes = Wakes::new();
         let mut state = self.state.lock();
         if state.inbox.is_empty() {
             let arrival = state.inbox.end();
             state.publish(event, arrival, self);
-            wakes.extend(state.readers.call_all());
+            let wakes = state.readers.call_all();
             drop(state);
+            self.wake_when_durable(wakes);
         } else {
             drop(state);
+            let mut wakes = Wakes::new();
             self.send(event, &mut wakes);
+            wake_all(wakes);
         }
-        wake_all(wakes);
     }
 
     /// Wakes a single reader to determine whether there are rows, preferably one that waits for
@@ -186,7 +190,20 @@ impl Channel {
     /// Wakes all waiting readers.
     pub(crate) fn wake_waiting(&self) {
         let wakes = self.state.lock().readers.call_all();
-        wake_all(wakes);
+        self.wake_when_durable(wakes);
+    }
+
+    /// Wakes readers, after the hard writes of the table if they are many. Each would hold its rows back until then, and
+    /// be woken a second time.
+    fn wake_when_durable(&self, wakes: Vec<Wake>) {
+        let Expression { context, table, .. } = &self.expression;
+        let has_crowd = wakes.len() >= CROWD_READERS_MIN;
+        // A reader meets the error itself.
+        let pending = if has_crowd { Seen::collect(|| context.note_changes([*table])).1 } else { None };
+        match pending {
+            Some(seen) => seen.when_durable(Box::new(move |_| wake_all(wakes))),
+            None => wake_all(wakes),
+        }
     }
 
     /// Ends the channel.

@@ -171,6 +171,10 @@ pub(super) struct Failure {
 }
 
 impl Failure {
+    pub(super) fn reason(&self) -> Reason {
+        self.error.reason()
+    }
+
     pub(super) fn new(code: &'static str, error: Error) -> Self {
         Self { code, error }
     }
@@ -193,6 +197,7 @@ impl Failure {
             "PERMISSION_DENIED" => 403,
             "RATE_LIMIT_EXCEEDED" => 429,
             "INTERNAL_ERROR" => 500,
+            "TABLE_PAUSED" => 503,
             _ if self.error.state() == SqlState::TRANSACTION_RESOLUTION_UNKNOWN => 502,
             _ if self.error.state() == SqlState::CANNOT_CONNECT_NOW => 503,
             _ => 400,
@@ -215,6 +220,7 @@ impl Failure {
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
         let code = match error.state() {
+            _ if error.reason() == Reason::Paused => "TABLE_PAUSED",
             SqlState::SYNTAX_ERROR => "INVALID_SQL",
             SqlState::PROTOCOL_VIOLATION | SqlState::UNDEFINED_PARAMETER => "INVALID_PARAMETER",
             SqlState::UNDEFINED_TABLE => "TABLE_NOT_FOUND",

@@ -4,7 +4,8 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
 use photondb_base::platform::Instant;
-use photondb_base::{GroupId, IndexId, LogPositions, TableId};
+use photondb_base::{GroupId, IndexId, LogPositions, TableId, inline_budget};
+use photondb_storage::StorageError;
 
 use super::{NOT_LOCAL, REROUTE_PAUSE, REROUTE_TIMEOUT, Result};
 use crate::local::LocalShards;
@@ -197,6 +198,7 @@ impl LocalShards {
     ) -> Result<ReadSnapshot> {
         let snapshot = self.pinned(tables, snapshots)?;
         if LocalSnapshot::of(&snapshot)?.view.get().is_some() {
+            inline_budget::before_waiting().map_err(StorageError::from)?;
             tables
                 .iter()
                 .try_for_each(|table| self.partitions()?.wait_for_delivery(*table, snapshot.positions()))?;

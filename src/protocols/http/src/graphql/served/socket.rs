@@ -1,25 +1,24 @@
-//! The subprotocol `graphql-transport-ws`. Each operation is a task that queues its messages.
+//! The subprotocol `graphql-transport-ws`.
 
 use std::collections::HashMap;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use axum::extract::FromRequestParts;
-use axum::extract::ws::WebSocketUpgrade;
 use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
 use axum::response::Response;
 use bytes::Bytes;
 use futures_util::FutureExt;
+use futures_util::future::AbortHandle;
 use photondb_datum::Datum;
 use photondb_graphql::limits::REQUEST_BYTES_MAX;
 use photondb_graphql::{OperationKind, Request, parse_json};
 use photondb_reql::ReqlError;
 use photondb_server::access::{message_bytes_max, request_too_large};
 use photondb_server::auth::TOKEN_BYTES_MAX;
+use photondb_server::protocol::MessageQueue;
 use serde_json::json;
-use tokio::sync::mpsc::Sender;
-use tokio::task::AbortHandle;
 
 use super::failure::Failure;
 use super::runner::Runner;
@@ -29,7 +28,9 @@ use crate::connection::Peer;
 use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::limits::{QUERIES_PER_SOCKET_MAX, SUBSCRIPTION_ID_BYTES_MAX};
-use crate::socket::{Client, End, FirstMessage, Login, Protocol, SocketRequest, UNAUTHORIZED};
+use crate::socket::{
+    Client, End, FirstMessage, Login, Protocol, SocketRequest, Started, UNAUTHORIZED, Upgrade,
+};
 
 const SUBPROTOCOL: &str = "graphql-transport-ws";
 const PONG: &str = r#"{"type":"pong"}"#;
@@ -41,47 +42,41 @@ const SECOND_INIT: End = End::Ours(4429, "Too many initialisation requests");
 pub(super) async fn open(shared: Arc<Shared>, mut parts: Parts) -> Result<Response, HttpError> {
     let caller = Caller::from_request_parts(&mut parts, &shared).await;
     let caller = if parts.headers.contains_key(AUTHORIZATION) { Some(caller?) } else { caller.ok() };
-    let upgrade =
-        WebSocketUpgrade::from_request_parts(&mut parts, &()).await.map(|it| it.protocols([SUBPROTOCOL]));
-    if upgrade.as_ref().is_ok_and(|upgrade| upgrade.selected_protocol().is_none()) {
-        return Err(HttpError::bad_request(format!("Expected the subprotocol {SUBPROTOCOL}.")));
-    }
+    let no_subprotocol = || HttpError::bad_request(format!("Expected the subprotocol {SUBPROTOCOL}."));
+    let upgrade = match Upgrade::of(&mut parts).await {
+        Ok(upgrade) => Ok(upgrade.with_subprotocol(SUBPROTOCOL).ok_or_else(no_subprotocol)?),
+        rejected => rejected,
+    };
     let database = super::database(&mut parts).await?;
     let peer = Peer::of_request(&parts.extensions)?;
     let bytes_max =
         message_bytes_max(&shared.context.process.restricted_limits.read()).min(REQUEST_BYTES_MAX);
     let request =
         SocketRequest { shared, peer, login: Login::ByMessage(caller.map(|it| it.identity)), bytes_max };
-    Ok(request.accept(upgrade, move |client, out| {
+    Ok(request.accept(upgrade, move |client, _| {
         let runner = Runner { shared: Arc::clone(&client.shared), session: client.session.clone(), database };
-        Connection { runner, operations: HashMap::new(), last_number: 0, out }
+        Connection { runner, operations: HashMap::new() }
     }))
 }
 
 struct Connection {
     runner: Runner,
     operations: HashMap<Arc<str>, Running>,
-    last_number: u64,
-    out: Sender<Outgoing>,
 }
 
-/// Dropping it ends its task.
-struct Running {
-    /// Distinguishes it from earlier operations with the same id, whose messages may still be queued.
-    number: u64,
-    task: AbortHandle,
-}
+/// Dropping it ends its operation.
+struct Running(AbortHandle);
 
 impl Drop for Running {
     fn drop(&mut self) {
-        self.task.abort();
+        self.0.abort();
     }
 }
 
-struct Outgoing {
+/// An operation that has ended by itself.
+struct Ended {
     id: Arc<str>,
-    number: u64,
-    event: Event,
+    last: Event,
 }
 
 pub(super) enum Event {
@@ -112,25 +107,25 @@ impl Event {
 #[derive(Clone)]
 pub(super) struct Sink {
     id: Arc<str>,
-    number: u64,
-    out: Sender<Outgoing>,
+    out: MessageQueue,
 }
 
 impl Sink {
     pub(super) async fn send(&self, event: Event) {
-        // If the socket has ended, this task is about to be aborted.
-        drop(self.out.send(Outgoing { id: Arc::clone(&self.id), number: self.number, event }).await);
+        self.out.room().await;
+        self.out.push([event.message(&self.id)]);
     }
 
-    fn spawn(self, work: impl Future<Output = Event> + Send + 'static) -> Running {
-        let number = self.number;
-        let task = tokio::spawn(async move {
-            let crashed =
-                |_| Event::Error(HttpError::from(ReqlError::internal("The operation has crashed.")).into());
-            let last = AssertUnwindSafe(work).catch_unwind().await.unwrap_or_else(crashed);
-            self.send(last).await;
-        });
-        Running { number, task: task.abort_handle() }
+    fn start(
+        &self,
+        work: impl Future<Output = Event> + Send + 'static,
+        started: &mut Started<Ended>,
+    ) -> Running {
+        let id = Arc::clone(&self.id);
+        let crashed =
+            |_| Event::Error(HttpError::from(ReqlError::internal("The operation has crashed.")).into());
+        let ended = move |last: Result<_, _>| Ended { id, last: last.unwrap_or_else(crashed) };
+        Running(started.add(|_| AssertUnwindSafe(work).catch_unwind().map(ended)))
     }
 }
 
@@ -139,7 +134,7 @@ fn text_field<'a>(message: &'a Datum, name: &str) -> Option<&'a str> {
 }
 
 impl Protocol for Connection {
-    type Outgoing = Outgoing;
+    type Ended = Ended;
 
     const LOGIN_MESSAGE: &'static str = "a message of the type `connection_init`";
     const LOGIN_TIMEOUT_CLOSE_CODE: u16 = 4408;
@@ -164,12 +159,17 @@ impl Protocol for Connection {
         r#"{"type":"connection_ack"}"#.to_owned()
     }
 
-    async fn receive(&mut self, client: &mut Client, text: &str) -> Result<Vec<String>, End> {
+    async fn receive(
+        &mut self,
+        client: &mut Client,
+        text: &str,
+        started: &mut Started<Ended>,
+    ) -> Result<(), End> {
         let message =
             self.runner.parse(Bytes::copy_from_slice(text.as_bytes())).await.map_err(|_| INVALID_MESSAGE)?;
         let id = text_field(&message, "id").filter(|id| (1..=SUBSCRIPTION_ID_BYTES_MAX).contains(&id.len()));
         match (text_field(&message, "type"), id) {
-            (Some("ping"), _) => return Ok(vec![PONG.to_owned()]),
+            (Some("ping"), _) => client.out.push([PONG.to_owned()]),
             (Some("pong"), _) => {}
             (Some("connection_init"), _) => return Err(SECOND_INIT),
             (Some("complete"), Some(id)) => drop(self.operations.remove(id)),
@@ -179,32 +179,32 @@ impl Protocol for Connection {
                     message.get("payload").and_then(|it| Request::read(&it).ok()).ok_or(INVALID_MESSAGE)?;
                 client.shared.context.backend.catch_up_credentials().await;
                 client.check_login()?;
-                if let Err(failure) = Box::pin(self.start(id, request, text.len())).await {
-                    return Ok(vec![Event::Error(failure).message(id)]);
+                if let Err(failure) = Box::pin(self.start(client, id, request, text.len(), started)).await {
+                    client.out.push([Event::Error(failure).message(id)]);
                 }
             }
             _ => return Err(INVALID_MESSAGE),
         }
-        Ok(Vec::new())
+        Ok(())
     }
 
-    fn deliver(
-        &mut self,
-        _client: &Client,
-        Outgoing { id, number, event }: Outgoing,
-    ) -> Result<Vec<String>, End> {
-        if self.operations.get(&id).is_none_or(|running| running.number != number) {
-            return Ok(Vec::new());
+    fn finish(&mut self, client: &Client, Ended { id, last }: Ended) -> Result<(), End> {
+        if self.operations.remove(&id).is_some() {
+            client.out.push([last.message(&id)]);
         }
-        if !matches!(event, Event::Next(_)) {
-            self.operations.remove(&id);
-        }
-        Ok(vec![event.message(&id)])
+        Ok(())
     }
 }
 
 impl Connection {
-    async fn start(&mut self, id: &str, request: Request, bytes: usize) -> Result<(), Failure> {
+    async fn start(
+        &mut self,
+        client: &mut Client,
+        id: &str,
+        request: Request,
+        bytes: usize,
+        started: &mut Started<Ended>,
+    ) -> Result<(), Failure> {
         if self.operations.len() >= QUERIES_PER_SOCKET_MAX {
             return Err(HttpError::too_large(format!(
                 "Too many operations are open (over {QUERIES_PER_SOCKET_MAX})."
@@ -217,22 +217,24 @@ impl Connection {
         {
             return Err(HttpError::too_large(request_too_large(limits.request_bytes_max).message).into());
         }
-        self.last_number += 1;
-        let sink = Sink { id: id.into(), number: self.last_number, out: self.out.clone() };
+        let sink = Sink { id: id.into(), out: client.out.clone() };
         let prepared = runner.prepare(&request).await?;
         let running = if let OperationKind::Subscription(_) = prepared.kind {
+            client.wait_to_join().await;
             // The feed is open before the next message is read, so it reports the mutations that follow on this socket.
             let subscription = Subscription::open(runner, request, prepared).await?;
-            sink.clone().spawn(subscription.run(sink).map(Event::Error))
+            sink.start(subscription.run(sink.clone()).map(Event::Error), started)
         } else {
-            sink.clone().spawn(async move {
+            let results = sink.clone();
+            let executing = async move {
                 let json = runner
                     .execute(prepared)
                     .await
                     .unwrap_or_else(|failure| failure.to_json().to_string().into());
-                sink.send(Event::Next(json)).await;
+                results.send(Event::Next(json)).await;
                 Event::Complete
-            })
+            };
+            sink.start(executing, started)
         };
         self.operations.insert(id.into(), running);
         Ok(())

@@ -8,7 +8,7 @@ use axum::http::StatusCode;
 use backon::{BackoffBuilder, ExponentialBuilder};
 use bytes::Bytes;
 use photondb_graphql::{LiveResult, OperationKind, Request, Responder};
-use photondb_reql::{ErrorKind, ReqlError};
+use photondb_reql::{ErrorKind, Reason, ReqlError};
 use photondb_server::protocol::{FeedReader, QueryAnswer};
 use sha2::{Digest, Sha256};
 use tokio::time::{sleep, timeout};
@@ -23,6 +23,8 @@ const RELOADS_MAX: usize = 8;
 /// The pauses before these.
 const RELOAD_PAUSES: ExponentialBuilder =
     ExponentialBuilder::new().with_min_delay(Duration::from_millis(20)).with_max_times(RELOADS_MAX);
+/// How often a list asks whether its table is still paused. A deploy can take any time, so these attempts are not counted.
+const PAUSED_PERIOD: Duration = Duration::from_secs(1);
 /// How long a list waits for further changes before it is sent, because those of one write arrive one by one.
 const GATHER_PAUSE: Duration = Duration::from_millis(2);
 /// How often it does so at most.
@@ -50,17 +52,33 @@ struct Progress {
     reloads: usize,
 }
 
+impl Progress {
+    /// The time before a list is loaded again. `None` if it is given up.
+    fn pause_after(&mut self, stop: &Stop) -> Option<Duration> {
+        match stop {
+            Stop::Interrupted(_) => {
+                self.reloads += 1;
+                RELOAD_PAUSES.build().nth(self.reloads - 1)
+            }
+            Stop::Paused(_) => Some(PAUSED_PERIOD),
+            Stop::Failed(_) => None,
+        }
+    }
+}
+
 /// Why a changefeed has ended.
 enum Stop {
     /// Another one may work.
     Interrupted(HttpError),
+    /// Another one will work when the table has its rules again.
+    Paused(HttpError),
     Failed(Failure),
 }
 
 impl From<Stop> for Failure {
     fn from(stop: Stop) -> Self {
         match stop {
-            Stop::Interrupted(error) => error.into(),
+            Stop::Interrupted(error) | Stop::Paused(error) => error.into(),
             Stop::Failed(failure) => failure,
         }
     }
@@ -89,12 +107,8 @@ impl Subscription {
         let is_list = feed.result.is_list();
         let mut progress = Progress::default();
         let Err(mut stop) = feed.follow(&runner, &request, &sink, &mut progress).await;
-        while is_list
-            && matches!(stop, Stop::Interrupted(_))
-            && let Some(pause) = RELOAD_PAUSES.build().nth(progress.reloads)
-        {
+        while is_list && let Some(pause) = progress.pause_after(&stop) {
             sleep(pause).await;
-            progress.reloads += 1;
             let reloading = async {
                 let prepared = runner.prepare(&request).await.map_err(Stop::Failed)?;
                 Feed::open(&runner, prepared).await?.follow(&runner, &request, &sink, &mut progress).await
@@ -108,7 +122,10 @@ impl Subscription {
 impl Feed {
     async fn open(runner: &Runner, Prepared { kind, query, responder }: Prepared) -> Result<Self, Stop> {
         let wire = query.wire().clone();
-        let reply = runner.session.run(query).await.map_err(|failure| stop(failure.kind, failure.into()))?;
+        let reply = runner.session.run(query).await.map_err(|failure| match failure.reason {
+            Reason::Paused => Stop::Paused(failure.into()),
+            _ => stop(failure.kind, failure.into()),
+        })?;
         let (QueryAnswer::Feed(reader), OperationKind::Subscription(result)) = (reply.answer, kind) else {
             return Err(Stop::Failed(
                 HttpError::from(ReqlError::internal("A subscription has no changefeed.")).into(),
@@ -142,7 +159,7 @@ impl Feed {
                         continue;
                     }
                 }
-                self.reader.hold(sink.send(Event::Next(json))).await;
+                sink.send(Event::Next(json)).await;
             }
         }
     }

@@ -1,6 +1,6 @@
 //! The messages of a subscription, in both forms.
 
-use photondb_server::sql_text::{SqlForm, SqlMessages, SqlSubscriber};
+use photondb_server::sql_text::{SqlForm, SqlSubscriber};
 use photondb_table::FlushedFile;
 use serde_json::json;
 
@@ -14,7 +14,7 @@ pub(super) fn initial(
     number: u64,
     rows: Vec<String>,
     has_more: bool,
-) -> SqlMessages {
+) -> Vec<String> {
     if subscriber.form == SqlForm::Unversioned {
         let inserts: Vec<_> = rows.into_iter().map(|row| RowChange { old: None, new: Some(row) }).collect();
         return changes(subscriber, &inserts);
@@ -40,11 +40,11 @@ pub(super) fn initial(
     let batch = format!(
         r#"{{"type":"initial_data_batch","subscription_id":{id},"batch_control":{control},"rows":[{rows}]}}"#
     );
-    addressed(subscriber, acknowledgement.into_iter().chain([batch]).collect())
+    acknowledgement.into_iter().chain([batch]).collect()
 }
 
 /// One message for each changed row.
-pub(super) fn changes(subscriber: &SqlSubscriber, changes: &[RowChange]) -> SqlMessages {
+pub(super) fn changes(subscriber: &SqlSubscriber, changes: &[RowChange]) -> Vec<String> {
     let id = json!(*subscriber.id).to_string();
     let message = |RowChange { old, new }: &RowChange| {
         let kind = match (old, new) {
@@ -61,7 +61,7 @@ pub(super) fn changes(subscriber: &SqlSubscriber, changes: &[RowChange]) -> SqlM
         text.extend(old.iter().flat_map(|row| [r#","old_values":["#, row, "]"]));
         text + "}"
     };
-    addressed(subscriber, changes.iter().map(message).collect())
+    changes.iter().map(message).collect()
 }
 
 /// Announces a file into which a flush has moved rows.
@@ -69,7 +69,7 @@ pub(super) fn flush(
     subscriber: &SqlSubscriber,
     subscription: &Subscription,
     file: &FlushedFile,
-) -> SqlMessages {
+) -> Vec<String> {
     let disclosed = |number: u64| subscription.may_see_file_sizes().then_some(number);
     let data = json!({
         "table_name": subscription.table().name,
@@ -80,9 +80,5 @@ pub(super) fn flush(
         SqlForm::Unversioned => json!({ "type": "FLUSH", "query_id": *subscriber.id, "data": data }),
         SqlForm::Versioned => json!({ "type": "flush", "subscription_id": *subscriber.id, "data": data }),
     };
-    addressed(subscriber, vec![message.to_string()])
-}
-
-fn addressed(subscriber: &SqlSubscriber, texts: Vec<String>) -> SqlMessages {
-    SqlMessages { id: subscriber.id.clone(), number: subscriber.number, texts, is_last: false }
+    vec![message.to_string()]
 }

@@ -17,7 +17,7 @@ use photondb_server::live_queries::{LiveQuery, LiveQueryGuard};
 use photondb_server::metrics::QueryKind;
 use photondb_server::protocol::{ClientSession, FeedReader, FeedRow};
 use photondb_server::routing::until_feed_can_open;
-use photondb_server::sql_text::{SqlForm, SqlMessages, SqlSubscriber};
+use photondb_server::sql_text::{SqlForm, SqlSubscriber};
 use photondb_sql_value::{Entity, Error, Reason, SqlState};
 use photondb_table::FlushedFile;
 use serde_json::json;
@@ -64,10 +64,10 @@ pub(super) async fn run(client: ClientSession, subscriber: SqlSubscriber) -> Res
     // Subscriptions are many and last long, so their futures have no room for what happens only once.
     let (delivery, initial, mut feed) = Box::pin(open(client, subscriber, cancel.0.clone())).await?;
     let sending = async {
-        feed.hold(Box::pin(delivery.send_initial(initial))).await?;
+        Box::pin(delivery.send_initial(initial)).await.map_err(change_failure)?;
         loop {
             let rows = feed.next().await.map_err(feed_failure)?.rows;
-            feed.hold(Box::pin(delivery.send_changes(rows.into()))).await?;
+            Box::pin(delivery.send_changes(rows.into())).await?;
             tokio::task::coop::consume_budget().await;
         }
     };
@@ -161,8 +161,10 @@ impl Delivery {
             includes_flushes,
             has_fixed_columns: subscriber.form == SqlForm::Versioned,
         };
+        // `ALTER TABLE` may replace the table by its copy meanwhile.
         let (subscription, initial, stream) =
-            Subscription::open(host, request, |types, environment| parameters(&values, types, environment))?;
+            Subscription::open(host, request, |types, environment| parameters(&values, types, environment))
+                .map_err(change_failure)?;
         let table = subscription.table();
         let listed = LiveQuery { namespace: table.schema.clone(), table: table.name.clone(), ..listed };
         let listing = client.context().process.live_queries.add(listed, cancel);
@@ -247,7 +249,8 @@ impl Delivery {
     }
 
     /// Waits for room in the queue of the socket. Meanwhile, changes stay in the feed.
-    async fn send(&self, messages: SqlMessages) -> Result<(), Error> {
+    async fn send(&self, messages: Vec<String>) -> Result<(), Error> {
+        self.subscriber.out.room().await;
         if let Some(user) = &self.as_user {
             let caller = self.client.principal();
             match run_inline(INLINE_BUDGET, || self.subscription.check_acting(caller, user)) {
@@ -259,7 +262,8 @@ impl Delivery {
                 }
             }
         }
-        self.subscriber.out.send(messages).await.map_err(|_| cancelled())
+        self.subscriber.out.push(messages);
+        Ok(())
     }
 }
 
@@ -279,9 +283,10 @@ fn feed_failure(error: ReqlError) -> Failure {
     }
 }
 
-fn change_failure(error: Error) -> Failure {
-    match error.reason() {
+fn change_failure(failure: impl Into<Failure>) -> Failure {
+    let failure = failure.into();
+    match failure.reason() {
         Reason::Dropped(Entity::Table) => Failure::new("TABLE_CHANGED", table_changed()),
-        _ => error.into(),
+        _ => failure,
     }
 }

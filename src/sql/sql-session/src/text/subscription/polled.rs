@@ -1,15 +1,16 @@
 //! A subscription of the command line: one endless result, whose parts the client asks for.
 
 use std::convert::Infallible;
+use std::future::poll_fn;
 use std::sync::Arc;
 
-use photondb_server::protocol::ClientSession;
-use photondb_server::sql_text::{SqlForm, SqlMessages, SqlSubscriber};
+use photondb_server::protocol::{ClientSession, MessageQueue};
+use photondb_server::sql_text::{SqlForm, SqlSubscriber};
 use photondb_sql_value::Error;
 use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use uuid::Uuid;
 
@@ -17,7 +18,7 @@ use crate::text::json::{Failure, write_with_array};
 
 /// A running subscription. Dropping it ends it.
 pub(in crate::text) struct PolledSubscription {
-    messages: mpsc::Receiver<SqlMessages>,
+    messages: MessageQueue,
     task: JoinSet<Result<Infallible, Failure>>,
     as_text: bool,
 }
@@ -32,7 +33,7 @@ struct Message<'a> {
 
 impl PolledSubscription {
     pub(in crate::text) fn start(client: ClientSession, definition: String, as_text: bool) -> Self {
-        let (out, messages) = mpsc::channel(1);
+        let messages = MessageQueue::default();
         let subscriber = SqlSubscriber {
             form: SqlForm::Unversioned,
             connection_id: Uuid::new_v4().simple().to_string().into(),
@@ -41,7 +42,7 @@ impl PolledSubscription {
             definition,
             next_batch: Arc::default(),
             workers: Arc::new(Semaphore::new(1)),
-            out,
+            out: messages.clone(),
         };
         let mut task = JoinSet::new();
         task.spawn(super::run(client, subscriber));
@@ -50,11 +51,18 @@ impl PolledSubscription {
 
     /// Waits for the next part of the result. The first one follows the start at once, even without rows.
     pub(in crate::text) async fn next_part(&mut self) -> Result<Vec<u8>, Failure> {
-        let Some(SqlMessages { texts, .. }) = self.messages.recv().await else {
-            return Err(match self.task.join_next().await {
-                Some(Ok(Err(failure))) => failure,
-                _ => Error::internal("the subscription has crashed").into(),
-            });
+        let texts = tokio::select! {
+            biased;
+            texts = poll_fn(|context| self.messages.poll_take(context)) => texts,
+            ended = self.task.join_next() => match (self.messages.take(), ended) {
+                (None, Some(Ok(Err(failure)))) => return Err(failure),
+                // Its last messages come first.
+                (Some(texts), Some(Ok(ended))) => {
+                    self.task.spawn(async { ended });
+                    texts
+                }
+                _ => return Err(Error::internal("the subscription has crashed").into()),
+            },
         };
         let mut rows = Vec::with_capacity(texts.len());
         for text in &texts {

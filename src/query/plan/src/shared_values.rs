@@ -1,13 +1,14 @@
-//! Finding the results that equal feeds share, for as long as one of them is open.
+//! Finding what feeds share, for as long as one of them is open.
 
 use std::collections::HashMap;
+use std::fmt;
 use std::hash::Hash;
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 
 /// Values by key, which are not kept alive.
-pub(crate) struct SharedValues<K, V>(Mutex<HashMap<K, Weak<V>>>);
+pub struct SharedValues<K, V>(Mutex<HashMap<K, Weak<V>>>);
 
 impl<K, V> Default for SharedValues<K, V> {
     fn default() -> Self {
@@ -15,12 +16,20 @@ impl<K, V> Default for SharedValues<K, V> {
     }
 }
 
+impl<K, V> fmt::Debug for SharedValues<K, V> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("SharedValues").finish_non_exhaustive()
+    }
+}
+
 impl<K: Hash + Eq, V> SharedValues<K, V> {
-    pub(crate) fn get(&self, key: &K) -> Option<Arc<V>> {
+    /// The value, unless it has been dropped.
+    pub fn get(&self, key: &K) -> Option<Arc<V>> {
         self.0.lock().get(key)?.upgrade()
     }
 
-    pub(crate) fn insert(&self, key: K, value: &Arc<V>) {
+    /// Adds or replaces a value.
+    pub fn insert(&self, key: K, value: &Arc<V>) {
         let mut values = self.0.lock();
         // Remove ended values when the map is full, and leave room for as many as remain, so that the costs are amortised.
         if values.len() == values.capacity() {
