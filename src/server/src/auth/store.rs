@@ -3,6 +3,7 @@
 use std::sync::{Arc, Weak};
 
 use photondb_base::Cancel;
+use photondb_base::inline_budget::{OverBudget, run_inline};
 use photondb_catalog::{ADMIN, APP, AUTH_DATABASE, Principal, State, app_user_row};
 use photondb_datum::Datum;
 use photondb_datum::key::encode_primary;
@@ -12,11 +13,14 @@ use photondb_frames::QueryError;
 use photondb_reql::text::TextQuery;
 use photondb_reql::{READ_MODE, ReqlError, SERIALIZABLE, TermType};
 use photondb_storage::Engine;
+use photondb_storage::Seen;
 use photondb_table::ReadMode;
 
 use super::random_bytes;
 use crate::context::Context;
 use crate::database::OpenDatabase;
+use crate::durability::wait_for_seen;
+use crate::limits::INLINE_BUDGET;
 use crate::protocol::{ClientQuery, ClientSession, Identity, QueryAnswer};
 
 /// The table of API keys.
@@ -67,11 +71,13 @@ impl AuthStore {
             return Ok(None);
         };
         let read = move || database.sources.shards.get(table, &key, ReadMode::Single, None);
-        self.context()?
-            .workers
-            .run_urgent(read)
-            .await?
-            .map_err(|error| ReqlError::op_failed(error.to_string()))
+
+        // Every login reads such rows, and they are usually cached.
+        let row = match Seen::collect(|| run_inline(INLINE_BUDGET, &read)) {
+            (Ok(row), seen) => wait_for_seen(seen).await.map(|()| row)?,
+            (Err(OverBudget), _) => self.context()?.workers.run_urgent(read).await?,
+        };
+        row.map_err(|error| ReqlError::op_failed(error.to_string()))
     }
 
     /// Runs a query in the database `photondb_auth`, and returns its whole result. `function` is the text of a function

@@ -11,7 +11,7 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use photondb_server::protocol::MessageQueue;
 use tokio::task::coop::consume_budget;
-use tokio::time::{Interval, MissedTickBehavior, interval_at};
+use tokio::time::sleep_until;
 use tokio_tungstenite::tungstenite::{Message, Utf8Bytes};
 
 use super::frames::WebSocket;
@@ -50,10 +50,17 @@ pub(super) struct Exchange<'a, P: Protocol> {
     /// The results of queries that have ended while the protocol was busy.
     ended: Vec<P::Ended>,
     validity: Validity,
-    ping: Interval,
+    /// In a set of their own, so that a delivery does not touch their memory.
+    alarms: FuturesUnordered<BoxFuture<'static, Alarm>>,
+    next_ping: Instant,
     last_received: Instant,
     /// Since when the client has accepted nothing, although there is more.
     stalled_since: Option<Instant>,
+}
+
+enum Alarm {
+    Ping,
+    End(End),
 }
 
 /// What needs the protocol.
@@ -65,18 +72,25 @@ enum Event<T> {
 impl<'a, P: Protocol> Exchange<'a, P> {
     pub(super) fn new(socket: &'a mut WebSocket, client: &Client, started: Started<P::Ended>) -> Self {
         let now = Instant::now();
-        let mut ping = interval_at((now + SOCKET_PING_INTERVAL).into(), SOCKET_PING_INTERVAL);
-        ping.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        Self {
+        let mut exchange = Self {
             socket,
             out: client.out.clone(),
             queries: started.0.into_iter().collect(),
             ended: Vec::new(),
             validity: client.validity(),
-            ping,
+            alarms: FuturesUnordered::new(),
+            next_ping: now + SOCKET_PING_INTERVAL,
             last_received: now,
             stalled_since: None,
-        }
+        };
+        exchange.set_alarms();
+        exchange
+    }
+
+    fn set_alarms(&mut self) {
+        self.alarms.clear();
+        self.alarms.push(Box::pin(self.validity.clone().ended().map(Alarm::End)));
+        self.alarms.push(Box::pin(sleep_until(self.next_ping.into()).map(|()| Alarm::Ping)));
     }
 
     /// Exchanges messages until the socket ends.
@@ -103,6 +117,7 @@ impl<'a, P: Protocol> Exchange<'a, P> {
             self.queries.extend(started.0);
             if !self.validity.is_of(client) {
                 self.validity = client.validity();
+                self.set_alarms();
             }
         }
     }
@@ -117,12 +132,11 @@ impl<'a, P: Protocol> Exchange<'a, P> {
     }
 
     fn poll_event(&mut self, context: &mut Context<'_>) -> Poll<Result<Event<P::Ended>, End>> {
-        if let Poll::Ready(end) = self.validity.ending.poll_unpin(context) {
-            return Poll::Ready(Err(end));
-        }
-        while self.ping.poll_tick(context).is_ready() {
-            self.check_alive()?;
-            self.socket.add_control(Message::Ping(Vec::new().into()));
+        while let Poll::Ready(Some(alarm)) = self.alarms.poll_next_unpin(context) {
+            match alarm {
+                Alarm::End(end) => return Poll::Ready(Err(end)),
+                Alarm::Ping => self.ping()?,
+            }
         }
 
         self.poll_queries(context)?;
@@ -192,9 +206,17 @@ impl<'a, P: Protocol> Exchange<'a, P> {
         }
     }
 
-    fn check_alive(&self) -> Result<(), End> {
+    /// Sends a ping, unless the login or the client is gone.
+    fn ping(&mut self) -> Result<(), End> {
         self.validity.check_login()?;
         let is_stuck = self.stalled_since.is_some_and(|since| since.elapsed() > SOCKET_SEND_TIMEOUT);
-        if is_stuck || self.last_received.elapsed() > SOCKET_SILENCE_MAX { Err(End::Lost) } else { Ok(()) }
+        if is_stuck || self.last_received.elapsed() > SOCKET_SILENCE_MAX {
+            return Err(End::Lost);
+        }
+
+        self.socket.add_control(Message::Ping(Vec::new().into()));
+        self.next_ping = Instant::now() + SOCKET_PING_INTERVAL;
+        self.set_alarms();
+        Ok(())
     }
 }

@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use axum::extract::ws::close_code;
-use futures_util::future::BoxFuture;
 use photondb_server::access::ConnectionCount;
 use photondb_server::protocol::{ClientSession, Identity, LoginError, MessageQueue};
 use tokio::task::yield_now;
@@ -67,13 +66,12 @@ pub(crate) struct Client {
 }
 
 /// What shows whether the current login of a client still holds.
+#[derive(Clone)]
 pub(super) struct Validity {
     shared: Arc<Shared>,
     session: ClientSession,
     password_close_code: u16,
     tokens: u32,
-    /// Ends with the login or the server.
-    pub(super) ending: BoxFuture<'static, End>,
 }
 
 impl Client {
@@ -153,25 +151,24 @@ impl Client {
 
     pub(super) fn validity(&self) -> Validity {
         let Self { password_close_code, tokens, .. } = *self;
-        let shared = Arc::clone(&self.shared);
-        let session = self.session.clone();
-        let ending = Box::pin(async move {
-            tokio::select! {
-                reason = session.lease().ended() => revoked(&session, password_close_code, reason),
-                () = shared.server.stopped() => End::Ours(close_code::AWAY, "The server is shutting down."),
-            }
-        });
         Validity {
             shared: Arc::clone(&self.shared),
             session: self.session.clone(),
             password_close_code,
             tokens,
-            ending,
         }
     }
 }
 
 impl Validity {
+    /// Waits until the login or the server ends.
+    pub(super) async fn ended(self) -> End {
+        tokio::select! {
+            reason = self.session.lease().ended() => revoked(&self.session, self.password_close_code, reason),
+            () = self.shared.server.stopped() => End::Ours(close_code::AWAY, "The server is shutting down."),
+        }
+    }
+
     pub(super) fn is_of(&self, client: &Client) -> bool {
         self.tokens == client.tokens
     }
