@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 use photondb_base::{GroupId, LogPositions, TableId};
 use photondb_datum::Datum;
 use photondb_plan::feed::{FeedIdentity, FileOwner, Squash, Wake};
+use photondb_plan::split_map::SplitMap;
 use photondb_reql::ReqlError;
 use photondb_table::{
     Budget, Change, CloseReason, FlushedFile, ReadSnapshot, Subscriber, Subscription, TableError,
@@ -52,7 +53,7 @@ pub(crate) struct Hub {
 #[derive(Default)]
 struct Members {
     /// Channels that new readers can join.
-    channels: HashMap<Arc<FeedIdentity>, Arc<Channel>>,
+    channels: SplitMap<Arc<FeedIdentity>, Arc<Channel>>,
     readers: usize,
 }
 
@@ -161,7 +162,8 @@ impl Hub {
             return Err(failed(&error));
         }
         members.readers += 1;
-        let found = identity.as_ref().and_then(|identity| members.channels.get_key_value(identity));
+        let found =
+            identity.as_ref().and_then(|identity| members.channels.part(identity).get_key_value(identity));
         if let Some((identity, channel)) = found {
             let (channel, identity) = (Arc::clone(channel), Some(Arc::clone(identity)));
             let id = channel.join(rows_max);
@@ -173,7 +175,7 @@ impl Hub {
         self.router.add(&channel);
         let identity = identity.map(Arc::new);
         if let Some(identity) = &identity {
-            members.channels.insert(Arc::clone(identity), Arc::clone(&channel));
+            members.channels.part(identity).insert(Arc::clone(identity), Arc::clone(&channel));
         }
         drop(members);
         Ok(Reader { hub: self, channel, id, identity })
@@ -185,7 +187,7 @@ impl Hub {
         let (left, wake) = reader.channel.leave(reader.id);
         if left == 0 {
             if let Some(identity) = &reader.identity {
-                members.channels.remove(identity);
+                members.channels.part(identity).remove(identity);
             }
             self.router.remove(&reader.channel);
         }

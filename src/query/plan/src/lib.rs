@@ -25,6 +25,7 @@ pub mod read;
 pub mod shapes;
 pub mod shared_values;
 pub mod spill;
+pub mod split_map;
 
 pub use explain::{TermNotes, explain};
 pub use expression::{
