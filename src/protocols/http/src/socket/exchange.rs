@@ -209,13 +209,14 @@ impl<'a, P: Protocol> Exchange<'a, P> {
     /// Sends a ping, unless the login or the client is gone.
     fn ping(&mut self) -> Result<(), End> {
         self.validity.check_login()?;
-        let is_stuck = self.stalled_since.is_some_and(|since| since.elapsed() > SOCKET_SEND_TIMEOUT);
-        if is_stuck || self.last_received.elapsed() > SOCKET_SILENCE_MAX {
+        let now = Instant::now();
+        let stuck_at = self.stalled_since.map(|since| since + SOCKET_SEND_TIMEOUT);
+        if stuck_at.is_some_and(|stuck_at| stuck_at <= now) || now - self.last_received > SOCKET_SILENCE_MAX {
             return Err(End::Lost);
         }
 
         self.socket.add_control(Message::Ping(Vec::new().into()));
-        self.next_ping = Instant::now() + SOCKET_PING_INTERVAL;
+        self.next_ping = stuck_at.into_iter().fold(now + SOCKET_PING_INTERVAL, Instant::min);
         self.set_alarms();
         Ok(())
     }

@@ -197,3 +197,18 @@ impl Feed {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_waits_for_a_paused_table_without_using_up_its_reloads() {
+        let error = || HttpError::from(ReqlError::op_failed("No."));
+        let mut progress = Progress::default();
+        assert!((0..100).all(|_| progress.pause_after(&Stop::Paused(error())).is_some()));
+
+        let pauses = (0..100).filter_map(|_| progress.pause_after(&Stop::Interrupted(error())));
+        assert_eq!(pauses.count(), RELOADS_MAX);
+    }
+}
