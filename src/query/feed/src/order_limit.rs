@@ -72,7 +72,12 @@ impl Rankings {
         let key = request.identity.clone().map(|identity| (table, identity));
         let found = key.as_ref().and_then(|key| self.shared.get(key));
         if let Some(ranking) = found.filter(|ranking| !ranking.ended.load(Ordering::Acquire)) {
-            return ranking.join(rows_max, start);
+            let joined = ranking.join(rows_max, start);
+            // A reader that has found the ranking locked has left its changes to the holder of the lock.
+            if ranking.stirred.load(Ordering::SeqCst) {
+                ranking.channel.call();
+            }
+            return joined;
         }
         let channel = hubs.channel(request.expression.clone());
         let holds_back = matches!(request.squash, Squash::Seconds(_));

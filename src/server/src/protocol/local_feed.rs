@@ -273,11 +273,19 @@ impl Feed {
         if read.rows.is_empty() {
             self.signal.lock().called_at = None;
             self.set_timer(state);
-        } else {
-            // The stream calls only after an empty batch.
-            self.signal.lock().has_news = true;
+            return state.accept(read);
         }
         state.accept(read);
+
+        // The stream calls only after an empty batch. This one may have left out what it has called for, such as the
+        // second table of a union, and the reader may not come back.
+        let mut signal = self.signal.lock();
+        signal.has_news = true;
+        signal.is_called = true;
+        drop(signal);
+        if matches!(&state.stream, Stream::Here(stream) if !stream.prepares_by_reading()) {
+            self.prepare(state);
+        }
     }
 
     fn hold_until_durable(self: &Arc<Self>, seen: Seen) -> (Seen, Arc<OnceLock<StorageError>>) {

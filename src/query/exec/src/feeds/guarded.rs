@@ -171,7 +171,9 @@ impl Dependent {
         out: &mut Vec<FeedRow>,
         take: impl FnOnce(&mut Vec<FeedRow>) -> Batch,
     ) -> Batch {
-        let (rows, batch) = self.held.take().unwrap_or_else(|| {
+        // An empty batch means that the reader will be woken, but the feed may have called since that one was taken.
+        let held = self.held.take().filter(|(rows, batch)| !rows.is_empty() || *batch != Ok(true));
+        let (rows, batch) = held.unwrap_or_else(|| {
             let mut rows = Vec::new();
             let batch = take(&mut rows);
             (rows, batch)

@@ -95,6 +95,8 @@ impl FollowedLookups {
 
     /// Makes a guard end its feed when the results in a view change. Fails if they have changed already.
     pub(super) fn follow(env: &Environment, view: &RowView, guard: &Arc<Guard>) -> Result<Arc<Self>> {
+        // If a table is replaced from now on, the guard notices that.
+        let state = env.query()?.catalog();
         let key = view.lookup_key();
         let followed = match Self::find(env, &key)? {
             Some(known) => known,
@@ -104,7 +106,6 @@ impl FollowedLookups {
             return Err(rules_changed().into());
         }
 
-        let state = env.query()?.catalog();
         followed.tables.iter().for_each(|table| guard.add_read_by_rules(&state, *table));
         Ok(followed)
     }

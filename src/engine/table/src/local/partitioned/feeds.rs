@@ -153,6 +153,7 @@ impl LocalShards {
             if failed_at.get_or_insert_with(Instant::now).elapsed() > REROUTE_TIMEOUT {
                 return Err(TableError::Moved);
             }
+            inline_budget::before_waiting().map_err(StorageError::from)?;
             std::thread::sleep(REROUTE_PAUSE);
         }
     }

@@ -5,6 +5,7 @@ mod lost;
 mod memberships;
 mod random;
 mod stalled;
+mod wakeups;
 
 use photondb::{DatabaseOptions, HttpOptions, RestrictedLimits};
 use serde_json::{Value, json};
