@@ -94,7 +94,7 @@ fn django() {
 }
 
 #[test]
-#[ignore = "needs Node"]
+#[ignore = "long run; needs Node"]
 fn prisma() {
     run("prisma.js", &["prisma@6.19.3", "@prisma/client@6.19.3", "@prisma/adapter-pg@6.19.3", PG]);
 }
