@@ -19,15 +19,15 @@ use photondb_server::protocol::{
 };
 use photondb_server::tls::{TlsEndpoint, TlsError, TlsFiles, TlsProtocol};
 use photondb_web::{forwarded_client, is_forwarded};
-use tokio::task::JoinSet;
+use tokio::task::{JoinSet, yield_now};
 use tokio::time::{interval, sleep, timeout};
 use tower::{ServiceExt, service_fn};
 
 use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::limits::{
-    GRACE, HEAD_BYTES_MAX, HEAD_TIMEOUT, PING_INTERVAL, PING_TIMEOUT, STREAMS_PER_CONNECTION_MAX,
-    SWEEP_INTERVAL,
+    GRACE, HEAD_BYTES_MAX, HEAD_TIMEOUT, JOINING_SOCKETS_MAX, PING_INTERVAL, PING_TIMEOUT,
+    STREAMS_PER_CONNECTION_MAX, SWEEP_INTERVAL,
 };
 use crate::mount::Mount;
 use crate::options::HttpOptions;
@@ -113,6 +113,7 @@ async fn accept_all(mut listener: ProtocolListener, options: HttpOptions, mounts
     };
     let mut connections = JoinSet::new();
     let mut sweep = interval(SWEEP_INTERVAL);
+    let mut accepted_in_turn = 0;
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
@@ -131,6 +132,13 @@ async fn accept_all(mut listener: ProtocolListener, options: HttpOptions, mounts
                 Err(error) => tracing::debug!(%client, %error, "connection ended"),
             }
         });
+
+        // When all clients connect at once, they wait in the system's queue, and not in front of writes and deliveries.
+        accepted_in_turn += 1;
+        if accepted_in_turn == JOINING_SOCKETS_MAX {
+            accepted_in_turn = 0;
+            yield_now().await;
+        }
     }
     drop(listener);
     let ended = timeout(GRACE, async { while connections.join_next().await.is_some() {} }).await;

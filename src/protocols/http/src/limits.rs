@@ -78,7 +78,7 @@ pub const RESUME_ROW_AGE_MAX: Duration =
     SOCKET_SILENCE_MAX.saturating_add(SOCKET_PING_INTERVAL).saturating_add(RESUME_TIME_MAX);
 /// Number of live queries that a WebSocket opens before it waits for its turn again.
 pub const JOINS_PER_TURN: u32 = 32;
-/// Number of WebSockets that open live queries between two turns of the other connections.
+/// Number of clients that connect, and of WebSockets that open live queries, between two turns of the other connections.
 pub const JOINING_SOCKETS_MAX: usize = 4;
 /// Time within which a WebSocket without other credentials must send its key or token.
 pub const SOCKET_LOGIN_TIMEOUT: Duration = Duration::from_secs(3);
