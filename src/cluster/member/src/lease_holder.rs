@@ -60,7 +60,6 @@ impl LeaseHolder {
             let answer = mesh.request(leader, &message).await.ok()?;
             let Some(index) = answer.first_chunk() else { return Some(false) };
             until_applied(mesh, replica, u64::from_be_bytes(*index), standing).await;
-            replica.until_delivered().await;
             replica.note_use();
             replica.refresh().await;
             self.lease.lock().granted(request);

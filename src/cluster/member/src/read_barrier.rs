@@ -56,7 +56,7 @@ impl ReadBarrier {
     }
 }
 
-/// Waits until this server has applied the log up to an index.
+/// Waits until this server has applied the log up to an index, and has ended the logins that this revokes.
 pub(crate) async fn until_applied(mesh: &Mesh, replica: &ReadReplica, index: u64, standing: &Standing) {
     let begun = Instant::now();
     loop {
@@ -64,7 +64,8 @@ pub(crate) async fn until_applied(mesh: &Mesh, replica: &ReadReplica, index: u64
         // A notification between the check and the wait must not be missed.
         more.as_mut().enable();
         if !mesh.applied_index().is_ok_and(|applied| applied < index) {
-            return;
+            // The index is stored with its batch, before the subscribers receive the changes.
+            return replica.until_delivered().await;
         }
         if begun.elapsed() > LAG_MAX {
             standing.fall_behind();
