@@ -7,6 +7,7 @@ from pathlib import Path
 
 # Linux adds the time of a running thread to its process only when it sleeps, or at the next tick.
 SETTLE_SECONDS = 0.001
+IDLE_SECONDS = 0.1
 
 
 def processor_ns(process: int) -> int:
@@ -15,6 +16,16 @@ def processor_ns(process: int) -> int:
         return time.process_time_ns()
     time.sleep(SETTLE_SECONDS)
     return tree_ns(process)
+
+
+def wait_until_idle(process: int, seconds_max: float) -> bool:
+    """Returns whether the process has used less than 2 % of a core for a moment, within this time."""
+    for _ in range(int(seconds_max / IDLE_SECONDS)):
+        before = processor_ns(process)
+        time.sleep(IDLE_SECONDS)
+        if processor_ns(process) - before < IDLE_SECONDS * 1e9 / 50:
+            return True
+    return False
 
 
 def tree_ns(process: int) -> int:

@@ -9,11 +9,10 @@ from collections.abc import Iterable
 from peers.audience.readers import Reader
 from peers.audience.servers import TEXT, Server, clock_us
 from peers.error import BenchmarkError
-from peers.processor import processor_ns
+from peers.processor import wait_until_idle
 
 SILENCE_SECONDS_MAX = 30
 KEEP_ALIVE_SECONDS = 40
-IDLE_SECONDS = 0.1
 
 
 def percentile(values: list[float], share: float) -> float:
@@ -83,11 +82,7 @@ class Crowd:
             self.wait()
 
         # GraphQL opens a subscription without saying when.
-        for _ in range(int(SILENCE_SECONDS_MAX / IDLE_SECONDS)):
-            before = processor_ns(self.server.process)
-            time.sleep(IDLE_SECONDS)
-            if processor_ns(self.server.process) - before < IDLE_SECONDS * 1e9 / 50:
-                break
+        wait_until_idle(self.server.process, SILENCE_SECONDS_MAX)
 
     def stall(self, reader: Reader) -> None:
         self.events.unregister(reader.socket)

@@ -226,10 +226,10 @@ def driver_login(connection: socket.socket, user: str) -> Login:
 
 
 class DriverWriter(Reader):
-    """The connection of `admin` that inserts messages."""
+    """A connection that inserts messages. `user` is a token, or a name without a password."""
 
-    def __init__(self, port: int) -> None:
-        super().__init__(port, User("admin", 0, []))
+    def __init__(self, port: int, user: str = "admin") -> None:
+        super().__init__(port, User(user, 0, []))
         self.token = 0
         self.socket.settimeout(TIMEOUT_SECONDS)
         self.connect()

@@ -10,7 +10,7 @@ import tempfile
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import closing, contextmanager
 from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
@@ -69,8 +69,10 @@ class Redis(Server):
 
 
 class PhotonDB(Server):
-    def __init__(self, process: int, port: int, driver_port: int) -> None:
+    def __init__(self, process: int, port: int, driver_port: int, sql_port: int) -> None:
         super().__init__(process, port)
+        self.driver_port = driver_port
+        self.sql_port = sql_port
         self.writer = DriverWriter(driver_port)
 
     def publish(self, messages: list[dict[str, object]]) -> None:
@@ -91,9 +93,16 @@ class PhotonDB(Server):
     def run(self, query: str) -> Any:
         return self.call("POST", "/api/query", {"query": query})["result"]
 
-    def set_up(self, users: int, index: str) -> None:
+    def sql(self, statement: str) -> None:
+        self.call("POST", "/api/sql", {"sql": statement})
+
+    def accept_tokens(self) -> None:
+        """Those of `token_of`, whose uids are `chat:0` and so on."""
         provider = {"kind": "oidc", "issuer": "chat", "audience": "chat", "secret": SECRET}
         self.call("PUT", "/api/auth/providers/chat", provider)
+
+    def set_up(self, users: int, index: str) -> None:
+        self.accept_tokens()
         for table, field in (("members", "user"), ("messages", index)):
             self.run(f"r.tableCreate('{table}')")
             self.run(f"[r.table('{table}').indexCreate('{field}'), r.table('{table}').indexWait()]")
@@ -103,6 +112,9 @@ class PhotonDB(Server):
 
     def configure(self, settings: object) -> None:
         self.run(f"r.table('messages').config().update({json.dumps(settings)})")
+        self.wait_for_index_builds()
+
+    def wait_for_index_builds(self) -> None:
         while self.run("r.db('rethinkdb').table('jobs').filter({type: 'index_construction'}).count()"):
             time.sleep(0.05)
 
@@ -122,16 +134,21 @@ def redis(program: str, users: int) -> Iterator[Redis]:
 
 
 @contextmanager
+def empty_photondb(program: Path, cache_megabytes: int, opens_sql_port: bool = False) -> Iterator[PhotonDB]:
+    port, driver_port, sql_port = server.free_ports(3)
+    command = [str(program.absolute()), "serve", "--directory", "data", "--cache-size", str(cache_megabytes)]
+    command += ["--http-port", str(port), "--driver-port", str(driver_port), "--restricted-rate", "1000000"]
+    if opens_sql_port:
+        command += ["--postgres-port", str(sql_port)]
+    with tempfile.TemporaryDirectory() as folder, server.serving(command, Path(folder), port) as process:
+        started = PhotonDB(process, port, driver_port, sql_port)
+        with started.writer.socket:
+            yield started
+
+
+@contextmanager
 def photondb(program: Path, users: int, index: str = "room") -> Iterator[PhotonDB]:
     """A server with the members of rooms, and an empty table `messages` that has rules and an index."""
-    port = driver_port = server.free_port()
-    while driver_port == port:
-        driver_port = server.free_port()
-    command = [str(program.absolute()), "serve", "--directory", "data", "--cache-size", "256"]
-    command += ["--http-port", str(port), "--driver-port", str(driver_port), "--restricted-rate", "1000000"]
-    with ExitStack() as stack:
-        folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        started = PhotonDB(stack.enter_context(server.serving(command, folder, port)), port, driver_port)
-        stack.enter_context(started.writer.socket)
+    with empty_photondb(program, 256) as started:
         started.set_up(users, index)
         yield started

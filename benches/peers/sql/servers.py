@@ -52,9 +52,10 @@ class SqlServer:
         return (processor_ns(self.process) - before) / count
 
 
-def connect(port: int, user: str, password: str) -> psycopg.Connection[Any]:
+def connect(port: int, user: str, password: str, database: str = "postgres") -> psycopg.Connection[Any]:
     return psycopg.connect(
         CONNECTION_OPTIONS,
+        dbname=database,
         hostaddr=server.HOST,
         port=port,
         user=user,

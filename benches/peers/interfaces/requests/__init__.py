@@ -1,0 +1,1 @@
+"""Three requests of a chat through each interface, beside PostgreSQL."""
