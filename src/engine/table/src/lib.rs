@@ -155,7 +155,7 @@ pub use partitions::{
     Arrival, Commit, GroupSubscription, JointCommit, Overlay, PartSummary, PartitionBy, PartitionLayout,
     PartitionView, PartitionedTable, Partitions, ReadScope, RivalScope, RootSnapshots, StoredRow, ViewKind,
 };
-pub use photondb_storage::{Acknowledgement, Direction, Durability, KeyRange, MemoryLoan, Seen};
+pub use photondb_storage::{Acknowledgement, Direction, Durability, KeyRange, MemoryLoan, Seen, TreeVersion};
 pub use raised_limits::index_limit_factor;
 pub use read::{
     Budget, DatumRange, DocumentSet, IndexBounds, KeysOp, NarrowOp, Narrowed, NearestOp, ReadMode, ReadOp,

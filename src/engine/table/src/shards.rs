@@ -144,6 +144,18 @@ pub trait Shards: Send + Sync {
         Ok(())
     }
 
+    /// The version of the newest documents of a table. `None` if it is empty or partitioned, and in transactions, which must
+    /// know what they have read.
+    fn version(&self, _table: TableId) -> Result<Option<crate::TreeVersion>, TableError> {
+        Ok(None)
+    }
+
+    /// Whether a table certainly still has the documents of a version, so that the result of a read can be used again. It
+    /// is then [held back](crate::Seen) like that read.
+    fn has_version(&self, _table: TableId, _version: &crate::TreeVersion) -> Result<bool, TableError> {
+        Ok(false)
+    }
+
     /// Whether tables can have indexes of this kind.
     fn has_index_kind(&self, kind: &IndexKind) -> bool;
 

@@ -477,6 +477,14 @@ impl Shards for LocalShards {
         Ok(self.note_delivered(table)?)
     }
 
+    fn version(&self, table: TableId) -> Result<Option<crate::TreeVersion>, TableError> {
+        Ok(self.newest_documents(table)?.and_then(|documents| documents.version()))
+    }
+
+    fn has_version(&self, table: TableId, version: &crate::TreeVersion) -> Result<bool, TableError> {
+        Ok(self.newest_documents(table)?.is_some_and(|documents| documents.has_version(version)))
+    }
+
     fn has_index_kind(&self, kind: &IndexKind) -> bool {
         kind.is_ordered() || self.evaluator.has_index_kind(kind)
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use photondb_base::{LogPosition, TableId};
 use photondb_datum::Datum;
-use photondb_storage::{Engine, Entries, Seen, Snapshot, StorageError};
+use photondb_storage::{Engine, Entries, LeafGroups, Seen, Snapshot, StorageError};
 
 use super::scan::Scan;
 use super::stream::StreamContext;
@@ -82,6 +82,19 @@ impl StreamContext {
 }
 
 impl LocalShards {
+    /// Notes all documents of a table, and returns their tree. `None` if that does not show their changes.
+    pub(super) fn newest_documents(&self, table: TableId) -> Result<Option<LeafGroups>, TableError> {
+        if self.branch.is_some() {
+            return Ok(None);
+        }
+        let table = self.table(table)?;
+        let Some(snapshot) = self.snapshot_for(&table, ReadMode::Single, None)? else { return Ok(None) };
+
+        let tree = table.state().layout.tree;
+        self.context.note(ReadMode::Single, snapshot.as_ref(), Entries::Tree(tree))?;
+        Ok(Some(LeafGroups::new(snapshot.as_ref(), tree)?))
+    }
+
     /// Notes all changes that the subscribers of a table have received.
     pub(super) fn note_delivered(&self, table: TableId) -> Result<(), StorageError> {
         let engine = &self.context.engine;

@@ -12,6 +12,7 @@ use crate::memory::{MemoryBudget, MemoryPool, MemoryUse};
 use crate::plugin::Plugins;
 use crate::request::{Scripts, Services, SystemTables};
 use crate::restricted::RestrictedLimits;
+use crate::rules::KnownViews;
 use crate::sort::{NoSpill, SpillSpace};
 use crate::tables::{TableStore, Watches};
 use crate::transaction::{QueryTransaction, Transactions, TriggerRunner};
@@ -33,6 +34,7 @@ pub(crate) struct QueryServices {
     pub(crate) restricted_limits: Arc<RwLock<RestrictedLimits>>,
     /// Whether these are the services for restricted users.
     pub(crate) is_for_restricted: bool,
+    pub(crate) known_views: Arc<KnownViews>,
     /// What the clients of procedures watch.
     pub(crate) watches: Arc<Watches>,
     /// The open transactions of the database.
@@ -91,6 +93,7 @@ impl From<Services> for QueryServices {
             plugins: Arc::default(),
             restricted_limits: Arc::default(),
             is_for_restricted: false,
+            known_views: Arc::default(),
             watches: Arc::default(),
             transactions,
             triggers: None,

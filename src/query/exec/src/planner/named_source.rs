@@ -193,8 +193,9 @@ impl Analysis<'_> {
         let table = self.base();
         let Source::Table(read) = &mut sequence.source else { return Ok(false) };
         let candidates = self.candidates(bounds);
+        let smallest = self.smallest(&candidates);
 
-        if let Some((best, entries)) = self.smallest(&candidates)
+        if let Some((best, entries)) = smallest
             && let (Some(index), Some(value)) = (best.index.id, best.range().as_point())
             && !best.index.is_multi
             && entries.saturating_mul(self.rows_per_key_min(source_rows, u64::MAX)) <= table.rows
@@ -209,8 +210,17 @@ impl Analysis<'_> {
         if table.is_partitioned {
             return Ok(false);
         }
+        // The table cannot decide this under row rules, because it would take the ratio of all its rows.
+        let rows_per_key_min = self.rows_per_key_min(source_rows, LISTED_DOCUMENTS_MAX);
+        let finds_too_many = smallest.is_some_and(|(best, entries)| {
+            !best.is_postponed() && entries.saturating_mul(rows_per_key_min) > table.rows
+        });
+        if finds_too_many && bounds.disjunctions.is_empty() {
+            return Ok(false);
+        }
+
         let mut narrowed = table.scan();
-        self.narrow(&mut narrowed, bounds, self.rows_per_key_min(source_rows, LISTED_DOCUMENTS_MAX))?;
+        self.narrow(&mut narrowed, bounds, rows_per_key_min)?;
         let TableSource::Found(found) = &narrowed.source else { return Ok(false) };
 
         let set = |key: &bytes::Bytes| Some(DocumentSet::Keys(DatumRange::point(key::decode(key).ok()?)));

@@ -103,8 +103,17 @@ impl Views {
         let rules = RowRules::of(table, stored).map_err(|_| {
             EvalError::failed(format!("The rules of table `{}.{name}` cannot be loaded.", database.name))
         })?;
-        let mut view = RowView::new(env, rules, principal.auth(), database.clone(), table.name.clone())?;
-        for bound in &mut view.clauses {
+        let bind =
+            || RowView::new(env, Arc::clone(&rules), principal.auth(), database.clone(), table.name.clone());
+        let known_views = &env.query()?.services.known_views;
+        let mut view = known_views.get_or_bind(env, state, (table.id, database), &rules, bind)?;
+
+        // Other queries may share the view, so what belongs to this one goes into a copy.
+        if rules.uses_time() {
+            Arc::make_mut(&mut view).now_seconds = env.now_seconds();
+        }
+        for position in 0..view.clauses.len() {
+            let bound = &view.clauses[position];
             let ClauseTest::Reference(_, target) = &bound.clause.stored.test else { continue };
             let referenced = find_referenced(state, database, target, depth + 1).map_err(|error| {
                 let rule = format!("The rule `{}` of table `{}.{name}`", bound.name(), database.name);
@@ -112,12 +121,12 @@ impl Views {
                     .because(error.reason())
             })?;
             let reference = self.bind_reference(env, state, referenced, depth + 1)?;
-            bound.reference = Some(Box::new(reference));
+            Arc::make_mut(&mut view).clauses[position].reference = Some(Box::new(reference));
         }
 
         let mut views = self.0.lock();
         let former = views.iter().position(|known| known.table == table.id);
-        view.report = match former {
+        let report = match former {
             // Another thread of the query was faster.
             Some(position) if !views[position].is_outdated => {
                 return Ok((table, Arc::clone(&views[position].view)));
@@ -125,7 +134,9 @@ impl Views {
             Some(position) => views.remove(position).view.report.clone(),
             None => env.options.profile.then(|| Report::new(table.primary_key.clone())),
         };
-        let view = Arc::new(view);
+        if report.is_some() {
+            Arc::make_mut(&mut view).report = report;
+        }
         views.push(TableView { table: table.id, view: Arc::clone(&view), is_outdated: false });
         Ok((table, view))
     }

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use photondb_base::IndexId;
-use photondb_catalog::{ReadClause, RuleField, Rules, RulesError, Table, TableRules, WriteRule};
+use photondb_catalog::{FieldKind, ReadClause, RuleField, Rules, RulesError, Table, TableRules, WriteRule};
 use photondb_datum::{Datum, Text};
 use photondb_plan::FunctionTemplate;
+use photondb_table::{ColumnType, ScalarType};
 
 use super::LookedUpTable;
 use super::feeds::claims_of;
@@ -26,6 +27,8 @@ pub(crate) struct RowRules {
     writes: [Option<WriteFunction>; 3],
     /// For the functions that use nothing but their arguments.
     pub(super) env: Arc<Environment>,
+    /// Whether a count of the table's rows may be a round trip.
+    pub(super) is_partitioned: bool,
 }
 
 /// A compiled clause.
@@ -38,6 +41,8 @@ pub(super) struct Clause {
     pub(super) index: Option<IndexId>,
     /// The type of its field, if that is a column of long numbers.
     pub(super) long_type: Option<Datum>,
+    /// Whether no row is in two of its sets. An array would be in that of each element.
+    pub(super) has_disjoint_sets: bool,
 }
 
 /// The function of a write rule.
@@ -49,9 +54,22 @@ pub(super) enum WriteFunction {
 
 /// Checks the functions of rules that will be stored. Returns the tables that they read.
 pub fn check_rules(rules: &Rules) -> Result<Vec<LookedUpTable>, RulesError> {
-    let compiled = RowRules::compile(None, Arc::new(rules.clone()), 0, |_| None)?;
+    let compiled = RowRules::unbound(rules)?;
     let referenced = rules.referenced_tables().cloned();
     Ok(compiled.lookups.into_iter().flat_map(|lookup| lookup.tables).chain(referenced).collect())
+}
+
+/// Whether rows are found under at most one value of a field.
+fn has_one_value(table: &Table, field: &RuleField) -> bool {
+    use ScalarType::{BigInt, Integer, SmallInt, Text, Uuid, VarChar};
+    if field.kind() != FieldKind::Ordinary {
+        return true;
+    }
+    let Some(column) = table.declarations().column(field.text()) else { return false };
+    let ColumnType { scalar, is_array, .. } = column.column_type;
+    field.path().len() == 1
+        && !is_array
+        && matches!(scalar, SmallInt | Integer | BigInt | Text | VarChar(_) | Uuid)
 }
 
 impl RowRules {
@@ -62,6 +80,11 @@ impl RowRules {
         let compile =
             || Self::compile(Some(table), Arc::clone(&stored.rules), stored.version, index).map(Arc::new);
         stored.compiled(compile).cloned().unwrap_or_else(compile)
+    }
+
+    /// The compiled form of rules that belong to no table yet.
+    pub(super) fn unbound(rules: &Rules) -> Result<Self, RulesError> {
+        Self::compile(None, Arc::new(rules.clone()), 0, |_| None)
     }
 
     fn compile(
@@ -87,6 +110,10 @@ impl RowRules {
                 claims,
                 index: clause.field().and_then(&index),
                 long_type: clause.field().and_then(|field| long_type(table?, field.text())),
+                has_disjoint_sets: clause
+                    .field()
+                    .zip(table)
+                    .is_some_and(|(field, table)| has_one_value(table, field)),
             }))
         };
         let write = |kind: WriteKind| -> Result<_, RulesError> {
@@ -106,6 +133,7 @@ impl RowRules {
             clauses: stored.read.iter().map(clause).collect::<Result<_, RulesError>>()?,
             writes: [write(WriteKind::Insert)?, write(WriteKind::Update)?, write(WriteKind::Delete)?],
             env: Environment::of_rules(0.0),
+            is_partitioned: table.is_some_and(|table| table.partitioning.home.is_some()),
             stored,
             version,
         })
@@ -129,6 +157,11 @@ impl RowRules {
     /// Maximum number of rows for each owner.
     pub(crate) fn rows_max(&self) -> Option<u64> {
         self.stored.rows_max
+    }
+
+    /// The tables that the functions in `with` name.
+    pub(super) fn looked_up_tables(&self) -> impl Iterator<Item = &LookedUpTable> {
+        self.lookups.iter().flat_map(|lookup| &lookup.tables)
     }
 
     pub(super) fn write_function(&self, kind: WriteKind) -> Option<&WriteFunction> {

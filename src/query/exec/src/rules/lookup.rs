@@ -1,8 +1,9 @@
 //! The functions in `with`, whose results are added to `auth`. They read tables without rules.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
-use photondb_catalog::{AUTH_DATABASE, LookedUpTable, RulesError, SYSTEM_DATABASE};
+use parking_lot::Mutex;
+use photondb_catalog::{AUTH_DATABASE, LookedUpTable, RulesError, SYSTEM_DATABASE, State};
 use photondb_datum::{Datum, Text};
 use photondb_plan::FunctionTemplate;
 use photondb_reql::{Ast, ErrorKind, NamedTable, TermId, TermType};
@@ -28,6 +29,13 @@ pub(super) struct Lookup {
     pub(super) tables: Vec<LookedUpTable>,
     /// The fields whose values it returns.
     pub(super) listed: Vec<ListedField>,
+    adapted: Mutex<Option<AdaptedFunction>>,
+}
+
+/// The function for the declared columns and the indexes in one state of the catalog.
+struct AdaptedFunction {
+    state: Weak<State>,
+    template: Arc<FunctionTemplate>,
 }
 
 impl Lookup {
@@ -46,7 +54,21 @@ impl Lookup {
             return Err(RulesError::new(&place, format!("Rules cannot read the database `{database}`.")));
         }
         let listed = listed_fields(ast, template.body.site);
-        Ok(Self { name: name.clone(), template, tables, listed })
+        Ok(Self { name: name.clone(), template, tables, listed, adapted: Mutex::default() })
+    }
+
+    fn adapted(&self, state: &Arc<State>, database: &DatabaseRef) -> Result<Arc<FunctionTemplate>> {
+        if let Some(known) = &*self.adapted.lock()
+            && known.state.as_ptr() == Arc::as_ptr(state)
+        {
+            return Ok(Arc::clone(&known.template));
+        }
+
+        let tables = Tables::of_database(state, &database.name);
+        let template = adapt_rule(Arc::clone(&self.template), None, Some(&tables))?;
+        *self.adapted.lock() =
+            Some(AdaptedFunction { state: Arc::downgrade(state), template: Arc::clone(&template) });
+        Ok(template)
     }
 
     /// The result for a principal. `None` if the function fails for its `auth` or for the documents, which denies
@@ -67,9 +89,7 @@ impl Lookup {
             feed_guards: Arc::clone(&env.options.feed_guards),
             ..EvaluationOptions::default()
         };
-        let state = env.query()?.catalog();
-        let template =
-            adapt_rule(Arc::clone(&self.template), None, Some(&Tables::of_database(&state, &database.name)))?;
+        let template = self.adapted(&env.query()?.catalog(), database)?;
         let own = Arc::new(env.unrestricted(Arc::clone(&template.ast), options)?);
         let value = Function::standalone(template).call(&own, std::slice::from_ref(auth));
         let error = match value.and_then(|value| into_result(&own, value)) {

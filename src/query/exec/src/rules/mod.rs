@@ -2,8 +2,8 @@
 //!
 //! The rules of a table are [compiled](RowRules) once. When a query names the table, they are [bound](binding) to the
 //! principal's `auth` and to the results of their [lookups](lookup). The result is a [`RowView`], which makes every
-//! decision about a row. The table handle passes all [reads] through it. A clause with a [reference](mod@reference) asks the view of
-//! another table.
+//! decision about a row, and is [kept](known_views) for the user's next queries. The table handle passes all [reads] through it.
+//! A clause with a [reference](mod@reference) asks the view of another table.
 
 mod binding;
 mod compiled;
@@ -13,6 +13,7 @@ mod followed_keys;
 mod function;
 mod hidden_index;
 mod inputs;
+mod known_views;
 mod listed_fields;
 mod lookup;
 mod reads;
@@ -20,6 +21,7 @@ mod reference;
 mod referrers;
 mod report;
 mod view;
+mod view_size;
 mod warnings;
 mod writes;
 
@@ -30,6 +32,7 @@ pub(crate) use feed_conditions::ReadTime;
 pub(crate) use followed_keys::{FollowedKeys, KeyEvent};
 pub(crate) use hidden_index::HiddenIndexFunction;
 pub use inputs::{RuleInputs, UsedNames};
+pub(crate) use known_views::KnownViews;
 pub use photondb_catalog::LookedUpTable;
 pub(crate) use reference::Reference;
 pub(crate) use referrers::Referrers;

@@ -7,8 +7,10 @@ use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
 
+use photondb_base::inline_budget;
 use photondb_catalog::{ClauseTest, FieldKind, RuleField};
 use photondb_datum::{Datum, DatumRef, key};
+use photondb_storage::StorageError;
 use photondb_table::limits::INDEX_ENTRIES_PER_ROW_MAX;
 use photondb_table::{
     Budget, DatumRange, DocumentSet, Flow, KeyVisitor, KeysOp, NarrowOp, Narrowed, Program, ProgramError,
@@ -101,13 +103,12 @@ impl ViewClause {
     }
 }
 
-/// Restricts a read to the sets of some clauses. `None` if they have none, or the source names its keys.
-fn within(shards: &dyn Shards, op: &ReadOp, clauses: &[ViewClause]) -> Result<Option<Source>> {
-    let has_range = matches!(
-        op.source,
-        Source::Primary(_) | Source::Index { .. } | Source::Search { .. } | Source::Nearest(_)
-    );
-    if !has_range || clauses.iter().any(|clause| clause.field().is_none()) {
+/// Sets that contain all rows for which some clauses hold. `None` if they have none.
+fn sets_of(
+    clauses: &[ViewClause],
+    mut keys_of: impl FnMut(&Reference) -> Result<Option<Vec<Datum>>>,
+) -> Result<Option<Arc<[DocumentSet]>>> {
+    if clauses.iter().any(|clause| clause.field().is_none()) {
         return Ok(None);
     }
 
@@ -116,15 +117,42 @@ fn within(shards: &dyn Shards, op: &ReadOp, clauses: &[ViewClause]) -> Result<Op
         let clause = &bound.clause;
         let added = match &bound.reference {
             None => clause.add_sets(bound.values(), &mut sets),
-            Some(reference) => {
-                keys_worth_listing(shards, op, reference)?.and_then(|keys| clause.add_sets(&keys, &mut sets))
-            }
+            Some(reference) => keys_of(reference)?.and_then(|keys| clause.add_sets(&keys, &mut sets)),
         };
         if added.is_none() {
             return Ok(None);
         }
     }
-    Ok(Some(Source::Within(Box::new(WithinOp { source: op.source.clone(), sets: sets.into() }))))
+    Ok(Some(sets.into()))
+}
+
+/// The same read within some sets.
+fn within(op: &ReadOp, sets: Arc<[DocumentSet]>) -> ReadOp {
+    let source = Source::Within(Box::new(WithinOp { source: op.source.clone(), sets }));
+    ReadOp { source, snapshot: op.snapshot.clone(), program: op.program.clone(), ..*op }
+}
+
+/// Counts a read within disjoint sets. The trees know the size of each, while merging them would visit every key.
+fn count_each_set(shards: &dyn Shards, op: &ReadOp) -> Result<u64> {
+    let Source::Within(restricted) = &op.source else { return shards.count(op) };
+    if restricted.sets.len() < 2 {
+        return shards.count(op);
+    }
+
+    // A row that moves to another set meanwhile must count once.
+    let snapshot = op.snapshot.clone().map_or_else(|| shards.lazy_snapshot(op.table), Ok)?;
+    let whole = ReadOp { source: restricted.source.clone(), snapshot: Some(snapshot), program: None, ..*op };
+    let count = |set: &DocumentSet| {
+        inline_budget::before_row(0).map_err(StorageError::from)?;
+        TableError::check_cancelled()?;
+        shards.count(&within(&whole, [set.clone()].into()))
+    };
+    restricted.sets.iter().map(count).sum()
+}
+
+/// Other rules may have replaced a hidden index since the query began.
+fn lacks_hidden_index(error: &TableError) -> bool {
+    matches!(error, TableError::NoIndex(_) | TableError::IndexNotReady(_) | TableError::IndexBroken { .. })
 }
 
 /// The visible keys of a reference, unless checking each row of a read is cheaper.
@@ -144,6 +172,62 @@ fn keys_worth_listing(shards: &dyn Shards, op: &ReadOp, reference: &Reference) -
 }
 
 impl RowView {
+    /// The sets of a view without references, which are the same for all reads.
+    fn fixed_sets(&self) -> Option<&Arc<[DocumentSet]>> {
+        if self.has_references() {
+            return None;
+        }
+        self.shared.sets.get_or_init(|| sets_of(self.clauses(), |_| Ok(None)).ok().flatten()).as_ref()
+    }
+
+    /// Whether all documents of its sets are visible.
+    pub(super) fn is_exactly_its_sets(&self) -> bool {
+        self.fixed_sets().is_some() && self.clauses().iter().all(ViewClause::is_exact)
+    }
+
+    /// The sets for a read. `None` if there are none, the source names its keys, or they would cost more than they save.
+    fn sets_for(&self, shards: &dyn Shards, op: &ReadOp) -> Result<Option<Arc<[DocumentSet]>>> {
+        let has_range = matches!(
+            op.source,
+            Source::Primary(_) | Source::Index { .. } | Source::Search { .. } | Source::Nearest(_)
+        );
+        if !has_range {
+            return Ok(None);
+        }
+        if self.has_references() {
+            return sets_of(self.clauses(), |reference| keys_worth_listing(shards, op, reference));
+        }
+
+        // A table that finds this out by itself has to count each set, in each read.
+        if matches!(op.source, Source::Index { .. })
+            && let Some(view_rows) = self.size_of_many_sets(shards, op)?
+            && shards.estimate(op)? <= view_rows
+        {
+            return Ok(None);
+        }
+        Ok(self.fixed_sets().cloned())
+    }
+
+    /// About how many documents its sets have. `None` unless remembering that saves work.
+    fn size_of_many_sets(&self, shards: &dyn Shards, op: &ReadOp) -> Result<Option<u64>> {
+        let Some(sets) = self.fixed_sets().filter(|sets| sets.len() > 1) else { return Ok(None) };
+        if self.rules().is_partitioned || self.report.is_some() {
+            return Ok(None);
+        }
+
+        let all = ReadOp { mode: op.mode, ..ReadOp::all(op.table) };
+        let count = || shards.estimate(&within(&all, Arc::clone(sets)));
+        match self.shared.size.get(shards.estimate(&all)?, count) {
+            Err(error) if lacks_hidden_index(&error) => Ok(None),
+            size => size.map(Some),
+        }
+    }
+
+    /// Whether a view's only clause has several sets, whose numbers of documents can be added.
+    fn has_disjoint_sets(&self) -> bool {
+        matches!(self.clauses(), [only] if only.clause.has_disjoint_sets) && !self.rules().is_partitioned
+    }
+
     /// Runs an operation within the sets of the view, or else as it is. `run` also receives whether its source has
     /// only visible rows.
     fn restricted<T>(
@@ -157,16 +241,12 @@ impl RowView {
         if is_reported && shards.estimate(&ReadOp::all(op.table))? <= SCANNED_ROWS_MAX {
             return run(op, false);
         }
-        if let Some(source) = within(shards, &op, self.clauses())? {
+        if let Some(sets) = self.sets_for(shards, &op)? {
             let is_exact = !is_reported
                 && matches!(op.source, Source::Primary(_))
                 && self.clauses().iter().all(ViewClause::is_exact);
-            let (snapshot, program) = (op.snapshot.clone(), op.program.clone());
-            match run(ReadOp { source, snapshot, program, ..op }, is_exact) {
-                // Other rules may have replaced a hidden index since the query began.
-                Err(
-                    TableError::NoIndex(_) | TableError::IndexNotReady(_) | TableError::IndexBroken { .. },
-                ) => {}
+            match run(within(&op, sets), is_exact) {
+                Err(error) if lacks_hidden_index(&error) => {}
                 done => return done,
             }
         }
@@ -255,8 +335,7 @@ impl RowView {
 
         // Exact sets have the keys, so no document has to be read.
         let all = ReadOp { mode: op.mode, snapshot: op.snapshot.clone(), ..ReadOp::all(op.table) };
-        let is_exact = self.report.is_none() && self.clauses().iter().all(ViewClause::is_exact);
-        if is_exact && within(shards, &all, self.clauses())?.is_some() {
+        if self.report.is_none() && self.is_exactly_its_sets() {
             search.confine(method.as_ref(), Visibility::Sets);
             return Ok(());
         }
@@ -274,6 +353,7 @@ impl RowView {
     pub(crate) fn count(self: &Arc<Self>, shards: &dyn Shards, op: &ReadOp) -> Result<u64> {
         let op = self.guard(ReadOp { program: None, index_values: false, ..op.clone() });
         self.restricted(shards, op, |op, is_exact| match is_exact {
+            true if self.has_disjoint_sets() => count_each_set(shards, &op),
             true => shards.count(&op),
             false => FilteredStream(shards.read(op)?).skip(u64::MAX),
         })
@@ -281,6 +361,14 @@ impl RowView {
 
     /// Number of documents that a read would visit. It includes hidden ones, so only the planner may use it.
     pub(crate) fn estimate(&self, shards: &dyn Shards, op: &ReadOp) -> Result<u64> {
+        // The sets are in the order of primary keys, so only for a part of those do they tell more than their size.
+        let needs_only_size = match &op.source {
+            Source::Primary(range) => range.left == Bound::Unbounded && range.right == Bound::Unbounded,
+            source => matches!(source, Source::Index { .. }),
+        };
+        if needs_only_size && let Some(view_rows) = self.size_of_many_sets(shards, op)? {
+            return Ok(shards.estimate(op)?.min(view_rows));
+        }
         self.restricted(shards, op.clone(), |op, _| shards.estimate(&op))
     }
 

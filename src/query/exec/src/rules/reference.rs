@@ -123,6 +123,12 @@ impl Reference {
         let Method::LookUp(lookups) = &self.method else { return Ok(None) };
         let all = ReadOp { snapshot: lookups.snapshot.clone(), ..ReadOp::all(self.table.id) };
         let count_max = count_max.min(LISTED_KEYS_MAX);
+        if !self.is_remote()
+            && view.is_exactly_its_sets()
+            && view.estimate(lookups.shards.as_ref(), &all)? > count_max
+        {
+            return Ok(None);
+        }
 
         let mut keys = Vec::new();
         let mut memory = Reservation::new(Purpose::Join);

@@ -1,17 +1,19 @@
 //! What one principal may see of a table.
 
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use photondb_base::IndexId;
 use photondb_catalog::{ClauseTest, RuleField};
 use photondb_datum::{Datum, DatumRef, Text};
 use photondb_reql::TermType;
+use photondb_table::DocumentSet;
 use smallvec::SmallVec;
 
 use super::compiled::Clause;
 use super::function::decide_row;
 use super::report::Report;
+use super::view_size::ViewSize;
 use super::{LookedUpTable, Reference, RowRules};
 use crate::environment::Environment;
 use crate::error::Result;
@@ -36,6 +38,15 @@ pub(crate) struct RowView {
     pub(super) now_seconds: f64,
     /// Only if the query has a profile.
     pub(super) report: Option<Arc<Report>>,
+    pub(super) shared: Arc<SharedFacts>,
+}
+
+/// What the reads of a view and of its copies find out once. A view with references has none of it.
+#[derive(Default)]
+pub(super) struct SharedFacts {
+    /// The sets of its clauses. `None` if only the whole table has all visible rows.
+    pub(super) sets: OnceLock<Option<Arc<[DocumentSet]>>>,
+    pub(super) size: ViewSize,
 }
 
 /// A clause that can hold for the principal.
@@ -65,9 +76,37 @@ impl RowView {
             Some(auth) => auth,
             None => with_lookups(env, &rules, &own_auth, &database, &table)?,
         };
+        Ok(Self::of_results(rules, own_auth, auth, database, table))
+    }
+
+    /// `auth` has the results of `with`.
+    pub(super) fn of_results(
+        rules: Arc<RowRules>,
+        own_auth: Datum,
+        auth: Datum,
+        database: DatabaseRef,
+        table: Text,
+    ) -> Self {
         let clauses = rules.clauses.iter().filter_map(|clause| ViewClause::new(clause, &auth)).collect();
-        let now_seconds = if rules.uses_time() { env.now_seconds() } else { 0.0 };
-        Ok(Self { rules, auth, own_auth, clauses, database, table, now_seconds, report: None })
+        Self {
+            rules,
+            auth,
+            own_auth,
+            clauses,
+            database,
+            table,
+            now_seconds: 0.0,
+            report: None,
+            shared: Arc::default(),
+        }
+    }
+
+    /// Estimated memory of its values, in bytes.
+    pub(super) fn value_bytes(&self) -> usize {
+        let values = self.clauses.iter().flat_map(|clause| &clause.values);
+        let compared: usize =
+            values.map(|value| size_of::<(Datum, DocumentSet)>() + value.packed_bytes()).sum();
+        self.auth.packed_bytes() + self.own_auth.packed_bytes() + compared
     }
 
     /// Whether the principal may see a row. Null is never visible.
@@ -140,7 +179,7 @@ impl RowView {
             read.name == table.name
                 && *read.database.as_ref().unwrap_or(&self.database.name) == table.database.name
         };
-        self.rules.lookups.iter().flat_map(|lookup| &lookup.tables).any(is_table)
+        self.rules.looked_up_tables().any(is_table)
             || self
                 .references()
                 .filter_map(|reference| reference.view.as_ref())
@@ -154,7 +193,7 @@ impl RowView {
 }
 
 fn reads_tables(rules: &RowRules) -> bool {
-    rules.lookups.iter().any(|lookup| !lookup.tables.is_empty())
+    rules.looked_up_tables().next().is_some()
 }
 
 fn lookup_key(rules: &RowRules, auth: &Datum, database: &DatabaseRef) -> LookupKey {

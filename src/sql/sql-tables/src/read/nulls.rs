@@ -22,10 +22,10 @@ pub(super) fn whole_index(index: IndexId) -> Source {
     Source::Index { index, ranges: vec![DatumRange::all()] }
 }
 
-/// The number of rows that an index lacks. `None` under row rules, where counting would read them.
+/// The number of rows that an index lacks. `None` if there may be some under row rules, where counting would read them.
 pub(super) fn omitted_rows(table: &StatementTable, index: IndexId) -> Result<Option<u64>> {
     if table.has_row_rules() {
-        return Ok(None);
+        return Ok(table.is_index_complete(index).map_err(access_error)?.then_some(0));
     }
     let all = table.count(Source::Primary(DatumRange::all())).map_err(access_error)?;
     Ok(all.checked_sub(table.count(whole_index(index)).map_err(access_error)?))
@@ -35,7 +35,7 @@ pub(super) fn omitted_rows(table: &StatementTable, index: IndexId) -> Result<Opt
 pub(super) fn estimate_omitted(table: &StatementTable, index: IndexId) -> Option<u64> {
     let all = table.estimate(Source::Primary(DatumRange::all())).ok()?;
     if table.has_row_rules() {
-        return Some(all);
+        return Some(if table.is_index_complete(index).ok()? { 0 } else { all });
     }
     let omitted = all.saturating_sub(table.estimate(whole_index(index)).ok()?);
     Some(if omitted == 0 { 0 } else { omitted + all / SEARCHED_VALUES_PER_ROW })

@@ -1,7 +1,10 @@
 //! The reads of a statement.
 
+use photondb_base::IndexId;
 use photondb_datum::Datum;
-use photondb_table::{Budget, Classifier, FieldCensus, ReadMode, ReadOp, ShardStream, Source, TableError};
+use photondb_table::{
+    Budget, Classifier, DatumRange, FieldCensus, ReadMode, ReadOp, ShardStream, Source, TableError,
+};
 
 use super::{Result, StatementTable};
 use crate::rules::closed;
@@ -53,6 +56,31 @@ impl StatementTable {
     /// The number of documents that a read would visit. It may include hidden ones, so only a planner may use it.
     pub fn estimate(&self, source: Source) -> Result<u64> {
         Ok(self.handle::<Read>()?.estimate(&ReadOp::new(self.config.id, source))?)
+    }
+
+    /// Whether an index certainly has an entry for each document, also for the hidden ones, so only a planner may use it.
+    /// A transaction never knows, because it would conflict with the writes of all users. Partitions are not asked.
+    pub fn is_index_complete(&self, index: IndexId) -> Result<bool> {
+        if self.statement.env.transaction().is_some() || self.config.partitioning.home.is_some() {
+            return Ok(false);
+        }
+        let handle = self.handle::<Read>()?;
+        let count = |source| -> Result<u64> {
+            Ok(handle.count_with_hidden(&self.pinned(ReadOp::new(self.config.id, source))?)?)
+        };
+        let entries = count(Source::Index { index, ranges: vec![DatumRange::all()] })?;
+        Ok(entries == count(Source::Primary(DatumRange::all()))?)
+    }
+
+    /// Principals with the same bytes see the same documents. `None` if that also depends on the rows of another table.
+    pub fn visibility(&self) -> Option<Vec<u8>> {
+        let mut identity = Vec::new();
+        match &self.reference.view {
+            Some(view) if view.has_references() => return None,
+            Some(view) => view.write_identity(&mut identity),
+            None => {}
+        }
+        Some(identity)
     }
 
     /// At most `count` evenly spaced visible documents. Under row rules they are the first ones, because skipping rows could

@@ -53,6 +53,41 @@ fn a_large_view_is_filtered_until_sorting_is_cheaper() {
     );
 }
 
+/// 100 rooms with 200 rows each, of which the first ten are visible.
+fn rooms() -> (Site, &'static str) {
+    let site = Site::new();
+    site.insert("t", "r.range(20000).map(n => ({id: [n.mod(100), n], room: n.mod(100), n: n}))");
+    site.index("t", "'by_room', row => [row('room'), row('n')]");
+    site.set_rules("t", "{read: [{field: 'room', auth: 'rooms'}]}");
+    (site, "{rooms: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]}")
+}
+
+#[test]
+fn a_filter_that_repeats_its_range_collects_no_keys() {
+    let (site, auth) = rooms();
+    for (room, expected) in [(3, "[19903,19803]"), (30, "[]")] {
+        let query = format!(
+            "r.table('t').between([{room}, r.minval], [{room}, r.maxval], {{index: 'by_room'}})
+                .orderBy({{index: r.desc('by_room')}}).filter({{room: {room}}}).limit(2)('n')"
+        );
+        assert_eq!(within(&site, if room == 3 { 40 } else { 250 }, auth, &query), expected);
+    }
+}
+
+#[test]
+fn the_sets_of_a_view_are_counted_without_their_keys() {
+    let (site, auth) = rooms();
+    site.set_rules("t", "{read: [{field: 'id[0]', auth: 'rooms'}]}");
+    assert_eq!(within(&site, 50, auth, "r.table('t').count()"), "2000");
+    assert_eq!(within(&site, 50, auth, "r.table('t').between([8, 19900], [12]).count()"), "201");
+    assert_eq!(site.ask("{rooms: [1, 2, 1]}", "r.table('t').count()"), "400");
+
+    // A row with an array is in several sets.
+    site.set_rules("t", "{read: [{field: 'room', auth: 'rooms'}]}");
+    site.insert("t", "{id: -1, room: [1, 2], n: 0}");
+    assert_eq!(site.ask(auth, "r.table('t').count()"), "2001");
+}
+
 #[test]
 fn a_text_search_reads_only_visible_matches() {
     let site = Site::new();

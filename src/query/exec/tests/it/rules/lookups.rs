@@ -1,5 +1,7 @@
 //! The functions in `with`.
 
+use photondb_base::inline_budget::{InlineBudget, run_inline};
+
 use super::{Site, user};
 use crate::support::answer_text;
 
@@ -43,12 +45,62 @@ fn a_lookup_can_read_its_own_table() {
 }
 
 #[test]
-fn a_lookup_runs_once_for_each_query() {
+fn a_lookup_runs_once_until_what_it_names_changes() {
     let site = rooms(ROOMS);
-    let rows_read = || site.services.shards.statistics(site.table_id("members")).unwrap().rows_read;
-    let before = rows_read();
-    assert_eq!(site.ask(ANN, "r.table('t').map(row => r.table('t').get(row('id'))('id'))"), "[1,3,4]");
-    assert_eq!(rows_read() - before, 2);
+    let members_read_by = |auth, expected| {
+        let rows_read = || site.services.shards.statistics(site.table_id("members")).unwrap().rows_read;
+        let before = rows_read();
+        assert_eq!(site.ask(auth, "r.table('t').map(row => r.table('t').get(row('id'))('id'))"), expected);
+        rows_read() - before
+    };
+    assert_eq!(members_read_by(ANN, "[1,3,4]"), 2);
+    assert_eq!(members_read_by("{uid: 'bob'}", "[2,4]"), 1);
+    site.insert("t", "{id: 5, room: 'a'}");
+    assert_eq!(members_read_by(ANN, "[1,3,4,5]"), 0);
+
+    site.admin("r.table('members').get(1).update({room: 'b'})");
+    assert_eq!(members_read_by(ANN, "[1,2,4]"), 2);
+    assert_eq!(members_read_by(ANN, "[1,2,4]"), 0);
+
+    // Other claims could give another result.
+    assert_eq!(members_read_by("{uid: 'ann', team: 1}", "[1,2,4]"), 2);
+}
+
+#[test]
+fn a_kept_lookup_follows_its_rules_and_an_emptied_table() {
+    let site = rooms(ROOMS);
+    assert_eq!(site.visible(ANN), "[1,3,4]");
+    site.set_rules(
+        "t",
+        &format!("{{with: {{rooms: \"{ROOMS}\"}}, read: [{{field: 'room', auth: 'rooms'}}]}}"),
+    );
+    assert_eq!(site.visible(ANN), "[1,3]");
+    site.admin("r.table('members').delete()");
+    assert_eq!(site.visible(ANN), "[]");
+    site.insert("members", "{id: 1, user: 'ann', room: 'a'}");
+    assert_eq!(site.visible(ANN), "[3]");
+}
+
+#[test]
+fn a_lookup_that_has_exceeded_the_budget_of_its_thread_is_not_kept() {
+    let site =
+        rooms("auth => [r.table('members').get(1)('room').default('b'), r.table('members').get(2)('room')]");
+    for rows_max in 0..3 {
+        let budget = InlineBudget { rows_max, bytes_max: usize::MAX };
+        assert!(run_inline(budget, || site.ask(ANN, "r.table('t')('id')")).is_err());
+    }
+    assert_eq!(site.visible(ANN), "[1,3,4]");
+}
+
+#[test]
+fn a_transaction_that_is_rolled_back_leaves_no_rights() {
+    let site = rooms(ROOMS);
+    site.set_rules("members", "{read: true, insert: true}");
+    assert_eq!(site.visible(ANN), "[1,3,4]");
+    let query = "r.table('members').insert({user: 'ann', room: 'b'}).do(_ => r.error(r.table('t')('id').coerceTo('array').toJSON()))";
+    let answer = answer_text(site.run(user(ANN), query, r#"{"read_mode": "serializable"}"#));
+    assert!(answer.starts_with("[1,2,3,4]"), "{answer}");
+    assert_eq!(site.visible(ANN), "[1,3,4]");
 }
 
 #[test]
