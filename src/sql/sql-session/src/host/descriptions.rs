@@ -1,6 +1,6 @@
 //! The tables of a database as SQL sees them, with a cache.
 //!
-//! Inferred columns reveal something about documents, so only users who may read all of those share them.
+//! Inferred columns reveal something about documents, so only users who see the same ones share them.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -22,28 +22,58 @@ use quick_cache::sync::Cache;
 
 use crate::errors::check_inline_budget;
 
-/// Maximum number of cached descriptions.
-const DESCRIPTIONS_MAX: usize = 10_000;
+/// Maximum size of the cached descriptions, in bytes.
+const DESCRIPTION_BYTES_MAX: u64 = 64 << 20;
+/// Estimated memory of a description for each column, and for the rest, in bytes.
+const COLUMN_BYTES: usize = 256;
+const TABLE_BYTES: usize = 1024;
+/// Maximum number of cached lists of misfits.
+const MISFIT_LISTS_MAX: usize = 10_000;
 /// How long a large sample is used after its table has changed.
 const SAMPLE_AGE_MAX: Duration = Duration::from_secs(1);
 /// Maximum size of the cached censuses, in bytes.
 const CENSUS_BYTES_MAX: u64 = 64 << 20;
-/// Their expected number. With few, the cache has one shard, so that a large census fits.
-const CENSUSES_EXPECTED: usize = 32;
+/// The expected number of censuses, and of descriptions. With few, a cache has one shard, so that a large entry fits.
+const ENTRIES_EXPECTED: usize = 32;
 
 pub(super) struct Descriptions {
     /// It owns the descriptions.
     database: Weak<OpenDatabase>,
     pub(super) catalog: Arc<Catalog>,
     pub(super) sources: Arc<Sources>,
-    /// By the table, and the documents that were read.
-    known: Cache<(TableId, Option<Coverage>), Known>,
+    known: Cache<Key, Known, DescriptionSize>,
     /// The last census of each table, from which the next one starts.
     censuses: Cache<TableId, Arc<FieldCensus>, CensusSize>,
     /// The values that samples had missed, by the table and the restricted user who has met them.
     misfits: Cache<(TableId, Option<Text>), Arc<[Misfit]>>,
     /// How often such a value was met.
     corrections: AtomicU64,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct Key {
+    table: TableId,
+    /// The documents that were read. `None` for the declared columns.
+    coverage: Option<Coverage>,
+    reader: Option<RestrictedReader>,
+}
+
+/// A user under row rules, by what decides their columns.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) struct RestrictedReader {
+    pub(super) user: Text,
+    /// See [`StatementTable::visibility`](photondb_exec::StatementTable::visibility).
+    pub(super) visibility: Vec<u8>,
+}
+
+#[derive(Clone)]
+struct DescriptionSize;
+
+impl Weighter<Key, Known> for DescriptionSize {
+    fn weight(&self, key: &Key, known: &Known) -> u64 {
+        let columns: usize = known.table.columns.iter().map(|column| COLUMN_BYTES + column.name.len()).sum();
+        (TABLE_BYTES + columns + key.reader.as_ref().map_or(0, |reader| reader.visibility.len())) as u64
+    }
 }
 
 #[derive(Clone)]
@@ -62,6 +92,8 @@ struct Known {
     /// The result of [`Sources::change_count`] before the sample.
     change_count: u64,
     sampled_rows: usize,
+    /// The misfits that have completed the sample.
+    misfits: Arc<[Misfit]>,
     /// The fields of all documents, if they have completed the sample.
     fields: Option<Arc<FieldKinds>>,
     /// When it expires, if the table has changed.
@@ -90,9 +122,9 @@ impl Descriptions {
             database: Arc::downgrade(database),
             catalog: Arc::clone(&database.catalog),
             sources: Arc::clone(&database.sources),
-            known: Cache::new(DESCRIPTIONS_MAX),
-            censuses: Cache::with_weighter(CENSUSES_EXPECTED, CENSUS_BYTES_MAX, CensusSize),
-            misfits: Cache::new(DESCRIPTIONS_MAX),
+            known: Cache::with_weighter(ENTRIES_EXPECTED, DESCRIPTION_BYTES_MAX, DescriptionSize),
+            censuses: Cache::with_weighter(ENTRIES_EXPECTED, CENSUS_BYTES_MAX, CensusSize),
+            misfits: Cache::new(MISFIT_LISTS_MAX),
             corrections: AtomicU64::new(0),
         }
     }
@@ -105,7 +137,7 @@ impl Descriptions {
                 .insert((table, restricted.cloned()), known.iter().cloned().chain([misfit]).collect());
         }
         for coverage in Coverage::ALL {
-            self.known.remove(&(table, Some(coverage)));
+            self.known.remove(&Key { table, coverage: Some(coverage), reader: None });
         }
         self.corrections.fetch_add(1, Ordering::Relaxed);
     }
@@ -131,9 +163,8 @@ impl Descriptions {
 
     /// A table with its declared columns.
     pub(super) fn declared(&self, state: &State, stored: &StoredTable) -> Arc<Table> {
-        if let Some(known) =
-            self.known.get(&(stored.id, None)).filter(|known| known.catalog_version == state.version())
-        {
+        let key = Key { table: stored.id, coverage: None, reader: None };
+        if let Some(known) = self.known.get(&key).filter(|known| known.catalog_version == state.version()) {
             return known.table;
         }
         let table = Arc::new(describe(state, stored, &[]));
@@ -142,10 +173,11 @@ impl Descriptions {
             catalog_version: state.version(),
             change_count: 0,
             sampled_rows: 0,
+            misfits: Arc::default(),
             fields: None,
             expires_at: Instant::now(),
         };
-        self.known.insert((stored.id, None), known);
+        self.known.insert(key, known);
         table
     }
 
@@ -157,19 +189,22 @@ impl Descriptions {
         Ok(fields)
     }
 
-    /// A table with inferred columns. `tables` must show all committed documents, and no others.
+    /// A table with inferred columns. `tables` must show the committed documents that the reader sees, and no others.
     pub(super) fn inferred(
         &self,
         state: &State,
         stored: &StoredTable,
         tolerance: Tolerance,
         coverage: Coverage,
+        reader: Option<RestrictedReader>,
         tables: impl FnOnce() -> StatementTables,
     ) -> Result<Arc<Table>> {
+        let misfits = self.misfits(stored.id, reader.as_ref().map(|reader| &reader.user));
+        let key = Key { table: stored.id, coverage: Some(coverage), reader };
         let known = self
             .known
-            .get(&(stored.id, Some(coverage)))
-            .filter(|known| known.catalog_version == state.version());
+            .get(&key)
+            .filter(|known| known.catalog_version == state.version() && known.misfits == misfits);
         let is_current = |known: &&Known| {
             // A census is cheap enough to let queries see each new field at once, except in partitions.
             let may_be_stale = known.fields.is_none()
@@ -187,12 +222,11 @@ impl Descriptions {
             && let Some(fields) = &known.fields
             && *fields == self.all_fields(&tables, stored.id)?
         {
-            self.known.insert((stored.id, Some(coverage)), Known { change_count, ..known.clone() });
+            self.known.insert(key, Known { change_count, ..known.clone() });
             return Ok(Arc::clone(&known.table));
         }
         let mut fields = None;
         let all_fields = || Ok(Arc::clone(fields.insert(self.all_fields(&tables, stored.id)?)));
-        let misfits = self.misfits(stored.id, None);
         let documents =
             sample(&tables, stored.id, coverage, &misfits, |some| describe(state, stored, some), all_fields)?;
         check_inline_budget()?;
@@ -205,10 +239,11 @@ impl Descriptions {
             catalog_version: state.version(),
             change_count,
             sampled_rows: documents.len(),
+            misfits,
             fields,
             expires_at: Instant::now() + SAMPLE_AGE_MAX,
         };
-        self.known.insert((stored.id, Some(coverage)), known);
+        self.known.insert(key, known);
         Ok(table)
     }
 }

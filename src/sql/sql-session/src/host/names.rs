@@ -11,11 +11,11 @@ use photondb_exec::{StatementCaller, StatementTables};
 use photondb_sql_catalog::{check_supported, system_table};
 use photondb_sql_plan::{Enumeration, ObjectName, Routine, Schema, Table, TableColumn, TableKind, TableName};
 use photondb_sql_schema::{Sequence, TEMPORARY_SCHEMA, describe, enumeration, needs_sample, schema_database};
-use photondb_sql_tables::{Coverage, sample};
+use photondb_sql_tables::{Coverage, access_error, sample};
 use photondb_sql_value::budget::unmeasured;
 use photondb_sql_value::{Error, Kind, Result, SqlState};
 
-use super::descriptions::{Descriptions, Tolerance};
+use super::descriptions::{Descriptions, RestrictedReader, Tolerance};
 use super::system::{self, SYSTEM_NAMESPACE};
 use super::transaction::Overlay;
 use crate::request::SessionFacts;
@@ -135,13 +135,22 @@ impl Names {
         };
         let documents = match sampling {
             Sampling::Own(tables, coverage) => read(tables, coverage)?,
-            Sampling::Committed(_, coverage) if self.caller.restricted_limits().is_some() => {
-                read(&self.caller.tables(), coverage)?
-            }
             Sampling::Committed(tolerance, coverage) => {
-                return self
-                    .descriptions
-                    .inferred(&self.state, stored, tolerance, coverage, || self.caller.tables());
+                let inferred = |reader, tables: &dyn Fn() -> StatementTables| {
+                    self.descriptions.inferred(&self.state, stored, tolerance, coverage, reader, tables)
+                };
+                let Some(user) = self.restricted_user() else {
+                    return inferred(None, &|| self.caller.tables());
+                };
+
+                // The sample is taken under the same rules that name it.
+                let tables = self.caller.tables();
+                if let Some(visibility) = tables.open(stored.id).map_err(access_error)?.visibility() {
+                    return inferred(Some(RestrictedReader { user: user.clone(), visibility }), &|| {
+                        tables.clone()
+                    });
+                }
+                read(&tables, coverage)?
             }
         };
         Ok(Arc::new(describe(&self.state, stored, &documents)))

@@ -140,6 +140,49 @@ fn columns_are_inferred_only_from_visible_rows() {
 }
 
 #[test]
+fn inferred_columns_end_with_a_membership() {
+    let database = start_with(&[]);
+    let server = &database.server;
+    let admin = &mut database.connect();
+    check(
+        admin,
+        "CREATE TABLE members (id text PRIMARY KEY, room int); INSERT INTO members VALUES ('ann', 1)",
+    );
+    reql(server, "r.tableCreate('notes')");
+    reql(server, "r.table('notes').insert([{id: 1, room: 1, secret: true}, {id: 2, room: 2}])");
+    set_rules(server, "notes", RULES[3].0);
+    let ann = &mut restricted_user(server, "ann");
+    for (room, expected) in [(1, "id int8, room int8, secret bool"), (2, "id int8, room int8")] {
+        check(admin, &format!("UPDATE members SET room = {room}"));
+        for _ in 0..3 {
+            assert_eq!(columns(ann, "SELECT * FROM notes"), expected);
+        }
+    }
+}
+
+#[test]
+fn nulls_are_found_when_an_index_no_longer_has_all_rows() {
+    let database = start_with(&[]);
+    let admin = &mut database.connect();
+    check(
+        admin,
+        "CREATE TABLE t (id int PRIMARY KEY, author text DEFAULT 'ann', n int); CREATE INDEX ON t (n)
+        INSERT INTO t (id, n) SELECT n, n FROM generate_series(1, 3000) AS n",
+    );
+    set_rules(&database.server, "t", "{owner: 'author'}");
+    let ann = &mut restricted_user(&database.server, "ann");
+    for (change, nulls, last) in [
+        ("SELECT 1", "0", "3000"),
+        ("INSERT INTO t VALUES (3001, 'bob', NULL)", "0", "3000"),
+        ("INSERT INTO t VALUES (3002, 'ann', NULL)", "1", "3002"),
+    ] {
+        check(admin, change);
+        assert_eq!(outcome(ann, "SELECT count(*) FROM t WHERE n IS NULL"), nulls);
+        assert_eq!(outcome(ann, "SELECT id FROM t ORDER BY n DESC LIMIT 1"), last);
+    }
+}
+
+#[test]
 fn reads_and_writes_stop_at_the_limits() {
     let database = start_with(&["--restricted-rows-read", "50", "--restricted-rows-written", "5"]);
     check(
