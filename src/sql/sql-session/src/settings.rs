@@ -7,7 +7,7 @@ mod definitions;
 mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use photondb_sql_value::{Error, Result, SqlState, TimeZone};
@@ -149,7 +149,11 @@ impl Settings {
             values.insert("is_superuser".to_owned(), "on".to_owned());
         }
         let values = Arc::new(values);
-        Self { parsed: Arc::new(ParsedSettings::new(&values)), defaults: Arc::clone(&values), values }
+
+        // Each request over HTTP is a session, and no parsed value depends on its user.
+        static DEFAULTS: LazyLock<Arc<ParsedSettings>> =
+            LazyLock::new(|| Arc::new(ParsedSettings::new(&Values::new())));
+        Self { parsed: Arc::clone(&DEFAULTS), defaults: Arc::clone(&values), values }
     }
 
     /// The settings for the triggers that the erasure of a user's rows fires.

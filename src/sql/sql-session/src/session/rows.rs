@@ -116,6 +116,10 @@ impl Rows {
         self.description.columns.as_deref().unwrap_or_default()
     }
 
+    pub(crate) fn description(&self) -> Arc<Description> {
+        Arc::clone(&self.description)
+    }
+
     /// The command tag, once all rows have been fetched.
     pub fn tag(&self) -> Tag {
         self.completion.tag(self.fetched)

@@ -3,15 +3,17 @@
 use photondb_sql_plan::OutputColumn;
 use photondb_sql_value::budget::{check_room, collect};
 use photondb_sql_value::{
-    Environment, Error, Json, Kind, Reason, SqlState, Type, Value, parse_text, to_text,
+    Environment, Error, Json, Kind, Reason, SqlState, Type, Value, parse_text, to_text, write_text,
 };
 use serde::de::Error as _;
-use serde::{Deserialize, Deserializer};
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::json;
 use serde_json::value::RawValue;
 
 /// Maximum size of the parameters of a request, in bytes.
 const PARAMETERS_BYTES_MAX: usize = 4 << 20;
+/// Most results and answers need no more for their fields beside the rows, in bytes.
+const FIELDS_BYTES_USUAL: usize = 512;
 /// Parsers of JSON round larger integers.
 const EXACT_INTEGER_MAX: u64 = 1 << 53;
 
@@ -87,18 +89,34 @@ fn parameter(json: &str, ty: Type, environment: &dyn Environment) -> Result<Valu
 }
 
 /// Writes an object that has some fields, and an array whose elements are JSON already.
-pub(super) fn write_with_array(fields: &serde_json::Value, name: &str, elements: &[u8], out: &mut Vec<u8>) {
-    out.extend(fields.to_string().as_bytes());
+pub(super) fn write_with_array(fields: &impl Serialize, name: &str, elements: &[u8], out: &mut Vec<u8>) {
+    out.reserve(FIELDS_BYTES_USUAL + elements.len());
+    write_json(fields, out);
     out.pop();
-    out.extend(format!(",\"{name}\":[").as_bytes());
-    out.extend(elements);
-    out.extend(b"]}");
+    for part in [b",\"", name.as_bytes(), b"\":[", elements, b"]}"] {
+        out.extend_from_slice(part);
+    }
 }
 
-/// Describes the columns of a result.
-pub(super) fn schema(columns: &[OutputColumn]) -> serde_json::Value {
-    let describe = |(index, OutputColumn { name, ty, .. }): (usize, &OutputColumn)| json!({ "name": name, "data_type": ty.to_string(), "index": index });
-    columns.iter().enumerate().map(describe).collect()
+/// Appends a value whose maps have strings as their keys.
+pub(super) fn write_json(value: &(impl Serialize + ?Sized), out: &mut Vec<u8>) {
+    // Nothing else can fail when writing to memory.
+    drop(serde_json::to_writer(out, value));
+}
+
+/// The description of a column of a result.
+#[derive(Serialize)]
+pub(super) struct ColumnSchema<'a> {
+    name: &'a str,
+    data_type: String,
+    index: usize,
+}
+
+pub(super) fn schema(columns: &[OutputColumn]) -> Vec<ColumnSchema<'_>> {
+    let columns = columns.iter().enumerate();
+    columns
+        .map(|(index, column)| ColumnSchema { name: &column.name, data_type: column.ty.to_string(), index })
+        .collect()
 }
 
 pub(super) fn write_row(
@@ -135,32 +153,30 @@ pub(super) fn write_value(
     environment: &dyn Environment,
     out: &mut Vec<u8>,
 ) -> Result<(), Error> {
-    let text = || to_text(value, ty, environment);
-    let json = match value {
-        Value::Null => "null".to_owned(),
-        _ if as_text => json!(text()?).to_string(),
+    match value {
+        Value::Null => out.extend_from_slice(b"null"),
+        // Only `char(n)` has another text than its value.
+        Value::Text(text) if ty.kind != Kind::Bpchar && (as_text || !ty.is(Kind::Json)) => {
+            write_json(text.as_ref(), out);
+        }
+        _ if as_text => write_json(&to_text(value, ty, environment)?, out),
         Value::Array(elements) => {
-            return write_values(
-                elements.iter().map(|element| (element, ty.element())),
-                false,
-                environment,
-                out,
-            );
+            write_values(elements.iter().map(|element| (element, ty.element())), false, environment, out)?;
         }
         Value::Int(number)
             if number.unsigned_abs() <= EXACT_INTEGER_MAX && (ty.kind.is_integer() || ty.is(Kind::Oid)) =>
         {
-            number.to_string()
+            write_json(number, out);
         }
-        Value::Float(number) if number.is_finite() => text()?,
-        Value::Jsonb(_) | Value::Vector(_) => text()?,
-        Value::Text(json) if ty.is(Kind::Json) => json.replace(['\r', '\n'], " "),
-        Value::Bool(_) | Value::Timestamp(_) | Value::Record(_) => {
-            Json::from_value(value, ty, environment)?.to_text()?
+        Value::Float(number) if number.is_finite() => write_text(value, ty, environment, out)?,
+        Value::Jsonb(_) | Value::Vector(_) => write_text(value, ty, environment, out)?,
+        Value::Text(json) if ty.is(Kind::Json) => out.extend(json.replace(['\r', '\n'], " ").as_bytes()),
+        Value::Bool(flag) => write_json(flag, out),
+        Value::Timestamp(_) | Value::Record(_) => {
+            out.extend(Json::from_value(value, ty, environment)?.to_text()?.as_bytes());
         }
-        _ => json!(text()?).to_string(),
-    };
-    out.extend(json.as_bytes());
+        _ => write_json(&to_text(value, ty, environment)?, out),
+    }
     Ok(())
 }
 

@@ -16,7 +16,7 @@ use photondb_server::metrics::QueryKind;
 use photondb_server::protocol::ClientSession;
 use photondb_server::sql_text::{SqlAnswer, SqlChannel, SqlForm, SqlLifetime, SqlSubscriber};
 use photondb_sql_value::{Error, SqlState};
-use serde_json::json;
+use serde::Serialize;
 
 use crate::errors::from_reql;
 use crate::{Settings, SqlSession, TransactionStatus};
@@ -56,6 +56,28 @@ struct Channel {
     session: Option<SqlSession>,
 }
 
+/// The fields of an answer, except its results.
+#[derive(Serialize)]
+struct AnswerFields {
+    status: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<serde_json::Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    took: Option<f64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    took_ms: Option<f64>,
+    #[serde(flatten)]
+    session: Option<SessionFields>,
+}
+
+#[derive(Serialize)]
+struct SessionFields {
+    has_session: bool,
+    hides_credentials: bool,
+    has_more: bool,
+    in_transaction: bool,
+}
+
 impl SqlChannel for Channel {
     fn set_route(&mut self, form: SqlForm, socket_url: String) {
         self.route = Route { form, socket_url: Some(socket_url) };
@@ -72,36 +94,46 @@ impl SqlChannel for Channel {
     fn answer(&mut self, request: Bytes) -> BoxFuture<'_, SqlAnswer> {
         Box::pin(async move {
             let began = Instant::now();
-            let (kind, status, mut fields, results) = match self.results(request).await {
-                Ok(results) => (QueryKind::Sequence, 200, json!({ "status": "success" }), results),
+            let (results, failure) = match self.results(request).await {
+                Ok(results) => (results, None),
                 Err(failure) => {
                     self.abandon().await;
-                    (
-                        QueryKind::Error,
-                        failure.status(),
-                        json!({ "status": "error", "error": failure.to_json() }),
-                        Vec::new(),
-                    )
+                    (Vec::new(), Some(failure))
                 }
             };
-            self.client.metrics().record(kind, began.elapsed());
-            let took = if self.route.form == SqlForm::Versioned { "took" } else { "took_ms" };
-            fields[took] = json!(began.elapsed().as_micros() as f64 / 1000.0);
-            if let Some(session) = self.session.as_ref().filter(|_| self.lifetime == SqlLifetime::Connection)
-            {
-                fields["has_session"] = json!(true);
-                fields["hides_credentials"] = json!(self.client.principal().hides_credentials());
-                fields["has_more"] = json!(self.script.is_some() || self.subscription.is_some());
-                fields["in_transaction"] = json!(session.status() != TransactionStatus::Idle);
-            }
+            let elapsed = began.elapsed();
+            let kind = if failure.is_some() { QueryKind::Error } else { QueryKind::Sequence };
+            self.client.metrics().record(kind, elapsed);
+
+            let time_ms = elapsed.as_micros() as f64 / 1000.0;
+            let fields = AnswerFields {
+                status: if failure.is_some() { "error" } else { "success" },
+                error: failure.as_ref().map(Failure::to_json),
+                took: (self.route.form == SqlForm::Versioned).then_some(time_ms),
+                took_ms: (self.route.form == SqlForm::Unversioned).then_some(time_ms),
+                session: self.session_fields(),
+            };
             let mut json = Vec::new();
             write_with_array(&fields, "results", &results, &mut json);
-            SqlAnswer { status, json }
+            SqlAnswer { status: failure.map_or(200, |failure| failure.status()), json }
         })
     }
 }
 
 impl Channel {
+    /// `None` unless the session outlasts the request.
+    fn session_fields(&self) -> Option<SessionFields> {
+        if self.lifetime == SqlLifetime::Request {
+            return None;
+        }
+        Some(SessionFields {
+            in_transaction: self.session.as_ref()?.status() != TransactionStatus::Idle,
+            has_session: true,
+            hides_credentials: self.client.principal().hides_credentials(),
+            has_more: self.script.is_some() || self.subscription.is_some(),
+        })
+    }
+
     /// Returns JSON objects, separated by commas.
     async fn results(&mut self, body: Bytes) -> Result<Vec<u8>, Failure> {
         let client = &self.client;

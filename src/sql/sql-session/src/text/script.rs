@@ -1,15 +1,20 @@
 //! The statements of one request.
 
+use std::borrow::Cow;
+use std::ops::Not;
+use std::sync::Arc;
+
 use photondb_server::protocol::ClientSession;
 use photondb_server::sql_text::SqlForm;
-use photondb_sql_plan::{Command, Subscription, Syntax};
+use photondb_sql_plan::{Command, OutputColumn, Subscription, Syntax};
 use photondb_sql_value::budget::check_time;
 use photondb_sql_value::{Error, Kind, SqlState, Type, Value};
+use serde::Serialize;
 use serde_json::json;
 use uuid::Uuid;
 
-use super::ObjectWriter;
-use super::json::{Failure, Request, parameters, schema, write_row, write_with_array};
+use super::json::{ColumnSchema, Failure, Request, parameters, schema, write_row, write_with_array};
+use super::objects::{with_distinct_names, write_object};
 use crate::{Reply, Rows, SqlSession, Statement};
 
 /// The number of rows that are converted before other tasks get their turn.
@@ -29,6 +34,35 @@ pub(super) struct Route {
     pub form: SqlForm,
     /// `None` for other protocols.
     pub socket_url: Option<String>,
+}
+
+/// The fields of a result, except its rows.
+#[derive(Default, Serialize)]
+struct ResultFields<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    schema: Option<Vec<ColumnSchema<'a>>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    columns: Option<Vec<&'a str>>,
+    row_count: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    message: Option<String>,
+    #[serde(skip_serializing_if = "Not::not")]
+    truncated: bool,
+    #[serde(skip_serializing_if = "Not::not")]
+    is_partial: bool,
+    as_user: &'a str,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    notices: Vec<String>,
+}
+
+/// How much of a result an answer has.
+#[derive(PartialEq)]
+enum Extent {
+    Whole,
+    /// The other rows are dropped.
+    Truncated,
+    /// The other rows follow in the next answer.
+    Partial,
 }
 
 pub(super) struct Script {
@@ -100,31 +134,47 @@ impl Script {
             Some(rows) => Reply::Rows(rows),
             None => self.start(session).await?,
         };
+        let mut fields = ResultFields::default();
         let mut rows_json = Vec::new();
-        let mut fields = match reply {
+        let description = match &reply {
+            Reply::Rows(rows) => rows.description(),
+            _ => Arc::default(),
+        };
+        let columns = description.columns.as_deref().unwrap_or_default();
+        let columns = match self.route.form {
+            SqlForm::Versioned => Cow::Borrowed(columns),
+            SqlForm::Unversioned => with_distinct_names(columns),
+        };
+        match self.route.form {
+            SqlForm::Versioned => fields.schema = Some(schema(&columns)),
+            SqlForm::Unversioned => {
+                fields.columns = Some(columns.iter().map(|it| it.name.as_str()).collect())
+            }
+        }
+
+        match reply {
             Reply::Done(tag) => {
-                let columns = if self.route.form == SqlForm::Versioned { "schema" } else { "columns" };
-                json!({ columns: [], "row_count": tag.rows.unwrap_or(0), "message": tag.to_string() })
+                fields.row_count = tag.rows.unwrap_or(0);
+                fields.message = Some(tag.to_string());
             }
             Reply::Rows(rows) => {
                 let count_before = self.row_count;
                 let budget = Budget { bytes_max: budget.bytes_max.saturating_sub(out.len()), ..budget };
-                let fields = self.write_rows(session, rows, budget, &mut rows_json).await?;
+                let extent = self.write_rows(session, rows, &columns, budget, &mut rows_json).await?;
                 client.metrics().rows.add(self.row_count - count_before);
-                fields
+                fields.row_count = self.row_count as u64;
+                fields.truncated = extent == Extent::Truncated;
+                fields.is_partial = extent == Extent::Partial;
             }
             Reply::CopyIn(_) | Reply::CopyOut(..) => {
                 let hint = "Use a client of PostgreSQL, `photondb import` or `photondb export`.";
                 return Err(Error::unsupported("COPY without PostgreSQL's protocol").with_hint(hint).into());
             }
-        };
-        let uid = client.principal().uid();
-        fields["as_user"] =
-            json!(self.as_user.as_deref().or(uid.as_deref()).unwrap_or(client.principal().user()));
-        let notices: Vec<String> = session.take_notices().into_iter().map(|notice| notice.message).collect();
-        if !notices.is_empty() {
-            fields["notices"] = json!(notices);
         }
+
+        let uid = client.principal().uid();
+        fields.as_user = self.as_user.as_deref().or(uid.as_deref()).unwrap_or(client.principal().user());
+        fields.notices = session.take_notices().into_iter().map(|notice| notice.message).collect();
         write_with_array(&fields, "rows", &rows_json, out);
         Ok(())
     }
@@ -153,23 +203,18 @@ impl Script {
         Ok(session.execute(&prepared, values, true).await?)
     }
 
-    /// Writes rows, separated by commas. Returns the other fields of their result.
+    /// Writes rows, separated by commas.
     async fn write_rows(
         &mut self,
         session: &mut SqlSession,
         mut rows: Rows,
+        columns: &[OutputColumn],
         budget: Budget,
         out: &mut Vec<u8>,
-    ) -> Result<serde_json::Value, Error> {
-        let as_text = self.request.as_text;
-        let objects =
-            (self.route.form == SqlForm::Unversioned).then(|| ObjectWriter::new(rows.columns(), as_text));
-        let mut fields = match &objects {
-            Some(objects) => json!({ "columns": objects.names() }),
-            None => json!({ "schema": schema(rows.columns()) }),
-        };
+    ) -> Result<Extent, Error> {
+        let write = if self.route.form == SqlForm::Versioned { write_row } else { write_object };
         let mut limits = session.conversion_limits();
-        'result: loop {
+        loop {
             let batch = session.fetch(&mut rows, BATCH_ROWS).await?;
             for row in &batch {
                 if Some(self.row_count) == self.request.max_rows
@@ -183,30 +228,22 @@ impl Script {
                         );
                         return Err(error.with_hint("Use LIMIT, `max_rows`, or `photondb query`."));
                     }
-                    fields["truncated"] = json!(true);
-                    break 'result;
+                    return Ok(Extent::Truncated);
                 }
                 out.extend((!out.is_empty()).then_some(b','));
-                limits.encode(row, || match &objects {
-                    Some(objects) => {
-                        objects.text(row, session.environment()).map(|text| out.extend(text.as_bytes()))
-                    }
-                    None => write_row(row, rows.columns(), as_text, session.environment(), out),
-                })?;
+                limits
+                    .encode(row, || write(row, columns, self.request.as_text, session.environment(), out))?;
                 self.row_count += 1;
             }
             if batch.is_empty() {
-                break;
+                return Ok(Extent::Whole);
             }
             if budget.has_parts && out.len() >= budget.bytes_max {
-                fields["is_partial"] = json!(true);
                 self.rows = Some(rows);
-                break;
+                return Ok(Extent::Partial);
             }
             tokio::task::coop::consume_budget().await;
         }
-        fields["row_count"] = json!(self.row_count);
-        Ok(fields)
     }
 }
 

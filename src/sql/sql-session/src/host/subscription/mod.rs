@@ -134,7 +134,7 @@ impl Subscription {
             Some(count) => last_rows(plan, count)?,
         };
         let initial = InitialRows::open(runner, before, &query, plan, Arc::clone(&parameters))?;
-        let writer = Arc::new(ObjectWriter::new(&columns, false));
+        let writer = Arc::new(ObjectWriter::new(&columns));
         let table = Arc::clone(&pipeline.table);
         let columns = declared_columns(names, &table);
         let binding = Binding { columns, decoder, pipeline, writer: Arc::clone(&writer), _memory: memory };
@@ -195,7 +195,7 @@ impl Subscription {
             columns: declared_columns(names, &pipeline.table),
             decoder: tables.row_decoder(&pipeline.table, &pipeline.fields)?,
             pipeline,
-            writer: Arc::new(ObjectWriter::new(&columns, false)),
+            writer: Arc::new(ObjectWriter::new(&columns)),
             _memory: memory,
         })
     }
