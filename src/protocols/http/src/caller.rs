@@ -9,6 +9,7 @@ use axum::http::request::Parts;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use photondb_datum::Text;
+use photondb_reql::ReqlError;
 use photondb_server::access::ConnectionCount;
 use photondb_server::protocol::{ClientQuery, ClientSession, Identity, Logins, Password, Principal};
 use photondb_web::{bearer, text};
@@ -51,10 +52,10 @@ impl Caller {
     }
 
     /// Makes a query part of the request's transaction, if there is one.
-    pub(crate) fn in_transaction(&self, query: ClientQuery) -> ClientQuery {
+    pub(crate) fn in_transaction(&self, query: ClientQuery) -> Result<ClientQuery, ReqlError> {
         match self.transaction {
             Some(transaction) => transaction.include(query),
-            None => query,
+            None => Ok(query),
         }
     }
 

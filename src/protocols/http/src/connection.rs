@@ -1,16 +1,16 @@
 //! HTTP connections.
 
+use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use axum::Router;
 use axum::body::Body;
 use axum::http::{Extensions, HeaderMap, Request};
+use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
-use hyper_util::service::TowerToHyperService;
 use parking_lot::Mutex;
 use photondb_server::Listener;
 use photondb_server::access::ClientPlace;
@@ -21,7 +21,6 @@ use photondb_server::tls::{TlsEndpoint, TlsError, TlsFiles, TlsProtocol};
 use photondb_web::{forwarded_client, is_forwarded};
 use tokio::task::{JoinSet, yield_now};
 use tokio::time::{interval, sleep, timeout};
-use tower::{ServiceExt, service_fn};
 
 use crate::endpoint::Shared;
 use crate::error::HttpError;
@@ -29,6 +28,7 @@ use crate::limits::{
     GRACE, HEAD_BYTES_MAX, HEAD_TIMEOUT, JOINING_SOCKETS_MAX, PING_INTERVAL, PING_TIMEOUT,
     STREAMS_PER_CONNECTION_MAX, SWEEP_INTERVAL,
 };
+use crate::middleware::Application;
 use crate::mount::Mount;
 use crate::options::HttpOptions;
 use crate::{proxy, router};
@@ -59,10 +59,12 @@ pub(crate) struct Peer {
 
 impl Peer {
     pub(crate) fn of_request(extensions: &Extensions) -> Result<Self, HttpError> {
-        extensions
-            .get::<Self>()
-            .cloned()
-            .ok_or_else(|| HttpError::forbidden("The connection has no address."))
+        Self::in_request(extensions).cloned()
+    }
+
+    /// The same without a copy.
+    pub(crate) fn in_request(extensions: &Extensions) -> Result<&Self, HttpError> {
+        extensions.get().ok_or_else(|| HttpError::forbidden("The connection has no address."))
     }
 
     /// Where the client of a request with these headers is.
@@ -106,11 +108,11 @@ async fn accept_all(mut listener: ProtocolListener, options: HttpOptions, mounts
         // Other protocols link to the admin interface. Servers with data have recorded their ports already.
         shared.context.process.listeners.write().http_port = Some(shared.server.port);
     }
-    let router = if is_proxy {
-        proxy::router(Arc::clone(&shared))
+    let application = Arc::new(if is_proxy {
+        Application::of_proxy(Arc::clone(&shared), proxy::router(Arc::clone(&shared)))
     } else {
-        router::router(Arc::clone(&shared), &mounts)
-    };
+        Application::of_member(Arc::clone(&shared), router::router(Arc::clone(&shared), &mounts))
+    });
     let mut connections = JoinSet::new();
     let mut sweep = interval(SWEEP_INTERVAL);
     let mut accepted_in_turn = 0;
@@ -124,10 +126,12 @@ async fn accept_all(mut listener: ProtocolListener, options: HttpOptions, mounts
             Some(_) = connections.join_next() => continue,
         };
         let Some(accepted) = accepted else { break };
-        let (shared, router, client) = (Arc::clone(&shared), router.clone(), accepted.client);
+        let shared = Arc::clone(&shared);
+        let application = Arc::clone(&application);
+        let client = accepted.client;
         connections.spawn(async move {
             match Box::pin(open(&shared, accepted, is_proxy)).await {
-                Ok(Some(connection)) => serve_connection(router, connection, &shared.server).await,
+                Ok(Some(connection)) => serve_connection(application, connection, &shared.server).await,
                 Ok(None) => {}
                 Err(error) => tracing::debug!(%client, %error, "connection ended"),
             }
@@ -157,7 +161,7 @@ async fn open(shared: &Shared, accepted: Accepted, is_proxy: bool) -> io::Result
 }
 
 /// Serves HTTP/1.1 or HTTP/2, depending on the first bytes of the client.
-async fn serve_connection(router: Router, connection: Connection, server: &ProtocolState) {
+async fn serve_connection(application: Arc<Application>, connection: Connection, server: &ProtocolState) {
     let Connection { stream, client, is_secure, permit } = connection;
     let peer = Peer { client, is_secure, permit: Arc::new(permit), session: Arc::default() };
     let proxies = Arc::clone(&server.context.process.trusted_proxies.read());
@@ -165,14 +169,15 @@ async fn serve_connection(router: Router, connection: Connection, server: &Proto
     let noted = Arc::clone(&asked);
     let service = service_fn(move |request: Request<_>| {
         noted.store(true, Ordering::Relaxed);
-        let mut request = request.map(Body::new);
+        let request = request.map(Body::new);
         let mut peer = peer.clone();
         if !proxies.is_empty() {
             let is_trusted = |address| proxies.iter().any(|network| network.contains(address));
             peer.client.set_ip(forwarded_client(client.ip(), request.headers(), is_trusted));
         }
-        request.extensions_mut().insert(peer);
-        router.clone().oneshot(request)
+        let application = Arc::clone(&application);
+        // Idle connections should need no room for this future.
+        Box::pin(async move { Ok::<_, Infallible>(application.respond(peer, request).await) })
     });
     let mut builder = Builder::new(TokioExecutor::new());
     builder.http1().timer(TokioTimer::new()).header_read_timeout(HEAD_TIMEOUT).max_buf_size(HEAD_BYTES_MAX);
@@ -183,8 +188,7 @@ async fn serve_connection(router: Router, connection: Connection, server: &Proto
         .max_header_list_size(HEAD_BYTES_MAX as u32)
         .keep_alive_interval(PING_INTERVAL)
         .keep_alive_timeout(PING_TIMEOUT);
-    let connection =
-        builder.serve_connection_with_upgrades(TokioIo::new(stream), TowerToHyperService::new(service));
+    let connection = builder.serve_connection_with_upgrades(TokioIo::new(stream), service);
     tokio::pin!(connection);
     let silence = sleep(HEAD_TIMEOUT);
     tokio::pin!(silence);

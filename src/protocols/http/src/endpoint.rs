@@ -24,7 +24,7 @@ pub(crate) struct HttpEndpoint {
     pub(crate) live: Arc<LiveFeeds>,
     /// See [`Client::wait_to_join`](crate::socket::Client::wait_to_join).
     pub(crate) joining: Semaphore,
-    pub(crate) requests: Arc<Semaphore>,
+    pub(crate) requests: Semaphore,
     pub(crate) answers: Answers,
     #[cfg(feature = "graphql")]
     pub(crate) graphql: photondb_graphql::Service,
@@ -65,7 +65,7 @@ impl Shared {
             cursors: Cursors::default(),
             live: Arc::new(LiveFeeds::new(server.context.process.capacity.lost_feeds_max)),
             joining: Semaphore::new(JOINING_SOCKETS_MAX),
-            requests: Arc::new(Semaphore::new(REQUESTS_MAX)),
+            requests: Semaphore::new(REQUESTS_MAX),
             answers: Answers::default(),
             #[cfg(feature = "graphql")]
             graphql: photondb_graphql::Service::default(),

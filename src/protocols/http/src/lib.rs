@@ -42,6 +42,7 @@ mod lines;
 mod live;
 mod login;
 mod metrics;
+mod middleware;
 mod mount;
 mod negotiation;
 mod openapi;

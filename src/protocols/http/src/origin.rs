@@ -5,24 +5,13 @@
 //! and, while no password is required, the host name in the request must be an IP address or a name
 //! that belongs to this server.
 
-use axum::extract::Request;
 use axum::http::header::ORIGIN;
 use axum::http::request::Parts;
 use axum::http::uri::Authority;
-use axum::middleware::Next;
-use axum::response::{IntoResponse, Response};
 use photondb_web::{called, is_local_name, text};
 
 use crate::error::HttpError;
 use crate::options::HttpOptions;
-
-/// Rejects requests without exactly one valid `Host` header.
-pub(crate) async fn check_host(request: Request, next: Next) -> Response {
-    match photondb_web::check_host(request.version(), request.headers()) {
-        Ok(()) => next.run(request).await,
-        Err(error) => HttpError::from(error).into_response(),
-    }
-}
 
 /// Rejects requests from pages of other origins.
 pub(crate) fn check_origin(parts: &Parts, options: &HttpOptions) -> Result<(), HttpError> {

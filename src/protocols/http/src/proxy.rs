@@ -10,7 +10,6 @@ use axum::extract::{Request, State};
 use axum::http::header::{ACCEPT_ENCODING, CONTENT_LENGTH};
 use axum::http::uri::PathAndQuery;
 use axum::http::{Method, Uri};
-use axum::middleware::{from_fn, from_fn_with_state};
 use axum::response::Response;
 use axum::routing::get;
 use photondb_catalog::Role;
@@ -25,8 +24,7 @@ use crate::connection::Peer;
 use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::limits::HEAD_TIMEOUT;
-use crate::origin::check_host;
-use crate::{access_log, forward, graphql, health, metrics, sql};
+use crate::{forward, graphql, health, metrics, sql};
 
 /// Maximum size of a member's description of a session.
 const SESSION_BYTES_MAX: usize = 16 * 1024 * 1024;
@@ -39,12 +37,7 @@ struct SessionAnswer {
 }
 
 pub(crate) fn router(shared: Arc<Shared>) -> Router {
-    health::routes()
-        .route("/_metrics", get(own_metrics))
-        .fallback(forward_to_member)
-        .with_state(Arc::clone(&shared))
-        .layer(from_fn(check_host))
-        .layer(from_fn_with_state(shared, access_log::around))
+    health::routes().route("/_metrics", get(own_metrics)).fallback(forward_to_member).with_state(shared)
 }
 
 /// Decides how a new connection is served. Returns it if this proxy reads its requests. The members know whether TLS is

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use axum::body::{Body, Bytes};
-use axum::extract::State;
+use axum::body::Bytes;
+use axum::extract::{Request, State};
+use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use photondb_reql::TreeBudget;
@@ -26,15 +27,16 @@ const INLINE_BODY_BYTES_MAX: usize = 16 * 1024;
 pub(crate) async fn ask(
     State(shared): State<Arc<Shared>>,
     caller: Caller,
-    headers: HeaderMap,
-    body: Body,
+    request: Request,
 ) -> Result<Response, HttpError> {
     let began = Instant::now();
+    let (Parts { headers, .. }, body) = request.into_parts();
     let session = caller.session(&shared);
     let (context, principal) = (&shared.context, session.principal());
     let limits = context.restricted_limits(principal);
     let bytes = body::read_within(&headers, body, limits.map(|limits| limits.request_bytes_max)).await?;
-    let wanted = headers.clone();
+    let form = Form::of(&headers);
+    let wants_lines = lines::are_accepted(&headers);
     let is_large = bytes.len() > INLINE_BODY_BYTES_MAX;
     let budget = shared.context.parse_budget().within(limits);
     let transaction = caller.transaction;
@@ -62,7 +64,7 @@ pub(crate) async fn ask(
         QueryAnswer::Rows(rows, rest) => (AnswerKind::Sequence, rows, rest),
         QueryAnswer::Feed(_) => return Err(feed_needs_live_endpoint()),
     };
-    if lines::are_accepted(&wanted) {
+    if wants_lines {
         let rows = match kind {
             AnswerKind::Sequence => rows,
             _ => rows.into_iter().flat_map(lines::rows_of).collect(),
@@ -71,7 +73,7 @@ pub(crate) async fn ask(
     }
     let cursor =
         cursor.map(|cursor| shared.endpoint.cursors.keep(&caller.principal(), cursor)).transpose()?;
-    Answer { kind, rows, cursor, profile }.respond(&shared.context, began, Form::of(&wanted)).await
+    Answer { kind, rows, cursor, profile }.respond(&shared.context, began, form).await
 }
 
 /// Returns the next rows of a cursor.

@@ -255,14 +255,15 @@ mod tests {
         let wire =
             request(r#"{"query": [43,[[15,["x"]]]], "options": {"db": [14,["shop"]], "profile": true}}"#);
         let (text, wire) = (text.prepare(&Unlimited).expect("text"), wire.prepare(&Unlimited).expect("wire"));
-        assert_eq!(text.query.query(), wire.query.query());
+        assert_eq!(text.query.tree().expect("a tree"), wire.query.tree().expect("a tree"));
     }
 
     #[test]
     fn batch_size_is_an_option() {
         let prepared =
             request(r#"{"query": "r.range()", "batch_rows": 7}"#).prepare(&Unlimited).expect("a query");
-        let rows = prepared.query.query().constant_optarg("max_batch_rows").and_then(|rows| rows.as_number());
+        let query = prepared.query.tree().expect("a tree");
+        let rows = query.constant_optarg("max_batch_rows").and_then(|rows| rows.as_number());
         assert_eq!(rows, Some(7.0));
     }
 

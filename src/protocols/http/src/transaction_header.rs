@@ -3,7 +3,7 @@
 use axum::http::HeaderName;
 use axum::http::request::Parts;
 use photondb_datum::Datum;
-use photondb_reql::{READ_MODE, SERIALIZABLE, TRANSACTION_FIELD};
+use photondb_reql::{READ_MODE, ReqlError, SERIALIZABLE, TRANSACTION_FIELD};
 use photondb_server::protocol::ClientQuery;
 use uuid::Uuid;
 
@@ -48,7 +48,7 @@ impl RequestTransaction {
     }
 
     /// Makes a query part of the transaction.
-    pub(crate) fn include(self, query: ClientQuery) -> ClientQuery {
+    pub(crate) fn include(self, query: ClientQuery) -> Result<ClientQuery, ReqlError> {
         let read_mode = match self {
             Self::Own => Datum::from(SERIALIZABLE),
             Self::Open(id) => Datum::object([(TRANSACTION_FIELD, Datum::string(id.to_string()))]),
@@ -58,11 +58,12 @@ impl RequestTransaction {
 
     /// The same for a query of the client, whose options may contradict the header.
     pub(crate) fn include_checked(self, query: ClientQuery) -> Result<ClientQuery, HttpError> {
-        match query.query().optarg(READ_MODE) {
+        let read_mode = query.tree()?.optarg(READ_MODE);
+        match read_mode {
             Some(_) => Err(HttpError::bad_request(
                 "A query cannot have both the option `read_mode` and the header `Photon-Transaction`.",
             )),
-            None => Ok(self.include(query)),
+            None => Ok(self.include(query)?),
         }
     }
 }

@@ -92,7 +92,7 @@ impl AuthStore {
         function: &str,
         arguments: &[Datum],
     ) -> Result<Datum, QueryError> {
-        self.run_query(query(function, arguments)?.with_option(READ_MODE, SERIALIZABLE.into())).await
+        self.run_query(query(function, arguments)?.with_option(READ_MODE, SERIALIZABLE.into())?).await
     }
 
     async fn run_query(&self, query: ClientQuery) -> Result<Datum, QueryError> {
@@ -216,7 +216,7 @@ pub(super) fn run_here(
     arguments: &[Datum],
     cancel: &Cancel,
 ) -> Result<Datum, ReqlError> {
-    let mut query = Box::new(query(function, arguments)?.query().clone());
+    let mut query = query(function, arguments)?.into_tree()?;
     query.set_option(QUERY_TIMEOUT, Datum::Number(0.0));
     let request = Request {
         query,

@@ -5,13 +5,13 @@ use photondb_base::Cancel;
 use photondb_datum::Datum;
 use photondb_exec::{Answer, BatchLimits, Failure, Outcome, ResultStream, has_written};
 use photondb_plan::feed::FeedStream;
-use photondb_reql::{ReqlError, StartQuery};
+use photondb_reql::ReqlError;
 use photondb_storage::Acknowledgement;
 
 use super::cursor::{LocalCursor, RowCursor, RowSource};
 use super::feed::{FeedBatch, FeedReader, FeedSource};
 use super::local_feed::LocalFeed;
-use super::query::ClientQuery;
+use super::query::{ClientQuery, QueryForm};
 use super::session::{QueryAnswer, QueryReply};
 use crate::durability::{apply, wait_for_log, wait_for_seen};
 use crate::query_runner::{LongQuery, QueryRunner, ReadyQuery, Staging, Start, failure};
@@ -43,16 +43,22 @@ enum FirstResult {
 pub(super) async fn run(
     runner: QueryRunner,
     wire: Bytes,
-    decoded: Option<Box<StartQuery>>,
+    decoded: Option<QueryForm>,
 ) -> Result<QueryReply, ReqlError> {
     runner.count()?;
     runner.check_size(wire.len())?;
-    let ready = match (ReadyQuery::recognize(&wire), decoded) {
-        (Some(known), _) => known,
-        (None, Some(query)) => ReadyQuery::new(query, &wire, &runner),
-        (None, None) => {
+    let form = match decoded {
+        Some(form) => form,
+        None => {
             let budget = runner.context.parse_budget().within(runner.restricted_limits());
-            ReadyQuery::new(ClientQuery::decode_within(wire.clone(), Some(&budget))?.query, &wire, &runner)
+            ClientQuery::decode_within(wire.clone(), Some(&budget))?.form
+        }
+    };
+    let ready = match form {
+        QueryForm::Known(known, bindings) => ReadyQuery::Known(known, bindings),
+        // A tree that was not read from the wire form may have a cached plan, too.
+        QueryForm::Tree(query) => {
+            ReadyQuery::recognize(&wire).unwrap_or_else(|| ReadyQuery::new(query, &wire, &runner))
         }
     };
     let counted = runner.metrics.queries.enter();

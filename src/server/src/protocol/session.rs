@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use photondb_catalog::Principal;
 use photondb_datum::Datum;
 use photondb_frames::QueryError;
-use photondb_reql::{ErrorKind, ReqlError, may_write};
+use photondb_reql::{ErrorKind, ReqlError};
 
 use super::cursor::{RowCursor, RowSource};
 use super::feed::{FeedReader, FeedSource};
@@ -207,7 +207,7 @@ impl ClientSession {
         database: Arc<OpenDatabase>,
         query: ClientQuery,
     ) -> Result<QueryReply, QueryError> {
-        Ok(local_query::run(self.runner(database), query.wire, Some(query.query)).await?)
+        Ok(local_query::run(self.runner(database), query.wire, Some(query.form)).await?)
     }
 
     /// Like [`ClientSession::run_on`], for a query in its wire form. It is not decoded if its plan is cached.
@@ -239,14 +239,14 @@ impl ClientSession {
         let SessionState { metrics, client, idle_connections, .. } = self.0.as_ref();
         self.0.lease.check()?;
         self.check_may_forward()?;
+        let (wire, may_write) = query.into_forwarded()?;
         let counted = metrics.queries.enter();
         let idle = idle_connections.lock().pop();
         let mut connection = match idle {
             Some(idle) => idle,
             None => GatewayConnection::new(connect(*client, self.ticket().await)),
         };
-        let may_write = may_write(query.query());
-        let response = connection.start(&query.into_wire_with_reply(), may_write, None).await;
+        let response = connection.start(&wire, may_write, None).await;
         let rest = match &response {
             Ok(response) if response.more => Some(connection),
             // The gateway disconnects a client whose ticket is refused.

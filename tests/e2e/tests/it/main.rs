@@ -4,6 +4,7 @@ mod administration;
 mod alerts;
 mod backup;
 mod busy_workers;
+mod cached_requests;
 mod change_log;
 mod cluster_reads;
 mod cluster_redis;

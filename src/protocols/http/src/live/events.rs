@@ -56,9 +56,10 @@ pub(crate) async fn changes(
     let restart = parameters.restart;
     let Prepared { query, source, .. } =
         parameters.into_request()?.prepare(&shared.context.parse_budget())?;
-    check_reads_only(&query.query().ast)?;
+    check_reads_only(&query.tree()?.ast)?;
     let resume = resume.filter(|token| !token.is_empty());
-    if logged_events::reads_log(&query.query().ast)? {
+    let reads_log = logged_events::reads_log(&query.tree()?.ast)?;
+    if reads_log {
         return Box::pin(logged_events::stream(shared, caller, (query, source), resume.as_deref(), restart))
             .await;
     }

@@ -37,7 +37,8 @@ pub(super) fn reads_log(ast: &Ast) -> Result<bool, HttpError> {
 
 /// The same feed from another position.
 fn since(query: &ClientQuery, position: &str) -> Result<ClientQuery, ReqlError> {
-    let StartQuery { ast: given, optargs, .. } = query.query();
+    let query = query.tree()?;
+    let StartQuery { ast: given, optargs, .. } = query.as_ref();
     let mut ast = Ast::new();
     let args = given.args(given.root()).iter().map(|argument| ast.copy_subtree(given, *argument)).collect();
     let options = given.optargs(given.root()).iter().map(|(name, value)| {

@@ -8,7 +8,6 @@ use axum::extract::ws::close_code;
 use axum::http::request::Parts;
 use axum::response::Response;
 use futures_util::future::AbortHandle;
-use photondb_reql::TermType;
 use photondb_server::access::request_too_large;
 use photondb_server::limits::INLINE_QUERY_BYTES_MAX;
 use tokio::sync::Semaphore;
@@ -124,10 +123,9 @@ impl Connection {
         let decoding = if bytes > INLINE_QUERY_BYTES_MAX {
             Decoding::OnWorker(request)
         } else {
-            Decoding::Done(request.prepare(&client.shared.context.parse_budget().within(limits))?)
+            Decoding::Done(Box::new(request.prepare(&client.shared.context.parse_budget().within(limits))?))
         };
-        if matches!(&decoding, Decoding::Done(prepared) if prepared.query.query().ast.has(TermType::Changes))
-        {
+        if matches!(&decoding, Decoding::Done(prepared) if prepared.query.has_changes()) {
             client.wait_to_join().await;
         }
 

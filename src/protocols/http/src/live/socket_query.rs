@@ -34,7 +34,7 @@ pub(super) struct SocketQuery {
 
 /// Short queries are decoded when they arrive.
 pub(super) enum Decoding {
-    Done(Prepared),
+    Done(Box<Prepared>),
     OnWorker(QueryRequest),
 }
 
@@ -77,7 +77,7 @@ impl SocketQuery {
     async fn answer(self, decoding: Decoding) -> Result<Option<Delivery>, HttpError> {
         let began = Instant::now();
         let Prepared { query, source, explain } = match decoding {
-            Decoding::Done(prepared) => prepared,
+            Decoding::Done(prepared) => *prepared,
             Decoding::OnWorker(request) => {
                 let context = &self.shared.context;
                 let limits = self.session.restricted_limits();

@@ -78,7 +78,7 @@ pub(super) async fn list(
     let missing =
         |error: QueryError| unless_missing(error, has_table(&shared.metadata(), &path.db, &path.table));
     if is_stream {
-        let reply = caller.session(&shared).run(caller.in_transaction(query)).await.map_err(missing)?;
+        let reply = caller.session(&shared).run(caller.in_transaction(query)?).await.map_err(missing)?;
         check_after(&shared, &caller, &path, &parameters).await?;
         return match reply.answer {
             QueryAnswer::Rows(rows, rest) => lines::stream(rows, rest),

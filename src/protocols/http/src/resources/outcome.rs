@@ -14,7 +14,7 @@ use crate::error::HttpError;
 
 /// Runs a query and returns its value; a sequence is returned as an array.
 pub(super) async fn value(shared: &Shared, caller: &Caller, query: ClientQuery) -> Result<Datum, QueryError> {
-    value_in(&caller.session(shared), caller.in_transaction(query)).await
+    value_in(&caller.session(shared), caller.in_transaction(query)?).await
 }
 
 /// Like [`value`], with the permissions of a session, and outside of transactions.

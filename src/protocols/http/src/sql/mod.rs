@@ -19,15 +19,10 @@ use crate::error::HttpError;
 
 /// The routes whose requests have a time limit.
 pub(crate) fn routes() -> Router<Arc<Shared>> {
+    let in_form = |form| post(move |shared, caller, request| statements::run(shared, form, caller, request));
     Router::new()
-        .route(
-            statements_path(SqlForm::Versioned),
-            post(statements::run).layer(Extension(SqlForm::Versioned)),
-        )
-        .route(
-            statements_path(SqlForm::Unversioned),
-            post(statements::run).layer(Extension(SqlForm::Unversioned)),
-        )
+        .route(statements_path(SqlForm::Versioned), in_form(SqlForm::Versioned))
+        .route(statements_path(SqlForm::Unversioned), in_form(SqlForm::Unversioned))
         .route("/v1/api/auth/login", post(logins::log_in))
         .route("/v1/api/auth/refresh", post(logins::refresh))
         .route("/v1/api/auth/logout", post(logins::log_out))

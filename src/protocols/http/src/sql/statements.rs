@@ -2,18 +2,18 @@
 
 use std::sync::Arc;
 
-use axum::Extension;
 use axum::body::Body;
-use axum::extract::State;
-use axum::http::StatusCode;
+use axum::extract::{Request, State};
 use axum::http::header::CONTENT_TYPE;
 use axum::http::request::Parts;
+use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use photondb_server::sql_text::{SqlForm, SqlLifetime};
 use photondb_web::{called, text};
 use serde_json::json;
 
 use super::{error_json, socket_path};
+use crate::answer::JSON;
 use crate::body;
 use crate::caller::Caller;
 use crate::endpoint::Shared;
@@ -22,11 +22,11 @@ use crate::error::HttpError;
 /// Runs the statements of a request in a session of their own.
 pub(super) async fn run(
     State(shared): State<Arc<Shared>>,
-    Extension(form): Extension<SqlForm>,
+    form: SqlForm,
     caller: Result<Caller, HttpError>,
-    parts: Parts,
-    body: Body,
+    request: Request,
 ) -> Response {
+    let (parts, body) = request.into_parts();
     let respond = async {
         let caller = caller?;
         let session = caller.session(&shared);
@@ -38,7 +38,7 @@ pub(super) async fn run(
         channel.set_route(form, socket_url(&parts, caller.peer.is_secure, form));
         let answer = channel.answer(request).await;
         let status = StatusCode::from_u16(answer.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        Ok((status, [(CONTENT_TYPE, "application/json")], answer.json).into_response())
+        Ok((status, [(CONTENT_TYPE, const { HeaderValue::from_static(JSON) })], answer.json).into_response())
     };
     respond.await.unwrap_or_else(|failure| refusal(failure, form))
 }

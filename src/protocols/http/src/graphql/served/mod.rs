@@ -8,8 +8,7 @@ mod subscription;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use axum::body::Body;
-use axum::extract::{FromRequestParts, State};
+use axum::extract::{FromRequestParts, Request as HttpRequest, State};
 use axum::http::header::{ALLOW, CACHE_CONTROL, CONTENT_TYPE, UPGRADE};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode};
@@ -51,7 +50,8 @@ pub(super) async fn get(State(shared): State<Arc<Shared>>, mut parts: Parts) -> 
     answering.await.unwrap_or_else(refusal)
 }
 
-pub(super) async fn post(State(shared): State<Arc<Shared>>, mut parts: Parts, body: Body) -> Response {
+pub(super) async fn post(State(shared): State<Arc<Shared>>, request: HttpRequest) -> Response {
+    let (mut parts, body) = request.into_parts();
     let answering = async {
         let runner = identify(shared, &mut parts).await?;
         let bytes = match runner.session.restricted_limits().map(|limits| limits.request_bytes_max) {
