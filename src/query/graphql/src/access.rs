@@ -1,4 +1,4 @@
-//! Choosing the index for a list. It may find too many rows, because all conditions are applied to them afterwards.
+//! Choosing the index for a list. It may find too many rows, because the conditions are applied to them afterwards.
 
 use std::collections::BTreeSet;
 
@@ -55,15 +55,28 @@ impl<'a> Access<'a> {
     /// The rows in any order, as a selection.
     pub(crate) fn unordered(&self) -> TermId {
         let tree = self.tree;
-        let rows = match self.ranges().max_by_key(|range| (range.selectivity(), range.is_bounded())) {
-            Some(range) if range.fixed.len() == range.index.columns.len() => self.get_all(&range, [None]),
-            Some(ref range @ Range { choices: Some(ref choices), .. }) => {
-                self.get_all(range, choices.iter().map(Some))
-            }
-            Some(range) => self.between(&range, None, None),
-            None => tree.table(self.source),
+        let Some(range) = self.ranges().max_by_key(|range| (range.selectivity(), range.is_bounded())) else {
+            return filter(tree, self.source, tree.table(self.source), &self.conditions);
         };
-        filter(tree, self.source, rows, &self.conditions)
+        let rows = match &range.choices {
+            _ if range.fixed.len() == range.index.columns.len() => self.get_all(&range, [None]),
+            Some(choices) => self.get_all(&range, choices.iter().map(Some)),
+            None => self.between(&range, None, None),
+        };
+        self.filter_range(&range, rows)
+    }
+
+    /// Applies the conditions that do not follow from being in a range. Without any, the index alone can count and skip.
+    fn filter_range(&self, range: &Range<'_>, rows: TermId) -> TermId {
+        // A cursor replaces a whole bound of the primary key, and an index of long decimals is not used for a range.
+        let is_exact = !range.index.is_primary && !self.has_long_decimals(range.index);
+        let is_implied = |condition: &Condition| match condition {
+            Condition::Compare(column, T::Eq, value) if is_exact => {
+                range.index.columns.iter().zip(&range.fixed).any(|fixed| fixed == (column, value))
+            }
+            _ => false,
+        };
+        filter(self.tree, self.source, rows, self.conditions.iter().filter(|it| !is_implied(it)))
     }
 
     /// The rows after a cursor. They are sorted unless an index has their order, and no other one finds fewer.
@@ -181,7 +194,7 @@ impl<'a> Access<'a> {
         };
         let ordered =
             tree.with_options(T::OrderBy, [rows].into_iter().chain(tie_breaker), [("index", index)]);
-        filter(tree, self.source, ordered, &self.conditions)
+        self.filter_range(range, ordered)
     }
 
     /// Looks up the fixed values, each time followed by another last one.

@@ -172,11 +172,15 @@ impl Condition {
 }
 
 /// The rows for which all conditions hold.
-pub(crate) fn filter(tree: &Tree, source: &Source, rows: TermId, conditions: &[Condition]) -> TermId {
-    if conditions.is_empty() {
+pub(crate) fn filter<'c>(
+    tree: &Tree,
+    source: &Source,
+    rows: TermId,
+    conditions: impl IntoIterator<Item = &'c Condition>,
+) -> TermId {
+    let mut conditions = conditions.into_iter().peekable();
+    if conditions.peek().is_none() {
         return rows;
     }
-    tree.each(T::Filter, rows, |row| {
-        tree.term(T::And, conditions.iter().map(|it| it.term(tree, source, row)))
-    })
+    tree.each(T::Filter, rows, |row| tree.term(T::And, conditions.map(|it| it.term(tree, source, row))))
 }

@@ -7,6 +7,7 @@ use photondb_catalog::graphql::{DOCUMENT_FIELD, RootField};
 use photondb_datum::{Datum, Text};
 use photondb_reql::{TermId, TermType as T};
 
+use crate::access::compound;
 use crate::arguments::{entries, items};
 use crate::error::{Error, Result};
 use crate::limits::ROWS_MAX;
@@ -88,9 +89,10 @@ impl<'a> Planner<'a> {
 
     fn new_rows(&self, source: &Source, field: &Field) -> Result<TermId> {
         let rows = items(&self.arguments.get(field, "rows")?);
-        let documents: Result<Vec<_>> =
-            rows.iter().map(|row| columns(source, row).map(Datum::object)).collect();
-        Ok(self.tree.value(documents?))
+        let documents: Vec<_> =
+            rows.iter().map(|row| columns(source, row).map(Datum::object)).collect::<Result<_>>()?;
+        // Only the insert of a single document begins on the thread of its connection.
+        Ok(self.tree.value(compound(documents)))
     }
 
     /// Replaces the named fields. Without `literal`, `update` would merge an object into the former one.

@@ -14,7 +14,7 @@ use crate::TermType;
 use crate::tree_size::TERMS_MAX;
 
 /// Deeper literals are left to the general decoder.
-const DEPTH_MAX: usize = 16;
+pub(crate) const DEPTH_MAX: usize = 16;
 
 /// A literal that was read.
 pub(crate) struct Literal {

@@ -28,6 +28,9 @@ pub(crate) const BLANKS_MAX: usize = 64;
 /// The same for queries with a longer text, in bytes.
 pub(crate) const TEXT_BYTES_MAX: usize = 4 * 1024;
 
+/// The beginning of the term `DATUM`, in which the server writes the arrays and objects of its own trees.
+const DATA_START: &[u8] = b"[1,";
+
 /// The type of a value, which is part of the shape: inserting one document and inserting many are
 /// planned differently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -159,7 +162,11 @@ fn position_of<'a>(variables: &mut Variables<'a>, number: &'a [u8]) -> usize {
 fn form(text: &[u8]) -> Option<Form> {
     match Lexer::new(text).kind().ok()? {
         Kind::Object => Some(Form::Object),
-        Kind::Array => text.starts_with(b"[2,").then_some(Form::Array),
+        Kind::Array => match text {
+            [b'[', b'1', b',', b'{', ..] => Some(Form::Object),
+            [b'[', b'1', b',', b'[', ..] | [b'[', b'2', b',', ..] => Some(Form::Array),
+            _ => None,
+        },
         _ => Some(Form::Scalar),
     }
 }
@@ -172,6 +179,13 @@ fn value(text: &[u8], expected: Form) -> Option<(Datum, usize)> {
     if expected == Form::Scalar {
         let scalar = Lexer::new(text).scalar().ok()?;
         return Some((pack(scalar).ok()?, scalar.len()));
+    }
+    if let Some(data) = text.strip_prefix(DATA_START) {
+        let (json, depth) = Lexer::new(data).value().ok()?;
+        if depth > direct::DEPTH_MAX || data.get(json.len()) != Some(&b']') {
+            return None;
+        }
+        return Some((pack(json).ok()?, DATA_START.len() + json.len() + 1));
     }
     let literal = direct::literal(std::str::from_utf8(text).ok()?)?;
     Some((literal.value, literal.bytes))
@@ -383,6 +397,8 @@ mod tests {
                 vec!["2", "7", "8", "9"],
             ),
             (r#"[56,[T,{"a":1}]]"#, "[56,[T,{}]]".into(), vec!["{}"]),
+            (r#"[56,[T,{"a":1}]]"#, r#"[56,[T,[1,{"a":[13,"]"]}]]]"#.into(), vec![r#"{"a":[13,"]"]}"#]),
+            ("[16,[T,[2,[1]]]]", "[16,[T,[1,[10,[1]]]]]".into(), vec!["[10,[1]]"]),
             (r#"[39,[T,{"a":1}]]"#, r#"[39,[T,{"a":2}]]"#.into(), vec![r#"{"a":2}"#]),
             (
                 "[37,[T,[69,[[2,[1,2]],[24,[[10,[2]],[10,[1]],5]]]]]]",
@@ -457,6 +473,10 @@ mod tests {
             r#"{"$reql_type$":"TIME"}"#,
             r#"{"a":"\ud800"}"#,
             r#"{"a":1}x"#,
+            "[1,[{}]]",
+            r#"[1,{"a":1},{}]"#,
+            r#"[1,{"a":1]]"#,
+            r#"[1,{"a":1,"a":2}]"#,
             "1",
             "",
         ] {
@@ -476,7 +496,7 @@ mod tests {
         for text in [long, deep, many] {
             assert!(Shape::of(text.as_bytes(), &start(&text)).is_none(), "{text}");
         }
-        // Raw data stays part of the shape, and the value beside it is replaced by a blank.
+        // A scalar that is marked as data stays part of the shape, and the value beside it is replaced by a blank.
         let text = format!(r#"[1,[78,[{TABLE},[1,5],6]]]"#);
         let (shape, nodes) = Shape::of(text.as_bytes(), &start(&text)).expect("a shape");
         assert_eq!(

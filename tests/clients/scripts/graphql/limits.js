@@ -46,6 +46,11 @@ test("lists, relations, pages and writes scan no table", async () => {
   }
 });
 
+test("an index alone counts the rows with a value", async () => {
+  const read = await rowsRead(async () => assert.equal(await value("{ playersCount(where: {team: {eq: 1999}}) }"), 1000));
+  assert.ok(read < 100, `${read} rows`);
+});
+
 test("operations at the limits run", async () => {
   await value(`{ playersByKey(key: 1) { ${"teamRef { playersByTeam { ".repeat(4)} id ${"} } ".repeat(4)} } }`);
   await value(`{ playersByKey(key: 1) { ${aliased(999, "id")} } }`);
