@@ -49,6 +49,22 @@ fn naive_everyday_queries_get_the_answers_of_hand_written_ones() {
 }
 
 #[test]
+fn every_interface_gives_the_right_answers() {
+    for arguments in [
+        "--peers --rooms 11 --clients 2 --seconds 0.01 --runs 1",
+        "--features --interfaces driver http --rows 100 --seconds 0.01 --runs 1",
+    ] {
+        let mut python = PythonClient::fetch().expect("the Python driver can be fetched").command();
+        python.arg(workspace_root().join("benches/peers/interfaces")).arg("--photondb").arg(server_binary());
+        python.args(arguments.split(' '));
+
+        let output = Script::new(python, TIMEOUT).run().expect("the benchmark starts");
+        assert!(output.success, "{}\n{}", output.stdout, output.stderr);
+        assert!(output.stdout.contains("Every answer was right"), "{}", output.stdout);
+    }
+}
+
+#[test]
 #[ignore = "needs Redis"]
 fn every_delivery_reaches_the_audience() {
     let mut python = PythonClient::fetch().expect("the Python driver can be fetched").command();
