@@ -8,7 +8,7 @@ use photondb_table::ScalarType;
 use crate::arguments::{Arguments, entries, items};
 use crate::error::{Error, Result};
 use crate::rows::KEY_TYPES;
-use crate::scalars::{is_indexable, is_ordered, to_operand};
+use crate::scalars::{check_order, is_indexable, is_ordered, to_operand};
 use crate::source::Source;
 use crate::tree::{Tree, Variable};
 
@@ -109,10 +109,15 @@ impl ConditionReader<'_> {
                 _ => T::Ge,
             };
             let operand = to_operand(field, &value)?;
+            let uses_order = !matches!(relation, T::Eq | T::Ne);
+            if uses_order {
+                check_order(field, &operand)?;
+            }
+
             // ReQL orders all values, so that any string is greater than any number.
             let may_be_mixed =
                 !(field.is_declared && is_indexable(field)) && field.column_type.scalar != ScalarType::BigInt;
-            if may_be_mixed && !matches!(relation, T::Eq | T::Ne) {
+            if may_be_mixed && uses_order {
                 all.push(Condition::HasType(column(), operand.type_name()));
             }
             all.push(Condition::Compare(column(), relation, operand));

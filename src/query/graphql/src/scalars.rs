@@ -32,7 +32,22 @@ pub(crate) fn has_long_decimals(field: &ExposedField) -> bool {
 
 /// A value for a write. A declared column rounds its decimals by itself.
 pub(crate) fn to_written(field: &ExposedField, value: &Datum) -> Result<Datum> {
-    convert(field, value, field.is_declared)
+    let written = convert(field, value, field.is_declared)?;
+    check_order(field, &written)?;
+    Ok(written)
+}
+
+/// Refuses a converted value that would be out of order. A long integer is stored as a string, which follows all numbers
+/// unless its column is declared.
+pub(crate) fn check_order(field: &ExposedField, value: &Datum) -> Result<()> {
+    let is_long_negative = value.as_str().is_some_and(|digits| digits.starts_with('-'));
+    if field.column_type.scalar == S::BigInt && !field.is_declared && is_long_negative {
+        return Err(Error::Invalid(format!(
+            "`{}` cannot order integers below -{INEXACT_INTEGER_MIN}. Declare its column as `bigint`.",
+            field.name
+        )));
+    }
+    Ok(())
 }
 
 /// A value that is compared with those of a field. It is not rounded to fit the column.

@@ -69,6 +69,21 @@ test("values keep their digits", async () => {
   for (const where of [{ id: { eq: 2 ** 53 } }, { price: { eq: "NaN" } }, { at: { eq: "today" } }, { r: { eq: "1" } }, { tags: { gt: [] } }]) await refused(/^BadRequest/, count, { where });
 });
 
+test("an undeclared BigInt takes only values that it can order", async () => {
+  await reql("r.tableCreate('longs')");
+  await configure("longs", { graphql: { fields: { id: "Int", big: "BigInt" } } });
+  const insert = "mutation ($rows: [LongsInsert!]!) { insertLongs(rows: $rows) { count } }";
+  const ordered = ["-9007199254740992", "5", "9007199254740993", "9223372036854775807"];
+  await value(insert, { rows: ordered.map((big, position) => ({ id: -position - 1, big })) });
+  const { nodes } = await value("{ longs(orderBy: {big: ASC}) { nodes { big } } }");
+  assert.deepEqual(nodes.map((row) => row.big), ordered);
+
+  const big = "-9007199254740993";
+  await refused(/Declare its column/, insert, { rows: [{ id: 1, big }] });
+  await refused(/Declare its column/, `{ longsCount(where: {big: {gt: "${big}"}}) }`);
+  assert.equal(await value(`{ longsCount(where: {big: {ne: "${big}"}}) }`), 4);
+});
+
 test("a mutation is all or nothing, and its fields run in order", async () => {
   await sql("CREATE TABLE tasks (id serial PRIMARY KEY, title text DEFAULT 'new', notes jsonb, parent int REFERENCES tasks)");
   await expose("tasks");
