@@ -361,7 +361,7 @@ impl RowView {
 
     /// Number of documents that a read would visit. It includes hidden ones, so only the planner may use it.
     pub(crate) fn estimate(&self, shards: &dyn Shards, op: &ReadOp) -> Result<u64> {
-        // The sets are in the order of primary keys, so only for a part of those do they tell more than their size.
+        // The sets are ordered by primary key, so only a range of primary keys can be counted within them.
         let needs_only_size = match &op.source {
             Source::Primary(range) => range.left == Bound::Unbounded && range.right == Bound::Unbounded,
             source => matches!(source, Source::Index { .. }),
