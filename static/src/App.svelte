@@ -1,5 +1,6 @@
 <script lang="ts">
   import type { Component } from "svelte";
+  import Failure from "./components/Failure.svelte";
   import Loading from "./components/Loading.svelte";
   import Shell from "./components/Shell.svelte";
   import Toasts from "./components/Toasts.svelte";
@@ -59,7 +60,7 @@
 {:else if session.failure}
   <main class="page stack">
     <h1>No response</h1>
-    <p class="notice" role="alert">{session.failure}</p>
+    <Failure error={session.failure} />
     <p><button class="button" type="button" onclick={() => session.load()}>Try again</button></p>
   </main>
 {:else}

@@ -8,6 +8,9 @@ import "./lib/language";
 
 import { mount } from "svelte";
 import App from "./App.svelte";
+import { guardDoubleClicks } from "./lib/clicks";
+
+guardDoubleClicks();
 
 const target = document.getElementById("app");
 if (target) mount(App, { target });

@@ -1,4 +1,4 @@
-import { request } from "./client";
+import { ask, request } from "./client";
 import type { Document } from "./types";
 
 export type KeyScope = "readonly" | "read_write" | "read_write_delete";
@@ -159,7 +159,7 @@ export const changeAuthSettings = (change: Partial<AuthSettings>): Promise<unkno
 export const rotateSigningKey = (): Promise<unknown> => request("POST", "auth/signing-keys");
 
 export const fetchMail = (): Promise<MailState> => request("GET", "auth/mail");
-export const previewMail = (sample: MailSample): Promise<MailText> => request("POST", "auth/mail/preview", sample);
+export const previewMail = (sample: MailSample): Promise<MailText> => ask("auth/mail/preview", sample);
 export const sendTestMail = (to: string, sample?: MailSample): Promise<MailText> => request("POST", "auth/mail/test", { to, ...sample });
 
 export const fetchTemplates = (): Promise<MailTemplates[]> => fetchAll("mail/templates");

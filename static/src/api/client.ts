@@ -1,3 +1,4 @@
+import { awaitAnswer, type Effect } from "./outcome";
 import type { Query } from "./reql";
 import { apiUrl, errorOfAnswer, PhotonError, request as send, UNREACHABLE } from "./sdk";
 import type { Document, Json, QueryAnswer, QueryOptions, SessionAnswer, Term } from "./types";
@@ -37,25 +38,39 @@ export function addressOf(path: string): URL {
   return apiUrl(serverAddress(), path);
 }
 
-/** Sends a request with the cookie of the session. */
-export async function request<T>(method: string, path: string, body?: unknown, signal?: AbortSignal): Promise<T> {
+async function exchange<T>(effect: Effect, method: string, path: string, body?: unknown, signal?: AbortSignal): Promise<T> {
   const headers: Record<string, string> = csrfToken && method !== "GET" ? { "X-Csrf-Token": csrfToken } : {};
   try {
-    return await send<T>(method, addressOf(path), { body, headers, signal });
+    return await awaitAnswer(effect, (limited) => send<T>(method, addressOf(path), { body, headers, signal: limited }), signal);
   } catch (error) {
     if (error instanceof PhotonError && error.status === 401 && path !== "login") onUnauthorized();
     throw error;
   }
 }
 
+/**
+ * Sends a request with the cookie of the session. Every method but GET counts as a write. Like all functions here, it
+ * has a time limit unless it gets a signal.
+ */
+export function request<T>(method: string, path: string, body?: unknown, signal?: AbortSignal): Promise<T> {
+  return exchange(method === "GET" ? "read" : "write", method, path, body, signal);
+}
+
+/** Like `request`, for a POST that changes nothing. */
+export function ask<T>(path: string, body: unknown, signal?: AbortSignal): Promise<T> {
+  return exchange("read", "POST", path, body, signal);
+}
+
 /** Like `request`, for a route that answers with text. */
-export async function fetchText(path: string): Promise<string> {
-  const response = await fetch(addressOf(path)).catch(() => null);
-  if (!response) throw new PhotonError({ kind: UNREACHABLE, message: "The server cannot be reached." });
-  if (response.status === 401) onUnauthorized();
-  const text = await response.text();
-  if (!response.ok) throw errorOfAnswer(parseAnswer(text), response.status, response.statusText);
-  return text;
+export function fetchText(path: string): Promise<string> {
+  return awaitAnswer("read", async (signal) => {
+    const response = await fetch(addressOf(path), { signal }).catch(() => null);
+    if (!response) throw new PhotonError({ kind: UNREACHABLE, message: "The server cannot be reached." });
+    if (response.status === 401) onUnauthorized();
+    const text = await response.text();
+    if (!response.ok) throw errorOfAnswer(parseAnswer(text), response.status, response.statusText);
+    return text;
+  });
 }
 
 /** Like `request`, for a route whose errors have another form. */
@@ -95,9 +110,9 @@ function parseAnswer(text: string): unknown {
   }
 }
 
-/** Runs a query and returns its result, with at most `ROWS_MAX` rows. */
+/** Runs a query that only reads, and returns its result, with at most `ROWS_MAX` rows. */
 export async function run<T = Json>(query: Query, options: QueryOptions = {}, signal?: AbortSignal): Promise<T> {
-  const answer = await request<QueryAnswer>("POST", "query", { query: query.text, options }, signal);
+  const answer = await ask<QueryAnswer>("query", { query: query.text, options }, signal);
   if (!answer.more || !Array.isArray(answer.result)) return answer.result as T;
   const rows: Json[] = [];
   for await (const batch of batchesFrom(answer, signal)) {
@@ -109,7 +124,7 @@ export async function run<T = Json>(query: Query, options: QueryOptions = {}, si
 
 /** Returns all rows of a query in the batches that the server sends. */
 export async function* batchesOf(query: Query, options: QueryOptions = {}, signal?: AbortSignal): AsyncGenerator<Json[]> {
-  yield* batchesFrom(await request<QueryAnswer>("POST", "query", { query: query.text, options }, signal), signal);
+  yield* batchesFrom(await ask<QueryAnswer>("query", { query: query.text, options }, signal), signal);
 }
 
 async function* batchesFrom(first: QueryAnswer, signal?: AbortSignal): AsyncGenerator<Json[]> {
@@ -122,7 +137,7 @@ async function* batchesFrom(first: QueryAnswer, signal?: AbortSignal): AsyncGene
     }
   } finally {
     // Close the cursor now. Otherwise, the server keeps it until it times out.
-    if (answer.more && answer.cursor) await request("DELETE", `cursors/${answer.cursor}`).catch(() => null);
+    if (answer.more && answer.cursor) await exchange("read", "DELETE", `cursors/${answer.cursor}`).catch(() => null);
   }
 }
 
@@ -140,9 +155,15 @@ export interface WriteSummary {
   changes?: { old_val: Document | null; new_val: Document | null }[];
 }
 
-/** Runs a write. Throws if its summary contains errors. */
-export async function write(query: Query, options: QueryOptions = {}): Promise<WriteSummary> {
-  const summary = await run<WriteSummary>(query, options);
+/** Runs a query that writes, and returns its result, whatever errors that reports. */
+export async function runWrite<T = WriteSummary>(query: Query, options: QueryOptions = {}, signal?: AbortSignal): Promise<T> {
+  const answer = await request<QueryAnswer>("POST", "query", { query: query.text, options }, signal);
+  return answer.result as T;
+}
+
+/** Runs a write or a definition. Throws if its summary contains errors. */
+export async function write(query: Query, options: QueryOptions = {}, signal?: AbortSignal): Promise<WriteSummary> {
+  const summary = await runWrite(query, options, signal);
   if (summary.errors > 0) {
     throw new PhotonError({ kind: "ReqlOpFailedError", message: summary.first_error ?? "The write failed." }, 400);
   }
@@ -150,13 +171,15 @@ export async function write(query: Query, options: QueryOptions = {}): Promise<W
 }
 
 /** Returns the metrics in Prometheus's text format, or null without permission. */
-export async function fetchMetrics(): Promise<string | null> {
-  const response = await fetch(addressOf("../_metrics"), { credentials: "same-origin" }).catch(() => null);
-  return response?.ok ? response.text() : null;
+export function fetchMetrics(): Promise<string | null> {
+  const read = async (signal: AbortSignal): Promise<string | null> => {
+    const response = await fetch(addressOf("../_metrics"), { signal });
+    return response.ok ? response.text() : null;
+  };
+  return awaitAnswer("read", read).catch(() => null);
 }
 
 export const fetchTerms = (): Promise<Term[]> => request<Term[]>("GET", "terms");
 export const fetchSession = (): Promise<SessionAnswer> => request<SessionAnswer>("GET", "session");
-export const postLogin = (user: string, password: string): Promise<SessionAnswer> =>
-  request<SessionAnswer>("POST", "login", { user, password });
+export const postLogin = (user: string, password: string): Promise<SessionAnswer> => ask<SessionAnswer>("login", { user, password });
 export const postLogout = (): Promise<unknown> => request("POST", "logout", {});

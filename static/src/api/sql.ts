@@ -1,4 +1,4 @@
-import { request } from "./client";
+import { ask, request } from "./client";
 
 export interface SqlColumn {
   name: string;
@@ -37,7 +37,14 @@ export interface SqlError {
 /** The usual limit for the rows of a result. */
 export const FIRST_ROWS = 10_000;
 
-/** Runs statements in a session of their own. */
+const PATH = "../v1/api/sql";
+
+/** Runs statements in a session of their own. They count as a write. */
 export function runSql(sql: string, database: string, params: string[] = [], signal?: AbortSignal, max_rows = FIRST_ROWS): Promise<SqlAnswer> {
-  return request<SqlAnswer>("POST", "../v1/api/sql", { sql, params, namespace_id: database, max_rows, as_text: true }, signal);
+  return request<SqlAnswer>("POST", PATH, { sql, params, namespace_id: database, max_rows, as_text: true }, signal);
+}
+
+/** Like `runSql`, for statements that only read. */
+export function readSql(sql: string, database: string, params: string[] = [], signal?: AbortSignal, max_rows = FIRST_ROWS): Promise<SqlAnswer> {
+  return ask<SqlAnswer>(PATH, { sql, params, namespace_id: database, max_rows, as_text: true }, signal);
 }

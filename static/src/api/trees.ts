@@ -1,4 +1,4 @@
-import { request } from "./client";
+import { ask, request } from "./client";
 import { PhotonError } from "./sdk";
 import type { Document, Json } from "./types";
 
@@ -89,7 +89,7 @@ function routeOf(namespace: string, part: string, parameters: Record<string, str
 export const fetchTrees = (): Promise<TreeListing> => request("GET", "trees");
 
 export async function fetchChildren(namespace: string, pages: PageRequest[]): Promise<ChildPage[]> {
-  return (await request<{ pages: ChildPage[] }>("POST", routeOf(namespace, "children"), { pages })).pages;
+  return (await ask<{ pages: ChildPage[] }>(routeOf(namespace, "children"), { pages })).pages;
 }
 
 export const fetchValue = (namespace: string, path: string): Promise<{ value: Json; hash: string }> =>
@@ -115,7 +115,7 @@ export const storeRules = (namespace: string, text: string): Promise<RulesCheck>
   request("PUT", routeOf(namespace, "rules"), { text, dry_run: false });
 
 export const simulate = (namespace: string, attempt: Attempt): Promise<Verdict> =>
-  request("POST", routeOf(namespace, "simulate"), attempt);
+  ask(routeOf(namespace, "simulate"), attempt);
 
 /** Whether a write has failed because the node has another hash. */
 export const isConflict = (error: unknown): boolean => error instanceof PhotonError && error.status === 412;

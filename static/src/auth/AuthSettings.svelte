@@ -2,6 +2,7 @@
   import { changeAuthSettings, fetchAuthSettings, fetchMail, rotateSigningKey, type AuthSettings } from "../api/auth";
   import { messageOf, serverAddress } from "../api/client";
   import Confirm from "../components/Confirm.svelte";
+  import Failure from "../components/Failure.svelte";
   import Loading from "../components/Loading.svelte";
   import PollFailure from "../components/PollFailure.svelte";
   import { Poll } from "../lib/poll.svelte";
@@ -90,7 +91,7 @@
           <input class="input" type="number" min="1" max="86400" required bind:value={() => shown.token_lifetime_sec, (value) => (edits.token_lifetime_sec = value)} />
           <small>In seconds. Clients renew them with a refresh token.</small>
         </label>
-        {#if failure}<p class="notice" role="alert">{failure}</p>{/if}
+        <Failure error={failure} />
         <div><button class="button primary" type="submit" disabled={!dirty}>Save</button></div>
       </div>
     </form>

@@ -1,5 +1,6 @@
 <script lang="ts">
   import { fetchMail } from "../api/auth";
+  import Failure from "../components/Failure.svelte";
   import Loading from "../components/Loading.svelte";
   import PollFailure from "../components/PollFailure.svelte";
   import { formatCount, formatMoment } from "../lib/format";
@@ -35,7 +36,7 @@
         {:else if mode === "dev"}
           <p class="soft">Mails are not sent. They appear below until the server stops. To send them, start it with <code>--smtp-url</code> and <code>--mail-from</code>.</p>
         {/if}
-        {#if error}<p class="notice" role="alert">Mail cannot be sent at present. {error}</p>{/if}
+        {#if error}<Failure error="Mail cannot be sent at present. {error}" />{/if}
         {#if mode === "smtp" || waiting > 0}
           <dl class="figures">
             {#if from}<dt>Sender</dt><dd>{from}</dd>{/if}

@@ -1,6 +1,7 @@
 <script lang="ts">
   import { previewMail, type MailText } from "../api/auth";
   import { messageOf } from "../api/client";
+  import Failure from "../components/Failure.svelte";
   import Loading from "../components/Loading.svelte";
 
   /** The pause in typing after which the server is asked. */
@@ -30,7 +31,7 @@
     {#if outcome === undefined}
       <Loading />
     {:else if typeof outcome === "string"}
-      <p class="notice" role="alert">{outcome}</p>
+      <Failure error={outcome} />
     {:else}
       <strong dir="auto">{outcome.subject}</strong>
       <p class="text" dir="auto">{outcome.text}</p>

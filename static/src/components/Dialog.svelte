@@ -21,11 +21,12 @@
     if (!body.querySelector("a[href], button, input, select, textarea, [tabindex], [contenteditable]")) body.tabIndex = 0;
   }
 
-  function onpointerdown(event: PointerEvent): void {
+  function onmousedown(event: MouseEvent): void {
     if (event.target !== event.currentTarget) return;
     // Otherwise the press would take the focus from a dialog that opens now.
     event.preventDefault();
-    onclose();
+    // The second press of a double click was meant for the button that has opened the dialog.
+    if (event.detail < 2) onclose();
   }
 
   /** Browsers close a dialog at the second Escape even if `cancel` is prevented, so the key must not reach them. */
@@ -46,7 +47,7 @@
   class:wide
   aria-label={title}
   {@attach openModal}
-  {onpointerdown}
+  {onmousedown}
   {onkeydown}
   onclose={reopen}
   oncancel={(event) => {

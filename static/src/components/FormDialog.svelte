@@ -1,7 +1,9 @@
 <script lang="ts">
-  import type { Snippet } from "svelte";
-  import { messageOf } from "../api/client";
+  import { onDestroy, type Snippet } from "svelte";
+  import { Attempt } from "../lib/attempt.svelte";
+  import { toasts } from "../lib/toasts.svelte";
   import EditDialog from "./EditDialog.svelte";
+  import Failure from "./Failure.svelte";
 
   interface Props {
     title: string;
@@ -23,32 +25,29 @@
   let { title, action, onsubmit, onclose, dirty = false, disabled = false, danger = false, wide = false, children }: Props = $props();
 
   const id = $props.id();
-  let busy = $state(false);
-  let failure = $state<string | null>(null);
+  const attempt = new Attempt();
+  let isOpen = true;
+  onDestroy(() => (isOpen = false));
 
   async function submit(event: SubmitEvent): Promise<void> {
     event.preventDefault();
-    if (busy || disabled) return;
-    [busy, failure] = [true, null];
-    try {
-      await onsubmit();
-      onclose();
-    } catch (error) {
-      failure = messageOf(error);
-    } finally {
-      busy = false;
-    }
+    if (attempt.busy || disabled) return;
+    const isDone = await attempt.run(onsubmit);
+
+    // Closing the dialog does not take the request back, so its error must appear elsewhere.
+    if (!isOpen && !isDone) toasts.fail(attempt.error);
+    if (isDone) onclose();
   }
 </script>
 
 <EditDialog {title} {dirty} {wide} {onclose}>
   <form {id} class="stack" onsubmit={submit}>
     {@render children()}
-    {#if failure}<p class="notice" role="alert" {@attach (notice) => notice.scrollIntoView({ block: "nearest" })}>{failure}</p>{/if}
+    <Failure error={attempt.error} reveal />
   </form>
   {#snippet buttons(cancel)}
     <button class="button" type="button" onclick={cancel}>Cancel</button>
     <!-- A disabled button would lose the focus. -->
-    <button class="button primary" class:danger type="submit" form={id} {disabled} aria-disabled={busy || undefined}>{action}</button>
+    <button class="button primary" class:danger type="submit" form={id} {disabled} aria-disabled={attempt.busy || undefined}>{action}</button>
   {/snippet}
 </EditDialog>

@@ -4,6 +4,7 @@
   import { formatMoment } from "../lib/format";
   import type { Poll } from "../lib/poll.svelte";
   import { session } from "../lib/session.svelte";
+  import Message from "./Message.svelte";
 
   /** `what` describes the data, as a continuation of "may not read". */
   let { poll, what }: { poll: Poll<unknown>; what: string } = $props();
@@ -27,7 +28,9 @@
     </div>
   </section>
 {:else if poll.failure}
-  <p class="notice" role="alert">{poll.failure}{#if poll.answered}&nbsp;The last update was at {formatMoment(poll.answered)}.{/if}</p>
+  <p class="notice" class:precedes-stale={poll.stale} role="alert">
+    <Message text={poll.answered ? `${poll.failure} The last update was at ${formatMoment(poll.answered)}.` : poll.failure} />
+  </p>
 {/if}
 
 <style>

@@ -1,13 +1,14 @@
 <script lang="ts">
   import X from "@lucide/svelte/icons/x";
   import { toasts } from "../lib/toasts.svelte";
+  import Message from "./Message.svelte";
 </script>
 
 <div class="toasts" role="status">
   {#each toasts.list as toast (toast.id)}
-    <div class="toast {toast.kind}">
+    <div class="toast" data-outcome={toast.kind}>
       <span class="dot"></span>
-      <p>{toast.text}</p>
+      <p><Message text={toast.text} /></p>
       {#if toast.action}
         {@const action = toast.action}
         <button
@@ -56,11 +57,15 @@
     overflow-wrap: anywhere;
   }
 
-  .good .dot {
+  [data-outcome="done"] .dot {
     color: var(--good);
   }
 
-  .bad .dot {
+  [data-outcome="unknown"] .dot {
+    color: var(--warn);
+  }
+
+  [data-outcome="failed"] .dot {
     color: var(--bad);
   }
 

@@ -1,7 +1,8 @@
 <script lang="ts">
-  import { fetchTerms, messageOf, request } from "../api/client";
+  import { ask, fetchTerms } from "../api/client";
   import type { Json } from "../api/types";
   import Dialog from "../components/Dialog.svelte";
+  import Failure from "../components/Failure.svelte";
   import Loading from "../components/Loading.svelte";
   import type { DriverLanguage } from "./dialects";
   import Example from "./Example.svelte";
@@ -26,7 +27,7 @@
     if (queries.length === 0) throw new Error("Write a query first.");
     if (typeof queries === "string") return sqlProgramOf(language, target, queries);
     const parsed: Json[] = [];
-    for (const query of queries) parsed.push((await request<{ term: Json }>("POST", "parse", { query })).term);
+    for (const query of queries) parsed.push((await ask<{ term: Json }>("parse", { query })).term);
     return translate(language, target, parsed, await fetchTerms());
   }
 </script>
@@ -41,6 +42,6 @@
       <Example {code} />
     </div>
   {:catch error}
-    <p class="notice" role="alert">{messageOf(error)}</p>
+    <Failure {error} />
   {/await}
 </Dialog>

@@ -5,6 +5,7 @@
   import Minus from "@lucide/svelte/icons/minus";
   import Plus from "@lucide/svelte/icons/plus";
   import { flushSync, tick } from "svelte";
+  import Failure from "../components/Failure.svelte";
   import Loading from "../components/Loading.svelte";
   import { catalog } from "../lib/catalog.svelte";
   import { plural } from "../lib/format";
@@ -109,7 +110,7 @@
     {/if}
   </header>
   {#if catalog.failure}
-    <div class="page"><p class="notice" role="alert">{catalog.failure}</p></div>
+    <div class="page"><Failure error={catalog.failure} /></div>
   {:else if !catalog.loaded}
     <Loading />
   {:else if cards.size === 0}

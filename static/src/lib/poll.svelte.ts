@@ -1,5 +1,9 @@
 import { isDenied, messageOf } from "../api/client";
 
+/** A request is overdue after this time, if it has also taken `OVERDUE_FACTOR` times as long as the last answer. */
+const OVERDUE_MS = 5_000;
+const OVERDUE_FACTOR = 3;
+
 /**
  * A value that is fetched repeatedly while a component exists. There is at most one pending request, and none
  * while the page is hidden.
@@ -13,10 +17,14 @@ export class Poll<T> {
   answered = $state.raw<Date | null>(null);
   /** Whether there has been neither a response nor a failure yet. */
   readonly loading = $derived(this.answered === null && this.failure === null);
+  /** Whether the value is from an earlier request, because the latest has failed or is overdue. */
+  readonly stale = $derived(this.answered !== null && this.failure !== null);
   #fetch: () => Promise<T>;
   #pending: Promise<void> | null = null;
   /** When the last request began and ended. */
   #last = { began_ms: 0, ended_ms: 0 };
+  /** How long the last successful request took. */
+  #took_ms: number | null = null;
 
   /**
    * Must be created during the initialisation of a component. Polling ends with the component. For a request that can be
@@ -50,8 +58,10 @@ export class Poll<T> {
 
   async #once(): Promise<void> {
     const began_ms = performance.now();
+    const watch = this.#watchDelay();
     try {
       this.value = await this.#fetch();
+      this.#took_ms = performance.now() - began_ms;
       this.answered = new Date();
       this.failure = null;
       this.denied = false;
@@ -59,6 +69,13 @@ export class Poll<T> {
       this.failure = messageOf(error);
       this.denied = isDenied(error);
     }
+    clearTimeout(watch);
     this.#last = { began_ms, ended_ms: performance.now() };
+  }
+
+  /** Marks the value as stale long before the time limit ends the request. A late answer is still taken. */
+  #watchDelay(): ReturnType<typeof setTimeout> | undefined {
+    if (this.#took_ms === null) return undefined;
+    return setTimeout(() => (this.failure ??= "The server is not answering."), Math.max(OVERDUE_MS, OVERDUE_FACTOR * this.#took_ms));
   }
 }

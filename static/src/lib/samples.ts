@@ -1,4 +1,4 @@
-import { run } from "../api/client";
+import { write } from "../api/client";
 import { reql, tableQuery, type Query } from "../api/reql";
 import type { Document } from "../api/types";
 
@@ -64,7 +64,7 @@ export async function loadSamples(): Promise<void> {
   await attempt(reql`r.dbCreate(${SAMPLE_DATABASE})`);
   for (const [table, documents] of [["customers", sampleCustomers()], ["orders", sampleOrders()]] as const) {
     await attempt(reql`r.db(${SAMPLE_DATABASE}).tableCreate(${table}, ${DECLARATIONS[table]})`);
-    await run(reql`${tableQuery(SAMPLE_DATABASE, table)}.insert(${documents}, {conflict: "replace"})`);
+    await write(reql`${tableQuery(SAMPLE_DATABASE, table)}.insert(${documents}, {conflict: "replace"})`);
   }
   const orders = tableQuery(SAMPLE_DATABASE, "orders");
   for (const field of ["placed", "total"]) {
@@ -73,7 +73,7 @@ export async function loadSamples(): Promise<void> {
 }
 
 async function attempt(query: Query): Promise<void> {
-  await run(query).catch((error: Error) => {
+  await write(query).catch((error: Error) => {
     if (!/already exists/.test(error.message)) throw error;
   });
 }

@@ -1,8 +1,9 @@
 import { messageOf } from "../api/client";
+import { isUnknown } from "../api/outcome";
 
 export interface Toast {
   id: number;
-  kind: "good" | "bad";
+  kind: "done" | "failed" | "unknown";
   text: string;
   action?: { label: string; run: () => void };
 }
@@ -17,11 +18,11 @@ class Toasts {
 
   /** Returns the id with which the message can be removed. */
   say(text: string, action?: Toast["action"]): number {
-    return this.#add({ id: this.#nextId++, kind: "good", text, ...(action ? { action } : {}) });
+    return this.#add({ id: this.#nextId++, kind: "done", text, ...(action ? { action } : {}) });
   }
 
   fail(error: unknown): void {
-    this.#add({ id: this.#nextId++, kind: "bad", text: messageOf(error) });
+    this.#add({ id: this.#nextId++, kind: isUnknown(error) ? "unknown" : "failed", text: messageOf(error) });
   }
 
   dismiss(id: number): void {
@@ -30,7 +31,8 @@ class Toasts {
 
   #add(toast: Toast): number {
     this.list = [...this.list, toast].slice(-SHOWN_MAX);
-    setTimeout(() => this.dismiss(toast.id), SHOWN_MS);
+    // An unknown outcome leaves the user something to check, so it stays until it is dismissed.
+    if (toast.kind !== "unknown") setTimeout(() => this.dismiss(toast.id), SHOWN_MS);
     return toast.id;
   }
 }

@@ -9,7 +9,9 @@
   import { cancelBackup, deleteBackup, downloadAddress, fetchBackups, startBackup, verifyBackup, type BackupMode, type BackupOutcome, type BackupSet } from "../api/backups";
   import RestoreTable from "../backups/RestoreTable.svelte";
   import Confirm from "../components/Confirm.svelte";
+  import Failure from "../components/Failure.svelte";
   import Loading from "../components/Loading.svelte";
+  import Message from "../components/Message.svelte";
   import { catalog } from "../lib/catalog.svelte";
   import { copyText } from "../lib/clipboard";
   import { formatBytes, formatCount, formatDate, formatMilliseconds, formatSeconds, plural } from "../lib/format";
@@ -115,7 +117,7 @@
   {:else if backups.loading}
     <Loading />
   {:else if backups.failure}
-    <p class="notice" role="alert">{backups.failure}</p>
+    <Failure error={backups.failure} />
   {:else}
     {#if now?.continuous}
       {@const continuous = now.continuous}
@@ -144,9 +146,9 @@
             {#if trial}<div><dt>Last proven restore</dt><dd>{trial.proven_ms === null ? "none yet" : moment(trial.proven_ms)}</dd></div>{/if}
             {#if continuous.timeline}<div><dt>Timeline</dt><dd><code>{continuous.timeline}</code></dd></div>{/if}
           </dl>
-          {#if continuous.error}<p class="notice reason">The last attempt failed: {continuous.error}</p>{/if}
+          {#if continuous.error}<p class="notice reason"><Message text="The last attempt failed: {continuous.error}" /></p>{/if}
           {#if trial?.error}
-            <p class="notice reason">The last trial restore failed: {trial.error}</p>
+            <p class="notice reason"><Message text="The last trial restore failed: {trial.error}" /></p>
           {:else if !trial}
             <p class="soft">The server does not try to restore this backup. With <code>--backup-verify-after 1</code>, it does so every day.</p>
           {/if}
@@ -169,7 +171,7 @@
       <p class="notice last {now.last.outcome === 'done' || now.last.outcome === 'cancelled' ? 'info' : ''}" role="status">
         <span>{describe(now.last)}{#if now.last.outcome === "done" && now.last.table}{" "}<a href="#/tables/{now.last.table.replace(".", "/")}">Open {now.last.table}</a>{/if}</span>
       </p>
-      {#if now.last.outcome === "done" && now.last.message && !now.last.table}<p class="notice info last">{now.last.message}</p>{/if}
+      {#if now.last.outcome === "done" && now.last.message && !now.last.table}<p class="notice info last"><Message text={now.last.message} /></p>{/if}
     {/if}
 
     <div class="stack">
@@ -198,7 +200,7 @@
                 <dd><button class="link" type="button" aria-expanded={shown === set.name} onclick={() => (shown = shown === set.name ? null : set.name)}>{plural(set.files.length, "file")}</button></dd>
               </div>
             </dl>
-            {#each [...set.problems, ...(set.verification?.problems ?? [])] as problem (problem)}<p class="notice">{problem}</p>{/each}
+            {#each [...set.problems, ...(set.verification?.problems ?? [])] as problem (problem)}<p class="notice"><Message text={problem} /></p>{/each}
           </div>
           {#if shown === set.name}
             <div class="scroll-x files">

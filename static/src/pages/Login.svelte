@@ -1,5 +1,6 @@
 <script lang="ts">
   import { messageOf } from "../api/client";
+  import Failure from "../components/Failure.svelte";
   import Logo from "../components/Logo.svelte";
   import { session } from "../lib/session.svelte";
 
@@ -38,7 +39,7 @@
       <!-- svelte-ignore a11y_autofocus -->
       <input class="input" name="password" type="password" bind:value={password} autocomplete="current-password" autofocus />
     </label>
-    {#if failure}<p class="notice" role="alert">{failure}</p>{/if}
+    <Failure error={failure} />
     <button class="button primary" type="submit" disabled={busy}>Log in</button>
   </form>
 </main>

@@ -3,6 +3,7 @@
   import { reql, SYSTEM_DATABASE, systemTable } from "../api/reql";
   import type { Json } from "../api/types";
   import Access from "../components/Access.svelte";
+  import Failure from "../components/Failure.svelte";
   import Loading from "../components/Loading.svelte";
   import PollFailure from "../components/PollFailure.svelte";
   import { formatBytes, formatDate, formatSeconds } from "../lib/format";
@@ -111,7 +112,7 @@
             <input class="input" spellcheck="false" readonly={!writable} bind:value={() => tags ?? config?.tags.join(", ") ?? "", (value) => (tags = value)} />
             <small>Separated by commas.</small>
           </label>
-          {#if failure}<p class="notice" role="alert">{failure}</p>{/if}
+          <Failure error={failure} />
           {#if writable}<div><button class="button primary" type="submit" disabled={!changed}>Save</button></div>{/if}
         </div>
       </form>

@@ -47,7 +47,7 @@
 
   async function grant(user: string, scope: Scope, right: Right, wanted: Setting): Promise<void> {
     try {
-      await run(grantQuery(user, scope, right, wanted));
+      await write(grantQuery(user, scope, right, wanted));
     } catch (error) {
       toasts.fail(error);
     }
@@ -56,7 +56,7 @@
 
   async function clear(row: PermissionRow): Promise<void> {
     try {
-      await run(clearQuery(row));
+      await write(clearQuery(row));
       await users.refresh();
     } catch (error) {
       toasts.fail(error);

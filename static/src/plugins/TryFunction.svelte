@@ -2,6 +2,7 @@
   import { untrack } from "svelte";
   import { messageOf, run } from "../api/client";
   import Dialog from "../components/Dialog.svelte";
+  import Failure from "../components/Failure.svelte";
   import { parseNotation, printNotation } from "../lib/notation";
   import { callQuery, type Callable } from "./plugins";
 
@@ -50,7 +51,7 @@
       <p class="soft">This function has no parameters.</p>
     {/each}
     {#if outcome && "failure" in outcome}
-      <p class="notice" role="alert">{outcome.failure}</p>
+      <Failure error={outcome.failure} />
     {:else if outcome}
       <code class="soft">{outcome.query}</code>
       <output class="code" aria-label="Result">{outcome.result}</output>

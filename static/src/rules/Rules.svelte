@@ -5,7 +5,9 @@
   import { parseObject } from "../auth/inputs";
   import CodeEditor from "../components/CodeEditor.svelte";
   import Confirm from "../components/Confirm.svelte";
+  import Failure from "../components/Failure.svelte";
   import Loading from "../components/Loading.svelte";
+  import Message from "../components/Message.svelte";
   import PollFailure from "../components/PollFailure.svelte";
   import { printNotation } from "../lib/notation";
   import { Poll } from "../lib/poll.svelte";
@@ -82,8 +84,8 @@
           {#if template}<p class="notice info">{template.about}</p>{/if}
           <div class="input area"><CodeEditor bind:value={() => draft?.text ?? storedText, edit} label="Rules as JSON" onrun={save} /></div>
           {#if draft && draft.base !== storedText && !busy}<p class="notice warn" role="status">Someone else has changed the rules. Saving replaces their changes.</p>{/if}
-          {#if failure}<p class="notice" role="alert">{failure}</p>{/if}
-          {#each warnings as warning, index (index)}<p class="notice warn" role="alert">{warning}</p>{/each}
+          <Failure error={failure} />
+          {#each warnings as warning, index (index)}<p class="notice warn" role="alert"><Message text={warning} /></p>{/each}
           <div class="row">
             <button class="button primary" type="button" aria-disabled={!draft || busy} onclick={save}>Save</button>
             {#if draft}<button class="button" type="button" onclick={() => ([draft, template, failure] = [null, null, null])}>Discard</button>{/if}

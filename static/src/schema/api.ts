@@ -1,4 +1,4 @@
-import { addressOf, request } from "../api/client";
+import { addressOf, ask, request } from "../api/client";
 
 /** The texts of files, by their paths within the folder of a schema. */
 export type Files = Record<string, string>;
@@ -22,5 +22,5 @@ export interface Plan {
 }
 
 export const fetchFiles = async (): Promise<Files> => (await request<{ files: Files }>("GET", "schema")).files;
-export const fetchPlan = (files: Files): Promise<Plan> => request<Plan>("POST", "schema/diff", { files });
+export const fetchPlan = (files: Files): Promise<Plan> => ask<Plan>("schema/diff", { files });
 export const downloadAddress = (): string => addressOf("schema/download").href;

@@ -3,6 +3,7 @@
   import { reql, tableQuery } from "../api/reql";
   import type { Json } from "../api/types";
   import Confirm from "../components/Confirm.svelte";
+  import Failure from "../components/Failure.svelte";
   import { catalog, type TableInfo } from "../lib/catalog.svelte";
   import { toasts } from "../lib/toasts.svelte";
   import { guardUnsaved } from "../lib/unsaved.svelte";
@@ -56,7 +57,7 @@
       <label class="field"><span>Days to keep</span><input class="input" type="number" min="0" step="any" required bind:value={days} /></label>
       <label class="field"><span>MiB to keep</span><input class="input" type="number" min="0" step="any" required bind:value={size_mib} /></label>
     </div>
-    {#if failure}<p class="notice" role="alert">{failure}</p>{/if}
+    <Failure error={failure} />
     <div class="row">
       <button class="button primary" type="submit">{info.change_log ? "Set the limits" : "Turn on"}</button>
       {#if info.change_log}<button class="button danger" type="button" onclick={() => (confirming = true)}>Turn off</button>{/if}

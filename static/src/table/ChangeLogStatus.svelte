@@ -2,6 +2,7 @@
   import { run } from "../api/client";
   import { reql, tableQuery } from "../api/reql";
   import type { Json } from "../api/types";
+  import Failure from "../components/Failure.svelte";
   import { formatBytes, formatMoment, plural } from "../lib/format";
   import { Poll } from "../lib/poll.svelte";
   import { momentOf } from "../lib/values";
@@ -33,7 +34,7 @@
     <dt>Latest position</dt><dd><code>{latest}</code></dd>
   </dl>
 {/if}
-{#if status.failure && !status.denied}<p class="notice" role="alert">The size of the log could not be read. {status.failure}</p>{/if}
+{#if status.failure && !status.denied}<Failure error="The size of the log could not be read. {status.failure}" />{/if}
 
 <style>
   dl {

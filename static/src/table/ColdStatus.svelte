@@ -4,6 +4,7 @@
   import { run } from "../api/client";
   import { reql, systemTable } from "../api/reql";
   import type { Json } from "../api/types";
+  import Failure from "../components/Failure.svelte";
   import { formatBytes, formatMoment, plural } from "../lib/format";
   import { Poll } from "../lib/poll.svelte";
   import { momentOf } from "../lib/values";
@@ -35,9 +36,9 @@
     {#if storage}<li>Storage <code>{storage}</code></li>{/if}
     <li>{#if flushed}Last flush <time datetime={flushed.toISOString()}>{formatMoment(flushed)}</time>{:else}Not flushed yet{/if}</li>
   </ul>
-  {#if error}<p class="notice" role="alert">Flushes are waiting. {error}</p>{/if}
+  {#if error}<Failure error="Flushes are waiting. {error}" />{/if}
 {/if}
-{#if status.failure}<p class="notice" role="alert">The numbers of hot and cold rows could not be read. {status.failure}</p>{/if}
+{#if status.failure}<Failure error="The numbers of hot and cold rows could not be read. {status.failure}" />{/if}
 
 <style>
   ul,

@@ -1,9 +1,10 @@
 <script lang="ts">
   import Plus from "@lucide/svelte/icons/plus";
   import Trash from "@lucide/svelte/icons/trash-2";
-  import { run } from "../api/client";
+  import { run, write } from "../api/client";
   import { reql, tableQuery } from "../api/reql";
   import Confirm from "../components/Confirm.svelte";
+  import Failure from "../components/Failure.svelte";
   import Loading from "../components/Loading.svelte";
   import { catalog, type TableInfo } from "../lib/catalog.svelte";
   import { Poll } from "../lib/poll.svelte";
@@ -32,7 +33,7 @@
 
   async function drop(): Promise<void> {
     const name = dropping ?? "";
-    await run(reql`${table}.indexDrop(${name})`);
+    await write(reql`${table}.indexDrop(${name})`);
     toasts.say(`Dropped index ${name}.`);
     await indexes.refresh();
   }
@@ -49,7 +50,7 @@
       </div>
     {/if}
   </header>
-  {#if indexes.failure}<p class="notice" role="alert">{indexes.failure}</p>{/if}
+  <Failure error={indexes.failure} />
   <div class="card scroll-x">
     <table class="table">
       <thead><tr><th>Index</th><th>Indexed value</th><th>Kind</th><th class="state">State</th><th><span class="unseen">Actions</span></th></tr></thead>

@@ -1,6 +1,7 @@
 <script lang="ts">
   import { write } from "../api/client";
   import { reql, SYSTEM_DATABASE, systemTable } from "../api/reql";
+  import Message from "../components/Message.svelte";
   import { session } from "../lib/session.svelte";
   import { toasts } from "../lib/toasts.svelte";
   import type { TableName } from "./edits";
@@ -27,7 +28,7 @@
     {/if}
   </div>
   <progress class="progress" max="1" value={job.info.progress} aria-label="Progress"></progress>
-  {#if job.info.error}<p class="notice warn" role="alert">The move will be tried again: {job.info.error}</p>{/if}
+  {#if job.info.error}<p class="notice warn" role="alert"><Message text="The move will be tried again: {job.info.error}" /></p>{/if}
 </section>
 
 <style>

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { run } from "../api/client";
+  import { write } from "../api/client";
   import { reql } from "../api/reql";
   import FormDialog from "../components/FormDialog.svelte";
   import { catalog } from "../lib/catalog.svelte";
@@ -9,7 +9,7 @@
   let name = $state("");
 
   async function create(): Promise<void> {
-    await run(reql`r.dbCreate(${name})`);
+    await write(reql`r.dbCreate(${name})`);
     await catalog.load();
     toasts.say(`Created database ${name}.`);
   }

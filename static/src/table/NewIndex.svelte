@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { run } from "../api/client";
+  import { run, write } from "../api/client";
   import { Query, reql, tableQuery } from "../api/reql";
   import type { Document } from "../api/types";
   import CodeEditor from "../components/CodeEditor.svelte";
@@ -58,7 +58,7 @@
   async function create(): Promise<void> {
     if (kind !== "function" && fields.length === 0) throw new Error("Choose at least one field.");
     const options = Object.fromEntries(isSearch ? [] : flags.map((flag) => [flag, true]));
-    await run(reql`${table}.indexCreate(${name || usualName}, ${functionQuery()}, ${options})`);
+    await write(reql`${table}.indexCreate(${name || usualName}, ${functionQuery()}, ${options})`);
     onmade();
   }
 </script>

@@ -4,10 +4,11 @@
   import Trash from "@lucide/svelte/icons/trash-2";
   import Upload from "@lucide/svelte/icons/upload";
   import { untrack } from "svelte";
-  import { run } from "../api/client";
+  import { run, write } from "../api/client";
   import { Query, reql, SYSTEM_DATABASE, tableQuery } from "../api/reql";
   import Access from "../components/Access.svelte";
   import Confirm from "../components/Confirm.svelte";
+  import Failure from "../components/Failure.svelte";
   import Loading from "../components/Loading.svelte";
   import Tour from "../components/Tour.svelte";
   import NewTable from "../design/NewTable.svelte";
@@ -58,7 +59,7 @@
   async function drop(): Promise<void> {
     if (!dropping) return;
     const { database, table } = dropping;
-    await run(table ? reql`r.db(${database}).tableDrop(${table})` : reql`r.dbDrop(${database})`);
+    await write(table ? reql`r.db(${database}).tableDrop(${table})` : reql`r.dbDrop(${database})`);
     toasts.say(`Dropped ${table ? `${database}.${table}` : database}.`);
     await catalog.load();
   }
@@ -97,9 +98,9 @@
     {#if configurable.length > 0}<button class="button primary" type="button" onclick={() => (creating = { database: likely ?? "test" })}><Plus />Table</button>{/if}
   </header>
 
-  {#if catalog.failure}<p class="notice" role="alert">{catalog.failure}</p>
+  {#if catalog.failure}<Failure error={catalog.failure} />
   {:else if !catalog.loaded}<Loading />
-  {:else if sizes.failure}<p class="notice" role="alert">The sizes of the tables could not be read. {sizes.failure}</p>{/if}
+  {:else if sizes.failure}<Failure error="The sizes of the tables could not be read. {sizes.failure}" />{/if}
   {#if catalog.loaded && catalog.restricted && catalog.tables.length === 0}<Access />{/if}
   {#if session.may("config", {})}<Tour tables={catalog.tables.length} onloaded={() => sizes.refresh()} />{/if}
 

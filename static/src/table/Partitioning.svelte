@@ -1,6 +1,6 @@
 <script lang="ts">
   import { untrack } from "svelte";
-  import { run } from "../api/client";
+  import { write } from "../api/client";
   import { reql, tableQuery } from "../api/reql";
   import FormDialog from "../components/FormDialog.svelte";
   import type { TableName } from "./edits";
@@ -28,7 +28,7 @@
   const changed = $derived(partition !== initial.partition || shards !== initial.shards || replicas !== initial.replicas);
 
   async function apply(): Promise<void> {
-    await run(reql`${tableQuery(place.database, place.table)}.reconfigure(${{ partition, shards, replicas }})`);
+    await write(reql`${tableQuery(place.database, place.table)}.reconfigure(${{ partition, shards, replicas }})`);
     onchange();
   }
 </script>

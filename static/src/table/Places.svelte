@@ -2,6 +2,7 @@
   import { batchesOf, messageOf } from "../api/client";
   import { reql } from "../api/reql";
   import type { Document } from "../api/types";
+  import Failure from "../components/Failure.svelte";
   import Loading from "../components/Loading.svelte";
   import type { Filter } from "../grid/address";
   import FilterBar from "../grid/FilterBar.svelte";
@@ -59,7 +60,7 @@
 <div class="places">
   <FilterBar {settings} sample={() => loaded?.documents ?? []} />
   {#if failure}
-    <p class="notice" role="alert">{failure}</p>
+    <Failure error={failure} />
   {:else if loaded}
     {@const { documents, missing } = loaded}
     <div class="map"><MapView rows={documents} {missing} onopen={(row) => (opened = documents[row] ?? null)} /></div>

@@ -1,6 +1,6 @@
 <script lang="ts">
   import { onMount } from "svelte";
-  import { run } from "../api/client";
+  import { write } from "../api/client";
   import { reql, tableQuery } from "../api/reql";
   import { catalog } from "../lib/catalog.svelte";
   import { toasts } from "../lib/toasts.svelte";
@@ -24,7 +24,7 @@
     event.preventDefault();
     const name = field.trim();
     try {
-      await run(reql`${tableQuery(place.database, place.table)}.indexCreate(${name}, ${fieldQuery(field, known)})`);
+      await write(reql`${tableQuery(place.database, place.table)}.indexCreate(${name}, ${fieldQuery(field, known)})`);
       field = "";
       onmade();
     } catch (error) {

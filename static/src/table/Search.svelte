@@ -3,6 +3,7 @@
   import { messageOf, run } from "../api/client";
   import { reql, tableQuery } from "../api/reql";
   import type { Document } from "../api/types";
+  import Failure from "../components/Failure.svelte";
   import { isWritable, type TableInfo } from "../lib/catalog.svelte";
   import { plural } from "../lib/format";
   import { printKey } from "../column/printing";
@@ -69,7 +70,7 @@
       {#if searching}Searching…{:else if matches}{matches.length >= RESULTS_MAX ? `The best ${RESULTS_MAX} documents` : plural(matches.length, "document")}{/if}
     </p>
   </div>
-  {#if failure}<p class="notice" role="alert">{failure}</p>{/if}
+  <Failure error={failure} />
   {#if texts.length === 0}<p class="notice info">This table has no text index yet.</p>{/if}
   {#if matches && matches.length > 0}
     <ol class="card results">

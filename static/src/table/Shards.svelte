@@ -1,5 +1,6 @@
 <script lang="ts">
   import Groups from "../cluster/Groups.svelte";
+  import Failure from "../components/Failure.svelte";
   import Loading from "../components/Loading.svelte";
   import { formatCount } from "../lib/format";
   import { Poll } from "../lib/poll.svelte";
@@ -23,7 +24,7 @@
 </script>
 
 <div class="page stack">
-  {#if poll.failure}<p class="notice" role="alert">{poll.failure}</p>{/if}
+  <Failure error={poll.failure} />
   {#if layout?.move}<Move {place} job={layout.move} onchange={() => poll.reload()} />{/if}
   {#if partition}
     <p class="soft">This table is partitioned by a hash of {partition === "key" ? "the primary key" : "the primary key's first element"}. Each shard is a Raft group with its own leader.</p>

@@ -2,6 +2,7 @@
   import { messageOf, run } from "../api/client";
   import { Query, reql, tableQuery } from "../api/reql";
   import type { Document } from "../api/types";
+  import Failure from "../components/Failure.svelte";
   import Loading from "../components/Loading.svelte";
   import { formatMark } from "../lib/format";
   import { identityOf, printShort } from "../lib/values";
@@ -56,7 +57,7 @@
     </select>
   {/if}
   {#if locked}<p class="notice info">Save or cancel your changes to open another document.</p>{/if}
-  {#if failure}<p class="notice" role="alert">{failure}</p>{:else if !found}<Loading />{/if}
+  {#if failure}<Failure error={failure} />{:else if !found}<Loading />{/if}
   {#if found?.length === 0}<p class="soft">There are no other documents in the index.</p>{/if}
   {#if found && found.length > 0}
     <ol class="results" aria-label="Similar documents">

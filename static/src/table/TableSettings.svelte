@@ -1,8 +1,10 @@
 <script lang="ts">
-  import { messageOf, run, write } from "../api/client";
+  import { messageOf, write } from "../api/client";
   import { Query, reql, tableQuery } from "../api/reql";
   import type { Document, Json } from "../api/types";
   import CodeEditor from "../components/CodeEditor.svelte";
+  import Failure from "../components/Failure.svelte";
+  import Message from "../components/Message.svelte";
   import { reqlSupport } from "../editor/reql";
   import { knowledgeOf } from "../explorer/knowledge";
   import { catalog, type TableInfo } from "../lib/catalog.svelte";
@@ -69,7 +71,7 @@
     const text = hook;
     const value = text.trim() === "" ? reql`${null}` : new Query(text);
     try {
-      await run(reql`${tableQuery(place.database, place.table)}.setWriteHook(${value})`);
+      await write(reql`${tableQuery(place.database, place.table)}.setWriteHook(${value})`);
       saved.hook = text;
       hookFailure = null;
       await catalog.load();
@@ -116,8 +118,8 @@
         {#if info.long_keys}<div><dt>Long keys</dt><dd>up to 1,536 bytes instead of 127</dd></div>{/if}
         <div><dt>Id</dt><dd><code>{info.id}</code></dd></div>
       </dl>
-      {#each warnings as warning, index (index)}<p class="notice warn" role="alert">{warning}</p>{/each}
-      {#if failure}<p class="notice" role="alert">{failure}</p>{/if}
+      {#each warnings as warning, index (index)}<p class="notice warn" role="alert"><Message text={warning} /></p>{/each}
+      <Failure error={failure} />
       <div><button class="button primary" type="submit">Save</button></div>
     </div>
   </form>
@@ -135,7 +137,7 @@
             extensions={support}
           />
         </div>
-        {#if hookFailure}<p class="notice" role="alert">{hookFailure}</p>{/if}
+        <Failure error={hookFailure} />
         <div class="row">
           <button class="button primary" type="button" onclick={saveHook}>Save the hook</button>
           {#if info.write_hook}<button class="button danger" type="button" onclick={() => ((hook = ""), saveHook())}>Remove it</button>{/if}

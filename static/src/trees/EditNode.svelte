@@ -2,6 +2,7 @@
   import { onMount } from "svelte";
   import { messageOf } from "../api/client";
   import { fetchValue, isConflict, putValue } from "../api/trees";
+  import Failure from "../components/Failure.svelte";
   import FormDialog from "../components/FormDialog.svelte";
   import Loading from "../components/Loading.svelte";
   import { isEmptyValue, parseValue } from "./inputs";
@@ -47,7 +48,7 @@
 
 <FormDialog title="Edit {path}" action="Save" dirty={base !== null && text !== base.text} disabled={!base} onsubmit={save} {onclose}>
   {#if failure}
-    <p class="notice" role="alert">{failure}</p>
+    <Failure error={failure} />
   {:else if !base}
     <Loading />
   {:else}

@@ -2,6 +2,7 @@
   import Play from "@lucide/svelte/icons/play";
   import { messageOf } from "../api/client";
   import { simulate, type Attempt, type Operation, type Verdict } from "../api/trees";
+  import Failure from "../components/Failure.svelte";
   import Loading from "../components/Loading.svelte";
   import type { Place } from "./findings";
   import { parseQuery, parseTreeAuth, parseValue } from "./inputs";
@@ -77,7 +78,7 @@
       <button class="button" type="submit" aria-disabled={busy}><Play />Try</button>
       <p class="soft">It uses the real data{isDraft ? " and your unsaved rules" : ""}, and changes nothing.</p>
     </div>
-    {#if failure}<p class="notice" role="alert">{failure}</p>{/if}
+    <Failure error={failure} />
   </form>
   <div aria-live="polite">
     {#if busy}<Loading />{/if}

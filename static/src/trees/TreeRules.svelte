@@ -4,6 +4,7 @@
   import { messageOf } from "../api/client";
   import { checkRules, fetchRules, storeRules, type RulesCheck } from "../api/trees";
   import CodeEditor from "../components/CodeEditor.svelte";
+  import Failure from "../components/Failure.svelte";
   import Loading from "../components/Loading.svelte";
   import PollFailure from "../components/PollFailure.svelte";
   import { Poll } from "../lib/poll.svelte";
@@ -103,7 +104,7 @@
           {/each}
         </ul>
         {#if draft && draft.base !== storedText && !busy}<p class="notice warn" role="status">Someone else has changed the rules. Saving replaces their changes.</p>{/if}
-        {#if failure}<p class="notice" role="alert">{failure}</p>{/if}
+        <Failure error={failure} />
         <div class="row">
           <button class="button primary" type="button" aria-disabled={!draft || busy} onclick={save}>Save</button>
           {#if draft}<button class="button" type="button" onclick={() => edit(storedText)}>Discard</button>{/if}

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { run } from "../api/client";
+  import { write } from "../api/client";
   import { SYSTEM_DATABASE } from "../api/reql";
   import FormDialog from "../components/FormDialog.svelte";
   import { catalog, likelyDatabase } from "../lib/catalog.svelte";
@@ -12,7 +12,7 @@
   let rights = $state<Right[]>(["read"]);
 
   async function save(): Promise<void> {
-    if (scope) await run(allowQuery(user.name, scope, rights));
+    if (scope) await write(allowQuery(user.name, scope, rights));
     onsaved();
   }
 </script>

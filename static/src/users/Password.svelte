@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { run, write } from "../api/client";
+  import { write } from "../api/client";
   import { reql, systemTable } from "../api/reql";
   import type { Role } from "../api/types";
   import FormDialog from "../components/FormDialog.svelte";
@@ -25,7 +25,7 @@
     const row = { id: name, password, ...(role ? { role } : {}) };
     const users = systemTable("users");
     await write(user === null ? reql`${users}.insert(${row})` : reql`${users}.get(${user}).update(${{ password }})`);
-    if (user === null && scope) await run(allowQuery(name, scope, rights));
+    if (user === null && scope) await write(allowQuery(name, scope, rights));
     toasts.say(user === null ? `Created user ${name}.` : "The password is set.");
     onsaved();
     // Once `admin` has a password, this page needs a login.

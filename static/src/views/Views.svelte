@@ -1,10 +1,11 @@
 <script lang="ts">
   import Plus from "@lucide/svelte/icons/plus";
   import Trash from "@lucide/svelte/icons/trash-2";
-  import { run, write } from "../api/client";
+  import { write } from "../api/client";
   import { reql } from "../api/reql";
   import type { Json } from "../api/types";
   import Confirm from "../components/Confirm.svelte";
+  import Failure from "../components/Failure.svelte";
   import Loading from "../components/Loading.svelte";
   import { catalog, type TableInfo } from "../lib/catalog.svelte";
   import { href } from "../lib/route";
@@ -31,7 +32,7 @@
 
   async function remove(view: View): Promise<void> {
     // Dropping the table also removes its entry.
-    if (drops) await run(reql`r.db(${database}).tableDrop(${view.into})`);
+    if (drops) await write(reql`r.db(${database}).tableDrop(${view.into})`);
     else await write(removalQuery(database, view));
     toasts.say(drops ? `Dropped view ${view.into}.` : `${view.into} is an ordinary table now.`);
     await catalog.load();
@@ -43,7 +44,7 @@
     <p class="soft about">A view is a read-only table with the result of a query. The server keeps it up to date.</p>
     <button class="button primary" type="button" disabled={!sample} onclick={() => (creating = true)}><Plus />New view</button>
   </header>
-  {#if catalog.failure}<p class="notice" role="alert">{catalog.failure}</p>
+  {#if catalog.failure}<Failure error={catalog.failure} />
   {:else if !loaded}<Loading />
   {:else if views.length === 0}<p class="card empty soft">No views read this table.</p>
   {:else}

@@ -78,7 +78,7 @@ test("a template is previewed as text, tried, used for an invitation, and remove
   await click("Add");
   expectComplaint(/status of 400/);
   await text.fill("{{lnik}}");
-  await expect(preview.getByRole("alert")).toContainText("`lnik` is no variable");
+  await expect(preview.getByRole("alert")).toContainText("lnik is no variable");
   await text.fill("<b>Hej</b> {{email}} {{link}}");
   await expect(preview).toContainText("<b>Hej</b> ann@example.com http://localhost:5173/#");
   await click("Send a test mail");

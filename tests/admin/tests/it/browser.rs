@@ -267,6 +267,12 @@ fn the_page_about_protocols() {
 
 #[test]
 #[ignore = "long run; needs Chromium"]
+fn mishaps_with_tables() {
+    run("mishaps-tables.spec.ts");
+}
+
+#[test]
+#[ignore = "long run; needs Chromium"]
 fn long_keys() {
     run("long-keys.spec.ts");
 }
