@@ -2,9 +2,12 @@
   import type { Json } from "../api/types";
   import Omissions from "../components/Omissions.svelte";
   import { formatCount, plural } from "../lib/format";
-  import Axes from "./Axes.svelte";
+  import { fieldOf } from "../lib/values";
   import Bars from "./Bars.svelte";
-  import { barsOf, binsOf, fieldsOf, SERIES_MAX, seriesOf, suggest, tableOf, type Chart, type ChartKind } from "./chart";
+  import { calendarOf } from "./calendar";
+  import { barsOf, binsOf, COMBINATIONS, fieldsOf, SERIES_MAX, seriesOf, tableOf, type Chart, type ChartKind } from "./chart";
+  import Graph from "./Graph.svelte";
+  import { suggest } from "./suggestion";
 
   /** `missing` is a sentence about the rows of the result that are not in `rows`. */
   let { rows, missing }: { rows: readonly Json[]; missing: string | null } = $props();
@@ -16,7 +19,11 @@
   const suggested = $derived(suggest(table, fields));
   /** The user's changes to the suggested chart. */
   let changes = $state.raw<Partial<Chart>>({});
-  const chart = $derived(suggested ? { ...suggested, ...changes } : null);
+  const chart = $derived.by(() => {
+    if (!suggested) return null;
+    const chosen = { ...suggested, ...changes };
+    return chosen.series === chosen.x ? { ...chosen, series: null } : chosen;
+  });
   const along = $derived(fields.filter(({ type }) => chart?.kind === "bars" || type !== "text"));
   const measures = $derived(fields.filter(({ type }) => type === "number"));
 
@@ -24,6 +31,8 @@
   const bins = $derived(chart?.kind === "histogram" ? binsOf(table, chart) : []);
   const hasSeries = $derived(chart?.kind === "line" || chart?.kind === "points");
   const series = $derived(chart && hasSeries ? seriesOf(table, chart) : []);
+  const isTime = $derived(fields.find(({ name }) => name === chart?.x)?.type === "time");
+  const calendar = $derived(chart && isTime ? calendarOf(table.map((row) => fieldOf(row, chart.x))) : null);
   const splitting = $derived(fields.filter(({ name, type }) => type !== "time" && name !== chart?.x && name !== chart?.y));
   const notes = $derived.by(() => {
     const undrawn = table.length - (bars?.rows ?? bins.reduce((sum, { count }) => sum + count, 0) + series.reduce((sum, { points }) => sum + points.length, 0));
@@ -42,7 +51,7 @@
     const x = needsNumber && isText ? fields.find(({ type }) => type !== "text")?.name : chart?.x;
     const needsMeasure = kind === "line" || kind === "points";
     const y = needsMeasure ? (chart?.y ?? measures.find(({ name }) => name !== x)?.name ?? null) : (chart?.y ?? null);
-    changes = { kind, y, ...(x === undefined ? {} : { x }) };
+    changes = { ...changes, kind, y, ...(x === undefined ? {} : { x }) };
   }
 
   const isPossible = (kind: ChartKind): boolean =>
@@ -70,7 +79,7 @@
           {#each along as { name } (name)}<option value={name}>{name}</option>{/each}
         </select>
       </label>
-      {#if hasSeries && (splitting.length > 0 || typeof chart.series === "string")}
+      {#if chart.kind !== "histogram" && (splitting.length > 0 || typeof chart.series === "string")}
         <label class="row"><span class="soft">split by</span>
           <select class="input" aria-label="Field of the series" bind:value={() => chart.series ?? null, (series) => (changes = { ...changes, series })}>
             <option value={null}>nothing</option>
@@ -78,19 +87,22 @@
           </select>
         </label>
       {/if}
+      {#if bars?.hasNamesakes && chart.y !== null}
+        <label class="row"><span class="soft">showing</span>
+          <select class="input" aria-label="Rows with the same name" bind:value={() => chart.combination ?? null, (combination) => (changes = { ...changes, combination })}>
+            <option value={null}>each row</option>
+            {#each Object.keys(COMBINATIONS) as name (name)}<option value={name}>the {name}</option>{/each}
+          </select>
+        </label>
+      {/if}
     </div>
     <Omissions {notes} />
     <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
     <div class="canvas" tabindex="0" role="region" aria-label="Chart">
-      {#if chart.kind === "bars"}<Bars bars={bars?.bars ?? []} />
+      {#if chart.kind === "bars"}
+        <Bars label="{chart.y ?? 'rows'} by {chart.x}" bars={bars?.bars ?? []} />
       {:else}
-        <Axes
-          isTime={fields.find(({ name }) => name === chart.x)?.type === "time"}
-          names={[chart.x, chart.kind === "histogram" ? "rows" : (chart.y ?? "")]}
-          shape={chart.kind}
-          series={series.slice(0, SERIES_MAX)}
-          {bins}
-        />
+        <Graph shape={chart.kind} names={[chart.x, chart.kind === "histogram" ? "rows" : (chart.y ?? "")]} series={series.slice(0, SERIES_MAX)} {bins} {calendar} />
       {/if}
     </div>
   </div>

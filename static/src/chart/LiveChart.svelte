@@ -1,9 +1,9 @@
 <script lang="ts">
   import Omissions from "../components/Omissions.svelte";
-  import Plot from "../components/Plot.svelte";
   import { formatMoment, formatNumber } from "../lib/format";
   import Bars from "./Bars.svelte";
   import { columnsOf, HISTORY_S, type LiveAggregate } from "./live";
+  import Plot from "./Plot.svelte";
 
   let { aggregate }: { aggregate: LiveAggregate } = $props();
 
@@ -58,7 +58,7 @@
         </tbody>
       </table>
     {:else if grouped}
-      <Bars bars={picture.bars} />
+      <Bars label={title} bars={picture.bars} />
     {:else}
       <div class="line" bind:clientHeight={height_px}>
         <Plot

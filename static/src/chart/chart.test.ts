@@ -1,6 +1,8 @@
 import { describe, expect, it } from "vitest";
 import type { Json } from "../api/types";
-import { barsOf, binsOf, pointsOf, seriesOf, suggest, tableOf, ticks, type Chart } from "./chart";
+import { calendarOf, printMoment } from "./calendar";
+import { aligned, barsOf, binsOf, pointsOf, seriesOf, tableOf, type Chart } from "./chart";
+import { suggest } from "./suggestion";
 
 const time = (epoch_time: number): Json => ({ $reql_type$: "TIME", epoch_time, timezone: "+00:00" });
 const chartOf = (rows: Json[]): Chart | null => suggest(tableOf(rows));
@@ -14,6 +16,10 @@ describe("the choice of a chart", () => {
     ["two measures", [{ w: 1, h: 2 }, { w: 2, h: 3 }], { kind: "points", x: "w", y: "h" }],
     ["numbers alone", [1, 2, 3, 3], { kind: "histogram", x: "value", y: null }],
     ["one object of numbers", [{ a: 1, b: 2, c: "x" }], { kind: "bars", x: "field", y: "value" }],
+    ["one group by a number", [{ group: 2024, reduction: 16 }], { kind: "bars", x: "group", y: "reduction" }],
+    ["one group by a text", [{ group: "Oslo", reduction: 16 }], { kind: "bars", x: "group", y: "reduction" }],
+    ["one year", [{ year: 2024, sum: 16 }], { kind: "bars", x: "year", y: "sum" }],
+    ["groups by two fields", ["a", "b"].flatMap((city) => [1, 2].map((year) => ({ city, year, revenue: 5 }))), { kind: "bars", x: "city", y: "revenue", series: "year" }],
     ["a single value", [5], null],
     ["no rows", [], null],
     ["objects only", [{ a: {} }, { a: {} }], null],
@@ -23,10 +29,11 @@ describe("the choice of a chart", () => {
   }
 });
 
-it("counts or adds up what shares a name", () => {
+it("counts what shares a name, and combines it only on request", () => {
   const table = tableOf([{ city: "a", n: 1 }, { city: "b", n: 5 }, { city: "a", n: 2 }, { n: 1 }]);
   expect(barsOf(table, { kind: "bars", x: "city", y: null }).bars).toMatchObject([{ label: "a", value: 2 }, { label: "b", value: 1 }]);
-  expect(barsOf(table, { kind: "bars", x: "city", y: "n" }).bars).toMatchObject([{ label: "a", value: 3 }, { label: "b", value: 5 }]);
+  expect(barsOf(table, { kind: "bars", x: "city", y: "n" }).bars.map(({ value }) => value)).toEqual([1, 2, 5]);
+  expect(barsOf(table, { kind: "bars", x: "city", y: "n", combination: "sum" }).bars).toMatchObject([{ label: "a", value: 3 }, { label: "b", value: 5 }]);
   const many = tableOf(Array.from({ length: 50 }, (_, id) => ({ name: `n${id}`, size: id })));
   const { bars, left_out } = barsOf(many, { kind: "bars", x: "name", y: "size" });
   expect([bars.length, bars[0]?.label, left_out]).toEqual([40, "n49", 10]);
@@ -51,11 +58,18 @@ it("draws a line for each share instead of one zigzag", () => {
   expect(seriesOf(table, { ...chart, series: null })).toHaveLength(1);
 });
 
-it("marks axes with round numbers", () => {
-  expect(ticks(0, 100)).toEqual([0, 20, 40, 60, 80, 100]);
-  expect(ticks(0.12, 0.31)).toEqual([0.15, 0.2, 0.25, 0.3]);
-  expect(ticks(-3, 3)).toEqual([-2, 0, 2]);
-  expect(ticks(5, 5).length).toBeGreaterThan(0);
+it("keeps all points when it aligns series", () => {
+  const columns = aligned([{ label: "A", points: [[1, 10], [1, 11], [3, 12]] }, { label: "B", points: [[1, 20], [2, 21]] }]);
+  expect(columns).toEqual([[1, 1, 2, 3], [10, 11, null, 12], [null, 20, 21, null]]);
+});
+
+it("writes times in their own zone", () => {
+  const printed = (...texts: string[]): string[] => {
+    const calendar = calendarOf(texts.map((text) => ({ $reql_type$: "TIME", epoch_time: Date.parse(text) / 1000, timezone: text.slice(-6) })));
+    return texts.map((text) => printMoment(Date.parse(text), calendar));
+  };
+  expect(printed("2026-03-29T00:00+01:00", "2026-03-30T00:00+02:00")).toEqual(["2026-03-29", "2026-03-30"]);
+  expect(printed("1960-03-01T23:30-03:30")).toEqual(["1960-03-01 23:30:00"]);
 });
 
 it("draws groups as bars although one of them is null", () => {

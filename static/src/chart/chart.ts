@@ -1,5 +1,6 @@
 import type { Document, Json } from "../api/types";
 import { columnsOf, fieldOf, isDocument, momentOf, printShort, typeOf } from "../lib/values";
+import { calendarOf, printMoment } from "./calendar";
 
 export type ChartKind = "bars" | "line" | "points" | "histogram";
 
@@ -10,9 +11,20 @@ export interface Chart {
   x: string;
   /** The field on the vertical axis; null to count rows. */
   y: string | null;
-  /** The field whose values get a line or a colour each. */
+  /** The field whose values get a line, a colour or a bar each. */
   series?: string | null;
+  /** How rows with the same name become one bar. Without it, each has its own: a sum of averages would be wrong. */
+  combination?: Combination | null;
 }
+
+export const COMBINATIONS = {
+  sum: (values: number[]): number => values.reduce((sum, value) => sum + value, 0),
+  average: (values: number[]): number => COMBINATIONS.sum(values) / values.length,
+  minimum: (values: number[]): number => values.reduce((least, value) => Math.min(least, value)),
+  maximum: (values: number[]): number => values.reduce((most, value) => Math.max(most, value)),
+};
+
+export type Combination = keyof typeof COMBINATIONS;
 
 /** A field and the type of nearly all of its values. */
 export interface Field {
@@ -27,15 +39,17 @@ export const BARS_MAX = 40;
 /** Maximum number of lines. Those with the fewest points are omitted. */
 export const SERIES_MAX = 12;
 const BINS = 20;
-/** Minimum average number of rows for each name. With fewer, names are not useful as categories. */
-const ROWS_PER_CATEGORY = 1.5;
+/** Names of fields whose numbers tell rows apart, and measure nothing. */
+const KEY_NAME = /^(?:group|id|year|quarter|month|week|day|hour|extract|date_part)$|_(?:id|year)$|[a-z]Id$/;
 
-/** Converts rows to objects. Single values get a field `value`. The fields of a single object become rows. */
+export const isKey = (name: string): boolean => KEY_NAME.test(name);
+
+/** Converts rows to objects. Single values get a field `value`. The measures of a single object become rows. */
 export function tableOf(rows: readonly Json[]): Document[] {
   const only = rows.length === 1 ? rows[0] : undefined;
   if (isDocument(only) && typeOf(only) === "object") {
     const numbers = Object.entries(only).filter(([, value]) => typeof value === "number");
-    if (numbers.length > 1) return numbers.map(([name, value]) => ({ field: name, value }));
+    if (numbers.length > 1 && !numbers.some(([name]) => isKey(name))) return numbers.map(([name, value]) => ({ field: name, value }));
   }
   return rows.map((row) => (typeOf(row) === "object" ? (row as Document) : { value: row }));
 }
@@ -61,43 +75,6 @@ function commonType(values: readonly Json[]): Field["type"] | null {
   return (["number", "time", "text"] as const).find(of) ?? null;
 }
 
-/** Returns the most suitable chart for some rows, or null if there is none. */
-export function suggest(table: readonly Document[], fields = fieldsOf(table)): Chart | null {
-  if (table.length < 2) return null;
-  const times = fields.filter(({ type }) => type === "time");
-  const texts = fields.filter(({ type }) => type === "text");
-  // A first field with a different number in each row is probably a key, so prefer other fields.
-  const numbers = fields.filter(({ type }) => type === "number");
-  const measures = numbers.filter(({ name }) => name !== "id" || numbers.length === 1);
-  const measure = measures.find(({ name }) => name === "reduction") ?? measures[0];
-  const [time] = times;
-  if (time && measure) {
-    const series = seriesField(table, time, [...texts, ...numbers.filter((field) => field !== measure)]);
-    return { kind: "line", x: time.name, y: measure.name, ...(series && { series: series.name }) };
-  }
-  const label = texts.find(({ name }) => name === "group") ?? texts.find(({ name }) => name !== "id") ?? texts[0];
-  // One row may lack a name, such as the group of null.
-  const unnamed = Number(table.some((row) => label && fieldOf(row, label.name) === null));
-  if (label && measure && label.distinct + unnamed === table.length) return { kind: "bars", x: label.name, y: measure.name };
-  const category = texts.find(({ distinct }) => distinct * ROWS_PER_CATEGORY <= table.length);
-  if (category) return { kind: "bars", x: category.name, y: null };
-  if (time) return { kind: "histogram", x: time.name, y: null };
-  const groups = numbers.find(({ name }) => name === "group");
-  if (groups && measure && measure !== groups) return { kind: "bars", x: groups.name, y: measure.name };
-  const [first, second] = measures;
-  if (first && second) return { kind: "points", x: first.name, y: second.name };
-  return first ? { kind: "histogram", x: first.name, y: null } : null;
-}
-
-/** Returns the field that tells apart the rows of the same time, such as the symbol of a share. */
-function seriesField(table: readonly Document[], time: Field, candidates: readonly Field[]): Field | undefined {
-  const isNearlyUnique = (count: number): boolean => count >= table.length * 0.9;
-  if (isNearlyUnique(time.distinct)) return undefined;
-  const pairs = ({ name }: Field): number => new Set(table.map((row) => JSON.stringify([fieldOf(row, time.name), fieldOf(row, name)]))).size;
-  const repeating = candidates.filter(({ distinct }) => distinct > 1 && distinct * ROWS_PER_CATEGORY <= table.length);
-  return repeating.sort((left, right) => left.distinct - right.distinct).find((field) => isNearlyUnique(pairs(field)));
-}
-
 /** A bar: a name or a range, and its value. */
 export interface Bar {
   /** Differs for different bars, even if their labels are the same. */
@@ -113,26 +90,40 @@ export interface BarChart {
   left_out: number;
   /** Number of rows with a name and a value, including those of omitted bars. */
   rows: number;
+  /** Whether several rows have the same name. */
+  hasNamesakes: boolean;
 }
 
 /** Returns the largest bars. If there are only a few, returns all in the order of the rows. */
-export function barsOf(table: readonly Document[], { x, y }: Chart): BarChart {
+export function barsOf(table: readonly Document[], { x, y, series, combination }: Chart): BarChart {
+  const naming = (typeof series === "string" ? [x, series] : [x]).map((field) => ({ field, print: printerOf(table, field) }));
   // Different values can have the same label, such as 1 and "1", or texts that are cut off.
-  const sums = new Map<string, Bar>();
+  const groups = new Map<string, { label: string; values: number[] }>();
   let rows = 0;
   for (const row of table) {
-    const name = fieldOf(row, x);
     const value = y === null ? 1 : fieldOf(row, y);
-    if (name === undefined || typeof value !== "number") continue;
-    const key = JSON.stringify(name);
-    const bar = sums.get(key) ?? { key, label: printShort(name), value: 0 };
-    bar.value += value;
-    sums.set(key, bar);
+    if (fieldOf(row, x) === undefined || typeof value !== "number") continue;
+
+    const key = JSON.stringify(naming.map(({ field }) => fieldOf(row, field) ?? null));
+    const group = groups.get(key) ?? { label: naming.map(({ field, print }) => print(fieldOf(row, field) ?? null)).join(" · "), values: [] };
+    group.values.push(value);
+    groups.set(key, group);
     rows += 1;
   }
-  const all = [...sums.values()];
+
+  const combine = y === null ? COMBINATIONS.sum : combination && COMBINATIONS[combination];
+  const all = [...groups].flatMap(([key, { label, values }]) => (combine ? [combine(values)] : values).map((value, at) => ({ key: `${key}${at}`, label, value })));
   const bars = y === null || all.length > BARS_MAX ? all.sort((left, right) => right.value - left.value) : all;
-  return { bars: bars.slice(0, BARS_MAX), left_out: Math.max(bars.length - BARS_MAX, 0), rows };
+  return { bars: bars.slice(0, BARS_MAX), left_out: Math.max(bars.length - BARS_MAX, 0), rows, hasNamesakes: groups.size < rows };
+}
+
+/** Returns a function that writes the values of a field as labels. */
+function printerOf(table: readonly Document[], field: string): (value: Json) => string {
+  const calendar = calendarOf(table.map((row) => fieldOf(row, field)));
+  return (value) => {
+    const moment = momentOf(value);
+    return moment && calendar.hasOnlyDates ? printMoment(moment.getTime(), calendar) : printShort(value);
+  };
 }
 
 /** Returns points in the order of their number or time. */
@@ -165,8 +156,34 @@ export function seriesOf(table: readonly Document[], chart: Chart): Series[] {
   return all.filter(({ points }) => points.length > 0).sort((left, right) => right.points.length - left.points.length);
 }
 
+/** Returns the positions of all points in ascending order, and the values of each series at them. */
+export function aligned(series: readonly Series[]): [number[], ...(number | null)[][]] {
+  const points = series.flatMap(({ points: own }, column) => own.map(([at, value]) => ({ at, value, column })));
+  points.sort((left, right) => left.at - right.at);
+
+  const positions: number[] = [];
+  const columns = series.map((): (number | null)[] => []);
+  for (const { at, value, column } of points) {
+    const values = columns[column] ?? [];
+    // A series may have several values at one position.
+    if (positions.at(-1) !== at || values.at(-1) !== null) {
+      positions.push(at);
+      for (const other of columns) other.push(null);
+    }
+    values[values.length - 1] = value;
+  }
+  return [positions, ...columns];
+}
+
+/** A range of a histogram, and the number of values in it. */
+export interface Bin {
+  from: number;
+  to: number;
+  count: number;
+}
+
 /** Counts the values in ranges of equal width. */
-export function binsOf(table: readonly Document[], { x }: Chart): { from: number; to: number; count: number }[] {
+export function binsOf(table: readonly Document[], { x }: Chart): Bin[] {
   const values = table.map((row) => numberOf(fieldOf(row, x))).filter(Number.isFinite);
   const low = values.reduce((least, value) => Math.min(least, value), Infinity);
   const high = values.reduce((most, value) => Math.max(most, value), -Infinity);
@@ -183,14 +200,4 @@ export function binsOf(table: readonly Document[], { x }: Chart): { from: number
 /** Converts a value to a number. Times become milliseconds. */
 function numberOf(value: Json | undefined): number {
   return typeof value === "number" ? value : (momentOf(value)?.getTime() ?? NaN);
-}
-
-/** Returns about `count` round numbers that cover a range. */
-export function ticks(low: number, high: number, count = 5): number[] {
-  const span = high - low || Math.abs(high) || 1;
-  const power = 10 ** Math.floor(Math.log10(span / count));
-  const step = ([1, 2, 5, 10].find((factor) => span / (factor * power) <= count) ?? 10) * power;
-  const first = Math.ceil(low / step - 1e-9);
-  const last = Math.floor(high / step + 1e-9);
-  return Array.from({ length: Math.max(last - first + 1, 0) }, (_, at) => Number(((first + at) * step).toPrecision(12)));
 }

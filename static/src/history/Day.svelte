@@ -1,7 +1,7 @@
 <script lang="ts">
   import { run } from "../api/client";
   import Loading from "../components/Loading.svelte";
-  import Plot from "../components/Plot.svelte";
+  import Plot from "../chart/Plot.svelte";
   import PollFailure from "../components/PollFailure.svelte";
   import { Poll } from "../lib/poll.svelte";
   import { columnsOf, dayQuery, type DayRow, type Measure } from "./day";

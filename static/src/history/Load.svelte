@@ -1,6 +1,6 @@
 <script lang="ts">
   import type uPlot from "uplot";
-  import Plot from "../components/Plot.svelte";
+  import Plot from "../chart/Plot.svelte";
   import { session } from "../lib/session.svelte";
   import Day from "./Day.svelte";
   import { MEASURES, type Measure } from "./day";

@@ -5,6 +5,8 @@ it("keeps figures short", () => {
   expect([0, 0.25, 7, 999, 1000, 12_345, 4_560_000].map(formatShort)).toEqual(["0", "0.3", "7", "999", "1.00k", "12.3k", "4.56M"]);
   expect(formatCount(1234567)).toBe("1,234,567");
   expect([-1234.56789, 0.5, 8544073056].map(formatNumber)).toEqual(["-1,234.5679", "0.5", "8,544,073,056"]);
+  expect([0.0000105, 1.5e-9, 0].map(formatNumber)).toEqual(["0.0000105", "1.5E-9", "0"]);
+  expect([0.0000105, 2024, 1_000_001].map(formatMark)).toEqual(["0.0000105", "2024", "1.000001M"]);
   expect([0.05, -12_500, 2e9].map(formatMark)).toEqual(["0.05", "-12.5K", "2B"]);
 });
 

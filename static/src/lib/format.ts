@@ -5,18 +5,27 @@ export function formatCount(value: number): string {
   return count.format(value);
 }
 
-const number = new Intl.NumberFormat("en-US", { maximumFractionDigits: 4 });
+/** Smaller numbers are written with an exponent. */
+const PLAIN_MIN = 1e-6;
+const tiny = new Intl.NumberFormat("en-US", { notation: "scientific", maximumSignificantDigits: 4 });
+const isTiny = (value: number): boolean => value !== 0 && Math.abs(value) < PLAIN_MIN;
 
-/** Formats a number with at most four decimals. */
+const number = new Intl.NumberFormat("en-US", { maximumFractionDigits: 4, maximumSignificantDigits: 4, roundingPriority: "morePrecision" });
+
+/** Formats a number with at most four decimals, or with four significant digits if it is small. */
 export function formatNumber(value: number): string {
-  return number.format(value);
+  return (isTiny(value) ? tiny : number).format(value);
 }
 
-const compact = new Intl.NumberFormat("en-US", { notation: "compact", maximumFractionDigits: 3 });
+/** Years are below this, and keep their form. */
+const COMPACT_MIN = 10_000;
+const plain = new Intl.NumberFormat("en-US", { useGrouping: false, maximumSignificantDigits: 12, signDisplay: "negative" });
+const compact = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 12 });
 
-/** Formats a number for an axis: `1.25K`. */
+/** Formats a round number for an axis, without rounding it further: `12.5K`. */
 export function formatMark(value: number): string {
-  return compact.format(value);
+  if (isTiny(value)) return tiny.format(value);
+  return (Math.abs(value) < COMPACT_MIN ? plain : compact).format(value);
 }
 
 /** Formats a number with at most three digits: `12.3k`. */

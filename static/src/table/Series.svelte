@@ -3,7 +3,8 @@
   import { messageOf, run } from "../api/client";
   import { Query, reql, tableQuery } from "../api/reql";
   import type { Json } from "../api/types";
-  import Axes from "../chart/Axes.svelte";
+  import { calendarOf, type Calendar } from "../chart/calendar";
+  import Graph from "../chart/Graph.svelte";
   import Loading from "../components/Loading.svelte";
   import Omissions from "../components/Omissions.svelte";
   import { formatCount, formatSeconds, plural } from "../lib/format";
@@ -34,6 +35,7 @@
   /** A plot with the names of its fields, which the user may have changed since. */
   interface Plot {
     points: [number, number][];
+    calendar: Calendar;
     time: string;
     value: string;
     step_s: number;
@@ -75,7 +77,7 @@
     const end = (order: string): Query =>
       index ? reql`${times}.orderBy({index: ${new Query(`r.${order}`)}(${index})}).nth(0)` : reql`${times}.${new Query(order === "asc" ? "min" : "max")}(${time})`;
     const ends = await run<[number, number] | null>(reql`[${end("asc")}(${time}).toEpochTime(), ${end("desc")}(${time}).toEpochTime()].default(null)`, {}, signal);
-    if (ends === null) return { points: [], time, value, step_s: 0, timeless: 0, valueless: 0 };
+    if (ends === null) return { points: [], calendar: calendarOf([]), time, value, step_s: 0, timeless: 0, valueless: 0 };
     const [first, last] = ends;
     const start = span_s === null ? first : Math.max(last - span_s, first);
     const step_s = stepFor(last - start);
@@ -93,7 +95,7 @@
       signal,
     );
     const points = found.flatMap(({ time: at, value }): [number, number][] => (value === null ? [] : [[momentOf(at)?.getTime() ?? 0, value]]));
-    return { points, time, value, step_s, timeless, valueless };
+    return { points, calendar: calendarOf(found.map(({ time: at }) => at)), time, value, step_s, timeless, valueless };
   }
 </script>
 
@@ -133,7 +135,7 @@
         plot.valueless > 0 ? `Left out: ${plural(plot.valueless, "document")} without a number in “${plot.value}”.` : null,
       ]}
     />
-    <div class="canvas"><Axes shape="line" series={[{ label: "", points: plot.points }]} bins={[]} isTime names={[plot.time, plot.value]} /></div>
+    <div class="canvas"><Graph shape="line" series={[{ label: "", points: plot.points }]} calendar={plot.calendar} names={[plot.time, plot.value]} /></div>
   {:else if !failure}
     <Loading />
   {/if}

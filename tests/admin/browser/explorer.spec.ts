@@ -253,7 +253,7 @@ test("a chart fits the result", async ({ page }) => {
   await run(page, 'r.table("people").orderBy("id").limit(50).pluck("joined", "age")');
   await expect(chart.getByRole("img", { name: "age by joined" })).toBeVisible();
   await page.getByRole("button", { name: "Histogram" }).click();
-  await expect(chart.locator("rect").first()).toBeVisible();
+  await expect(chart.getByRole("img", { name: "rows by joined" }).locator("canvas")).toBeVisible();
   await expectAccessible(page, "histogram");
   await run(page, 'r.expr("no chart")');
   await expect(page.getByText("These rows cannot be drawn.")).toBeVisible();

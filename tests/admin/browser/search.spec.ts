@@ -45,5 +45,6 @@ test("a series is plotted", async ({ page, request }) => {
   await page.getByRole("button", { name: "Hour" }).click();
   await page.getByRole("combobox", { name: "Method" }).selectOption("max");
   await expect(page.getByRole("status").filter({ hasText: "One point every 10 s" })).toBeVisible();
-  await expect(page.getByRole("img", { name: "t by ts" }).locator("circle")).toHaveCount(7);
+  await page.getByRole("img", { name: "t by ts" }).hover();
+  await expect(page.getByRole("tooltip")).toHaveText(/^2023-11-16 23:33:20\s+t /);
 });

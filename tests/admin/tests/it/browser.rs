@@ -151,6 +151,12 @@ fn charts_and_maps() {
 
 #[test]
 #[ignore = "long run; needs Chromium"]
+fn axes_and_groups_of_charts() {
+    run("charts.spec.ts");
+}
+
+#[test]
+#[ignore = "long run; needs Chromium"]
 fn live_charts() {
     run("live.spec.ts");
 }
