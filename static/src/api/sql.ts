@@ -32,6 +32,8 @@ export interface SqlError {
   hint?: string;
   /** In characters, from 1. */
   position?: number;
+  /** The tags of the first statements, which the error does not undo. */
+  committed?: string[];
 }
 
 /** The usual limit for the rows of a result. */

@@ -7,6 +7,7 @@
   import Timer from "@lucide/svelte/icons/timer";
   import Zap from "@lucide/svelte/icons/zap";
   import type { Component } from "svelte";
+  import { queryHistory } from "../explorer/history.svelte";
   import { notebook, titleOf } from "../explorer/notebook.svelte";
   import { saved } from "../explorer/saved.svelte";
   import { catalog } from "../lib/catalog.svelte";
@@ -40,8 +41,10 @@
   let typed = $state("");
   let at = $state(0);
 
-  function show(text: string): void {
-    notebook.show(text);
+  void catalog.load();
+
+  function show(query: { text: string; database?: string | null }): void {
+    notebook.reopen(query);
     router.go(["explorer"]);
   }
 
@@ -56,9 +59,9 @@
     { id: "new query", label: "New query", kind: "Action", icon: Zap, run: () => (notebook.open(), router.go(["explorer"])) },
     ...(["light", "dark", "system"] as const).map((choice) => ({ id: `theme ${choice}`, label: `Theme: ${choice}`, kind: "Action", icon: Zap, run: () => theme.choose(choice) })),
     ...(session.closable ? [{ id: "log out", label: "Log out", kind: "Action", icon: Zap, run: () => void session.logout().catch((error) => toasts.fail(error)) }] : []),
-    ...saved.list.map(({ name, owner, text }) => ({ id: `saved ${JSON.stringify([owner, name])}`, label: name, kind: "Saved query", icon: Save, run: () => show(text) })),
-    ...catalog.tables.map(({ db, name }) => ({ id: `query ${db}.${name}`, label: `Query ${db}.${name}`, kind: "Explorer", icon: Zap, run: () => show(`r.db(${JSON.stringify(db)}).table(${JSON.stringify(name)})`) })),
-    ...notebook.history.slice(0, HISTORY_SHOWN).map(({ text, at_ms }) => ({ id: `history ${at_ms}`, label: titleOf(text), kind: "History", icon: History, run: () => show(text) })),
+    ...saved.list.map((query) => ({ id: `saved ${JSON.stringify([query.owner, query.name])}`, label: query.name, kind: "Saved query", icon: Save, run: () => show(query) })),
+    ...catalog.tables.map(({ db, name }) => ({ id: `query ${db}.${name}`, label: `Query ${db}.${name}`, kind: "Explorer", icon: Zap, run: () => show({ text: `r.db(${JSON.stringify(db)}).table(${JSON.stringify(name)})`, database: db }) })),
+    ...queryHistory.entries.slice(0, HISTORY_SHOWN).map((entry, position) => ({ id: `history ${position}`, label: titleOf(entry.text), kind: "History", icon: History, run: () => show(entry) })),
   ]);
   const found = $derived(find(commands, typed, ({ label, kind }) => `${label} ${kind}`).slice(0, SHOWN_MAX));
 

@@ -1,6 +1,7 @@
 <script lang="ts">
   import CircleAlert from "@lucide/svelte/icons/circle-alert";
   import type { ErrorBody } from "../api/types";
+  import Message from "../components/Message.svelte";
   import { catalog } from "../lib/catalog.svelte";
   import { excerptOf, placeOf } from "./place";
   import { meantTable } from "./spelling";
@@ -16,7 +17,7 @@
 
 <section class="report" role="alert">
   <h2><CircleAlert />{error.kind.replace(/([a-z])([A-Z])/g, "$1 $2")}</h2>
-  <p>{error.message}{meant && ` Did you mean \`${meant}\`?`}</p>
+  <p><Message text={meant ? `${error.message} Did you mean \`${meant}\`?` : error.message} /></p>
   {#if excerpt}
     <pre><span class="number">{excerpt.line}</span>{excerpt.before}<mark>{excerpt.at || " "}</mark>{excerpt.after}</pre>
   {:else if error.query}

@@ -1,7 +1,8 @@
 <script lang="ts">
   import Lightbulb from "@lucide/svelte/icons/lightbulb";
   import Plus from "@lucide/svelte/icons/plus";
-  import { run } from "../api/client";
+  import { run, write } from "../api/client";
+  import { NO_TIME_LIMIT } from "../api/outcome";
   import type { SuggestedIndex } from "../api/plan";
   import { Query, reql, tableQuery } from "../api/reql";
   import FormDialog from "../components/FormDialog.svelte";
@@ -21,7 +22,7 @@
   let building = $state(false);
 
   async function create(confirmed: SuggestedIndex): Promise<void> {
-    await run(new Query(confirmed.query));
+    await write(new Query(confirmed.query));
 
     // A build can take minutes, so the dialog does not wait for it.
     void followBuild(confirmed);
@@ -30,7 +31,7 @@
   async function followBuild({ db, table, index }: SuggestedIndex): Promise<void> {
     building = true;
     try {
-      await run(reql`${tableQuery(db, table)}.indexWait(${index})`);
+      await run(reql`${tableQuery(db, table)}.indexWait(${index})`, {}, NO_TIME_LIMIT);
       toasts.say(`The index “${index}” is ready.`);
       onready();
       await catalog.load();

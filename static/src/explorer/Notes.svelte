@@ -2,10 +2,12 @@
   import Trash from "@lucide/svelte/icons/trash-2";
   import X from "@lucide/svelte/icons/x";
   import Confirm from "../components/Confirm.svelte";
+  import Failure from "../components/Failure.svelte";
   import Loading from "../components/Loading.svelte";
   import { formatMilliseconds, formatMoment, plural } from "../lib/format";
   import { find } from "../lib/search";
   import { session } from "../lib/session.svelte";
+  import { queryHistory } from "./history.svelte";
   import { notebook } from "./notebook.svelte";
   import { saved, type SavedQuery } from "./saved.svelte";
 
@@ -15,10 +17,11 @@
 
   let shown = $state<"history" | "saved">("history");
   let typed = $state("");
+  let clearing = $state(false);
   let removing = $state<SavedQuery | null>(null);
-  const history = $derived(find(notebook.history, typed, ({ text }) => text));
+  const history = $derived(find(queryHistory.entries, typed, ({ text }) => text));
   const kept = $derived(find(saved.list, typed, ({ name, owner, text }) => `${name} ${owner} ${text}`));
-  const all = $derived(shown === "history" ? notebook.history : saved.list);
+  const all = $derived(shown === "history" ? queryHistory.entries : saved.list);
 
   function showSaved(): void {
     shown = "saved";
@@ -34,8 +37,8 @@
       <button type="button" aria-pressed={shown === "saved"} onclick={showSaved}>Saved</button>
     </div>
     <span class="spacer"></span>
-    {#if shown === "history" && notebook.history.length > 0}
-      <button class="button quiet icon" type="button" aria-label="Clear the history" title="Clear the history" onclick={() => notebook.clearHistory()}><Trash /></button>
+    {#if shown === "history" && queryHistory.entries.length > 0}
+      <button class="button quiet icon" type="button" aria-label="Clear the history" title="Clear the history" onclick={() => (clearing = true)}><Trash /></button>
     {/if}
     <button class="button quiet icon" type="button" aria-label="Hide" onclick={onclose}><X /></button>
   </header>
@@ -44,30 +47,31 @@
   {/if}
   <ul>
     {#if shown === "saved" && !saved.loaded}
-      <li class="none">{#if saved.failure}<p class="notice" role="alert">{saved.failure}</p>{:else}<Loading />{/if}</li>
+      <li class="none">{#if saved.failure}<Failure error={saved.failure} />{:else}<Loading />{/if}</li>
     {:else if typed && (shown === "history" ? history : kept).length === 0}
       <li class="none soft">No query contains “{typed}”.</li>
     {:else if shown === "history"}
-      {#each history.slice(0, SHOWN_MAX) as entry (entry.at_ms)}
+      {#each history.slice(0, SHOWN_MAX) as entry (entry)}
         <li>
-          <button class="entry" type="button" onclick={() => notebook.show(entry.text)}>
+          <button class="entry" type="button" onclick={() => notebook.reopen(entry)}>
             <code>{entry.text}</code>
             <small class="faint figures">
               {formatMoment(new Date(entry.at_ms))} ·
-              {#if entry.draft}not run{:else if entry.rows === null}<span class="failed">failed</span>{:else if entry.live}live{:else}{plural(entry.rows, "row")}{/if}
+              {#if entry.database}in {entry.database} ·{/if}
+              {#if entry.draft}not run{:else if entry.unfinished}not finished{:else if entry.rows === null}<span class="failed">failed</span>{:else if entry.live}live{:else}{plural(entry.rows, "row")}{/if}
               {#if entry.time_ms !== null}· {formatMilliseconds(entry.time_ms)}{/if}
             </small>
           </button>
         </li>
       {:else}<li class="none soft">The queries that you run appear here.</li>{/each}
     {:else}
-      {#if saved.failure}<li class="none"><p class="notice" role="alert">{saved.failure}</p></li>{/if}
+      {#if saved.failure}<li class="none"><Failure error={saved.failure} /></li>{/if}
       {#each kept as query (JSON.stringify([query.owner, query.name]))}
         <li class="saved">
-          <button class="entry" type="button" onclick={() => notebook.show(query.text)}>
+          <button class="entry" type="button" onclick={() => notebook.reopen(query)}>
             <strong>{query.name}</strong>
             <code>{query.text}</code>
-            <small class="faint">{query.owner !== session.user ? `by ${query.owner}` : query.shared ? "shared" : "only for you"}</small>
+            <small class="faint">{query.owner !== session.user ? `by ${query.owner}` : query.shared ? "shared" : "only for you"}{query.database && ` · in ${query.database}`}</small>
           </button>
           {#if saved.mayRemove(query)}
             <button class="button quiet icon" type="button" aria-label="Delete {query.name}" onclick={() => (removing = query)}><Trash /></button>
@@ -78,6 +82,11 @@
     {/if}
   </ul>
 </aside>
+{#if clearing}
+  <Confirm title="Clear the history?" action="Clear" onconfirm={async () => queryHistory.clear()} onclose={() => (clearing = false)}>
+    <p>The queries that you have run and the texts of closed tabs are removed from this browser. Saved queries stay.</p>
+  </Confirm>
+{/if}
 {#if removing}
   {@const query = removing}
   <Confirm title="Delete “{query.name}”?" action="Delete" onconfirm={() => saved.remove(query)} onclose={() => (removing = null)}>

@@ -4,6 +4,7 @@
   import { Query } from "../api/reql";
   import type { Document, Json } from "../api/types";
   import Loading from "../components/Loading.svelte";
+  import Message from "../components/Message.svelte";
   import Tree from "../components/Tree.svelte";
   import { isDocument } from "../lib/values";
   import IndexSuggestion from "./IndexSuggestion.svelte";
@@ -51,7 +52,7 @@
 <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
 <div class="plan" tabindex="0" role="region" aria-label="Plan">
   {#if failure}
-    <p class="notice info" role="alert">{failure}</p>
+    <p class="notice info" role="alert"><Message text={failure} /></p>
   {:else if plan !== null}
     <p>
       <span class="tag {writes ? 'warn' : ''}">{writes ? "writes" : "reads only"}</span>

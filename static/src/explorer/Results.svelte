@@ -29,6 +29,7 @@
   import Pager, { PAGE_ROWS } from "./Pager.svelte";
   import Plan from "./Plan.svelte";
   import Profile from "./Profile.svelte";
+  import Remains from "./Remains.svelte";
   import { ROWS_MAX, type QueryRun } from "./run.svelte";
 
   interface Props {
@@ -125,6 +126,8 @@
       <span class="soft">{plural(run.received, "message")}</span>
     {:else if run.status === "waiting"}
       <span class="tag warn"><span class="dot"></span>Connecting again</span>
+    {:else if run.isLost}
+      <span class="tag warn">No answer</span>
     {:else if run.status === "failed"}
       <span class="tag bad">Failed</span>
     {:else if run.status === "aborted"}
@@ -141,6 +144,8 @@
     {:else}
       <button class="button" type="button" onclick={() => run.pause()}><Pause />Pause</button>
     {/if}
+  {:else if run.held?.length}
+    <button class="button" type="button" onclick={() => run.resume()}>Show {plural(run.held.length, "held message")}</button>
   {/if}
   {#if !isPaged && run.more && run.kind === "sequence" && run.rows.length < ROWS_MAX}
     <button class="button" type="button" onclick={() => run.fetchMore()}>More rows</button>
@@ -154,6 +159,7 @@
 <Decisions {run} />
 <div class="body" class:column={view === "chart" && run.aggregate} role="tabpanel" aria-labelledby="view-{view}">
   {#if located.error}<ErrorReport error={located.error} text={located.text} />{/if}
+  {#if run.lacksResult && !run.active}<Remains {run} />{/if}
   {#if run.gap}<p class="notice info">The connection was lost for too long: changes in between are missing.</p>{/if}
   {#if view === "plan"}
     <!-- A query that just failed has no plan, and its error is already visible. -->
@@ -165,9 +171,9 @@
   {:else if run.status === "idle"}
     <div class="empty"><p class="soft"><kbd>Ctrl</kbd> <kbd>Enter</kbd> runs the query, or the part of it that is selected.</p></div>
   {:else if run.rows.length === 0}
-    {#if !run.error}
+    {#if !run.error && !run.lacksResult}
       <div class="empty">
-        <p class="soft">{run.status === "aborted" ? "The query was stopped before it had a result." : run.active ? "Waiting for changes." : "No rows."}</p>
+        <p class="soft">{run.status === "aborted" ? "The changefeed was stopped." : run.active ? "Waiting for changes." : "No rows."}</p>
       </div>
     {/if}
   {:else if view === "tree"}

@@ -1,5 +1,6 @@
 <script lang="ts">
   import type { Document, Json } from "../api/types";
+  import Message from "../components/Message.svelte";
   import { camelCase } from "../connect/dialects";
   import { isDocument } from "../lib/values";
 
@@ -21,7 +22,7 @@
     {#each rewrites as rewrite, index (index)}
       <li>
         <span class="tag">rewritten</span>
-        <span class="soft">{rewrite}</span>
+        <span class="soft"><Message text={String(rewrite)} /></span>
       </li>
     {/each}
   </ul>
@@ -32,7 +33,7 @@
       <li>
         <span class="step figures">{index + 1}</span>
         <code>{methodOf(stage["term"])}</code>
-        <span class="soft">{stage["does"]}</span>
+        <span class="soft"><Message text={String(stage["does"] ?? "")} /></span>
       </li>
     {/each}
   </ol>
@@ -43,7 +44,7 @@
     {#each reads as read, index (index)}
       <li>
         <code>{read["table"]}</code>
-        <span class="soft">{read["does"]}</span>
+        <span class="soft"><Message text={String(read["does"] ?? "")} /></span>
         {#if "within" in read}<span class="soft">(in the function of <code>{methodOf(read["within"])}</code>)</span>{/if}
       </li>
     {/each}

@@ -1,18 +1,13 @@
 <script lang="ts">
   import Plus from "@lucide/svelte/icons/plus";
   import X from "@lucide/svelte/icons/x";
-  import { notebook, type Tab } from "./notebook.svelte";
-
-  function choose(tab: Tab): void {
-    notebook.active = tab;
-    notebook.keep();
-  }
+  import { notebook } from "./notebook.svelte";
 
   function pressed(event: KeyboardEvent, index: number): void {
     const step = event.key === "ArrowRight" ? 1 : event.key === "ArrowLeft" ? -1 : 0;
     const next = notebook.tabs[index + step];
     if (step === 0 || !next) return;
-    choose(next);
+    notebook.activate(next);
     document.getElementById(`tab-${next.id}`)?.focus();
   }
 </script>
@@ -28,7 +23,7 @@
         role="tab"
         aria-selected={selected}
         tabindex={selected ? 0 : -1}
-        onclick={() => choose(tab)}
+        onclick={() => notebook.activate(tab)}
         onauxclick={(event) => event.button === 1 && notebook.close(tab)}
         onkeydown={(event) => pressed(event, index)}
       >

@@ -1,32 +1,28 @@
+import { untrack } from "svelte";
 import { GraphqlRun } from "../graphql/run.svelte";
-import { recall, remember } from "../lib/storage";
+import { recall, recallInWindow, remember, rememberInWindow } from "../lib/storage";
+import { toasts } from "../lib/toasts.svelte";
 import { SqlRun } from "../sql/run.svelte";
 import { languageOf, type Language } from "../sql/text";
+import { DEFAULT_DATABASE, isSameQuery, recallDrafts, removeDraft, storeDraft, type Draft, type PlacedQuery } from "./drafts";
+import { queryHistory } from "./history.svelte";
+import { stopUnseen } from "./remains";
 import { ScriptRun } from "./script.svelte";
 import { mayContainPassword } from "./secrets";
 
-export interface HistoryEntry {
-  text: string;
-  at_ms: number;
-  time_ms: number | null;
-  /** Number of rows; null if the query failed. */
-  rows: number | null;
-  /** Whether it is a changefeed, which has no number of rows. */
-  live?: boolean;
-  /** Whether the text is from a closed tab, and was not run. */
-  draft?: boolean;
-}
-
-/** Maximum number of queries in the history. */
-export const HISTORY_MAX = 500;
-/** Maximum length of a query in the history, because browsers limit the storage of a page. */
-const TEXT_LENGTH_MAX = 20_000;
 const TABS_MAX = 20;
 const FIRST_TEXT = 'r.db("rethinkdb").table("server_status")';
+const ACTIVE = "tab";
+
+let nextId = 1;
 
 /** A tab with a query. */
 export class Tab {
+  readonly id = nextId++;
   text = $state("");
+  database = $state("");
+  /** Why a reload would lose the text. */
+  risk = $state<"password" | "storage" | null>(null);
   readonly run = new ScriptRun();
   readonly sqlRun = new SqlRun();
   readonly graphqlRun = new GraphqlRun();
@@ -36,28 +32,44 @@ export class Tab {
   readonly language = $derived(languageOf(this.text) ?? this.chosenLanguage);
   readonly title = $derived(titleOf(this.text));
 
+  /** `draft` is what this window has last read from the storage, or written to it. */
   constructor(
-    readonly id: number,
-    text: string,
+    { text, database }: PlacedQuery,
+    public draft: Draft | null = null,
   ) {
     this.text = text;
+    this.database = database;
+  }
+
+  keep(): void {
+    const isSecret = mayContainPassword(this.text);
+    const query = { text: isSecret ? "" : this.text, database: this.database };
+    this.risk = isSecret ? "password" : null;
+    if (this.draft && isSameQuery(this.draft, query)) return;
+
+    const stored = storeDraft(this.draft, query);
+    if (!stored) {
+      // An earlier text would come back as if it were this one.
+      removeDraft(this.draft);
+      this.risk ??= "storage";
+    }
+    this.draft = stored;
   }
 }
 
-/** Tabs and history, which are stored in the browser. Texts with passwords last only as long as the page. */
+/** The tabs of the explorer, which are stored in the browser. */
 class Notebook {
   tabs = $state.raw<Tab[]>([]);
-  active = $state.raw<Tab>(new Tab(0, FIRST_TEXT));
-  history = $state.raw<HistoryEntry[]>(recall<HistoryEntry[]>("history", []));
-  database = $state(recall<string>("database", "test"));
+  active = $state.raw(new Tab({ text: FIRST_TEXT, database: DEFAULT_DATABASE }));
   /** The uid or `auth` as which queries run; null while its input is hidden. It is not stored. */
   runAs = $state<string | null>(null);
-  #nextId = 1;
 
   constructor() {
-    const texts = recall<string[]>("tabs", [FIRST_TEXT]);
-    this.tabs = (texts.length > 0 ? texts : [FIRST_TEXT]).map((text) => new Tab(this.#nextId++, text));
-    this.active = this.tabs[Math.min(recall("tab", 0), this.tabs.length - 1)] ?? this.active;
+    const stored = recallDrafts().map((draft) => new Tab(draft, draft));
+    // A new window begins where another has left off.
+    const wanted = recallInWindow(ACTIVE) ?? String(recall(ACTIVE, ""));
+    this.active = stored.find(({ draft }) => draft?.id === wanted) ?? stored[0] ?? this.active;
+    this.tabs = stored.length > 0 ? stored : [this.active];
   }
 
   /** Replaces the first query for users without permission to read the system tables. */
@@ -66,24 +78,39 @@ class Notebook {
     if (this.tabs.length === 1 && only?.text === FIRST_TEXT) only.text = text;
   }
 
-  open(text = ""): void {
-    if (this.tabs.length >= TABS_MAX) this.close(this.tabs[0] as Tab);
-    const tab = new Tab(this.#nextId++, text);
-    this.tabs = [...this.tabs, tab];
+  edit(change: Partial<PlacedQuery>): void {
+    Object.assign(this.active, change);
+    // The editor also reports from within effects, which must not depend on all tabs.
+    untrack(() => this.#keep());
+  }
+
+  activate(tab: Tab): void {
     this.active = tab;
-    this.keep();
+    this.#keep();
+  }
+
+  open(text = "", database = this.active.database): void {
+    const [oldest] = this.tabs;
+    if (oldest && this.tabs.length >= TABS_MAX) this.close(oldest);
+
+    const tab = new Tab({ text, database });
+    this.tabs = [...this.tabs, tab];
+    this.activate(tab);
   }
 
   /** Shows a query in the tab that already contains it, in an empty tab, or in a new one. */
-  show(text: string): void {
-    const tab = this.tabs.find((other) => other.text === text) ?? this.tabs.find((other) => other.text.trim() === "");
-    if (!tab) {
-      this.open(text);
-      return;
-    }
-    tab.text = text;
+  show(text: string, database = this.active.database): void {
+    const tab = this.tabs.find((other) => isSameQuery(other, { text, database })) ?? this.tabs.find((other) => other.text.trim() === "");
+    if (!tab) return this.open(text, database);
+
     this.active = tab;
-    this.keep();
+    this.edit({ text, database });
+  }
+
+  /** Shows a saved or earlier query in its database, and warns if it has none. */
+  reopen({ text, database }: { text: string; database?: string | null }): void {
+    this.show(text, database ?? undefined);
+    if (!database) toasts.fail(`This query was stored without its database. Check that \`${this.active.database}\` is the right one.`);
   }
 
   /** Continues in a language, in a new tab if the text is in another one. */
@@ -93,35 +120,26 @@ class Notebook {
   }
 
   close(tab: Tab): void {
-    const index = this.tabs.indexOf(tab);
-    for (const run of Object.values(tab.runs)) run.abort();
+    const { text, database } = tab;
+    for (const run of Object.values(tab.runs)) void stopUnseen(run);
     // The history keeps the text of a closed tab, also if it was never run.
-    if (tab.text.trim() !== "" && !this.history.some(({ text }) => text === tab.text)) {
-      this.note({ text: tab.text, at_ms: Date.now(), time_ms: null, rows: null, draft: true });
+    if (text.trim() !== "" && !queryHistory.entries.some((entry) => isSameQuery(entry, tab))) {
+      queryHistory.note({ text, database, at_ms: Date.now(), time_ms: null, rows: null, draft: true });
     }
-    this.tabs = this.tabs.filter((other) => other !== tab);
-    if (this.tabs.length === 0) this.tabs = [new Tab(this.#nextId++, "")];
-    if (this.active === tab) this.active = this.tabs[Math.max(index - 1, 0)] as Tab;
-    this.keep();
+    removeDraft(tab.draft);
+
+    const index = this.tabs.indexOf(tab);
+    const others = this.tabs.filter((other) => other !== tab);
+    const neighbour = others[Math.max(index - 1, 0)] ?? new Tab({ text: "", database });
+    this.tabs = others.length > 0 ? others : [neighbour];
+    this.activate(this.active === tab ? neighbour : this.active);
   }
 
-  /** Stores the tabs. */
-  keep(): void {
-    remember("tabs", this.tabs.map(({ text }) => (mayContainPassword(text) ? "" : text)));
-    remember("tab", this.tabs.indexOf(this.active));
-    remember("database", this.database);
-  }
-
-  note(entry: HistoryEntry): void {
-    if (entry.text.length > TEXT_LENGTH_MAX) return;
-    const others = this.history.filter(({ text }) => text !== entry.text);
-    this.history = [entry, ...others].slice(0, HISTORY_MAX);
-    remember("history", this.history.filter(({ text }) => !mayContainPassword(text)));
-  }
-
-  clearHistory(): void {
-    this.history = [];
-    remember("history", []);
+  #keep(): void {
+    for (const tab of this.tabs) tab.keep();
+    const id = this.active.draft?.id ?? "";
+    remember(ACTIVE, id);
+    rememberInWindow(ACTIVE, id);
   }
 }
 

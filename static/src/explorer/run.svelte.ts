@@ -1,4 +1,5 @@
 import { messageOf, run } from "../api/client";
+import { isUnknown } from "../api/outcome";
 import { Query } from "../api/reql";
 import { UNREACHABLE, type PhotonError, type RowsMessage, type Stream } from "../api/sdk";
 import { socket } from "../api/socket";
@@ -43,6 +44,10 @@ export class QueryRun {
   gap = $state(false);
   /** Whether a sequence was stopped before its end. */
   interrupted = $state(false);
+  /** Whether the query has been sent, and no result has come. */
+  lacksResult = $state(false);
+  /** Whether the error does not tell how the query has ended on the server. */
+  isLost = $state(false);
   /** The text of the query. */
   text = $state("");
   /** The default database of the query. */
@@ -78,6 +83,8 @@ export class QueryRun {
     this.held = null;
     this.gap = false;
     this.interrupted = false;
+    this.lacksResult = false;
+    this.isLost = false;
     this.#fetching = true;
     this.#resume = undefined;
     try {
@@ -88,6 +95,7 @@ export class QueryRun {
     }
     // The decisions of the rules are a part of the profile.
     this.#options = this.auth ? { ...options, auth: this.auth, profile: true } : options;
+    this.lacksResult = true;
     this.#open(text, this.#options, onEnd);
   }
 
@@ -105,7 +113,8 @@ export class QueryRun {
         this.#take(message);
         if (first) onEnd(this);
       },
-      error: ({ body: error }: PhotonError) => {
+      error: (failure: PhotonError) => {
+        const error = failure.body;
         this.aggregate?.stop(now_s());
         if (error.kind === UNREACHABLE && this.#resume !== undefined) {
           this.status = "waiting";
@@ -113,6 +122,8 @@ export class QueryRun {
           return;
         }
         this.error = error;
+        this.lacksResult &&= failure.sent !== false;
+        this.isLost = this.lacksResult && (error.kind === UNREACHABLE || isUnknown(failure));
         const first = this.status === "running";
         this.status = "failed";
         this.more = false;
@@ -213,6 +224,7 @@ export class QueryRun {
 
   #take(message: RowsMessage): void {
     this.#fetching = false;
+    this.lacksResult = false;
     this.#resume = message.resume ?? this.#resume;
     this.gap ||= message.restarted === true;
     this.kind = message.kind;

@@ -1,10 +1,14 @@
 import { messageOf, request } from "../api/client";
+import { PhotonError } from "../api/sdk";
 import { recall, remember } from "../lib/storage";
 import { session } from "../lib/session.svelte";
+import type { PlacedQuery } from "./drafts";
 
 export interface SavedQuery {
   name: string;
   text: string;
+  /** Null for a query that an earlier version has saved. */
+  database: string | null;
   /** The user who saved it. */
   owner: string;
   /** Whether the users who may read the table of saved queries see it. */
@@ -16,6 +20,11 @@ export interface SavedQuery {
 const LOCAL = "saved";
 
 const pathOf = (name: string): string => `saved-queries/${encodeURIComponent(name)}`;
+
+/** Another window, or an attempt without an answer, may have deleted the query. */
+function unlessGone(error: unknown): void {
+  if (!(error instanceof PhotonError && error.status === 404)) throw error;
+}
 
 /** The saved queries of the user, and those that others share. They are stored in the database. */
 class SavedQueries {
@@ -35,14 +44,14 @@ class SavedQueries {
     }
   }
 
-  async save(name: string, text: string, shared: boolean): Promise<void> {
-    await request("PUT", pathOf(name), { text, shared });
-    await this.#fetch();
+  async save(name: string, query: PlacedQuery & { shared: boolean }): Promise<void> {
+    await request("PUT", pathOf(name), query);
+    await this.load();
   }
 
   async remove({ name, owner }: SavedQuery): Promise<void> {
-    await request("DELETE", `${pathOf(name)}?owner=${encodeURIComponent(owner)}`);
-    await this.#fetch();
+    await request("DELETE", `${pathOf(name)}?owner=${encodeURIComponent(owner)}`).catch(unlessGone);
+    await this.load();
   }
 
   own(name: string): SavedQuery | undefined {
@@ -62,7 +71,10 @@ class SavedQueries {
 
   async #moveLocal(): Promise<void> {
     for (const { name, text } of recall<{ name: string; text: string }[]>(LOCAL, [])) {
-      if (!this.own(name)) await this.save(name, text, false);
+      if (!this.own(name)) {
+        await request("PUT", pathOf(name), { text });
+        await this.#fetch();
+      }
       remember(LOCAL, recall<{ name: string }[]>(LOCAL, []).filter((query) => query.name !== name));
     }
   }

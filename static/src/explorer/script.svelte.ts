@@ -6,6 +6,7 @@ import { explain } from "../api/socket";
 import type { QueryOptions } from "../api/types";
 import { isDocument } from "../lib/values";
 import { mayOverwrite } from "./losses";
+import { fetchWrites, type Stoppable } from "./remains";
 import { QueryRun } from "./run.svelte";
 import { locate, type Statement } from "./statements";
 import { warningOfPlans, type Warning } from "./warning";
@@ -26,7 +27,7 @@ function hasFailed({ status, kind, rows: [summary] }: QueryRun): boolean {
 }
 
 /** Statements of ReQL that run one after the other, and their results. */
-export class ScriptRun {
+export class ScriptRun implements Stoppable {
   /** The text that contains the statements. */
   text = $state("");
   steps = $state.raw<{ statement: Statement; run: QueryRun }[]>([]);
@@ -38,6 +39,7 @@ export class ScriptRun {
 
   readonly run = $derived(this.steps[this.shown]?.run ?? this.#idle);
   readonly active = $derived(this.#isRunning || this.steps.some(({ run }) => run.active));
+  readonly isPending = $derived(this.steps.some(({ run }) => run.status === "running"));
   /** Number of statements that did not run because another one failed or was stopped. */
   readonly skipped = $derived(this.#isRunning ? 0 : this.steps.filter(({ run }) => run.status === "idle").length);
   /** The error of the shown statement, with its position in `text`. */
@@ -46,19 +48,26 @@ export class ScriptRun {
     return step?.run.error ? locate(step.run.error, step.statement, this.text) : null;
   });
 
-  /** Runs statements up to the first that fails. Returns false if the user has stopped them. */
-  async start(request: ScriptRequest): Promise<boolean> {
+  /** Runs statements up to the first that fails. Returns the run of the last one that was tried, if any was. */
+  async start(request: ScriptRequest): Promise<QueryRun | undefined> {
     this.abort();
     const { signal } = (this.#current = new AbortController());
     this.text = request.script;
-    this.steps = request.statements.map((statement) => ({ statement, run: new QueryRun() }));
+    const steps = request.statements.map((statement) => ({ statement, run: new QueryRun() }));
+    this.steps = steps;
     this.shown = 0;
     this.#isRunning = true;
     const warning = await this.#check(request.options, signal);
     if (warning && !(await request.confirm(warning))) this.abort();
     if (warning) await this.#runAll(request, signal);
     if (!signal.aborted) this.#isRunning = false;
-    return !signal.aborted;
+    return steps.findLast(({ run }) => run.status !== "idle")?.run;
+  }
+
+  async mayWrite(): Promise<boolean> {
+    const sent = this.steps.filter(({ run }) => run.status !== "idle");
+    const answers = await Promise.all(sent.map(({ run }) => fetchWrites(run.text, run.database)));
+    return answers.some((writes) => writes !== false);
   }
 
   abort(): void {

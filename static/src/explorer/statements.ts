@@ -64,6 +64,11 @@ function assemble(script: string, query: Declaration): Statement {
   return { text: pieces.map(({ from, to }) => script.slice(from, to)).join(SEPARATOR), pieces };
 }
 
+/** Returns a part of a script as it is, for the languages whose statements the server separates. */
+export function excerptAsStatement(script: string, part: Place = { from: 0, to: script.length }): Statement {
+  return { text: script.slice(part.from, part.to), pieces: [part] };
+}
+
 /** Returns the names of the variables that a script declares. */
 export function variablesOf(script: string): string[] {
   return [...new Set(split(script, { from: 0, to: script.length }).flatMap(({ assigned }) => assigned))];

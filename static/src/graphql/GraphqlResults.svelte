@@ -19,6 +19,8 @@
       <span class="soft">{run.count > 1 ? "The latest of " : ""}{plural(run.count, "result")}</span>
     {:else if run.active}
       <span class="tag accent"><span class="dot"></span>Running</span>
+    {:else if run.error && run.isInDoubt}
+      <span class="tag warn">No answer</span>
     {:else if run.error}
       <span class="tag bad">Failed</span>
     {:else if run.status === "aborted"}
@@ -30,7 +32,9 @@
   </p>
 </div>
 <div class="body">
-  {#if run.error}
+  {#if run.isInDoubt && !run.active}
+    <p class="notice warn" role="alert" data-outcome="unknown">The mutation has no answer, so it is unknown whether it was carried out. Look at the data before you run it again.</p>
+  {:else if run.error}
     <ErrorReport error={run.error} text={run.text} />
   {:else if run.answer}
     <CodeEditor value={JSON.stringify(run.answer, null, 2)} label="Result as JSON" readOnly />
@@ -61,6 +65,10 @@
   input {
     flex: 1;
     min-width: 0;
+  }
+
+  .notice {
+    margin: var(--space-3);
   }
 
   .empty {

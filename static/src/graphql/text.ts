@@ -27,11 +27,14 @@ const DEFINITIONS = [word("query", "Query"), word("mutation", "Mutation"), word(
 const tokensOf = (text: string): string[] => (text.match(TOKEN) ?? []).filter((token) => !token.startsWith("#"));
 const typeName = (member: Member | undefined): string => member?.type.replaceAll(/\W/g, "") ?? "";
 
-export function isSubscription(text: string): boolean {
+export const isSubscription = (text: string): boolean => hasOperation(text, "subscription");
+export const isMutation = (text: string): boolean => hasOperation(text, "mutation");
+
+function hasOperation(text: string, keyword: string): boolean {
   let depth = 0;
   return tokensOf(text).some((token, at, tokens) => {
     depth += Number(token === "{") - Number(token === "}");
-    return depth === 0 && token === "subscription" && (tokens[at - 1] ?? "}") === "}";
+    return depth === 0 && token === keyword && (tokens[at - 1] ?? "}") === "}";
   });
 }
 

@@ -6,6 +6,8 @@
   export interface SlowRow {
     id: string;
     query: string;
+    /** Null for the calls of other protocols. */
+    language: "reql" | "sql" | null;
     /** Whether the text has `?` in place of its values. */
     values_hidden?: boolean;
     /** The default database of the query. */
@@ -27,6 +29,8 @@
   import Trash from "@lucide/svelte/icons/trash-2";
   import { messageOf, run, write } from "../api/client";
   import { Query, reql, SYSTEM_DATABASE, systemTable } from "../api/reql";
+  import Message from "../components/Message.svelte";
+  import { DEFAULT_DATABASE } from "../explorer/drafts";
   import IndexSuggestion from "../explorer/IndexSuggestion.svelte";
   import Stages from "../explorer/Stages.svelte";
   import { catalog } from "../lib/catalog.svelte";
@@ -35,20 +39,21 @@
   import { session } from "../lib/session.svelte";
   import { toasts } from "../lib/toasts.svelte";
   import { momentOf } from "../lib/values";
+  import SqlPlan from "./SqlPlan.svelte";
 
   let { query, onchange }: { query: SlowRow; onchange: () => void } = $props();
-
-  const DATABASE_DEFAULT = "test";
 
   let open = $state(false);
   let plan = $state.raw<Document | null>(null);
   let failure = $state<string | null>(null);
-  const database = $derived(query.database ?? DATABASE_DEFAULT);
+  const database = $derived(query.database ?? DEFAULT_DATABASE);
   // An index may have been created since the query ran.
   const suggestions = $derived((query.suggested_indexes ?? []).filter(({ db, table, index }) => !catalog.find(db, table)?.indexes.includes(index)));
   const last = $derived(momentOf(query.last_time));
-  /** Whether the text is neither shortened nor without its values, so that it can run. */
-  const whole = $derived(/^r\b/.test(query.query) && !query.query.endsWith("...") && !query.values_hidden);
+  // The row is replaced with each poll, but its text is not.
+  const text = $derived(query.query);
+  /** Whether the text can run: it is not shortened, not without its values, and not a description in parentheses. */
+  const whole = $derived(query.language !== null && !query.values_hidden && !text.endsWith("...") && !text.startsWith("(a "));
 
   async function turn(): Promise<void> {
     open = !open;
@@ -56,7 +61,7 @@
   }
 
   async function explain(): Promise<void> {
-    if (!open || !whole) return;
+    if (!open || !whole || query.language !== "reql") return;
     try {
       plan = await run<Document>(new Query(query.query), { db: database, explain: true });
       failure = null;
@@ -88,14 +93,16 @@
     <div class="details stack">
       <p class="soft figures">
         {formatMilliseconds((query.duration_total_sec / query.count) * 1000)} on average, {formatMilliseconds(query.duration_max_sec * 1000)} at most{query.memory_peak_bytes > 0 ? `, with up to ${formatBytes(query.memory_peak_bytes)} of memory` : ""}.
-        Last {last ? formatMoment(last) : ""}, by {query.user} from {query.client_address}.
+        Last {last ? formatMoment(last) : ""}, by {query.user} from {query.client_address}{query.database && `, in the database ${query.database}`}.
       </p>
-      {#if failure}<p class="notice info">{failure}</p>
+      {#if failure}<p class="notice info"><Message text={failure} /></p>
       {:else if plan}<Stages {plan} />
+      {:else if whole && query.language === "sql"}<SqlPlan statement={text} {database} />
+      {:else if query.language === null}<p class="soft">This is neither ReQL nor SQL, so there is no plan.</p>
       {:else if query.values_hidden}<p class="soft">The values are hidden, because the query is another user’s or may contain a password. So there is no plan.</p>
       {:else if !whole}<p class="soft">The text is not complete, so there is no plan.</p>{/if}
       <div class="row">
-        {#if whole}<a class="button" href={href(["explorer"], { query: query.query })}><Terminal />Open in the explorer</a>{/if}
+        {#if whole}<a class="button" href={href(["explorer"], { query: text, database })}><Terminal />Open in the explorer</a>{/if}
         {#if session.may("write", { database: SYSTEM_DATABASE, table: "slow_queries" })}
           <button class="button" type="button" title="It appears again the next time it is slow" onclick={remove}><Trash />Forget</button>
         {/if}

@@ -119,6 +119,12 @@ class CatalogStore {
     }
   }
 
+  /** An equal list is not replaced, so that what depends on it stays as it is. */
+  #setTables(found: TableInfo[]): void {
+    const tables = markViews(found).sort(byName);
+    if (JSON.stringify(tables) !== JSON.stringify(this.tables)) this.tables = tables;
+  }
+
   async #loadAll(): Promise<void> {
     const query = reql`r.expr({
       databases: r.dbList().filter(db => db.ne(${SYSTEM_DATABASE})),
@@ -127,7 +133,7 @@ class CatalogStore {
     })`;
     const answer = await run<{ databases: string[]; tables: TableInfo[]; system: string[] }>(query);
     this.databases = answer.databases.sort();
-    this.tables = markViews(answer.tables.filter(({ table_type }) => table_type?.kind !== "deleted_rows")).sort(byName);
+    this.#setTables(answer.tables.filter(({ table_type }) => table_type?.kind !== "deleted_rows"));
     this.systemTables = answer.system;
   }
 
@@ -141,7 +147,7 @@ class CatalogStore {
       .filter(({ db }) => db !== SYSTEM_DATABASE)
       .flatMap(({ db, tables }) => tables.map((name) => ({ db, name })))
       .filter(({ db, name }) => mayUse(db, name));
-    this.tables = markViews(await describe(own)).sort(byName);
+    this.#setTables(await describe(own));
     const usable = named.filter(({ db }) => db !== SYSTEM_DATABASE && (mayUse(db) || own.some((table) => table.db === db)));
     this.databases = usable.map(({ db }) => db).sort();
     this.systemTables = system.filter((name) => session.sees(name));

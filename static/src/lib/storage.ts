@@ -21,13 +21,40 @@ export function recall<T>(name: string, fallback: T): T {
   }
 }
 
-export function remember(name: string, value: unknown): void {
+/** Returns whether the value is stored. */
+export function remember(name: string, value: unknown): boolean {
   // A page may still write after its user has logged out, here or in another tab.
-  if (!OF_BROWSER.has(name) && storedOwner() !== pageOwner) return;
+  if (!OF_BROWSER.has(name) && storedOwner() !== pageOwner) return false;
   try {
     localStorage.setItem(PREFIX + name, JSON.stringify(value));
+    return true;
   } catch {
     // The storage is full or disabled. The page works without it.
+    return false;
+  }
+}
+
+/** Calls a function when another window has changed a value. */
+export function whenStoredElsewhere(name: string, listener: () => void): void {
+  addEventListener("storage", ({ key }) => {
+    if (key === PREFIX + name && storedOwner() === pageOwner) listener();
+  });
+}
+
+/** Reads a text that belongs to this window. It outlasts a logout, so it must tell nothing about the user. */
+export function recallInWindow(name: string): string | null {
+  try {
+    return sessionStorage.getItem(PREFIX + name);
+  } catch {
+    return null;
+  }
+}
+
+export function rememberInWindow(name: string, text: string): void {
+  try {
+    sessionStorage.setItem(PREFIX + name, text);
+  } catch {
+    // The page works without it.
   }
 }
 

@@ -1,6 +1,6 @@
 <script lang="ts">
   import Search from "@lucide/svelte/icons/search";
-  import { messageOf } from "../api/client";
+  import Failure from "../components/Failure.svelte";
   import Loading from "../components/Loading.svelte";
   import { router } from "../lib/router.svelte";
   import { fetchPage, search } from "./api";
@@ -37,7 +37,7 @@
     {:then passages}
       <Found {words} {passages} />
     {:catch error}
-      <p class="notice" role="alert">{messageOf(error)}</p>
+      <Failure {error} />
     {/await}
   {:else if isCurrent}
     <!-- Without the key, the previous text would appear under the new name until the answer has arrived. -->
@@ -47,7 +47,7 @@
       {:then markdown}
         <Article {name} {markdown} {anchor} />
       {:catch error}
-        <p class="notice" role="alert">{messageOf(error)}</p>
+        <Failure {error} />
       {/await}
     {/key}
   {/if}

@@ -19,14 +19,16 @@
   import { sqlSupport } from "../editor/sql";
   import { writtenName } from "../explorer/completion";
   import { enclosingCall } from "../explorer/context";
+  import { queryHistory, type HistoryEntry } from "../explorer/history.svelte";
   import { knowledgeOf } from "../explorer/knowledge";
-  import { notebook } from "../explorer/notebook.svelte";
+  import { notebook, type Tab } from "../explorer/notebook.svelte";
   import Notes from "../explorer/Notes.svelte";
   import type { Place } from "../explorer/place";
+  import { stopUnseen } from "../explorer/remains";
   import Results, { type View } from "../explorer/Results.svelte";
   import SaveQuery from "../explorer/SaveQuery.svelte";
   import StatementList from "../explorer/StatementList.svelte";
-  import { statementsOf } from "../explorer/statements";
+  import { excerptAsStatement, statementsOf } from "../explorer/statements";
   import TabBar from "../explorer/TabBar.svelte";
   import { isHarmless, warningOfSql, type Warning } from "../explorer/warning";
   import GraphqlResults from "../graphql/GraphqlResults.svelte";
@@ -43,8 +45,13 @@
   import { isPlainView } from "../table/declarations";
 
   terms.load();
+  void catalog.load();
 
   const EDITOR_MIN_PX = 90;
+  const RISKS = {
+    password: "This text may contain a password, so the browser does not store it. A reload empties the tab.",
+    storage: "The browser’s storage is full or disabled, so a reload loses this text.",
+  };
   const DRIVER_LANGUAGES: DriverLanguage[] = ["Python", "JavaScript"];
 
   let view = $state<View>(recall<View>("view", "tree"));
@@ -75,16 +82,14 @@
   const help = $derived(helpFor && tab.language === "ReQL" ? terms.list.find((term) => writtenName(term) === helpFor) : undefined);
 
   const languages = {
-    ReQL: [reqlSupport(() => knowledgeOf(notebook.database)), placeholder('r.table("users").filter({ active: true })')],
-    SQL: [sqlSupport(() => notebook.database), placeholder("SELECT * FROM users WHERE active")],
-    GraphQL: [graphqlSupport(() => notebook.database), placeholder("{ users(where: {active: {eq: true}}) { nodes { id } } }")],
+    ReQL: [reqlSupport(() => knowledgeOf(tab.database)), placeholder('r.table("users").filter({ active: true })')],
+    SQL: [sqlSupport(() => tab.database), placeholder("SELECT * FROM users WHERE active")],
+    GraphQL: [graphqlSupport(() => tab.database), placeholder("{ users(where: {active: {eq: true}}) { nodes { id } } }")],
   };
   const language = new Compartment();
   const support = [
     language.of([]),
     EditorView.updateListener.of((update) => {
-      // The tab gets the new text from another listener, which may run later.
-      if (update.docChanged) queueMicrotask(() => notebook.keep());
       if (update.docChanged || update.selectionSet) {
         selection = update.state.selection.main;
         helpFor = enclosingCall(update.state.doc.toString(), update.state.selection.main.head);
@@ -97,12 +102,13 @@
     if (table && !session.sees("server_status")) notebook.begin(`r.db(${JSON.stringify(table.db)}).table(${JSON.stringify(table.name)}).limit(10)`);
   });
 
-  // A link can contain a query, and a user to run it as.
+  // A link can contain a query with its database, and a user to run it as.
   $effect(() => {
     const [text, as] = [router.route.parameters.get("query"), router.route.parameters.get("as")];
     if (router.page !== "explorer" || !(text || as)) return;
+    const database = router.route.parameters.get("database") ?? undefined;
     // The state of a tab that was created inside this effect would end with it.
-    if (text) queueMicrotask(() => notebook.show(text));
+    if (text) queueMicrotask(() => notebook.show(text, database));
     if (as) notebook.runAs = as;
     router.replace({});
   });
@@ -116,7 +122,7 @@
   // Changing the language hides a run, so it ends.
   $effect(() => {
     const hidden = Object.values(tab.runs).filter((other) => other !== run);
-    untrack(() => hidden.forEach((other) => other.abort()));
+    untrack(() => hidden.forEach((other) => void stopUnseen(other)));
   });
 
   $effect(() => {
@@ -125,9 +131,9 @@
     editor?.dispatch({ effects: language.reconfigure(languages[tab.language]) });
   });
 
-  $effect(() => remember("view", view));
-  $effect(() => remember("notes", notesShown));
-  $effect(() => remember("editor", editor_px));
+  $effect(() => void remember("view", view));
+  $effect(() => void remember("notes", notesShown));
+  $effect(() => void remember("editor", editor_px));
 
   onDestroy(() => warning?.answer(false));
 
@@ -136,31 +142,56 @@
     return new Promise<boolean>((answer) => (warning = { ...found, answer })).finally(() => (warning = null));
   }
 
+  /** How a run has ended, or null if nothing was sent. */
+  type Ending = Pick<HistoryEntry, "time_ms" | "rows" | "live" | "unfinished"> | null;
+
   async function start(extra: { profile?: boolean } = {}): Promise<void> {
-    const { run: script, sqlRun, graphqlRun } = tab;
+    const { database, language: chosen } = tab;
     const text = tab.text.slice(part.from, part.to);
     if (text.trim() === "") return;
-    const options = { db: notebook.database, ...(extra.profile || view === "profile" ? { profile: true } : {}) };
-    const onEnd = (time_ms: number | null, rows: number | null, live = false): void => {
-      notebook.note({ text, at_ms: Date.now(), time_ms, rows, live });
-      // The query may have created or dropped tables.
-      if (/create|alter|truncate|drop|config|rename/i.test(text)) void catalog.load();
-    };
-    if (tab.language === "ReQL") {
-      if (statements.length === 0) return toasts.fail("There is no query to run. A variable only names a part of one: use it on a further line.");
-      if (!(await script.start({ script: tab.text, statements, options, as: runAs ?? "", confirm }))) return;
-      const { time_ms, status, rows, kind } = script.run;
-      onEnd(time_ms, status === "failed" ? null : rows.length, kind === "feed");
-    } else if (runAs?.trim()) {
-      toasts.fail(new Error("Only ReQL can run as another user."));
-    } else if (isGraphql) {
-      if (!(await confirm({ deletions: graphqlLossesOf(text), changes: graphqlChangesOf(text), consequences: [] }))) return;
-      await graphqlRun.start(text, notebook.database);
-      onEnd(graphqlRun.time_ms, graphqlRun.error ? null : graphqlRun.count, graphqlRun.status === "live");
-    } else {
-      if (!(await confirm(await warningOfSql(text, notebook.database)))) return;
-      await sqlRun.start(text, notebook.database, (answer) => onEnd(answer?.took ?? null, answer?.results.at(-1)?.row_count ?? null));
+    // A second press of the keys would stop a write, and begin it again.
+    if (run.isPending && run.text === tab.text) return toasts.fail("The query is still running. Wait for it, or abort it.");
+    if (chosen !== "ReQL" && runAs?.trim()) return toasts.fail("Only ReQL can run as another user.");
+
+    const ending = await (chosen === "ReQL" ? runReql(tab, extra.profile || view === "profile") : chosen === "SQL" ? runSql(tab) : runGraphql(tab));
+    if (!ending) return;
+    queryHistory.note({ text, database, at_ms: Date.now(), ...ending });
+    // Any query may have created or dropped tables, if only through a function.
+    void catalog.load();
+  }
+
+  async function runReql({ run: script, text, database }: Tab, profile: boolean): Promise<Ending> {
+    if (statements.length === 0) {
+      toasts.fail("There is no query to run. A variable only names a part of one: use it on a further line.");
+      return null;
     }
+    void stopUnseen(script);
+    const last = await script.start({ script: text, statements, options: { db: database, ...(profile && { profile }) }, as: runAs ?? "", confirm });
+    if (!last) return null;
+
+    const { time_ms, status, rows, kind, isLost } = last;
+    return { time_ms, rows: status === "failed" ? null : rows.length, live: kind === "feed", unfinished: isLost || status === "aborted" };
+  }
+
+  async function runSql({ sqlRun, text, database }: Tab): Promise<Ending> {
+    const excerpt = excerptAsStatement(text, part);
+    if (!(await confirm(await warningOfSql(excerpt.text, database)))) return null;
+    void stopUnseen(sqlRun);
+    await sqlRun.start(text, excerpt, database);
+
+    const { answer, status, committed } = sqlRun;
+    const isRefused = status === "failed" && committed.length === 0;
+    return { time_ms: answer?.took ?? null, rows: answer?.results.at(-1)?.row_count ?? null, unfinished: status !== "done" && !isRefused };
+  }
+
+  async function runGraphql({ graphqlRun, text, database }: Tab): Promise<Ending> {
+    const excerpt = excerptAsStatement(text, part);
+    if (!(await confirm({ deletions: graphqlLossesOf(excerpt.text), changes: graphqlChangesOf(excerpt.text), consequences: [] }))) return null;
+    void stopUnseen(graphqlRun);
+    await graphqlRun.start(text, excerpt, database);
+
+    const { time_ms, error, count, status, isInDoubt } = graphqlRun;
+    return { time_ms, rows: error ? null : count, live: status === "live", unfinished: isInDoubt || status === "aborted" };
   }
 
   /**
@@ -174,9 +205,15 @@
     if (!event.repeat) void start();
   }
 
+  /** Whether an Escape is meant for a menu, a list of completions or the text of a search. A held key has closed one of them. */
+  function closesSomething({ defaultPrevented, isComposing, repeat, target }: KeyboardEvent): boolean {
+    const isSearch = target instanceof HTMLInputElement && target.type === "search" && target.value !== "";
+    return defaultPrevented || isComposing || repeat || isSearch || document.querySelector(":popover-open") !== null;
+  }
+
   function pressed(event: KeyboardEvent): void {
     if (document.querySelector("dialog[open]")) return;
-    if (event.key === "Escape" && run.active && !event.defaultPrevented) run.abort();
+    if (event.key === "Escape" && run.active && !closesSomething(event)) run.abort();
     else if (isCommand(event) && event.key === "s") {
       event.preventDefault();
       saving = true;
@@ -203,7 +240,7 @@
   }
 </script>
 
-<svelte:window onkeydowncapture={pressedFirst} onkeydown={pressed} />
+<svelte:window onkeydowncapture={pressedFirst} onkeydown={pressed} onfocus={() => catalog.load()} />
 
 <div class="explorer" class:with-notes={notesShown}>
   <h1 class="unseen">Explorer</h1>
@@ -212,7 +249,7 @@
     <div class="edit" style:height="{editor_px}px">
       {#key tab}
         <CodeEditor
-          bind:value={tab.text}
+          bind:value={() => tab.text, (text) => notebook.edit({ text })}
           label="ReQL query"
           language="reql"
           extensions={support}
@@ -234,8 +271,8 @@
       </div>
       <label class="row database">
         <span class="soft">in</span>
-        <select class="input" bind:value={notebook.database} onchange={() => notebook.keep()} aria-label="Default database">
-          {#if !catalog.databases.includes(notebook.database)}<option>{notebook.database}</option>{/if}
+        <select class="input" bind:value={() => tab.database, (database) => notebook.edit({ database })} onfocus={() => catalog.load()} aria-label="Default database">
+          {#if !catalog.databases.includes(tab.database)}<option>{tab.database}</option>{/if}
           {#each catalog.databases as name (name)}<option>{name}</option>{/each}
         </select>
       </label>
@@ -259,6 +296,7 @@
         <History /><span>History</span>
       </button>
     </div>
+    {#if tab.risk}<p class="risk soft">{RISKS[tab.risk]}</p>{/if}
     {#if runAs !== null}
       <form class="as" onsubmit={(event) => (event.preventDefault(), start())}>
         <label class="row"><span class="soft">Run as</span><AuthInput bind:value={() => runAs, (text) => (notebook.runAs = text)} /></label>
@@ -288,13 +326,13 @@
       {#key tab}<GraphqlResults run={tab.graphqlRun} />{/key}
     {:else}
       <StatementList script={tab.run} />
-      <Results run={tab.run.run} located={tab.run} bind:view query={planned?.text ?? tab.text} database={notebook.database} onprofile={() => start({ profile: true })} />
+      <Results run={tab.run.run} located={tab.run} bind:view query={planned?.text ?? tab.text} database={tab.database} onprofile={() => start({ profile: true })} />
     {/if}
   </section>
   {#if notesShown}<Notes onclose={() => (notesShown = false)} />{/if}
 </div>
-{#if connecting}<ConnectDialog database={notebook.database} onclose={() => (connecting = false)} />{/if}
-{#if copyingAs}<CodeDialog language={copyingAs} queries={isSql ? tab.text.slice(part.from, part.to).trim() : statements.map(({ text }) => text)} database={notebook.database} onclose={() => (copyingAs = null)} />{/if}
+{#if connecting}<ConnectDialog database={tab.database} onclose={() => (connecting = false)} />{/if}
+{#if copyingAs}<CodeDialog language={copyingAs} queries={isSql ? tab.text.slice(part.from, part.to).trim() : statements.map(({ text }) => text)} database={tab.database} onclose={() => (copyingAs = null)} />{/if}
 {#if warning}
   {@const verb = warning.deletions.length > 0 ? "Delete" : "Change"}
   <Confirm title="{verb} a whole table?" action="Run and {verb.toLowerCase()}" onconfirm={async () => warning?.answer(true)} onclose={() => warning?.answer(false)}>
@@ -305,7 +343,7 @@
     </div>
   </Confirm>
 {/if}
-{#if saving}<SaveQuery text={tab.text} onclose={() => (saving = false)} />{/if}
+{#if saving}<SaveQuery text={tab.text} database={tab.database} onclose={() => (saving = false)} />{/if}
 
 <style>
   .explorer {
@@ -337,6 +375,11 @@
     gap: var(--space-2);
     padding: var(--space-2) var(--space-3);
     border-top: 1px solid var(--line);
+  }
+
+  .risk {
+    padding: 0 var(--space-3) var(--space-2);
+    font-size: var(--text-small);
   }
 
   .as {

@@ -1,21 +1,37 @@
 <script lang="ts">
   import Download from "@lucide/svelte/icons/download";
   import FolderOpen from "@lucide/svelte/icons/folder-open";
-  import { messageOf } from "../api/client";
+  import Failure from "../components/Failure.svelte";
   import Loading from "../components/Loading.svelte";
+  import { catalog } from "../lib/catalog.svelte";
   import { plural } from "../lib/format";
   import { session } from "../lib/session.svelte";
   import { downloadAddress, fetchFiles, fetchPlan, type Plan } from "./api";
-  import { readFolder } from "./folder";
+  import { asDatabase, readFolder } from "./folder";
   import Steps from "./Steps.svelte";
+
+  interface Comparison {
+    folder: string;
+    /** Whether the folder is that of one database, within the folder of a schema. */
+    isDatabase: boolean;
+    plan: Plan;
+  }
 
   let picker = $state<HTMLInputElement>();
   let files = $state.raw(session.isAdmin ? fetchFiles() : null);
-  let comparison = $state.raw<Promise<{ folder: string; plan: Plan }> | null>(null);
+  let comparison = $state.raw<Promise<Comparison> | null>(null);
 
-  async function compare(picked: File[]): Promise<{ folder: string; plan: Plan }> {
+  async function compare(picked: File[]): Promise<Comparison> {
     const folder = await readFolder(picked);
-    return { folder: folder.name, plan: await fetchPlan(folder.files) };
+    const tables = asDatabase(folder);
+    const ofSchema = async (): Promise<Comparison> => ({ folder: folder.name, isDatabase: false, plan: await fetchPlan(folder.files) });
+    if (!tables) return ofSchema();
+
+    // Files without a folder below them describe either empty databases, or the tables of one database.
+    const ofDatabase = async (): Promise<Comparison> => ({ folder: folder.name, isDatabase: true, plan: await fetchPlan(tables) });
+    await catalog.load();
+    if (catalog.databases.includes(folder.name) && !(`${folder.name}.toml` in folder.files)) return ofDatabase();
+    return ofSchema().catch((error: unknown) => ofDatabase().catch(() => Promise.reject(error)));
   }
 
   function pick(): void {
@@ -51,10 +67,10 @@
       {#if comparison}
         {#await comparison}
           <Loading />
-        {:then { folder, plan }}
-          <Steps {folder} {plan} />
+        {:then compared}
+          <Steps {...compared} />
         {:catch error}
-          <p class="notice" role="alert">{messageOf(error)}</p>
+          <Failure {error} />
         {/await}
       {/if}
 
@@ -77,7 +93,7 @@
           {/each}
         </section>
       {:catch error}
-        <p class="notice" role="alert">{messageOf(error)}</p>
+        <Failure {error} />
       {/await}
     </div>
   {/if}
@@ -91,7 +107,7 @@
   }
 
   section,
-  .notice {
+  .stack :global(.notice) {
     min-width: 0;
     overflow-wrap: anywhere;
   }

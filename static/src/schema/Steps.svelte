@@ -1,8 +1,9 @@
 <script lang="ts">
+  import Message from "../components/Message.svelte";
   import { plural } from "../lib/format";
   import type { Plan } from "./api";
 
-  let { plan, folder }: { plan: Plan; folder: string } = $props();
+  let { plan, folder, isDatabase }: { plan: Plan; folder: string; isDatabase: boolean } = $props();
 
   const losses = $derived(plan.steps.filter((step) => step.destroys !== null).length);
   const command = $derived(`photondb schema apply ${/^\w[\w.-]*$/.test(folder) ? folder : "FOLDER"}${losses > 0 ? " --allow-data-loss" : ""}`);
@@ -19,8 +20,10 @@
     {/if}
   </header>
   <p class="soft summary">
-    The folder describes {plan.databases.join(", ")}.
-    {#if plan.steps.length === 0}The server has this schema.{:else}<code>{command}</code> takes these steps:{/if}
+    The folder describes {isDatabase ? "the tables of " : ""}{plan.databases.join(", ")}.
+    {#if plan.steps.length === 0}The server has this schema.
+    {:else if isDatabase}<code>photondb schema apply</code> needs the folder above it, which may describe more. For these tables, it takes these steps:
+    {:else}<code>{command}</code> takes these steps:{/if}
   </p>
   {#if plan.steps.length > 0}
     <ol>
@@ -29,12 +32,12 @@
           <div class="head">
             <span>
               <strong>{step.target}</strong>:
-              {#each step.action.split("`") as part, index (index)}{#if index % 2 === 1}<code>{part}</code>{:else}{part}{/if}{/each}
+              <Message text={step.action} />
             </span>
             {#if step.cost !== "immediate"}<span class="tag">{step.cost}</span>{/if}
             {#if step.place}<code class="soft place">{step.place}</code>{/if}
           </div>
-          {#if step.destroys}<p class="notice">Destroys {step.destroys}.</p>{/if}
+          {#if step.destroys}<p class="notice"><Message text="Destroys {step.destroys}." /></p>{/if}
           {#each step.details as line, index (index)}
             <code class="line" class:added={line.startsWith("+")} class:removed={line.startsWith("-")}>{line}</code>
           {/each}

@@ -21,6 +21,13 @@ export async function readFolder(picked: File[]): Promise<Folder> {
   return { name, files: Object.fromEntries(entries) };
 }
 
+/** Returns the files as those of a database with the folder's name, or null if the folder has others inside. */
+export function asDatabase({ name, files }: Folder): Files | null {
+  const entries = Object.entries(files);
+  if (entries.some(([path]) => path.includes("/"))) return null;
+  return Object.fromEntries(entries.map(([path, text]) => [`${name}/${path}`, text]));
+}
+
 /** A file is UTF-8, or UTF-16 with a byte order mark. */
 function decode(path: string, bytes: Uint8Array): string {
   const mark = bytes.subarray(0, 2).join();

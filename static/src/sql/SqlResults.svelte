@@ -6,6 +6,7 @@
   import ExportMenu from "../components/ExportMenu.svelte";
   import Grid from "../components/Grid.svelte";
   import Loading from "../components/Loading.svelte";
+  import Message from "../components/Message.svelte";
   import ErrorReport from "../explorer/ErrorReport.svelte";
   import { ROWS_MAX } from "../explorer/run.svelte";
   import { formatCount, formatMilliseconds, plural } from "../lib/format";
@@ -15,6 +16,8 @@
   let { run }: { run: SqlRun } = $props();
 
   const VIEWS = ["Table", "Raw", "Chart"] as const;
+  /** Maximum number of committed statements that are named. */
+  const NAMED_MAX = 12;
 
   let view = $state<(typeof VIEWS)[number]>("Table");
   let opened = $state<number | null>(null);
@@ -42,6 +45,10 @@
   <p class="row figures" role="status">
     {#if run.active}
       <span class="tag accent"><span class="dot"></span>Running</span>
+    {:else if run.status === "lost"}
+      <span class="tag warn">No answer</span>
+    {:else if run.committed.length > 0}
+      <span class="tag warn">Partly done</span>
     {:else if run.error}
       <span class="tag bad">Failed</span>
     {:else if run.status === "aborted"}
@@ -57,7 +64,7 @@
     <ExportMenu what={summaryOf(shown)} name="result" rows={{ count: documents.length, file: (format) => fileOf(shown, format) }} />
   {/if}
 </div>
-{#if notices.length > 0}<p class="notice info">{notices.join("\n")}</p>{/if}
+{#if notices.length > 0}<p class="notice info"><Message text={notices.join("\n")} /></p>{/if}
 {#if result?.truncated}
   {@const limit = run.nextLimit(result)}
   <p class="notice info cut">
@@ -65,13 +72,20 @@
     {#if limit}<button class="button" type="button" title="Runs the query again" aria-disabled={run.active} onclick={() => run.loadUpTo(limit)}>Load up to {formatCount(limit)} rows</button>{/if}
   </p>
 {/if}
+{#if run.committed.length > 0}
+  {@const count = run.committed.length}
+  {@const named = run.committed.slice(0, NAMED_MAX).join(", ") + (count > NAMED_MAX ? ", …" : ".")}
+  <p class="notice warn" role="note">The error does not undo the first {count === 1 ? "statement" : plural(count, "statement")}: {named}</p>
+{/if}
 <div class="body">
-  {#if run.error}
+  {#if run.status === "lost"}
+    <p class="notice warn" role="alert" data-outcome="unknown">{run.error?.message} Look at the data before you repeat a write.</p>
+  {:else if run.error}
     <ErrorReport error={run.error} text={run.text} />
   {:else if run.active && !result}
     <div class="empty"><Loading text="Waiting for the result…" /></div>
   {:else if run.status === "aborted"}
-    <p class="empty soft">The statements were stopped. What they have committed stays.</p>
+    <p class="notice warn" data-outcome="unknown">The statements were stopped. They may have committed some or all of their writes, and those stay.</p>
   {:else if !result}
     <div class="empty"><p class="soft"><kbd>Ctrl</kbd> <kbd>Enter</kbd> runs the statements, or those that are selected.</p></div>
   {:else if result.message}
@@ -122,6 +136,10 @@
     margin: var(--space-2) var(--space-3);
     overflow: auto;
     white-space: pre-line;
+  }
+
+  .body > .notice {
+    max-height: none;
   }
 
   .cut {

@@ -33,6 +33,8 @@
   let systemShown = $state(false);
 
   const sizes = new Poll(fetchSizes, PERIOD_MS);
+  // Other clients create and drop tables, too.
+  const names = new Poll(() => catalog.load(), PERIOD_MS, { rest: 10 });
   const groups = $derived(
     catalog.databases
       .map((database) => ({ database, tables: catalog.tables.filter((table) => table.db === database && fits(table)) }))
@@ -50,7 +52,7 @@
     return parts.join(", ");
   });
 
-  void catalog.load().then(() => sizes.refresh());
+  void names.refresh().then(() => sizes.refresh());
 
   function fits(table: TableInfo): boolean {
     return `${table.db}.${table.name}`.toLowerCase().includes(search.toLowerCase());

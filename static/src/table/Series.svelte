@@ -6,6 +6,7 @@
   import { calendarOf, type Calendar } from "../chart/calendar";
   import Graph from "../chart/Graph.svelte";
   import Loading from "../components/Loading.svelte";
+  import Message from "../components/Message.svelte";
   import Omissions from "../components/Omissions.svelte";
   import { formatCount, formatSeconds, plural } from "../lib/format";
   import { momentOf } from "../lib/values";
@@ -120,7 +121,7 @@
     <button class="button quiet icon" type="button" aria-label="Reload" title="Reload" onclick={() => (rounds += 1)}><RefreshCw /></button>
     <p class="soft" role="status">{#if plot && plot.points.length > 0}One point every {formatSeconds(plot.step_s)}{/if}</p>
   </div>
-  {#if failure}<p class="notice" role="alert">{failure}</p>{/if}
+  {#if failure}<p class="notice" role="alert"><Message text={failure} /></p>{/if}
   {#if fields.numbers.length === 0}<p class="notice info">The documents have no times and numbers.</p>
   {:else if !allowed}
     <p class="notice info">

@@ -1,5 +1,6 @@
 <script lang="ts">
   import { onDestroy } from "svelte";
+  import { excerptAsStatement } from "../explorer/statements";
   import { SqlRun } from "../sql/run.svelte";
   import SqlResults from "../sql/SqlResults.svelte";
 
@@ -7,7 +8,7 @@
 
   const run = new SqlRun();
   // svelte-ignore state_referenced_locally
-  void run.start(query, database, () => {});
+  void run.start(query, excerptAsStatement(query), database);
   onDestroy(() => run.abort());
 </script>
 

@@ -49,6 +49,11 @@ test("the search leads to a section, and links to other pages", async ({ page })
   await expect(page.getByRole("heading", { name: "The admin interface" })).toBeInViewport();
 });
 
+test("the words of a question do not decide what is found", async ({ page }) => {
+  await open(page, "manual?search=how do I make a backup");
+  await expect(page.getByRole("list", { name: "Matches" }).getByRole("link").first()).toContainText(/back(?:ing )?up/i);
+});
+
 test("a missing page is reported", async ({ page }) => {
   expectComplaint(/404/);
   await open(page, "manual/guide/nothing.md");

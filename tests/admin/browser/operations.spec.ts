@@ -21,7 +21,7 @@ test("a slow query is found, and its index is created", async ({ page, request }
   await entry.getByRole("button", { name: "Create index “age”" }).click();
   await page.getByRole("dialog").getByRole("button", { name: "Create index" }).click();
   await expect(page.getByText("The index “age” is ready.")).toBeVisible();
-  await expect(entry.getByRole("list", { name: "Steps" })).toContainText("the index `age` finds");
+  await expect(entry.getByRole("list", { name: "Steps" })).toContainText("the index age finds");
   await expect(entry.getByRole("button", { name: /^Create index/ })).toHaveCount(0);
   await entry.getByRole("button", { name: "Forget" }).click();
   await expect(entry).toHaveCount(0);

@@ -42,9 +42,13 @@ test("the schema is exported, edited and compared", async ({ page, request }, in
   await page.setViewportSize({ width: 360, height: 740 });
   await expectFits(page, "schema");
 
+  await pick(page, `${folder}/shop`);
+  await expect(differences).toContainText("The folder describes the tables of shop.");
+  await expect(differences.getByRole("listitem")).toHaveCount(2);
+
   expectComplaint(/400/);
   writeFileSync(orders, "\ncolums = []\n");
   await pick(page, folder);
-  await expect(page.getByRole("alert").filter({ hasText: "shop/orders.toml:2: Unexpected key `colums`" })).toBeVisible();
+  await expect(page.getByRole("alert").filter({ hasText: "shop/orders.toml:2: Unexpected key colums" })).toBeVisible();
   await expect(differences).toBeHidden();
 });

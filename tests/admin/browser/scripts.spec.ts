@@ -30,7 +30,7 @@ test("a mistake stops the statements", async ({ page, request }) => {
   await run(page, 'r.table("notes").insert({id: 0}); r.table("notes").insert({id: 4}); r.now()');
   await expect(page.getByRole("note")).toHaveText("2 statements did not run");
   await run(page, 'r.table("ntoes"); r.table("notes").insert({id: 5})');
-  await expect(page.getByRole("alert")).toContainText("Did you mean `test.notes`?");
+  await expect(page.getByRole("alert")).toContainText("Did you mean test.notes?");
   expect(await query(request, 'r.table("notes").count()')).toBe(3);
 });
 

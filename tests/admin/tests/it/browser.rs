@@ -29,6 +29,18 @@ fn explorer() {
 
 #[test]
 #[ignore = "needs Chromium"]
+fn texts_and_databases_of_queries() {
+    run("notebook.spec.ts");
+}
+
+#[test]
+#[ignore = "long run; needs Chromium"]
+fn outcomes_of_queries() {
+    run("outcomes.spec.ts");
+}
+
+#[test]
+#[ignore = "needs Chromium"]
 fn manual() {
     let parts = workspace_root().join("static/src/manual/parts.ts");
     run_with("manual.spec.ts", &[("PHOTONDB_PARTS", parts.as_ref())]);
