@@ -1,4 +1,5 @@
 import { addressOf, request } from "./client";
+import type { Document } from "./types";
 
 export type BackupMode = "automatic" | "full" | "incremental";
 
@@ -26,6 +27,10 @@ export interface BackupOutcome {
   outcome: "done" | "damaged" | "cancelled" | "failed";
   message: string | null;
   problems: string[];
+  /** How a restored table differs from the saved one. */
+  notes?: { severity: "note" | "warning" | "failure"; text: string }[];
+  /** The setting `ttl` that a restored table has not got back yet. */
+  paused_ttl?: Document | null;
 }
 
 export interface BackupFile {
@@ -64,7 +69,19 @@ export interface ContinuousBackup {
   error: string | null;
 }
 
+/** The backups that only another server of the cluster has. */
+export interface RemoteBackups {
+  server: string;
+  directory: string;
+  sets: BackupSet[];
+}
+
 export interface Backups {
+  /** The server that has the directory: in a cluster, the leader. Earlier versions report no servers. */
+  server?: string;
+  elsewhere?: RemoteBackups[];
+  /** The servers that could not be asked for their backups. */
+  unanswered?: string[];
   directory: string;
   /** Earlier versions do not report it. */
   continuous?: ContinuousBackup | null;
@@ -83,6 +100,8 @@ export interface TableRestore {
   time_ms?: number;
   /** Whether its rows may go to other users with the names of their owners. */
   allow_namesakes?: boolean;
+  /** By default, documents do not expire in the new table. */
+  pause_expiry?: boolean;
 }
 
 const PATH = "backups";

@@ -1,10 +1,11 @@
 <script lang="ts">
   import { changeAuthSettings, fetchAuthSettings, fetchMail, rotateSigningKey, type AuthSettings } from "../api/auth";
-  import { messageOf, serverAddress } from "../api/client";
+  import { serverAddress } from "../api/client";
   import Confirm from "../components/Confirm.svelte";
   import Failure from "../components/Failure.svelte";
   import Loading from "../components/Loading.svelte";
   import PollFailure from "../components/PollFailure.svelte";
+  import { Attempt } from "../lib/attempt.svelte";
   import { Poll } from "../lib/poll.svelte";
   import { toasts } from "../lib/toasts.svelte";
   import { guardUnsaved } from "../lib/unsaved.svelte";
@@ -21,7 +22,7 @@
   let lines = $state<string | null>(null);
   /** The same for the languages. */
   let tags = $state<string | null>(null);
-  let failure = $state<string | null>(null);
+  const saving = new Attempt();
   let rotating = $state(false);
   const shown = $derived(settings.value && { ...settings.value, ...edits });
   const dirty = $derived(lines !== null || Object.keys(edits).length > 0);
@@ -34,14 +35,12 @@
 
   async function save(event: SubmitEvent): Promise<void> {
     event.preventDefault();
-    try {
+    await saving.run(async () => {
       await changeAuthSettings({ ...edits, ...(lines === null ? {} : { redirect_urls: lines.split(/\s+/).filter(Boolean) }) });
       await settings.reload();
-      [edits, lines, tags, failure] = [{}, null, null, null];
+      [edits, lines, tags] = [{}, null, null];
       toasts.say("Saved.");
-    } catch (error) {
-      failure = messageOf(error);
-    }
+    });
   }
 
   async function rotate(): Promise<void> {
@@ -91,7 +90,7 @@
           <input class="input" type="number" min="1" max="86400" required bind:value={() => shown.token_lifetime_sec, (value) => (edits.token_lifetime_sec = value)} />
           <small>In seconds. Clients renew them with a refresh token.</small>
         </label>
-        <Failure error={failure} />
+        <Failure error={saving.error} />
         <div><button class="button primary" type="submit" disabled={!dirty}>Save</button></div>
       </div>
     </form>

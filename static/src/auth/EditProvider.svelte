@@ -4,10 +4,11 @@
   import { apiUrl } from "../api/sdk";
   import FormDialog from "../components/FormDialog.svelte";
   import { toasts } from "../lib/toasts.svelte";
+  import { equalJson } from "../lib/values";
   import { inputsOf, KINDS, settingsOf, type ProviderField } from "./providers";
 
   /** `provider` is null for a new one. */
-  let { provider, onsaved, onclose }: { provider: Provider | null; onsaved: () => void; onclose: () => void } = $props();
+  let { provider, onclose }: { provider: Provider | null; onclose: () => void } = $props();
 
   // svelte-ignore state_referenced_locally
   const stored = provider ?? undefined;
@@ -25,11 +26,12 @@
   );
 
   async function save(): Promise<void> {
-    // The server would replace it.
-    if (!stored && (await fetchProviders()).some((other) => other.name === name)) throw new Error(`There is a provider with the name ${name} already.`);
+    // The server would replace the whole provider.
+    const current = (await fetchProviders()).find((other) => other.name === name);
+    if (current && !stored) throw new Error(`There is a provider with the name ${name} already.`);
+    if (stored && !equalJson(current, stored)) throw new Error("Someone else has changed or removed this provider in the meantime. Close the form to see that.");
     await storeProvider(name, settingsOf(kind, inputs, stored));
     toasts.say(stored ? "Saved." : `Added provider ${name}.`);
-    onsaved();
   }
 </script>
 

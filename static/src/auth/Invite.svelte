@@ -1,12 +1,14 @@
 <script lang="ts">
-  import { fetchAuthSettings, invite } from "../api/auth";
+  import { fetchAuthSettings, fetchTemplates, invite } from "../api/auth";
   import FormDialog from "../components/FormDialog.svelte";
   import PollFailure from "../components/PollFailure.svelte";
   import { Poll } from "../lib/poll.svelte";
   import { toasts } from "../lib/toasts.svelte";
   import { parseObject } from "./inputs";
+  import { offeredLanguages, speaks } from "./mail";
 
   const PERIOD_MS = 60_000;
+  const TAG_LENGTH_MIN = 2;
 
   let { onsaved, onclose }: { onsaved: () => void; onclose: () => void } = $props();
   let { email, message, language, claims } = $state({ email: "", message: "", language: "", claims: "" });
@@ -14,6 +16,12 @@
   const settings = new Poll(fetchAuthSettings, PERIOD_MS);
   const pages = $derived(settings.value?.redirect_urls ?? []);
   const page = $derived(chosenPage ?? pages[0] ?? "");
+  const templates = new Poll(fetchTemplates, PERIOD_MS);
+  const lacksLanguage = $derived.by(() => {
+    const invitation = templates.value?.find(({ kind }) => kind === "invitation");
+    if (!invitation || !settings.value || language.trim().length < TAG_LENGTH_MIN) return false;
+    return !speaks(invitation, offeredLanguages(settings.value), language.trim());
+  });
 
   async function send(): Promise<void> {
     await invite({
@@ -45,5 +53,6 @@
   </label>
   <label class="field"><span>Message</span><input class="input" bind:value={message} maxlength="500" placeholder="optional" /></label>
   <label class="field"><span>Language</span><input class="input" bind:value={language} placeholder="optional, such as de" autocapitalize="none" spellcheck="false" /></label>
+  {#if lacksLanguage}<p class="notice warn" role="status">Invitations are not set up in “{language.trim()}”, so this mail will be in another language. Add it under Settings or Templates.</p>{/if}
   <label class="field"><span>Claims</span><input class="input" bind:value={claims} placeholder={'optional, such as {"tenant": 7}'} spellcheck="false" /></label>
 </FormDialog>

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { APP_USER, createKey, type KeyScope } from "../api/auth";
+  import { APP_USER, createKey, fetchKeys, type KeyScope } from "../api/auth";
   import FormDialog from "../components/FormDialog.svelte";
   import { parseAuth, parseList } from "./inputs";
   import UserField from "./UserField.svelte";
@@ -13,8 +13,20 @@
   let expiry = $state("");
   let auth = $state("");
 
+  /** The keys that existed before the form was first submitted. */
+  let earlier: Set<string> | undefined;
+
+  /** The server chooses the id, so it would not refuse to repeat a creation whose answer was lost. */
+  async function refuseRepetition(): Promise<void> {
+    const keys = await fetchKeys();
+    earlier ??= new Set(keys.map(({ id }) => id));
+    const twin = keys.find((key) => !earlier?.has(key.id) && key.user === user && (key.name ?? "") === name.trim());
+    if (twin) throw new Error(`The key \`pdb_${twin.id}_…\` exists now, but its secret cannot be shown. Revoke it, and create another one.`);
+  }
+
   async function create(): Promise<void> {
     const [only, identity] = [parseList(databases), parseAuth(auth)];
+    await refuseRepetition();
     const { key } = await createKey({
       user,
       scope,

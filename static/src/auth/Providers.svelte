@@ -41,7 +41,7 @@
   {/snippet}
 </List>
 
-{#if editing !== undefined}<EditProvider provider={editing} onsaved={() => providers.reload()} onclose={() => (editing = undefined)} />{/if}
+{#if editing !== undefined}<EditProvider provider={editing} onclose={() => ((editing = undefined), void providers.reload())} />{/if}
 {#if removing}
   {@const name = removing}
   <Confirm title="Remove provider {name}?" action="Remove provider" onconfirm={() => remove(name)} onclose={() => (removing = null)}>

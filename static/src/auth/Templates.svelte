@@ -2,13 +2,16 @@
   import Plus from "@lucide/svelte/icons/plus";
   import { fetchAuthSettings, fetchTemplates, removeTemplate, storeTemplate, type MailText } from "../api/auth";
   import Confirm from "../components/Confirm.svelte";
+  import Failure from "../components/Failure.svelte";
   import FormDialog from "../components/FormDialog.svelte";
   import Loading from "../components/Loading.svelte";
   import PollFailure from "../components/PollFailure.svelte";
+  import { Attempt, refuseOverwriting } from "../lib/attempt.svelte";
   import { Poll } from "../lib/poll.svelte";
   import { toasts } from "../lib/toasts.svelte";
   import { guardUnsaved } from "../lib/unsaved.svelte";
-  import { MAIL_KINDS, nameOfLanguage } from "./mail";
+  import { equalJson } from "../lib/values";
+  import { MAIL_KINDS, nameOfLanguage, offeredLanguages, primaryOf } from "./mail";
   import MailPreview from "./MailPreview.svelte";
   import TestMail from "./TestMail.svelte";
 
@@ -22,11 +25,13 @@
   let dialog = $state<"language" | "test" | "removal" | null>(null);
   /** The edits by kind and language, which stay while another template is shown. */
   const drafts = $state<Record<string, MailText>>({});
+  /** The stored templates from which the drafts began. */
+  const bases: Record<string, MailText | undefined> = {};
+  const saving = new Attempt();
   guardUnsaved(() => Object.keys(drafts).length > 0);
 
-  const primaryOf = (tag: string): string => tag.split("-")[0]!;
   const kinds = $derived(stored.value?.kinds ?? []);
-  const offered = $derived(stored.value?.settings.mail_languages.length ? stored.value.settings.mail_languages : ["en"]);
+  const offered = $derived(stored.value ? offeredLanguages(stored.value.settings) : []);
   const languages = $derived([...new Set([language, ...offered, ...addedLanguages, ...kinds.flatMap((each) => Object.keys({ ...each.built_in, ...each.custom }))])].toSorted());
 
   const place = $derived(`${kind}/${language}`);
@@ -36,19 +41,45 @@
   const shown = $derived(drafts[place] ?? custom ?? builtIn ?? templates?.built_in["en"]);
   const isInUse = $derived(Boolean(custom) || (Boolean(builtIn) && offered.map(primaryOf).includes(primaryOf(language))));
 
-  /** Stores or removes the shown template. What is typed meanwhile stays a draft. */
-  async function write(work: Promise<unknown>, done: string): Promise<void> {
-    const written = place;
-    const draft = drafts[written];
-    await work;
-    await stored.reload();
-    if (drafts[written] === draft) delete drafts[written];
-    toasts.say(done);
+  // An error belongs to the template that was shown.
+  $effect(() => {
+    void place;
+    saving.clear();
+  });
+
+  function edit(change: Partial<MailText>): void {
+    if (!drafts[place]) bases[place] = custom;
+    drafts[place] = { ...shown!, ...change };
   }
 
-  function save(event: SubmitEvent): void {
-    event.preventDefault();
-    write(storeTemplate(kind, language, shown!), "Saved.").catch((error: unknown) => toasts.fail(error));
+  async function discard(): Promise<void> {
+    delete drafts[place];
+    saving.clear();
+    await stored.reload();
+  }
+
+  async function remove(): Promise<void> {
+    await removeTemplate(kind, language);
+    await stored.reload();
+    toasts.say("Removed.");
+  }
+
+  async function save(mode: "check" | "overwrite"): Promise<void> {
+    const [savedKind, savedLanguage, savedPlace, wanted] = [kind, language, place, { ...shown! }];
+    const base = drafts[place] ? bases[place] : custom;
+    await saving.run(async () => {
+      if (mode === "check") {
+        const current = (await fetchTemplates()).find((each) => each.kind === savedKind)?.custom[savedLanguage];
+        refuseOverwriting("this template", { base: base && { ...base }, stored: current && { ...current }, wanted });
+      }
+      await storeTemplate(savedKind, savedLanguage, wanted);
+      await stored.reload();
+
+      // What was typed meanwhile stays a draft.
+      bases[savedPlace] = wanted;
+      if (equalJson({ ...drafts[savedPlace] }, wanted)) delete drafts[savedPlace];
+      toasts.say("Saved.");
+    });
   }
 
   async function addLanguage(): Promise<void> {
@@ -71,7 +102,7 @@
     <button class="button" type="button" onclick={() => (dialog = "language")}><Plus />Language</button>
   </div>
   <div class="forms">
-    <form class="card" onsubmit={save}>
+    <form class="card" onsubmit={(event) => (event.preventDefault(), save("check"))}>
       <header>
         <h2>Template</h2>
         {#if drafts[place]}<span class="tag accent">not saved</span>
@@ -82,20 +113,22 @@
         {#if !isInUse}<p class="notice info">Nobody gets this text until you save it{builtIn ? ", or add its language in the settings" : ""}.</p>{/if}
         <label class="field">
           <span>Subject</span>
-          <input class="input" dir="auto" required bind:value={() => shown.subject, (subject) => (drafts[place] = { ...shown, subject })} />
+          <input class="input" dir="auto" required bind:value={() => shown.subject, (subject) => edit({ subject })} />
         </label>
         <label class="field">
           <span>Text</span>
-          <textarea class="input" dir="auto" rows="14" required lang={language} bind:value={() => shown.text, (text) => (drafts[place] = { ...shown, text })}></textarea>
+          <textarea class="input" dir="auto" rows="14" required lang={language} bind:value={() => shown.text, (text) => edit({ text })}></textarea>
         </label>
         <p class="soft">
           This mail has <code>{templates.variables.map((name) => `{{${name}}}`).join(" ")}</code>.
           <code>{"{{#app}}…{{/app}}"}</code> is kept if that variable has a value, and <code>{"{{^app}}…{{/app}}"}</code> if it has none.
         </p>
+        <Failure error={saving.error} />
         <div class="row">
           <button class="button primary" type="submit" disabled={isInUse && !drafts[place]}>Save</button>
+          {#if saving.isConflict}<button class="button danger" type="button" onclick={() => save("overwrite")}>Overwrite</button>{/if}
           <button class="button" type="button" onclick={() => (dialog = "test")}>Send a test mail</button>
-          {#if drafts[place]}<button class="button quiet" type="button" onclick={() => delete drafts[place]}>Discard changes</button>
+          {#if drafts[place]}<button class="button quiet" type="button" onclick={discard}>Discard changes</button>
           {:else if custom}<button class="button quiet" type="button" onclick={() => (dialog = "removal")}>Remove</button>{/if}
         </div>
       </div>
@@ -106,7 +139,7 @@
   {#if dialog === "test"}
     <TestMail sample={{ kind, template: shown }} onclose={() => (dialog = null)} />
   {:else if dialog === "removal"}
-    <Confirm title="Remove this template?" action="Remove template" onconfirm={() => write(removeTemplate(kind, language), "Removed.")} onclose={() => (dialog = null)}>
+    <Confirm title="Remove this template?" action="Remove template" onconfirm={remove} onclose={() => (dialog = null)}>
       <p>Its readers then get the built-in text, or another language.</p>
     </Confirm>
   {:else if dialog === "language"}

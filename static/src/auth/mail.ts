@@ -1,3 +1,5 @@
+import type { AuthSettings, MailTemplates } from "../api/auth";
+
 /** A part of a mail's text. */
 export interface TextPart {
   text: string;
@@ -33,4 +35,16 @@ export function nameOfLanguage(tag: string): string {
     // The server takes some tags that browsers do not.
     return tag;
   }
+}
+
+export const primaryOf = (tag: string): string => tag.split("-")[0]!;
+
+/** The languages whose built-in templates are used. */
+export const offeredLanguages = ({ mail_languages }: AuthSettings): string[] => (mail_languages.length > 0 ? mail_languages : ["en"]);
+
+/** Whether readers of a language get a mail in it. A regional language falls back to its primary one. */
+export function speaks({ built_in, custom }: MailTemplates, offered: readonly string[], language: string): boolean {
+  const tag = language.toLowerCase();
+  const primary = primaryOf(tag);
+  return Object.hasOwn(custom, tag) || Object.hasOwn(custom, primary) || (Object.hasOwn(built_in, primary) && offered.map(primaryOf).includes(primary));
 }

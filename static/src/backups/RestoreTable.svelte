@@ -5,6 +5,7 @@
   import FormDialog from "../components/FormDialog.svelte";
   import { catalog } from "../lib/catalog.svelte";
   import { formatDate } from "../lib/format";
+  import { momentIn } from "./moment";
 
   let { set, onclose }: { set: BackupSet; onclose: () => void } = $props();
 
@@ -25,12 +26,21 @@
   let table = $state("");
   let typed = $state<string | null>(null);
   let moment = $state("");
+  let pausesExpiry = $state(true);
   let allowsNamesakes = $state(false);
   /** A table that still exists is restored next to it. */
   const into = $derived(typed ?? (names.includes(table) ? `${table}_restored` : table));
 
   async function restore(): Promise<void> {
-    await restoreTable(set.name, { table, into, ...(allowsNamesakes ? { allow_namesakes: true } : {}), ...(moment ? { time_ms: new Date(moment).getTime() } : {}) });
+    // If the answer is lost, the table may appear meanwhile. A repetition must not choose another name because of that.
+    typed = into;
+    await restoreTable(set.name, {
+      table,
+      into,
+      ...(allowsNamesakes ? { allow_namesakes: true } : {}),
+      ...(pausesExpiry ? {} : { pause_expiry: false }),
+      ...(moment ? { time_ms: momentIn(set, new Date(moment).getTime()) } : {}),
+    });
   }
 </script>
 
@@ -52,7 +62,8 @@
   <label class="field">
     <span>Restore as</span>
     <input class="input" value={into} oninput={(event) => (typed = event.currentTarget.value)} required pattern="[A-Za-z0-9_\-]+\.[A-Za-z0-9_\-]+" title="DATABASE.TABLE" spellcheck="false" autocomplete="off" />
-    <small>A new table with the documents, indexes and write hook. No existing table is changed.</small>
+    <small>A new table with the documents, indexes, settings, replicas and grants. No existing table is changed.</small>
   </label>
-  <label class="check"><input type="checkbox" bind:checked={allowsNamesakes} />Allow namesakes: a newer user with an owner’s name gets those rows</label>
+  <label class="check"><input type="checkbox" bind:checked={pausesExpiry} />Pause expiry: keep documents whose time has passed</label>
+  <label class="check"><input type="checkbox" bind:checked={allowsNamesakes} />Allow namesakes: a newer user with an earlier one’s name gets their rows and grants</label>
 </FormDialog>

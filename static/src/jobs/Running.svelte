@@ -4,7 +4,9 @@
   import { run, write } from "../api/client";
   import { reql, SYSTEM_DATABASE, systemTable } from "../api/reql";
   import type { Json } from "../api/types";
+  import { fetchIsAlone } from "../cluster/membership";
   import Loading from "../components/Loading.svelte";
+  import Message from "../components/Message.svelte";
   import PollFailure from "../components/PollFailure.svelte";
   import { formatBytes, formatSeconds, plural } from "../lib/format";
   import { Poll } from "../lib/poll.svelte";
@@ -14,6 +16,7 @@
   interface Job {
     id: [string, string];
     type: string;
+    servers: string[];
     duration_sec: number | null;
     info: {
       query?: string;
@@ -45,6 +48,9 @@
     return rows.filter((job) => !job.info.query?.includes(MARK));
   }, PERIOD_MS);
 
+  let isAlone = $state<boolean>();
+  void fetchIsAlone().then((answer) => (isAlone = answer));
+
   const stoppable = $derived(session.may("write", { database: SYSTEM_DATABASE, table: "jobs" }));
 
   async function kill(job: Job): Promise<void> {
@@ -53,7 +59,7 @@
       if (deleted === 0) toasts.say(`The ${job.type.replaceAll("_", " ")} had already ended.`);
       else if (job.type === "table_move") toasts.say("The move is being cancelled.");
       else toasts.say(job.type === "query" ? "The query is being stopped." : "The transaction is being rolled back.");
-      await jobs.refresh();
+      await jobs.reload();
     } catch (error) {
       toasts.fail(error);
     }
@@ -63,13 +69,13 @@
 <PollFailure poll={jobs} what="the jobs of the server" />
 {#if jobs.loading}
   <Loading />
-{:else if jobs.value && !jobs.failure}
+{:else if jobs.value && !jobs.denied}
   <div class="card scroll-x">
     {#if jobs.value.length === 0}
       <p class="empty soft">Nothing is running. Long queries, open transactions, builds and backfills appear here. You can end queries and transactions.</p>
     {:else}
       <table class="table">
-        <thead><tr><th>Job</th><th>User</th><th class="number">Memory</th><th class="number">Runs for</th><th><span class="unseen">Actions</span></th></tr></thead>
+        <thead><tr><th>Job</th>{#if isAlone === false}<th>Server</th>{/if}<th>User</th><th class="number">Memory</th><th class="number">Runs for</th><th><span class="unseen">Actions</span></th></tr></thead>
         <tbody>
           {#each jobs.value as job (job.id.join())}
             <tr>
@@ -82,7 +88,7 @@
                   <p>Building view <strong>{job.info.db}.{job.info.table}</strong></p>
                 {:else if job.type === "table_move"}
                   <p>Moving <strong>{job.info.db}.{job.info.table}</strong></p>
-                  {#if job.info.error}<p class="soft">The move will be tried again: {job.info.error}</p>{/if}
+                  {#if job.info.error}<p class="soft"><Message text="The move will be tried again: {job.info.error}" /></p>{/if}
                 {:else if job.type === "replica_move"}
                   <p>Moving group {job.info.group} of <strong>{job.info.db}.{job.info.table}</strong> from {job.info.source_server} to {job.info.destination_server}</p>
                   {#if job.info.reason === "healing"}<p class="soft">{job.info.source_server} cannot be reached, so the other replicas provide the data.</p>{/if}
@@ -93,6 +99,7 @@
                 {:else}{job.type.replaceAll("_", " ")}{/if}
                 {#if job.info.progress !== undefined}<progress class="progress" max="1" value={job.info.progress ?? 0} aria-label="Progress"></progress>{/if}
               </td>
+              {#if isAlone === false}<td class="soft">{job.servers.join(", ")}</td>{/if}
               <td>
                 {job.info.user ?? ""}
                 {#if job.info.client_address}<span class="faint figures">{job.info.client_address}:{job.info.client_port}</span>{/if}

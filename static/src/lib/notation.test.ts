@@ -39,6 +39,10 @@ describe("the notation of documents", () => {
     expect(Object.keys(parseNotation('{"__proto__": 1}') as object)).toEqual(["__proto__"]);
   });
 
+  it("accepts names without quotes", () => {
+    expect(parseNotation('{owner: "author", read: [{_key: 1}]}')).toEqual({ owner: "author", read: [{ _key: 1 }] });
+  });
+
   it("accepts common forms of times", () => {
     expect(parseNotation('r.ISO8601("2026-01-31 12:00Z")')).toEqual(time(1769860800));
     expect(parseNotation('r.ISO8601("2026-01-31T12:00:00-0330")')).toEqual(time(1769873400, "-03:30"));
@@ -48,7 +52,7 @@ describe("the notation of documents", () => {
   it("reports errors with their position", () => {
     const wrong: [string, RegExp, number][] = [
       ["", /expected a value in line 1, but the text ends/, 0],
-      ['{"a": 1,\n b: 2}', /name in double quotes in line 2, but found “b”/, 10],
+      ['{"a": 1,\n 2: 2}', /a name in line 2, but found “2”/, 10],
       ['{"a": 1 "b": 2}', /“,” or “}”/, 8],
       ["[1, 2", /“,” or “]”/, 6],
       ["[1,]", /a value/, 3],

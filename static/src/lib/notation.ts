@@ -99,6 +99,8 @@ export function parseNotation(text: string): Json {
 const SPACE = /\s*/y;
 const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
 const STRING = /"(?:[^"\\\u0000-\u001f]|\\.)*"/y;
+/** As in queries, such a name of a field needs no quotes. */
+const NAME = /[A-Za-z_$][\w$]*/y;
 const WORD = /[A-Za-z_$][\w$]*(?:\.[A-Za-z_$][\w$]*)*/y;
 const WORDS: Record<string, Json> = { true: true, false: false, null: null };
 
@@ -135,8 +137,8 @@ class Reader {
     this.#at += 1;
     while (this.text[this.#next()] !== "}") {
       if (fields.length > 0) this.#comma("}");
-      if (this.text[this.#next()] !== '"') throw this.#expected("a name in double quotes");
-      const name = this.#string();
+      const name = this.text[this.#next()] === '"' ? this.#string() : this.#match(NAME);
+      if (name === null) throw this.#expected("a name");
       if (this.text[this.#next()] !== ":") throw this.#expected("“:”");
       this.#at += 1;
       fields.push([name, this.value()]);

@@ -21,8 +21,9 @@ class Toasts {
     return this.#add({ id: this.#nextId++, kind: "done", text, ...(action ? { action } : {}) });
   }
 
-  fail(error: unknown): void {
-    this.#add({ id: this.#nextId++, kind: isUnknown(error) ? "unknown" : "failed", text: messageOf(error) });
+  /** `before` says what has been done nevertheless. */
+  fail(error: unknown, before?: string): void {
+    this.#add({ id: this.#nextId++, kind: isUnknown(error) ? "unknown" : "failed", text: before ? `${before} ${messageOf(error)}` : messageOf(error) });
   }
 
   dismiss(id: number): void {

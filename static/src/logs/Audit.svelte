@@ -2,6 +2,7 @@
   import { run } from "../api/client";
   import { reql, systemTable } from "../api/reql";
   import type { Json } from "../api/types";
+  import { fetchIsAlone } from "../cluster/membership";
   import Loading from "../components/Loading.svelte";
   import PollFailure from "../components/PollFailure.svelte";
   import { Poll } from "../lib/poll.svelte";
@@ -12,6 +13,7 @@
     id: string;
     time: Json;
     event: string;
+    server: string;
     user: string;
     client_address: string;
     message: string;
@@ -21,8 +23,11 @@
   const FAILED_LOGIN = "failed_login";
 
   let search = $state("");
+  let isAlone = $state<boolean>();
+  void fetchIsAlone().then((answer) => (isAlone = answer));
 
-  const events = new Poll(() => run<AuditEvent[]>(reql`${systemTable("audit_log")}.orderBy(r.desc("id"))`), PERIOD_MS);
+  // Each server has ids of its own, so they only order the events of one moment.
+  const events = new Poll(() => run<AuditEvent[]>(reql`${systemTable("audit_log")}.orderBy(r.desc("time"), r.desc("id"))`), PERIOD_MS);
   const lines = $derived(
     (events.value ?? [])
       .map((event) => ({
@@ -31,9 +36,10 @@
         tag: event.event.replaceAll("_", " "),
         tone: event.event === FAILED_LOGIN ? ("warn" as const) : ("" as const),
         text: event.message,
+        server: event.server,
         author: `${event.user} from ${event.client_address}`,
       }))
-      .filter((line) => `${line.tag} ${line.author} ${line.text}`.toLowerCase().includes(search.toLowerCase())),
+      .filter((line) => `${line.server} ${line.tag} ${line.author} ${line.text}`.toLowerCase().includes(search.toLowerCase())),
   );
 </script>
 
@@ -41,14 +47,19 @@
 {#if events.loading}
   <Loading />
 {:else if !events.denied && events.value}
+  {#if isAlone}<p class="notice info">A server without a cluster keeps this log in memory, so events from before its last start are missing.</p>{/if}
   {#if events.value.length === 0}
     <p class="card empty soft">No events. If the server runs with the option <code>--audit-log</code>, changes of users, permissions and tables appear here, and failed logins.</p>
   {:else}
-    <LogTable {lines} kind="Event" authored nothing="No event matches." bind:search searchLabel="Find in the audit log" />
+    <LogTable {lines} kind="Event" authored isAlone={isAlone ?? true} nothing="No event matches." bind:search searchLabel="Find in the audit log" />
   {/if}
 {/if}
 
 <style>
+  .notice {
+    margin-bottom: var(--space-3);
+  }
+
   .empty {
     padding: var(--space-6);
     text-align: center;

@@ -9,6 +9,7 @@
     tag: string;
     tone: "" | "warn" | "bad";
     text: string;
+    server: string;
     /** Who caused it. */
     author?: string;
   }
@@ -24,6 +25,8 @@
     /** What the tags of the lines mean, as a heading. */
     kind: string;
     authored?: boolean;
+    /** Whether the server belongs to no cluster, so that lines need not name it. */
+    isAlone: boolean;
     /** Shown if there are no lines. */
     nothing: string;
     search: string;
@@ -33,7 +36,7 @@
     controls?: Snippet;
   }
 
-  let { lines, kind, authored = false, nothing, search = $bindable(), searchLabel, controls }: Props = $props();
+  let { lines, kind, authored = false, isAlone, nothing, search = $bindable(), searchLabel, controls }: Props = $props();
 </script>
 
 <div class="row">
@@ -45,7 +48,9 @@
   <table class="table">
     <thead>
       <tr>
-        <th>Time</th><th>{kind}</th>
+        <th>Time</th>
+        {#if !isAlone}<th>Server</th>{/if}
+        <th>{kind}</th>
         {#if authored}<th>Who</th>{/if}
         <th>Message</th>
       </tr>
@@ -55,11 +60,12 @@
         {@const moment = momentOf(line.time)}
         <tr>
           <td class="time figures faint" title={moment?.toISOString()}>{moment ? formatMoment(moment) : ""}</td>
+          {#if !isAlone}<td class="short soft">{line.server}</td>{/if}
           <td class="short"><span class="tag {line.tone}">{line.tag}</span></td>
           {#if authored}<td class="short">{line.author}</td>{/if}
           <td class="message">{line.text}</td>
         </tr>
-      {:else}<tr><td colspan={authored ? 4 : 3} class="soft">{nothing}</td></tr>{/each}
+      {:else}<tr><td colspan={3 + Number(authored) + Number(!isAlone)} class="soft">{nothing}</td></tr>{/each}
     </tbody>
   </table>
 </div>

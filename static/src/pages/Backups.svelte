@@ -6,15 +6,19 @@
   import OctagonX from "@lucide/svelte/icons/octagon-x";
   import ShieldCheck from "@lucide/svelte/icons/shield-check";
   import Trash from "@lucide/svelte/icons/trash-2";
-  import { cancelBackup, deleteBackup, downloadAddress, fetchBackups, startBackup, verifyBackup, type BackupMode, type BackupOutcome, type BackupSet } from "../api/backups";
+  import { cancelBackup, deleteBackup, downloadAddress, fetchBackups, startBackup, verifyBackup, type BackupMode, type BackupSet } from "../api/backups";
+  import Elsewhere from "../backups/Elsewhere.svelte";
+  import LastOutcome from "../backups/LastOutcome.svelte";
   import RestoreTable from "../backups/RestoreTable.svelte";
   import Confirm from "../components/Confirm.svelte";
   import Failure from "../components/Failure.svelte";
   import Loading from "../components/Loading.svelte";
   import Message from "../components/Message.svelte";
+  import PollFailure from "../components/PollFailure.svelte";
+  import { Attempt } from "../lib/attempt.svelte";
   import { catalog } from "../lib/catalog.svelte";
   import { copyText } from "../lib/clipboard";
-  import { formatBytes, formatCount, formatDate, formatMilliseconds, formatSeconds, plural } from "../lib/format";
+  import { formatBytes, formatCount, formatDate, formatSeconds, plural } from "../lib/format";
   import { Poll } from "../lib/poll.svelte";
   import { session } from "../lib/session.svelte";
   import { toasts } from "../lib/toasts.svelte";
@@ -26,6 +30,11 @@
   const now = $derived(backups.value);
   const task = $derived(now?.running ?? null);
   const bytes = $derived((now?.sets ?? []).reduce((sum, set) => sum + set.bytes, 0));
+  const elsewhere = $derived(now?.elsewhere ?? []);
+  const unanswered = $derived(now?.unanswered ?? []);
+  /** Whether other servers have backups, or may have some. */
+  const isPartial = $derived(elsewhere.length + unanswered.length > 0);
+  const attempt = new Attempt();
   let restoring = $state<BackupSet | null>(null);
   let deleting = $state<BackupSet | null>(null);
   let shown = $state<string | null>(null);
@@ -38,13 +47,9 @@
     if (restored_ms > 0) void catalog.load();
   });
 
+  /** Starts or cancels a task. The buttons ignore clicks until the page shows the result. */
   async function act(action: () => Promise<unknown>): Promise<void> {
-    try {
-      await action();
-    } catch (error) {
-      toasts.fail(error);
-    }
-    await backups.refresh();
+    await attempt.run(() => action().finally(() => backups.reload()));
   }
 
   const begin = (mode: BackupMode): Promise<void> => act(() => startBackup(mode));
@@ -53,23 +58,7 @@
     const name = deleting?.name ?? "";
     await deleteBackup(name);
     toasts.say(`Deleted backup ${name}.`);
-    await backups.refresh();
-  }
-
-  function describe(last: BackupOutcome): string {
-    const what = { backup: "The last backup", verify: `The verification of ${last.set}`, restore: "The restore of a table" }[last.kind];
-    switch (last.outcome) {
-      case "done":
-        if (last.kind === "verify") return `${what} found no damage.`;
-        if (last.kind === "restore") return `The table was restored: ${last.message ?? ""}`;
-        return last.bytes > 0 ? `${what} took ${formatMilliseconds(last.ended_ms - last.started_ms)} and added ${formatBytes(last.bytes)}.` : `${what} found nothing new.`;
-      case "damaged":
-        return `${what} found damage: ${last.problems.join("; ")}`;
-      case "cancelled":
-        return `${what} was cancelled.`;
-      case "failed":
-        return `${what} failed: ${last.message ?? ""}`;
-    }
+    await backups.reload();
   }
 
   async function copy(text: string): Promise<void> {
@@ -100,7 +89,7 @@
     <div>
       <h1>Backups</h1>
       <p class="soft figures">
-        {#if now}{plural(now.sets.length, "backup")}, {formatBytes(bytes)} in <code>{now.directory}</code>{:else}Copies of all data, taken while the server runs.{/if}
+        {#if now}{plural(now.sets.length, "backup")}, {formatBytes(bytes)} in <code>{now.directory}</code>{#if isPartial}{" "}at {now.server}{/if}{:else}Copies of all data, taken while the server runs.{/if}
       </p>
     </div>
     <span class="spacer"></span>
@@ -116,9 +105,9 @@
     <p class="notice info">Only admin and users with the role system may work with backups: they contain all tables, users and permissions.</p>
   {:else if backups.loading}
     <Loading />
-  {:else if backups.failure}
-    <Failure error={backups.failure} />
   {:else}
+    <PollFailure poll={backups} what="the backups" />
+    {#if attempt.error}<div class="last"><Failure error={attempt.error} /></div>{/if}
     {#if now?.continuous}
       {@const continuous = now.continuous}
       {@const trial = now.trial}
@@ -168,10 +157,7 @@
         <progress class="progress" max={task.items_total || 1} value={task.items} aria-label="Progress"></progress>
       </section>
     {:else if now?.last}
-      <p class="notice last {now.last.outcome === 'done' || now.last.outcome === 'cancelled' ? 'info' : ''}" role="status">
-        <span>{describe(now.last)}{#if now.last.outcome === "done" && now.last.table}{" "}<a href="#/tables/{now.last.table.replace(".", "/")}">Open {now.last.table}</a>{/if}</span>
-      </p>
-      {#if now.last.outcome === "done" && now.last.message && !now.last.table}<p class="notice info last"><Message text={now.last.message} /></p>{/if}
+      <LastOutcome last={now.last} />
     {/if}
 
     <div class="stack">
@@ -221,13 +207,15 @@
           {@render restoreCommand(set.directory)}
         </section>
       {:else}
-        {#if now}<p class="card empty soft">{now.continuous ? "No other backups." : "No backups yet."} A full backup copies everything while the server runs; later ones add what was written since.</p>{/if}
+        {#if now}<p class="card empty soft">{isPartial ? `The leader, ${now.server}, has no backups.` : now.continuous ? "No other backups." : "No backups yet."} A full backup copies everything while the server runs; later ones add what was written since.</p>{/if}
       {/each}
+      {#each elsewhere as remote (remote.server)}<Elsewhere backups={remote} />{/each}
+      {#if unanswered.length > 0}<p class="notice warn">There may be further backups at {unanswered.join(", ")}, which cannot be reached.</p>{/if}
     </div>
   {/if}
 </div>
 
-{#if restoring}<RestoreTable set={restoring} onclose={() => ((restoring = null), void backups.refresh())} />{/if}
+{#if restoring}<RestoreTable set={restoring} onclose={() => ((restoring = null), void backups.reload())} />{/if}
 {#if deleting}
   <Confirm title="Delete this backup?" action="Delete" onconfirm={remove} onclose={() => (deleting = null)}>
     The backup of {moment(deleting.first_ms)} with {plural(deleting.files.length, "file")}, {formatBytes(deleting.bytes)}, is deleted for good.

@@ -1,4 +1,5 @@
 <script module lang="ts">
+  import Message from "../components/Message.svelte";
   import { Series } from "../lib/series";
 
   const SPAN_S = 180;
@@ -98,7 +99,7 @@
         <TriangleAlert />
         <div>
           <strong>{issue.type.replaceAll("_", " ")}</strong>
-          <p class="soft">{issue.description}{#if remedy} <a href={remedy.page}>{remedy.label}</a>{/if}</p>
+          <p class="soft"><Message text={issue.description} />{#if remedy} <a href={remedy.page}>{remedy.label}</a>{/if}</p>
         </div>
       </div>
     {:else}
@@ -140,11 +141,11 @@
     <div class="tiles figures">
       <div class="tile card"><span>Reads / s</span><strong class="reads">{figures ? formatShort(figures.reads) : "–"}</strong><small>documents</small></div>
       <div class="tile card"><span>Writes / s</span><strong class="writes">{figures ? formatShort(figures.writes) : "–"}</strong>
-        <small title={SYNC_MEANING}>{sync_ms === null ? "documents" : `disk: ${formatMilliseconds(sync_ms)}`}</small></div>
+        <small title={SYNC_MEANING}>{!now || sync_ms === null ? "documents" : `disk: ${formatMilliseconds(sync_ms)}`}</small></div>
       <div class="tile card"><span>Queries / s</span><strong>{figures ? formatShort(figures.queries) : "–"}</strong><small>{figures ? `${formatCount(figures.active)} running, using ${formatBytes(figures.query_memory_bytes)} of memory` : "queries"}</small></div>
       <div class="tile card">
-        <span>Latency</span><strong>{latency_ms ? formatMilliseconds(latency_ms.median) : "–"}</strong>
-        <small>{latency_ms ? `99 %: ${formatMilliseconds(latency_ms.tail)}` : "median"}</small>
+        <span>Latency</span><strong>{now && latency_ms ? formatMilliseconds(latency_ms.median) : "–"}</strong>
+        <small>{now && latency_ms ? `99 %: ${formatMilliseconds(latency_ms.tail)}` : "median"}</small>
       </div>
       <div class="tile card"><span>Connections</span><strong>{connections === undefined ? "–" : formatCount(connections)}</strong><small>{figures?.connections ? `${formatCount(figures.connections)} from drivers` : figures ? "none from drivers" : "open now"}</small></div>
       <div class="tile card"><span>Feeds</span><strong>{now?.metered ? formatCount(now.metered.feeds) : "–"}</strong><small>live queries</small></div>
@@ -171,7 +172,7 @@
             <li>
               <time class="faint figures">{moment ? formatMoment(moment) : ""}</time>
               <span class="level {message.level}">{message.level}</span>
-              <span class="message">{message.message}</span>
+              <span class="message">{#if poll.value?.members.length}<span class="soft">{message.server}:</span>{" "}{/if}{message.message}</span>
             </li>
           {:else}<li class="soft none">{now && session.sees("logs") ? "No messages since the start." : unknown}</li>{/each}
         </ul>

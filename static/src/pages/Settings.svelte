@@ -1,11 +1,12 @@
 <script lang="ts">
-  import { messageOf, run, write } from "../api/client";
+  import { run, write } from "../api/client";
   import { reql, SYSTEM_DATABASE, systemTable } from "../api/reql";
-  import type { Json } from "../api/types";
+  import type { Document } from "../api/types";
   import Access from "../components/Access.svelte";
   import Failure from "../components/Failure.svelte";
   import Loading from "../components/Loading.svelte";
   import PollFailure from "../components/PollFailure.svelte";
+  import { Attempt } from "../lib/attempt.svelte";
   import { formatBytes, formatDate, formatSeconds } from "../lib/format";
   import { Poll } from "../lib/poll.svelte";
   import { session } from "../lib/session.svelte";
@@ -45,7 +46,7 @@
 
   let name = $state<string | null>(null);
   let tags = $state<string | null>(null);
-  let failure = $state<string | null>(null);
+  const saving = new Attempt();
   const configs = $derived(answer.value?.configs ?? []);
   let chosen = $state<string | null>(null);
   const config = $derived(configs.find(({ id }) => id === (chosen ?? session.server.id)) ?? configs[0]);
@@ -58,7 +59,8 @@
 
   function choose(id: string): void {
     chosen = id;
-    name = tags = failure = null;
+    name = tags = null;
+    saving.clear();
   }
 
   async function leave(): Promise<void> {
@@ -72,16 +74,19 @@
   async function save(event: SubmitEvent): Promise<void> {
     event.preventDefault();
     if (!config) return;
-    const wanted = (tags ?? config.tags.join(",")).split(",").map((tag) => tag.trim()).filter(Boolean);
-    try {
-      await write(reql`${systemTable("server_config")}.get(${config.id}).update(${{ name: name ?? config.name, tags: wanted as Json }})`);
-      failure = null;
+    const row = reql`${systemTable("server_config")}.get(${config.id})`;
+    // Only what the user has edited is sent, so that the changes of others stay.
+    const edit: Document = {};
+    if (name !== null) edit["name"] = name;
+    if (tags !== null) edit["tags"] = tags.split(",").map((tag) => tag.trim()).filter(Boolean);
+
+    await saving.run(async () => {
+      const { skipped } = await write(reql`${row}.update(${edit})`);
+      if (skipped > 0) throw new Error("This server does not belong to the cluster any more.");
+      await Promise.all([answer.reload(), session.load()]);
       name = tags = null;
-      await Promise.all([answer.refresh(), session.load()]);
       toasts.say("Saved.");
-    } catch (error) {
-      failure = messageOf(error);
-    }
+    });
   }
 </script>
 
@@ -112,7 +117,7 @@
             <input class="input" spellcheck="false" readonly={!writable} bind:value={() => tags ?? config?.tags.join(", ") ?? "", (value) => (tags = value)} />
             <small>Separated by commas.</small>
           </label>
-          <Failure error={failure} />
+          <Failure error={saving.error} />
           {#if writable}<div><button class="button primary" type="submit" disabled={!changed}>Save</button></div>{/if}
         </div>
       </form>

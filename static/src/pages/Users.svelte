@@ -13,11 +13,13 @@
   import { Poll } from "../lib/poll.svelte";
   import { session } from "../lib/session.svelte";
   import { toasts } from "../lib/toasts.svelte";
+  import { changeUser } from "../users/changes";
   import DeleteUser from "../users/DeleteUser.svelte";
   import EditRole from "../users/EditRole.svelte";
   import NewScope from "../users/NewScope.svelte";
   import Password from "../users/Password.svelte";
-  import { applies, clearQuery, collectUsers, grantQuery, rightsOf, settingOf, scopeName, type Right, type Setting, type Scope, type User, type UserRow } from "../users/permissions";
+  import { applies, clearQuery, collectUsers, grantQuery, rightsOf, scopeName, type Right, type User, type UserRow } from "../users/permissions";
+  import RightSelect from "../users/RightSelect.svelte";
   import { erasureOf, ROLES } from "../users/roles";
 
   const PERIOD_MS = 5000;
@@ -45,32 +47,15 @@
   let assigning = $state<User | null>(null);
   let removing = $state<User | null>(null);
 
-  async function grant(user: string, scope: Scope, right: Right, wanted: Setting): Promise<void> {
-    try {
-      await write(grantQuery(user, scope, right, wanted));
-    } catch (error) {
-      toasts.fail(error);
-    }
-    await users.refresh();
-  }
-
-  async function clear(row: PermissionRow): Promise<void> {
-    try {
-      await write(clearQuery(row));
-      await users.refresh();
-    } catch (error) {
-      toasts.fail(error);
-    }
+  /** Makes a change, and shows what the server has afterwards. */
+  async function apply(change: Promise<unknown>): Promise<void> {
+    await change.catch((error: unknown) => toasts.fail(error));
+    await users.reload();
   }
 
   async function restore(user: string): Promise<void> {
-    try {
-      await write(reql`${systemTable("users")}.get(${user}).update({deleted_at: null})`);
-      toasts.say(`Restored user ${user}.`);
-      await users.reload();
-    } catch (error) {
-      toasts.fail(error);
-    }
+    await changeUser(user, { deleted_at: null });
+    toasts.say(`Restored user ${user}.`);
   }
 
   /** Returns the scopes of a user. The first is always "everything", even without a permission. */
@@ -104,7 +89,7 @@
           {#if user.deleted}<span class="tag bad">deleted</span>{:else if !user.hasPassword}<span class="tag warn">no password</span>{/if}
           <div class="actions">
             {#if user.deleted}
-              <button class="button quiet" type="button" onclick={() => restore(user.name)}><Undo />Restore</button>
+              <button class="button quiet" type="button" onclick={() => apply(restore(user.name))}><Undo />Restore</button>
             {:else}
               <button class="button quiet" type="button" onclick={() => (passwordOf = user.name)}><KeyRound />Password</button>
             {/if}
@@ -139,23 +124,13 @@
                     {#each rightsOf(user.grants) as right (right)}
                       <td data-right={right}>
                         {#if applies(right, row)}
-                          {@const value = settingOf(row.permissions, right)}
-                          <select
-                            class="input right {value}"
-                            aria-label="{right} of {user.name} on {scopeName(row)}"
-                            {value}
-                            onchange={(event) => grant(user.name, row, right, event.currentTarget.value as Setting)}
-                          >
-                            <option value="inherit">{row.database !== undefined ? "inherit" : right === "delete" || right === "truncate" ? "like write" : "not set"}</option>
-                            <option value="allow">allow</option>
-                            <option value="deny">deny</option>
-                          </select>
+                          <RightSelect {row} {right} onchange={(wanted) => apply(write(grantQuery(user.name, row, right, wanted)))} />
                         {/if}
                       </td>
                     {/each}
                     <td class="number">
                       {#if row.database !== undefined}
-                        <button class="button quiet icon" type="button" aria-label="Clear {scopeName(row)} of {user.name}" onclick={() => clear(row)}><Trash /></button>
+                        <button class="button quiet icon" type="button" aria-label="Clear {scopeName(row)} of {user.name}" onclick={() => apply(write(clearQuery(row)))}><Trash /></button>
                       {/if}
                     </td>
                   </tr>
@@ -170,9 +145,9 @@
 </div>
 
 {#if passwordOf !== undefined}
-  <Password user={passwordOf} onclose={() => (passwordOf = undefined)} onsaved={() => users.refresh()} />
+  <Password user={passwordOf} onclose={() => (passwordOf = undefined)} onsaved={() => users.reload()} />
 {/if}
-{#if widening}<NewScope user={widening} onclose={() => (widening = null)} onsaved={() => users.refresh()} />{/if}
+{#if widening}<NewScope user={widening} onclose={() => (widening = null)} onsaved={() => users.reload()} />{/if}
 {#if assigning}<EditRole user={assigning} onclose={() => (assigning = null)} onsaved={() => users.reload()} />{/if}
 {#if removing}<DeleteUser user={removing} onclose={() => (removing = null)} onsaved={() => users.reload()} />{/if}
 
@@ -209,24 +184,6 @@
 
   th:last-child {
     width: 60px;
-  }
-
-  .right {
-    width: 110px;
-  }
-
-  .right.allow {
-    border-color: color-mix(in srgb, var(--good) 45%, var(--line));
-    color: var(--good);
-  }
-
-  .right.deny {
-    border-color: color-mix(in srgb, var(--bad) 45%, var(--line));
-    color: var(--bad);
-  }
-
-  .right.inherit {
-    color: var(--ink-soft);
   }
 
   /* In a narrow window, each scope is a block with its permissions below each other. */
@@ -269,10 +226,6 @@
 
     .actions .button:not(.icon) {
       padding-inline: var(--space-2);
-    }
-
-    .right {
-      width: 100%;
     }
   }
 </style>

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { messageOf, run, write } from "../api/client";
+  import { run, write } from "../api/client";
   import { reql, tableQuery } from "../api/reql";
   import type { Document } from "../api/types";
   import { parseObject } from "../auth/inputs";
@@ -9,11 +9,13 @@
   import Loading from "../components/Loading.svelte";
   import Message from "../components/Message.svelte";
   import PollFailure from "../components/PollFailure.svelte";
+  import { Attempt, refuseOverwriting } from "../lib/attempt.svelte";
   import { printNotation } from "../lib/notation";
   import { Poll } from "../lib/poll.svelte";
   import { session } from "../lib/session.svelte";
   import { toasts } from "../lib/toasts.svelte";
   import { guardUnsaved } from "../lib/unsaved.svelte";
+  import { equalJson } from "../lib/values";
   import type { TableName } from "../table/edits";
   import { TEMPLATES, type Template } from "./templates";
   import TryRules from "./TryRules.svelte";
@@ -23,19 +25,19 @@
   const PERIOD_MS = 5000;
 
   const config = $derived(reql`${tableQuery(place.database, place.table)}.config()`);
-  const stored = new Poll(() => run<Document | null>(reql`${config}("rules").default(null)`), PERIOD_MS);
+  const fetchRules = (): Promise<Document | null> => run(reql`${config}("rules").default(null)`);
+  const stored = new Poll(fetchRules, PERIOD_MS);
   const storedText = $derived(stored.value ? printNotation(stored.value) : "");
-  /** The text in the editor and the stored one from which it began; null while the editor shows the stored rules. */
-  let draft = $state.raw<{ text: string; base: string } | null>(null);
+  /** The text in the editor and the stored rules from which it began; null while the editor shows the stored rules. */
+  let draft = $state.raw<{ text: string; base: Document | null } | null>(null);
   let template = $state.raw<Template | null>(null);
   let warnings = $state.raw<string[]>([]);
-  let failure = $state<string | null>(null);
-  let busy = $state(false);
+  const saving = new Attempt();
   let removing = $state(false);
   guardUnsaved(() => draft !== null);
 
   function edit(text: string): void {
-    draft = text === storedText ? null : { text, base: draft?.base ?? storedText };
+    draft = text === storedText ? null : { text, base: draft ? draft.base : (stored.value ?? null) };
   }
 
   function begin(chosen: Template): void {
@@ -46,20 +48,25 @@
   async function store(rules: Document | null): Promise<void> {
     const summary = await write(rules ? reql`${config}.update({rules: r.literal(${rules})})` : reql`${config}.update({rules: r.literal()})`);
     await stored.reload();
-    [draft, template, failure, warnings] = [null, null, null, summary.warnings ?? []];
+    discard();
+    warnings = summary.warnings ?? [];
     toasts.say(rules ? "The rules are saved." : "The rules were removed.");
   }
 
-  async function save(): Promise<void> {
-    if (!draft || busy) return;
-    [busy, warnings] = [true, []];
-    try {
-      await store(parseObject(draft.text, "The rules"));
-    } catch (error) {
-      failure = messageOf(error);
-    } finally {
-      busy = false;
-    }
+  function discard(): void {
+    [draft, template] = [null, null];
+    saving.clear();
+  }
+
+  async function save(mode: "check" | "overwrite"): Promise<void> {
+    if (!draft) return;
+    const { text, base } = draft;
+    warnings = [];
+    await saving.run(async () => {
+      const wanted = parseObject(text, "The rules");
+      if (mode === "check") refuseOverwriting("the rules", { base, stored: await fetchRules(), wanted });
+      await store(wanted);
+    });
   }
 </script>
 
@@ -82,13 +89,14 @@
             {#each TEMPLATES as other (other.name)}<button class="button" type="button" onclick={() => begin(other)}>{other.name}</button>{/each}
           </div>
           {#if template}<p class="notice info">{template.about}</p>{/if}
-          <div class="input area"><CodeEditor bind:value={() => draft?.text ?? storedText, edit} label="Rules as JSON" onrun={save} /></div>
-          {#if draft && draft.base !== storedText && !busy}<p class="notice warn" role="status">Someone else has changed the rules. Saving replaces their changes.</p>{/if}
-          <Failure error={failure} />
+          <div class="input area"><CodeEditor bind:value={() => draft?.text ?? storedText, edit} label="Rules as JSON" onrun={() => save("check")} /></div>
+          {#if draft && !equalJson(draft.base, stored.value) && !saving.busy && !saving.error}<p class="notice warn" role="status">Someone else has changed the rules.</p>{/if}
+          <Failure error={saving.error} />
           {#each warnings as warning, index (index)}<p class="notice warn" role="alert"><Message text={warning} /></p>{/each}
           <div class="row">
-            <button class="button primary" type="button" aria-disabled={!draft || busy} onclick={save}>Save</button>
-            {#if draft}<button class="button" type="button" onclick={() => ([draft, template, failure] = [null, null, null])}>Discard</button>{/if}
+            <button class="button primary" type="button" aria-disabled={!draft || saving.busy} onclick={() => save("check")}>Save</button>
+            {#if saving.isConflict}<button class="button danger" type="button" onclick={() => save("overwrite")}>Overwrite</button>{/if}
+            {#if draft}<button class="button" type="button" onclick={discard}>Discard</button>{/if}
             <span class="spacer"></span>
             {#if stored.value}<button class="button danger" type="button" onclick={() => (removing = true)}>Remove</button>{/if}
           </div>

@@ -1,9 +1,10 @@
 <script lang="ts">
-  import { messageOf, write } from "../api/client";
+  import { write } from "../api/client";
   import { reql, tableQuery } from "../api/reql";
   import type { Json } from "../api/types";
   import Confirm from "../components/Confirm.svelte";
   import Failure from "../components/Failure.svelte";
+  import { Attempt } from "../lib/attempt.svelte";
   import { catalog, type TableInfo } from "../lib/catalog.svelte";
   import { toasts } from "../lib/toasts.svelte";
   import { guardUnsaved } from "../lib/unsaved.svelte";
@@ -21,7 +22,7 @@
   const initial = info.change_log ?? USUAL;
   let days = $state(initial.keep_seconds / DAY_SECONDS);
   let size_mib = $state(initial.keep_bytes / MIB_BYTES);
-  let failure = $state<string | null>(null);
+  const saving = new Attempt();
   let confirming = $state(false);
 
   const entered = (): string => JSON.stringify([days, size_mib]);
@@ -32,7 +33,7 @@
     const limits = entered();
     await write(reql`${tableQuery(place.database, place.table)}.config().update(${{ change_log }})`);
     saved = limits;
-    failure = null;
+    saving.clear();
     await catalog.load();
     toasts.say(outcome);
   }
@@ -40,11 +41,7 @@
   async function save(event: SubmitEvent): Promise<void> {
     event.preventDefault();
     const limits = { keep_seconds: Math.round(days * DAY_SECONDS), keep_bytes: Math.round(size_mib * MIB_BYTES) };
-    try {
-      await set(limits, info.change_log ? "The limits are set." : "The change log is on.");
-    } catch (error) {
-      failure = messageOf(error);
-    }
+    await saving.run(() => set(limits, info.change_log ? "The limits are set." : "The change log is on."));
   }
 </script>
 
@@ -57,7 +54,7 @@
       <label class="field"><span>Days to keep</span><input class="input" type="number" min="0" step="any" required bind:value={days} /></label>
       <label class="field"><span>MiB to keep</span><input class="input" type="number" min="0" step="any" required bind:value={size_mib} /></label>
     </div>
-    <Failure error={failure} />
+    <Failure error={saving.error} />
     <div class="row">
       <button class="button primary" type="submit">{info.change_log ? "Set the limits" : "Turn on"}</button>
       {#if info.change_log}<button class="button danger" type="button" onclick={() => (confirming = true)}>Turn off</button>{/if}

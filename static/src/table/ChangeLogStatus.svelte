@@ -27,7 +27,7 @@
 {#if status.value}
   {@const { bytes, changes, earliest, latest, oldest_time } = status.value}
   {@const oldest = momentOf(oldest_time)}
-  <dl class="figures">
+  <dl class="figures" class:stale={status.stale}>
     <dt>Size</dt><dd>{plural(changes, "change")}, {formatBytes(bytes)}</dd>
     {#if oldest}<dt>Oldest change</dt><dd><time datetime={oldest.toISOString()}>{formatMoment(oldest)}</time></dd>{/if}
     <dt>Earliest position</dt><dd><code>{earliest}</code></dd>

@@ -30,7 +30,7 @@
 {#if status.value}
   {@const { storage, hot_rows, cold_rows, cold_bytes, files, last_flush, error } = status.value}
   {@const flushed = momentOf(last_flush)}
-  <ul class="soft figures" aria-label="Cold tier">
+  <ul class="soft figures" class:stale={status.stale} aria-label="Cold tier">
     <li><Flame />{plural(hot_rows, "hot row")}</li>
     <li><Snowflake />{plural(cold_rows, "cold row")}{files > 0 ? ` in ${plural(files, "file")}, ${formatBytes(cold_bytes)}` : ""}</li>
     {#if storage}<li>Storage <code>{storage}</code></li>{/if}

@@ -6,6 +6,7 @@
   import Confirm from "../components/Confirm.svelte";
   import Failure from "../components/Failure.svelte";
   import Loading from "../components/Loading.svelte";
+  import Message from "../components/Message.svelte";
   import { catalog, type TableInfo } from "../lib/catalog.svelte";
   import { Poll } from "../lib/poll.svelte";
   import { session } from "../lib/session.svelte";
@@ -51,7 +52,7 @@
     {/if}
   </header>
   <Failure error={indexes.failure} />
-  <div class="card scroll-x">
+  <div class="card scroll-x" class:stale={indexes.stale}>
     <table class="table">
       <thead><tr><th>Index</th><th>Indexed value</th><th>Kind</th><th class="state">State</th><th><span class="unseen">Actions</span></th></tr></thead>
       <tbody>
@@ -70,7 +71,7 @@
               {#if index.kind}<span class="tag">{index.kind}</span>{/if}
             </td>
             <td class="state">
-              {#if index.error}<span class="tag bad">failed</span> <span class="soft">{index.error}</span>
+              {#if index.error}<span class="tag bad">failed</span> <span class="soft"><Message text={index.error} /></span>
               {:else if index.ready}<span class="tag good">ready</span>
               {:else}
                 <span class="row">

@@ -52,7 +52,14 @@
     return parts.join(", ");
   });
 
+<<<<<<< HEAD
   void names.refresh().then(() => sizes.refresh());
+=======
+  // A dialog may have been closed after an unknown outcome.
+  $effect(() => {
+    if (!creating && !naming && !dropping) void untrack(() => catalog.load()).then(() => sizes.refresh());
+  });
+>>>>>>> a0bc1b60 (Keep the operator's pages true under mishaps)
 
   function fits(table: TableInfo): boolean {
     return `${table.db}.${table.name}`.toLowerCase().includes(search.toLowerCase());
@@ -106,7 +113,7 @@
   {#if catalog.loaded && catalog.restricted && catalog.tables.length === 0}<Access />{/if}
   {#if session.may("config", {})}<Tour tables={catalog.tables.length} onloaded={() => sizes.refresh()} />{/if}
 
-  <div class="stack groups">
+  <div class="stack groups" class:stale={sizes.stale}>
     {#each groups as { database, tables } (database)}
       <section class="card" aria-label="Database {database}">
         <header>

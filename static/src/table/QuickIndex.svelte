@@ -2,6 +2,7 @@
   import { onMount } from "svelte";
   import { write } from "../api/client";
   import { reql, tableQuery } from "../api/reql";
+  import { Attempt } from "../lib/attempt.svelte";
   import { catalog } from "../lib/catalog.svelte";
   import { toasts } from "../lib/toasts.svelte";
   import type { TableName } from "./edits";
@@ -12,6 +13,7 @@
   let field = $state("");
   let input: HTMLInputElement | undefined = $state();
   let known = $state.raw<string[]>([]);
+  const creating = new Attempt();
 
   onMount(() => {
     // On a touch screen, the focus would open the keyboard. Who came here by the keyboard keeps the focus where it is.
@@ -22,14 +24,12 @@
 
   async function create(event: SubmitEvent): Promise<void> {
     event.preventDefault();
+    if (creating.busy) return;
     const name = field.trim();
-    try {
-      await write(reql`${tableQuery(place.database, place.table)}.indexCreate(${name}, ${fieldQuery(field, known)})`);
-      field = "";
-      onmade();
-    } catch (error) {
-      toasts.fail(error);
-    }
+    const isDone = await creating.run(() => write(reql`${tableQuery(place.database, place.table)}.indexCreate(${name}, ${fieldQuery(field, known)})`));
+    if (!isDone) return toasts.fail(creating.error);
+    field = "";
+    onmade();
   }
 </script>
 

@@ -1,17 +1,19 @@
 <script lang="ts">
-  import { messageOf, write } from "../api/client";
+  import { run, write } from "../api/client";
   import { Query, reql, tableQuery } from "../api/reql";
-  import type { Document, Json } from "../api/types";
+  import type { Document } from "../api/types";
   import CodeEditor from "../components/CodeEditor.svelte";
   import Failure from "../components/Failure.svelte";
   import Message from "../components/Message.svelte";
   import { reqlSupport } from "../editor/reql";
   import { knowledgeOf } from "../explorer/knowledge";
+  import { Attempt, refuseOverwriting } from "../lib/attempt.svelte";
   import { catalog, type TableInfo } from "../lib/catalog.svelte";
   import { router } from "../lib/router.svelte";
   import { terms } from "../lib/terms.svelte";
   import { toasts } from "../lib/toasts.svelte";
   import { guardUnsaved } from "../lib/unsaved.svelte";
+  import { equalJson } from "../lib/values";
   import ChangeLog from "./ChangeLog.svelte";
   import { isPlainView, printPrimaryKey } from "./declarations";
   import type { TableName } from "./edits";
@@ -33,52 +35,58 @@
   let seconds = $state<number | null>(initial.ttl?.seconds ?? null);
   let isServed = $state(Boolean(initial.graphql));
   let hook = $state(initial.write_hook ? functionOfHook(initial.write_hook.query) : "");
-  let failure = $state<string | null>(null);
+  const saving = new Attempt();
   let warnings = $state.raw<string[]>([]);
-  let hookFailure = $state<string | null>(null);
+  const savingHook = new Attempt();
+  let isRemovingHook = $state(false);
   const support = reqlSupport(() => knowledgeOf(place.database));
 
-  const entered = (): string => JSON.stringify([name, database, durability, acks, isServed, expires && [expiryField, seconds]]);
-  /** The inputs when they were last saved. */
+  const entered = (): Document => ({
+    name,
+    db: database,
+    durability,
+    write_acks: acks,
+    graphql: isServed ? {} : null,
+    ttl: expires ? { field: expiryField, ...(seconds ? { seconds } : {}) } : null,
+  });
+  /** The inputs when they were last saved, and the hook that the server had then. */
   // svelte-ignore state_referenced_locally
-  const saved = { settings: entered(), hook };
-  guardUnsaved(() => entered() !== saved.settings || hook !== saved.hook);
+  const saved = { settings: entered(), hook, storedHook: initial.write_hook?.query ?? null };
+  guardUnsaved(() => !equalJson(entered(), saved.settings) || hook !== saved.hook);
+
+  const table = $derived(tableQuery(place.database, place.table));
+  const fetchHook = (): Promise<string | null> => run(reql`${table}.config()("write_hook")("query").default(null)`);
 
   async function save(event: SubmitEvent): Promise<void> {
     event.preventDefault();
     const settings = entered();
-    const ttl: Json = expires ? { field: expiryField, ...(seconds ? { seconds } : {}) } : null;
-    const edit: Document = { name, db: database, durability, write_acks: acks };
-    // A table that stays served keeps its names and relations.
-    if (isServed !== Boolean(info.graphql)) edit["graphql"] = isServed ? {} : null;
-    // `config()` needs the permission `config` on this table. Writing to `table_config` would need permissions on the system table.
-    const row = reql`${tableQuery(place.database, place.table)}.config()`;
-    const merged = reql`t => t.without("ttl").merge(${edit})`;
-    const query = ttl ? reql`${row}.replace(t => t.merge(${edit}).merge({ttl: r.literal(${ttl})}))` : reql`${row}.replace(${merged})`;
-    try {
-      warnings = (await write(query)).warnings ?? [];
+    // Only what the user has edited is sent, so that the changes of others stay, and so do the names for GraphQL.
+    const edit = Object.fromEntries(Object.entries(settings).filter(([field, value]) => !equalJson(value, saved.settings[field])));
+    const { ttl, ...others } = edit;
+    const kept = ttl === undefined ? reql`t` : reql`t.without("ttl")`;
+    await saving.run(async () => {
+      // `config()` needs the permission `config` on this table. Writing to `table_config` would need permissions on the system table.
+      warnings = (await write(reql`${table}.config().replace(t => ${kept}.merge(${ttl ? edit : others}))`)).warnings ?? [];
       saved.settings = settings;
-      failure = null;
       await catalog.load();
       toasts.say("Saved.");
       if (name !== place.table || database !== place.database) router.go(["tables", database, name, "settings"]);
-    } catch (error) {
-      failure = messageOf(error);
-    }
+    });
   }
 
-  async function saveHook(): Promise<void> {
-    const text = hook;
-    const value = text.trim() === "" ? reql`${null}` : new Query(text);
-    try {
-      await write(reql`${tableQuery(place.database, place.table)}.setWriteHook(${value})`);
-      saved.hook = text;
-      hookFailure = null;
+  async function saveHook(text: string, mode: "check" | "overwrite"): Promise<void> {
+    const isRemoval = text.trim() === "";
+    isRemovingHook = isRemoval;
+    await savingHook.run(async () => {
+      // The server prints a hook in its own way, so only a removal can be recognized as stored already.
+      if (mode === "check") refuseOverwriting("the write hook", { base: saved.storedHook, stored: await fetchHook(), wanted: isRemoval ? null : undefined });
+      await write(reql`${table}.setWriteHook(${isRemoval ? null : new Query(text)})`);
+      if (isRemoval) hook = "";
+      saved.hook = isRemoval ? "" : text;
       await catalog.load();
-      toasts.say(hook.trim() === "" ? "The write hook was removed." : "The write hook is set.");
-    } catch (error) {
-      hookFailure = messageOf(error);
-    }
+      saved.storedHook = info.write_hook?.query ?? null;
+      toasts.say(isRemoval ? "The write hook was removed." : "The write hook is set.");
+    });
   }
 </script>
 
@@ -119,7 +127,7 @@
         <div><dt>Id</dt><dd><code>{info.id}</code></dd></div>
       </dl>
       {#each warnings as warning, index (index)}<p class="notice warn" role="alert"><Message text={warning} /></p>{/each}
-      <Failure error={failure} />
+      <Failure error={saving.error} />
       <div><button class="button primary" type="submit">Save</button></div>
     </div>
   </form>
@@ -137,10 +145,11 @@
             extensions={support}
           />
         </div>
-        <Failure error={hookFailure} />
+        <Failure error={savingHook.error} />
         <div class="row">
-          <button class="button primary" type="button" onclick={saveHook}>Save the hook</button>
-          {#if info.write_hook}<button class="button danger" type="button" onclick={() => ((hook = ""), saveHook())}>Remove it</button>{/if}
+          <button class="button primary" type="button" onclick={() => saveHook(hook, "check")}>Save the hook</button>
+          {#if savingHook.isConflict}<button class="button danger" type="button" onclick={() => saveHook(isRemovingHook ? "" : hook, "overwrite")}>Overwrite</button>{/if}
+          {#if info.write_hook}<button class="button danger" type="button" onclick={() => saveHook("", "check")}>Remove it</button>{/if}
         </div>
       </div>
     </section>

@@ -1,12 +1,13 @@
 <script lang="ts">
   import { setDiagnostics } from "@codemirror/lint";
   import type { EditorView } from "@codemirror/view";
-  import { messageOf } from "../api/client";
   import { checkRules, fetchRules, storeRules, type RulesCheck } from "../api/trees";
   import CodeEditor from "../components/CodeEditor.svelte";
   import Failure from "../components/Failure.svelte";
   import Loading from "../components/Loading.svelte";
+  import Message from "../components/Message.svelte";
   import PollFailure from "../components/PollFailure.svelte";
+  import { Attempt, refuseOverwriting } from "../lib/attempt.svelte";
   import { Poll } from "../lib/poll.svelte";
   import { toasts } from "../lib/toasts.svelte";
   import { guardUnsaved } from "../lib/unsaved.svelte";
@@ -20,13 +21,13 @@
 
   const stored = new Poll(() => fetchRules(namespace), PERIOD_MS);
   /** The editor has only one kind of line break. */
-  const storedText = $derived(stored.value?.text.replaceAll(/\r\n?/g, "\n") ?? "");
+  const textOf = ({ text }: { text: string }): string => text.replaceAll(/\r\n?/g, "\n");
+  const storedText = $derived(stored.value ? textOf(stored.value) : "");
   /** The text in the editor and the stored one from which it began; null while the editor shows the stored rules. */
   let draft = $state.raw<{ text: string; base: string } | null>(null);
   /** The findings for the latest draft that was checked. */
   let checked = $state.raw<(RulesCheck & { text: string }) | null>(null);
-  let failure = $state<string | null>(null);
-  let busy = $state(false);
+  const saving = new Attempt();
   let view = $state.raw<EditorView | null>(null);
   guardUnsaved(() => draft !== null);
 
@@ -34,7 +35,7 @@
 
   function edit(text: string): void {
     draft = text === storedText ? null : { text, base: draft?.base ?? storedText };
-    failure = null;
+    saving.clear();
     if (!draft) checked = null;
   }
 
@@ -59,26 +60,22 @@
     view?.focus();
   }
 
-  async function save(): Promise<void> {
-    if (!draft || busy) return;
-    const { text } = draft;
-    [busy, failure] = [true, null];
-    try {
+  async function save(mode: "check" | "overwrite"): Promise<void> {
+    if (!draft) return;
+    const { text, base } = draft;
+    await saving.run(async () => {
+      if (mode === "check") refuseOverwriting("the rules", { base, stored: textOf(await fetchRules(namespace)), wanted: text });
       const answer = await storeRules(namespace, text);
       checked = { ...answer, text };
       if (answer.error) {
-        failure = "The rules were not saved, because they have an error.";
-        return jump(answer.error);
+        jump(answer.error);
+        throw new Error("The rules were not saved, because they have an error.");
       }
       await stored.reload();
       // What was typed meanwhile stays.
       draft = !draft || draft.text === text ? null : { text: draft.text, base: storedText };
       toasts.say("The rules are saved.");
-    } catch (error) {
-      failure = messageOf(error);
-    } finally {
-      busy = false;
-    }
+    });
   }
 </script>
 
@@ -93,20 +90,21 @@
       </header>
       <div class="stack body">
         <p class="soft">A true <code>.read</code> or <code>.write</code> grants everything below it. Administrators, and this page, are not subject to the rules.</p>
-        <div class="input area"><CodeEditor bind:value={() => draft?.text ?? storedText, edit} label="Rules as JSON" language="commented json" onrun={save} onready={(made) => (view = made)} /></div>
+        <div class="input area"><CodeEditor bind:value={() => draft?.text ?? storedText, edit} label="Rules as JSON" language="commented json" onrun={() => save("check")} onready={(made) => (view = made)} /></div>
         <ul class="stack findings" aria-label="Errors and warnings" aria-live="polite">
           {#each findingsOf(check) as finding, index (index)}
             <li class="notice" class:warn={finding.severity === "warning"}>
               <p>
-                <button type="button" onclick={() => jump(finding)}>{finding.severity === "error" ? "Error" : "Warning"} in line {finding.line}, column {finding.column}</button>: {finding.message}
+                <button type="button" onclick={() => jump(finding)}>{finding.severity === "error" ? "Error" : "Warning"} in line {finding.line}, column {finding.column}</button>: <Message text={finding.message} />
               </p>
             </li>
           {/each}
         </ul>
-        {#if draft && draft.base !== storedText && !busy}<p class="notice warn" role="status">Someone else has changed the rules. Saving replaces their changes.</p>{/if}
-        <Failure error={failure} />
+        {#if draft && draft.base !== storedText && !saving.busy && !saving.error}<p class="notice warn" role="status">Someone else has changed the rules.</p>{/if}
+        <Failure error={saving.error} />
         <div class="row">
-          <button class="button primary" type="button" aria-disabled={!draft || busy} onclick={save}>Save</button>
+          <button class="button primary" type="button" aria-disabled={!draft || saving.busy} onclick={() => save("check")}>Save</button>
+          {#if saving.isConflict}<button class="button danger" type="button" onclick={() => save("overwrite")}>Overwrite</button>{/if}
           {#if draft}<button class="button" type="button" onclick={() => edit(storedText)}>Discard</button>{/if}
         </div>
       </div>

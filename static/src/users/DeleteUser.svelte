@@ -3,6 +3,7 @@
   import { reql, systemTable } from "../api/reql";
   import Confirm from "../components/Confirm.svelte";
   import { toasts } from "../lib/toasts.svelte";
+  import { changeUser } from "./changes";
   import type { User } from "./permissions";
 
   let { user, onclose, onsaved }: { user: User; onclose: () => void; onsaved: () => void } = $props();
@@ -11,8 +12,8 @@
   let drops = $state(user.deleted !== null);
 
   async function remove(): Promise<void> {
-    const row = reql`${systemTable("users")}.get(${user.name})`;
-    await write(drops ? reql`${row}.delete()` : reql`${row}.update({deleted_at: r.now()})`);
+    if (drops) await write(reql`${systemTable("users")}.get(${user.name}).delete()`);
+    else await changeUser(user.name, reql`{deleted_at: r.now()}`);
     toasts.say(`${drops ? "Dropped" : "Deleted"} user ${user.name}.`);
     onsaved();
   }

@@ -1,8 +1,7 @@
 <script lang="ts">
-  import { write } from "../api/client";
-  import { reql, systemTable } from "../api/reql";
   import FormDialog from "../components/FormDialog.svelte";
   import { session } from "../lib/session.svelte";
+  import { changeUser } from "./changes";
   import type { User } from "./permissions";
   import RoleField from "./RoleField.svelte";
 
@@ -12,7 +11,7 @@
   let role = $state(user.role);
 
   async function save(): Promise<void> {
-    await write(reql`${systemTable("users")}.get(${user.name}).update(${{ role }})`);
+    await changeUser(user.name, { role });
     onsaved();
     if (user.name === session.user) void session.load();
   }

@@ -1,10 +1,10 @@
 <script lang="ts">
   import { write } from "../api/client";
-  import { reql, systemTable } from "../api/reql";
   import type { Role } from "../api/types";
   import FormDialog from "../components/FormDialog.svelte";
   import { session } from "../lib/session.svelte";
   import { toasts } from "../lib/toasts.svelte";
+  import { changeUser, createUser } from "./changes";
   import { allowQuery, type Right, type Scope } from "./permissions";
   import RoleField from "./RoleField.svelte";
   import ScopeFields from "./ScopeFields.svelte";
@@ -20,13 +20,25 @@
   let scope = $state<Scope | null>(null);
   let rights = $state<Right[]>(["read"]);
 
+  /** The user exists by now, so the form must close even if this fails. */
+  async function grantAccess(): Promise<void> {
+    try {
+      if (scope) await write(allowQuery(name, scope, rights));
+      toasts.say(`Created user ${name}.`);
+    } catch (error) {
+      toasts.fail(error, `Created user ${name}, but check their access.`);
+    }
+  }
+
   async function save(): Promise<void> {
     if (password !== again) throw new Error("The two passwords differ.");
-    const row = { id: name, password, ...(role ? { role } : {}) };
-    const users = systemTable("users");
-    await write(user === null ? reql`${users}.insert(${row})` : reql`${users}.get(${user}).update(${{ password }})`);
-    if (user === null && scope) await write(allowQuery(name, scope, rights));
-    toasts.say(user === null ? `Created user ${name}.` : "The password is set.");
+    if (user === null) {
+      await createUser(name, password, role);
+      await grantAccess();
+    } else {
+      await changeUser(user, { password });
+      toasts.say("The password is set.");
+    }
     onsaved();
     // Once `admin` has a password, this page needs a login.
     void session.load();
@@ -38,7 +50,7 @@
     <label class="field">
       <span>Name</span>
       <!-- svelte-ignore a11y_autofocus -->
-      <input class="input" bind:value={name} required autocapitalize="none" autocomplete="off" spellcheck="false" autofocus />
+      <input class="input" bind:value={name} required pattern="\S(.*\S)?" title="No spaces at the beginning or the end" autocapitalize="none" autocomplete="off" spellcheck="false" autofocus />
     </label>
   {/if}
   <label class="field">

@@ -17,8 +17,9 @@ export const statement = (page: Page): Locator => page.getByRole("group", { name
 
 /** Makes the server answer as a build without SQL does. */
 export async function removeSql(page: Page): Promise<void> {
-  const error = { kind: "SqlError", code: "SQL_EXECUTION_ERROR", sqlstate: "0A000", message: "This server was built without SQL." };
-  await page.route("**/v1/api/sql", (route) => route.fulfill({ status: 400, json: { status: "error", error } }));
+  const message = "This server was built without SQL. Build it with `cargo build --release -p photondb --features sql`.";
+  const error = { kind: "SqlError", code: "SQL_EXECUTION_ERROR", sqlstate: "0A000", message };
+  await page.route("**/v1/api/sql", (route) => route.fulfill({ status: 400, json: { status: "error", results: [], took: 0, error } }));
 }
 
 /** Opens the form for a new table, with the column `id` and an empty one. */

@@ -1,5 +1,5 @@
 import type { Page } from "@playwright/test";
-import { createTable, expect, expectAccessible, expectComplaint, expectFits, open, query, test } from "./support";
+import { createTable, expect, expectComplaint, expectSound, open, query, test } from "./support";
 
 // These tests run at the leader of a cluster of three.
 
@@ -11,15 +11,6 @@ async function apply(page: Page, partition: string, shards: number): Promise<voi
   await page.getByRole("button", { name: "Apply" }).click();
 }
 
-async function inspect(page: Page, what: string): Promise<void> {
-  for (const [colorScheme, width] of [["dark", 360], ["light", 1440]] as const) {
-    await page.emulateMedia({ colorScheme });
-    await page.setViewportSize({ width, height: 900 });
-    await expectAccessible(page, what);
-    await expectFits(page, what);
-  }
-}
-
 test("a table moves into groups and back", async ({ page, request }) => {
   await createTable(request, "orders", "r.range(200).map(id => ({id: id}))");
   await open(page, "tables/test/orders/shards");
@@ -29,13 +20,13 @@ test("a table moves into groups and back", async ({ page, request }) => {
   await expect(groups.getByText("leader", { exact: true })).toHaveCount(2);
   await expect(groups.getByRole("listitem")).toHaveCount(6);
   await expect.poll(async () => (await groups.locator("td.number").allTextContents()).reduce((sum, rows) => sum + Number(rows), 0)).toBe(200);
-  await inspect(page, "groups");
+  await expectSound(page, "groups");
 
   await open(page, "");
   await expect(page.getByRole("region", { name: "Servers" })).toContainText("A partitioned table also needs");
   await expect(groups.getByText("test.orders")).toHaveCount(2);
   await expect(page.getByText("drivers at 127.0.0.1:")).toContainText("3 servers");
-  await inspect(page, "dashboard");
+  await expectSound(page, "dashboard");
 
   await open(page, "tables/test/orders/shards");
   await apply(page, "none", 1);
@@ -51,7 +42,7 @@ test("a refusal is shown in the form", async ({ page, request }) => {
   await open(page, "tables/test/logged/shards");
   await apply(page, "key", 2);
   await expect(page.getByRole("dialog").getByRole("alert")).toContainText("not possible across partitions");
-  await inspect(page, "form");
+  await expectSound(page, "form");
 });
 
 test("a move is shown, and can be cancelled", async ({ page, request }) => {
@@ -68,7 +59,7 @@ test("a move is shown, and can be cancelled", async ({ page, request }) => {
       expect(await query(request, `${table}.config().update(${settings})`)).toMatchObject({ replaced: 1 });
       await open(page, place);
       await expect(page.getByText(place === "jobs" ? "Moving test.stuck" : "The table is moving")).toBeVisible();
-      await inspect(page, "move");
+      await expectSound(page, "move");
       const cancel = page.getByRole("button", { name: "Cancel move" });
       await cancel.click();
       await expect(page.getByText("The move is being cancelled.").last()).toBeVisible();

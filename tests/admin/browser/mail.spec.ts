@@ -1,20 +1,8 @@
-import type { Page } from "@playwright/test";
-import { expect, expectAccessible, expectComplaint, expectFits, open, test } from "./support";
+import { expect, expectComplaint, expectSound, open, test } from "./support";
 
 test.describe.configure({ mode: "serial" });
 
 const PASSWORD = "a long password";
-
-/** Checks the page in both themes, wide and narrow. */
-async function inspect(page: Page, name: string): Promise<void> {
-  for (const [colorScheme, width] of [["dark", 360], ["light", 1440]] as const) {
-    await page.emulateMedia({ colorScheme });
-    await page.setViewportSize({ width, height: 900 });
-    await expectAccessible(page, name);
-    await expectFits(page, name);
-    await page.screenshot({ path: test.info().outputPath(`${name}-${colorScheme}.png`) });
-  }
-}
 
 test("the settings show their defaults, and are saved", async ({ page, request }) => {
   await open(page, "auth/settings");
@@ -27,7 +15,7 @@ test("the settings show their defaults, and are saved", async ({ page, request }
   await page.getByRole("button", { name: "Save" }).click();
   await expect(page.getByRole("button", { name: "Save" })).toBeDisabled();
   expect(await (await request.get("/api/auth/settings")).json()).toMatchObject({ verify_email: true, self_service: false, allow_common_passwords: true, login_links: true, mail_languages: ["en", "fr"] });
-  await inspect(page, "settings");
+  await expectSound(page, "settings");
 });
 
 test("the mails of --dev-mode are shown, and only web pages become links", async ({ page, request }) => {
@@ -40,7 +28,7 @@ test("the mails of --dev-mode are shown, and only web pages become links", async
   }
   await expect(mails.first()).toContainText("app://done#photondb_action=verify");
   await expect(mails.getByRole("link")).toHaveText([/^http:\/\/localhost:5173\/#photondb_action=verify&code=/]);
-  await inspect(page, "mails");
+  await expectSound(page, "mails");
   const code = (await mails.getByRole("link").getAttribute("href"))!.split("code=")[1];
   expect((await request.post("/api/auth/verify", { data: { code, password: PASSWORD } })).status()).toBe(200);
 });
@@ -49,7 +37,7 @@ test("an account loses its verified mark, and is erased", async ({ page, request
   await open(page, "auth");
   const mark = page.getByRole("list", { name: "accounts" }).getByText("verified");
   await expect(mark).toBeVisible();
-  await inspect(page, "accounts");
+  await expectSound(page, "accounts");
   await page.getByRole("button", { name: "Edit ann@example.com" }).click();
   await page.getByLabel("The address is verified").uncheck();
   await page.getByRole("button", { name: "Save" }).click();
@@ -71,7 +59,7 @@ test("a template is previewed as text, tried, used for an invitation, and remove
   await page.getByLabel("Kind of mail").selectOption("invitation");
   await page.getByLabel("Language").selectOption("de");
   await expect(preview).toContainText("bob@example.com hat Sie eingeladen.");
-  await inspect(page, "templates");
+  await expectSound(page, "templates");
 
   await click("Language");
   await page.getByLabel("Language tag").fill("SV");
@@ -90,12 +78,16 @@ test("a template is previewed as text, tried, used for an invitation, and remove
   await page.getByRole("link", { name: "Invitations" }).click();
   await click("Invitation");
   await page.getByLabel("E-mail address").fill("cy@example.com");
+  const warning = page.getByText("so this mail will be in another language");
+  await page.getByLabel("Language").fill("de");
+  await expect(warning).toBeVisible();
   await page.getByLabel("Language").fill("sv-FI");
+  await expect(warning).toHaveCount(0);
   await page.getByLabel("Claims").fill('{"tenant": 7}');
-  await inspect(page, "invite");
+  await expectSound(page, "invite");
   await click("Invite");
   await expect(page.getByRole("list", { name: "invitations" })).toContainText('{"tenant":7}');
-  await inspect(page, "invitations");
+  await expectSound(page, "invitations");
   await page.getByRole("link", { name: "Mail", exact: true }).click();
   await expect(page.getByRole("article")).toContainText(["<b>Hej</b> cy@example.com http", "<b>Hej</b> me@example.com"]);
 
@@ -117,7 +109,7 @@ test("an outage is shown with its reason, and a server without mail names the fl
   await open(page, "auth/mail");
   await expect(page.getByRole("alert")).toContainText("451 <b>Try later</b>");
   await expect(page.getByRole("definition")).toHaveText(["Shop <no-reply@example.com>", "3", "12", "1"]);
-  await inspect(page, "outage");
+  await expectSound(page, "outage");
   state = { mode: "off", from: null, waiting: 0, sent: 0, refused: 0, error: null };
   await expect(page.getByRole("region", { name: "Delivery" })).toContainText("--smtp-url");
 });

@@ -21,6 +21,8 @@ export interface Form {
     /** Checks that the second user's work is still there. */
     expectKept?: (name: string) => Promise<unknown>;
   };
+  /** Whether pressing the button again is a new action by design, such as another backup. */
+  isRepeatable?: boolean;
   /** Recognizes the form's writes, if the usual rule does not. */
   isWrite?: (request: Request) => boolean;
 }
@@ -40,6 +42,9 @@ function isUsualWrite(request: Request): boolean {
 
 /** The notices and toasts that report an outcome. */
 export const outcomes = (page: Page, outcome: "done" | "failed" | "unknown"): Locator => page.locator(`[data-outcome="${outcome}"]`);
+
+/** A button of the open dialog. */
+export const dialogButton = (page: Page, name: string): Locator => page.getByRole("dialog").getByRole("button", { name, exact: true });
 
 /** Lets the server carry out the next write, and drops its answer. */
 export async function loseNextAnswer(page: Page, isWrite = isUsualWrite): Promise<void> {
@@ -93,14 +98,14 @@ async function doubleClick(trial: Trial): Promise<void> {
 }
 
 async function lostAnswer(trial: Trial): Promise<void> {
-  const { page, button, isWrite } = trial;
+  const { page, form, button, isWrite } = trial;
   await loseNextAnswer(page, isWrite);
   await button.click();
   await expect(outcomes(page, "unknown").first()).toBeVisible();
   await expect(outcomes(page, "failed")).toHaveCount(0);
 
   // The button goes away if the page learns by itself that the work is done.
-  if ((await button.isVisible()) && (await button.isEnabled())) await button.click({ timeout: 2_000 }).catch(() => null);
+  if (!form.isRepeatable && (await button.isVisible()) && (await button.isEnabled())) await button.click({ timeout: 2_000 }).catch(() => null);
   await rest(page);
   await expectCount(trial, 1);
   await expect(outcomes(page, "failed")).toHaveCount(0);
@@ -146,6 +151,7 @@ export async function tryMishaps(page: Page, form: Form): Promise<void> {
       await page.goto("about:blank");
       await form.prepare?.(name);
       const button = await form.fill(name);
+      await expect(button).toBeVisible();
       await mishap({ page, form, name, button, isWrite: form.isWrite ?? isUsualWrite });
     });
   }

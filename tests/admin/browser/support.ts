@@ -95,6 +95,17 @@ export async function expectFits(page: Page, what: string): Promise<void> {
   expect(excess_px, what).toBeLessThanOrEqual(0);
 }
 
+/** Checks the page in both themes, narrow and wide, and leaves a screenshot of each with the test's output. */
+export async function expectSound(page: Page, what: string): Promise<void> {
+  for (const [colorScheme, width] of [["dark", 360], ["light", 1440]] as const) {
+    await page.emulateMedia({ colorScheme });
+    await page.setViewportSize({ width, height: 900 });
+    await expectAccessible(page, what);
+    await expectFits(page, what);
+    await page.screenshot({ path: test.info().outputPath(`${what}-${colorScheme}.png`) });
+  }
+}
+
 /** Puts a text into an editor. */
 export async function type(page: Page, label: string, text: string): Promise<void> {
   const editor = page.getByRole("textbox", { name: label });

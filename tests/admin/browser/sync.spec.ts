@@ -1,13 +1,4 @@
-import type { Page } from "@playwright/test";
-import { createTable, expect, expectAccessible, expectFits, open, query, test } from "./support";
-
-async function expectSound(page: Page, what: string): Promise<void> {
-  for (const width of [360, 1440]) {
-    await page.setViewportSize({ width, height: 900 });
-    await expectAccessible(page, what);
-    await expectFits(page, what);
-  }
-}
+import { createTable, expect, expectSound, open, query, test } from "./support";
 
 test("a change log is turned on, limited and turned off", async ({ page, request }) => {
   const setting = (): Promise<unknown> => query(request, 'r.table("orders").config()("change_log").default(null)');

@@ -291,6 +291,54 @@ fn mishaps_with_tables() {
 
 #[test]
 #[ignore = "long run; needs Chromium"]
+fn mishaps_with_users() {
+    run("mishaps-users.spec.ts");
+}
+
+#[test]
+#[ignore = "long run; needs Chromium"]
+fn mishaps_with_auth() {
+    run_with_server("mishaps-auth.spec.ts", &["--dev-mode"], &[]);
+}
+
+#[test]
+#[ignore = "long run; needs Chromium"]
+fn mishaps_with_the_server() {
+    run("mishaps-server.spec.ts");
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn outcomes_of_operating() {
+    run("operating.spec.ts");
+}
+
+#[test]
+#[ignore = "long run; needs Chromium"]
+fn a_build_without_sql() {
+    run("without-sql.spec.ts");
+}
+
+#[test]
+#[ignore = "long run; needs Chromium"]
+fn restores_and_restarts() {
+    run_with("restarts.spec.ts", &[("PHOTONDB_BIN", server_binary().as_ref())]);
+}
+
+#[test]
+#[ignore = "long run; needs Chromium"]
+fn pages_of_a_cluster() {
+    run_with("cluster.spec.ts", &[("PHOTONDB_BIN", server_binary().as_ref())]);
+}
+
+#[test]
+#[ignore = "long run; needs Chromium and OpenSSL"]
+fn mail_with_starttls() {
+    run_with("smtp.spec.ts", &[("PHOTONDB_BIN", server_binary().as_ref())]);
+}
+
+#[test]
+#[ignore = "long run; needs Chromium"]
 fn long_keys() {
     run("long-keys.spec.ts");
 }
