@@ -52,14 +52,7 @@
     return parts.join(", ");
   });
 
-<<<<<<< HEAD
   void names.refresh().then(() => sizes.refresh());
-=======
-  // A dialog may have been closed after an unknown outcome.
-  $effect(() => {
-    if (!creating && !naming && !dropping) void untrack(() => catalog.load()).then(() => sizes.refresh());
-  });
->>>>>>> a0bc1b60 (Keep the operator's pages true under mishaps)
 
   function fits(table: TableInfo): boolean {
     return `${table.db}.${table.name}`.toLowerCase().includes(search.toLowerCase());
