@@ -5,9 +5,8 @@ import { predicateOf } from "../grid/conditions";
 import type { Reference } from "../grid/references";
 import { fieldOf } from "../lib/values";
 import { computedFields, inDeclaredOrder, type Declarations } from "../table/declarations";
+import { parseEntry, printedField } from "../text";
 import { columnOf, holdsText } from "./column";
-import { parseEntry } from "./entry";
-import { printedField } from "./printing";
 
 export const FOUND_MAX = 20;
 /** Number of fields beside the key that describe a row. */

@@ -2,7 +2,7 @@
   import Download from "@lucide/svelte/icons/download";
   import X from "@lucide/svelte/icons/x";
   import type { Json } from "../api/types";
-  import { FORMATS, save, writeFile, type ExportFormat } from "../lib/export";
+  import { FORMATS, save, writeFile, type ExportFormat, type TableLayout } from "../lib/export";
   import { formatCount, plural } from "../lib/format";
   import { toasts } from "../lib/toasts.svelte";
   import Menu from "./Menu.svelte";
@@ -14,11 +14,13 @@
     name: string;
     /** Documents in batches, or rows that write their own files. */
     rows: (() => AsyncIterable<readonly Json[]>) | { count: number; file: (format: ExportFormat) => Blob };
+    /** For the documents of a table. */
+    layout?: TableLayout;
     /** Whether the button has only an icon. */
     bare?: boolean;
   }
 
-  let { what, name, rows, bare = false }: Props = $props();
+  let { what, name, rows, layout, bare = false }: Props = $props();
 
   /** Number of exported rows; null if no export is running. */
   let written = $state<number | null>(null);
@@ -28,7 +30,7 @@
     written = "count" in rows ? rows.count : 0;
     cancelled = false;
     try {
-      const file = "file" in rows ? rows.file(format) : await writeFile(untilCancelled(rows()), format, (count) => (written = count));
+      const file = "file" in rows ? rows.file(format) : await writeFile(untilCancelled(rows()), format, (count) => (written = count), layout);
       if (cancelled) return;
       save(file, format, name);
       toasts.say(`Saved ${plural(written, "row")} as ${name}.${FORMATS[format].ending}.`);

@@ -1,11 +1,11 @@
 /** Makes up a row of a table for examples. It has none of the stored values, because examples get shared. */
 import type { Document, Json } from "../api/types";
 import { columnOf, elementOf, isJsonType, isMomentType, isNumberType, isRequired, RANDOM_UUID, type Column } from "../column/column";
-import { exampleOf, parseEntry } from "../column/entry";
-import { valueOfType } from "../grid/conversion";
+import { exampleOf } from "../column/entry";
 import type { TableInfo } from "../lib/catalog.svelte";
 import { columnsOf, fieldOf, isDocument } from "../lib/values";
 import { computedFields, primaryColumns } from "../table/declarations";
+import { parseEntry, valueOfType } from "../text";
 
 export interface ExampleField {
   name: string;

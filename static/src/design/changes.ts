@@ -1,8 +1,8 @@
 /** Compares two designs of a table. */
-import { valueOfType } from "../grid/conversion";
 import { equalJson } from "../lib/values";
 import type { Declarations } from "../table/declarations";
 import { describeCheckLosses, describeIndexLoss, describeKeyLoss, indexesOn, type IndexDefinition } from "../table/dependents";
+import { valueOfType } from "../text";
 import { columnOf, namesOf, needsValue, type Column, type Design, type Foreign, type Unique } from "./model";
 import { fullType, isValidSize, sizeExample } from "./types";
 

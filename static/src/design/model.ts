@@ -1,9 +1,10 @@
 /** The columns and keys of a table while they are edited. Keys name columns by ids, so that renaming keeps them. */
-import { draftOf } from "../grid/draft";
+import { isJsonType } from "../column/column";
 import { targetOf } from "../grid/references";
 import { fieldOf } from "../lib/values";
 import { defaultOf, primaryColumns, shownValue, type Declarations, type DeclaredColumn, type ForeignKey, type UniqueKey } from "../table/declarations";
 import type { TableName } from "../table/edits";
+import { draftOf, sqlTextOf } from "../text";
 import { splitType } from "./types";
 
 /** `other` is a default that the form cannot express. It can be kept or replaced. */
@@ -99,7 +100,7 @@ function storedType({ sql }: Declarations, { name, type }: DeclaredColumn): Pick
 function storedDefault(table: Declarations, column: DeclaredColumn): Pick<Column, "defaultKind" | "defaultText"> {
   if (column.identity) return { defaultKind: "identity", defaultText: "" };
   if (column.default !== undefined) {
-    const text = column.type.startsWith("json") ? JSON.stringify(column.default) : draftOf(shownValue(table, column.name, column.default)).text.replaceAll(/\n\s*/g, " ");
+    const text = isJsonType(column.type) ? sqlTextOf(column.type, column.default) : draftOf(shownValue(table, column.name, column.default)).text.replaceAll(/\n\s*/g, " ");
     // An input has one line.
     const isTypable = typeof column.default !== "string" || !/[\r\n]/.test(column.default);
     if (isTypable) return { defaultKind: "value", defaultText: text };

@@ -1,10 +1,10 @@
 /** The queries of ReQL for a design. They declare columns and keys, and rewrite no document. */
 import { Query, reql, tableQuery } from "../api/reql";
 import type { Document, Json } from "../api/types";
-import { valueOfType } from "../grid/conversion";
 import { equalJson, withoutFields } from "../lib/values";
 import { HIDDEN_KEY } from "../table/declarations";
 import type { TableName } from "../table/edits";
+import { valueOfType } from "../text";
 import { changesOf } from "./changes";
 import { emptyDesign, namesOf, needsValue, referencesOf, type Column, type Design } from "./model";
 import { fullType } from "./types";

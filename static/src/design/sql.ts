@@ -1,9 +1,10 @@
 /** The statements of SQL for a design. All names are quoted, and all values are literals. */
-import type { Document, Json } from "../api/types";
-import { valueOfType } from "../grid/conversion";
-import { fieldOf, printShort, typeOf } from "../lib/values";
+import type { Json } from "../api/types";
+import { isJsonType } from "../column/column";
+import { fieldOf } from "../lib/values";
 import type { SqlNotes } from "../table/declarations";
 import type { TableName } from "../table/edits";
+import { sqlTextOf, valueOfType } from "../text";
 import { changesOf, type Changes, type Kept } from "./changes";
 import { ACTIONS, namesOf, needsValue, referencesOf, type Column, type Design, type Foreign, type Unique } from "./model";
 import { fullType } from "./types";
@@ -122,15 +123,8 @@ function defaultOf({ type, defaultKind, defaultText }: Column): string {
   if (defaultKind === "now") return type === "date" ? "CURRENT_DATE" : "now()";
   if (defaultKind === "uuid") return "gen_random_uuid()";
   const value = valueOfType(type, defaultText);
-  if (/^jsonb?$/.test(type)) return quoteText(JSON.stringify(value));
-  return typeof value === "number" || typeof value === "boolean" ? String(value) : quoteText(textForm(value));
-}
-
-/** Writes a value as PostgreSQL reads it from a string. */
-function textForm(value: Json): string {
-  if (Array.isArray(value)) return `{${value.map((item) => (item === null ? "NULL" : `"${textForm(item).replaceAll(/["\\]/g, "\\$&")}"`)).join(",")}}`;
-  if (typeOf(value) !== "binary") return printShort(value, Infinity);
-  return `\\x${Array.from(atob(String((value as Document)["data"])), (byte) => byte.charCodeAt(0).toString(16).padStart(2, "0")).join("")}`;
+  const isBare = !isJsonType(type) && (typeof value === "number" || typeof value === "boolean");
+  return isBare ? String(value) : quoteText(sqlTextOf(type, value));
 }
 
 const primaryKey = (design: Design): string[] => (design.primary.length > 0 ? [`PRIMARY KEY ${nameList(namesOf(design, design.primary))}`] : []);

@@ -3,9 +3,10 @@
   import type { Document, Json } from "../api/types";
   import { isRequired, type Column } from "../column/column";
   import ColumnInput from "../column/ColumnInput.svelte";
-  import { editedAs, entryOf, parseEntry, type Entry } from "../column/entry";
+  import { editedAs, entryOf, type Entry } from "../column/entry";
   import Lookup from "../column/Lookup.svelte";
   import type { Reference } from "../grid/references";
+  import { parseEntry } from "../text";
 
   /** The row of a form for a declared column. Its type is fixed, and it cannot be removed. */
   interface Props {

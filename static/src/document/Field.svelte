@@ -1,7 +1,8 @@
 <script lang="ts">
   import X from "@lucide/svelte/icons/x";
   import type { Document, Json } from "../api/types";
-  import { parseNotation, printNotation } from "../lib/notation";
+  import { printNotation } from "../lib/notation";
+  import { parseUndeclared } from "../text";
   import { convert, KINDS, kindOf, localTimeOf, numberFrom, numberProblem, timeFrom, type FieldKind } from "./fields";
 
   interface Props {
@@ -54,7 +55,7 @@
 
   function read(code: string): Json | undefined {
     try {
-      return parseNotation(code);
+      return parseUndeclared(code);
     } catch {
       return undefined;
     }

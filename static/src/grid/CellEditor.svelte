@@ -3,12 +3,12 @@
   import type { Document } from "../api/types";
   import { columnOf } from "../column/column";
   import Lookup from "../column/Lookup.svelte";
-  import { printedField } from "../column/printing";
   import Overlay from "../components/Overlay.svelte";
   import { guardUnsaved } from "../lib/unsaved.svelte";
   import { equalJson, fieldOf } from "../lib/values";
   import { isFixed } from "../table/declarations";
   import { editing, reread } from "../table/editing.svelte";
+  import { printedField } from "../text";
   import { beginningWith, inputOf, parseInput } from "./input";
   import type { Reference } from "./references";
   import type { TableRows } from "./rows.svelte";

@@ -7,8 +7,8 @@
   import { COMMAND_KEY } from "../lib/keys";
   import { toasts } from "../lib/toasts.svelte";
   import { editing, rereadAll } from "../table/editing.svelte";
+  import { parseCells } from "../text";
   import { copiedCells } from "./actions";
-  import { parseCells } from "./cells";
   import { checkSize, checkUnchanged, editsOfBlock, KeyChange, type Block } from "./pasting";
   import type { TableRows } from "./rows.svelte";
 

@@ -5,7 +5,6 @@
   import { untrack, type Snippet } from "svelte";
   import type { Document } from "../api/types";
   import { columnOf } from "../column/column";
-  import { printedField } from "../column/printing";
   import Grid from "../components/Grid.svelte";
   import { catalog } from "../lib/catalog.svelte";
   import { formatCount, plural } from "../lib/format";
@@ -15,12 +14,12 @@
   import { fieldOf, identityOf } from "../lib/values";
   import { isFixed } from "../table/declarations";
   import { editing } from "../table/editing.svelte";
+  import { copiedText, printedField } from "../text";
   import ActionMenu from "./ActionMenu.svelte";
   import { cellActions, columnActions, copyAction, copyCells, type Action } from "./actions";
   import { isFiltering, nextSort } from "./address";
   import CellEditor from "./CellEditor.svelte";
   import { headingsOf } from "./headings";
-  import { copiedText } from "./input";
   import { arrange, move } from "./layout";
   import LiveStatus from "./LiveStatus.svelte";
   import Paste from "./Paste.svelte";
@@ -256,7 +255,7 @@
     </div>
   {/if}
 </div>
-{#if chosen}<Paste bind:this={paste} {rows} {columns} cursor={{ row: range.top, column: range.left }} />{/if}
+{#if chosen}<Paste bind:this={paste} {rows} {columns} {range} />{/if}
 {#if menu}<ActionMenu {...menu} onclose={() => (menu = null)} />{/if}
 {#if edited}<CellEditor {rows} {...edited} reference={referenceOf(referenced, edited.column)} onclose={() => (edited = null)} />{/if}
 

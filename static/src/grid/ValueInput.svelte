@@ -2,7 +2,7 @@
   import type { Snippet } from "svelte";
   import ColumnInput from "../column/ColumnInput.svelte";
   import { KINDS, type FieldKind } from "../document/fields";
-  import { draftOf } from "./draft";
+  import { draftOf } from "../text";
   import type { Input } from "./input";
 
   /** `children` are further buttons for a declared column. */

@@ -13,7 +13,7 @@ import type { Json } from "../api/types";
 import { copyText } from "../lib/clipboard";
 import { plural } from "../lib/format";
 import { toasts } from "../lib/toasts.svelte";
-import { printCells, withLineFeeds } from "./cells";
+import { printCells, withLineFeeds, type CellText } from "../text";
 import { conditionOfCell } from "./conditions";
 import { mark, move } from "./layout";
 import type { GridSettings } from "./settings.svelte";
@@ -26,15 +26,17 @@ export interface Action {
   run: () => void;
 }
 
-let copied: { text: string; cells: string[][] } | null = null;
+let copied: { text: string; cells: CellText[][] } | null = null;
 
 /** Returns the cells that were copied last, if the clipboard still has them. They then stay as they were, whatever they contain. */
-export const copiedCells = (clipboard: string): string[][] | null => (copied && withLineFeeds(copied.text) === withLineFeeds(clipboard) ? copied.cells : null);
+export const copiedCells = (clipboard: string): CellText[][] | null => (copied && withLineFeeds(copied.text) === withLineFeeds(clipboard) ? copied.cells : null);
 
 /** Copies one value as it is, and several as a block for spreadsheets. */
-export async function copyCells(cells: string[][]): Promise<void> {
+export async function copyCells(cells: CellText[][]): Promise<void> {
   const all = cells.flat();
-  copied = { text: all.length === 1 ? all.join("") : printCells(cells), cells };
+  // An empty clipboard could not be pasted.
+  const single = all.length === 1 ? all[0] : null;
+  copied = { text: single || printCells(cells), cells };
   await copyText(copied.text);
   toasts.say(all.length === 1 ? "Copied the value." : `Copied ${plural(all.length, "cell")}.`);
 }

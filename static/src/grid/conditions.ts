@@ -2,10 +2,10 @@ import { Query, reql } from "../api/reql";
 import type { Document, Json } from "../api/types";
 import { columnOf, isJsonType, isTextType } from "../column/column";
 import { rankOf } from "../column/order";
-import { printed } from "../column/printing";
 import { fieldOf, hasMicroseconds, printShort, typeOf, type ValueType } from "../lib/values";
-import { exactNumber, longNumbersOf, type Declarations, type LongNumbers } from "../table/declarations";
+import { longNumbersOf, type Declarations, type LongNumbers } from "../table/declarations";
 import { compareTime, equals } from "../table/equality";
+import { exactNumber, printed } from "../text";
 
 /** The names that lead to a nested field. Null selects the items of an array. */
 export type FieldPath = (string | null)[];

@@ -1,10 +1,10 @@
 import { expect, it } from "vitest";
 import type { Json } from "../api/types";
 import { href, parseRoute } from "../lib/route";
-import { defaultOf, exactNumber, longNumbersOf } from "../table/declarations";
+import { defaultOf, longNumbersOf } from "../table/declarations";
+import { draftOf, exactNumber, parseDraft } from "../text";
 import { nextSort, parseState, printState, type GridState } from "./address";
 import { predicateOf, problemOf } from "./conditions";
-import { draftOf, parseDraft } from "./draft";
 import { arrange, DEFAULT_LAYOUT, mark, move, rankColumns } from "./layout";
 
 it.each(["", "a.b", "-a,b", "?&#=%+ ", "__proto__", '"]', "eq", "é😀"])("keeps the name %j in the address", (name) => {

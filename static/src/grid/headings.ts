@@ -1,7 +1,7 @@
 import { columnOf, isNumberType } from "../column/column";
-import { printedField } from "../column/printing";
 import type { Heading } from "../components/ColumnHead.svelte";
 import { primaryColumns, type Declarations } from "../table/declarations";
+import { printedField } from "../text";
 
 /** The heads of the declared columns, and that of the primary key. */
 export function headingsOf(table: Declarations): Map<string, Heading> {

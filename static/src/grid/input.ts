@@ -1,9 +1,9 @@
 /** What is typed for one field: an entry of a declared column, or a draft of any kind. */
 import type { Json } from "../api/types";
 import type { Column } from "../column/column";
-import { choicesOf, editedAs, entryOf, parseEntry } from "../column/entry";
+import { choicesOf, editedAs, entryOf } from "../column/entry";
 import type { FieldKind } from "../document/fields";
-import { draftOf, parseDraft, type Draft } from "./draft";
+import { draftOf, parseDraft, parseEntry, type Draft } from "../text";
 
 export type Input = { column: Column; entry: string | null } | { column?: never; draft: Draft };
 
@@ -33,10 +33,4 @@ export function beginningWith(input: Input, character: string): Input {
   const complete = (words: string[] | null): string | undefined => (words ? words.find((word) => word.toLowerCase().startsWith(character.toLowerCase())) : character);
   if (input.column) return { ...input, entry: complete(choicesOf(input.column)) ?? input.entry };
   return { draft: { ...input.draft, text: complete(input.draft.kind === "switch" ? ["true", "false"] : null) ?? input.draft.text } };
-}
-
-/** The text of a value on the clipboard. Null and missing values are empty. */
-export function copiedText(column: Column | undefined, value: Json | undefined): string {
-  if (column) return entryOf(column, value) ?? "";
-  return typeof value === "string" ? value : draftOf(value).text;
 }

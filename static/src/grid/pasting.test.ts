@@ -2,8 +2,7 @@ import { describe, expect, it } from "vitest";
 import type { Document, Json } from "../api/types";
 import { Seeded } from "../lib/seeded";
 import type { Declarations } from "../table/declarations";
-import { parseCells, printCells } from "./cells";
-import { valueOfKind, valueOfType } from "./conversion";
+import { parseCells, printCells, valueOfKind, valueOfType } from "../text";
 import { checkSize, checkUnchanged, editsOfBlock, KeyChange, PASTED_ROWS_MAX, type Block } from "./pasting";
 
 describe("the clipboard", () => {

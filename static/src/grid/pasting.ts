@@ -1,20 +1,19 @@
 /** Turns a block of pasted cells into edits. */
 import type { Document, Json } from "../api/types";
 import { columnOf, holdsText } from "../column/column";
-import { parseEntry } from "../column/entry";
 import { kindOf, type FieldKind } from "../document/fields";
 import { formatCount, plural } from "../lib/format";
 import { equalJson, fieldOf, printShort } from "../lib/values";
 import { computedFields, isFixed, type Declarations } from "../table/declarations";
 import type { Edit } from "../table/edits";
-import { valueOfKind } from "./conversion";
-import { copiedText } from "./input";
+import { copiedText, parseEntry, valueOfKind, type CellText } from "../text";
+import type { Range } from "./range";
 
-/** A block is written in one transaction, and undone row by row. */
+/** A block is written in one transaction, and undone in another. */
 export const PASTED_ROWS_MAX = 1000;
 
 export interface Block {
-  cells: string[][];
+  cells: CellText[][];
   table: Declarations;
   /** The visible columns, from the selected one on. */
   columns: string[];
@@ -28,8 +27,16 @@ export class KeyChange extends Error {}
 /** Throws if a block is too large for the grid. */
 export function checkSize({ cells, columns }: Block): void {
   if (cells.length > PASTED_ROWS_MAX) throw new Error(`The block has ${plural(cells.length, "row")}. Paste up to ${formatCount(PASTED_ROWS_MAX)}, or import a file.`);
-  const width = Math.max(...cells.map((row) => row.findLastIndex((text) => text !== "") + 1));
+  const width = Math.max(...cells.map((row) => row.findLastIndex((text) => text !== null) + 1));
   if (width > columns.length) throw new Error(`The block has ${plural(width, "column")}, but the grid has ${columns.length} from the selected cell on.`);
+}
+
+/** Repeats a single value over a range of cells, as spreadsheets do. A larger block stays as it is. */
+export function fillRange(cells: CellText[][], { top, bottom, left, right }: Range): CellText[][] {
+  const [text = null, ...others] = cells.flat();
+  if (others.length > 0) return cells;
+  if (bottom - top > PASTED_ROWS_MAX) throw new Error(`The range has ${plural(bottom - top, "row")}. Paste into up to ${formatCount(PASTED_ROWS_MAX)}, or use Edit all.`);
+  return Array.from({ length: bottom - top }, () => Array.from({ length: right - left }, () => text));
 }
 
 /** Returns the edits that write a block over some documents. Rows beyond them become new documents. */
@@ -37,13 +44,13 @@ export function editsOfBlock(block: Block, documents: readonly Document[]): Edit
   return block.cells.flatMap((row, at): Edit[] => {
     const before = documents[at] ?? null;
     const fields = block.columns.slice(0, row.length).flatMap((column, position) => {
-      const text = row[position] ?? "";
+      const text = row[position] ?? null;
       try {
         const value = newValue(block, column, text, before);
         return value === undefined ? [] : [[column, value] as const];
       } catch (error) {
         const where = block.cells.length > 1 ? `Row ${at + 1} of the block has` : "The clipboard has";
-        const message = `${where} “${printShort(text, 40)}” for ${column}. ${(error as Error).message}`;
+        const message = `${where} “${printShort(text ?? "", 40)}” for ${column}. ${(error as Error).message}`;
         throw error instanceof KeyChange ? new KeyChange(message) : new Error(message);
       }
     });
@@ -52,17 +59,19 @@ export function editsOfBlock(block: Block, documents: readonly Document[]): Edit
 }
 
 /** Returns undefined if the field stays as it is, or is left to the server. */
-function newValue({ table, kinds }: Block, column: string, text: string, before: Document | null): Json | undefined {
+function newValue({ table, kinds }: Block, column: string, text: CellText, before: Document | null): Json | undefined {
   const old = before ? fieldOf(before, column) : undefined;
   if (!before && computedFields(table).includes(column)) return undefined;
-  // An empty cell leaves a new document its defaults.
-  if (text === "" && (old === undefined || old === null || old === "")) return undefined;
   const declared = columnOf(table, column);
+  const kind = old === undefined || old === null ? (kinds.get(column) ?? "text") : kindOf(old);
+  const isBlank = text === null || (text === "" && !(declared ? holdsText(declared) : kind === "text"));
+  // A blank cell leaves a new document its defaults.
+  if (isBlank && (old === undefined || old === null)) return undefined;
   if (old !== undefined && text === copiedText(declared, old)) return undefined;
+
   let value: Json;
-  if (text === "") value = declared && !declared.isNullable && holdsText(declared) ? "" : null;
-  else if (declared) value = parseEntry(declared, text);
-  else value = valueOfKind(old === undefined || old === null ? (kinds.get(column) ?? "text") : kindOf(old), text);
+  if (isBlank) value = declared && !declared.isNullable && holdsText(declared) ? "" : null;
+  else value = declared ? parseEntry(declared, text) : valueOfKind(kind, text);
   if (equalJson(value, old)) return undefined;
   if (before && isFixed(table, column)) throw new KeyChange("This column cannot be changed in a stored document.");
   return value;

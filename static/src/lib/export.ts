@@ -1,5 +1,8 @@
 import type { Document, Json } from "../api/types";
-import { fieldOf, FieldSurvey, isDocument, printShort, typeOf } from "./values";
+import { columnOf, type Column } from "../column/column";
+import type { Declarations } from "../table/declarations";
+import { csvCellOf, jsonOf } from "../text";
+import { fieldOf, FieldSurvey, isDocument } from "./values";
 
 /** `spreadsheet` is CSV for spreadsheet programs. */
 export type ExportFormat = "json" | "ndjson" | "csv" | "spreadsheet";
@@ -16,6 +19,12 @@ export const FORMATS: Record<ExportFormat, { label: string; type: string; ending
   },
 };
 
+/** How the grid shows the exported rows. Fields that `columns` lacks follow these. */
+export interface TableLayout {
+  table: Declarations;
+  columns: readonly string[];
+}
+
 /** Without a byte-order mark, spreadsheet programs do not recognise UTF-8. */
 export const BYTE_ORDER_MARK = "\uFEFF";
 
@@ -27,7 +36,13 @@ export async function writeFile(
   batches: AsyncIterable<readonly Json[]>,
   format: ExportFormat,
   onrows: (count: number) => void = () => {},
+  layout?: TableLayout,
 ): Promise<Blob> {
+  const leading = layout?.columns ?? [];
+  const declared = new Map(leading.map((name) => [name, layout && columnOf(layout.table, name)]));
+  const isCsv = format === "csv" || format === "spreadsheet";
+  const lineOf = (row: Json): string => (isCsv || !layout || !isDocument(row) ? JSON.stringify(row) : jsonLine(row, declared));
+
   const survey = new FieldSurvey();
   const lines: Blob[] = [];
   let count = 0;
@@ -38,20 +53,22 @@ export async function writeFile(
     documentsOnly &&= rows.every(isDocument);
     const separator = format === "json" && count > 0 ? ",\n" : "";
     const end = format === "json" ? "" : "\n";
-    lines.push(new Blob([separator, rows.map((row) => JSON.stringify(row)).join(format === "json" ? ",\n" : "\n"), end]));
+    lines.push(new Blob([separator, rows.map(lineOf).join(format === "json" ? ",\n" : "\n"), end]));
     count += rows.length;
     onrows(count);
   }
   const type = FORMATS[format].type;
   if (format === "json") return new Blob(["[\n", ...lines, "\n]\n"], { type });
   if (format === "ndjson") return new Blob(lines, { type });
+
   // Now that all columns are known, read the rows again.
-  const columns = documentsOnly ? survey.columns() : null;
+  const columns = documentsOnly ? [...new Set([...leading, ...survey.columns()])] : ["value"];
   const safe = format === "spreadsheet";
-  const parts: BlobPart[] = [safe ? BYTE_ORDER_MARK : "", csvLine(columns ?? ["value"], safe)];
+  const cellsOf = (row: Json): string[] => columns.map((name) => csvCellOf(declared.get(name), documentsOnly ? fieldOf(row as Document, name) : row, safe));
+  const parts: BlobPart[] = [safe ? BYTE_ORDER_MARK : "", csvLine(columns.map((name) => csvCell(name, safe)))];
   for (const part of lines) {
     const rows = (await part.text()).trimEnd().split("\n").map((line) => JSON.parse(line) as Json);
-    parts.push(new Blob(rows.map((row) => csvLine(cellsOf(row, columns), safe))));
+    parts.push(new Blob(rows.map((row) => csvLine(cellsOf(row)))));
   }
   return new Blob(parts, { type });
 }
@@ -65,21 +82,17 @@ export function save(file: Blob, format: ExportFormat, name: string): void {
   setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
 }
 
-function cellsOf(row: Json, columns: readonly string[] | null): (Json | undefined)[] {
-  return columns ? columns.map((name) => fieldOf(row as Document, name)) : [row];
+/** Writes the fields of a document, those of `leading` first. */
+function jsonLine(document: Document, leading: ReadonlyMap<string, Column | undefined>): string {
+  const fields = [...new Set([...leading.keys(), ...Object.keys(document)])].flatMap((name) => {
+    const value = fieldOf(document, name);
+    return value === undefined ? [] : [`${JSON.stringify(name)}:${jsonOf(leading.get(name), value)}`];
+  });
+  return `{${fields.join(",")}}`;
 }
 
-/** Formats a line as in RFC 4180, with quotes where necessary and CRLF at the end. */
-function csvLine(cells: readonly (Json | undefined)[], safe: boolean): string {
-  return `${cells.map((value) => csvCell(value, safe)).join(",")}\r\n`;
-}
+/** RFC 4180 ends a line with CRLF. */
+const csvLine = (cells: readonly string[]): string => `${cells.join(",")}\r\n`;
 
 /** Formats a cell of CSV. With `safe`, spreadsheets do not read it as a formula. */
-export function csvCell(value: Json | undefined, safe: boolean): string {
-  if (value === undefined || value === null) return "";
-  const type = typeOf(value);
-  const text = type === "string" ? (value as string) : type === "time" ? printShort(value) : JSON.stringify(value);
-  // A spreadsheet would interpret such a text as a formula. Numbers can start with a minus sign.
-  const guarded = safe && type !== "number" && /^[=+\-@\t\r]/.test(text) ? `'${text}` : text;
-  return /[",\r\n]/.test(guarded) ? `"${guarded.replaceAll('"', '""')}"` : guarded;
-}
+export const csvCell = (value: Json | undefined, safe: boolean): string => csvCellOf(undefined, value, safe);

@@ -4,19 +4,20 @@ import { equalJson, isDocument, printTime, typeOf } from "./values";
 /**
  * Documents as text to read and edit: JSON, in which times, geometry and binary data are
  * written as ReQL writes them, for example `r.ISO8601("2026-01-31T12:00:00.000+01:00")`.
+ * `printOwn` can give any part of the value another text.
  */
-export function printNotation(value: Json, indent = ""): string {
-  const call = printCall(value);
+export function printNotation(value: Json, indent = "", printOwn?: (part: Json) => string | null): string {
+  const call = printOwn?.(value) ?? printCall(value);
   if (call !== null) return call;
   const inner = `${indent}  `;
   if (Array.isArray(value)) {
     if (value.length === 0) return "[]";
-    return `[\n${value.map((item) => inner + printNotation(item, inner)).join(",\n")}\n${indent}]`;
+    return `[\n${value.map((item) => inner + printNotation(item, inner, printOwn)).join(",\n")}\n${indent}]`;
   }
   if (!isDocument(value)) return JSON.stringify(value);
   const fields = Object.entries(value);
   if (fields.length === 0) return "{}";
-  const lines = fields.map(([name, field]) => `${inner}${JSON.stringify(name)}: ${printNotation(field, inner)}`);
+  const lines = fields.map(([name, field]) => `${inner}${JSON.stringify(name)}: ${printNotation(field, inner, printOwn)}`);
   return `{\n${lines.join(",\n")}\n${indent}}`;
 }
 
@@ -89,8 +90,11 @@ export class NotationError extends Error {
   }
 }
 
-export function parseNotation(text: string): Json {
-  const reader = new Reader(text);
+/** Returns the value for the text of a number within a field of the outermost object, or throws an error that says why there is none. */
+type NumberReader = (text: string, field: string | undefined) => Json;
+
+export function parseNotation(text: string, readNumber: NumberReader = Number): Json {
+  const reader = new Reader(text, readNumber);
   const value = reader.value();
   reader.end();
   return value;
@@ -106,8 +110,14 @@ const WORDS: Record<string, Json> = { true: true, false: false, null: null };
 
 class Reader {
   #at = 0;
+  /** The names of the fields around the position. */
+  #path: string[] = [];
+  #isInCall = false;
 
-  constructor(readonly text: string) {}
+  constructor(
+    readonly text: string,
+    readonly readNumber: NumberReader,
+  ) {}
 
   value(): Json {
     const start = this.#next();
@@ -116,20 +126,30 @@ class Reader {
     if (mark === "[") return this.#list("]");
     if (mark === '"') return this.#string();
     const number = this.#match(NUMBER);
-    if (number !== null) return Number(number);
+    if (number !== null) return this.#number(number, start);
     const word = this.#match(WORD);
     if (word === null) throw this.#expected("a value");
     if (Object.hasOwn(WORDS, word)) return WORDS[word] ?? null;
     const call = Object.hasOwn(CALLS, word) ? CALLS[word] : undefined;
     if (!call) throw new NotationError(`\`${word}\` is not supported here. Supported are ${Object.keys(CALLS).join(", ")}.`, start);
     if (this.text[this.#next()] !== "(") throw this.#expected("“(”");
+    this.#isInCall = true;
     const value = call(this.#list(")"));
+    this.#isInCall = false;
     if (typeof value === "string") throw new NotationError(value, start);
     return value;
   }
 
   end(): void {
     if (this.#next() < this.text.length) throw this.#expected("the end of the text");
+  }
+
+  #number(text: string, start: number): Json {
+    try {
+      return this.#isInCall ? Number(text) : this.readNumber(text, this.#path[0]);
+    } catch (error) {
+      throw new NotationError((error as Error).message, start);
+    }
   }
 
   #object(): Document {
@@ -141,7 +161,9 @@ class Reader {
       if (name === null) throw this.#expected("a name");
       if (this.text[this.#next()] !== ":") throw this.#expected("“:”");
       this.#at += 1;
+      this.#path.push(name);
       fields.push([name, this.value()]);
+      this.#path.pop();
     }
     this.#at += 1;
     return Object.fromEntries(fields);

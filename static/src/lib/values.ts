@@ -87,8 +87,13 @@ export function printShort(value: Json, length_max = 200): string {
 
 export const printedPlainly = (value: Json, length_max?: number): Printed => ({ text: printShort(value, length_max), type: typeOf(value) });
 
-/** Like JSON, but times, geometry and binary data look as they do alone. It may end anywhere after `length_max` characters. */
-function printNested(value: Json, length_max: number): string {
+/**
+ * Like JSON, but times, geometry and binary data look as they do alone. It may end anywhere after `length_max` characters.
+ * `printOwn` can give any part of the value another text.
+ */
+export function printNested(value: Json, length_max: number, printOwn?: (part: Json) => string | null): string {
+  const own = printOwn?.(value) ?? null;
+  if (own !== null) return own;
   const type = typeOf(value);
   if (type === "time" || type === "binary" || type === "geometry") return printShort(value);
   if (typeof value !== "object" || value === null) return JSON.stringify(value);
@@ -96,7 +101,7 @@ function printNested(value: Json, length_max: number): string {
   let text = type === "array" ? "[" : "{";
   for (const [name, part] of Array.isArray(value) ? value.entries() : Object.entries(value)) {
     if (text.length > length_max) return text;
-    text += `${text.length > 1 ? "," : ""}${type === "array" ? "" : `${JSON.stringify(name)}:`}${printNested(part, length_max - text.length)}`;
+    text += `${text.length > 1 ? "," : ""}${type === "array" ? "" : `${JSON.stringify(name)}:`}${printNested(part, length_max - text.length, printOwn)}`;
   }
   return text + (type === "array" ? "]" : "}");
 }

@@ -4,13 +4,13 @@
   import { onDestroy } from "svelte";
   import { reql, tableQuery } from "../api/reql";
   import type { Json } from "../api/types";
-  import { printedField, printKey } from "../column/printing";
   import Loading from "../components/Loading.svelte";
   import Value from "../components/Value.svelte";
   import { QueryRun } from "../explorer/run.svelte";
   import type { TableInfo } from "../lib/catalog.svelte";
   import { plural } from "../lib/format";
   import { isDocument, type Printed } from "../lib/values";
+  import { printedField, printKey } from "../text";
   import { differences, isChange, kindOf } from "./difference";
   import type { TableName } from "./edits";
 

@@ -4,16 +4,15 @@
   import { PhotonError } from "../api/sdk";
   import type { Document } from "../api/types";
   import { columnOf, isRequired } from "../column/column";
-  import { printKey } from "../column/printing";
   import CodeEditor from "../components/CodeEditor.svelte";
   import EditDialog from "../components/EditDialog.svelte";
   import Fields from "../document/Fields.svelte";
   import { outgoing } from "../grid/references";
   import { catalog } from "../lib/catalog.svelte";
-  import { printNotation } from "../lib/notation";
   import { session } from "../lib/session.svelte";
   import { recall, remember } from "../lib/storage";
   import { equalJson } from "../lib/values";
+  import { printFields, printKey } from "../text";
   import Conflict from "./Conflict.svelte";
   import { templateOf } from "./declarations";
   import Deletion from "./Deletion.svelte";
@@ -40,7 +39,7 @@
   let { place, primaryKey, document: opened, readOnly = false, indexes = [], onclose, onopen }: Props = $props();
 
   // svelte-ignore state_referenced_locally
-  const table = catalog.declarations(place);
+  const table = { ...catalog.declarations(place), primary_key: primaryKey };
   const template = templateOf(table);
   // svelte-ignore state_referenced_locally
   const references = outgoing(place, catalog.tables);
@@ -52,7 +51,7 @@
   /** The current document, or null if it was deleted, after the server has refused an edit of an outdated one. */
   let conflict = $state.raw<{ theirs: Document | null } | null>(null);
   // svelte-ignore state_referenced_locally
-  let text = $state(shown || table.columns ? printNotation(shown ?? template) : "{\n  \n}");
+  let text = $state(shown || table.columns ? printFields(table, shown ?? template) : "{\n  \n}");
   /** Without declared columns, a new document is usually pasted, so it begins as JSON. */
   // svelte-ignore state_referenced_locally
   let view = $state<"fields" | "json" | "similar">(shown || table.columns ? recall("document", "fields") : "json");
@@ -63,7 +62,7 @@
   let failure = $state<string | null>(null);
   /** Whether the user tried to save an invalid document. */
   let refused = $state(false);
-  const typed = $derived(parseDocument(text, primaryKey, shown));
+  const typed = $derived(parseDocument(text, table, shown));
   const changed = $derived(typed.problem !== undefined || !equalJson(typed.document, shown ?? template));
   /** Defaults can make up a whole new document. */
   const savable = $derived((changed || (!shown && table.columns !== undefined)) && valid && !busy && !readOnly && !conflict);
@@ -72,7 +71,7 @@
   const title = $derived(shown ? nameOf(shown, 60) : `New document in ${place.table}`);
 
   function nameOf(document: Document, length_max: number): string {
-    return printKey({ ...table, primary_key: primaryKey }, document)?.slice(0, length_max) ?? "a document";
+    return printKey(table, document)?.slice(0, length_max) ?? "a document";
   }
 
   async function attempt(act: () => Promise<void>): Promise<void> {
@@ -107,7 +106,7 @@
   /** Continues with the other user's document as the base, and with `next` in the editor. */
   function resolve(next: Document | null | undefined): void {
     if (!conflict) return;
-    if (next) text = printNotation(next);
+    if (next) text = printFields(table, next);
     shown = conflict.theirs;
     conflict = null;
     valid = true;
@@ -165,7 +164,7 @@
     <Similar {place} {primaryKey} {vectors} document={shown} {onopen} locked={changed} />
   {:else if view === "fields" && typed.problem === undefined}
     {#key shown}
-      <Fields document={typed.document} {table} {references} stored={shown !== null} {readOnly} onchange={(next) => (text = printNotation(next))} bind:valid />
+      <Fields document={typed.document} {table} {references} stored={shown !== null} {readOnly} onchange={(next) => (text = printFields(table, next))} bind:valid />
     {/key}
   {:else}
     <div class="edit card">

@@ -16,6 +16,7 @@
   import BulkDialog from "../grid/BulkDialog.svelte";
   import ColumnsDialog from "../grid/ColumnsDialog.svelte";
   import FilterBar from "../grid/FilterBar.svelte";
+  import { arrange } from "../grid/layout";
   import { TableRows } from "../grid/rows.svelte";
   import type { GridSettings } from "../grid/settings.svelte";
   import Sheet from "../grid/Sheet.svelte";
@@ -184,7 +185,7 @@
           </Menu>
           <button class="button quiet tool" type="button" title="Import a file, or drop it here" onclick={chooseFile}><Upload /><span>Import</span></button>
         {/if}
-        <ExportMenu bare what={exported} name={place.table} rows={() => rows.everything()} />
+        <ExportMenu bare what={exported} name={place.table} rows={() => rows.everything()} layout={{ table: info, columns: arrange(rows.columns, settings.layout) }} />
         {#if writable}
           <button class="button primary tool" type="button" aria-label="New document" title="Insert a document (Alt n)" onclick={() => (opened = { document: null })}><Plus /><span>New <span class="noun">document</span></span></button>
         {/if}

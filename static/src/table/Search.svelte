@@ -6,8 +6,8 @@
   import Failure from "../components/Failure.svelte";
   import { isWritable, type TableInfo } from "../lib/catalog.svelte";
   import { plural } from "../lib/format";
-  import { printKey } from "../column/printing";
   import { identityOf } from "../lib/values";
+  import { printKey } from "../text";
   import DocumentPanel from "./DocumentPanel.svelte";
   import { editing } from "./editing.svelte";
   import type { TableName } from "./edits";

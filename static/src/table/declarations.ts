@@ -1,6 +1,7 @@
 import type { Document, Json } from "../api/types";
 import type { FieldKind } from "../document/fields";
 import { fieldOf, hasMicroseconds, printShort, printTime, typeOf } from "../lib/values";
+import { NUMBER_DIGITS_MAX } from "../text/digits";
 
 export interface DeclaredColumn {
   name: string;
@@ -93,10 +94,6 @@ const KINDS: [RegExp, FieldKind][] = [
   [/^(?:date|timestamp)/, "time"],
   [/^boolean/, "switch"],
 ];
-/** JavaScript's numbers keep so many digits. A `numeric` that may have more is stored as a text. */
-const NUMBER_DIGITS_MAX = 15;
-/** The exponent is short, because its zeros are written out. */
-const DECIMAL = /^([+-]?)(?=\.?\d)(\d*)(?:\.(\d*))?(?:e([+-]?\d{1,3}))?$/i;
 
 export const typeOfColumn = ({ columns }: Declarations, name: string): string => columns?.find((column) => column.name === name)?.type ?? "";
 
@@ -176,24 +173,6 @@ export function longNumbersOf(table: Declarations, name: string): LongNumbers | 
   const type = typeOfColumn(table, name);
   if (type === "numeric" || Number(/^numeric\((\d+), -?\d+\)$/.exec(type)?.[1]) > NUMBER_DIGITS_MAX) return "decimal";
   return type === "bigint" ? type : null;
-}
-
-/** Returns a number in any notation as a number, or as its digits if that would round it. Null for other values. */
-export function exactNumber(value: Json): string | number | null {
-  const parts = typeof value === "object" ? null : DECIMAL.exec(String(value).trim());
-  if (!parts || !Number.isFinite(Number(value))) return null;
-  const [, prefix, before = "", after = "", exponent = "0"] = parts;
-  const [whole, decimals] = splitDigits(before + after, before.length + Number(exponent));
-  const sign = prefix === "-" && (whole !== "0" || decimals !== "") ? "-" : "";
-  const text = sign + whole + (decimals && `.${decimals}`);
-  return whole.length + decimals.length <= NUMBER_DIGITS_MAX ? Number(text) : text;
-}
-
-/** Returns the digits before and after a point, which may lie outside of them, without needless zeros. */
-function splitDigits(digits: string, point: number): [string, string] {
-  const at = Math.max(point, 1);
-  const padded = ("0".repeat(at - point) + digits).padEnd(at, "0");
-  return [padded.slice(0, at).replace(/^0+(?=\d)/, ""), padded.slice(at).replace(/0+$/, "")];
 }
 
 /** Returns a value as a reader expects it: a date without midnight, and a long number without padding. */

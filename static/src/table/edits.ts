@@ -1,7 +1,8 @@
 import { Query, reql, tableQuery } from "../api/reql";
 import type { Document, Json } from "../api/types";
-import { NotationError, parseNotation } from "../lib/notation";
+import { NotationError } from "../lib/notation";
 import { equalJson, fieldOf, hasMicroseconds, typeOf, withoutFields } from "../lib/values";
+import { parseFields } from "../text";
 import { computedFields, stampedFields, writtenValue, type Declarations } from "./declarations";
 import { byKey, equals } from "./equality";
 
@@ -59,10 +60,11 @@ export function inverse({ before, after }: Edit): Edit {
 /** Parses an edited document. Returns the document, or the problem and its position if known. */
 export type Typed = { document: Document; problem?: never } | { problem: string; position?: number };
 
-export function parseDocument(text: string, primaryKey: string, before: Document | null): Typed {
+export function parseDocument(text: string, table: Declarations, before: Document | null): Typed {
+  const primaryKey = table.primary_key;
   let value: Json;
   try {
-    value = parseNotation(text);
+    value = parseFields(table, text);
   } catch (error) {
     const position = error instanceof NotationError ? error.position : 0;
     return { problem: `This is not valid JSON: ${(error as Error).message}`, position };

@@ -67,9 +67,9 @@ describe("edits", () => {
   });
 
   it("are refused if they are not documents or change the key", () => {
-    expect(parseDocument("{", "id", null).problem).toMatch(/not valid JSON/);
-    expect(parseDocument("[1]", "id", null).problem).toMatch(/object/);
-    expect(parseDocument('{"id": 2}', "id", { id: 1 }).problem).toMatch(/primary key/);
-    expect(parseDocument('{"problem": "none"}', "id", null)).toEqual({ document: { problem: "none" } });
+    expect(parseDocument("{", { primary_key: "id" }, null).problem).toMatch(/not valid JSON/);
+    expect(parseDocument("[1]", { primary_key: "id" }, null).problem).toMatch(/object/);
+    expect(parseDocument('{"id": 2}', { primary_key: "id" }, { id: 1 }).problem).toMatch(/primary key/);
+    expect(parseDocument('{"problem": "none"}', { primary_key: "id" }, null)).toEqual({ document: { problem: "none" } });
   });
 });

@@ -2,10 +2,10 @@ import { describe, expect, it } from "vitest";
 import type { Document, Json } from "../api/types";
 import { Seeded } from "../lib/seeded";
 import { templateOf, type Declarations } from "../table/declarations";
-import { columnOf, isRequired, type Column } from "./column";
-import { parseEntry } from "./entry";
+import { columnOf, isRequired, type Column } from "../column/column";
 import { printInterval, storedInterval } from "./interval";
 import { printed, printKey, textOf } from "./printing";
+import { parseEntry } from "./reading";
 
 const time = (epoch_time: number): Document => ({ $reql_type$: "TIME", epoch_time, timezone: "+00:00" });
 

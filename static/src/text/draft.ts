@@ -1,7 +1,8 @@
 import type { Document, Json } from "../api/types";
 import { kindOf, numberFrom, numberProblem, timeFrom, type FieldKind } from "../document/fields";
-import { parseNotation, printNotation } from "../lib/notation";
+import { printNotation } from "../lib/notation";
 import { fieldOf, printShort, printTime } from "../lib/values";
+import { parseUndeclared } from "./json";
 
 /** A value while it is typed. Its kind is never guessed from the text, so `007` stays a text. */
 export interface Draft {
@@ -27,7 +28,7 @@ export function parseDraft({ kind, text }: Draft): Json {
     case "nothing":
       return null;
     case "code":
-      return parseNotation(text);
+      return parseUndeclared(text);
     case "switch":
       if (text !== "true" && text !== "false") throw new Error("Choose true or false.");
       return text === "true";

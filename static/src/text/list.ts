@@ -1,4 +1,4 @@
-/** Splits the text of an array, in brackets or in PostgreSQL's braces, into the texts of its elements. */
+/** The texts of arrays, in brackets or in PostgreSQL's braces. */
 
 /** A quoted text, or any other character. */
 const PIECE = /"(?:[^"\\]|\\[^])*"|[^]/g;
@@ -22,4 +22,8 @@ export function splitList(text: string): string[] | null {
 
   const trimmed = items.map((item) => item.trim());
   return depth === 0 && !trimmed.includes("") ? trimmed : null;
+}
+
+export function joinInBraces(items: readonly (string | null)[]): string {
+  return `{${items.map((item) => (item === null ? "NULL" : `"${item.replaceAll(/["\\]/g, "\\$&")}"`)).join(",")}}`;
 }

@@ -1,10 +1,11 @@
 /** Writes the stored values of declared columns as SQL returns them. Arrays are in brackets, as elsewhere in the grid. */
 import type { Document, Json } from "../api/types";
-import { printNotation } from "../lib/notation";
-import { equalJson, fieldOf, printedPlainly, printShort, typeOf, type Printed } from "../lib/values";
+import { columnOf, elementOf, isFloatType, isJsonType, isMomentType, isNumberType, isTextType, scaleOf, type Column } from "../column/column";
+import { fieldOf, printedPlainly, printNested, printShort, typeOf, type Printed } from "../lib/values";
 import { primaryColumns, type Declarations } from "../table/declarations";
-import { columnOf, elementOf, isFloatType, isJsonType, isMomentType, isNumberType, isTextType, scaleOf, type Column } from "./column";
 import { printInterval } from "./interval";
+import { isJsonNull, longDigitsOf, printJson, stringifyJson } from "./json";
+import { joinInBraces } from "./list";
 import { printMoment } from "./moment";
 
 /** As much as a cell can show. */
@@ -12,21 +13,28 @@ const SHOWN_LENGTH = 200;
 
 /** Returns the whole value, as it is edited and copied. Reading this text gives the value again. */
 export function textOf(column: Column, value: Json): string {
-  return isJsonType(column.scalar) && !column.isArray ? printNotation(value) : print(column, value, Infinity);
+  if (!isJsonType(column.scalar) || column.isArray) return print(column, value, Infinity);
+  return isJsonNull(value) ? "null" : printJson(value);
+}
+
+/** Writes a value of some type as SQL reads it from a string. */
+export function sqlTextOf(type: string, value: Json): string {
+  if (isJsonType(type)) return isJsonNull(value) ? "null" : stringifyJson(value);
+  if (Array.isArray(value)) return joinInBraces(value.map((item) => (item === null ? null : sqlTextOf(type.replace(/\[\]$/, ""), item))));
+  return typeOf(value) === "binary" ? printBytes(value as Document, Infinity) : printShort(value, Infinity);
 }
 
 /** Returns the beginning of a value for a cell. */
 export function printed(column: Column, value: Json): Printed {
-  // JSON's own null has a wrapper, because the plain one is that of SQL.
-  if (isJsonType(column.scalar) && equalJson(value, { $json: null })) return { text: "null", type: "object" };
+  if (isJsonType(column.scalar) && isJsonNull(value)) return { text: "null", type: "object" };
 
   const text = print(column, value, SHOWN_LENGTH);
-  const type = typeOf(value);
+  const type = !column.isArray && isNegativeInfinity(column.scalar, value) ? "string" : typeOf(value);
   if (type !== "string") return { text, type };
 
   // These are only stored as strings.
   if (isNumberType(column.scalar)) return { text, type: "number" };
-  if (column.scalar === "time" || column.scalar === "interval") return { text, type: "time" };
+  if (column.scalar === "time" || column.scalar === "interval" || isMomentType(column.scalar)) return { text, type: "time" };
   return { text, type: isJsonType(column.scalar) ? "object" : type };
 }
 
@@ -56,12 +64,18 @@ function print(column: Column, value: Json, length_max: number): string {
   // Each element takes at least one character.
   const element = elementOf(column);
   const items = value.slice(0, length_max).map((item) => printElement(element, item, length_max));
-  const text = `[${items.join(", ")}]`;
-  return text.length > length_max ? `${text.slice(0, length_max)}…` : text;
+  return shortened(`[${items.join(", ")}]`, length_max);
+}
+
+const shortened = (text: string, length_max: number): string => (text.length > length_max ? `${text.slice(0, length_max)}…` : text);
+
+/** It is stored as an array, because arrays sort before numbers and times. */
+function isNegativeInfinity(scalar: string, value: Json): boolean {
+  return (isNumberType(scalar) || isMomentType(scalar)) && Array.isArray(value) && value[0] === "-Infinity";
 }
 
 function printElement(element: Column, item: Json, length_max: number): string {
-  if (isJsonType(element.scalar)) return printNotation(item).replaceAll(/,\n\s*/g, ", ").replaceAll(/\n\s*/g, "");
+  if (isJsonType(element.scalar)) return printJson(item).replaceAll(/,\n\s*/g, ", ").replaceAll(/\n\s*/g, "");
   return isTextType(element.scalar) ? JSON.stringify(item) : print(element, item, length_max);
 }
 
@@ -71,8 +85,11 @@ function printScalar(scalar: string, value: Json, length_max: number): string | 
   if (type === "time" && isMomentType(scalar)) return printMoment(scalar, value as Document);
   if (type === "binary" && scalar === "bytea") return printBytes(value as Document, length_max);
   if (typeof value === "number") return printNumber(scalar, value);
+  if (isJsonType(scalar) && typeof value === "object") return shortened(printNested(value, length_max, longDigitsOf), length_max);
+  if (isNegativeInfinity(scalar, value)) return printScalar(scalar, "-Infinity", length_max) ?? "-Infinity";
   if (typeof value !== "string") return null;
 
+  if (isMomentType(scalar) && value.endsWith("Infinity")) return value.toLowerCase();
   if (scalar === "interval") return printInterval(value);
   if (scalar === "bigint") return value.replace(/^(-?)0+(?=\d)/, "$1");
   if (isJsonType(scalar)) return JSON.stringify(value.slice(0, length_max));
@@ -100,6 +117,5 @@ function printBytes(binary: Document, length_max: number): string {
   const head = data.slice(0, length_max * 2).replaceAll(/\s/g, "");
   const bytes = atob(head.slice(0, head.length - (head.length % 4)));
 
-  const text = `\\x${Array.from(bytes, (byte) => byte.charCodeAt(0).toString(16).padStart(2, "0")).join("")}`;
-  return text.length > length_max ? `${text.slice(0, length_max)}…` : text;
+  return shortened(`\\x${Array.from(bytes, (byte) => byte.charCodeAt(0).toString(16).padStart(2, "0")).join("")}`, length_max);
 }

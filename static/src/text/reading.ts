@@ -1,32 +1,68 @@
 /** Reads texts as values of a column. */
 import type { Json } from "../api/types";
-import { isFloatType, isIntegerType, isJsonType, isTextType } from "../column/column";
-import { storedInterval } from "../column/interval";
-import { splitList } from "../column/list";
-import { readMoment } from "../column/moment";
+import { isFloatType, isIntegerType, isJsonType, isMomentType, isTextType, scaleOf, type Column } from "../column/column";
 import { numberFrom, type FieldKind } from "../document/fields";
-import { parseNotation } from "../lib/notation";
-import { exactNumber } from "../table/declarations";
+import { exactNumber, NUMBER_DIGITS_MAX, plainDigits } from "./digits";
 import { parseDraft } from "./draft";
+import { storedInterval } from "./interval";
+import { JSON_NULL, parseJson, parseUndeclared } from "./json";
+import { splitList } from "./list";
+import { readMoment } from "./moment";
 
+/** The digits of a `bigint` that is stored as a text, and the least decimals of a plain `numeric`. */
+const BIGINT_DIGITS = 19;
+const PLAIN_DECIMALS = 10;
 const TRUE = ["true", "t", "yes", "y", "1"];
 const FALSE = ["false", "f", "no", "n", "0"];
 const NOT_A_NUMBER = "Write a number like 1000, 0.5 or 1e-7.";
 const SPECIAL_NUMBERS: [RegExp, string][] = [[/^nan$/i, "NaN"], [/^\+?inf(?:inity)?$/i, "Infinity"], [/^-inf(?:inity)?$/i, "-Infinity"]];
+const ZONE = /(:\d\d(?:\.\d+)?) ?[+-]\d\d(?::?[0-5]\d)?(?=(?: BC)?$)/i;
 /** The times that the server reads from a string as they are. */
 const ISO_TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|[+-]\d\d(?::?\d\d)?)?)?$/;
+
+/** Returns the value of a text in its stored form, or throws an error that says what is expected. */
+export function parseEntry(column: Column, text: string): Json {
+  const { scalar, isArray, choices } = column;
+  const value = valueOfType(isArray ? `${scalar}[]` : scalar, text);
+  const items = isArray && Array.isArray(value) ? value : [value];
+
+  const unknown = items.find((item) => item !== null && choices?.includes(String(item)) === false);
+  if (unknown !== undefined) throw new Error(`“${String(unknown)}” is not allowed. Choose ${choices?.map((word) => `“${word}”`).join(", ")}.`);
+
+  const stored = items.map((item) => storedForm(scalar, item));
+  return isArray && Array.isArray(value) ? stored : (stored[0] ?? null);
+}
+
+/** The server accepts several forms in a write, but a filter only finds the stored one. Rounding is left to the server. */
+function storedForm(scalar: string, value: Json): Json {
+  if (value === null || typeof value === "object" || isJsonType(scalar)) return value;
+  if (isMomentType(scalar)) return readMoment(String(value)) ?? value;
+  if (scalar.startsWith("char")) return String(value).replace(/ +$/, "");
+
+  const [, sign, whole, decimals = ""] = /^(-?)(\d+)(?:\.(\d+))?$/.exec(plainDigits(String(value)) ?? "") ?? [];
+  if (whole === undefined) return value;
+  if (scalar === "bigint") return BigInt(whole) <= 2n ** 53n ? Number(value) : sign + whole.padStart(BIGINT_DIGITS, "0");
+
+  const isLong = scalar === "numeric" || Number(/^numeric\((\d+)/.exec(scalar)?.[1]) > NUMBER_DIGITS_MAX;
+  if (!isLong) return value;
+  const padded = decimals.padEnd(scaleOf(scalar) ?? PLAIN_DECIMALS, "0");
+  return `${sign}${whole}${padded && `.${padded}`}`;
+}
 
 /** Returns the value of a text in a declared column, or throws an error that says what is expected. The server checks ranges and lengths. */
 export function valueOfType(type: string, text: string): Json {
   if (isTextType(type)) return text;
   const word = text.trim();
   if (type.endsWith("[]")) return array(type.slice(0, -"[]".length), word);
-  if (isJsonType(type)) return valueOfKind("code", word);
+  if (isJsonType(type)) return json(word, parseJson) ?? JSON_NULL;
   if (type === "bytea") return bytes(word);
   if (type === "boolean") return valueOfKind("switch", word);
   if (isFloatType(type)) return specialNumber(word) ?? Number(decimal(word));
   if (type.startsWith("numeric")) return specialNumber(word) ?? decimal(word);
   if (isIntegerType(type)) return integer(word);
+  if (isMomentType(type) && /^[+-]?infinity$/i.test(word)) return word.startsWith("-") ? "-Infinity" : "Infinity";
+  // SQL ignores a zone in the text of a timestamp that has none.
+  if (type === "timestamp") return timestamp(word.replace(ZONE, "$1"));
   if (type.startsWith("timestamp")) return timestamp(word);
   if (type === "date") return date(word);
   if (type === "time") return timeOfDay(word);
@@ -51,11 +87,15 @@ export function valueOfKind(kind: FieldKind, text: string): Json {
     case "time":
       return parseDraft({ kind, text });
     case "code":
-      try {
-        return parseNotation(word);
-      } catch (error) {
-        throw new Error(`This is not valid JSON: ${(error as Error).message}`, { cause: error });
-      }
+      return json(word, parseUndeclared);
+  }
+}
+
+function json(word: string, parse: (text: string) => Json): Json {
+  try {
+    return parse(word);
+  } catch (error) {
+    throw new Error(`This is not valid JSON: ${(error as Error).message}`, { cause: error });
   }
 }
 
@@ -118,7 +158,7 @@ function array(scalar: string, word: string): Json[] {
 
   return items.map((item) => {
     if (item.toLowerCase() === "null") return null;
-    if (!hasBraces && isJsonType(scalar)) return valueOfKind("code", item);
+    if (!hasBraces && isJsonType(scalar)) return json(item, parseJson);
     if (!isJsonType(scalar) && /^[[{]/.test(item)) refuse("Write an array with one dimension.");
     if (!item.startsWith('"')) return valueOfType(scalar, item);
 
