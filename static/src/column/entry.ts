@@ -1,7 +1,7 @@
 /** The value of a declared column while it is typed. */
 import type { Json } from "../api/types";
 import { textOf } from "../text";
-import { holdsText, isJsonType, isTextType, type Column } from "./column";
+import { holdsText, isTextType, type Column } from "./column";
 
 /** A text, null, or undefined for a field that is left to the server. */
 export type Entry = string | null | undefined;

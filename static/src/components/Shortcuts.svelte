@@ -26,6 +26,7 @@
         [`${command} A`, "Select all cells"],
         ["Enter", "Edit the cell"],
         ["A letter or digit", "Replace the value"],
+        ["Tab", "Save the cell, and go to the next"],
         ["Shift Enter", "Open the document"],
         ["Alt F", "Show only this value"],
         ["Alt X", "Exclude this value"],

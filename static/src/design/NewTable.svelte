@@ -1,7 +1,7 @@
 <script lang="ts">
   import Plus from "@lucide/svelte/icons/plus";
   import { flushSync } from "svelte";
-  import { run } from "../api/client";
+  import { write } from "../api/client";
   import { Query } from "../api/reql";
   import type { Document } from "../api/types";
   import FormDialog from "../components/FormDialog.svelte";
@@ -46,7 +46,7 @@
 
   async function create(): Promise<void> {
     const { database, table } = place;
-    await (language === "SQL" ? runDefinition(statement, database) : run(new Query(statement)));
+    await (language === "SQL" ? runDefinition(statement, database) : write(new Query(statement)));
     await catalog.load();
     toasts.say(`Created table ${table}.`);
     router.go(["tables", database, table]);

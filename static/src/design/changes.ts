@@ -84,13 +84,12 @@ function foreignProblems(design: Design, { columns, references, onDelete }: Fore
   return onDelete === "set_null" && required ? [`SET NULL is impossible, because “${required.name}” must have a value.`] : [];
 }
 
-/** Returns what a change in SQL does to stored values that cannot be taken back. ReQL's declarations rewrite nothing. */
+/** Returns what a change in SQL does that cannot be taken back, whatever the stored values are. ReQL's declarations rewrite nothing. */
 export function lossesOf(before: Design, after: Design): string[] {
-  const { dropped, kept, hasNewPrimary } = changesOf(before, after);
+  const { dropped, hasNewPrimary } = changesOf(before, after);
   const key = after.primary.length > 0 ? `becomes ${namesOf(after, after.primary).join(", ")}` : "is replaced by a hidden one";
   return [
     ...dropped.map(({ name }) => `All values of “${name}” are deleted.`),
-    ...kept.filter(({ isRetyped }) => isRetyped).map(({ column }) => `The values of “${column.name}” are converted to ${fullType(column)}, which may round them. The table may be copied.`),
     ...(hasNewPrimary ? [`The primary key ${key}. The table is copied, and its changefeeds end.`] : []),
   ];
 }
@@ -112,4 +111,11 @@ export function droppedRulesOf(before: Design, after: Design, table: Declaration
     ...[...dropped.flatMap(({ name }) => indexesOn(table, indexes, name)), ...keyIndexes].map(describeIndexLoss),
   ];
   return [...new Set(sentences)];
+}
+
+/** The new names of the columns that a change in SQL renames, and null for those that it drops. */
+export function newNamesOf(before: Design, after: Design): Map<string, string | null> {
+  const { dropped, kept } = changesOf(before, after);
+  const renamed = kept.filter(({ isRenamed }) => isRenamed);
+  return new Map([...dropped.map(({ name }) => [name, null] as const), ...renamed.map(({ old, column }) => [old.name, column.name] as const)]);
 }

@@ -2,7 +2,7 @@
 import { isJsonType } from "../column/column";
 import { targetOf } from "../grid/references";
 import { fieldOf } from "../lib/values";
-import { defaultOf, primaryColumns, shownValue, type Declarations, type DeclaredColumn, type ForeignKey, type UniqueKey } from "../table/declarations";
+import { defaultOf, notedOrder, primaryColumns, shownValue, type Declarations, type DeclaredColumn, type ForeignKey, type UniqueKey } from "../table/declarations";
 import type { TableName } from "../table/edits";
 import { draftOf, sqlTextOf } from "../text";
 import { splitType } from "./types";
@@ -76,7 +76,8 @@ export function designOf(place: TableName, table: Declarations, fields: readonly
   const isDeclared = (name: string): boolean => declared.some((column) => column.name === name);
   const keyed = [...unique_keys, ...foreign_keys].flatMap((key) => key.columns);
   const free = fields.filter((name) => name !== "" && name !== table.primary_key);
-  const names = new Set([...primary.filter((name) => !isDeclared(name)), ...declared.map(({ name }) => name), ...keyed, ...free]);
+  const noted = notedOrder(table).filter((name) => fields.includes(name));
+  const names = new Set([...noted, ...primary.filter((name) => !isDeclared(name)), ...declared.map(({ name }) => name), ...keyed, ...free]);
   const columns = ownColumns(table, [...names]).map((name) => {
     const stored = declared.find((column) => column.name === name);
     return newColumn(stored ? { name, ...storedType(table, stored), isRequired: stored.nullable === false, ...storedDefault(table, stored), stored } : { name, type: "" });

@@ -1,6 +1,7 @@
 <script lang="ts">
   import { onDestroy } from "svelte";
   import { messageOf, type WriteSummary } from "../api/client";
+  import { isUnknown } from "../api/outcome";
   import { Query, reql } from "../api/reql";
   import { columnOf } from "../column/column";
   import FormDialog from "../components/FormDialog.svelte";
@@ -9,7 +10,8 @@
   import { toasts } from "../lib/toasts.svelte";
   import CascadeNotice from "../table/CascadeNotice.svelte";
   import { isFixed, writtenValue } from "../table/declarations";
-  import { editing, editsOf } from "../table/editing.svelte";
+  import { editing } from "../table/editing.svelte";
+  import { editsOf } from "../table/storing";
   import { isFiltering, type Filter } from "./address";
   import { writeMatches } from "./bulk";
   import { printCondition } from "./conditions";
@@ -41,6 +43,7 @@
   let expression = $state("");
   let confirmation = $state("");
   let wasRecounted = false;
+  let isBarred = $state(false);
   const isUndoable = $derived(count !== null && count <= UNDOABLE_MAX);
   const needsName = $derived(verb === "Delete" && count !== null && (!isUndoable || !isFiltering(filter)));
 
@@ -65,7 +68,15 @@
       wasRecounted = true;
       throw new Error(`The table has changed: now ${plural(count, "document matches", "documents match")}. Nothing was written. Confirm again to continue.`);
     }
-    report(await writeMatches(place, filter, update, isUndoable, leaving.signal).finally(() => editing.refresh()));
+    try {
+      report(await writeMatches(place, filter, update, isUndoable, leaving.signal));
+    } catch (error) {
+      // An expression such as `add(1)` would be applied twice.
+      if (isUnknown(error) && verb === "Change" && mode === "reql") isBarred = true;
+      throw error;
+    } finally {
+      editing.refresh();
+    }
   }
 
   function report(summary: WriteSummary): void {
@@ -82,7 +93,7 @@
   title="{verb} all {isFiltering(filter) ? 'matches' : 'documents'} in {place.table}"
   action={count === null ? verb : `${verb} ${plural(count, "document")}`}
   danger={verb === "Delete"}
-  disabled={!count || (needsName && confirmation !== place.table)}
+  disabled={!count || isBarred || (needsName && confirmation !== place.table)}
   onsubmit={submit}
   {onclose}
 >
@@ -114,6 +125,7 @@
       {#if mode === "set"}<div class="field"><span>New value</span><ValueInput bind:input /></div>{/if}
     {/if}
   {/if}
+  {#if isBarred}<p class="soft">Close this form, and look at the documents before you change them again.</p>{/if}
   {#if cascades}<CascadeNotice {place} />{/if}
   {#if isUndoable && !cascades}<p class="soft">You can undo this.</p>
   {:else if !isUndoable && count !== null}<p class="notice warn">This cannot be undone, because it affects more than {formatCount(UNDOABLE_MAX)} documents.</p>{/if}

@@ -1,13 +1,17 @@
 <script lang="ts">
-  import { messageOf } from "../api/client";
-  import type { Document } from "../api/types";
+  import { run } from "../api/client";
+  import { reql, tableQuery } from "../api/reql";
+  import type { Document, Json } from "../api/types";
   import { columnOf } from "../column/column";
   import Lookup from "../column/Lookup.svelte";
+  import Failure from "../components/Failure.svelte";
   import Overlay from "../components/Overlay.svelte";
+  import { Attempt } from "../lib/attempt.svelte";
   import { guardUnsaved } from "../lib/unsaved.svelte";
   import { equalJson, fieldOf } from "../lib/values";
   import { isFixed } from "../table/declarations";
-  import { editing, reread } from "../table/editing.svelte";
+  import { checkStillDeclared, columnGone, editing } from "../table/editing.svelte";
+  import { reread } from "../table/storing";
   import { printedField } from "../text";
   import { beginningWith, inputOf, parseInput } from "./input";
   import type { Reference } from "./references";
@@ -26,7 +30,8 @@
     typed: string | null;
     /** The foreign key that contains the column. */
     reference: Reference | undefined;
-    onclose: () => void;
+    /** Receives the number of columns by which the selection moves. */
+    onclose: (shift: number) => void;
   }
 
   let { rows, document, column, box, moves, typed, reference, onclose }: Props = $props();
@@ -37,15 +42,18 @@
   // svelte-ignore state_referenced_locally
   let seen = fieldOf(document, column);
   // svelte-ignore state_referenced_locally
-  const declared = columnOf(rows.table, column);
+  const { table } = rows;
+  // svelte-ignore state_referenced_locally
+  const declared = columnOf(table, column);
   // svelte-ignore state_referenced_locally
   const initial = inputOf(declared, seen, rows.kindOf(column));
   // svelte-ignore state_referenced_locally
   let input = $state.raw(typed === null ? initial : beginningWith(initial, typed));
   /** The values for the other columns of a foreign key, after a row was looked up. */
   let companions = $state.raw<Document>({});
-  let busy = $state(false);
-  let failure = $state<string | null>(null);
+  /** The value that another user has stored in the meantime. Only its own button overwrites it. */
+  let conflict = $state.raw<{ theirs: Json | undefined } | null>(null);
+  const attempt = new Attempt();
   const changed = $derived(JSON.stringify(input) !== JSON.stringify(initial) || Object.keys(companions).length > 0);
   guardUnsaved(() => changed);
 
@@ -53,34 +61,67 @@
   async function store(): Promise<void> {
     const { place } = rows;
     const value = parseInput(input);
+    const [earlier] = (attempt.isInDoubt && (await editing.settle(place))) || [];
+    if (earlier?.after) seen = fieldOf(earlier.after, column);
+
     const before = await reread(place, document);
     if (!before) throw new Error("Another user has deleted this document.");
-    if (!equalJson(fieldOf(before, column), seen)) {
-      seen = fieldOf(before, column);
+    const stored = fieldOf(before, column);
+    if (stored === undefined) await checkColumnExists();
+
+    const after = { ...before, ...companions, [column]: value };
+    if (equalJson(before, after)) return rows.replace(before);
+    if (!equalJson(stored, seen)) {
+      conflict = { theirs: stored };
       rows.replace(before);
-      throw new Error(`Another user has ${seen === undefined ? "removed this field" : `changed this value to “${printedField(rows.table, column, seen).text}”`}. Save again to overwrite it.`);
+      throw new Error(`Another user has ${stored === undefined ? "removed this field" : `changed this value to “${printedField(rows.table, column, stored).text}”`}.`);
     }
-    const edit = { before, after: { ...before, ...companions, [column]: value } };
-    const [made] = await editing.make({ label: `Changed ${column} in ${place.table}.`, place, edits: [edit] }, moves);
+    const [made] = await editing.make({ label: `Changed ${column} in ${place.table}.`, place, edits: [{ before, after }] }, moves);
     if (made?.after) rows.replace(made.after);
   }
 
-  async function save(): Promise<void> {
-    if (busy) return;
-    busy = true;
-    try {
-      if (changed) await store();
-      onclose();
-    } catch (error) {
-      failure = messageOf(error);
-    }
-    busy = false;
+  /** A field without a declaration is a column as long as any document has it. */
+  async function checkColumnExists(): Promise<void> {
+    const { place } = rows;
+    if (declared) return checkStillDeclared(place, table, [column]);
+    const holders = reql`${tableQuery(place.database, place.table)}.filter(row => row.keys().contains(${column}))`;
+    if (await run<boolean>(reql`${holders}.isEmpty()`)) throw columnGone(column);
+  }
+
+  /** `shift` is the number of columns by which the selection then moves. */
+  async function save(shift = 0): Promise<void> {
+    if (conflict) return;
+    const isDone = await attempt.run(async () => changed && store());
+    if (isDone) onclose(shift);
+  }
+
+  function overwrite(): void {
+    seen = conflict?.theirs;
+    conflict = null;
+    void save();
+  }
+
+  /** The notice of a conflict moves the buttons, possibly under the second click of a double click. */
+  function ignoreRepeated(event: MouseEvent): void {
+    if (event.detail < 2 || !(event.target as Element).closest("button")) return;
+    event.preventDefault();
+    event.stopPropagation();
+  }
+
+  /** Tab leaves the cell, as in a spreadsheet. F2 takes its place for reaching the other controls. */
+  function onkeydown(event: KeyboardEvent & { currentTarget: HTMLElement }): void {
+    const [main, next] = event.currentTarget.querySelectorAll<HTMLElement>("textarea, select, input, button");
+    if (event.target !== main || event.isComposing) return;
+    if (event.key === "F2") next?.focus();
+    else if (event.key === "Tab" && !attempt.error) void save(event.shiftKey ? -1 : 1);
+    else return;
+    event.preventDefault();
   }
 
   function pick(values: Document): void {
     const others = Object.entries(values).filter(([name, value]) => name !== column && !equalJson(value, fieldOf(document, name)));
     const fixed = others.find(([name]) => isFixed(rows.table, name));
-    failure = fixed ? `This row has another ${fixed[0]}, which cannot be changed in a stored document.` : null;
+    if (!conflict) attempt.error = fixed ? `This row has another ${fixed[0]}, which cannot be changed in a stored document.` : null;
     if (fixed) return;
 
     input = inputOf(declared, fieldOf(values, column));
@@ -94,19 +135,21 @@
   }
 
   function cancel(): void {
-    if (!busy) onclose();
+    if (!attempt.busy) onclose(0);
   }
 </script>
 
-<Overlay label="Edit {column}" at={{ x: box.x - PADDING_PX, y: box.y - PADDING_PX }} onclose={cancel} onleave={save}>
-  <form style:padding="{PADDING_PX}px" onsubmit={(event) => (event.preventDefault(), save())} {@attach placeCaret}>
+<Overlay label="Edit {column}" at={{ x: box.x - PADDING_PX, y: box.y - PADDING_PX }} onclose={cancel} onleave={() => save()}>
+  <!-- svelte-ignore a11y_no_noninteractive_element_interactions -->
+  <form style:padding="{PADDING_PX}px" onsubmit={(event) => (event.preventDefault(), save())} {onkeydown} onclickcapture={ignoreRepeated} {@attach placeCaret}>
     <ValueInput bind:input>{#if reference}<Lookup {reference} onpick={pick} />{/if}</ValueInput>
     {#each Object.entries(companions) as [name, value] (name)}<p class="soft">Also sets {name} to {printedField(rows.table, name, value).text}.</p>{/each}
-    {#if failure}<p class="notice" role="alert">{failure}</p>{/if}
+    <Failure error={attempt.error} />
     <div class="row">
-      <span class="soft spacer"><kbd>Enter</kbd> saves</span>
-      <button class="button" type="button" onclick={cancel}>Cancel</button>
-      <button class="button primary" type="submit" aria-disabled={busy || undefined}>Save</button>
+      <span class="soft spacer">{#if !conflict}<kbd>Enter</kbd> saves, <kbd>F2</kbd> options{/if}</span>
+      <button class="button" type="button" onclick={cancel}>{conflict ? "Keep theirs" : "Cancel"}</button>
+      {#if conflict}<button class="button danger" type="button" onclick={overwrite}>Overwrite</button>
+      {:else}<button class="button primary" type="submit" aria-disabled={attempt.busy || undefined}>Save</button>{/if}
     </div>
   </form>
 </Overlay>

@@ -2,7 +2,7 @@
   import ArrowUpRight from "@lucide/svelte/icons/arrow-up-right";
   import ClipboardPaste from "@lucide/svelte/icons/clipboard-paste";
   import Waypoints from "@lucide/svelte/icons/waypoints";
-  import { untrack, type Snippet } from "svelte";
+  import { tick, untrack, type Snippet } from "svelte";
   import type { Document } from "../api/types";
   import { columnOf } from "../column/column";
   import Grid from "../components/Grid.svelte";
@@ -155,6 +155,11 @@
     else if (current && box) edited = { document: current, column, box, typed, moves: isFiltering(settings.filter) || sorted.some((key) => key.column === column) };
   }
 
+  function closeEditor(shift: number): void {
+    edited = null;
+    if (shift !== 0) void tick().then(() => grid?.select(cursor.row, cursor.column + shift));
+  }
+
   async function copy(): Promise<void> {
     const { top, bottom, left, right } = range;
     const copied = columns.slice(left, right).map((name) => ({ name, declared: columnOf(table, name) }));
@@ -257,7 +262,7 @@
 </div>
 {#if chosen}<Paste bind:this={paste} {rows} {columns} {range} />{/if}
 {#if menu}<ActionMenu {...menu} onclose={() => (menu = null)} />{/if}
-{#if edited}<CellEditor {rows} {...edited} reference={referenceOf(referenced, edited.column)} onclose={() => (edited = null)} />{/if}
+{#if edited}<CellEditor {rows} {...edited} reference={referenceOf(referenced, edited.column)} onclose={closeEditor} />{/if}
 
 <style>
   .sheet {

@@ -1,5 +1,6 @@
 /** Writes to all matches of a filter. `filter(…).delete()` would also delete documents that have just stopped matching. */
-import { messageOf, run, type WriteSummary } from "../api/client";
+import { messageOf, runWrite, type WriteSummary } from "../api/client";
+import { NO_TIME_LIMIT } from "../api/outcome";
 import { Query, reql, tableQuery } from "../api/reql";
 import { PhotonError } from "../api/sdk";
 import { explain } from "../api/socket";
@@ -15,7 +16,7 @@ const NO_WRITES: WriteSummary = { inserted: 0, replaced: 0, deleted: 0, unchange
 export async function writeMatches(place: TableName, filter: Filter, change: Query | null, returnChanges: boolean, signal: AbortSignal): Promise<WriteSummary> {
   const table = tableQuery(place.database, place.table);
   const options = { returnChanges };
-  if (!isFiltering(filter)) return run(change ? reql`${table}.update(${change}, ${options})` : reql`${table}.delete(${options})`);
+  if (!isFiltering(filter)) return writeAll(change ? reql`${table}.update(${change}, ${options})` : reql`${table}.delete(${options})`);
 
   const declarations = catalog.declarations(place);
   const matches = filtered(table, filter, declarations);
@@ -26,14 +27,16 @@ export async function writeMatches(place: TableName, filter: Filter, change: Que
   const replaceUnless = (isStale: Query): Query => reql`replace(doc => r.branch(doc.eq(null), null, ${isStale}, r.error(${CHANGED_MEANWHILE}), ${next}), ${options})`;
   signal.throwIfAborted();
   try {
-    return await run<WriteSummary>(reql`${matches}.${replaceUnless(reql`${retested}.isEmpty()`)}`);
+    return await writeAll(reql`${matches}.${replaceUnless(reql`${retested}.isEmpty()`)}`);
   } catch (error) {
     if (!isCompileError(error) && !messageOf(error).startsWith("Could not prove argument deterministic")) throw error;
   }
   // Nothing was written, because the filter cannot run inside a write. Each document must then be as the filter saw it.
   const oneByOne = reql`${matches}.forEach(seen => ${table}.get(seen(${declarations.primary_key})).${replaceUnless(reql`doc.ne(seen)`)})`;
-  return { ...NO_WRITES, ...(await run<Partial<WriteSummary>>(oneByOne)) };
+  return { ...NO_WRITES, ...(await writeAll<Partial<WriteSummary>>(oneByOne)) };
 }
+
+const writeAll = <T = WriteSummary>(query: Query): Promise<T> => runWrite<T>(query, {}, NO_TIME_LIMIT);
 
 const isCompileError = (error: unknown): boolean => error instanceof PhotonError && ["ReqlTextError", "ReqlServerCompileError"].includes(error.kind);
 

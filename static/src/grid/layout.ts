@@ -19,6 +19,11 @@ export function arrange(columns: readonly string[], { order, pinned }: Layout): 
   return all.sort((left, right) => Number(pinned.includes(right)) - Number(pinned.includes(left)));
 }
 
+/** Returns columns with their new names, and without those whose new name is null. */
+export function renameAll(columns: readonly string[], names: ReadonlyMap<string, string | null>): string[] {
+  return columns.flatMap((name) => (names.has(name) ? (names.get(name) ?? []) : name));
+}
+
 /** Hides or pins a column, or takes that back. */
 export function mark(layout: Layout, list: "hidden" | "pinned", column: string, isMarked: boolean): Layout {
   const others = layout[list].filter((name) => name !== column);

@@ -2,19 +2,19 @@ import { describe, expect, it } from "vitest";
 import type { Document, Json } from "../api/types";
 import { Seeded } from "../lib/seeded";
 import type { Declarations } from "../table/declarations";
-import { parseCells, printCells, valueOfKind, valueOfType } from "../text";
-import { checkSize, checkUnchanged, editsOfBlock, KeyChange, PASTED_ROWS_MAX, type Block } from "./pasting";
+import { parseCells, printCells, valueOfKind, valueOfType, type CellText } from "../text";
+import { checkSize, checkUnchanged, editsOfBlock, fillRange, KeyChange, PASTED_ROWS_MAX, type Block } from "./pasting";
 
 describe("the clipboard", () => {
-  const cases: [string, string[][]][] = [
-    ["", [[""]]],
+  const cases: [string, CellText[][]][] = [
+    ["", [[null]]],
     ["a", [["a"]]],
     ["a\r\n", [["a"]]],
-    ["a\n\n", [["a"], [""]]],
-    ["a\t\r\n\tb\r\n", [["a", ""], ["", "b"]]],
-    ["a\t", [["a", ""]]],
+    ["a\n\n", [["a"], [null]]],
+    ["a\t\r\n\tb\r\n", [["a", null], [null, "b"]]],
+    ["a\t", [["a", null]]],
     ['"two\r\nlines"\t"say ""hi"""\n', [["two\nlines", 'say "hi"']]],
-    ['"Heroes"\t5" disk\t""', [['"Heroes"', '5" disk', '""']]],
+    ['"Heroes"\t5" disk\t""', [['"Heroes"', '5" disk', ""]]],
     ['"open\tb\nc', [['"open', "b"], ["c"]]],
     ['"a" and "b"\tc', [['"a" and "b"', "c"]]],
   ];
@@ -35,7 +35,7 @@ describe("the clipboard", () => {
       const lineEnd = random.pick(["\n", "\r\n"]);
       const lines = cells.map((row) => row.map((cell) => (needsQuotes.test(cell) ? quoted(cell) : cell)).join("\t"));
       const end = lines.at(-1) === "" || random.below(2) === 0 ? lineEnd : "";
-      expect(parseCells(lines.join(lineEnd) + end), `seed ${seed}`).toEqual(cells);
+      expect(parseCells(lines.join(lineEnd) + end), `seed ${seed}`).toEqual(cells.map((row) => row.map((cell) => cell || null)));
     }
   });
 
@@ -43,7 +43,7 @@ describe("the clipboard", () => {
     for (let seed = 0; seed < 2000; seed++) {
       const random = new Seeded(seed);
       const width = 1 + random.below(3);
-      const cells = Array.from({ length: 1 + random.below(3) }, () => Array.from({ length: width }, () => random.text(PIECES, 3)));
+      const cells = Array.from({ length: 1 + random.below(3) }, () => Array.from({ length: width }, () => random.pick([null, random.text(PIECES, 3), random.text(PIECES, 3)])));
       expect(parseCells(printCells(cells)), `seed ${seed}`).toEqual(cells);
     }
   });
@@ -92,6 +92,17 @@ describe("a block", () => {
 
   it("clears cells, adds no empty fields, and skips what has not changed", () => {
     expect(results(block("\t\t\nBob\t\t"))).toEqual([{ id: 1, name: "", age: null, code: null }]);
+  });
+
+  it("tells an empty text from a blank cell", () => {
+    expect(results(block('""\t""\t""'))).toEqual([{ id: 1, name: "", age: null, code: "" }]);
+  });
+
+  it("fills a range only with a single value", () => {
+    const range = { top: 1, bottom: 3, left: 0, right: 2 };
+    expect(fillRange([["a"]], range)).toEqual([["a", "a"], ["a", "a"]]);
+    expect(fillRange([["a", "b"]], range)).toEqual([["a", "b"]]);
+    expect(() => fillRange([["a"]], { ...range, bottom: 5000 })).toThrow("4,999 rows");
   });
 
   it("names the cell that it refuses", () => {

@@ -4,7 +4,7 @@ import { equalJson } from "../lib/values";
 import type { TableName } from "../table/edits";
 import { parseState, printState, type Filter, type GridState, type SortKey } from "./address";
 import type { Condition } from "./conditions";
-import { DEFAULT_LAYOUT, isArranged, type Layout } from "./layout";
+import { DEFAULT_LAYOUT, isArranged, renameAll, type Layout } from "./layout";
 
 /** The filter, order and columns of the open table, which are stored in the address. */
 export class GridSettings {
@@ -43,6 +43,17 @@ export class GridSettings {
 
   setSort(sort: SortKey[]): void {
     router.go(router.route.path, this.parameters({ sort }));
+  }
+
+  /** Follows a change of the design. What concerns a column whose new name is null is removed. */
+  rename(names: ReadonlyMap<string, string | null>): void {
+    if (names.size === 0) return;
+    const conditions = this.filter.conditions.flatMap((condition) => renameAll([condition.path[0] ?? ""], names).map((name) => ({ ...condition, path: condition.path.with(0, name) })));
+    const sort = this.sort.flatMap((key) => renameAll([key.column], names).map((column) => ({ ...key, column })));
+    const { order, hidden, pinned } = this.layout;
+
+    this.setLayout({ order: renameAll(order, names), hidden: renameAll(hidden, names), pinned: renameAll(pinned, names) });
+    router.replace(this.parameters({ filter: { ...this.filter, conditions }, sort }));
   }
 
   /** Unlike a filter or an order, this adds no step to the browser's history. */

@@ -1,10 +1,12 @@
 <script lang="ts">
-  import { untrack } from "svelte";
-  import { messageOf, run, upload } from "../api/client";
-  import { reql } from "../api/reql";
-  import { PhotonError } from "../api/sdk";
+  import { onDestroy, untrack } from "svelte";
+  import { isDenied, messageOf, run, upload, write } from "../api/client";
+  import { isUnknown, UNKNOWN } from "../api/outcome";
+  import { reql, tableQuery } from "../api/reql";
+  import { PhotonError, UNREACHABLE } from "../api/sdk";
   import type { Document } from "../api/types";
   import Dialog from "../components/Dialog.svelte";
+  import Failure from "../components/Failure.svelte";
   import Grid from "../components/Grid.svelte";
   import { rankColumns } from "../grid/layout";
   import { catalog } from "../lib/catalog.svelte";
@@ -12,12 +14,16 @@
   import { router } from "../lib/router.svelte";
   import { session } from "../lib/session.svelte";
   import { toasts } from "../lib/toasts.svelte";
+  import { guardUnsaved } from "../lib/unsaved.svelte";
   import { isDocument } from "../lib/values";
   import { editing } from "../table/editing.svelte";
+  import type { TableName } from "../table/edits";
+  import { advanceIdentities } from "../table/identity";
   import EncodingChoice from "./EncodingChoice.svelte";
   import { DETECTED, parametersOf, tableNameOf, withAdvice, withOption, type Advice, type FileMessage, type Preview } from "./file";
   import FileNotice from "./FileNotice.svelte";
   import ReadingOptions from "./ReadingOptions.svelte";
+  import { countAdded, describeRemains } from "./remains";
 
   interface Props {
     file: File;
@@ -67,6 +73,13 @@
   /** The progress between 0 and 1; null if no import is running. */
   let sent = $state<number | null>(null);
   let summary = $state.raw<Summary | null>(null);
+  /** What has ended an import, other than the content of the file. */
+  let trouble = $state.raw<unknown>(null);
+  let isStopping = $state(false);
+  /** Whether an import has ended without a summary, and must not be repeated. */
+  let isOver = $state(false);
+  const isEnded = $derived(summary !== null || isOver);
+  guardUnsaved(() => sent !== null && !summary);
   const table = $derived(place.table ?? chosenTable ?? tableNameOf(file.name, reading.options["sheet"]));
   const primaryKey = $derived(chosenKey ?? preview?.primary_key ?? "id");
   const isBusy = $derived(isLooking || failure !== null || sent !== null);
@@ -81,6 +94,8 @@
   const databases = $derived(catalog.databases.filter((name) => session.may("config", { database: name })));
   const needsEncoding = $derived(failure?.advice.some(({ settings }) => settings.some(({ parameter, value }) => parameter === "encoding" && value === undefined)) ?? false);
   let abort = new AbortController();
+  let isOpen = true;
+  onDestroy(() => (isOpen = false));
 
   function address(parameters: Record<string, string>): string {
     const path = `databases/${encodeURIComponent(database)}/tables/${encodeURIComponent(table || "imported")}/documents`;
@@ -91,7 +106,7 @@
   $effect(() => {
     void [reading, existing];
     untrack(() => {
-      if (sent === null && !summary) void look();
+      if (sent === null && !isEnded) void look();
     });
   });
 
@@ -136,34 +151,72 @@
     // Documents do not keep the order of their fields.
     if (described.length > 0) options["data"] = { column_order: columns };
     if (needed.length > 0) options["columns"] = needed;
-    await run(reql`r.db(${database}).tableCreate(${table}, ${options})`);
+    await write(reql`r.db(${database}).tableCreate(${table}, ${options})`);
     // By default, SQL would only show the declared columns.
-    if (needed.length > 0) await run(reql`r.db(${database}).table(${table}).config().update({sql: {infers_columns: true}})`);
+    if (needed.length > 0) await write(reql`r.db(${database}).table(${table}).config().update({sql: {infers_columns: true}})`);
     await catalog.load();
   }
 
   async function start(): Promise<void> {
-    failure = null;
-    sent = 0;
+    if (sent !== null) return;
+    [failure, trouble, sent] = [null, null, 0];
     abort = new AbortController();
+    const { signal } = abort;
+    const destination = { database, table };
     try {
       if (isNew) await createTable();
-      const done = await upload<Summary>(address({ conflict }), ANY_FILE, file, (part) => (sent = part), abort.signal);
-      summary = done;
-      editing.refresh();
-      // The dialog stays open for notes that the preview did not show.
-      const shown = new Set(preview?.note_details?.map(({ text }) => text));
-      if (done.errors === 0 && (done.note_details ?? []).every(({ text }) => shown.has(text))) {
-        toasts.say(`Imported ${plural(done.inserted + done.replaced + done.unchanged, "document")} into ${table}.`);
-        next();
-      }
+      const before = await run<number>(reql`${tableQuery(database, table)}.count()`).catch((error: unknown) => (isDenied(error) ? null : Promise.reject(error)));
+      if (signal.aborted) return onclose();
+      await send(destination, before, signal);
     } catch (error) {
-      const details = detailsOf(error);
-      failure = details ? { ...details, text: `${details.text}. Documents that were read before are imported.` } : { text: messageOf(error), advice: [] };
-      editing.refresh();
-    } finally {
-      sent = null;
+      trouble = error;
+      // The table may exist now.
+      void catalog.load();
     }
+    sent = null;
+    if (!isOpen && (trouble || failure)) toasts.fail(trouble ?? failure?.text);
+  }
+
+  async function send(destination: TableName, before: number | null, signal: AbortSignal): Promise<void> {
+    try {
+      summary = await upload<Summary>(address({ conflict }), ANY_FILE, file, (part) => (sent = part), signal);
+    } catch (error) {
+      await explain(error, destination, before);
+    }
+    editing.refresh();
+    // Without the permission, “New document” reports a number that is taken.
+    await advanceIdentities(destination).catch(() => null);
+
+    // The dialog stays open for notes that the preview did not show.
+    const shown = new Set(preview?.note_details?.map(({ text }) => text));
+    if (summary?.errors === 0 && (summary.note_details ?? []).every(({ text }) => shown.has(text))) {
+      toasts.say(`Imported ${plural(summary.inserted + summary.replaced + summary.unchanged, "document")} into ${table}.`);
+      sent = null;
+      next();
+    }
+  }
+
+  /** Says why an upload has ended without a summary, and what it has left in the table. */
+  async function explain(error: unknown, destination: TableName, before: number | null): Promise<void> {
+    const isCancelled = abort.signal.aborted;
+    const isLost = isUnknown(error) || (error instanceof PhotonError && error.kind === UNREACHABLE);
+    isStopping = true;
+    const added = await countAdded(destination, before);
+    const remains = describeRemains(table, added, conflict !== "error");
+    isStopping = false;
+
+    const details = detailsOf(error);
+    if (details) failure = { ...details, text: `${details.text}. ${remains}` };
+    else if (isLost) trouble = new PhotonError({ kind: UNKNOWN, message: `The server has not answered, so it is unknown whether the whole file was imported. ${remains}` });
+    else trouble = `${isCancelled ? "The import was cancelled." : messageOf(error)} ${remains}`;
+    // A second import would store the documents without a key again.
+    isOver = isCancelled || (!details && added !== 0);
+  }
+
+  /** The dialog stays during an import, to say what it has left. */
+  function cancel(): void {
+    if (sent === null || abort.signal.aborted) leave();
+    else abort.abort();
   }
 
   function next(): void {
@@ -175,11 +228,11 @@
   function leave(): void {
     abort.abort();
     onclose();
-    if (summary && !place.table) router.go(["tables", database, table]);
+    if (isEnded && !place.table) router.go(["tables", database, table]);
   }
 </script>
 
-<Dialog title="Import {file.name}" side onclose={leave}>
+<Dialog title="Import {file.name}" side onclose={cancel}>
   <form id="import" class="stack" onsubmit={submitted}>
     <p class="soft figures">{formatBytes(file.size)}{#if preview?.sheet}, sheet <strong>{preview.sheet}</strong>{/if}{#if place.table}&nbsp;into <strong>{place.table}</strong>{/if}{#if further > 0}. {plural(further, "more file follows", "more files follow")}.{/if}</p>
     {#if !place.table}
@@ -195,7 +248,7 @@
           <small>The field by which a document is found. Documents without it get a generated key.</small>
         </label>
         <datalist id="import-fields">{#each columns as name (name)}<option value={name}></option>{/each}</datalist>
-      {:else if sent === null && !summary}
+      {:else if sent === null && !isEnded}
         <p class="soft">This table exists already, so the documents are added to it.</p>
       {/if}
     {/if}
@@ -205,7 +258,8 @@
       </label>
     {/if}
     {#if failure}<FileNotice message={failure} isError onfollow={follow} />{/if}
-    {#if !summary && sent === null && (needsEncoding || "encoding" in reading.options)}
+    <Failure error={trouble} reveal />
+    {#if !isEnded && sent === null && (needsEncoding || "encoding" in reading.options)}
       <EncodingChoice {file} chosen={reading.options["encoding"]} onchoose={(encoding) => (reading = withOption(reading, "encoding", encoding))} />
     {/if}
     {#if summary}
@@ -214,12 +268,13 @@
         {imported} imported{summary.errors > 0 ? `, ${summary.errors} not. The first reason: ${summary.first_error ?? "unknown"}` : "."}
       </p>
     {/if}
-    {#each notes as note, index (index)}<FileNotice message={note} onfollow={summary || sent !== null ? undefined : follow} />{/each}
-    {#if !summary}<ReadingOptions bind:this={controls} {reading} {preview} onchange={(changed) => (reading = changed)} />{/if}
+    {#each notes as note, index (index)}<FileNotice message={note} onfollow={isEnded || sent !== null ? undefined : follow} />{/each}
+    {#if !isEnded}<ReadingOptions bind:this={controls} {reading} {preview} onchange={(changed) => (reading = changed)} />{/if}
     {#if isLooking && !preview}<p class="soft" role="status">Reading the file…</p>{/if}
     {#if sent !== null}
       <progress class="progress" max="1" value={sent} aria-label="Sent to the server"></progress>
-      {#if sent === 1}<p class="soft" role="status">The file has been sent. The server is writing its documents…</p>{/if}
+      {#if isStopping}<p class="soft" role="status">Counting what has been imported…</p>
+      {:else if sent === 1}<p class="soft" role="status">The file has been sent. The server is writing its documents…</p>{/if}
     {/if}
   </form>
   {#if rows.length > 0}
@@ -229,10 +284,10 @@
     </div>
   {/if}
   {#snippet footer()}
-    <button class="button" type="button" onclick={leave}>{summary ? "Close" : "Cancel"}</button>
-    {#if further > 0}<button class="button" type="button" disabled={sent !== null} onclick={next}>{summary ? "Next file" : "Skip"}</button>{/if}
-    {#if !summary}<button class="button primary" type="submit" form="import" disabled={isBusy}>{sent === null ? "Import" : "Importing…"}</button>{/if}
-    {#if !summary && further > 0 && !series}<button class="button" type="submit" name="all" form="import" disabled={isBusy}>Import all {further + 1} files</button>{/if}
+    <button class="button" type="button" onclick={cancel}>{isEnded ? "Close" : "Cancel"}</button>
+    {#if further > 0}<button class="button" type="button" disabled={sent !== null} onclick={next}>{isEnded ? "Next file" : "Skip"}</button>{/if}
+    {#if !isEnded}<button class="button primary" type="submit" form="import" disabled={isBusy}>{sent === null ? "Import" : "Importing…"}</button>{/if}
+    {#if !isEnded && further > 0 && !series}<button class="button" type="submit" name="all" form="import" disabled={isBusy}>Import all {further + 1} files</button>{/if}
   {/snippet}
 </Dialog>
 

@@ -22,8 +22,9 @@ class Toasts {
   }
 
   /** `before` says what has been done nevertheless. */
-  fail(error: unknown, before?: string): void {
-    this.#add({ id: this.#nextId++, kind: isUnknown(error) ? "unknown" : "failed", text: before ? `${before} ${messageOf(error)}` : messageOf(error) });
+  fail(error: unknown, before?: string, action?: Toast["action"]): number {
+    const text = before ? `${before} ${messageOf(error)}` : messageOf(error);
+    return this.#add({ id: this.#nextId++, kind: isUnknown(error) ? "unknown" : "failed", text, ...(action ? { action } : {}) });
   }
 
   dismiss(id: number): void {

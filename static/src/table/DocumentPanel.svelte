@@ -6,21 +6,24 @@
   import { columnOf, isRequired } from "../column/column";
   import CodeEditor from "../components/CodeEditor.svelte";
   import EditDialog from "../components/EditDialog.svelte";
+  import Failure from "../components/Failure.svelte";
   import Fields from "../document/Fields.svelte";
   import { outgoing } from "../grid/references";
+  import { Attempt } from "../lib/attempt.svelte";
   import { catalog } from "../lib/catalog.svelte";
   import { session } from "../lib/session.svelte";
   import { recall, remember } from "../lib/storage";
-  import { equalJson } from "../lib/values";
+  import { equalJson, withoutFields } from "../lib/values";
   import { printFields, printKey } from "../text";
   import Conflict from "./Conflict.svelte";
   import { templateOf } from "./declarations";
   import Deletion from "./Deletion.svelte";
-  import { deletion, editing, reread } from "./editing.svelte";
+  import { checkStillDeclared, editing } from "./editing.svelte";
   import { CHANGED_MEANWHILE, parseDocument, type TableName } from "./edits";
   import type { IndexStatus } from "./indexes";
   import { mergeEdits } from "./merge";
   import Similar from "./Similar.svelte";
+  import { reread } from "./storing";
 
   interface Props {
     place: TableName;
@@ -58,14 +61,15 @@
   const vectors = $derived(shown && onopen ? indexes.filter(({ kind, ready }) => kind === "vector" && ready) : []);
   /** Whether all inputs of the fields are valid. */
   let valid = $state(true);
-  let busy = $state(false);
-  let failure = $state<string | null>(null);
+  const attempt = new Attempt();
+  /** The document of the last attempt to save. */
+  let sent: Document = {};
   /** Whether the user tried to save an invalid document. */
   let refused = $state(false);
   const typed = $derived(parseDocument(text, table, shown));
   const changed = $derived(typed.problem !== undefined || !equalJson(typed.document, shown ?? template));
   /** Defaults can make up a whole new document. */
-  const savable = $derived((changed || (!shown && table.columns !== undefined)) && valid && !busy && !readOnly && !conflict);
+  const savable = $derived((changed || (!shown && table.columns !== undefined)) && valid && !attempt.busy && !readOnly && !conflict);
   const merge = $derived(conflict?.theirs && shown ? mergeEdits(shown, typed.problem === undefined ? typed.document : shown, conflict.theirs) : null);
   const hasSpecial = $derived(/\b(?:r\.\w+|Buffer\.from)\(|\$reql_type\$/.test(text));
   const title = $derived(shown ? nameOf(shown, 60) : `New document in ${place.table}`);
@@ -74,33 +78,19 @@
     return printKey(table, document)?.slice(0, length_max) ?? "a document";
   }
 
-  async function attempt(act: () => Promise<void>): Promise<void> {
-    busy = true;
-    failure = null;
-    try {
-      await act();
-      onclose();
-    } catch (error) {
-      failure = messageOf(error);
-      if (error instanceof PhotonError && error.status === 401) failure = "Your login has ended. Log in again in another tab, then save your changes here.";
-      if (failure === CHANGED_MEANWHILE) await examineConflict();
-    } finally {
-      busy = false;
-    }
+  async function submit(act: () => Promise<void>): Promise<void> {
+    const isDone = await attempt.run(() => act().catch(explain));
+    if (isDone) onclose();
+    else if (conflict) attempt.error = null;
   }
 
-  async function examineConflict(): Promise<void> {
-    if (!shown) {
-      failure = "A document with this key already exists.";
-      return;
-    }
-    try {
+  async function explain(error: unknown): Promise<never> {
+    if (error instanceof PhotonError && error.status === 401) throw new Error("Your login has ended. Log in again in another tab, then save your changes here.");
+    if (shown && messageOf(error) === CHANGED_MEANWHILE) {
       conflict = { theirs: await reread(place, shown) };
-      failure = null;
       editing.refresh();
-    } catch (error) {
-      failure = `${CHANGED_MEANWHILE} ${messageOf(error)}`;
     }
+    throw error;
   }
 
   /** Continues with the other user's document as the base, and with `next` in the editor. */
@@ -113,20 +103,31 @@
   }
 
   async function save(): Promise<void> {
-    if (typed.problem !== undefined) {
-      refused = true;
-      return;
+    const current = typed;
+    if (current.problem !== undefined) refused = true;
+    else await submit(() => store(current.document));
+  }
+
+  async function store(document: Document): Promise<void> {
+    const [earlier] = (attempt.isInDoubt && (await editing.settle(place))) || [];
+    if (earlier?.after && equalJson(document, sent)) return;
+    if (earlier?.after) {
+      // The attempt without an answer was stored, so what has been typed since is a change of that document.
+      shown = earlier.after;
+      text = printFields(table, mergeEdits(sent, document, shown).document);
     }
-    const after = typed.document;
-    await attempt(async () => {
-      const name = nameOf(after, 40);
-      await editing.make({ label: `${shown ? "Changed" : "Inserted"} ${name} in ${place.table}.`, place, edits: [{ before: shown, after }] });
-    });
+    if (typed.problem !== undefined) throw new Error(typed.problem);
+
+    const [before, after] = [shown, typed.document];
+    await checkStillDeclared(place, table, Object.keys(withoutFields(after, Object.keys(before ?? {}))));
+    sent = after;
+    await editing.make({ label: `${before ? "Changed" : "Inserted"} ${nameOf(after, 40)} in ${place.table}.`, place, edits: [{ before, after }] });
   }
 
   const remove = (): Promise<void> =>
-    attempt(async () => {
-      if (shown) await editing.make(deletion(place, [shown]));
+    submit(async () => {
+      const isDeleted = attempt.isInDoubt && (await editing.settle(place))?.[0]?.after === null;
+      if (shown && !isDeleted) await editing.remove(place, [shown]);
     });
 
   function pressed(event: KeyboardEvent): void {
@@ -177,12 +178,12 @@
   {#if view === "json" && hasSpecial && !readOnly}
     <p class="soft hint">Times are written as <code>r.ISO8601("…")</code>, places as <code>r.point(longitude, latitude)</code>, binary data as <code>r.binary("text")</code> or <code>Buffer.from("…", "base64")</code>.</p>
   {/if}
-  {#if failure}<p class="notice" role="alert" {@attach (notice) => notice.scrollIntoView({ block: "nearest" })}>{failure}</p>{/if}
+  {#if attempt.error}<div class="problem"><Failure error={attempt.error} reveal /></div>{/if}
   {#if typed.problem !== undefined && refused}<p class="notice" role="alert">{typed.problem}</p>
   {:else if typed.problem !== undefined && changed && text.trim().length > 3}<p class="soft problem">{typed.problem}</p>{/if}
   {#snippet buttons(cancel)}
     {#if shown && !readOnly}
-      <button class="button danger" type="button" disabled={busy || conflict !== null || !session.may("delete", place)} onclick={() => remover.start()}><Trash />Delete</button>
+      <button class="button danger" type="button" disabled={attempt.busy || conflict !== null || !session.may("delete", place)} onclick={() => remover.start()}><Trash />Delete</button>
       <span class="spacer"></span>
     {/if}
     <button class="button" type="button" onclick={cancel}>{readOnly ? "Close" : "Cancel"}</button>

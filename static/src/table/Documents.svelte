@@ -29,9 +29,10 @@
   import DropArea from "../import/DropArea.svelte";
   import Deletion from "./Deletion.svelte";
   import DocumentPanel from "./DocumentPanel.svelte";
-  import { deletion, editing, rereadAll } from "./editing.svelte";
+  import { editing } from "./editing.svelte";
   import type { TableName } from "./edits";
   import type { IndexStatus } from "./indexes";
+  import { rereadAll } from "./storing";
 
   interface Props {
     place: TableName;
@@ -51,6 +52,7 @@
   onDestroy(() => rows.close());
 
   let remover: Deletion;
+  let isRemoving = false;
   let bar = $state<FilterBar>();
   let dialog = $state<"Columns" | "Change" | "Delete" | null>(null);
   /** The selected documents by their identities. They are kept even if their rows are no longer loaded. */
@@ -59,6 +61,7 @@
   const identity = (document: Document): string => identityOf(document, info.primary_key);
   const filtering = $derived(isFiltering(settings.filter));
   const writable = $derived(isWritable(info));
+  const unknownFields = $derived(new Set(settings.filter.conditions.map(({ path }) => path[0] ?? "").filter((name) => rows.columns.length > 0 && !rows.columns.includes(name))));
   const exported = $derived.by(() => {
     const isCounted = !rows.loading && !rows.failure;
     if (filtering) return isCounted ? `The ${plural(rows.count, "document")} found` : "All documents found";
@@ -136,21 +139,23 @@
   }
 
   async function remove(): Promise<void> {
+    if (isRemoving) return;
+    isRemoving = true;
     // A selected document may have been edited since.
     const loaded = loadedRows();
     try {
-      await editing.make(deletion(place, [...chosen].map(([key, ticked]) => loaded.get(key) ?? ticked)));
+      await editing.remove(place, [...chosen].map(([key, ticked]) => loaded.get(key) ?? ticked));
     } catch (error) {
       toasts.fail(error);
-      void rows.reload();
     }
+    isRemoving = false;
   }
 
   function pressed(event: KeyboardEvent): void {
     if (!writable || isTyping(event) || document.querySelector("dialog[open]")) return;
     if (isCommand(event) && event.key.toLowerCase() === "z") {
       event.preventDefault();
-      void (event.shiftKey ? editing.redo(place) : editing.undo(place));
+      void editing.step(event.shiftKey ? "redo" : "undo", place);
     } else if (letterOf(event) === "n" && !isCommand(event)) {
       event.preventDefault();
       opened = { document: null };
@@ -170,8 +175,8 @@
         <button class="button" type="button" onclick={() => (chosen = new Map())}>Deselect</button>
       {/if}
       {#if writable}
-        <button class="button quiet tool" type="button" aria-label="Undo" title="Undo (Ctrl Z)" disabled={!editing.canUndo(place)} onclick={() => editing.undo(place)}><Undo /><span>Undo</span></button>
-        <button class="button quiet tool" type="button" aria-label="Redo" title="Redo (Ctrl Shift Z)" disabled={!editing.canRedo(place)} onclick={() => editing.redo(place)}><Redo /><span>Redo</span></button>
+        <button class="button quiet tool" type="button" aria-label="Undo" title="Undo (Ctrl Z)" disabled={!editing.can("undo", place)} onclick={() => editing.step("undo", place)}><Undo /><span>Undo</span></button>
+        <button class="button quiet tool" type="button" aria-label="Redo" title="Redo (Ctrl Shift Z)" disabled={!editing.can("redo", place)} onclick={() => editing.step("redo", place)}><Redo /><span>Redo</span></button>
       {/if}
       <button class="button quiet tool" type="button" aria-label="Reload" title="Reload" onclick={() => rows.reload()}><RefreshCw /><span>Reload</span></button>
       <!-- These do not act on the selected rows. -->
@@ -201,6 +206,7 @@
         <button class="button" type="button" onclick={() => rows.reload()}>Try again</button>
       {:else if filtering}
         <p class="soft">No documents match this filter.</p>
+        {#each unknownFields as name (name)}<p class="soft">The table does not seem to have a column “{name}”. It may have been renamed.</p>{/each}
       {:else}
         <p class="soft">No documents yet.</p>
         {#if writable}<button class="button" type="button" onclick={() => (opened = { document: null })}><Plus />Insert the first one</button>{/if}

@@ -210,7 +210,7 @@
       {:else if tab === "search"}
         {#if indexes}<Search {place} {info} {indexes} />{:else}{@render pending(indexFailure)}{/if}
       {:else if tab === "schema"}<Schema {place} {info} {settings} />
-      {:else if tab === "design"}<Design {place} {info} />
+      {:else if tab === "design"}<Design {place} {info} {settings} />
       {:else if tab === "series"}
         {#if sample && indexes && count.value !== undefined}<Series {place} {sample} {indexes} count={count.value} />
         {:else}{@render pending(sampleFailure ?? indexFailure ?? count.failure)}{/if}

@@ -12,6 +12,8 @@ export interface DeclaredColumn {
   default_function?: string;
   generator?: string;
   identity?: boolean;
+  /** The first number of the identity. */
+  start?: number;
 }
 
 export interface ForeignKey {
@@ -141,13 +143,16 @@ export const computedFields = (table: Declarations): string[] => [...stampedFiel
 /** Whether users cannot change a field of a stored document. */
 export const isFixed = (table: Declarations, name: string): boolean => [table.primary_key, ...(table.key_columns ?? []), ...stampedFields(table)].includes(name);
 
-/** Returns the declared columns in their order, then those of an imported file, then other fields, then the computed ones. */
+/** The order of the columns in the file from which a table was created. */
+export function notedOrder({ data }: Declarations): string[] {
+  return Array.isArray(data?.column_order) ? data.column_order.filter((name) => typeof name === "string") : [];
+}
+
+/** Returns the columns of an imported file in their order, then the declared ones, then other fields, then the computed ones. */
 export function inDeclaredOrder(table: Declarations, fields: readonly string[]): string[] {
   const computed = computedFields(table);
-  const noted = table.data?.column_order;
-  const present = new Set<Json>(fields);
-  const imported = Array.isArray(noted) ? noted.filter((name): name is string => present.has(name)) : [];
-  const all = new Set([...(table.columns ?? []).map(({ name }) => name), ...imported, ...fields]);
+  const present = new Set([...(table.columns ?? []).map(({ name }) => name), ...fields]);
+  const all = new Set([...notedOrder(table).filter((name) => present.has(name)), ...present]);
   return [...all].sort((left, right) => computed.indexOf(left) - computed.indexOf(right));
 }
 

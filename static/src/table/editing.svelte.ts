@@ -1,14 +1,18 @@
-import { messageOf, run, write, type WriteSummary } from "../api/client";
-import { Query, reql } from "../api/reql";
+import { isDenied, messageOf, run } from "../api/client";
+import { reql, tableQuery } from "../api/reql";
 import type { Document } from "../api/types";
 import { catalog } from "../lib/catalog.svelte";
 import { formatCount, plural } from "../lib/format";
 import { toasts } from "../lib/toasts.svelte";
-import { CHANGED_MEANWHILE, editQuery, insertQuery, storedQuery, type Edit, type TableName } from "./edits";
-import { EditHistory, type Step } from "./history";
+import { fieldOf } from "../lib/values";
+import { primaryColumns, typeOfColumn, type Declarations } from "./declarations";
+import { CHANGED_MEANWHILE, type Edit, type TableName } from "./edits";
+import { EditHistory, reversal, type Direction, type Step } from "./history";
+import { advanceIdentities, identitiesOf } from "./identity";
+import { currentVersions, Doubt, KeyTaken, storeEdits, storeInAnyOrder, type Stored } from "./storing";
 
-/** The server has refused one document, as opposed to the whole request. */
-class Refusal extends Error {}
+const WORDS = { undo: "undone", redo: "redone" } as const;
+const SKIPPED_BY_TRIGGER = "A trigger of the table has skipped this write.";
 
 /** A table that was dropped and created again has another id, and so another history. */
 const historyName = ({ database, table }: TableName): string => JSON.stringify([database, table, catalog.find(database, table)?.id]);
@@ -20,6 +24,8 @@ class Editing {
   /** How far a step with several edits is; null if none is running. */
   progress = $state<string | null>(null);
   #histories = new Map<string, EditHistory>();
+  /** The last write of each table if its answer was lost, with what is left to do if it was stored. */
+  #doubts = new Map<string, { doubt: Doubt; finish: (stored: Stored) => void }>();
   /** Increases when a history has changed. */
   #revision = $state(0);
   /** The notification with the button to undo the last step. */
@@ -27,48 +33,68 @@ class Editing {
   /** Whether a step is being undone or redone, which can take a while. */
   #isStepping = false;
 
-  canUndo(place: TableName): boolean {
+  can(direction: Direction, place: TableName): boolean {
     void this.#revision;
-    return this.#history(place).canUndo;
+    return this.#history(place).next(direction) !== undefined;
   }
 
-  canRedo(place: TableName): boolean {
-    void this.#revision;
-    return this.#history(place).canRedo;
-  }
-
-  /** Applies a step and returns the stored edits. Stops at the first edit that the server refuses. */
+  /** Applies a step as one transaction, and returns the stored edits. */
   async make(step: Step, reloads = true): Promise<Edit[]> {
-    const edits: Edit[] = [];
-    try {
-      for (const edit of this.#withProgress(step)) edits.push(...(await store(step.place, edit)));
-    } catch (error) {
-      if (edits.length > 0) this.record({ ...step, label: `Stopped after ${edits.length} of ${plural(step.edits.length, "document")}.`, edits });
-      throw error;
-    }
-    this.record({ ...step, edits });
+    await this.settle(step.place);
+    const { edits } = await this.#write(storeNumbered(step), ({ edits, skipped }) => {
+      if (skipped > 0 && edits.length === 0) throw new Error(SKIPPED_BY_TRIGGER);
+      const label = skipped > 0 ? `${step.label} A trigger has skipped ${plural(skipped, "document")}.` : step.label;
+      this.record({ ...step, label, edits });
+    });
     if (reloads) this.refresh();
     return edits;
   }
 
-  /** Applies a step as one transaction: if the server refuses an edit, it stores none. */
-  async makeAtomically(step: Step): Promise<void> {
-    const table = catalog.declarations(step.place);
-    const writes = step.edits.map((edit) => editQuery(step.place, table, edit));
-    const summaries = await run<WriteSummary[]>(new Query(`r.expr([${writes.join(",\n")}])`), { read_mode: "serializable" });
-    const skipped = summaries.filter((summary) => summary.skipped_by_triggers).length;
-    const label = skipped > 0 ? `${step.label} A trigger has skipped ${plural(skipped, "document")}.` : step.label;
-    this.record({ ...step, label, edits: summaries.flatMap(editsOf) });
+  /** Deletes documents one by one, up to the first that the server refuses. */
+  async remove(place: TableName, documents: Document[]): Promise<void> {
+    const label = `Deleted ${plural(documents.length, "document")} of ${place.table}.`;
+    const edits: Edit[] = [];
+    try {
+      for (const before of documents) {
+        if (documents.length > 1) this.progress = `Deleting ${formatCount(edits.length + 1)} of ${plural(documents.length, "document")}…`;
+        const stored = await storeEdits(place, [{ before, after: null }]);
+        if (stored.skipped > 0) throw new Error(SKIPPED_BY_TRIGGER);
+        edits.push(...stored.edits);
+      }
+      this.record({ label, place, edits });
+    } catch (error) {
+      if (edits.length > 0) this.record({ label: `Stopped after ${edits.length} of ${plural(documents.length, "document")}.`, place, edits });
+      this.#noteDoubt(error, (stored) => this.record({ label: `Deleted 1 document of ${place.table}.`, place, edits: stored.edits }));
+      throw error;
+    } finally {
+      this.progress = null;
+      this.refresh();
+    }
+  }
+
+  /** Finds out what has become of a write whose answer was lost. Returns its edits if it was stored, and otherwise null. */
+  async settle(place: TableName): Promise<Edit[] | null> {
+    const name = historyName(place);
+    const open = this.#doubts.get(name);
+    if (!open) return null;
+
+    const edits = await open.doubt.resolve();
+    // Another caller may have settled it during the wait.
+    if (!this.#doubts.delete(name) || !edits) return edits;
+    open.finish({ edits, skipped: 0 });
     this.refresh();
+    return edits;
   }
 
   /** Offers to undo a step that has been applied. */
   record(step: Step): void {
-    this.#history(step.place).add(step);
-    this.#revision += 1;
     // It always undoes the last step.
     toasts.dismiss(this.#offer);
-    this.#offer = toasts.say(step.label, { label: "Undo", run: () => void this.undo(step.place) });
+    if (step.edits.length === 0) return void toasts.say(step.label);
+
+    this.#history(step.place).add(step);
+    this.#revision += 1;
+    this.#offer = toasts.say(step.label, { label: "Undo", run: () => void this.step("undo", step.place) });
   }
 
   /** Makes pages reload rows after other changes. */
@@ -76,75 +102,75 @@ class Editing {
     this.version += 1;
   }
 
-  async undo(place: TableName): Promise<void> {
-    await this.#step("Undone", (apply) => this.#history(place).undo(apply));
-  }
-
-  async redo(place: TableName): Promise<void> {
-    await this.#step("Redone", (apply) => this.#history(place).redo(apply));
+  /** Undoes or redoes a step as one transaction. */
+  async step(direction: Direction, place: TableName): Promise<void> {
+    if (this.#isStepping) return;
+    this.#isStepping = true;
+    toasts.dismiss(this.#offer);
+    try {
+      const step = this.#history(place).next(direction);
+      // If the write without an answer was stored, the next step is no longer the one that the user means.
+      const isSettled = (await this.settle(place)) !== null;
+      if (step && !isSettled) await this.#revert(direction, step);
+    } catch (error) {
+      toasts.fail(error);
+    }
+    this.#isStepping = false;
+    this.progress = null;
+    this.refresh();
   }
 
   /** Forgets the steps of a table, whose documents no longer fit its columns. */
   forget(place: TableName): void {
     this.#histories.delete(historyName(place));
+    this.#doubts.delete(historyName(place));
     this.#revision += 1;
     toasts.dismiss(this.#offer);
   }
 
-  async #step(word: string, move: (apply: (step: Step) => Promise<void>) => Promise<Step | null>): Promise<void> {
-    if (this.#isStepping) return;
-    this.#isStepping = true;
-    toasts.dismiss(this.#offer);
+  async #revert(direction: Direction, step: Step): Promise<void> {
+    const { place, label } = step;
+    const word = WORDS[direction];
+    if (step.edits.length > 1) this.progress = `Writing ${plural(step.edits.length, "document")}…`;
+    const current = await currentVersions(place, step.edits);
+    const edits = step.edits.flatMap((edit, at) => reversal(catalog.declarations(place), edit, current[at] ?? null) ?? []).reverse();
+
+    const finish = (stored: Stored): void => {
+      this.#pass(direction, step, stored.edits);
+      const skipped = step.edits.length - edits.length;
+      if (edits.length > 0) toasts.say(`${direction === "undo" ? "Undone" : "Redone"}: ${label}`);
+      if (stored.skipped > 0) toasts.fail(`A trigger has skipped ${plural(stored.skipped, "document")}.`);
+      if (step.edits.length === 1 && skipped === 1) toasts.fail(`${CHANGED_MEANWHILE} This step is skipped: ${label}`);
+      else if (skipped > 0) toasts.fail(`Skipped ${plural(skipped, "document")} that had been changed in the meantime.`);
+    };
+    if (edits.length === 0) return finish({ edits, skipped: 0 });
+
     try {
-      const step = await move((turned) => this.#applyWherePossible(turned));
-      if (step) toasts.say(`${word}: ${step.label}`);
+      await this.#write(storeInAnyOrder(place, edits), finish);
     } catch (error) {
-      toasts.fail(error);
+      if (error instanceof Doubt) throw error;
+      // The step stays, because its obstacle may go away. It must not bar the way to the earlier ones, though.
+      this.#offer = toasts.fail(error, `Nothing was ${word}.`, { label: "Skip this step", run: () => this.#pass(direction, step, []) });
     }
-    this.#isStepping = false;
+  }
+
+  #pass(direction: Direction, step: Step, edits: Edit[]): void {
+    this.#history(step.place).pass(direction, step, edits);
     this.#revision += 1;
-    this.refresh();
   }
 
-  /**
-   * Skips documents that have been changed since, unless that leaves none. Foreign and unique keys can make an
-   * edit depend on a later one, so refused edits are tried again as long as others succeed.
-   */
-  async #applyWherePossible(step: Step): Promise<void> {
-    let skipped = 0;
-    let edits = step.edits;
-    while (edits.length > 0) {
-      const refused = new Map<Edit, Refusal>();
-      for (const edit of this.#withProgress({ ...step, edits })) {
-        await store(step.place, edit).catch((error: unknown) => {
-          if (messageOf(error) === CHANGED_MEANWHILE) skipped += 1;
-          else if (error instanceof Refusal) refused.set(edit, error);
-          else throw error;
-        });
-      }
-      if (refused.size === edits.length) {
-        // Deleted documents that refer to each other in a cycle can only return together.
-        const deleted = edits.flatMap(({ before, after }) => (!before && after ? [after] : []));
-        if (deleted.length < edits.length) throw [...refused.values()][0];
-        await write(insertQuery(step.place, catalog.declarations(step.place), deleted));
-        break;
-      }
-      // Reversed, a chain that was in the wrong order needs only one more round.
-      edits = [...refused.keys()].reverse();
-    }
-    if (skipped > 0 && skipped === step.edits.length) throw new Error(CHANGED_MEANWHILE);
-    if (skipped > 0) toasts.fail(`Skipped ${plural(skipped, "document")} that had been changed in the meantime.`);
+  /** Calls `finish` when a write is stored, or later when that turns out. */
+  async #write(writing: Promise<Stored>, finish: (stored: Stored) => void): Promise<Stored> {
+    const stored = await writing.catch((error: unknown) => {
+      this.#noteDoubt(error, finish);
+      throw error;
+    });
+    finish(stored);
+    return stored;
   }
 
-  *#withProgress({ edits }: Step): Generator<Edit> {
-    try {
-      for (const [at, edit] of edits.entries()) {
-        if (edits.length > 1) this.progress = `Writing ${formatCount(at + 1)} of ${plural(edits.length, "document")}…`;
-        yield edit;
-      }
-    } finally {
-      this.progress = null;
-    }
+  #noteDoubt(error: unknown, finish: (stored: Stored) => void): void {
+    if (error instanceof Doubt) this.#doubts.set(historyName(error.place), { doubt: error, finish });
   }
 
   #history(place: TableName): EditHistory {
@@ -157,32 +183,31 @@ class Editing {
 
 export const editing = new Editing();
 
-/** Returns the edits of a write. Their documents are the stored ones, after defaults and write hooks. */
-export function editsOf({ changes = [] }: WriteSummary): Edit[] {
-  return changes.map(({ old_val, new_val }) => ({ before: old_val, after: new_val }));
+/** Stores a step. If an identity draws a key that is taken, it first has to catch up with the stored ones. */
+async function storeNumbered({ place, edits }: Step): Promise<Stored> {
+  try {
+    return await storeEdits(place, edits);
+  } catch (error) {
+    const key = identitiesOf(place).find(({ name }) => primaryColumns(catalog.declarations(place)).includes(name));
+    const isDrawn = key && edits.some(({ before, after }) => !before && fieldOf(after ?? {}, key.name) === undefined);
+    if (!(error instanceof KeyTaken) || !isDrawn) throw error;
+
+    await advanceIdentities(place).catch((cause: unknown) => {
+      throw new Error(`The next number for ${key.name} is taken, and could not be raised. ${messageOf(cause)}`, { cause });
+    });
+    return storeEdits(place, edits);
+  }
 }
 
-async function store(place: TableName, edit: Edit): Promise<Edit[]> {
-  const summary = await run<WriteSummary>(editQuery(place, catalog.declarations(place), edit));
-  const reason = summary.first_error;
-  if (reason !== undefined) throw new Refusal(reason.startsWith("Duplicate primary key") ? CHANGED_MEANWHILE : reason);
-  if (summary.skipped_by_triggers) throw new Refusal("A trigger of the table has skipped this write.");
-  return editsOf(summary);
+/** Throws if one of the columns that `table` declares has been renamed or removed since. Its value would become a stray field. */
+export async function checkStillDeclared(place: TableName, table: Declarations, fields: readonly string[]): Promise<void> {
+  const declared = fields.filter((name) => typeOfColumn(table, name) !== "");
+  if (declared.length === 0) return;
+
+  const query = reql`${tableQuery(place.database, place.table)}.info()("columns").default([])("name")`;
+  const current = await run<string[]>(query).catch((error: unknown) => (isDenied(error) ? declared : Promise.reject(error)));
+  const gone = declared.find((name) => !current.includes(name));
+  if (gone !== undefined) throw columnGone(gone);
 }
 
-/** Reads a document again. Null if it has been deleted. */
-export function reread(place: TableName, document: Document): Promise<Document | null> {
-  return run<Document | null>(reql`${storedQuery(place, catalog.declarations(place), document)}.default(null)`);
-}
-
-/** Like `reread`, for several documents. */
-export function rereadAll(place: TableName, documents: readonly Document[]): Promise<(Document | null)[]> {
-  const reads = documents.map((document) => reql`${storedQuery(place, catalog.declarations(place), document)}.default(null)`);
-  return run<(Document | null)[]>(new Query(`r.expr([${reads.join(",")}])`));
-}
-
-/** Returns a step that deletes some documents. */
-export function deletion(place: TableName, documents: Document[]): Step {
-  const edits = documents.map((before) => ({ before, after: null }));
-  return { label: `Deleted ${plural(documents.length, "document")} of ${place.table}.`, place, edits };
-}
+export const columnGone = (name: string): Error => new Error(`Another user has renamed or removed the column ${name}. Nothing was saved.`);

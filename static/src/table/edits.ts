@@ -53,10 +53,6 @@ function literalOf(table: Declarations, document: Document, before: Document): Q
   return new Query(`{${fields.join(",")}}`);
 }
 
-export function inverse({ before, after }: Edit): Edit {
-  return { before: after, after: before };
-}
-
 /** Parses an edited document. Returns the document, or the problem and its position if known. */
 export type Typed = { document: Document; problem?: never } | { problem: string; position?: number };
 

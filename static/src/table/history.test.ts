@@ -1,63 +1,51 @@
 import { describe, expect, it } from "vitest";
-import { CHANGED_MEANWHILE, editQuery, inverse, parseDocument } from "./edits";
-import { EditHistory, STEPS_MAX, type Step } from "./history";
+import { editQuery, parseDocument } from "./edits";
+import { EditHistory, reversal, STEPS_MAX, type Step } from "./history";
 
-const PLACE = { database: "test", table: "users" };
-const step = (label: string): Step => ({
-  label,
-  place: PLACE,
-  edits: [
-    { before: null, after: { id: 1, label } },
-    { before: { id: 2 }, after: null },
-  ],
-});
+const TABLE = { primary_key: "id" };
+const step = (label: string): Step => ({ label, place: { database: "test", table: "users" }, edits: [{ before: null, after: { id: 1, label } }] });
 
-describe("undo", () => {
-  it("reverts edits in reverse order", async () => {
-    const history = new EditHistory();
-    history.add(step("a"));
-    const applied: Step[] = [];
-    const undone = await history.undo(async (turned) => void applied.push(turned));
-    expect(undone?.label).toBe("a");
-    expect(applied[0]?.edits).toEqual([
-      { before: null, after: { id: 2 } },
-      { before: { id: 1, label: "a" }, after: null },
-    ]);
-    expect([history.canUndo, history.canRedo]).toEqual([false, true]);
-  });
-
-  it("keeps a step that could not be undone", async () => {
-    const history = new EditHistory();
-    history.add(step("a"));
-    const refuse = async (): Promise<void> => {
-      throw new Error(CHANGED_MEANWHILE);
-    };
-    await expect(history.undo(refuse)).rejects.toThrow(CHANGED_MEANWHILE);
-    expect([history.canUndo, history.canRedo]).toEqual([true, false]);
-  });
-
-  it("forgets undone steps after a new one", async () => {
-    const history = new EditHistory();
-    history.add(step("a"));
-    await history.undo(async () => {});
+describe("the history", () => {
+  it("redoes what the undoing has written, until there is a new step", () => {
+    const [history, first] = [new EditHistory(), step("a")];
+    const made = [{ before: { id: 1 }, after: null }];
+    history.add(first);
+    history.pass("undo", first, made);
+    expect([history.next("undo"), history.next("redo")]).toEqual([undefined, { ...first, edits: made }]);
     history.add(step("b"));
-    expect(history.canRedo).toBe(false);
-    expect(await history.redo(async () => {})).toBeNull();
+    expect(history.next("redo")).toBeUndefined();
   });
 
-  it("is bounded", async () => {
+  it("forgets a skipped step, and is bounded", () => {
     const history = new EditHistory();
     for (let at = 0; at < STEPS_MAX + 20; at++) history.add(step(String(at)));
-    let undone = 0;
-    while (await history.undo(async () => {})) undone += 1;
-    expect(undone).toBe(STEPS_MAX);
+    let skipped = 0;
+    for (let last; (last = history.next("undo")); skipped++) history.pass("undo", last, []);
+    expect([skipped, history.next("redo")]).toEqual([STEPS_MAX, undefined]);
+  });
+});
+
+describe("a reversal", () => {
+  const edit = { before: { id: 1, a: 1, gone: 1, other: 1 }, after: { id: 1, a: 2, added: 1, other: 1 } };
+
+  it("keeps the changes of others to other fields", () => {
+    expect(reversal(TABLE, edit, { ...edit.after, other: 5 })?.after).toEqual({ ...edit.before, other: 5 });
+  });
+
+  it("destroys nothing that others have written", () => {
+    expect(reversal(TABLE, edit, { ...edit.after, a: 3 })).toBeNull();
+    expect(reversal(TABLE, edit, null)).toBeNull();
+    expect(reversal(TABLE, { before: null, after: { id: 1 } }, { id: 1, a: 1 })).toBeNull();
+    expect(reversal(TABLE, { before: { id: 1 }, after: null }, { id: 1, a: 1 })).toBeNull();
   });
 });
 
 describe("edits", () => {
-  it("can be inverted", () => {
-    const edit = { before: { id: "k" }, after: null };
-    expect(inverse(inverse(edit))).toEqual(edit);
+  it("keep the digits that their columns can store, and refuse to round an id", () => {
+    const table = { ...TABLE, columns: [{ name: "j", type: "jsonb" }, { name: "n", type: "bigint" }] };
+    const long = "1234567890123456789";
+    expect(parseDocument(`{"j": {"n": ${long}}, "n": ${long}}`, table, null)).toEqual({ document: { j: { n: { $json: long } }, n: long } });
+    expect(parseDocument(`{"free": ${long}}`, table, null).problem).toMatch(/cannot keep all digits/);
   });
 
   it("become queries with escaped names", () => {

@@ -76,7 +76,9 @@ function isNegativeInfinity(scalar: string, value: Json): boolean {
 
 function printElement(element: Column, item: Json, length_max: number): string {
   if (isJsonType(element.scalar)) return printJson(item).replaceAll(/,\n\s*/g, ", ").replaceAll(/\n\s*/g, "");
-  return isTextType(element.scalar) ? JSON.stringify(item) : print(element, item, length_max);
+  // The texts of these types can contain commas and brackets.
+  const isQuoted = isTextType(element.scalar) || ["tsvector", "tsquery"].includes(element.scalar);
+  return isQuoted ? JSON.stringify(item) : print(element, item, length_max);
 }
 
 /** Returns null for a value that looks the same without a declaration, or that has an unknown shape. */

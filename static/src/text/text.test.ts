@@ -46,6 +46,8 @@ const VALUES: [string, Json, string][] = [
   ["interval", "PT0S", "00:00:00"],
   ["uuid", "ae3c1df9-07fb-4b60-b149-2ba0e35fd5e7", "ae3c1df9-07fb-4b60-b149-2ba0e35fd5e7"],
   ["jsonb", "12", '"12"'],
+  ["jsonb", { $json: "1234567890123456789" }, "1234567890123456789"],
+  ["date", "Infinity", "infinity"],
 ];
 
 describe("a declared column", () => {
@@ -75,6 +77,9 @@ describe("a declared column", () => {
     ["text[]", String.raw`{a, "b\"c",NULL,"NULL"}`, ["a", 'b"c', null, "NULL"]],
     ["interval[]", '{"8 days",-01:00}', ["P8D", "PT-1H"]],
     ["timestamptz", "2024-03-10 04:30+02", time(1_710_037_800)],
+    ["timestamp", "2024-03-10 02:30+05", time(1_710_037_800)],
+    ["jsonb", "null", { $json: null }],
+    ["jsonb", "[0.1, 1e400, 0.10000000000000000001]", [0.1, { $json: "1".padEnd(401, "0") }, { $json: "0.10000000000000000001" }]],
     ["time", "9:30", "09:30:00"],
     ["uuid", "{AE3C1DF907FB4B60B1492BA0E35FD5E7}", "ae3c1df9-07fb-4b60-b149-2ba0e35fd5e7"],
   ])("reads other spellings of %s: %s", (type, text, stored) => expect(parseEntry(column(type), text)).toEqual(stored));

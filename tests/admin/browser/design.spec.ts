@@ -1,6 +1,7 @@
 import type { APIRequestContext, Page } from "@playwright/test";
+import { importFile } from "./cells";
 import { addColumn, addForeignKey, addUniqueKey, beginTable, columnAt, removeSql, setColumn, statement } from "./designer";
-import { createTable, expect, expectAccessible, expectComplaint, expectFits, open, press, query, sql, test } from "./support";
+import { cell, createTable, expect, expectAccessible, expectComplaint, expectFits, open, press, query, sql, test } from "./support";
 
 const ODD = `Say "hi"; it's`;
 const TEXT = String.raw`now()'); DROP TABLE x; -- \ "`;
@@ -89,7 +90,7 @@ for (const language of ["SQL", "ReQL"]) {
       await setColumn(page, 1, { type: "integer", initial: "next number" });
       await setColumn(page, 2, { type: "integer" });
       await addForeignKey(page, "this table", "RESTRICT", "boss");
-      await apply(page, language === "SQL" ? "converted to integer" : undefined);
+      await apply(page);
       expect(await query(request, `r.table("${table}").insert({boss: 2})("generated_keys")`)).toEqual([3]);
       expect(await query(request, `r.table("${table}").insert({boss: 9})("errors")`)).toBe(1);
       expect(await query(request, `r.table("${table}").get(2)`)).toEqual({ id: 2, boss: 1, name: "Bob" });
@@ -169,4 +170,54 @@ test("the grid keeps the order of an imported file's columns", async ({ page }) 
   await expect(page.getByRole("dialog").getByRole("grid")).toBeVisible();
   await press(page.getByRole("dialog"), "Import");
   await expect(page.getByRole("grid", { name: "Documents of order" }).getByRole("columnheader")).toHaveText(["Row", /^\s*zone /, /^\s*amount /, /^\s*name /, /^\s*id\b/]);
+});
+
+test("a change of types says which values it would change", async ({ page, request }) => {
+  await sql(request, `CREATE TABLE kinds (id int PRIMARY KEY, zip text, at timestamp, span interval, n int, day date, seen timestamp, word text);
+    INSERT INTO kinds VALUES (1, '04009', '2026-01-31 12:30', '1 mon', 7, '2026-01-31', '2026-01-31 08:00', 'x'), (2, '10115', '2026-02-01', '1 hour', 42, NULL, NULL, NULL), (3, NULL, NULL, NULL, 1, NULL, NULL, NULL)`);
+  await openDesign(page, "kinds");
+  for (const [at, type] of ["bigint", "integer", "date", "time", "boolean", "timestamp", "time", "integer"].entries()) await setColumn(page, at + 1, { type });
+  await press(page, "Apply");
+  await expect(page.getByRole("dialog").getByRole("listitem")).toHaveText([
+    "1 value of “zip” changes as integer: “04009” becomes “4009”.",
+    "1 value of “at” changes as date: “2026-01-31 12:30:00” becomes “2026-01-31”.",
+    "1 value of “span” changes as time: “1 mon” becomes “00:00:00”.",
+    "2 values of “n” change as boolean: “42” becomes “true”, “7” becomes “true”.",
+    "1 value of “seen” changes as time: “2026-01-31 08:00:00” becomes “08:00:00”.",
+    /“word” could not be tried as integer: invalid input/,
+  ]);
+
+  await press(page, "Cancel");
+  await press(page, "Reset");
+  await expect(page.getByText("Nothing has changed.")).toBeVisible();
+  await setColumn(page, 5, { type: "text" });
+  await setColumn(page, 6, { type: "timestamp" });
+  await apply(page);
+});
+
+test("renamed and retyped columns of an imported table keep their places, and their filter", async ({ page, request }) => {
+  await sql(request, "SELECT 1");
+  await open(page, "tables");
+  await importFile(page, "stock.csv", "id,zone,price,amount\n1,north,2.5,7\n2,south,3,8\n");
+  await open(page, `tables/test/stock/design?where=${encodeURIComponent('["zone","eq","south"]')}`);
+  await setColumn(page, 2, { name: "region" });
+  await setColumn(page, 3, { type: "numeric" });
+  await apply(page);
+  for (const [at, name] of ["id", "region", "price", "amount"].entries()) await expect(page.getByLabel("Column name").nth(at)).toHaveValue(name);
+
+  await page.getByRole("link", { name: "Documents", exact: true }).click();
+  await expect(cell(page, "south")).toBeVisible();
+  await expect(page.getByText("region is “south”")).toBeVisible();
+  await expect(page.getByRole("columnheader")).toHaveText([/Row/, /id/, /region/, /price/, /amount/]);
+  await open(page, `tables/test/stock?where=${encodeURIComponent('["zone","eq","south"]')}`);
+  await expect(page.getByText("does not seem to have a column “zone”")).toBeVisible();
+});
+
+test("a refusal gives no advice that the form cannot follow", async ({ page, request }) => {
+  await sql(request, "CREATE TABLE viewed (id int PRIMARY KEY, name text); CREATE VIEW viewing AS SELECT name FROM viewed");
+  await openDesign(page, "viewed");
+  await columnAt(page, 2).getByRole("button", { name: /^Remove/ }).click();
+  await press(page, "Apply");
+  await press(page.getByRole("dialog"), "Apply");
+  await expect(page.getByRole("alert")).toContainText("viewing depends on it. Change or remove that first.");
 });

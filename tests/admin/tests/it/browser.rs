@@ -126,6 +126,31 @@ fn pasting_into_tables() {
 
 #[test]
 #[ignore = "long run; needs Chromium"]
+fn texts_of_values() {
+    run("values.spec.ts");
+}
+
+/// Takes random rows of every type through export and import, and through copy and paste.
+#[test]
+#[ignore = "long run; needs Chromium"]
+fn round_trips_of_values() {
+    run("round-trips.spec.ts");
+}
+
+#[test]
+#[ignore = "long run; needs Chromium"]
+fn slips_while_editing() {
+    run("slips.spec.ts");
+}
+
+#[test]
+#[ignore = "long run; needs Chromium"]
+fn mishaps_in_forms_for_data() {
+    run("data-mishaps.spec.ts");
+}
+
+#[test]
+#[ignore = "long run; needs Chromium"]
 fn following_tables() {
     run("following.spec.ts");
 }
