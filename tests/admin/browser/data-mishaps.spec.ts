@@ -2,7 +2,7 @@ import type { APIRequestContext, Locator, Page, Request } from "@playwright/test
 import { chooseFile, typeInCell } from "./cells";
 import { addColumn, beginTable } from "./designer";
 import { tryMishaps } from "./mishaps";
-import { cell, createTable, expect, open, openRow, paste, press, query, sql, test } from "./support";
+import { cell, createTable, expect, open, openRow, paste, press, query, sql, test, type } from "./support";
 
 test.use({ permissions: ["clipboard-read", "clipboard-write"] });
 
@@ -51,7 +51,7 @@ test("a new document with a generated key", async ({ page, request }) => {
   const fill = async (table: string): Promise<Locator> => {
     await open(page, `tables/test/${table}`);
     await press(page, "New document");
-    await page.getByRole("textbox", { name: "Document as JSON" }).fill('{"name": "mine"}');
+    await type(page, "Document as JSON", '{"name": "mine"}');
     return button(page, "Insert");
   };
   await tryMishaps(page, { ...naming(request, "insert"), fill, rival: inserting(request), isWrite: isCommit });

@@ -133,7 +133,7 @@ test("a cancelled import says what it has left", async ({ page, request }) => {
   const count = async (): Promise<number> => (await query(request, 'r.table("long").count()')) as number;
   await createTable(request, "long", "{id: -1}");
   await open(page, "tables/test/long");
-  const button = await chooseFile(page, "long.csv", `id,name\n${Array.from({ length: 400_000 }, (_, at) => `${at},n${at}`).join("\n")}\n`);
+  const button = await chooseFile(page, "long.csv", `id,name\n${Array.from({ length: 100_000 }, (_, at) => `${at},n${at}`).join("\n")}\n`);
   await button.click();
   await expect.poll(count, { intervals: [20] }).toBeGreaterThan(1);
   await press(page, "Cancel");
