@@ -18,7 +18,6 @@
   import { isDocument } from "../lib/values";
   import { editing } from "../table/editing.svelte";
   import type { TableName } from "../table/edits";
-  import { advanceIdentities } from "../table/identity";
   import EncodingChoice from "./EncodingChoice.svelte";
   import { DETECTED, parametersOf, tableNameOf, withAdvice, withOption, type Advice, type FileMessage, type Preview } from "./file";
   import FileNotice from "./FileNotice.svelte";
@@ -184,8 +183,6 @@
       await explain(error, destination, before);
     }
     editing.refresh();
-    // Without the permission, “New document” reports a number that is taken.
-    await advanceIdentities(destination).catch(() => null);
 
     // The dialog stays open for notes that the preview did not show.
     const shown = new Set(preview?.note_details?.map(({ text }) => text));

@@ -1,4 +1,4 @@
-/** Numbers that a file or a user brings along do not advance an identity, which would later draw them again. */
+/** Numbers that a write brings along do not advance an identity, which would later draw them again. */
 import { run, write } from "../api/client";
 import { reql, tableQuery } from "../api/reql";
 import type { Json } from "../api/types";

@@ -71,7 +71,7 @@ test("cells are edited with the keyboard, and keep their types and the changes o
   await value(page).fill("2.5");
   await page.keyboard.press("Enter");
   await expect(page.getByRole("alert")).toContainText("changed this value to “1”");
-  await page.keyboard.press("Enter");
+  for (const key of ["Tab", "Tab", "Tab", "Enter"]) await page.keyboard.press(key);
   await expect(page.getByRole("grid")).toBeFocused();
   expect(await query(request, film)).toMatchObject([{ Code: "008", Award: "Palm", Budget: 2.5 }]);
   await page.keyboard.press("ControlOrMeta+z");
