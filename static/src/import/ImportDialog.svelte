@@ -173,7 +173,13 @@
       void catalog.load();
     }
     sent = null;
-    if (!isOpen && (trouble || failure)) toasts.fail(trouble ?? failure?.text);
+    if (!isOpen) reportElsewhere();
+  }
+
+  /** Closing the dialog does not take an import back, so what it has left must still be said. */
+  function reportElsewhere(): void {
+    const problem = trouble ?? failure?.text;
+    if (problem) toasts.fail(problem);
   }
 
   async function send(destination: TableName, before: number | null, signal: AbortSignal): Promise<void> {
