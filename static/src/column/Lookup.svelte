@@ -4,6 +4,7 @@
   import { reql } from "../api/reql";
   import { socketValue } from "../api/socket";
   import type { Document } from "../api/types";
+  import Message from "../components/Message.svelte";
   import Overlay from "../components/Overlay.svelte";
   import type { Reference } from "../grid/references";
   import { describeRow, FOUND_MAX, lookupQuery, referringValues } from "./lookup";
@@ -67,7 +68,7 @@
     <div class="lookup">
       <input class="input" type="search" aria-label="Search {reference.to.name}" placeholder="Search {reference.to.name}" autocomplete="off" bind:value={text} {onkeydown} />
       {#if failure}
-        <p class="notice" role="alert">{failure}</p>
+        <p class="notice" role="alert"><Message text={failure} /></p>
       {:else}
         <ul>
           {#each found?.rows ?? [] as row (row)}

@@ -140,7 +140,7 @@
 {#if asked}
   <Confirm title="Change stored data of {place.table}?" action="Apply" onconfirm={apply} onclose={() => (asked = null)}>
     <div class="stack">
-      <ul>{#each asked as loss (loss)}<li>{loss}</li>{/each}</ul>
+      <ul class="losses">{#each asked as loss (loss)}<li>{loss}</li>{/each}</ul>
       <p>This cannot be undone.</p>
       <Statement language="SQL" text={statement} />
     </div>
@@ -168,5 +168,9 @@
     flex-direction: column;
     gap: 0;
     overflow-wrap: anywhere;
+  }
+
+  .losses li + li {
+    margin-top: var(--space-2);
   }
 </style>

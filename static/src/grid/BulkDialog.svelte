@@ -5,6 +5,7 @@
   import { Query, reql } from "../api/reql";
   import { columnOf } from "../column/column";
   import FormDialog from "../components/FormDialog.svelte";
+  import Message from "../components/Message.svelte";
   import { catalog } from "../lib/catalog.svelte";
   import { formatCount, plural } from "../lib/format";
   import { toasts } from "../lib/toasts.svelte";
@@ -98,7 +99,7 @@
   {onclose}
 >
   {#if failure}
-    <p class="notice" role="alert">{failure}</p>
+    <p class="notice" role="alert"><Message text={failure} /></p>
   {:else}
     <p role="status">
       {#if count === null}Counting the documents…

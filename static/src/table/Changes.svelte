@@ -5,6 +5,7 @@
   import { reql, tableQuery } from "../api/reql";
   import type { Json } from "../api/types";
   import Loading from "../components/Loading.svelte";
+  import Message from "../components/Message.svelte";
   import Value from "../components/Value.svelte";
   import { QueryRun } from "../explorer/run.svelte";
   import type { TableInfo } from "../lib/catalog.svelte";
@@ -65,7 +66,7 @@
       <button class="button" type="button" onclick={() => run.pause()}><Pause />Pause</button>
     {/if}
   </header>
-  {#if run.error}<p class="notice" role="alert">{run.error.message}</p>{/if}
+  {#if run.error}<p class="notice" role="alert"><Message text={run.error.message} /></p>{/if}
   {#if run.gap}<p class="notice info">The connection was lost for too long: changes in between are missing.</p>{/if}
   {#if skipped && isDocument(skipped)}<p class="notice info">{skipped["error"]}</p>{/if}
   {#if run.status === "running"}

@@ -12,6 +12,7 @@
   import ExportMenu from "../components/ExportMenu.svelte";
   import Loading from "../components/Loading.svelte";
   import Menu from "../components/Menu.svelte";
+  import Message from "../components/Message.svelte";
   import { isFiltering } from "../grid/address";
   import BulkDialog from "../grid/BulkDialog.svelte";
   import ColumnsDialog from "../grid/ColumnsDialog.svelte";
@@ -197,7 +198,7 @@
       </div>
     </div>
   </FilterBar>
-  {#if rows.failure}<p class="notice" role="alert">{rows.failure}</p>{/if}
+  {#if rows.failure}<p class="notice" role="alert"><Message text={rows.failure} /></p>{/if}
   <Sheet {rows} {settings} chosen={writable ? { has: isChosen } : undefined} isOpen={opened?.isAtCursor ?? false} onchoose={choose} onopen={open} onfilter={(column) => bar?.addCondition(column)}>
     <div class="empty">
       {#if rows.loading}

@@ -4,6 +4,7 @@
   import { messageOf, run } from "../api/client";
   import { reql } from "../api/reql";
   import type { Document } from "../api/types";
+  import Message from "../components/Message.svelte";
   import { isFiltering, type Filter } from "../grid/address";
   import type { Condition } from "../grid/conditions";
   import FilterBar from "../grid/FilterBar.svelte";
@@ -88,7 +89,7 @@
     {#if fields.length > 0}<p class="soft">Click a bar or a value to see its documents.</p>{/if}
     <button class="button" type="button" onclick={() => (rounds += 1)}><RefreshCw />Reload</button>
   </header>
-  {#if failure}<p class="notice" role="alert">{failure}</p>{/if}
+  {#if failure}<p class="notice" role="alert"><Message text={failure} /></p>{/if}
   {#if documents?.length === 0 && !isFiltering(settings.filter)}<p class="soft">The table is empty. Its fields appear here once it has documents.</p>{/if}
   {#if fields.length > 0}
     <!-- svelte-ignore a11y_no_noninteractive_tabindex -->

@@ -6,6 +6,7 @@
   import { reql, tableQuery } from "../api/reql";
   import type { Document } from "../api/types";
   import Loading from "../components/Loading.svelte";
+  import Message from "../components/Message.svelte";
   import Design from "../design/Design.svelte";
   import { diagramAddress } from "../diagram/address";
   import { filtered, sorted } from "../grid/queries";
@@ -172,7 +173,7 @@
 <svelte:window onresize={findHiddenTabs} />
 
 {#snippet pending(failure: string | null)}
-  {#if failure}<div class="page"><p class="notice" role="alert">{failure}</p></div>{:else}<Loading />{/if}
+  {#if failure}<div class="page"><p class="notice" role="alert"><Message text={failure} /></p></div>{:else}<Loading />{/if}
 {/snippet}
 
 <div class="frame">
