@@ -16,7 +16,7 @@ test("only a write without an answer has an unknown outcome", async () => {
 });
 
 test.for(["read", "write"] as const)("the time limit ends the wait for a %s, and cancels only a read", async (effect) => {
-  const send = vi.fn((_: AbortSignal) => new Promise(() => {}));
+  const send = vi.fn<(signal: AbortSignal) => Promise<unknown>>(() => new Promise(() => {}));
   const ended = awaitAnswer(effect, send).catch((error: unknown) => error);
   await vi.advanceTimersByTimeAsync(TIME_LIMIT_MS);
   expect(isUnknown(await ended)).toBe(effect === "write");

@@ -60,7 +60,7 @@
     reset = { name: nameOf(account), ...(await issueResetCode(account.uid)) };
   }
 
-  const fail = (error: unknown): void => toasts.fail(error);
+  const fail = (error: unknown): void => void toasts.fail(error);
 
   /** An account that was deleted for good counts as deleted in 1970, until its rows are gone. */
   const isBeingErased = ({ deleted_at }: { deleted_at: string | null }): boolean => Date.parse(deleted_at ?? "") === 0;

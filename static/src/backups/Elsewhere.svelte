@@ -6,7 +6,7 @@
 </script>
 
 <section class="card" aria-label="Backups at {backups.server}">
-  <header><h2>At {backups.server}</h2></header>
+  <header><h2>On the server {backups.server}</h2></header>
   <p class="soft">These backups are on the disk of a server that does not lead now. To restore one, run <code>photondb restore DIRECTORY</code> on its machine.</p>
   <ul>
     {#each backups.sets as set (set.name)}

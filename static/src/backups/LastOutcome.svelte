@@ -44,9 +44,11 @@
   </p>
   {#if isDone && last.message && !last.table}<p class="notice info"><Message text={last.message} /></p>{/if}
   {#each last.notes ?? [] as { severity, text }, at (at)}
-    <p class="notice" class:info={severity === "note"} class:warn={severity === "warning"}><Message {text} /></p>
+    <p class="notice" class:info={severity === "note"} class:warn={severity === "warning"}><Message text={text.charAt(0).toUpperCase() + text.slice(1)} /></p>
   {/each}
-  {#if restored && last.paused_ttl && !restored.ttl}
+  {#if last.paused_ttl && restored?.ttl}
+    <p class="notice info">Expiry has been resumed since.</p>
+  {:else if last.paused_ttl && restored}
     <div><button class="button" type="button" onclick={() => (resuming = true)}>Resume expiry</button></div>
   {/if}
 </div>

@@ -55,7 +55,7 @@
   }
 
   async function attempt(act: () => Promise<void>): Promise<void> {
-    if (isBusy || rows.loading) return toasts.fail("Nothing was pasted, because the grid is still busy.");
+    if (isBusy || rows.loading) return void toasts.fail("Nothing was pasted, because the grid is still busy.");
     [isBusy, question, failure, lastAct] = [true, null, null, act];
     try {
       await act();

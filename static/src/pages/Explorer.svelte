@@ -150,8 +150,8 @@
     const text = tab.text.slice(part.from, part.to);
     if (text.trim() === "") return;
     // A second press of the keys would stop a write, and begin it again.
-    if (run.isPending && run.text === tab.text) return toasts.fail("The query is still running. Wait for it, or abort it.");
-    if (chosen !== "ReQL" && runAs?.trim()) return toasts.fail("Only ReQL can run as another user.");
+    if (run.isPending && run.text === tab.text) return void toasts.fail("The query is still running. Wait for it, or abort it.");
+    if (chosen !== "ReQL" && runAs?.trim()) return void toasts.fail("Only ReQL can run as another user.");
 
     const ending = await (chosen === "ReQL" ? runReql(tab, extra.profile || view === "profile") : chosen === "SQL" ? runSql(tab) : runGraphql(tab));
     if (!ending) return;

@@ -53,8 +53,7 @@
     column-gap: var(--space-4);
   }
 
-  ul,
-  p {
+  ul {
     margin-top: var(--space-1);
     overflow-wrap: anywhere;
   }

@@ -84,7 +84,7 @@
     min-height: 0;
   }
 
-  .notice {
+  .places > :global(.notice) {
     margin: var(--space-2) var(--space-3);
   }
 </style>

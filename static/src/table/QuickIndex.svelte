@@ -27,7 +27,7 @@
     if (creating.busy) return;
     const name = field.trim();
     const isDone = await creating.run(() => write(reql`${tableQuery(place.database, place.table)}.indexCreate(${name}, ${fieldQuery(field, known)})`));
-    if (!isDone) return toasts.fail(creating.error);
+    if (!isDone) return void toasts.fail(creating.error);
     field = "";
     onmade();
   }
