@@ -57,7 +57,8 @@ impl Specs {
         let mut command = Command::new(self.packages.folder().join("node_modules/.bin/playwright"));
         command
             .current_dir(self.folder.path().join("browser"))
-            .args(["test", spec])
+            // Playwright takes a pattern, and the name alone would match longer names, too.
+            .args(["test", &format!("browser/{spec}")])
             .env("PHOTONDB_URL", url)
             .env(PICTURES_VARIABLE, Self::pictures())
             // Disable colours and cursor movements.
