@@ -66,6 +66,10 @@ impl SystemTable for Users {
             PasswordEdit::Set { text, iterations } => Some(Password { text, iterations: *iterations }),
         };
         let (role, deleted_at_ms) = (parse_role(write.new)?, parse_deleted_at(write.new)?);
+        // Such a name would look like another one. Earlier versions have accepted it, so a restore may have to reserve it.
+        if old.is_none() && deleted_at_ms.is_none() && name.trim() != name {
+            return Err(ReqlError::op_failed("A user name cannot begin or end with white space."));
+        }
         let disconnects = parse_disconnect(write.new)?;
         let editor = catalog.edit_as(write.principal);
         if password.is_some() || old.is_none_or(|old| (old.role, old.deleted_at_ms) != (role, deleted_at_ms))

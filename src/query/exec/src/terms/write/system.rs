@@ -18,8 +18,8 @@ use crate::tables::{TableHandle, Write};
 use crate::transaction::system_table as transactions;
 use crate::value::TableRef;
 
-/// The field of `storages` that can be written, but is only shown as `true`.
-const CREDENTIALS: &str = "credentials";
+/// The fields of `storages` and `users` that can be written, but are only shown as `true`.
+const SECRET_FIELDS: [&str; 2] = ["credentials", "password"];
 
 /// A writable table of the `rethinkdb` database.
 pub(super) struct SystemRows<'a> {
@@ -179,12 +179,14 @@ impl<'a> SystemRows<'a> {
 
 /// A row as errors may quote it.
 fn without_credentials(row: &Datum) -> Datum {
-    match row {
-        Datum::Object(object) if row.get(CREDENTIALS).is_some() => {
-            Datum::Object(object.clone().with(CREDENTIALS.into(), Datum::Bool(true)))
+    let Datum::Object(fields) = row else { return row.clone() };
+    let mut shown = fields.clone();
+    for name in SECRET_FIELDS {
+        if row.get(name).is_some_and(|value| value != Datum::Bool(false)) {
+            shown = shown.with(name.into(), Datum::Bool(true));
         }
-        _ => row.clone(),
     }
+    Datum::Object(shown)
 }
 
 /// The result of a successful write.

@@ -158,6 +158,12 @@ impl Editor<'_> {
             return self.skip(if_not_exists, error).map(|()| Vec::new());
         }
         checked_text("the name of a user", name)?;
+        if name.trim() != name {
+            return Err(Error::new(
+                SqlState::INVALID_NAME,
+                "a user name cannot begin or end with white space",
+            ));
+        }
         let is_uid = has_form_of_uid(name)
             || is_uid_of_account(&self.administrator.database.sources, name).map_err(from_reql)?;
         if is_uid || name.starts_with("pdb_") || name.starts_with("eyJ") {
