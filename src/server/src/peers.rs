@@ -147,6 +147,11 @@ pub trait Peers: Send + Sync {
         root
     }
 
+    /// Number of rows that this server's replicas of a partitioned table have scanned.
+    fn rows_scanned(&self, _table: TableId) -> u64 {
+        0
+    }
+
     /// The margins of all data, if this server leads. May block.
     fn margins(&self, state: &State) -> Vec<Margin>;
 

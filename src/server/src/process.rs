@@ -265,10 +265,12 @@ impl ProcessState {
         all.push(Arc::downgrade(tables));
     }
 
-    /// Number of rows that all open databases have read from a table.
+    /// Number of rows that all open databases, and the replicas of partitions, have read from a table.
     pub(crate) fn rows_read(&self, table: TableId) -> u64 {
         let all: Vec<Arc<dyn Shards>> = self.tables.lock().iter().filter_map(Weak::upgrade).collect();
-        all.iter().filter_map(|tables| tables.statistics(table).ok()).map(|table| table.rows_read).sum()
+        let in_root: u64 =
+            all.iter().filter_map(|tables| tables.statistics(table).ok()).map(|table| table.rows_read).sum();
+        in_root + self.peers().map_or(0, |peers| peers.rows_scanned(table))
     }
 }
 

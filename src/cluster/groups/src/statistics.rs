@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use photondb_base::GroupId;
+use photondb_base::{GroupId, TableId};
 use photondb_storage::Statistics;
 
 use crate::groups::Groups;
@@ -20,6 +20,14 @@ pub(crate) struct Tally {
     last_seen: BTreeMap<GroupEngine, Statistics>,
     /// Only its counters are used.
     total: Statistics,
+    scanned: BTreeMap<TableId, ScannedRows>,
+}
+
+/// The rows of one table that the replicas of this server have scanned, including replicas that have left it.
+#[derive(Default)]
+struct ScannedRows {
+    last_seen: BTreeMap<GroupId, u64>,
+    total: u64,
 }
 
 impl Groups {
@@ -44,6 +52,36 @@ impl Groups {
             sum.cache_bytes_max = bytes;
         }
         sum
+    }
+
+    /// Number of rows that this server's replicas have scanned in a table. A read by key is counted where it is asked for.
+    pub fn rows_scanned(&self, table: TableId) -> u64 {
+        let mut tally = self.tally.lock();
+        let keepers = self.host.keepers.read().clone();
+        let mut counts = BTreeMap::new();
+        for (group, keeper) in keepers {
+            counts.extend(
+                keeper.hosted().and_then(|hosted| hosted.store.rows_read(table)).map(|rows| (group, rows)),
+            );
+        }
+
+        // Most tables have no partitions.
+        if counts.is_empty() && !tally.scanned.contains_key(&table) {
+            return 0;
+        }
+        tally.scanned.entry(table).or_default().add(counts)
+    }
+}
+
+impl ScannedRows {
+    fn add(&mut self, counts: BTreeMap<GroupId, u64>) -> u64 {
+        for (group, count) in &counts {
+            // A table that was opened again counts from zero.
+            let before = self.last_seen.get(group).copied().unwrap_or_default();
+            self.total += count.checked_sub(before).unwrap_or(*count);
+        }
+        self.last_seen = counts;
+        self.total
     }
 }
 
@@ -116,5 +154,13 @@ mod tests {
         // The replica is opened again, and then removed.
         assert_eq!(tally.add(root, [(group, engine(20, 2))].into()), engine(21, 10));
         assert_eq!(tally.add(root, BTreeMap::new()), engine(1, 10));
+    }
+
+    #[test]
+    fn scanned_rows_outlast_their_replicas() {
+        let mut scanned = ScannedRows::default();
+        assert_eq!(scanned.add([(GroupId(1), 5), (GroupId(2), 7)].into()), 12);
+        assert_eq!(scanned.add([(GroupId(1), 6)].into()), 13);
+        assert_eq!(scanned.add([(GroupId(1), 2)].into()), 15);
     }
 }

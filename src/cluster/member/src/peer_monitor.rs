@@ -9,7 +9,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use photondb_base::{GroupId, IdentifierFormat};
+use photondb_base::{GroupId, IdentifierFormat, TableId};
 use photondb_catalog::{
     Catalog, ClusterMember as CatalogMember, Principal, Server, ServerId, State, Table, stored_servers,
 };
@@ -416,6 +416,10 @@ impl Peers for PeerMonitor {
 
     fn storage_statistics(&self, root: Statistics) -> Statistics {
         self.partitions.groups.statistics(root, self.cache_bytes())
+    }
+
+    fn rows_scanned(&self, table: TableId) -> u64 {
+        self.partitions.groups.rows_scanned(table)
     }
 
     fn reports(&self, name: &str, question: &Datum) -> Vec<Datum> {

@@ -10,7 +10,7 @@ use photondb_protocol::records::{DECIDED, PROGRESS, RECORDS, Records, SETTLED, p
 use photondb_protocol::{Decision, GroupState, History, row_log};
 use photondb_replica::{BatchFollower, Replica};
 use photondb_storage::{Batch, Engine, StorageError};
-use photondb_table::{LocalShards, LocalShardsOptions, TableLayout, TableLayouts, Tables};
+use photondb_table::{LocalShards, LocalShardsOptions, Shards, TableLayout, TableLayouts, Tables};
 
 use crate::Result;
 use crate::blocking::now;
@@ -72,6 +72,14 @@ impl Store {
         store.reader.open_when_used(Arc::clone(&store.records) as _);
         store.reload(&mut store.applied.lock(), true, true)?;
         Ok(Arc::new(store))
+    }
+
+    /// Number of rows that reads have scanned in a table since it was opened. `None` if the group lacks it.
+    pub(crate) fn rows_read(&self, table: TableId) -> Option<u64> {
+        if !self.records().tables.contains_key(&table) {
+            return None;
+        }
+        Some(self.reader.statistics(table).ok()?.rows_read)
     }
 
     fn reload(

@@ -57,6 +57,26 @@ fn statistics_include_groups(server: &Server, cache_mb: &str) {
 }
 
 #[test]
+fn reads_of_partitions_are_counted() {
+    let folder = TempDir::new().expect("a folder");
+    let [ann, bob, _eve] = cluster(folder.path());
+    create(&ann, "notes");
+    prints(&ann, "table partition notes --shards 2", "is in 2 groups");
+
+    let total = || {
+        let servers = "r.db('rethinkdb').table('stats').filter(row => row('id')(0).eq('server'))";
+        run(&ann, &format!("{servers}('query_engine')('read_docs_total').sum()"))
+            .parse::<u32>()
+            .expect("a number")
+    };
+    for (read, rows_min) in [("getAll(1, 2, 3)", 3), ("limit(10)", 10), ("filter({text: 'none'})", 600)] {
+        let before = total();
+        run(&bob, &format!("r.table('notes').{read}.coerceTo('array')"));
+        wait(&format!("the rows of {read}"), || (total() >= before + rows_min).then_some(()));
+    }
+}
+
+#[test]
 fn table_is_partitioned_listed_and_returned() {
     let folder = TempDir::new().expect("a folder");
     let [ann, bob, _eve] = cluster(folder.path());
