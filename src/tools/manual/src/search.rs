@@ -17,6 +17,8 @@ const NAMED_FACTOR: f64 = 2.0;
 const SATURATION: f64 = 1.2;
 /// BM25's `b`: how much the length of a passage counts against it.
 const LENGTH_WEIGHT: f64 = 0.5;
+/// The words of a question that say nothing about its subject. They are rare in a manual, so they would count most.
+const FILLERS: &str = "a an are can do does how i is me my should the to we what why you";
 
 static PASSAGES: LazyLock<Vec<Passage>> =
     LazyLock::new(|| pages().iter().filter(|page| page.is_about_use()).flat_map(passages).collect());
@@ -50,14 +52,7 @@ impl Passage {
             .for_each(|word| *counts.entry(word).or_default() += HEADING_WEIGHT);
 
         let link = format!("{}#{}", page.name, section.anchor);
-        Self {
-            link,
-            title,
-            heading,
-            text: text.trim().to_owned(),
-            heading_words: words(heading).collect(),
-            counts,
-        }
+        Self { link, title, heading, text: text.trim().to_owned(), heading_words: subject(heading), counts }
     }
 
     /// How well it fits words with these weights.
@@ -113,9 +108,16 @@ fn weight(word: &str) -> Option<f64> {
     (count > 0).then(|| (1.0 + PASSAGES.len() as f64 / count as f64).ln())
 }
 
+/// The words of a query without its fillers, unless it has no others: `do` is also a term.
+fn subject(query: &str) -> BTreeSet<String> {
+    let all: BTreeSet<String> = words(query).take(WORDS_MAX).collect();
+    let subject: BTreeSet<String> = all.difference(&words(FILLERS).collect()).cloned().collect();
+    if subject.is_empty() { all } else { subject }
+}
+
 /// The passages that have any of the first 32 words of `query`, the best one first.
 pub fn search(query: &str) -> Vec<&'static Passage> {
-    let wanted: BTreeSet<String> = words(query).take(WORDS_MAX).collect();
+    let wanted = subject(query);
     let weighted = |word: &String| weight(word).map(|weight| (word.clone(), weight));
     let weights: Vec<(String, f64)> = wanted.iter().filter_map(weighted).collect();
 
@@ -140,7 +142,20 @@ mod tests {
     fn a_section_is_found_first_by_its_heading() {
         let page = crate::page("guide/backup.md").expect("the page");
         let first = search(page.title())[0];
-        assert_eq!(first.heading_words, words(page.title()).collect::<BTreeSet<_>>(), "{}", first.link);
+        assert_eq!(first.heading_words, subject(page.title()), "{}", first.link);
+    }
+
+    #[test]
+    fn a_question_finds_its_subject() {
+        let first = |query| search(query)[0];
+        for (question, word) in [
+            ("how do I make a backup", "backup"),
+            ("how do I add a user", "user"),
+            ("How do I create an index?", "index"),
+        ] {
+            assert!(first(question).text.contains(word), "{question}: {}", first(question).link);
+        }
+        assert_eq!(first("do").heading_words, subject("do"));
     }
 
     #[test]
