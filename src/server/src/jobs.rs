@@ -8,6 +8,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_base::Cancel;
 use photondb_catalog::Principal;
+use photondb_datum::Text;
 use photondb_exec::MemoryUse;
 
 use crate::slow_queries::SlowQueries;
@@ -21,6 +22,8 @@ pub struct Job {
     pub principal: Principal,
     /// The query in its wire form.
     pub query: Bytes,
+    /// The database or schema in which a statement of SQL looks for its tables. `None` for other requests.
+    pub namespace: Option<Text>,
     /// When the query started.
     pub started: Instant,
     /// The query's memory.
@@ -59,11 +62,23 @@ impl Jobs {
         cancel: Cancel,
         memory: Arc<MemoryUse>,
     ) -> JobGuard {
+        self.begin_in(None, principal, query, cancel, memory)
+    }
+
+    /// Adds a query, with its [`Job::namespace`].
+    pub fn begin_in(
+        self: &Arc<Self>,
+        namespace: Option<Text>,
+        principal: Principal,
+        query: Bytes,
+        cancel: Cancel,
+        memory: Arc<MemoryUse>,
+    ) -> JobGuard {
         let mut state = self.state.lock();
         let number = state.next;
         state.next += 1;
         let started = Instant::now();
-        state.running.insert(number, Job { number, principal, query, started, memory, cancel });
+        state.running.insert(number, Job { number, principal, query, namespace, started, memory, cancel });
         JobGuard { jobs: Arc::clone(self), number }
     }
 

@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use parking_lot::Mutex;
 use photondb_catalog::Principal;
-use photondb_datum::Datum;
+use photondb_datum::{Datum, Text};
 use photondb_reql::{Ast, Query, decode_query, encode_canonical_shape};
 
 use crate::disclosure::RecordedQuery;
@@ -31,6 +31,8 @@ pub struct SlowQuery {
     pub id: u64,
     /// The slowest of the queries.
     pub slowest: RecordedQuery,
+    /// `reql` or `sql`. `None` for the requests of other protocols.
+    pub language: Option<&'static str>,
     /// Who sent the slowest query.
     pub principal: Principal,
     /// The indexes that would have helped the slowest query.
@@ -58,7 +60,7 @@ impl SlowQueries {
     pub(crate) fn record(&self, job: &Job) {
         let elapsed = job.started.elapsed();
         if elapsed >= SLOW_QUERY_MIN
-            && let Some(described) = Described::new(&job.query)
+            && let Some(described) = Described::new(&job.query, job.namespace.as_ref())
         {
             self.add(job, elapsed, described, SystemTime::now());
         }
@@ -66,7 +68,7 @@ impl SlowQueries {
 
     fn add(&self, job: &Job, elapsed: Duration, described: Described, now: SystemTime) {
         let memory_peak_bytes = job.memory.peak_bytes() as u64;
-        let Described { id, query } = described;
+        let Described { id, query, language } = described;
         let mut entries = self.entries.lock();
         entries.retain(|_, entry| is_recent(entry, now));
         if entries.len() >= ENTRIES_MAX && !entries.contains_key(&id) {
@@ -76,6 +78,7 @@ impl SlowQueries {
         let entry = entries.entry(id).or_insert_with(|| SlowQuery {
             id,
             slowest: RecordedQuery::default(),
+            language,
             principal: job.principal.clone(),
             suggested_indexes: Vec::new(),
             count: 0,
@@ -120,17 +123,22 @@ fn is_recent(entry: &SlowQuery, now: SystemTime) -> bool {
 struct Described {
     id: u64,
     query: RecordedQuery,
+    language: Option<&'static str>,
 }
 
 impl Described {
     /// Returns `None` for backups and other requests that are not queries.
-    fn new(wire: &[u8]) -> Option<Self> {
-        if let Some(query) = RecordedQuery::of_statement(wire, TEXT_LENGTH_MAX) {
-            return Some(Self { id: hash(query.outline.as_bytes()), query });
+    fn new(wire: &[u8], namespace: Option<&Text>) -> Option<Self> {
+        if let Some(mut query) = RecordedQuery::of_statement(wire, TEXT_LENGTH_MAX) {
+            query.database = namespace.cloned();
+            let key = [query.outline.as_str(), query.database.as_deref().unwrap_or_default()].join("\0");
+            return Some(Self { id: hash(key.as_bytes()), query, language: namespace.map(|_| "sql") });
         }
+
+        let language = Some("reql");
         if wire.len() > WIRE_BYTES_MAX {
             let query = RecordedQuery::large(wire);
-            return wire.starts_with(b"[1,").then(|| Self { id: hash(b"large"), query });
+            return wire.starts_with(b"[1,").then(|| Self { id: hash(b"large"), query, language });
         }
         let Ok(Query::Start(start)) = decode_query(wire) else { return None };
         if start.explain {
@@ -141,7 +149,7 @@ impl Described {
         let shape = query.with_values.as_ref().and_then(|_| shape(&start.ast));
         let mut key = shape.unwrap_or_else(|| query.outline.as_bytes().to_vec());
         key.extend_from_slice(query.database.as_deref().unwrap_or_default().as_bytes());
-        Some(Self { id: hash(&key), query })
+        Some(Self { id: hash(&key), query, language })
     }
 }
 
@@ -189,7 +197,7 @@ mod tests {
     }
 
     fn add(slow: &SlowQueries, wire: &str, elapsed: Duration, now: SystemTime) {
-        slow.add(&job(wire), elapsed, Described::new(wire.as_bytes()).expect("a query"), now);
+        slow.add(&job(wire), elapsed, Described::new(wire.as_bytes(), None).expect("a query"), now);
     }
 
     #[test]
@@ -206,6 +214,24 @@ mod tests {
         assert_eq!(found[0].slowest.database.as_deref(), Some("shop"));
         slow.remove(found[0].id);
         assert_eq!(slow.list().len(), 1);
+    }
+
+    #[test]
+    fn statements_keep_their_namespace() {
+        let slow = SlowQueries::default();
+        for namespace in [Some("shop"), Some("test"), None] {
+            let mut job = job("");
+            job.query = RecordedQuery::encode_statement("SELECT ?", "SELECT 1");
+            job.namespace = namespace.map(Text::from);
+            job.started -= SLOW_QUERY_MIN;
+            slow.record(&job);
+        }
+
+        let entries = slow.list();
+        let mut found: Vec<_> =
+            entries.iter().map(|it| (it.slowest.database.as_deref(), it.language)).collect();
+        found.sort_unstable();
+        assert_eq!(found, [(None, None), (Some("shop"), Some("sql")), (Some("test"), Some("sql"))]);
     }
 
     #[test]
@@ -235,9 +261,12 @@ mod tests {
         slow.record(&job);
         assert_eq!(slow.list().len(), 1);
         for other in ["[6]", "[4]", r#"[100,[15,["people"]]]"#, "nonsense"] {
-            assert!(Described::new(other.as_bytes()).is_none(), "{other}");
+            assert!(Described::new(other.as_bytes(), None).is_none(), "{other}");
         }
         let large = format!("[1,{}[15,[\"people\"]]]", " ".repeat(WIRE_BYTES_MAX));
-        assert_eq!(Described::new(large.as_bytes()).expect("a query").query.text(), "(a query of 262 kB)");
+        assert_eq!(
+            Described::new(large.as_bytes(), None).expect("a query").query.text(),
+            "(a query of 262 kB)"
+        );
     }
 }

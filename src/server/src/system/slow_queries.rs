@@ -67,6 +67,7 @@ fn describe(query: SlowQuery, server: Datum) -> Datum {
         (LONGEST, Datum::Number(query.longest.as_secs_f64())),
         (TOTAL, Datum::Number(query.total.as_secs_f64())),
         ("id", Datum::string(Uuid::from_u64_pair(0, query.id).to_string())),
+        ("language", query.language.map_or(Datum::Null, Datum::from)),
         (LAST, time(query.last_at)),
         (MEMORY, number(query.memory_peak_bytes)),
         ("query", Datum::string(query.slowest.outline)),

@@ -40,6 +40,14 @@ pub(crate) struct SessionFacts {
     pub(crate) sequence_values: Vec<SequenceValue>,
 }
 
+impl SessionFacts {
+    /// The `namespace_id` with which another session finds the same tables. `USE` sets the search path.
+    pub(crate) fn namespace(&self) -> &str {
+        let schema = self.settings.search_path().iter().map(String::as_str).find(|schema| *schema != "$user");
+        schema.filter(|schema| *schema != "public").unwrap_or(&self.database)
+    }
+}
+
 /// The number that a sequence has last given to a session.
 #[derive(Clone)]
 pub(crate) struct SequenceValue {

@@ -82,6 +82,16 @@ class Route(unittest.TestCase):
         self.result("insert into posts values (4), (5) returning id", max_rows=1)
         self.assertEqual(self.result("select count(*) from posts")["rows"], [[5]])
 
+    def test_an_error_names_what_stays_committed(self) -> None:
+        self.result("create table kept (id int primary key)")
+        for sql, committed in [
+            ("begin; insert into kept values (1); commit; select nope", ["BEGIN", "INSERT 0 1", "COMMIT"]),
+            ("select 1; commit; begin; insert into kept values (2)", ["SELECT 1", "COMMIT"]),
+            ("insert into kept values (3); select nope", None),
+        ]:
+            self.assertEqual(post({"sql": sql})[1]["error"].get("committed"), committed)
+        self.assertEqual(self.result("select id from kept")["rows"], [[1]])
+
     def test_access(self) -> None:
         self.result("create table notes (author text); insert into notes values ('ann'), ('bob')")
         for query in [

@@ -32,6 +32,11 @@ fn statements() -> [(&'static str, Value); 3] {
         "detail": text,
         "hint": text,
         "position": { "type": "integer", "description": "The character of `sql`, counted from 1." },
+        "committed": {
+            "type": "array",
+            "items": text,
+            "description": "The tags of the first statements, whose transactions had ended before the error.",
+        },
     });
     let answer = |took: &str, columns: &str, column: &Value, row_type: &str| {
         let mut result = result.clone();

@@ -161,7 +161,8 @@ impl RowStream {
     pub(crate) async fn fetch(self: Box<Self>, context: &Context) -> Result<Served> {
         let caller = self.caller().clone();
         let jobs = &context.process.jobs;
-        let _job = jobs.begin(
+        let _job = jobs.begin_in(
+            Some(self.resources.environment.names.facts.namespace().into()),
             caller.principal().clone(),
             self.statement.job(),
             caller.cancel().clone(),

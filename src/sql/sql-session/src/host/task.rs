@@ -232,7 +232,14 @@ impl Task {
             .work
             .statement()
             .map_or_else(|| RecordedQuery::encode_statement("COMMIT", "COMMIT"), Statement::job);
-        jobs.begin(caller.principal().clone(), text, caller.cancel().clone(), Arc::clone(caller.memory()))
+        let namespace = Some(request.facts.namespace().into());
+        jobs.begin_in(
+            namespace,
+            caller.principal().clone(),
+            text,
+            caller.cancel().clone(),
+            Arc::clone(caller.memory()),
+        )
     }
 
     async fn run_on_worker(self, context: &Context) -> Result<(Self, (Done, Option<Seen>)), ReqlError> {

@@ -263,6 +263,15 @@ impl SqlSession {
         &self.environment.facts.database
     }
 
+    pub(crate) fn namespace(&self) -> &str {
+        self.environment.facts.namespace()
+    }
+
+    /// Whether a failure would roll back statements that have succeeded, inside of `BEGIN` or outside.
+    pub(crate) fn has_transaction(&self) -> bool {
+        self.block.is_some()
+    }
+
     /// The result of `pg_backend_pid()`.
     pub fn process_id(&self) -> i32 {
         self.environment.facts.process_id

@@ -19,7 +19,7 @@ use photondb_sql_value::{Error, SqlState};
 use serde::Serialize;
 
 use crate::errors::from_reql;
-use crate::{Settings, SqlSession, TransactionStatus};
+use crate::{Settings, SqlSession, Tag, TransactionStatus};
 use json::{Failure, Request, write_with_array};
 pub(crate) use objects::ObjectWriter;
 use script::{Budget, Route, Script};
@@ -54,6 +54,32 @@ struct Channel {
     /// The subscription with which it has ended.
     subscription: Option<PolledSubscription>,
     session: Option<SqlSession>,
+}
+
+/// The statements of one request that have succeeded.
+#[derive(Default)]
+struct Succeeded {
+    tags: Vec<Tag>,
+    /// How many of them belong to transactions that have ended, so that a later failure does not undo them.
+    committed: usize,
+}
+
+impl Succeeded {
+    fn add(&mut self, tag: Option<Tag>, session: &SqlSession) {
+        self.tags.extend(tag);
+        if !session.has_transaction() {
+            self.committed = self.tags.len();
+        }
+    }
+
+    /// The error of the request. An answer with one has no results, which would show what has been written.
+    fn error(&self, failure: &Failure) -> serde_json::Value {
+        let mut error = failure.to_json();
+        if self.committed > 0 {
+            error["committed"] = self.tags.iter().take(self.committed).map(Tag::to_string).collect();
+        }
+        error
+    }
 }
 
 /// The fields of an answer, except its results.
@@ -94,7 +120,8 @@ impl SqlChannel for Channel {
     fn answer(&mut self, request: Bytes) -> BoxFuture<'_, SqlAnswer> {
         Box::pin(async move {
             let began = Instant::now();
-            let (results, failure) = match self.results(request).await {
+            let mut succeeded = Succeeded::default();
+            let (results, failure) = match self.results(request, &mut succeeded).await {
                 Ok(results) => (results, None),
                 Err(failure) => {
                     self.abandon().await;
@@ -108,7 +135,7 @@ impl SqlChannel for Channel {
             let time_ms = elapsed.as_micros() as f64 / 1000.0;
             let fields = AnswerFields {
                 status: if failure.is_some() { "error" } else { "success" },
-                error: failure.as_ref().map(Failure::to_json),
+                error: failure.as_ref().map(|failure| succeeded.error(failure)),
                 took: (self.route.form == SqlForm::Versioned).then_some(time_ms),
                 took_ms: (self.route.form == SqlForm::Unversioned).then_some(time_ms),
                 session: self.session_fields(),
@@ -135,7 +162,7 @@ impl Channel {
     }
 
     /// Returns JSON objects, separated by commas.
-    async fn results(&mut self, body: Bytes) -> Result<Vec<u8>, Failure> {
+    async fn results(&mut self, body: Bytes, succeeded: &mut Succeeded) -> Result<Vec<u8>, Failure> {
         let client = &self.client;
         client.lease().check().map_err(from_reql)?;
         let limits = client.context().restricted_limits(client.principal());
@@ -190,10 +217,12 @@ impl Channel {
         let bytes_max = if has_parts || limits.is_some() { SMALL_ANSWER_BYTES_MAX } else { ANSWER_BYTES_MAX };
         let mut results = Vec::new();
         loop {
-            script.write_next(session, client, Budget { bytes_max, has_parts }, &mut results).await?;
+            let tag =
+                script.write_next(session, client, Budget { bytes_max, has_parts }, &mut results).await?;
             if script.is_done() {
                 break;
             }
+            succeeded.add(tag, session);
             if has_parts {
                 self.script = Some(script);
                 return Ok(results);

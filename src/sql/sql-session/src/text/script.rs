@@ -15,7 +15,7 @@ use uuid::Uuid;
 
 use super::json::{ColumnSchema, Failure, Request, parameters, schema, write_row, write_with_array};
 use super::objects::{with_distinct_names, write_object};
-use crate::{Reply, Rows, SqlSession, Statement};
+use crate::{Reply, Rows, SqlSession, Statement, Tag};
 
 /// The number of rows that are converted before other tasks get their turn.
 const BATCH_ROWS: usize = 256;
@@ -56,11 +56,10 @@ struct ResultFields<'a> {
 }
 
 /// How much of a result an answer has.
-#[derive(PartialEq)]
 enum Extent {
-    Whole,
+    Whole(Tag),
     /// The other rows are dropped.
-    Truncated,
+    Truncated(Tag),
     /// The other rows follow in the next answer.
     Partial,
 }
@@ -113,7 +112,7 @@ impl Script {
             syntax => syntax,
         };
         matches!(syntax, Syntax::Command(Command::Subscribe(_))).then(|| {
-            json!({ "sql": statement.text(), "namespace_id": namespace(session), "params": self.request.params })
+            json!({ "sql": statement.text(), "namespace_id": session.namespace(), "params": self.request.params })
                 .to_string()
         })
     }
@@ -122,14 +121,14 @@ impl Script {
         self.request.as_text
     }
 
-    /// Writes the next part of the current result, or the result of the next statement.
+    /// Writes the next part of the current result, or the result of the next statement. Returns its tag, unless a part follows.
     pub(super) async fn write_next(
         &mut self,
         session: &mut SqlSession,
         client: &ClientSession,
         budget: Budget,
         out: &mut Vec<u8>,
-    ) -> Result<(), Failure> {
+    ) -> Result<Option<Tag>, Failure> {
         let reply = match self.rows.take() {
             Some(rows) => Reply::Rows(rows),
             None => self.start(session).await?,
@@ -152,10 +151,11 @@ impl Script {
             }
         }
 
-        match reply {
+        let tag = match reply {
             Reply::Done(tag) => {
                 fields.row_count = tag.rows.unwrap_or(0);
                 fields.message = Some(tag.to_string());
+                Some(tag)
             }
             Reply::Rows(rows) => {
                 let count_before = self.row_count;
@@ -163,20 +163,24 @@ impl Script {
                 let extent = self.write_rows(session, rows, &columns, budget, &mut rows_json).await?;
                 client.metrics().rows.add(self.row_count - count_before);
                 fields.row_count = self.row_count as u64;
-                fields.truncated = extent == Extent::Truncated;
-                fields.is_partial = extent == Extent::Partial;
+                fields.truncated = matches!(extent, Extent::Truncated(_));
+                fields.is_partial = matches!(extent, Extent::Partial);
+                match extent {
+                    Extent::Whole(tag) | Extent::Truncated(tag) => Some(tag),
+                    Extent::Partial => None,
+                }
             }
             Reply::CopyIn(_) | Reply::CopyOut(..) => {
                 let hint = "Use a client of PostgreSQL, `photondb import` or `photondb export`.";
                 return Err(Error::unsupported("COPY without PostgreSQL's protocol").with_hint(hint).into());
             }
-        }
+        };
 
         let uid = client.principal().uid();
         fields.as_user = self.as_user.as_deref().or(uid.as_deref()).unwrap_or(client.principal().user());
         fields.notices = session.take_notices().into_iter().map(|notice| notice.message).collect();
         write_with_array(&fields, "rows", &rows_json, out);
-        Ok(())
+        Ok(tag)
     }
 
     async fn start(&mut self, session: &mut SqlSession) -> Result<Reply, Failure> {
@@ -228,7 +232,7 @@ impl Script {
                         );
                         return Err(error.with_hint("Use LIMIT, `max_rows`, or `photondb query`."));
                     }
-                    return Ok(Extent::Truncated);
+                    return Ok(Extent::Truncated(rows.tag()));
                 }
                 out.extend((!out.is_empty()).then_some(b','));
                 limits
@@ -236,7 +240,7 @@ impl Script {
                 self.row_count += 1;
             }
             if batch.is_empty() {
-                return Ok(Extent::Whole);
+                return Ok(Extent::Whole(rows.tag()));
             }
             if budget.has_parts && out.len() >= budget.bytes_max {
                 self.rows = Some(rows);
@@ -274,7 +278,7 @@ async fn refer_to_socket(
     let fields = json!({
         id: Uuid::new_v4().to_string(),
         "sql": query.text,
-        "namespace_id": namespace(session),
+        "namespace_id": session.namespace(),
         "options": options.into_iter().filter(|(_, value)| !value.is_null()).collect::<serde_json::Value>(),
     });
     let values: Vec<_> = request.params.iter().map(|value| value.get()).collect();
@@ -286,11 +290,4 @@ async fn refer_to_socket(
         ("subscription", Kind::Json, Value::text(&String::from_utf8_lossy(&json))),
         ("message", Kind::Text, Value::text("Open the WebSocket, and send this subscription.")),
     ]))
-}
-
-/// The namespace in which a subscription looks for its table. `USE` sets the search path.
-fn namespace(session: &SqlSession) -> &str {
-    let schema =
-        session.settings().search_path().iter().map(String::as_str).find(|schema| *schema != "$user");
-    schema.filter(|schema| *schema != "public").unwrap_or(session.database())
 }
