@@ -22,6 +22,7 @@ mod destination;
 mod error;
 mod exact;
 mod format;
+mod given_numbers;
 mod json;
 mod message;
 mod parquet;
@@ -42,6 +43,7 @@ pub use destination::Destination;
 pub use error::FileError;
 pub use exact::exact_number;
 pub use format::Format;
+pub use given_numbers::GivenNumbers;
 pub use json::{
     DocumentPath, has_more_values, may_lose_digits, notes_on_json, parse_json, quote_long_integers,
     with_exact_values,
@@ -85,6 +87,8 @@ pub struct ReadOptions {
     pub dates: Option<DateOrder>,
     /// Whether rows with units, totals, comments and repeated headers are documents, too.
     pub all_rows: bool,
+    /// Whether the apostrophe before a text that a spreadsheet would treat as a formula is removed.
+    pub text_marks: bool,
     /// The name of the sheet of a workbook, or its number from 1.
     pub sheet: Option<String>,
     /// The array or the map of a JSON file that contains the documents.
@@ -139,6 +143,7 @@ impl ReadOptions {
             (OptionName::Decimal, self.decimal.is_some(), TABLES),
             (OptionName::Dates, self.dates.is_some(), TABLES),
             (OptionName::AllRows, self.all_rows, TABLES),
+            (OptionName::TextMarks, self.text_marks, &[Format::Csv]),
             (OptionName::Sheet, self.sheet.is_some(), &[Format::Xlsx]),
             (OptionName::Documents, self.documents.is_some(), JSON),
             (OptionName::KeyField, self.key_field.is_some(), JSON),

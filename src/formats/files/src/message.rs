@@ -32,6 +32,8 @@ pub enum OptionName {
     Dates,
     /// [`ReadOptions::all_rows`](crate::ReadOptions::all_rows)
     AllRows,
+    /// [`ReadOptions::text_marks`](crate::ReadOptions::text_marks)
+    TextMarks,
     /// [`ReadOptions::sheet`](crate::ReadOptions::sheet)
     Sheet,
     /// [`ReadOptions::documents`](crate::ReadOptions::documents)
@@ -59,6 +61,7 @@ impl OptionName {
             Self::Decimal => "decimal",
             Self::Dates => "dates",
             Self::AllRows => "all_rows",
+            Self::TextMarks => "text_marks",
             Self::Sheet => "sheet",
             Self::Documents => "documents",
             Self::KeyField => "key_field",

@@ -31,7 +31,7 @@ pub use sheet::{ErrorCell, quote_sheet_text};
 pub use write::write_record;
 
 use crate::error::FileError;
-use crate::message::{Message, limited};
+use crate::message::{Advice, Message, OptionName, SettingValue, limited};
 use crate::source::Source;
 use crate::text::Encoding;
 use crate::value::ColumnType;
@@ -50,10 +50,21 @@ pub struct TableRows {
     /// For each column, the position of its name among the sorted names.
     ranks: Vec<usize>,
     exported: Option<ExportedCells>,
+    text_marks: TextMarks,
     description: Description,
     notes: Vec<Message>,
     /// The errors that a sheet has in declared columns, by line.
     refused: Vec<ErrorCell>,
+}
+
+/// What happens to the apostrophes with which an export keeps a spreadsheet from running texts as formulas.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum TextMarks {
+    Removed,
+    /// They stay, and the first one gets a note.
+    Reported,
+    /// An export has said what they mean, or there is nothing more to report.
+    Ignored,
 }
 
 impl TableRows {
@@ -62,6 +73,11 @@ impl TableRows {
         let (head, _) = source.head().map_err(|error| FileError::reading(name, error))?;
         let encoding = Encoding::for_file(name, &head, options.encoding)?;
         source.keep().map_err(|error| FileError::reading(name, error))?;
+        let text_marks = match (&options.exported, options.text_marks) {
+            (Some(_), _) => TextMarks::Ignored,
+            (None, true) => TextMarks::Removed,
+            (None, false) => TextMarks::Reported,
+        };
         let edited = edited(name, source, options)?;
         let as_edited = ReadOptions { exported: None, is_export: true, ..options.clone() };
         let options = if edited.is_some() { &as_edited } else { options };
@@ -82,6 +98,7 @@ impl TableRows {
         };
         Ok(Self {
             exported: options.exported.clone(),
+            text_marks,
             ..Self::start(name, source, table, columns, description, notes)?
         })
     }
@@ -172,6 +189,7 @@ impl TableRows {
             table,
             columns,
             exported: None,
+            text_marks: TextMarks::Ignored,
             description,
             notes,
             refused: Vec::new(),
@@ -194,6 +212,15 @@ impl RowReader for TableRows {
         let mut fields = Vec::with_capacity(self.record.len());
         let columns = self.columns.iter().zip(&self.ranks);
         for ((column, rank), (cell, is_quoted)) in columns.zip(self.record.exact_cells()) {
+            let cell = match self.text_marks {
+                TextMarks::Removed => without_text_mark(cell),
+                TextMarks::Reported if without_text_mark(cell).len() < cell.len() => {
+                    self.notes.push(text_mark_note(&column.name, line));
+                    self.text_marks = TextMarks::Ignored;
+                    cell
+                }
+                TextMarks::Reported | TextMarks::Ignored => cell,
+            };
             let value = match &self.exported {
                 Some(_) if column.declared.is_some() => column.value(cell, is_quoted),
                 Some(exported) => Ok(exact_value(column, cell, is_quoted, exported.has_text_marks)),
@@ -220,6 +247,12 @@ impl RowReader for TableRows {
     fn notes(&self) -> Vec<Message> {
         self.notes.clone()
     }
+}
+
+fn text_mark_note(column: &str, line: u64) -> Message {
+    let text =
+        format!("`{column}` begins with an apostrophe in line {line}, as in an export for spreadsheets");
+    Message::new(text).with(Advice::new(OptionName::TextMarks, SettingValue::On, "remove the apostrophes"))
 }
 
 /// For each name, its position among the sorted names.

@@ -31,7 +31,7 @@ pub(super) enum Payload {
 /// Name, schema and description of a parameter in the query string.
 type QueryParameter = (&'static str, fn() -> Value, &'static str);
 
-pub(super) const QUERY_PARAMETERS: [QueryParameter; 44] = [
+pub(super) const QUERY_PARAMETERS: [QueryParameter; 45] = [
     ("purge", || json!({"type":"boolean"}), "Whether to erase at once, instead of after 30 days."),
     (
         "filter",
@@ -71,6 +71,11 @@ pub(super) const QUERY_PARAMETERS: [QueryParameter; 44] = [
     ("dates", || json!({"enum":["day-first","month-first"]}), "The order of day and month in CSV."),
     ("no_quotes", || json!({"type":"boolean"}), "Whether quotes in CSV are ordinary characters."),
     ("all_rows", || json!({"type":"boolean"}), "Whether units, totals and comments in CSV are documents."),
+    (
+        "text_marks",
+        || json!({"type":"boolean"}),
+        "Whether to remove the apostrophe before a text in CSV that looks like a formula.",
+    ),
     ("sheet", || json!({"type":"string"}), "The name or the number of the sheet of a workbook."),
     (
         "documents",
@@ -159,6 +164,7 @@ const INSERT_PARAMETERS: &[&str] = &[
     "dates",
     "no_quotes",
     "all_rows",
+    "text_marks",
     "sheet",
     "documents",
     "key_field",

@@ -1,7 +1,7 @@
 //! Inserting the documents of a file in batches.
 
 use photondb_datum::Datum;
-use photondb_files::{FileError, Rows};
+use photondb_files::{FileError, GivenNumbers, Message, Rows};
 
 use super::advice::{query_string, refusal, with_notes};
 use super::documents::insert_rows;
@@ -32,15 +32,32 @@ struct Progress {
 /// Inserts the documents of a file, and returns the summary. Documents before an error stay inserted, unless the request
 /// is a transaction of its own.
 pub(super) async fn insert(import: &Import<'_>, upload: &mut Upload, rows: Rows) -> Result<Datum, HttpError> {
-    if import.caller.transaction != Some(RequestTransaction::Own) {
-        return insert_batches(import, upload, rows, Progress::default()).await;
-    }
-    // Each batch is a query, so the file needs an open transaction.
+    let mut given = import.given_numbers();
+    let inserted = if import.caller.transaction == Some(RequestTransaction::Own) {
+        insert_atomically(import, upload, rows, &mut given).await
+    } else {
+        insert_batches(import, upload, rows, Progress::default(), &mut given).await
+    };
+
+    // Also after an error, because the documents before it may have stayed.
+    let refusal = import.continue_identities(&given).await;
+    let (summary, mut notes) = inserted?;
+    notes.extend(refusal);
+    Ok(with_notes(summary, &notes))
+}
+
+/// Each batch is a query, so the file needs an open transaction.
+async fn insert_atomically(
+    import: &Import<'_>,
+    upload: &mut Upload,
+    rows: Rows,
+    given: &mut GivenNumbers,
+) -> Result<(Datum, Vec<Message>), HttpError> {
     let (shared, outside) = (import.shared, Caller { transaction: None, ..import.caller.clone() });
     let id = begin(shared, &outside).await?;
     let inside = Caller { transaction: Some(RequestTransaction::Open(id)), ..outside.clone() };
     let progress = Progress { is_atomic: true, ..Progress::default() };
-    let summary = insert_batches(&Import { caller: &inside, ..*import }, upload, rows, progress).await;
+    let summary = insert_batches(&Import { caller: &inside, ..*import }, upload, rows, progress, given).await;
     match summary {
         Ok(_) => commit(shared, &outside, id).await?,
         // The transaction may have ended already.
@@ -54,7 +71,8 @@ async fn insert_batches(
     upload: &mut Upload,
     mut rows: Rows,
     mut progress: Progress,
-) -> Result<Datum, HttpError> {
+    given: &mut GivenNumbers,
+) -> Result<(Datum, Vec<Message>), HttpError> {
     let Import { shared, caller, path, parameters, .. } = import;
     let write = parameters.write();
     loop {
@@ -62,14 +80,16 @@ async fn insert_batches(
         (rows, batch) = upload.next_batch(rows).await.map_err(|error| progress.broken(&error))?;
         if !batch.documents.is_empty() {
             progress.line = batch.line;
-            let summary = insert_rows(shared, caller, path, &write, Datum::array(batch.documents)).await;
+            let summary =
+                insert_rows(shared, caller, path, &write, Datum::array(batch.documents.clone())).await;
             progress.add(&summary.map_err(|error| progress.broken(&error))?);
+            batch.documents.iter().for_each(|document| given.add(document));
         }
         if let Some(error) = batch.error {
             return Err(progress.unreadable(&error));
         }
         if batch.is_last {
-            return Ok(with_notes(progress.summary(), &rows.notes()));
+            return Ok((progress.summary(), rows.notes()));
         }
     }
 }

@@ -57,6 +57,8 @@ pub(super) struct InsertParameters {
     dates: Option<String>,
     #[serde(default)]
     all_rows: bool,
+    #[serde(default)]
+    text_marks: bool,
     sheet: Option<String>,
     documents: Option<String>,
     key_field: Option<String>,
@@ -137,6 +139,7 @@ impl InsertParameters {
             dates: parsed(self.dates.as_deref())?,
             no_quotes: self.no_quotes,
             all_rows: self.all_rows,
+            text_marks: self.text_marks,
             sheet: self.sheet.clone(),
             documents: parsed(self.documents.as_deref())?,
             key_field: self.key_field.clone(),

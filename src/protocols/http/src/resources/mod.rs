@@ -5,6 +5,7 @@ mod bulk;
 mod databases;
 mod documents;
 mod files;
+mod identities;
 mod insert_parameters;
 mod key_type;
 mod listing;

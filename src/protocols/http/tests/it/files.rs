@@ -180,3 +180,17 @@ async fn only_readers_of_a_table_learn_its_types() {
     assert_eq!(unaware.json()["notes"], json!([]), "{unaware:?}");
     fixture.stop().await;
 }
+
+#[tokio::test]
+async fn the_apostrophes_of_an_export_for_spreadsheets_can_be_removed() {
+    let fixture = Fixture::start().await;
+    fixture.result("r.tableCreate('t')").await;
+    let table = b"id,text\n1,'=1+1\n2,'tis\n".to_vec();
+    let preview = post(&fixture, "?preview=true", "text/csv", table.clone()).await.json();
+    assert_eq!(preview["documents"][0]["text"], "'=1+1");
+    assert!(preview["notes"].to_string().contains("text_marks=true"), "{preview}");
+
+    post(&fixture, "?text_marks=true", "text/csv", table).await;
+    assert_eq!(fixture.result("r.table('t').orderBy('id')('text')").await, json!(["=1+1", "'tis"]));
+    fixture.stop().await;
+}

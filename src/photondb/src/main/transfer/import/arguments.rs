@@ -148,6 +148,10 @@ pub struct ImportArguments {
     #[arg(long, requires = "file")]
     all_rows: bool,
 
+    /// Remove the apostrophe that an export for spreadsheets has put before each text in CSV that looks like a formula
+    #[arg(long, requires = "file")]
+    text_marks: bool,
+
     /// Start at this line of the file; documents that begin before it are skipped
     #[arg(long, value_name = "LINE", requires = "file")]
     pub(super) from_line: Option<u64>,
@@ -239,6 +243,7 @@ impl ImportArguments {
             decimal: self.decimal,
             dates: self.dates,
             all_rows: self.all_rows,
+            text_marks: self.text_marks,
             sheet: self.sheet.clone(),
             documents: self.documents.clone(),
             key_field: self.key_field.clone(),

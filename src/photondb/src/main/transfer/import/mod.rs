@@ -4,6 +4,7 @@ mod arguments;
 mod directory;
 mod examination;
 mod flags;
+mod identities;
 mod inputs;
 mod preview;
 mod redis;
@@ -337,6 +338,7 @@ fn load(
     // A user may only be allowed to write. Other errors recur with the first insert.
     let info = session.run(&target.term().info()).unwrap_or(Datum::Null);
     let mut defaults = SequenceDefaults::new(&info, pool);
+    let mut given = identities::observed(&info);
     let mut loader = Loader::new(session, target.term(), format!("{}: line", file.path.display()), options)
         .allowing_later_parents(&info)
         .with_json_texts(target.description.as_ref().and_then(JsonTexts::saved));
@@ -355,12 +357,22 @@ fn load(
                 break finished.map_err(refused).and(Err(with_hint(error, GO_ON)));
             }
         };
+        given.add(&row.document);
         if let Err(error) = loader.push(row.document, row.line) {
+            drop(loader);
             break Err(refused(error));
         }
         progress.advance(1, rows.bytes_read() - bytes_before);
         bytes_before = rows.bytes_read();
     };
+
+    // Also after an error, because the documents before it stay.
+    if let Err(error) = identities::continue_beyond(session, target, &given) {
+        progress.warn(&format!(
+            "warning: table {} may give the imported numbers to new documents: {error}",
+            target.name
+        ));
+    }
     for note in rows.notes().iter().filter(|note| !early_notes.contains(note)) {
         progress.note(note);
     }
