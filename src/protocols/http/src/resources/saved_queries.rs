@@ -41,6 +41,8 @@ const SHARED_LISTED_MAX: usize = 2000;
 const NAME_LENGTH_MAX: usize = 100;
 /// Maximum size of a query in bytes.
 const TEXT_BYTES_MAX: usize = 20_000;
+/// Maximum size of the name of its database in bytes.
+const DATABASE_BYTES_MAX: usize = 255;
 /// The fields of a document that responses contain as they are.
 const FIELDS: [&str; 4] = ["name", "owner", "saved_ms", "text"];
 
@@ -51,6 +53,9 @@ pub(super) struct NewQuery {
     text: String,
     #[serde(default)]
     shared: bool,
+    /// The default database with which it runs. It need not exist.
+    #[serde(default)]
+    database: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -111,7 +116,8 @@ pub(super) async fn save(
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, HttpError> {
-    let NewQuery { text, shared: is_shared } = body::json(&headers, &body::read(&headers, body).await?)?;
+    let NewQuery { text, shared: is_shared, database } =
+        body::json(&headers, &body::read(&headers, body).await?)?;
     if name.trim().is_empty() || name.chars().count() > NAME_LENGTH_MAX {
         let message = format!("The name of a query has between 1 and {NAME_LENGTH_MAX} characters.");
         return Err(HttpError::bad_request(message));
@@ -119,6 +125,15 @@ pub(super) async fn save(
     if text.len() > TEXT_BYTES_MAX {
         return Err(HttpError::too_large(format!("A saved query has at most {TEXT_BYTES_MAX} bytes.")));
     }
+    if database.as_ref().is_some_and(|name| name.len() > DATABASE_BYTES_MAX) {
+        return Err(HttpError::bad_request(format!("`database` has at most {DATABASE_BYTES_MAX} bytes.")));
+    }
+    if is_shared && may_contain_password(&text) {
+        let message =
+            "This query seems to contain a password. Remove that, or save the query only for yourself.";
+        return Err(HttpError::bad_request(message));
+    }
+
     create_table(&shared, &caller).await?;
     let key = key(caller.user(), &name);
     let _saving = shared.endpoint.saving_query.lock().await;
@@ -129,6 +144,7 @@ pub(super) async fn save(
         return Err(conflict(message));
     }
     let document = Datum::object([
+        ("database", database.map_or(Datum::Null, Datum::string)),
         ("id", key),
         ("name", Datum::string(name)),
         ("owner", Datum::String(caller.user().clone())),
@@ -145,6 +161,24 @@ pub(super) async fn save(
         return Err(ReqlError::op_failed(message).into());
     }
     respond(StatusCode::OK, &describe(&document).unwrap_or(Datum::Null))
+}
+
+/// Whether a quoted text follows the word `password`, as in SQL's `PASSWORD '…'` and in `{password: "…"}`. A saved text may be
+/// in any language, and need not be valid, so it has no syntax tree.
+fn may_contain_password(text: &str) -> bool {
+    const QUOTES: [char; 3] = ['\'', '"', '`'];
+    let has_value = |rest: &str| {
+        // The word may be a name in quotes.
+        let assigned = rest.trim_start_matches(QUOTES).trim_start().strip_prefix([':', '=']);
+        match assigned {
+            Some(value) => value.trim_start().starts_with(QUOTES),
+            None => {
+                rest.starts_with(char::is_whitespace)
+                    && rest.trim_start().trim_start_matches('e').starts_with(['\'', '$'])
+            }
+        }
+    };
+    text.to_lowercase().split("password").skip(1).any(has_value)
 }
 
 /// Deletes a query. Only `admin` may delete those of others.
@@ -190,7 +224,10 @@ fn hash(text: &str) -> Datum {
 fn describe(document: &Datum) -> Option<Datum> {
     let fields: Option<Vec<_>> = FIELDS.iter().map(|name| Some((*name, document.get(name)?))).collect();
     let is_shared = document.get("shared")? != Datum::Bool(false);
-    Some(Datum::object(fields?.into_iter().chain([("shared", Datum::Bool(is_shared))])))
+    let database = document.get("database").unwrap_or(Datum::Null);
+    Some(Datum::object(
+        fields?.into_iter().chain([("database", database), ("shared", Datum::Bool(is_shared))]),
+    ))
 }
 
 /// Returns the keys of the queries in which a field has a value.

@@ -191,3 +191,22 @@ async fn names_have_a_hundred_characters_in_any_script() {
     }
     fixture.stop().await;
 }
+
+#[tokio::test]
+async fn a_query_keeps_its_database_and_shares_no_password() {
+    let fixture = Fixture::start_with(Some("admin"), HttpOptions::default()).await;
+    let admin = User(&fixture, "admin");
+    let body = json!({ "text": "SELECT 1", "database": "shop" });
+    let saved = admin.send(Method::PUT, &format!("{QUERIES}/a"), Some(&body)).await.json();
+    assert_eq!((&saved["database"], &saved["shared"]), (&json!("shop"), &json!(false)));
+    assert_eq!(admin.send(Method::GET, QUERIES, None).await.json()["queries"], json!([saved]));
+
+    for text in ["CREATE USER eve PASSWORD 'x'", "users.insert({password: 'x'})", r#"{"password":"x"}"#] {
+        assert_eq!(admin.save("b", text, true).await.status, StatusCode::BAD_REQUEST, "{text}");
+        assert_eq!(admin.save("b", text, false).await.status, StatusCode::OK, "{text}");
+    }
+    for text in ["SELECT password_changed_at, 'x' FROM t", "users.without('password', 'role')"] {
+        assert_eq!(admin.save("b", text, true).await.status, StatusCode::OK, "{text}");
+    }
+    fixture.stop().await;
+}
