@@ -5,17 +5,18 @@ use std::path::Path;
 use std::sync::{Arc, Weak};
 
 use photondb_archive::TableDescription;
-use photondb_catalog::{DELETED_ROWS_SUFFIX, describes_plain_view};
+use photondb_catalog::{DELETED_ROWS_SUFFIX, ServerId, ShardConfig, describes_plain_view, stored_servers};
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_exec::{Executor, Principal};
 use photondb_reql::{Ast, GlobalOptions, ReqlError, StartQuery, TermType};
 use photondb_restore::{
-    Cause, Denials, Destination, Identities, Load, Namesakes, RestoreOptions, RowOwners, Server, TableName,
-    Target, UserReferences, deleted_rows_of, describe, is_unfinished, plugins,
+    Cause, Denials, Destination, Identities, Load, Namesakes, RestoreOptions, RowOwners, SavedGrants, Server,
+    Severity, TableName, Target, UserReferences, deleted_rows_of, describe, is_unfinished, plugins,
+    read_grants, with_shards,
 };
 use photondb_seal::KeyRing;
-use photondb_server::backups::{RestoredTable, TablePlace, TableRestore, TableRestorer};
+use photondb_server::backups::{RestoreNote, RestoredTable, TablePlace, TableRestore, TableRestorer};
 use photondb_server::database::{CacheSize, DatabaseOptions};
 use photondb_storage::Engine;
 use photondb_table::Budget;
@@ -172,10 +173,22 @@ fn copy(
     advance: &mut dyn FnMut(u64, u64) -> bool,
 ) -> Result<RestoredTable, CopyError> {
     let tables = saved.describe(&restore.source)?;
-    let warnings = protect_owners(saved, live, &tables, restore)?;
+    let tables = tables.into_iter().map(|table| saved.with_cluster_shards(table, live));
+    let tables = tables.collect::<Result<Vec<_>, _>>()?;
+    let policy =
+        if restore.allows_namesakes { Namesakes::Allowed } else { Namesakes::Refused("`allow_namesakes`") };
+
+    // A `dba` may restore, but could not tell the users apart.
+    let present = Identities::read(&mut Live { principal: &Principal::embedded_admin(), ..live })?;
+    let users = Identities::read(saved)?;
+    let warnings =
+        protect_owners(saved, live, &tables, RowOwners::new(users.clone(), present.clone(), policy))?;
+    let grants = SavedGrants::new(read_grants(saved)?, users, present, policy);
+
     let sources = plugins::used_by(&tables).into_iter().map(|label| plugins::source(saved, &label));
     let options = RestoreOptions {
         pauses_expiry: restore.pauses_expiry,
+        grants,
         needs_all_tables: true,
         user: Some(restore.principal.user().to_string()),
         plugins: sources.filter_map(Result::transpose).collect::<Result<_, _>>()?,
@@ -189,12 +202,22 @@ fn copy(
     let mut copy = Copy { live, saved, advance, documents: 0 };
     match photondb_restore::restore(&mut copy, &mut targets.collect::<Vec<_>>(), &options) {
         Ok(report) => {
-            let sentence = |remark: String| format!("Note: {}.", remark.trim_end_matches('.'));
-            let remarks = report.remarks.into_iter().map(|remark| remark.text).chain(warnings);
-            Ok(RestoredTable { documents: copy.documents, remarks: remarks.map(sentence).collect() })
+            let remarks = report.remarks.into_iter().map(|remark| note(remark.severity, &remark.text));
+            let notes = remarks.chain(warnings.iter().map(|text| note(Severity::Warning, text))).collect();
+            let paused_ttl = report.paused.into_iter().next().map(|(_, ttl)| ttl);
+            Ok(RestoredTable { documents: copy.documents, notes, paused_ttl })
         }
         Err(error) => live.drop_unfinished(&names).and(Err(error)),
     }
+}
+
+fn note(severity: Severity, text: &str) -> RestoreNote {
+    let severity = match severity {
+        Severity::Note => "note",
+        Severity::Warning => "warning",
+        Severity::Failure => "failure",
+    };
+    RestoreNote { severity, text: format!("{}.", text.trim_end_matches('.')) }
 }
 
 /// Returns the warnings.
@@ -202,14 +225,8 @@ fn protect_owners(
     saved: &mut Saved,
     mut live: Live<'_>,
     tables: &[TableDescription],
-    restore: &TableRestore,
+    mut owners: RowOwners,
 ) -> Result<Vec<String>, CopyError> {
-    let policy =
-        if restore.allows_namesakes { Namesakes::Allowed } else { Namesakes::Refused("`allow_namesakes`") };
-    // A `dba` may restore, but could not tell the users apart.
-    let present = Identities::read(&mut Live { principal: &Principal::embedded_admin(), ..live })?;
-    let mut owners = RowOwners::new(Identities::read(saved)?, present, policy);
-
     for table in tables {
         let references = UserReferences::of(table);
         owners.add_table(&references);
@@ -326,6 +343,38 @@ impl Saved {
 
     fn value(&self, term: &Term) -> Result<Datum, CopyError> {
         Ok(self.0.query(&term.start())?.next().transpose()?.unwrap_or(Datum::Null))
+    }
+
+    /// Gives a table the replicas that it had. The directory is open as a single server, whose `table_config` names only itself.
+    fn with_cluster_shards(
+        &self,
+        table: TableDescription,
+        live: Live<'_>,
+    ) -> Result<TableDescription, CopyError> {
+        let servers_of = |engine: &dyn Engine| {
+            stored_servers(engine.snapshot().as_ref()).map_err(|error| CopyError::Refused(error.to_string()))
+        };
+        let saved_servers = servers_of(self.0.core.engine.as_ref())?;
+        let state = self.0.core.catalog.state();
+        let Ok(stored) = state.table(&table.database, &table.table) else { return Ok(table) };
+        if saved_servers.is_empty() {
+            return Ok(table);
+        }
+
+        // A server may have been renamed since, or replaced by one with its name.
+        let servers = [servers_of(live.copier.engine.as_ref())?, saved_servers].concat();
+        let name = |id: &ServerId| match servers.iter().find(|server| server.id == *id) {
+            Some(server) => Datum::String(server.name.clone()),
+            None => Datum::string(id.to_string()),
+        };
+        let describe = |shard: &ShardConfig| {
+            Datum::object([
+                ("nonvoting_replicas", Datum::array(shard.nonvoting.iter().map(name))),
+                ("primary_replica", name(&shard.primary)),
+                ("replicas", Datum::array(shard.replicas.iter().map(name))),
+            ])
+        };
+        Ok(with_shards(table, Datum::array(stored.shards.iter().map(describe))))
     }
 
     /// Describes a table, and the one with its deleted rows if there is one.

@@ -9,7 +9,6 @@ use photondb_storage::{DiskSpace, Health, StorageError};
 use photondb_system::{ViewStatus, skipped_documents};
 
 use crate::auth::{erasure_issue, mail_issue};
-use crate::backups::{Finished, Outcome};
 use crate::member_issues::{self, member_info};
 use crate::system::{Sources, current_issues};
 use crate::{halted_replicas, stuck_work};
@@ -51,7 +50,7 @@ pub fn issues(sources: &Sources) -> Vec<Issue> {
     issues.extend(incomplete_rollups(sources));
     issues.extend(of_views(sources));
     issues.extend(sources.cold.issues());
-    issues.extend(sources.backups.as_ref().and_then(|backups| of_backups(&backups.last()?)));
+    issues.extend(sources.backups.iter().flat_map(|backups| backups.issues()));
     issues.extend(sources.backups.as_ref().and_then(|backups| backups.continuous()?.issue()));
     issues.extend(sources.backups.as_ref().and_then(|backups| backups.trial_status()?.issue()));
     issues.extend(mail_issue(&sources.process));
@@ -220,25 +219,6 @@ fn of_memory(sources: &Sources) -> Option<Issue> {
             ("memory_mb", Datum::Number(machine)),
         ],
     })
-}
-
-/// The last backup failed, or the last verification found damage.
-fn of_backups(last: &Finished) -> Option<Issue> {
-    let set = last.set.as_deref().unwrap_or_default();
-    let reason = match last.outcome {
-        Outcome::Done | Outcome::Cancelled => return None,
-        Outcome::Damaged => last.problems.join("; "),
-        Outcome::Failed => last.message.clone().unwrap_or_default(),
-    };
-    let (kind, description) = match last.outcome {
-        Outcome::Damaged => {
-            let advice = "Take a full backup, and check the disk of the damaged one.";
-            ("damaged_backup", format!("Backup {set} is damaged: {reason}. {advice}"))
-        }
-        _ => ("failed_backup", format!("The last backup or its verification failed: {reason}.")),
-    };
-    let info = vec![("reason", Datum::string(reason)), ("set", Datum::from(set))];
-    Some(Issue { kind, is_critical: false, description, info })
 }
 
 /// Builds of indexes that have failed.

@@ -31,6 +31,7 @@ mod context;
 pub mod database;
 mod disclosure;
 pub mod durability;
+mod durable_file;
 mod error;
 mod forwarded_query;
 mod halted_replicas;

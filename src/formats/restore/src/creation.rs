@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use photondb_client::Term;
 use photondb_datum::Datum;
-use photondb_reql::TermType;
 
 use crate::databases::{create_database, set_kinds};
 use crate::description::{DATABASE_KINDS, EXACT_TIMES, declared_columns};
@@ -13,18 +12,6 @@ use crate::report::Severity;
 use crate::restorer::{Destination, Restorer};
 use crate::server::{Cause, configure, items};
 use crate::target::{Target, UNFINISHED, names};
-
-/// How long an empty table may take to move to its servers.
-const PLACEMENT_SECONDS_MAX: f64 = 120.0;
-
-/// When a table gets its `ttl`.
-#[derive(PartialEq)]
-pub(crate) enum Expiry {
-    AtOnce,
-    /// After its rollups have begun to count its documents. It would refuse those without a time, which are older than it.
-    InTheEnd,
-    Paused,
-}
 
 impl<D: Destination> Restorer<'_, D> {
     pub(crate) fn create_all(&mut self, targets: &[Target]) -> Result<(), D::Error> {
@@ -60,6 +47,9 @@ impl<D: Destination> Restorer<'_, D> {
             return Ok(());
         }
         if create_database(self.destination, database)? || self.options.final_database.is_some() {
+            if let Some(original) = target.original() {
+                self.created_databases.insert(self.label(target).database, original.database);
+            }
             let restored = self.restore_kinds(target);
             self.keep(target, "the kind of the database", restored)?;
         }
@@ -76,16 +66,6 @@ impl<D: Destination> Restorer<'_, D> {
         let is_copy = target.description.as_ref().is_some_and(|saved| saved.database != name);
         let kinds = items(target.saved(DATABASE_KINDS));
         set_kinds(self.destination, &target.name.database, kinds, is_copy.then_some(name))
-    }
-
-    pub(crate) fn expiry(&self, target: &Target) -> Expiry {
-        if always_expires(target.saved("table_type")) {
-            Expiry::AtOnce
-        } else if self.options.pauses_expiry {
-            Expiry::Paused
-        } else {
-            Expiry::InTheEnd
-        }
     }
 
     /// Like [`Restorer::create`], but takes over a table that the server has created since the restore began.
@@ -131,9 +111,9 @@ impl<D: Destination> Restorer<'_, D> {
         );
         options.extend(target.saved_config("durability").map(|durability| ("durability", durability)));
         options.extend(target.saved("long_keys").map(|long_keys| ("long_keys", long_keys)));
-        options.extend(
-            target.saved("ttl").filter(|_| self.expiry(target) == Expiry::AtOnce).map(|ttl| ("ttl", ttl)),
-        );
+        if always_expires(target.saved("table_type")) {
+            options.extend(target.saved("ttl").map(|ttl| ("ttl", ttl)));
+        }
         let create = Term::db(&target.name.database).table_create(target.name.table.as_str());
         let create = options.iter().fold(create, |create, (name, value)| create.option(name, value));
         let mut is_marked = target.description.is_some();
@@ -157,27 +137,6 @@ impl<D: Destination> Restorer<'_, D> {
             self.place_partitions(target)?;
         }
         Ok(is_marked)
-    }
-
-    /// Puts an empty table on the servers that it had, which may have been chosen to keep its rows in a region.
-    fn place_partitions(&mut self, target: &Target) -> Result<(), D::Error> {
-        let shards = Datum::object(target.saved_config("shards").map(|shards| ("shards", shards)));
-        let wait = Term::call(TermType::Wait, &[target.term()], &[])
-            .option("timeout", Datum::Number(PLACEMENT_SECONDS_MAX));
-        match configure(self.destination, &target.term(), &shards).and_then(|()| self.destination.run(&wait))
-        {
-            Err(error) if D::cause(&error) == Cause::Fatal => return Err(error),
-            Err(_) => {
-                let text = format!(
-                    "the servers that held table {} when it was saved are not all available, so it is placed on others; \
-                     if it has to be on certain servers, move it with `reconfigure`",
-                    self.label(target)
-                );
-                self.report.add(Severity::Note, text);
-            }
-            Ok(_) => {}
-        }
-        Ok(())
     }
 }
 

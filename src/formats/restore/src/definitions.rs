@@ -7,15 +7,14 @@ use photondb_datum::{Datum, Text};
 use photondb_reql::TermType;
 use photondb_table::Declarations;
 
-use crate::creation::Expiry;
 use crate::description::CONFIG;
-use crate::expiry::not_expiring;
+use crate::expiry::{always_expires, not_expiring};
 use crate::index_replacement::replace_index;
 use crate::plugins::used_in;
 use crate::report::Severity;
 use crate::restorer::{Destination, Restorer};
-use crate::server::{Cause, configure, items, text};
-use crate::target::{Target, UNFINISHED};
+use crate::server::{Cause, configure, find, items, method, text};
+use crate::target::{SERVER_DATABASES, Target, UNFINISHED};
 
 const GRAPHQL: &str = "graphql";
 
@@ -257,6 +256,8 @@ impl<D: Destination> Restorer<'_, D> {
         }
         let owned = self.set_owners(target);
         self.keep(target, "the owner", owned)?;
+        let granted = self.set_grants(target);
+        self.keep(target, "the grants", granted)?;
         // Another run may complete other tables, or have more permissions.
         let needs_another_run = self.unsafe_to_open.contains(&name)
             || self.denied.contains(&name)
@@ -269,17 +270,37 @@ impl<D: Destination> Restorer<'_, D> {
         self.keep(target, "a denial", denied).map(drop)
     }
 
+    /// The `ttl` follows the rollups, which have to count the documents. It would also refuse those without a time, which are
+    /// older than it.
     fn set_expiry(&mut self, target: &Target) -> Result<(), D::Error> {
         let Some(ttl) = target.saved("ttl") else { return Ok(()) };
+        if always_expires(target.saved("table_type")) {
+            return Ok(());
+        }
+
         let name = self.label(target);
-        let reason = match self.expiry(target) {
-            Expiry::AtOnce => return Ok(()),
-            Expiry::InTheEnd if self.uncounted.contains(&name) => "lacks a rollup",
-            Expiry::InTheEnd => return self.set(target, "`ttl`", &Datum::object([("ttl", ttl)])).map(drop),
-            Expiry::Paused => "is paused",
+        let reason = if self.uncounted.contains(&name) {
+            "lacks a rollup"
+        } else if self.pauses_expiry(target)? {
+            self.report.paused.push((name.clone(), ttl.clone()));
+            "is paused"
+        } else {
+            return self.set(target, "`ttl`", &Datum::object([("ttl", ttl)])).map(drop);
         };
         self.report.add(Severity::Warning, not_expiring(&name, reason, ttl));
         Ok(())
+    }
+
+    fn pauses_expiry(&mut self, target: &Target) -> Result<bool, D::Error> {
+        if let Some(choice) = self.options.pauses_expiry {
+            return Ok(choice);
+        }
+
+        // Sessions and the keys of Redis must end when they were meant to.
+        if SERVER_DATABASES.contains(&target.name.database.as_str()) {
+            return Ok(false);
+        }
+        Ok(find(self.destination, &method(TermType::IsEmpty, &target.term()))? != Some(Datum::Bool(true)))
     }
 
     /// Some saved declarations, if the table is new and has any. Notes if an existing table has others.

@@ -108,3 +108,11 @@ pub fn declared_columns(description: &TableDescription) -> DeclaredColumns {
 pub fn saved_config(description: &TableDescription) -> Option<Datum> {
     description.field(CONFIG)
 }
+
+/// A description with other `shards` in its row of `table_config`.
+pub fn with_shards(description: TableDescription, shards: Datum) -> TableDescription {
+    match description.field(CONFIG) {
+        Some(Datum::Object(config)) => description.with(CONFIG, config.with("shards".into(), shards).into()),
+        _ => description,
+    }
+}

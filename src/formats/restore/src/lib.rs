@@ -6,7 +6,7 @@
 //! * [`restore`] creates tables, lets its [`Destination`] load their documents, and then sets the rest.
 //!
 //! Invariants: a setting that is refused costs no documents, and is in the [`Report`]. Denials precede the documents, and
-//! rules follow everything else. An existing table keeps its own settings. A table is marked until it is complete, so a
+//! rules and grants follow everything else. An existing table keeps its own settings. A table is marked until it is complete, so a
 //! restore that was killed can be repeated.
 //!
 //! Does not know about: where documents come from. It only uses ReQL, so the server may also be RethinkDB.
@@ -18,11 +18,13 @@ mod denials;
 mod derived;
 mod description;
 mod expiry;
+mod grants;
 mod identities;
 mod index_replacement;
 mod json_texts;
 mod namesakes;
 mod owners;
+mod placement;
 pub mod plugins;
 mod report;
 mod restorer;
@@ -34,9 +36,10 @@ pub use databases::EmptyDatabase;
 pub use denials::{Denials, app_user_creation};
 pub use description::{
     Described, declared_columns, deleted_rows_of, describe, parent_database, saved_config,
-    saved_parent_database,
+    saved_parent_database, with_shards,
 };
 pub use expiry::pause_expiry;
+pub use grants::{PERMISSIONS, SavedGrants, read_grants};
 pub use identities::{IDENTITIES, Identities};
 pub use index_replacement::{DRAFT_PREFIX, replace_index};
 pub use json_texts::JsonTexts;
@@ -46,5 +49,6 @@ pub use report::{Remark, Report, Severity};
 pub use restorer::{Destination, Load, RestoreOptions, restore};
 pub use server::{Cause, Server, configuration, items, method, text, write};
 pub use target::{
-    BUCKETS_DATABASE, PRIMARY_KEY_DEFAULT, TableName, Target, UNFINISHED, check, is_unfinished, look, names,
+    BUCKETS_DATABASE, PRIMARY_KEY_DEFAULT, SERVER_DATABASES, TableName, Target, UNFINISHED, check,
+    is_unfinished, look, names,
 };

@@ -2,6 +2,10 @@
 
 use std::fmt;
 
+use photondb_datum::Datum;
+
+use crate::target::TableName;
+
 /// The outcome of a restore that has run to its end.
 #[derive(Debug, Default)]
 pub struct Report {
@@ -9,6 +13,8 @@ pub struct Report {
     pub indexes: u64,
     /// What differs from the saved state.
     pub remarks: Vec<Remark>,
+    /// The tables whose expiry is paused, each with its saved `ttl`. They have a remark, too.
+    pub paused: Vec<(TableName, Datum)>,
 }
 
 /// One difference from the saved state. Its text may quote documents.

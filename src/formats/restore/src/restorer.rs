@@ -1,13 +1,14 @@
 //! The steps of a restore, in their order.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use photondb_catalog::DELETED_ROWS_SUFFIX;
-use photondb_datum::Object;
+use photondb_datum::{Datum, Object};
 
 use crate::databases::EmptyDatabase;
 use crate::denials::Denials;
 use crate::derived::Derivations;
+use crate::grants::{SavedGrants, read_grants};
 use crate::plugins::{self, Installation};
 use crate::report::{Report, Severity};
 use crate::server::{Cause, Server};
@@ -52,8 +53,11 @@ pub struct RestoreOptions {
     pub replicas: Option<u32>,
     /// Whether secondary indexes are left out.
     pub omits_indexes: bool,
-    /// Whether new tables get no `ttl`, so that documents stay which have expired since they were saved.
-    pub pauses_expiry: bool,
+    /// Whether new tables get no `ttl`, so that documents stay which have expired since they were saved. By default, that
+    /// holds for those with documents, except for the server's own tables.
+    pub pauses_expiry: Option<bool>,
+    /// The grants that new tables and databases get again.
+    pub grants: SavedGrants,
     /// Whether it is an error if a table cannot be created, or closed.
     pub needs_all_tables: bool,
     /// The name that the database of all tables gets once it has their documents.
@@ -73,6 +77,10 @@ pub(crate) struct Restorer<'a, D> {
     pub(crate) report: Report,
     /// Those that the server had at the start.
     pub(crate) denials: Denials,
+    /// The rows that `permissions` had at the start, if there are saved ones.
+    pub(crate) present_grants: Vec<Datum>,
+    /// The databases that this restore has created, each with its saved name.
+    pub(crate) created_databases: BTreeMap<String, String>,
     /// The databases that had no tables at the start.
     pub(crate) new_databases: BTreeSet<String>,
     /// Those among them whose owners have been set.
@@ -103,9 +111,13 @@ pub fn restore<D: Destination>(
     if targets.iter().any(|target| target.description.is_some()) {
         restorer.denials = Denials::read(restorer.destination)?.unwrap_or_default();
     }
+    if !options.grants.is_empty() {
+        restorer.present_grants = read_grants(restorer.destination)?;
+    }
     let created =
         EmptyDatabase::restore_all(restorer.destination, &options.empty_databases, &mut restorer.report)?;
     restorer.destination.created_databases(&created)?;
+    restorer.created_databases.extend(created.into_iter().map(|name| (name.clone(), name)));
     restorer.create_all(targets)?;
     let derivations = Derivations::of(targets);
     let stored = (0..targets.len()).filter(|position| !derivations.is_computed(targets, *position));
@@ -130,6 +142,7 @@ pub fn restore<D: Destination>(
     }
     restorer.resume_rollups(targets, &derivations)?;
     restorer.each(targets, Restorer::open)?;
+    restorer.set_database_grants(targets)?;
     Ok(restorer.report)
 }
 
@@ -140,6 +153,8 @@ impl<'a, D: Destination> Restorer<'a, D> {
             options,
             report: Report::default(),
             denials: Denials::default(),
+            present_grants: Vec::new(),
+            created_databases: BTreeMap::new(),
             new_databases: BTreeSet::new(),
             owned_databases: BTreeSet::new(),
             different_plugins: BTreeSet::new(),

@@ -19,6 +19,9 @@ pub const PRIMARY_KEY_DEFAULT: &str = "id";
 pub const UNFINISHED: &str = photondb_catalog::UNFINISHED_RESTORE;
 /// The database with the keys of Redis.
 pub const BUCKETS_DATABASE: &str = "keys";
+/// The databases in which a server creates tables by itself.
+pub const SERVER_DATABASES: [&str; 5] =
+    [AUTH_DATABASE, BUCKETS_DATABASE, TREE_DATABASE, "fluxion", "photondb"];
 /// Each spread collection there has a row whose primary key begins with this.
 const COLLECTION_OWNERS: &str = "$owner";
 

@@ -159,7 +159,7 @@ fn dump_and_restore_round_trip() {
     assert_eq!(files, 1, "nothing but the archive is left");
 
     let mut second = Server::start();
-    let (code, output, errors) = second.command(folder.path(), &["restore", "a.tar.gz"]);
+    let (code, output, errors) = second.command(folder.path(), &["restore", "a.tar.gz", "--resume-expiry"]);
     assert_eq!(code, Some(0), "{errors}");
     assert!(output.contains("Restored 3 tables with 3021 documents and 5 indexes"), "{output}");
     let after = tables.map(|(table, key)| second.fingerprint(table, key));

@@ -7,10 +7,12 @@
 mod continuous;
 mod error;
 mod identity;
+mod members;
 mod report;
 mod table;
 mod task;
 mod trials;
+mod verifications;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -31,11 +33,14 @@ pub use crate::system::restore_point_name;
 pub use continuous::{ContinuousStatus, back_up_continuously};
 pub use error::BackupsError;
 pub use identity::{GuardedSource, check_single_database};
+pub(crate) use members::answer_leader;
+pub use members::{MemberSets, SetsElsewhere, sets_elsewhere};
 pub use photondb_backup::BackupMode;
-pub use report::{FileReport, SetReport, Verification};
-pub use table::{RestoredTable, TablePlace, TableRestore, TableRestorer};
+pub use report::{FileReport, SetReport};
+pub use table::{RestoreNote, RestoredTable, TablePlace, TableRestore, TableRestorer};
 pub use task::{BackupCounts, Finished, LastBackup, Outcome, TaskKind, TaskReport};
 pub use trials::{TrialRunner, TrialStatus};
+pub use verifications::Verification;
 
 use continuous::ContinuousBackup;
 use task::{Done, Task};
@@ -64,7 +69,10 @@ struct State {
     thread: Option<JoinHandle<()>>,
     is_stopping: bool,
     last: Option<Finished>,
+    /// The backup or verification that has failed, until one succeeds.
+    failure: Option<Finished>,
     counts: BackupCounts,
+    /// The stored results, and those that a failing disk has not taken.
     verified: BTreeMap<String, Verification>,
 }
 
@@ -81,7 +89,12 @@ impl Backups {
             continuous: OnceLock::new(),
             trials: OnceLock::new(),
         };
-        backups.state.lock().counts.last = backups.newest_backup();
+        let stored =
+            |name: String| Verification::read(&backups.directory.join(&name)).map(|found| (name, found));
+        let verified =
+            set_names(&backups.directory).unwrap_or_default().into_iter().filter_map(stored).collect();
+        let counts = BackupCounts { last: backups.newest_backup(), ..BackupCounts::default() };
+        *backups.state.lock() = State { counts, verified, ..State::default() };
         Arc::new(backups)
     }
 
@@ -207,7 +220,7 @@ impl Backups {
 
     /// Returns all sets, the newest first. Blocks.
     pub fn sets(&self) -> Result<Vec<SetReport>, BackupsError> {
-        let names = self.names()?;
+        let names = set_names(&self.directory)?;
         names.iter().rev().map(|name| self.describe(name)).collect()
     }
 
@@ -271,14 +284,13 @@ impl Backups {
             task.advance(BackupProgress { bytes, ..BackupProgress::default() })
         })?;
         let advance = &mut |items, items_total| task.advance(BackupProgress { items, items_total, bytes });
-        let RestoredTable { documents, remarks } =
-            restorer.copy(data, restore, advance).map_err(failed)?.ok_or(BackupError::Cancelled)?;
-        let documents = match documents {
+        let table = restorer.copy(data, restore, advance).map_err(failed)?.ok_or(BackupError::Cancelled)?;
+        let documents = match table.documents {
             1 => "1 document is".to_owned(),
-            _ => format!("{documents} documents are"),
+            documents => format!("{documents} documents are"),
         };
-        let note = [vec![format!("{documents} in {} now.", restore.target)], remarks].concat().join(" ");
-        Ok(Done { bytes, note: Some(note), problems: Vec::new() })
+        let note = Some(format!("{documents} in {} now.", restore.target));
+        Ok(Done { bytes, note, restored: Some(table), ..Done::default() })
     }
 
     /// Adds a backup to the newest set, or creates a new set.
@@ -290,7 +302,15 @@ impl Backups {
             _ => self.newest().map_err(|error| BackupError::Source(error.to_string()))?,
         };
         let Some(name) = newest else { return self.take(task, self.new_name(task), BackupMode::Full, None) };
-        match self.take(task, name, BackupMode::IncrementalOnly, None) {
+
+        // An increment is useless without the files before it.
+        let is_damaged = self.state.lock().verified.get(&name).is_some_and(Verification::is_damaged);
+        let continued = if is_damaged {
+            Err(BackupError::Discontinued { reason: "a verification has found it damaged".into() })
+        } else {
+            self.take(task, name, BackupMode::IncrementalOnly, None)
+        };
+        match continued {
             Err(BackupError::Discontinued { reason }) if mode == BackupMode::Automatic => {
                 let note =
                     format!("This is a full backup, because the previous one cannot be continued: {reason}.");
@@ -311,7 +331,7 @@ impl Backups {
         task.work_on(&name);
         let mut source = EngineSource::new(Arc::clone(&self.engine), Arc::clone(&self.clock));
         let taken = take(&directory, &mut source, mode, &mut |progress| task.advance(progress));
-        let done = |bytes, note| Done { bytes, note, problems: Vec::new() };
+        let done = |bytes, note| Done { bytes, note, ..Done::default() };
         match taken {
             Ok(Taken { file: Some(file), .. }) => Ok(done(file.bytes, note)),
             Ok(Taken { file: None, .. }) => {
@@ -339,21 +359,33 @@ impl Backups {
             problems.extend(outcome.err().map(|error| error.to_string()));
             task.advance(BackupProgress { items, items_total, bytes })
         })?;
-        Ok(Done { bytes, note: None, problems })
+        Ok(Done { bytes, problems, ..Done::default() })
     }
 
     fn finish(&self, task: &Task, done: Result<Done, BackupError>) {
         let finished = task.finish(done, self.now_ms());
         finished.log();
-        let mut state = self.state.lock();
         if let (TaskKind::Verify(name), Outcome::Done | Outcome::Damaged) = (task.kind(), finished.outcome) {
-            let verification =
-                Verification { at_ms: finished.ended_at_ms, problems: finished.problems.clone() };
-            state.verified.insert(name.clone(), verification);
+            self.keep_verification(name, &finished);
         }
+
+        let mut state = self.state.lock();
+        state.failure = verifications::standing_failure(state.failure.take(), &finished);
         state.counts.add(&finished);
         state.last = Some(finished);
         state.running = None;
+    }
+
+    fn keep_verification(&self, name: &str, finished: &Finished) {
+        let verification = Verification {
+            at_ms: finished.ended_at_ms,
+            problems: finished.problems.clone(),
+            newest_set: self.newest().ok().flatten().unwrap_or_else(|| name.to_owned()),
+        };
+        if let Err(error) = verification.write(&self.directory.join(name)) {
+            tracing::warn!(%error, "A restart will forget the verification of backup {name}.");
+        }
+        self.state.lock().verified.insert(name.to_owned(), verification);
     }
 
     fn describe(&self, name: &str) -> Result<SetReport, BackupsError> {
@@ -372,25 +404,8 @@ impl Backups {
         }
     }
 
-    /// Returns the names of all sets, the oldest first.
-    fn names(&self) -> Result<Vec<String>, BackupsError> {
-        let entries = match fs::read_dir(&self.directory) {
-            Ok(entries) => entries,
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(Vec::new()),
-            Err(error) => return Err(BackupsError::io("list", &self.directory)(error)),
-        };
-        let mut names = Vec::new();
-        for entry in entries {
-            let entry = entry.map_err(BackupsError::io("list", &self.directory))?;
-            let name = entry.file_name().into_string().ok().filter(|name| is_name(name));
-            names.extend(name.filter(|_| BackupSet::is_set(&entry.path())));
-        }
-        names.sort();
-        Ok(names)
-    }
-
     fn newest(&self) -> Result<Option<String>, BackupsError> {
-        Ok(self.names()?.pop())
+        Ok(set_names(&self.directory)?.pop())
     }
 
     /// Reads the properties of the newest backup after a start of the server.
@@ -433,6 +448,23 @@ pub fn check_has_all_rows(engine: &dyn Engine) -> Result<(), BackupError> {
         "this backup would lack the rows of partitioned tables, which only the running cluster can read. Start its \
          servers, and use `photondb backup --connect`".to_owned(),
     ))
+}
+
+/// Returns the names of the sets in a directory, the oldest first.
+fn set_names(directory: &Path) -> Result<Vec<String>, BackupsError> {
+    let entries = match fs::read_dir(directory) {
+        Ok(entries) => entries,
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(Vec::new()),
+        Err(error) => return Err(BackupsError::io("list", directory)(error)),
+    };
+    let mut names = Vec::new();
+    for entry in entries {
+        let entry = entry.map_err(BackupsError::io("list", directory))?;
+        let name = entry.file_name().into_string().ok().filter(|name| is_name(name));
+        names.extend(name.filter(|_| BackupSet::is_set(&entry.path())));
+    }
+    names.sort();
+    Ok(names)
 }
 
 /// Whether this is a valid name of a set. Only valid names are used in paths.

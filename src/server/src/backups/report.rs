@@ -3,9 +3,12 @@
 use std::path::PathBuf;
 
 use photondb_backup::{BackupSet, Moment};
+use serde::{Deserialize, Serialize};
+
+use super::Verification;
 
 /// A backup set: a base backup and its increments.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct SetReport {
     /// The set's name, made from the time when it was created.
     pub name: String,
@@ -21,19 +24,19 @@ pub struct SetReport {
     pub times_ms: (u64, u64),
     /// Problems found at the ends of the files. Empty does not mean that the rest is intact.
     pub problems: Vec<String>,
-    /// The last verification since the start of the server.
+    /// The last verification.
     pub verification: Option<Verification>,
 }
 
 /// A file of a set.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct FileReport {
     /// The file name.
     pub name: String,
     /// The path.
     pub path: PathBuf,
     /// `base` or `increment`.
-    pub kind: &'static str,
+    pub kind: String,
     /// Size in bytes.
     pub bytes: u64,
     /// Number of tree entries in a base backup, or of log records in an increment.
@@ -44,15 +47,6 @@ pub struct FileReport {
     pub time_ms: u64,
 }
 
-/// The result of reading every byte of a set.
-#[derive(Clone, Debug)]
-pub struct Verification {
-    /// When the set was verified, in milliseconds since 1970.
-    pub at_ms: u64,
-    /// The problems found; empty if there are none.
-    pub problems: Vec<String>,
-}
-
 impl SetReport {
     pub(super) fn new(name: &str, set: &BackupSet, verification: Option<Verification>) -> Self {
         let stretches = set.stretches();
@@ -60,7 +54,7 @@ impl SetReport {
         let files = set.files().iter().map(|file| FileReport {
             name: file.name(),
             path: file.path.clone(),
-            kind: file.header.kind.name(),
+            kind: file.header.kind.name().to_owned(),
             bytes: file.bytes,
             items: file.header.items,
             positions: (file.header.start.position.0, file.header.end.position.0),

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use photondb_catalog::Principal;
+use photondb_datum::Datum;
 
 /// A table to restore.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,8 +16,8 @@ pub struct TableRestore {
     pub source: TablePlace,
     /// The new table.
     pub target: TablePlace,
-    /// Whether the new table gets no `ttl`.
-    pub pauses_expiry: bool,
+    /// Whether the new table gets no `ttl`. `None` leaves that to the restorer.
+    pub pauses_expiry: Option<bool>,
     /// Whether its rows may go to other users with the names of their owners.
     pub allows_namesakes: bool,
     /// Who has requested it. The table is created and filled on behalf of this principal.
@@ -37,8 +38,19 @@ pub struct TablePlace {
 pub struct RestoredTable {
     /// Number of its documents.
     pub documents: u64,
-    /// What could not be set, or was left out. These sentences may quote documents.
-    pub remarks: Vec<String>,
+    /// What could not be set, or was left out.
+    pub notes: Vec<RestoreNote>,
+    /// Its saved `ttl`, if its expiry is paused.
+    pub paused_ttl: Option<Datum>,
+}
+
+/// A difference between a restored table and the saved one.
+#[derive(Clone, Debug)]
+pub struct RestoreNote {
+    /// `note`, `warning` or `failure`.
+    pub severity: &'static str,
+    /// A sentence, which may quote documents.
+    pub text: String,
 }
 
 /// Copies tables into the running server. It is defined by the crate that can open a second database.

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use parking_lot::Mutex;
 use photondb_backup::{BackupError, BackupMode, BackupProgress};
 
-use super::table::TableRestore;
+use super::table::{RestoredTable, TableRestore};
 
 /// The kind of a task.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,6 +62,8 @@ pub struct Finished {
     pub message: Option<String>,
     /// The problems that a verification found.
     pub problems: Vec<String>,
+    /// The table that a restore has created.
+    pub restored: Option<RestoredTable>,
 }
 
 /// How a task ended.
@@ -135,10 +137,12 @@ pub(super) struct Task {
 }
 
 /// The result of a successful task.
+#[derive(Default)]
 pub(super) struct Done {
     pub bytes: u64,
     pub note: Option<String>,
     pub problems: Vec<String>,
+    pub restored: Option<RestoredTable>,
 }
 
 impl Task {
@@ -185,15 +189,16 @@ impl Task {
     }
 
     pub(super) fn finish(&self, done: Result<Done, BackupError>, ended_at_ms: u64) -> Finished {
-        let (outcome, message, bytes, problems) = match done {
-            Ok(done) if !done.problems.is_empty() => (Outcome::Damaged, None, done.bytes, done.problems),
-            Ok(done) => (Outcome::Done, done.note, done.bytes, Vec::new()),
-            Err(BackupError::Cancelled) => (Outcome::Cancelled, None, 0, Vec::new()),
-            Err(error) => (Outcome::Failed, Some(error.to_string()), 0, Vec::new()),
+        let (outcome, done) = match done {
+            Ok(done) if !done.problems.is_empty() => (Outcome::Damaged, done),
+            Ok(done) => (Outcome::Done, done),
+            Err(BackupError::Cancelled) => (Outcome::Cancelled, Done::default()),
+            Err(error) => (Outcome::Failed, Done { note: Some(error.to_string()), ..Done::default() }),
         };
+        let Done { bytes, note: message, problems, restored } = done;
         let set = self.place.lock().0.clone();
         let (kind, started_at_ms) = (self.kind.clone(), self.started_at_ms);
-        Finished { kind, set, started_at_ms, ended_at_ms, bytes, outcome, message, problems }
+        Finished { kind, set, started_at_ms, ended_at_ms, bytes, outcome, message, problems, restored }
     }
 }
 
@@ -224,8 +229,11 @@ impl Finished {
             }
             (TaskKind::Restore(TableRestore { source, target, .. }), outcome) => match outcome {
                 Outcome::Done => {
+                    let notes =
+                        self.restored.iter().flat_map(|table| &table.notes).map(|note| note.text.as_str());
+                    let sentences: Vec<&str> = [message].into_iter().chain(notes).collect();
                     tracing::info!(
-                        detail = message,
+                        detail = sentences.join(" "),
                         "Table {source} of backup {set} was restored as {target}."
                     );
                 }

@@ -4,19 +4,18 @@
 //! and time of creation: renaming keeps both, and copying does not. A move to another file system looks like a copy, so only
 //! the operator can say that the original is gone, by deleting the marker of the copy.
 
-use std::fs::{self, File, Metadata};
-use std::io::{self, Write};
+use std::fs::{self, Metadata};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf, absolute};
 use std::time::UNIX_EPOCH;
 
 use photondb_catalog::State;
-use photondb_seal::private;
 use photondb_storage::{Snapshot, StorageError};
 use photondb_table::cold::{Ledger, Storages, StoreLocation};
 
 use super::setup::ROOT_FILE;
 use crate::database::Place;
+use crate::durable_file::write_durably;
 
 const OWNER_FILE: &str = "storage-owner";
 const COPY_MARKER: &str = "storage-copy";
@@ -154,14 +153,4 @@ fn shares_files(
 /// An absolute path, without symbolic links if it exists.
 fn resolved(path: &Path) -> PathBuf {
     fs::canonicalize(path).or_else(|_| absolute(path)).unwrap_or_else(|_| path.to_owned())
-}
-
-/// Replaces a file completely or not at all.
-fn write_durably(directory: &Path, name: &str, content: impl FnOnce(&Metadata) -> String) -> io::Result<()> {
-    let draft = directory.join(format!("{name}.partial"));
-    let mut file = private::create_file(&draft)?;
-    file.write_all(content(&file.metadata()?).as_bytes())?;
-    file.sync_all()?;
-    fs::rename(draft, directory.join(name))?;
-    File::open(directory)?.sync_all()
 }

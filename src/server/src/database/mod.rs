@@ -180,6 +180,9 @@ impl DatabaseOwner {
             catalog.empty_volatile_streams();
             catalog.rebuild_outdated();
         }
+        if is_read_replica && let Some(directory) = backup_directory(options) {
+            crate::backups::answer_leader(&process, catalog.state().server().id, directory);
+        }
         snowflakes::set_up(&catalog, &options.place);
         catalog.observe(process.revocations.clone());
         catalog.observe(Arc::new(ConfigurationLog(Arc::clone(&process.audit))));
@@ -319,9 +322,12 @@ fn catalog_options(options: &DatabaseOptions, role: DatabaseRole) -> CatalogOpti
 
 /// The server's own backups. A database in memory has none.
 fn backups(options: &DatabaseOptions, engine: &Arc<dyn Engine>) -> Option<Arc<Backups>> {
+    Some(Backups::new(backup_directory(options)?, Arc::clone(engine), Arc::new(SystemClock::default())))
+}
+
+fn backup_directory(options: &DatabaseOptions) -> Option<PathBuf> {
     let Place::Directory(directory) = &options.place else { return None };
-    let directory = options.backup_directory.clone().unwrap_or_else(|| directory.join(BACKUPS));
-    Some(Backups::new(directory, Arc::clone(engine), Arc::new(SystemClock::default())))
+    Some(options.backup_directory.clone().unwrap_or_else(|| directory.join(BACKUPS)))
 }
 
 fn measure_disk(place: &Place) -> Option<MeasureDisk> {

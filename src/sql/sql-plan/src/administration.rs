@@ -165,7 +165,7 @@ pub enum BackupStatement {
         /// Whether a missing database is skipped.
         if_exists: bool,
     },
-    /// `RESTORE DATABASE name FROM 'path' [PAUSE EXPIRY] [ALLOW NAMESAKES]`
+    /// `RESTORE DATABASE name FROM 'path' [PAUSE EXPIRY | RESUME EXPIRY] [ALLOW NAMESAKES]`
     Restore {
         /// The database to create.
         database: String,
@@ -173,8 +173,8 @@ pub enum BackupStatement {
         path: String,
         /// Whether an existing database is skipped.
         if_not_exists: bool,
-        /// Whether the tables get no `ttl`.
-        pauses_expiry: bool,
+        /// Whether the tables get no `ttl`, if the statement says so.
+        pauses_expiry: Option<bool>,
         /// Whether rows may go to other users with the names of their owners.
         allows_namesakes: bool,
     },

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use photondb_catalog::{ADMIN, APP, AUTH_DATABASE, SYSTEM_DATABASE, TREE_DATABASE};
+use photondb_catalog::{ADMIN, APP, SYSTEM_DATABASE};
 use photondb_client::Term;
 use photondb_datum::{Datum, Object};
 use photondb_reql::TermType;
 use photondb_restore::{
-    BUCKETS_DATABASE, Cause, Identities, Server, TableName, Target, UNFINISHED, items, text,
+    Cause, Identities, PERMISSIONS, SERVER_DATABASES, Server, TableName, Target, UNFINISHED, items, text,
 };
 
 use crate::command_error::CommandError;
@@ -15,13 +15,10 @@ use crate::output::plain_text;
 use crate::progress::Progress;
 use crate::session::Session;
 
-/// The system tables whose rows the dump has, under their names.
+/// The system table with the users and storages. The dump has its rows under this name.
 pub const SECRETS: &str = "secrets";
-pub const PERMISSIONS: &str = "permissions";
 /// The field with the result of [`database_ids`].
 pub const DATABASE_IDS: &str = "database_ids";
-/// The databases in which a server creates tables by itself.
-const SERVER_DATABASES: [&str; 5] = [AUTH_DATABASE, BUCKETS_DATABASE, TREE_DATABASE, "fluxion", "photondb"];
 
 /// The term for a system table.
 pub fn system(table: &str) -> Term {

@@ -149,7 +149,7 @@ pub fn restore(
     load: impl FnMut(&mut Session, &[Load<'_>]) -> Result<Incomplete, CommandError>,
 ) -> Result<Restored, CommandError> {
     let mut loading = Loading { session, progress, load, access, failures: Vec::new() };
-    let Report { indexes, remarks } = photondb_restore::restore(&mut loading, targets, options)?;
+    let Report { indexes, remarks, .. } = photondb_restore::restore(&mut loading, targets, options)?;
     let mut failures = loading.failures;
     for remark in remarks {
         match remark.severity {

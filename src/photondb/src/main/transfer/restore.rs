@@ -11,7 +11,8 @@ use photondb::Database;
 use photondb_archive::{Archive, ArchivedTable, Documents};
 use photondb_datum::{Datum, Object};
 use photondb_restore::{
-    Cause, EmptyDatabase, Identities, JsonTexts, Load, RestoreOptions, RowOwners, Server, Target, plugins,
+    Cause, EmptyDatabase, Identities, JsonTexts, Load, PERMISSIONS, RestoreOptions, RowOwners, SavedGrants,
+    Server, Target, items, plugins,
 };
 
 use crate::admin::restore_backup::{self, RestoreBackupArguments};
@@ -47,7 +48,8 @@ Missing databases and tables are created. If a table already exists, nothing is 
 --force is set. That also completes a restore that was interrupted. Archives can be created by
 `photondb dump` or RethinkDB's tools.
 
-A new server also gets the users of the dump. Elsewhere, the names of missing owners are kept taken.";
+A new server also gets the users of the dump. Elsewhere, the names of missing owners are kept taken.
+The documents of a dump do not expire until you run the query that is printed for their table.";
 
 /// Maximum number of times that documents are offered to existing tables, whose foreign keys may need other ones first.
 const PASSES_MAX: usize = 50;
@@ -83,9 +85,13 @@ pub struct RestoreArguments {
     #[command(flatten)]
     namesakes: NamesakeOption,
 
-    /// Create tables without their `ttl`, so that documents stay which have expired since they were saved
+    /// Leave out the `ttl` of all tables, also in a whole backup, so that documents stay which have expired since they were saved
     #[arg(long)]
     pause_expiry: bool,
+
+    /// Give the tables of a dump their `ttl` at once, which deletes the documents that have expired since they were saved
+    #[arg(long, conflicts_with = "pause_expiry")]
+    resume_expiry: bool,
 
     /// Do not create secondary indexes
     #[arg(long)]
@@ -145,9 +151,10 @@ fn restore(arguments: &RestoreArguments) -> Result<(), CommandError> {
     let mut session = arguments.tool.session.open()?;
     photondb_restore::look(&mut session, &mut targets)?;
     photondb_restore::check(&mut session, &targets, arguments.force)?;
-    let options = RestoreOptions {
+    let has_chosen_expiry = arguments.pause_expiry || arguments.resume_expiry;
+    let mut options = RestoreOptions {
         empty_databases,
-        pauses_expiry: arguments.pause_expiry,
+        pauses_expiry: has_chosen_expiry.then_some(arguments.pause_expiry),
         plugins: plugins_of(&archive, &targets, choices.is_empty())?,
         ..arguments.placement.options(arguments.no_secondary_indexes)
     };
@@ -155,6 +162,7 @@ fn restore(arguments: &RestoreArguments) -> Result<(), CommandError> {
     let bytes = archive.tables().iter().filter(is_chosen).map(|archived| archived.documents_bytes).sum();
     let progress = Progress::start(bytes, arguments.tool.quiet);
     let access = restore_users(&mut session, arguments, &archive, &choices, &progress)?;
+    options.grants = saved_grants(&mut session, arguments, &archive)?;
     let source = Source { archive: &archive, arguments, progress: &progress };
     let restored =
         destination::restore(&mut session, &mut targets, &options, access, &progress, |session, tables| {
@@ -257,6 +265,17 @@ fn restore_users(
         progress.warn(&format!("warning: {warning}"));
     }
     Ok(access)
+}
+
+/// Must follow the creation of users, so that these are recognized.
+fn saved_grants(
+    session: &mut Session,
+    arguments: &RestoreArguments,
+    archive: &Archive,
+) -> Result<SavedGrants, CommandError> {
+    let Some(access) = archive.access()? else { return Ok(SavedGrants::default()) };
+    let (saved, present) = (Identities::saved(Some(&access)), Identities::read(session)?);
+    Ok(SavedGrants::new(items(access.get(PERMISSIONS)), saved, present, arguments.namesakes.policy()))
 }
 
 /// The documents of an archive.

@@ -5,11 +5,13 @@ use std::collections::BTreeSet;
 use photondb_archive::TableDescription;
 use photondb_catalog::ADMIN;
 use photondb_datum::Datum;
-use photondb_restore::{Cause, EmptyDatabase, IDENTITIES, Identities, Server, UserReferences, items, text};
+use photondb_restore::{
+    Cause, EmptyDatabase, IDENTITIES, Identities, PERMISSIONS, Server, UserReferences, items, text,
+};
 
 use crate::command_error::CommandError;
 use crate::session::Session;
-use crate::transfer::access::{DATABASE_IDS, PERMISSIONS, SECRETS, database_ids, system, user_in};
+use crate::transfer::access::{DATABASE_IDS, SECRETS, database_ids, system, user_in};
 use crate::transfer::completeness::Completeness;
 
 /// Which users a dump has.

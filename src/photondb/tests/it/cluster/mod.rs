@@ -1,6 +1,7 @@
 //! Three servers of a cluster as processes. Whichever of them is killed, no acknowledged write is lost.
 
 mod admission;
+mod backups;
 mod certificates;
 mod fluxion;
 mod group_tools;

@@ -15,8 +15,8 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use photondb_server::backups::{
-    BackupMode, Backups, BackupsError, ContinuousStatus, FileReport, Finished, SetReport, TablePlace,
-    TableRestore, TaskKind, TaskReport, TrialStatus,
+    BackupMode, Backups, BackupsError, ContinuousStatus, FileReport, Finished, MemberSets, RestoreNote,
+    SetReport, TablePlace, TableRestore, TaskKind, TaskReport, TrialStatus, sets_elsewhere,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -60,9 +60,9 @@ struct NewRestore {
     /// The moment to restore; by default the last one of the backup.
     #[serde(default)]
     time_ms: Option<u64>,
-    /// Whether the new table gets no `ttl`.
+    /// Whether the new table gets no `ttl`. By default, it gets none if that could delete documents of an application.
     #[serde(default)]
-    pause_expiry: bool,
+    pause_expiry: Option<bool>,
     /// Whether its rows may go to other users with the names of their owners.
     #[serde(default)]
     allow_namesakes: bool,
@@ -106,7 +106,14 @@ async fn list(State(shared): State<Arc<Shared>>, AdminBackups(backups): AdminBac
     let (running, last) = backups.tasks();
     let found = Arc::clone(&backups);
     let sets = shared.context.workers.run(move || found.sets()).await??;
+    let sources = Arc::clone(&shared.context.backend.database().ok_or_else(HttpError::no_leader)?.sources);
+    let own = sets.clone();
+    let elsewhere = shared.context.workers.run(move || sets_elsewhere(&sources, &own)).await?;
+
     let answer = json!({
+        "server": shared.metadata().server().name.as_str(),
+        "elsewhere": elsewhere.members.iter().map(member_json).collect::<Vec<_>>(),
+        "unanswered": elsewhere.unanswered,
         "directory": backups.directory().display().to_string(),
         "running": running.as_ref().map(task_json),
         "last": last.as_ref().map(finished_json),
@@ -115,6 +122,14 @@ async fn list(State(shared): State<Arc<Shared>>, AdminBackups(backups): AdminBac
         "sets": sets.iter().map(set_json).collect::<Vec<_>>(),
     });
     Ok(Json(answer).into_response())
+}
+
+fn member_json(member: &MemberSets) -> Value {
+    json!({
+        "server": member.server,
+        "directory": member.directory.display().to_string(),
+        "sets": member.sets.iter().map(set_json).collect::<Vec<_>>(),
+    })
 }
 
 fn trial_json(status: &TrialStatus) -> Value {
@@ -260,6 +275,10 @@ fn task_json(task: &TaskReport) -> Value {
 }
 
 fn finished_json(finished: &Finished) -> Value {
+    let restored = finished.restored.as_ref();
+    let note = |note: &RestoreNote| json!({ "severity": note.severity, "text": note.text });
+    let paused_ttl =
+        restored.and_then(|table| photondb_datum::json::to_string(table.paused_ttl.as_ref()?).ok());
     json!({
         "kind": finished.kind.name(),
         "set": finished.set,
@@ -270,6 +289,8 @@ fn finished_json(finished: &Finished) -> Value {
         "outcome": finished.outcome.name(),
         "message": finished.message,
         "problems": finished.problems,
+        "notes": restored.iter().flat_map(|table| &table.notes).map(note).collect::<Vec<_>>(),
+        "paused_ttl": paused_ttl.and_then(|text| serde_json::from_str::<Value>(&text).ok()),
     })
 }
 

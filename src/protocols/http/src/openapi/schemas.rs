@@ -22,7 +22,10 @@ pub(super) fn all() -> Vec<(&'static str, Value)> {
         ("Document", json!({ "type": "object" })),
         ("Documents", json!({ "oneOf": [{ "type": "object" }, list(json!({ "type": "object" }))] })),
         ("Page", page()),
-        ("NewSavedQuery", closed(object(&[("text", string()), ("shared", boolean())], &["text"]))),
+        (
+            "NewSavedQuery",
+            closed(object(&[("text", string()), ("shared", boolean()), ("database", string())], &["text"])),
+        ),
         ("QueryText", closed(object(&[("query", string())], &["query"]))),
         ("ParsedQuery", object(&[], &["term"])),
         ("SavedQuery", saved_query()),
@@ -158,6 +161,7 @@ fn saved_query() -> Value {
             ("owner", string()),
             ("text", string()),
             ("shared", boolean()),
+            ("database", or_null(string())),
             ("saved_ms", number()),
         ],
         &["name", "owner", "text", "shared", "saved_ms"],
@@ -211,6 +215,12 @@ fn backup_set() -> Value {
 }
 
 fn backups() -> Value {
+    let severity = json!({ "enum": ["note", "warning", "failure"] });
+    let note = object(&[("severity", severity), ("text", string())], &["severity", "text"]);
+    let member = object(
+        &[("server", string()), ("directory", string()), ("sets", list(backup_set()))],
+        &["server", "directory", "sets"],
+    );
     let finished = object(
         &[
             ("kind", json!({ "enum": ["backup", "verify", "restore"] })),
@@ -222,6 +232,8 @@ fn backups() -> Value {
             ("outcome", json!({ "enum": ["done", "damaged", "cancelled", "failed"] })),
             ("message", or_null(string())),
             ("problems", list(string())),
+            ("notes", list(note)),
+            ("paused_ttl", or_null(json!({ "type": "object" }))),
         ],
         &["kind", "set", "started_ms", "ended_ms", "bytes", "outcome", "message", "problems"],
     );
@@ -248,6 +260,9 @@ fn backups() -> Value {
     object(
         &[
             ("directory", string()),
+            ("server", string()),
+            ("elsewhere", list(member)),
+            ("unanswered", list(string())),
             ("continuous", or_null(continuous)),
             ("trial", or_null(trial)),
             ("running", or_null(backup_task())),

@@ -9,6 +9,8 @@ use photondb_backup::{BackupSet, Moment, restore_directory};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
+const ISSUES: &str = "r.db('rethinkdb').table('current_issues')('type').coerceTo('array')";
+
 async fn ask(fixture: &Fixture, method: Method, path: &str) -> Reply {
     send(fixture.request(method, &format!("{BACKUPS}{path}"))).await
 }
@@ -156,8 +158,18 @@ async fn damage_is_reported_and_sets_are_deleted() {
     let found = verify().await;
     assert_eq!(found["last"]["outcome"], "damaged", "{found}");
     assert_ne!(found["sets"][0]["verification"]["problems"], json!([]));
-    let issues = fixture.result("r.db('rethinkdb').table('current_issues')('type').coerceTo('array')").await;
-    assert_eq!(issues, json!(["damaged_backup"]));
+    assert_eq!(fixture.result(ISSUES).await, json!(["damaged_backup"]));
+
+    // The damage is known after a restart, and until a full backup takes its place.
+    fixture.stop_all().await;
+    let fixture = Fixture::start_in(&data).await;
+    assert_eq!(fixture.settled_backups().await["sets"], found["sets"]);
+    assert_eq!(fixture.result(ISSUES).await, json!(["damaged_backup"]));
+    let replaced = fixture.back_up("automatic").await;
+    assert_eq!(replaced["sets"][1]["name"], name.as_str(), "{replaced}");
+    assert_eq!(fixture.result(ISSUES).await, json!([]));
+    let newest = format!("/sets/{}", replaced["sets"][0]["name"].as_str().expect("a name"));
+    assert_eq!(ask(&fixture, Method::DELETE, &newest).await.status, StatusCode::NO_CONTENT);
 
     // No name leads out of the folder.
     std::fs::create_dir(data.join("backups/not a set")).expect("made");
@@ -228,6 +240,7 @@ async fn single_tables_are_restored() {
     let failed = restore(json!({ "table": "test.flims" })).await;
     assert_eq!(failed["outcome"], "failed");
     assert!(message(&failed).contains("It contains: test.films."), "{failed}");
+    assert!(!fixture.result(ISSUES).await.to_string().contains("backup"), "the backup itself is sound");
     assert_eq!(fixture.result("r.tableList()").await, json!(["films", "old"]));
     for (body, part) in [
         (json!({ "table": "films" }), "`films` is not DATABASE.TABLE"),

@@ -2,6 +2,7 @@
 
 mod completeness;
 mod encrypted;
+mod grants;
 mod namesakes;
 mod restores;
 
@@ -233,7 +234,7 @@ fn restart_and_back_up(folder: &Path, flags: &[String]) {
 
     succeed(folder, &server, "dump --users -f dump.tar.gz");
     let logical = start(&folder.join("logical"));
-    let said = succeed(folder, &logical, "restore dump.tar.gz --users");
+    let said = succeed(folder, &logical, "restore dump.tar.gz --users --resume-expiry");
     assert!(!said.contains("note") && !said.contains("warning"), "{said}");
     check_copy(&logical, "from a dump");
     assert_eq!(answer(&mut connect(&logical, "admin", "shop"), "TABLE app.items"), "42P01");
@@ -247,7 +248,7 @@ fn restart_and_back_up(folder: &Path, flags: &[String]) {
     assert!(sql(&server, "BACKUP DATABASE public TO 'b'").starts_with("test|b|"));
     reql(&server, "[r.dbDrop('test'), r.db('rethinkdb').table('plugins').delete()]");
     assert!(
-        answer(&mut connect(&server, "admin", "keys"), "RESTORE DATABASE test FROM 'b'")
+        answer(&mut connect(&server, "admin", "keys"), "RESTORE DATABASE test FROM 'b' RESUME EXPIRY")
             .starts_with("test|b|")
     );
     check_copy(&server, "after RESTORE DATABASE");

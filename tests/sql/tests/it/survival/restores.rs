@@ -296,7 +296,7 @@ fn a_single_table_has_its_deleted_rows_and_its_counter() {
 }
 
 #[test]
-fn expiry_can_be_paused() {
+fn expiry_is_paused_unless_it_is_asked_for() {
     let site = Site::start("SELECT 1");
     let expiring =
         "r.tableCreate('t', {ttl: {field: 'at', seconds: 3600}}).do(_ => r.table('t').insert({at: r.now()}))";
@@ -310,16 +310,34 @@ fn expiry_can_be_paused() {
     assert_eq!(reql(&start(&site.folder.path().join("whole")), paused), "[1,false]");
     site.notices("BACKUP DATABASE test TO 'b'; DROP TABLE t");
     let remedy = r#"table('t').config().update({"ttl":"#;
-    assert!(site.notices("RESTORE DATABASE copy FROM 'b' PAUSE EXPIRY").contains(remedy));
-    assert!(site.run(&site.server, "restore d.tar.gz --pause-expiry").contains(remedy));
-    site.backup_task(&format!(r#"POST /api/backups/sets/{set}/restore {{"table": "test.t", "into": "test.old", "pause_expiry": true}}"#));
-    assert_eq!(
-        reql(
-            &site.server,
-            "r.db('rethinkdb').table('table_config').map(t => t.hasFields('ttl')).coerceTo('array')"
-        ),
-        "[false,false,false]"
-    );
+    assert!(site.notices("RESTORE DATABASE copy FROM 'b'").contains(remedy));
+    assert!(site.notices("RESTORE DATABASE paused FROM 'b' PAUSE EXPIRY").contains(remedy));
+    assert!(site.run(&site.server, "restore d.tar.gz").contains(remedy));
+    let restore = |fields: &str| {
+        site.backup_task(&format!(r#"POST /api/backups/sets/{set}/restore {{"table": "test.t", {fields}}}"#))
+    };
+    assert_eq!(restore(r#""into": "test.old""#)["last"]["paused_ttl"]["seconds"], 3600);
+    let expiring = "r.db('rethinkdb').table('table_config').hasFields('ttl').count()";
+    assert_eq!(reql(&site.server, expiring), "0");
+
+    site.notices("DROP TABLE t; RESTORE DATABASE resumed FROM 'b' RESUME EXPIRY");
+    site.run(&site.server, "restore d.tar.gz --resume-expiry");
+    restore(r#""into": "test.resumed", "pause_expiry": false"#);
+    assert_eq!(reql(&site.server, expiring), "3");
+}
+
+#[test]
+fn an_import_lets_identities_continue_beyond_its_numbers() {
+    let site = Site::start("CREATE TABLE t (id bigserial PRIMARY KEY, n serial)");
+    let next = "INSERT INTO t DEFAULT VALUES RETURNING id || '/' || n";
+    std::fs::write(site.folder.path().join("t.csv"), "id,n\n7,1\n1,30\n").unwrap();
+    site.run(&site.server, "import -f t.csv --table test.t --force");
+    assert_eq!(sql(&site.server, next), "8/31");
+
+    // A counter never goes back.
+    let port = site.server.http_port().unwrap();
+    http(port, r#"POST /api/tables/t/documents?name=t.json [{"id": 50, "n": 2}]"#);
+    assert_eq!(sql(&site.server, next), "51/32");
 }
 
 #[test]

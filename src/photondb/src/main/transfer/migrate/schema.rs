@@ -234,7 +234,8 @@ impl<'a> Schema<'a> {
             return Ok(());
         }
 
-        let options = RestoreOptions { empty_databases, ..RestoreOptions::default() };
+        let options =
+            RestoreOptions { empty_databases, pauses_expiry: Some(false), ..RestoreOptions::default() };
         let progress = Progress::start(0, true);
         let session = &mut servers.destination.session;
         let restored =

@@ -151,11 +151,18 @@ fn backup(cursor: &mut Cursor<'_>) -> Result<Option<Administration>> {
         let if_not_exists = cursor.words("if not exists");
         let database = database_before(cursor, "from")?;
         let path = cursor.string()?;
+        let pauses_expiry = if cursor.words("pause expiry") {
+            Some(true)
+        } else if cursor.words("resume expiry") {
+            Some(false)
+        } else {
+            None
+        };
         BackupStatement::Restore {
             database,
             path,
             if_not_exists,
-            pauses_expiry: cursor.words("pause expiry"),
+            pauses_expiry,
             allows_namesakes: cursor.words("allow namesakes"),
         }
     } else if cursor.words("show backup") && *cursor.peek() != Token::Period {

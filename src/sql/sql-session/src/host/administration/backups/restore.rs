@@ -10,8 +10,8 @@ use photondb_catalog::{AUTH_DATABASE, NameKind, Permission, SYSTEM_DATABASE, Sco
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_restore::{
-    Cause, Destination, Identities, JsonTexts, Load, Namesakes, Report, RestoreOptions, RowOwners, Server,
-    Severity, TableName, Target, look,
+    Cause, Destination, Identities, JsonTexts, Load, Namesakes, PERMISSIONS, Report, RestoreOptions,
+    RowOwners, SavedGrants, Server, Severity, TableName, Target, items, look,
 };
 use photondb_sql_schema::{Host, catalog_error, notes_in_schema, table_error};
 use photondb_sql_value::{Error, Result, SqlState};
@@ -54,7 +54,7 @@ pub(super) fn run(
     administrator: &Administrator<'_>,
     name: &str,
     directory: &BackupDirectory,
-    pauses_expiry: bool,
+    pauses_expiry: Option<bool>,
     namesakes: Namesakes,
 ) -> Result<Manifest> {
     let host = &administrator.definer;
@@ -71,11 +71,13 @@ pub(super) fn run(
         Err(ArchiveError::NoTables) if manifest.rows.is_empty() => None,
         opened => Some(opened.map_err(|error| directory.damaged(error))?),
     };
-    if let Some(archive) = &archive {
-        protect_owners(host, archive, &manifest, namesakes)?;
-    }
+    let grants = match &archive {
+        Some(archive) => protect_owners(host, archive, &manifest, namesakes)?,
+        None => SavedGrants::default(),
+    };
     let options = RestoreOptions {
         pauses_expiry,
+        grants,
         needs_all_tables: true,
         final_database: Some(name.to_owned()),
         user: Some(host.principal().user().to_string()),
@@ -99,22 +101,26 @@ pub(super) fn run(
     Ok(Manifest { database: name.to_owned(), ..manifest })
 }
 
+/// Returns the grants of the backup.
 fn protect_owners(
     host: &dyn Host,
     archive: &Archive,
     manifest: &Manifest,
     namesakes: Namesakes,
-) -> Result<()> {
+) -> Result<SavedGrants> {
     let present = identities(host);
-    let saved = match archive.access().map_err(archive_error)? {
-        Some(access) => Identities::saved(Some(&access)),
+    let access = archive.access().map_err(archive_error)?;
+    let saved = match &access {
+        Some(access) => Identities::saved(Some(access)),
         None => present.as_of(manifest.created_at_ms),
     };
 
-    let mut owners = RowOwners::new(saved, present, namesakes);
+    let mut owners = RowOwners::new(saved.clone(), present.clone(), namesakes);
     owners.add_archive(archive, |_| true).map_err(archive_error)?;
     owners.protect(&mut Reql(host))?.into_iter().for_each(|warning| host.notice(warning));
-    Ok(())
+
+    let grants = items(access.and_then(|access| access.get(PERMISSIONS)));
+    Ok(SavedGrants::new(grants, saved, present, namesakes))
 }
 
 /// Fails if the database lacks a setting. It stays, because its rows are complete.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use photondb_archive::{ArchiveWriter, TableDescription, TableSpool};
 use photondb_catalog::{AUTH_DATABASE, Database, DatabaseKind, State, Table, is_temporary_database};
 use photondb_datum::Datum;
-use photondb_restore::{Denials, IDENTITIES, JsonTexts, TableName, plugins};
+use photondb_restore::{Denials, IDENTITIES, JsonTexts, PERMISSIONS, TableName, plugins, read_grants};
 use photondb_seal::{SealedWriter, private};
 use photondb_server::auth::now_ms;
 use photondb_sql_schema::{Host, table_error};
@@ -60,8 +60,11 @@ pub(super) fn take(
     let file = private::create_file(&staged.path().join(DUMP)).map_err(io_error)?;
     let file = SealedWriter::new(file, directory.keys.as_ref()).map_err(io_error)?;
     let mut archive = ArchiveWriter::new(file, "photondb_dump", manifest.created_at_ms / 1000);
-    let users = Datum::object(identities(host).encode().map(|users| (IDENTITIES, users)));
-    archive.add_access(&users).map_err(archive_error)?;
+    let mut grants = read_grants(&mut Reql(host))?;
+    grants.retain(|row| row.get("database") == Some(Datum::from(name)));
+    let users = identities(host).encode().map(|users| (IDENTITIES, users));
+    let access = Datum::object(users.into_iter().chain([(PERMISSIONS, Datum::array(grants))]));
+    archive.add_access(&access).map_err(archive_error)?;
     for label in plugins::used_by(&descriptions) {
         match plugins::source(&mut Reql(host), &label)? {
             Some(source) => archive.add_plugin(&label, &Datum::Object(source)).map_err(archive_error)?,
