@@ -139,7 +139,7 @@
 
   .room {
     flex: 1 1 0;
-    min-height: 200px;
+    min-height: 150px;
     overflow: hidden;
   }
 </style>
