@@ -27,9 +27,9 @@ export function csvCellOf(column: Column | undefined, value: Json | undefined, g
   if (value === undefined || value === null) return "";
   const text = column ? declaredText(column, value) : undeclaredText(value);
 
-  // Other types may begin with a minus sign, but cannot call anything.
+  // Other types may begin with a minus sign, but cannot call anything. The import would take an apostrophe for a guard, though.
   const isText = column ? holdsText(column) || column.choices !== null : typeof value === "string";
-  const guarded = guardsFormulas && isText && FORMULA.test(text) ? `'${text}` : text;
+  const guarded = guardsFormulas && (isText || text.startsWith("'")) && FORMULA.test(text) ? `'${text}` : text;
   return NEEDS_QUOTES.test(guarded) ? `"${guarded.replaceAll('"', '""')}"` : guarded;
 }
 
