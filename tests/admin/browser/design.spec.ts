@@ -156,7 +156,7 @@ test("without SQL, the form says what is missing, and keeps values and the chang
   await expect(page.getByText("The documents keep its values.")).toBeVisible();
   await query(request, 'r.table("lamps").config().update(table => ({columns: table("columns").append({name: "theirs", type: "text"})}))');
   await press(page, "Apply");
-  await expect(page.getByRole("alert")).toContainText("Someone else has changed");
+  await expect(page.getByRole("alert")).toContainText("have changed since this form was opened");
   await press(page, "Reset");
   await press(page, "Remove column theirs");
   await press(page, "Remove column watts");
