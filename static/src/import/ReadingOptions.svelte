@@ -42,6 +42,7 @@
     { parameter: "no_header", label: "The first line contains values", formats: TABLES },
     { parameter: "no_quotes", label: "Quotes are ordinary characters", formats: ["csv"] },
     { parameter: "all_rows", label: "Also import units, totals and comments", formats: TABLES },
+    { parameter: "text_marks", label: "Remove the apostrophes that guard formulas", formats: ["csv"] },
     { parameter: "as_written", label: "Keep wrappers and MongoDB’s types as they are written", formats: JSON_FORMATS },
   ];
   const TYPES = ["auto", "string", "number", "bool", "time", "json"];

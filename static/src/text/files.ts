@@ -27,10 +27,15 @@ export function csvCellOf(column: Column | undefined, value: Json | undefined, g
   if (value === undefined || value === null) return "";
   const text = column ? declaredText(column, value) : undeclaredText(value);
 
-  // Other types may begin with a minus sign, but cannot call anything. The import would take an apostrophe for a guard, though.
   const isText = column ? holdsText(column) || column.choices !== null : typeof value === "string";
-  const guarded = guardsFormulas && (isText || text.startsWith("'")) && FORMULA.test(text) ? `'${text}` : text;
+  const guarded = guardsFormulas && FORMULA.test(text) ? guard(text, isText) : text;
   return NEEDS_QUOTES.test(guarded) ? `"${guarded.replaceAll('"', '""')}"` : guarded;
+}
+
+/** Other types may begin with a minus sign, but cannot call anything. A blank keeps the import from taking their apostrophe for a guard. */
+function guard(text: string, isText: boolean): string {
+  if (isText) return `'${text}`;
+  return text.startsWith("'") ? ` ${text}` : text;
 }
 
 function undeclaredText(value: Json): string {

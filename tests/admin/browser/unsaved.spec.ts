@@ -75,6 +75,7 @@ test("leaving a page with changes needs a confirmation", async ({ page, request 
 });
 
 test("the changes of another user are shown and merged", async ({ page, request }) => {
+  expectComplaint(/status of 400/);
   await createTable(request, "shared", '{id: 1, name: "Lamp", price: 3, size: {height: 40}}');
   await edit(page, "shared");
   await query(request, 'r.table("shared").get(1).update({name: "Lamp 2", size: {height: 45}})');
