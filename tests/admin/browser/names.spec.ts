@@ -20,7 +20,7 @@ test("every field name is a column of the grids and the exports", async ({ page,
     expect((await cell(page, "2").boundingBox())?.y).toBe((await cell(page, "203").boundingBox())?.y);
     const [head = "", , second = "", third] = (await exportAs(page, "CSV")).split("\r\n");
     const values = second.split(",");
-    expect(NAMES.map((name) => values[head.split(",").indexOf(name)])).toEqual(NAMES.map((_, at) => String(200 + at)));
+    expect(NAMES.map((name) => values[head.replaceAll('"', "").split(",").indexOf(name)])).toEqual(NAMES.map((_, at) => String(200 + at)));
     expect(third).toBe(`3${",".repeat(NAMES.length)}`);
   }
 });
