@@ -12,11 +12,10 @@ use axum::response::{IntoResponse, Response};
 use hyper::client::conn::http1::handshake;
 use hyper::upgrade::{self, OnUpgrade};
 use hyper_util::rt::TokioIo;
-use photondb_server::HttpRelay;
-use photondb_server::backups::Backups;
 use photondb_server::database::OpenDatabase;
 use photondb_server::protocol::Stream;
 use photondb_server::routing::{self, Access, Class, Failure, Refusal, dispatch};
+use photondb_server::{HttpRelay, Sources};
 use tokio::io::copy_bidirectional;
 
 use crate::connection::Peer;
@@ -36,7 +35,7 @@ const HOP_BY_HOP: [HeaderName; 6] = [
 /// Marks the requests that a member has forwarded, so that they cannot circle while the members disagree on the leader.
 const FORWARDED: HeaderName = HeaderName::from_static("x-photondb-forwarded");
 
-/// Middleware that takes a request to the server with the backups, and there adds them to its extensions.
+/// Middleware that takes a request to the server with the backups, and there adds its [`Sources`] to the extensions.
 pub(crate) async fn to_backups(
     State(shared): State<Arc<Shared>>,
     mut request: Request,
@@ -46,10 +45,8 @@ pub(crate) async fn to_backups(
     let peer = request.extensions().get::<Peer>().cloned().filter(|_| is_first_hop);
     let found = dispatch(shared.context.backend.as_ref(), &mut FindBackups { shared: &shared, peer }).await;
     match found {
-        Ok(BackupsAt::ThisServer(backups)) => {
-            if let Some(backups) = backups {
-                request.extensions_mut().insert(backups);
-            }
+        Ok(BackupsAt::ThisServer(sources)) => {
+            request.extensions_mut().insert(sources);
             next.run(request).await
         }
         Ok(BackupsAt::OtherServer(stream, peer)) => send(stream, request, peer).await.into_response(),
@@ -65,8 +62,7 @@ struct FindBackups<'a> {
 }
 
 enum BackupsAt {
-    /// A database in memory has none.
-    ThisServer(Option<Arc<Backups>>),
+    ThisServer(Arc<Sources>),
     OtherServer(Box<dyn Stream>, Peer),
 }
 
@@ -79,7 +75,7 @@ impl routing::Request for FindBackups<'_> {
     }
 
     async fn run(&mut self, database: Arc<OpenDatabase>) -> Result<BackupsAt, Failure<HttpError>> {
-        Ok(BackupsAt::ThisServer(database.sources.backups.clone()))
+        Ok(BackupsAt::ThisServer(Arc::clone(&database.sources)))
     }
 
     async fn forward(&mut self) -> Result<BackupsAt, Failure<HttpError>> {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 pub(crate) use download::MEDIA_TYPE as TAR;
 
+use axum::Extension;
 use axum::Json;
 use axum::Router;
 use axum::body::Body;
@@ -14,6 +15,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
+use photondb_server::Sources;
 use photondb_server::backups::{
     BackupMode, Backups, BackupsError, ContinuousStatus, FileReport, Finished, MemberSets, RestoreNote,
     SetReport, TablePlace, TableRestore, TaskKind, TaskReport, TrialStatus, sets_elsewhere,
@@ -94,19 +96,22 @@ impl FromRequestParts<Arc<Shared>> for AdminBackups {
                 "Only the user `admin` may use backups, because they contain all tables, users and permissions.",
             ));
         }
-        let backups = parts.extensions.get::<Arc<Backups>>().cloned();
+        let backups = parts.extensions.get::<Arc<Sources>>().and_then(|sources| sources.backups.clone());
         backups.map(Self).ok_or_else(|| {
             HttpError::not_found("This server has no backups, because its data is only in memory.")
         })
     }
 }
 
-async fn list(State(shared): State<Arc<Shared>>, AdminBackups(backups): AdminBackups) -> Answer {
+async fn list(
+    State(shared): State<Arc<Shared>>,
+    AdminBackups(backups): AdminBackups,
+    Extension(sources): Extension<Arc<Sources>>,
+) -> Answer {
     // The tasks are read before the sets, so that the sets include the results of finished tasks.
     let (running, last) = backups.tasks();
     let found = Arc::clone(&backups);
     let sets = shared.context.workers.run(move || found.sets()).await??;
-    let sources = Arc::clone(&shared.context.backend.database().ok_or_else(HttpError::no_leader)?.sources);
     let own = sets.clone();
     let elsewhere = shared.context.workers.run(move || sets_elsewhere(&sources, &own)).await?;
 
