@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use super::group_tools::command;
 use super::shards::{create, run};
 use super::{Server, cluster, leader, try_request, wait, wait_for_line, wait_until_ready};
 
@@ -31,8 +32,8 @@ fn a_partitioned_table_is_restored_with_its_replicas() {
     let folder = TempDir::new().expect("a folder");
     let [ann, _bob, _eve] = cluster(folder.path());
     create(&ann, "notes");
-    run(&ann, "r.table('notes').reconfigure({shards: 2, replicas: 3})");
-    run(&ann, "r.table('notes').wait()");
+    let partitioned = command(&ann, "table partition notes --shards 2");
+    assert!(partitioned.status.success(), "{partitioned:?}");
     let found = task(&ann, "", &json!({}));
     let set = found["sets"][0]["name"].as_str().expect("a name");
 
