@@ -87,7 +87,7 @@ pub struct ReadOptions {
     pub dates: Option<DateOrder>,
     /// Whether rows with units, totals, comments and repeated headers are documents, too.
     pub all_rows: bool,
-    /// Whether the apostrophe before a text that a spreadsheet would treat as a formula is removed.
+    /// Whether the apostrophe before a text that a spreadsheet would treat as a formula is also removed in declared columns.
     pub text_marks: bool,
     /// The name of the sheet of a workbook, or its number from 1.
     pub sheet: Option<String>,

@@ -57,7 +57,8 @@ pub struct TableRows {
     refused: Vec<ErrorCell>,
 }
 
-/// What happens to the apostrophes with which an export keeps a spreadsheet from running texts as formulas.
+/// What happens to the apostrophes with which an export keeps a spreadsheet from running the texts of declared columns
+/// as formulas.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum TextMarks {
     Removed,
@@ -213,6 +214,8 @@ impl RowReader for TableRows {
         let columns = self.columns.iter().zip(&self.ranks);
         for ((column, rank), (cell, is_quoted)) in columns.zip(self.record.exact_cells()) {
             let cell = match self.text_marks {
+                // Other columns always lose the mark.
+                _ if column.declared.is_none() => cell,
                 TextMarks::Removed => without_text_mark(cell),
                 TextMarks::Reported if without_text_mark(cell).len() < cell.len() => {
                     self.notes.push(text_mark_note(&column.name, line));

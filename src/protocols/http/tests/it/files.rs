@@ -184,7 +184,7 @@ async fn only_readers_of_a_table_learn_its_types() {
 #[tokio::test]
 async fn the_apostrophes_of_an_export_for_spreadsheets_can_be_removed() {
     let fixture = Fixture::start().await;
-    fixture.result("r.tableCreate('t')").await;
+    fixture.result("r.tableCreate('t', {columns: [{name: 'text', type: 'text'}]})").await;
     let table = b"id,text\n1,'=1+1\n2,'tis\n".to_vec();
     let preview = post(&fixture, "?preview=true", "text/csv", table.clone()).await.json();
     assert_eq!(preview["documents"][0]["text"], "'=1+1");
