@@ -16,6 +16,7 @@
 
 mod access;
 mod arguments;
+mod batch;
 mod condition;
 mod document;
 mod error;

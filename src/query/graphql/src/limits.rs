@@ -24,6 +24,9 @@ pub const FIRST_DEFAULT: usize = 100;
 pub const FIRST_MAX: usize = 1000;
 /// Maximum number of rows of a response.
 pub const ROWS_MAX: usize = 100_000;
+/// The relations of an operation are loaded in batches while these cannot read more rows than this. The others count
+/// their rows one by one.
+pub(crate) const BATCHED_ROWS_MAX: usize = 4 * ROWS_MAX;
 /// Maximum size of a response in bytes.
 pub const RESPONSE_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Maximum number of errors of a response.

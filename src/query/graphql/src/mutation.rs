@@ -15,7 +15,7 @@ use crate::response::{Output, Selected};
 use crate::row_limit::{Extent, within_limit};
 use crate::rows::Projection;
 use crate::scalars::to_written;
-use crate::selection::{Merged, Planner, RootTerm};
+use crate::selection::{Contents, Merged, Planner, RootTerm};
 use crate::source::Source;
 
 const ROWS_TOO_LARGE: &str = "The written rows are too large to return. Select only `count`, or write fewer.";
@@ -74,7 +74,9 @@ impl<'a> Planner<'a> {
             });
             tree.term(T::MakeArray, [count()].into_iter().chain(rows))
         });
-        Ok((RootTerm { term: result, rows: returns_rows.then_some((Extent::Written, projection)) }, fields))
+        let contents =
+            if returns_rows { Contents::Rows(Extent::Written, projection) } else { Contents::NoRows };
+        Ok((RootTerm { term: result, contents }, fields))
     }
 
     fn matches(&self, source: &'a Source, field: &Field) -> Result<TermId> {

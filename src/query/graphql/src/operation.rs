@@ -11,9 +11,10 @@ use photondb_reql::{READ_MODE, SERIALIZABLE, StartQuery, TermId, TermType as T, 
 
 use crate::access::compound;
 use crate::arguments::{Arguments, items};
+use crate::batch;
 use crate::error::{Error, Result};
 use crate::introspection::Introspection;
-use crate::limits::FIRST_DEFAULT;
+use crate::limits::{BATCHED_ROWS_MAX, FIRST_DEFAULT};
 use crate::live::LiveResult;
 use crate::page::Page;
 use crate::request::Request;
@@ -22,7 +23,7 @@ use crate::row_limit::{self, Extent};
 use crate::rows::Projection;
 use crate::scalars::to_operand;
 use crate::schema::Schema;
-use crate::selection::{Merged, Planner, RootTerm};
+use crate::selection::{Contents, Merged, Planner, RootTerm};
 use crate::service::Target;
 use crate::source::Source;
 use crate::tree::Tree;
@@ -67,6 +68,7 @@ impl Operation {
             arguments: Arguments::new(&schema.types, operation, &request.variables, budget)?,
             tree: Tree::new(target.database),
             requested_rows: Cell::new(0),
+            batched_rows: Cell::new(0),
         };
         let mut terms = Vec::new();
         let mut keys = Vec::new();
@@ -84,14 +86,17 @@ impl Operation {
                     let plan = if root == RootField::List { Planner::live_list } else { Planner::changes };
                     let (term, fields, result) = plan(&planner, source, merged)?;
                     live = Some(result);
-                    part((RootTerm { term, rows: None }, fields))
+                    part((RootTerm { term, contents: Contents::NoRows }, fields))
                 }
                 RootField::ByKey => {
                     planner.by_key(source, merged).map(|(term, fields)| (term, Output::Row(slot, fields)))?
                 }
                 RootField::Count => {
                     let rows = planner.access(source, merged.field, false)?.unordered();
-                    (RootTerm { term: planner.tree.term(T::Count, [rows]), rows: None }, Output::Number(slot))
+                    (
+                        RootTerm { term: planner.tree.term(T::Count, [rows]), contents: Contents::NoRows },
+                        Output::Number(slot),
+                    )
                 }
                 RootField::Insert | RootField::Update | RootField::Delete => {
                     part(planner.mutation(root, source, merged)?)
@@ -115,16 +120,35 @@ impl Operation {
         let introspection =
             introspects.then(|| Introspection::new(schema, document, operation, &planner.arguments));
         let places = keys.into_iter().zip(terms.iter().map(|root| query.ast.backtrace(root.term))).collect();
-        let responder = Arc::new(Responder { fields, places, introspection, document: Arc::clone(document) });
+        let batches = terms.into_iter().enumerate().filter_map(|(slot, root)| match root.contents {
+            Contents::Batch(extent, joins) => Some((slot, extent, joins)),
+            _ => None,
+        });
+        let batches = batches.collect();
+        let responder =
+            Arc::new(Responder { fields, places, batches, introspection, document: Arc::clone(document) });
         Ok(Self { kind, query, responder })
     }
 }
 
 impl<'a> Planner<'a> {
     fn array_of(&self, roots: &[RootTerm<'_>]) -> TermId {
-        let values =
-            roots.iter().map(|root| (root.term, root.rows.as_ref().map(|(extent, rows)| (*extent, rows))));
+        let values = roots.iter().map(|root| match &root.contents {
+            Contents::Rows(extent, projection) => (root.term, Some((*extent, projection))),
+            Contents::NoRows | Contents::Batch(..) => (root.term, None),
+        });
         row_limit::array_of(&self.tree, values.collect())
+    }
+
+    /// Whether the relations of up to `length` documents can be a batch. If so, it counts towards the limit of batches.
+    fn reserve_batch(&self, projection: &Projection<'_>, length: usize) -> bool {
+        let Some(rows) = batch::rows_max(projection, length) else { return false };
+        let total = self.batched_rows.get() + length + rows;
+        if total > BATCHED_ROWS_MAX {
+            return false;
+        }
+        self.batched_rows.set(total);
+        true
     }
 
     fn list(&self, source: &'a Source, merged: &Merged<'a>) -> Result<(RootTerm<'a>, Vec<Selected>)> {
@@ -134,8 +158,14 @@ impl<'a> Planner<'a> {
 
         let first = requested.unwrap_or(FIRST_DEFAULT);
         let rows = self.access(source, merged.field, false)?.ordered(&order, cursor.as_deref());
-        let term = projection.array(tree, tree.term(T::Limit, [rows, tree.number(length)]), first);
-        Ok((RootTerm { term, rows: Some((Extent::List(first), projection)) }, fields))
+        let rows = tree.term(T::Limit, [rows, tree.number(length)]);
+        let extent = Extent::List(first);
+        if !projection.lookups.is_empty() && self.reserve_batch(&projection, length) {
+            let (term, joins) = batch::fetch(tree, rows, projection, length);
+            return Ok((RootTerm { term, contents: Contents::Batch(extent, joins) }, fields));
+        }
+        let term = projection.array(tree, rows, first);
+        Ok((RootTerm { term, contents: Contents::Rows(extent, projection) }, fields))
     }
 
     fn by_key(&self, source: &'a Source, merged: &Merged<'a>) -> Result<(RootTerm<'a>, Vec<Selected>)> {
@@ -154,8 +184,14 @@ impl<'a> Planner<'a> {
         let mut projection = Projection::new(source);
         let fields = self.row(merged, &mut projection)?;
         self.request_rows(1, &projection)?;
-        let document = tree.term(T::Get, [tree.table(source), tree.value(key)]);
+
+        let arguments = [tree.table(source), tree.value(key)];
+        if projection.has_relations_in_lists() && self.reserve_batch(&projection, 1) {
+            let (term, joins) = batch::fetch(tree, tree.term(T::GetAll, arguments), projection, 1);
+            return Ok((RootTerm { term, contents: Contents::Batch(Extent::Row, joins) }, fields));
+        }
+        let document = tree.term(T::Get, arguments);
         let term = if projection.lookups.is_empty() { document } else { projection.optional(tree, document) };
-        Ok((RootTerm { term, rows: Some((Extent::Row, projection)) }, fields))
+        Ok((RootTerm { term, contents: Contents::Rows(Extent::Row, projection) }, fields))
     }
 }

@@ -10,10 +10,13 @@ use photondb_datum::{Datum, DatumRef, Text, json};
 use photondb_reql::{Backtrace, ErrorKind, ReqlError, TreeBudget};
 use serde_json::{Value, json};
 
+use crate::arguments::{entries, items};
+use crate::batch::Joins;
 use crate::error::{Error, Result, locate};
 use crate::introspection::Introspection;
 use crate::limits::{ERRORS_MAX, FIRST_MAX, RESPONSE_BYTES_MAX, ROWS_MAX};
 use crate::order::Order;
+use crate::row_limit::Extent;
 use crate::rows::document_of;
 use crate::scalars;
 
@@ -55,6 +58,8 @@ pub struct Responder {
     pub(crate) fields: Vec<Selected>,
     /// The key of each root field that reads or writes, and where the query has its term.
     pub(crate) places: Vec<(Name, Backtrace)>,
+    /// The slots of the root fields whose values are batches.
+    pub(crate) batches: Vec<(usize, Extent, Joins)>,
     pub(crate) introspection: Option<Introspection>,
     pub(crate) document: Arc<Valid<ExecutableDocument>>,
 }
@@ -72,6 +77,7 @@ impl Responder {
 
     /// The JSON with `data`, and with `errors` if values have the wrong type. Fails if it is too large.
     pub fn respond(&self, result: &Datum, budget: &dyn TreeBudget) -> Result<Vec<u8>> {
+        let result = self.with_fetched_rows(result, budget)?;
         let mut writer = Writer {
             document: &self.document,
             introspected: self.introspection.as_ref().map(|it| it.execute(budget)).transpose()?,
@@ -90,6 +96,24 @@ impl Responder {
         }
         writer.out.push(b'}');
         Ok(writer.out)
+    }
+
+    /// Replaces the batches of a result by their rows.
+    fn with_fetched_rows(&self, result: &Datum, budget: &dyn TreeBudget) -> Result<Datum> {
+        if self.batches.is_empty() {
+            return Ok(result.clone());
+        }
+
+        let mut values = items(result);
+        for (slot, extent, joins) in &self.batches {
+            let value = values.get_mut(*slot).ok_or_else(|| internal("A root field has no value."))?;
+            let rows = joins.rows(value, budget)?;
+            *value = match extent {
+                Extent::Row => rows.into_iter().next().unwrap_or(Datum::Null),
+                Extent::List(_) | Extent::Written => rows.into(),
+            };
+        }
+        Ok(values.into())
     }
 }
 
@@ -156,7 +180,7 @@ impl<'a> Writer<'a> {
             Output::Document(hidden) if hidden.is_empty() => self.json(document_of(value)),
             Output::Document(hidden) => {
                 let document = document_of(value).to_datum();
-                let shown = crate::arguments::entries(&document).filter(|(name, _)| !hidden.contains(name));
+                let shown = entries(&document).filter(|(name, _)| !hidden.contains(name));
                 self.json(Datum::object(shown).view())
             }
             Output::Number(slot) => self.json(item(*slot)),

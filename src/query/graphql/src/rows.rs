@@ -69,6 +69,13 @@ impl<'a> Projection<'a> {
         self.lookups.iter().map(of_lookup).fold(1, usize::saturating_add)
     }
 
+    /// Whether a single document can lead to many lookups.
+    pub(crate) fn has_relations_in_lists(&self) -> bool {
+        self.lookups.iter().any(|Lookup { relation, projection, .. }| {
+            relation.is_list && !projection.lookups.is_empty() || projection.has_relations_in_lists()
+        })
+    }
+
     fn pluck(&self, tree: &Tree, input: TermId) -> TermId {
         if self.needs_document {
             return input;
@@ -137,18 +144,29 @@ impl Lookup<'_> {
             Cut::First(length) => fetch(matches, *length),
             Cut::Sorted(length, order) => fetch(order.sort(tree, self.projection.source, matches), *length),
             Cut::Whole => tree.bind(fetch(matches, FIRST_MAX + 1), |rows| {
-                let name = &self.relation.name;
-                let message = format!(
-                    "`{name}` has more than {FIRST_MAX} rows. Give it `first`, or read its pages from `{name}{PAGES_SUFFIX}`."
-                );
                 let count = tree.term(T::Count, [tree.variable(rows)]);
                 let is_cut = tree.term(T::Gt, [count, tree.number(FIRST_MAX)]);
-                tree.term(T::Branch, [is_cut, tree.term(T::Error, [tree.value(message)]), tree.variable(rows)])
+                tree.term(T::Branch, [is_cut, self.too_long(tree), tree.variable(rows)])
             }),
         }
     }
 
-    fn term(&self, tree: &Tree, parent: &Source, row: Variable) -> TermId {
+    /// The error for a whole list that has too many rows.
+    pub(crate) fn too_long(&self, tree: &Tree) -> TermId {
+        let name = &self.relation.name;
+        let message = format!(
+            "`{name}` has more than {FIRST_MAX} rows. Give it `first`, or read its pages from `{name}{PAGES_SUFFIX}`."
+        );
+        tree.term(T::Error, [tree.value(message)])
+    }
+
+    /// What must hold for a row so that its lookup does not fail.
+    pub(crate) fn guards(&self, tree: &Tree, parent: &Source, row: Variable) -> Vec<TermId> {
+        self.relation.columns.iter().flat_map(|column| key_guards(tree, parent, row, column)).collect()
+    }
+
+    /// Fetches the relation of one row.
+    pub(crate) fn term(&self, tree: &Tree, parent: &Source, row: Variable) -> TermId {
         let ExposedRelation { columns, index, is_list, .. } = self.relation;
         let target = self.projection.source;
         let prefix = self.prefix.iter().map(|uid| tree.value(uid.clone()));
@@ -168,8 +186,7 @@ impl Lookup<'_> {
             let only = tree.term(T::Nth, [matches(), tree.number(0)]);
             self.projection.optional(tree, tree.term(T::Default, [only, tree.null()]))
         };
-        let guards: Vec<_> =
-            columns.iter().flat_map(|column| key_guards(tree, parent, row, column)).collect();
+        let guards = self.guards(tree, parent, row);
         if guards.is_empty() {
             return found;
         }

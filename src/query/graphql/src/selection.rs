@@ -13,6 +13,7 @@ use photondb_table::USER_COLUMN;
 
 use crate::access::Access;
 use crate::arguments::Arguments;
+use crate::batch::Joins;
 use crate::condition::{Condition, ConditionReader};
 use crate::error::{Error, Result};
 use crate::limits::{FIRST_MAX, ROWS_MAX};
@@ -32,6 +33,8 @@ pub(crate) struct Planner<'a> {
     pub(crate) tree: Tree,
     /// The rows that the values of `first` have asked for so far.
     pub(crate) requested_rows: Cell<usize>,
+    /// The most rows that the batches so far can read.
+    pub(crate) batched_rows: Cell<usize>,
 }
 
 /// The fields with one name in the response. Validation ensures that they differ only in their selections.
@@ -40,10 +43,17 @@ pub(crate) struct Merged<'a> {
     pub(crate) selections: Vec<&'a SelectionSet>,
 }
 
-/// The term of a root field, with the rows in its value.
+/// The term of a root field.
 pub(crate) struct RootTerm<'a> {
     pub(crate) term: TermId,
-    pub(crate) rows: Option<(Extent, Projection<'a>)>,
+    pub(crate) contents: Contents<'a>,
+}
+
+/// The rows in the value of a root field.
+pub(crate) enum Contents<'a> {
+    NoRows,
+    Rows(Extent, Projection<'a>),
+    Batch(Extent, Joins),
 }
 
 impl<'a> Planner<'a> {

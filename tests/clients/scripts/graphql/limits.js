@@ -46,6 +46,22 @@ test("lists, relations, pages and writes scan no table", async () => {
   }
 });
 
+test("rows with the same key share the lookup of their relation", async () => {
+  const cases = [
+    ["{ players(where: {team: {eq: 1999}}, first: 1000) { nodes { teamRef { id } } } }", (data) => data.nodes],
+    ["{ teamsByKey(key: 1999) { playersByTeam { teamRef { id } } } }", (data) => data.playersByTeam],
+    ["{ teamsByKey(key: 1999) { playersByTeam(first: 1000) { teamRef { id } } } }", (data) => data.playersByTeam],
+  ];
+  for (const [query, playersOf] of cases) {
+    for (const token of [undefined, ann]) {
+      const players = times(1000, () => ({ teamRef: { id: 1999 } }));
+      const read = await rowsRead(async () => assert.deepEqual(playersOf(await value(query, {}, token)), players));
+      assert.ok(read < 1300, `${read} rows for ${query}`);
+    }
+  }
+  assert.equal(await value("{ teamsByKey(key: -1) { playersByTeam { teamRef { id } } } }"), null);
+});
+
 test("an index alone counts the rows with a value", async () => {
   const read = await rowsRead(async () => assert.equal(await value("{ playersCount(where: {team: {eq: 1999}}) }"), 1000));
   assert.ok(read < 100, `${read} rows`);
@@ -55,6 +71,8 @@ test("operations at the limits run", async () => {
   await value(`{ playersByKey(key: 1) { ${"teamRef { playersByTeam { ".repeat(4)} id ${"} } ".repeat(4)} } }`);
   await value(`{ playersByKey(key: 1) { ${aliased(999, "id")} } }`);
   assert.equal((await value("{ teams(first: 1000) { nodes { playersByTeam { id } } } }")).nodes.length, 1000);
+  const last = await value("{ teams(where: {id: {ge: 1998}}) { nodes { playersByTeam { id } } } }", {}, ann);
+  assert.deepEqual(last.nodes.map((team) => team.playersByTeam.length), [1, 1000]);
   await value(getIntrospectionQuery(), {}, ann);
   await value(`mutation { ${aliased(300, "deleteTeams(where: {id: {eq: -1}}) { rows { id } }")} }`);
 });
@@ -96,6 +114,7 @@ test("large results end at a limit", async () => {
   for (const query of [`{ teamsByKey(key: 1999) { ${aliased(200, square)} } }`, `{ ${aliased(200, `teamsByKey(key: 1999) { ${square} }`)} }`]) {
     assert.ok((await rowsRead(() => refused(/^TooLarge.*100000 rows/, query))) < 300_000);
   }
+  await refused(/^TooLarge.*100000 rows/, `{ teamsByKey(key: 1999) { ${square} } }`);
   const explosion = `${"playersByTeam { teamRef { ".repeat(3)} playersByTeam { id } ${"} } ".repeat(3)}`;
   await refused(/100000 rows/, `mutation { updateTeams(where: {id: {eq: 1999}}, set: {name: "y"}) { rows { ${explosion} } } }`);
   assert.deepEqual(await value("{ teamsByKey(key: 1999) { name } }"), { name: "x" });
@@ -106,6 +125,7 @@ test("a list without `first` is whole, or fails", async (context) => {
   assert.equal((await value(query)).playersByTeam.length, 1000);
   await sql("INSERT INTO players VALUES (5000, 1999, 1)");
   await refused(/more than 1000 rows.*playersByTeamConnection/, query);
+  await refused(/more than 1000 rows/, "{ teams(where: {id: {gt: 1990}}) { nodes { playersByTeam { id } } } }");
   await refused(/more than 1000 rows/, 'mutation { updateTeams(where: {id: {eq: 1999}}, set: {name: "y"}) { rows { playersByTeam { id } } } }');
   assert.deepEqual(await value("{ teamsByKey(key: 1999) { name } }"), { name: "x" });
 
