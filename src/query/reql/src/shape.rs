@@ -289,6 +289,11 @@ impl Cutter<'_> {
                             (TermType::Func | TermType::Var, 0) if self.variables.is_none() => self.skip()?,
                             (TermType::Func, 0) => self.parameters()?,
                             (TermType::Var, 0) => self.variable()?,
+                            // Lists of keys differ from query to query, as single keys do.
+                            (TermType::GetAll, 1..) if self.ast.term_type(*arg) == TermType::Args => {
+                                self.spread_keys(*arg, levels)?;
+                            }
+                            (TermType::Contains, 0) => self.term(*arg, true, levels)?,
                             _ => self.term(*arg, takes_value(*term, position), levels)?,
                         }
                     }
@@ -300,6 +305,20 @@ impl Cutter<'_> {
                 self.lexer.expect(b']').ok()
             }
         }
+    }
+
+    /// Reads `r.args(keys)`.
+    fn spread_keys(&mut self, id: TermId, levels: usize) -> Option<()> {
+        let [keys] = self.ast.args(id) else { return None };
+        self.lexer.expect(b'[').ok()?;
+        self.lexer.scalar().ok()?;
+        b",[".iter().try_for_each(|byte| self.lexer.expect(*byte)).ok()?;
+        self.term(*keys, true, levels)?;
+        self.lexer.expect(b']').ok()?;
+        if self.lexer.take(b',') {
+            self.skip()?;
+        }
+        self.lexer.expect(b']').ok()
     }
 
     /// Replaces a value by a blank, unless it is written in an unusual way.
@@ -385,6 +404,8 @@ mod tests {
         let pairs = [
             (r#"[16,[T,"a"]]"#, r#"[16, [T,"aé\n"]]"#.replace(", ", ","), vec![r#""aé\n""#]),
             (r#"[16,[T,"a"]]"#, "[16,[T,-1.5e3]]".into(), vec!["-1500"]),
+            ("[78,[T,[154,[[2,[1]]]]]]", "[78,[T,[154,[[2,[2,3]]]]]]".into(), vec!["[2,3]"]),
+            ("[93,[[2,[1]],1]]", "[93,[[2,[2,3]],4]]".into(), vec!["[2,3]", "4"]),
             (
                 r#"[53,[[16,[T,1]],{"a":1}],{"durability":"soft"}]"#,
                 r#"[53,[[16,[T,2]],{"b":[2,[1]]}],{"durability":"soft"}]"#.into(),
@@ -437,6 +458,7 @@ mod tests {
             (r#"[16,[T,"a"]]"#, r#"[16,[T,{"a":1}]]"#),
             (r#"[16,[T,"a"]]"#, r#"[16,[T,[2,[1]]]]"#),
             (r#"[78,[T,1],{"index":"i"}]"#, r#"[78,[T,1],{"index":"j"}]"#),
+            (r#"[33,[T,[154,[[2,["a"]]]]]]"#, r#"[33,[T,[154,[[2,["b"]]]]]]"#),
             ("[71,[[78,[T,1]],10]]", "[71,[[78,[T,1]],1000000]]"),
             (r#"[56,[T,{"a":1}]]"#, r#"[56,[T,[2,[{"a":1}]]]]"#),
             (
