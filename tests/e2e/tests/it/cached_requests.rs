@@ -1,6 +1,6 @@
 //! What servers keep between the requests of a user never outlasts a change, also at a follower.
 
-use photondb_test_support::{Cluster, Server};
+use photondb_test_support::{Cluster, Server, ServerOptions};
 use serde_json::{Value, json};
 
 use crate::credentials::{Key, USERS, request, run, term};
@@ -64,21 +64,32 @@ fn key_of(server: &Server, uid: &str) -> Key {
 }
 
 #[test]
-fn each_change_holds_for_the_next_request() {
+fn each_change_holds_for_the_next_request_at_a_single_server() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let options = ServerOptions { http: true, ..ServerOptions::default() };
+    let server = Server::start_with(folder.path(), &options).expect("a server");
+    check_changes(&server, &[&server]);
+}
+
+#[test]
+fn each_change_holds_for_the_next_request_in_a_cluster() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = Cluster::start_with_http(folder.path(), |_| {}).expect("a cluster");
     let leading = cluster.leader().expect("a leader");
     let [leader, follower] =
         [leading, (leading + 1) % 3].map(|number| cluster.members[number].server.as_ref().expect("it runs"));
+    check_changes(leader, &[follower, leader]);
+}
+
+/// Makes changes at the leader, and reads at each of `readers` after each.
+fn check_changes(leader: &Server, readers: &[&Server]) {
     let set_rules = |read: &str| {
         let config = format!("{{graphql: {{}}, rules: {{with: {ROOMS}, read: [{read}]}}}}");
         run(leader, &format!("r.table('messages').config().update({config})"));
     };
     let assert_sees = |key: &Key, expected: fn(Language) -> &'static str| {
         for _ in 0..REPETITIONS {
-            for (server, language) in
-                [follower, leader].into_iter().flat_map(|it| LANGUAGES.map(|of| (it, of)))
-            {
+            for (server, language) in readers.iter().flat_map(|it| LANGUAGES.map(|of| (it, of))) {
                 let found = notes(server, key, language);
                 let expected = expected(language);
                 let is_expected_error =
