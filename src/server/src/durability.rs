@@ -59,6 +59,15 @@ pub async fn wait_for_log(
     }
 }
 
+/// Lets the commits that have arrived together follow each other, if the log is being synced anyway. No statement takes a
+/// snapshot between them then, so they copy the upper pages of a tree once.
+pub async fn gather_commits(database: &OpenDatabase) {
+    let engine = database.engine.as_ref();
+    if engine.durable() < engine.applied() {
+        yield_now().await;
+    }
+}
+
 /// Waits until the hard writes that a result has seen are durable.
 pub async fn wait_for_seen(seen: Option<Seen>) -> Result<(), ReqlError> {
     let Some(seen) = seen else { return Ok(()) };

@@ -36,7 +36,7 @@ use photondb_catalog::{Principal, is_temporary_database};
 use photondb_exec::{Executor, StatementCaller, has_written};
 use photondb_server::access::request_too_large;
 use photondb_server::database::OpenDatabase;
-use photondb_server::durability::wait_for_log;
+use photondb_server::durability::{gather_commits, wait_for_log};
 use photondb_server::handles::HandleTable;
 use photondb_server::limits::{INLINE_QUERY_BYTES_MAX, WORKERS_MAX};
 use photondb_server::{Context, Workers};
@@ -141,6 +141,9 @@ impl Host {
         // In a cluster, a commit waits for other servers.
         let is_short =
             input_bytes <= INLINE_QUERY_BYTES_MAX && !(request.commits() && database.engine.is_replicated());
+        if is_short && matches!(request.work, Work::Commit) {
+            gather_commits(database).await;
+        }
         let limits = caller.restricted_limits();
         let principal = caller.principal().clone();
         let (result, acknowledgement) =
