@@ -39,7 +39,7 @@ test("a refused cell stops the whole block", async ({ page, request }) => {
   expectComplaint(/400/);
   const cases: [string, RegExp][] = [
     ["x\t1\ny\tmany", /Row 2 of the block has “many” for age/],
-    ["x\t1\ny\t99999", /Column `age` has the type smallint/],
+    ["x\t1\ny\t99999", /Column age has the type smallint/],
     ["1\t2\t3\t4\t5\t6", /has 6 columns/],
   ];
   for (const [text, reason] of cases) {
