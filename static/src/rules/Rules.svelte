@@ -90,7 +90,7 @@
           </div>
           {#if template}<p class="notice info">{template.about}</p>{/if}
           <div class="input area"><CodeEditor bind:value={() => draft?.text ?? storedText, edit} label="Rules as JSON" onrun={() => save("check")} /></div>
-          {#if draft && !equalJson(draft.base, stored.value) && !saving.busy && !saving.error}<p class="notice warn" role="status">Someone else has changed the rules.</p>{/if}
+          {#if draft && !equalJson(draft.base, stored.value) && !saving.busy && !saving.isConflict && !saving.isInDoubt}<p class="notice warn" role="status">Someone else has changed the rules.</p>{/if}
           <Failure error={saving.error} />
           {#each warnings as warning, index (index)}<p class="notice warn" role="alert"><Message text={warning} /></p>{/each}
           <div class="row">

@@ -100,7 +100,7 @@
             </li>
           {/each}
         </ul>
-        {#if draft && draft.base !== storedText && !saving.busy && !saving.error}<p class="notice warn" role="status">Someone else has changed the rules.</p>{/if}
+        {#if draft && draft.base !== storedText && !saving.busy && !saving.isConflict && !saving.isInDoubt}<p class="notice warn" role="status">Someone else has changed the rules.</p>{/if}
         <Failure error={saving.error} />
         <div class="row">
           <button class="button primary" type="button" aria-disabled={!draft || saving.busy} onclick={() => save("check")}>Save</button>
