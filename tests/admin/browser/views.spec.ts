@@ -23,6 +23,9 @@ test("a view is created from the example, cannot be edited, and is removed", asy
   await query(request, 'r.table("orders").insert({id: 4, city: "Oslo", total: "7"})');
   await expect(entry).toContainText("incomplete The query fails for 1 document or group.");
   await expectAccessible(page, "views");
+  // The server refuses to read a view while it is incomplete.
+  await query(request, 'r.table("orders").get(4).delete()');
+  await expect(entry).toHaveText(`orders_by_city ready ${example}`);
 
   await entry.getByRole("link", { name: "orders_by_city" }).click();
   const about = page.getByRole("region", { name: "About this view" });
