@@ -1,1 +1,0 @@
-import{N as e,O as t,P as n}from"./client-Bz_RMVFH.js";var r=new Set([`$$slots`,`$$events`,`$$legacy`]);function i(i,a){let o=e(a,r),s={name:`pause`,size:24,node:[[`rect`,{x:`14`,y:`3`,width:`5`,height:`18`,rx:`1`}],[`rect`,{x:`5`,y:`3`,width:`5`,height:`18`,rx:`1`}]]};t(i,n(()=>o,{get icon(){return s}}))}export{i as t};
