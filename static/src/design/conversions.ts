@@ -8,6 +8,7 @@ import type { TableName } from "../table/edits";
 import type { Kept } from "./changes";
 import { sqlErrorOf } from "./server";
 import { quoteName, tableName } from "./sql";
+import { changedTimes } from "./times";
 import { fullType } from "./types";
 
 const EXAMPLES_MAX = 3;
@@ -38,7 +39,14 @@ async function changedValues(place: TableName, { old, column }: Kept): Promise<S
   const oldType = (await select(`SELECT ${name} FROM ${tableName(place)} LIMIT 0`))?.schema[0]?.data_type ?? "text";
 
   // A text that is too long is refused, whereas a cast to its length would cut it.
-  const converted = `${name}::${fullType(column).replace(/^varchar\(\d+\)/, "text").replace(/^char(?:\(\d+\))?/, "bpchar")}`;
+  const newType = fullType(column).replace(/^varchar\(\d+\)/, "text").replace(/^char(?:\(\d+\))?/, "bpchar");
+  const converted = `${name}::${newType}`;
+  if (old.type === "" && /^timestamp(?:tz| with time zone)$/.test(oldType)) {
+    // This fails for a type that cannot take times.
+    await select(`SELECT ${converted} FROM ${tableName(place)} LIMIT 1`);
+    return timeExamples(place, old.name, newType);
+  }
+
   const [before, after] = [`${name}::text`, `${converted}::text`];
   const examples = async (condition: string): Promise<SqlRow[]> => {
     const changed = `SELECT ${before} AS old, ${after} AS new FROM ${tableName(place)} WHERE ${condition}`;
@@ -53,6 +61,15 @@ async function changedValues(place: TableName, { old, column }: Kept): Promise<S
     if (!sqlErrorOf(error)) throw error;
     return examples(differs);
   }
+}
+
+async function timeExamples(place: TableName, field: string, type: string): Promise<SqlRow[]> {
+  const { count, texts } = await changedTimes(place, field, type);
+  const example = async (text: string): Promise<SqlRow> => {
+    const { results } = await readSql(`SELECT $1::text::timestamptz::${type}::text`, place.database, [text]);
+    return [text, results[0]?.rows[0]?.[0] ?? null, String(count)];
+  };
+  return Promise.all(texts.slice(0, EXAMPLES_MAX).map(example));
 }
 
 function describe({ column }: Kept, rows: SqlRow[]): string {

@@ -221,3 +221,26 @@ test("a refusal gives no advice that the form cannot follow", async ({ page, req
   await press(page.getByRole("dialog"), "Apply");
   await expect(page.getByRole("alert")).toContainText("viewing depends on it. Change or remove that first.");
 });
+
+test("a type for times with offsets asks first, and shows them as the grid does", async ({ page, request }) => {
+  await sql(request, "SELECT 1");
+  await open(page, "tables");
+  await importFile(page, "rides.csv", "id,at,utc\n1,2026-03-30T00:34:00+01:00,2026-03-30T08:00:00Z\n2,2026-03-30T01:00:00+01:00,\n3,2026-03-28T09:00:00Z,\n4,2026-03-27T00:00:00Z,\n5,,\n");
+  await openDesign(page, "rides");
+  const [first, second] = ["“2026-03-30 00:34:00.000+01:00” becomes", "“2026-03-30 01:00:00.000+01:00” becomes"];
+  for (const [type, sentence] of Object.entries({
+    timestamp: `2 values of “at” change as timestamp: ${first} “2026-03-29 23:34:00”, ${second} “2026-03-30 00:00:00”.`,
+    timestamptz: `2 values of “at” change as timestamptz: ${first} “2026-03-29 23:34:00+00”, ${second} “2026-03-30 00:00:00+00”.`,
+    date: `3 values of “at” change as date: “2026-03-28 09:00:00.000Z” becomes “2026-03-28”, ${first} “2026-03-29”, ${second} “2026-03-30”.`,
+  })) {
+    await setColumn(page, 2, { type });
+    await press(page, "Apply");
+    await expect(page.getByRole("dialog").getByRole("listitem")).toHaveText([sentence]);
+    await press(page, "Cancel");
+  }
+
+  await press(page, "Reset");
+  await expect(page.getByText("Nothing has changed.")).toBeVisible();
+  await setColumn(page, 3, { type: "timestamp" });
+  await apply(page);
+});
