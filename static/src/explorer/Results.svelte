@@ -157,9 +157,10 @@
 </div>
 
 <Decisions {run} />
-<div class="body" class:column={view === "chart" && run.aggregate} role="tabpanel" aria-labelledby="view-{view}">
+<div class="body" class:column={(view === "chart" && run.aggregate) || run.refused} role="tabpanel" aria-labelledby="view-{view}">
   {#if run.lacksResult && !run.active}<Remains {run} />{/if}
   {#if located.error}<ErrorReport error={located.error} text={located.text} />{/if}
+  {#if run.refused}<ErrorReport error={{ kind: `${plural(run.refused.count, "write")} failed`, message: run.refused.reason }} text="" />{/if}
   {#if run.gap}<p class="notice info">The connection was lost for too long: changes in between are missing.</p>{/if}
   {#if view === "plan"}
     <!-- A query that just failed has no plan, and its error is already visible. -->

@@ -7,6 +7,7 @@ import type { Document, ErrorBody, Json, QueryOptions } from "../api/types";
 import { parseAuth } from "../auth/inputs";
 import { aggregateFeedOf, LiveAggregate } from "../chart/live";
 import { groupsOf } from "../lib/groups";
+import { isDocument } from "../lib/values";
 
 /** `waiting` means that the connection of a changefeed was lost and is being restored. */
 export type RunStatus = "idle" | "running" | "live" | "waiting" | "done" | "failed" | "aborted";
@@ -64,6 +65,12 @@ export class QueryRun {
   #tap: ((rows: readonly Json[]) => void) | null = null;
 
   readonly active = $derived(this.status === "running" || this.status === "live" || this.status === "waiting");
+  /** A write reports the documents that it has refused in its result. */
+  readonly refused = $derived.by(() => {
+    const [summary] = this.rows;
+    if (this.kind !== "atom" || !isDocument(summary) || !("first_error" in summary && "inserted" in summary)) return null;
+    return { count: Number(summary["errors"] ?? 1), reason: String(summary["first_error"]) };
+  });
 
   /** `as` is a uid or an `auth` as JSON, to run the query as another user. */
   start(text: string, options: QueryOptions, onEnd: (run: QueryRun) => void, as = ""): void {

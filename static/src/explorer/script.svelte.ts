@@ -4,7 +4,6 @@ import { PhotonError } from "../api/sdk";
 import type { Operation } from "../api/plan";
 import { explain } from "../api/socket";
 import type { QueryOptions } from "../api/types";
-import { isDocument } from "../lib/values";
 import { mayOverwrite } from "./losses";
 import { fetchWrites, type Stoppable } from "./remains";
 import { QueryRun } from "./run.svelte";
@@ -19,11 +18,6 @@ export interface ScriptRequest {
   as: string;
   /** Asks whether whole tables may be deleted or changed, if any would be. */
   confirm: (warning: Warning) => Promise<boolean>;
-}
-
-/** A write reports the documents that it has refused in its result. */
-function hasFailed({ status, kind, rows: [summary] }: QueryRun): boolean {
-  return status === "failed" || (kind === "atom" && isDocument(summary) && "first_error" in summary && "inserted" in summary);
 }
 
 /** Statements of ReQL that run one after the other, and their results. */
@@ -101,7 +95,7 @@ export class ScriptRun implements Stoppable {
       this.shown = at;
       const answered = new Promise((resolve) => run.start(statement.text, options, resolve, as));
       if (run.active) await Promise.race([answered, stopped]);
-      if (hasFailed(run)) return;
+      if (run.status === "failed" || run.refused) return;
     }
   }
 }

@@ -19,6 +19,7 @@
   import { sqlSupport } from "../editor/sql";
   import { writtenName } from "../explorer/completion";
   import { enclosingCall } from "../explorer/context";
+  import ErrorReport from "../explorer/ErrorReport.svelte";
   import { queryHistory, type HistoryEntry } from "../explorer/history.svelte";
   import { knowledgeOf } from "../explorer/knowledge";
   import { notebook, type Tab } from "../explorer/notebook.svelte";
@@ -71,6 +72,8 @@
   const isGraphql = $derived(tab.language === "GraphQL");
   const run = $derived(tab.runs[tab.language]);
   const runAs = $derived(session.actsAsOthers ? notebook.runAs : null);
+  /** An earlier result is hidden meanwhile, because it would seem to be what the other user sees. */
+  const isRefused = $derived(tab.language !== "ReQL" && Boolean(runAs?.trim()));
   const part = $derived(selection.to > selection.from ? selection : { from: 0, to: tab.text.length });
   const statements = $derived(statementsOf(tab.text, part));
   /** The statement that is chosen in the list of results, or else the one at the cursor. */
@@ -148,10 +151,9 @@
   async function start(extra: { profile?: boolean } = {}): Promise<void> {
     const { database, language: chosen } = tab;
     const text = tab.text.slice(part.from, part.to);
-    if (text.trim() === "") return;
+    if (text.trim() === "" || isRefused) return;
     // A second press of the keys would stop a write, and begin it again.
     if (run.isPending && run.text === tab.text) return void toasts.fail("The query is still running. Wait for it, or abort it.");
-    if (chosen !== "ReQL" && runAs?.trim()) return void toasts.fail("Only ReQL can run as another user.");
 
     const ending = await (chosen === "ReQL" ? runReql(tab, extra.profile || view === "profile") : chosen === "SQL" ? runSql(tab) : runGraphql(tab));
     if (!ending) return;
@@ -180,8 +182,8 @@
     await sqlRun.start(text, excerpt, database);
 
     const { answer, status, committed } = sqlRun;
-    const isRefused = status === "failed" && committed.length === 0;
-    return { time_ms: answer?.took ?? null, rows: answer?.results.at(-1)?.row_count ?? null, unfinished: status !== "done" && !isRefused };
+    const isRolledBack = status === "failed" && committed.length === 0;
+    return { time_ms: answer?.took ?? null, rows: answer?.results.at(-1)?.row_count ?? null, unfinished: status !== "done" && !isRolledBack };
   }
 
   async function runGraphql({ graphqlRun, text, database }: Tab): Promise<Ending> {
@@ -300,7 +302,7 @@
     {#if runAs !== null}
       <form class="as" onsubmit={(event) => (event.preventDefault(), start())}>
         <label class="row"><span class="soft">Run as</span><AuthInput bind:value={() => runAs, (text) => (notebook.runAs = text)} /></label>
-        <p class="soft">{runAs.trim() === "" ? `Without a uid, queries run as ${session.user}.` : "Row rules apply, and writes take effect."}</p>
+        {#if !isRefused}<p class="soft">{runAs.trim() === "" ? `Without a uid, queries run as ${session.user}.` : "Row rules apply, and writes take effect."}</p>{/if}
       </form>
     {/if}
     <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
@@ -320,7 +322,9 @@
         if (event.key === "ArrowUp") resize(editor_px - 20);
       }}
     ></div>
-    {#if isSql}
+    {#if isRefused}
+      <ErrorReport error={{ kind: "Run as", message: `Only ReQL can run as another user. Switch off “As user” to run ${tab.language} as ${session.user}.` }} text="" />
+    {:else if isSql}
       {#key tab}<SqlResults run={tab.sqlRun} />{/key}
     {:else if isGraphql}
       {#key tab}<GraphqlResults run={tab.graphqlRun} />{/key}

@@ -204,3 +204,37 @@ test("creating a suggested index survives mishaps", async ({ page, request }) =>
     rival: { act: (name) => query(request, `r.table("${name}").indexCreate("author")`), refusal: /already exists/ },
   });
 });
+
+test("a write with errors says so in every view", async ({ page, request }) => {
+  await createTable(request, "doubled", "[{id: 1}]");
+  await explore(page, 'r.table("doubled").insert([{id: 1}, {id: 2}])', "Chart");
+  for (const name of ["Chart", "Tree", "Table", "Raw", "Profile", "Plan"]) {
+    await page.getByRole("tab", { name, exact: true }).click();
+    await expect(page.getByRole("alert")).toContainText(/1 write failed\s*Duplicate primary key/);
+    await expect(page.getByRole("alert")).toBeInViewport();
+  }
+  await page.getByRole("tab", { name: "Table", exact: true }).click();
+  await expect(page.getByRole("gridcell", { name: /^Duplicate primary key/ })).toBeInViewport();
+
+  await run(page, 'r.table("doubled").insert({id: 3})');
+  await expect.poll(() => countOf(request, "doubled")).toBe(3);
+  await expect(page.getByRole("alert")).toHaveCount(0);
+});
+
+test("the refusal to run SQL or GraphQL as another user replaces the result", async ({ page, request }) => {
+  await sql(request, "CREATE TABLE payslips (id int PRIMARY KEY, word text); INSERT INTO payslips VALUES (1, 'confidential')");
+  await query(request, 'r.table("payslips").config().update({graphql: {}})');
+  await open(page, "explorer");
+  for (const [language, text] of Object.entries({ SQL: "SELECT word FROM payslips", GraphQL: "{ payslips { nodes { word } } }" })) {
+    await press(page, language);
+    await run(page, text);
+    await expect(page.getByText("confidential").first()).toBeVisible();
+
+    await press(page, "As user");
+    await page.getByLabel("Run as").fill("ann");
+    await press(page, "Run");
+    await expect(page.getByRole("alert")).toContainText("Only ReQL can run as another user.");
+    await expect(page.getByText(/confidential|Row rules apply/)).toHaveCount(0);
+    await press(page, "As user");
+  }
+});
