@@ -8,6 +8,7 @@
   import Dialog from "../components/Dialog.svelte";
   import Failure from "../components/Failure.svelte";
   import Grid from "../components/Grid.svelte";
+  import { headingsOf } from "../grid/headings";
   import { rankColumns } from "../grid/layout";
   import { catalog } from "../lib/catalog.svelte";
   import { formatBytes, plural } from "../lib/format";
@@ -90,6 +91,7 @@
   /** The columns of a tabular file. */
   const described = $derived(preview?.columns ?? []);
   const columns = $derived(described.length > 0 ? described.map(({ name }) => name) : rankColumns(rows, primaryKey));
+  const headings = $derived(headingsOf(catalog.find(database, table) ?? { primary_key: primaryKey, columns: preview?.needed_columns ?? [] }));
   const databases = $derived(catalog.databases.filter((name) => session.may("config", { database: name })));
   const needsEncoding = $derived(failure?.advice.some(({ settings }) => settings.some(({ parameter, value }) => parameter === "encoding" && value === undefined)) ?? false);
   let abort = new AbortController();
@@ -283,7 +285,7 @@
   {#if rows.length > 0}
     <h3>The first {rows.length === 1 ? "document" : plural(rows.length, "document")}{columns.length > COLUMNS_SHOWN_MAX ? `, with ${COLUMNS_SHOWN_MAX} of ${plural(columns.length, "field")}` : ""}</h3>
     <div class="preview card">
-      <Grid label="Preview" columns={rows.every(isDocument) ? columns.slice(0, COLUMNS_SHOWN_MAX) : ["value"]} count={rows.length} row={(index) => rows[index]} />
+      <Grid label="Preview" columns={rows.every(isDocument) ? columns.slice(0, COLUMNS_SHOWN_MAX) : ["value"]} {headings} count={rows.length} row={(index) => rows[index]} />
     </div>
   {/if}
   {#snippet footer()}

@@ -145,3 +145,15 @@ test("several files are imported in a row, and only those with notes wait", asyn
   await expect(last).toBeHidden();
   expect(await query(request, '[r.table("north").get(1)("n"), r.table("south").get(3)("n"), r.table("west").get("65a1")]')).toEqual([2, 4, { _id: "65a1" }]);
 });
+
+test("the preview shows the values of declared columns as the grid does", async ({ page, request }) => {
+  const created = await choose(page, "serials.csv", "id,serial\n1,9007199254740993\n");
+  await expect(created.getByRole("gridcell", { name: "9007199254740993", exact: true })).toBeVisible();
+  await created.getByRole("button", { name: "Cancel" }).click();
+
+  await query(request, 'r.tableCreate("parcels", {columns: [{name: "serial", type: "bigint"}, {name: "extra", type: "jsonb"}]})');
+  await page.reload();
+  const added = await choose(page, "parcels.csv", 'id,serial,extra\na,9007199254740993,"{""n"": 12345678901234567890}"\n');
+  await expect(added.getByRole("gridcell", { name: "9007199254740993", exact: true })).toBeVisible();
+  await expect(added.getByRole("gridcell", { name: /12345678901234567890/ })).not.toContainText("$json");
+});
