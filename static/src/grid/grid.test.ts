@@ -52,7 +52,8 @@ it.each([1.001, -0.000_001, 1_704_189_600.123_456, 1_704_189_600.999_999, 253_40
 
 it("refuses drafts that would become another value", () => {
   for (const text of ["", "1,5", "9007199254740993"]) expect(() => parseDraft({ kind: "number", text })).toThrow(/number/);
-  for (const text of ["2026-02-30", "1/2/2026"]) expect(() => parseDraft({ kind: "time", text })).toThrow(/Write a time/);
+  expect(() => parseDraft({ kind: "time", text: "1/2/2026" })).toThrow(/Write a time/);
+  expect(() => parseDraft({ kind: "time", text: "2026-02-30" })).toThrow("The day 2026-02-30 does not exist.");
 });
 
 it("reads every notation of a long number without rounding", () => {

@@ -74,8 +74,9 @@ describe("a text", () => {
   ];
   it.each(accepted)("becomes a %s: %s", (type, text, value) => expect(valueOfType(type, text)).toEqual(value));
 
-  const refused = [["integer", "1.5"], ["integer", "0x10"], ["numeric", "1,000"], ["real", ""], ["boolean", "maybe"], ["date", "2023-02-29"], ["date", "2023-13-01"], ["date", "1/2/2024"], ["timestamp", "noon"], ["jsonb", "{"]];
+  const refused = [["integer", "1.5"], ["integer", "0x10"], ["numeric", "1,000"], ["real", ""], ["boolean", "maybe"], ["date", "2023-13-01"], ["date", "1/2/2024"], ["timestamp", "noon"], ["jsonb", "{"]];
   it.each(refused)("is no %s: %s", (type, text) => expect(() => valueOfType(type, text)).toThrow(/^Write|not valid JSON/));
+  it("is no day that the calendar lacks", () => expect(() => valueOfType("date", "2023-02-29")).toThrow("The day 2023-02-29 does not exist."));
 
   it("is not rounded in a field without a type", () => expect(() => valueOfKind("number", "9007199254740993")).toThrow("digits"));
 });

@@ -3,6 +3,7 @@ import { kindOf, numberFrom, numberProblem, timeFrom, type FieldKind } from "../
 import { printNotation } from "../lib/notation";
 import { fieldOf, printShort, printTime } from "../lib/values";
 import { parseUndeclared } from "./json";
+import { checkDay } from "./moment";
 
 /** A value while it is typed. Its kind is never guessed from the text, so `007` stays a text. */
 export interface Draft {
@@ -49,8 +50,10 @@ function parseTime(text: string): Document {
   const [, date, clock = "00:00", zone = "Z"] = TIME.exec(text) ?? [];
   const time = date && timeFrom({ text: `${date}T${clock}`, zone });
   // JavaScript reads 30 February as a day in March.
-  if (!time || !printTime(time).startsWith(date)) throw new Error("Write a time like 2026-01-31 or 2026-01-31 12:00+01:00. Without a zone, it is in UTC.");
-  return time;
+  if (time && printTime(time).startsWith(date)) return time;
+
+  checkDay(text);
+  throw new Error("Write a time like 2026-01-31 or 2026-01-31 12:00+01:00. Without a zone, it is in UTC.");
 }
 
 /** Returns the most frequent kind of a field's values. */

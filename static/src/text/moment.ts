@@ -21,6 +21,13 @@ export function printMoment(type: string, time: Document): string | null {
   return `${date} ${clock}${fraction}${type === "timestamptz" ? "+00" : ""}${era}`;
 }
 
+/** Throws if a text begins with a well-formed date that the calendar lacks, for which an example of the form would not help. */
+export function checkDay(text: string): void {
+  const day = /^\d{4,6}-(?:0[1-9]|1[0-2])-\d\d(?!\d)/.exec(text)?.[0];
+  const era = / BC$/i.test(text) ? " BC" : "";
+  if (day && !readMoment(day + era)) throw new Error(`The day ${day}${era} does not exist.`);
+}
+
 /** Reads a date with an optional time, which is in UTC unless it has a zone. Null if there is no such moment. */
 export function readMoment(text: string): Document | null {
   const parts = MOMENT.exec(text);

@@ -7,7 +7,7 @@ import { parseDraft } from "./draft";
 import { storedInterval } from "./interval";
 import { JSON_NULL, parseJson, parseUndeclared } from "./json";
 import { splitList } from "./list";
-import { readMoment } from "./moment";
+import { checkDay, readMoment } from "./moment";
 
 /** The digits of a `bigint` that is stored as a text, and the least decimals of a plain `numeric`. */
 const BIGINT_DIGITS = 19;
@@ -120,12 +120,14 @@ const specialNumber = (word: string): string | undefined => SPECIAL_NUMBERS.find
 
 /** A string has no form for years before Christ or with five digits, so these become times. */
 function date(word: string): Json {
+  checkDay(word);
   const moment = /^[\d-]+(?: BC)?$/i.test(word) ? readMoment(word) : null;
   if (!moment) refuse("Write a date like 2026-01-31.");
   return ISO_TIME.test(word) ? word : moment;
 }
 
 function timestamp(word: string): Json {
+  checkDay(word);
   const moment = readMoment(word) ?? refuse("Write a time like 2026-01-31 or 2026-01-31 12:00+01:00. Without a zone, it is in UTC.");
   const [, day, clock = "00:00", zone = "Z"] = ISO_TIME.exec(word) ?? [];
   return day ? `${day}T${clock}${zone.length === "+01".length ? `${zone}:00` : zone}` : moment;

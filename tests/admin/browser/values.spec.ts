@@ -107,3 +107,12 @@ test("a long whole number is not rounded in a field without a type", async ({ pa
   await page.keyboard.press("Enter");
   await expect(page.getByRole("alert")).toContainText("cannot keep all digits");
 });
+
+test("a day that the calendar lacks is named as such", async ({ page, request }) => {
+  await query(request, 'r.tableCreate("deadlines", {columns: [{name: "due", type: "timestamp"}]})');
+  await query(request, 'r.table("deadlines").insert({id: "a", due: r.time(2026, 1, 31, "Z")})');
+  await open(page, "tables/test/deadlines");
+  await typeInCell(page, "2026-01-31 00:00:00", "2026-02-30");
+  await page.keyboard.press("Enter");
+  await expect(page.getByText("The day 2026-02-30 does not exist.")).toBeVisible();
+});
