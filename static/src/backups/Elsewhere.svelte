@@ -1,6 +1,6 @@
 <script lang="ts">
   import type { RemoteBackups } from "../api/backups";
-  import { formatBytes, formatDate } from "../lib/format";
+  import { formatBytes, formatZonedDate } from "../lib/format";
 
   let { backups }: { backups: RemoteBackups } = $props();
 </script>
@@ -11,10 +11,10 @@
   <ul>
     {#each backups.sets as set (set.name)}
       <li>
-        <strong class="figures">{formatDate(new Date(set.first_ms))}</strong>
+        <strong class="figures">{formatZonedDate(new Date(set.first_ms))}</strong>
         {#if set.problems.length > 0 || set.verification?.problems.length}<span class="tag bad">damaged</span>
         {:else if set.verification}<span class="tag good">verified</span>{/if}
-        <span class="soft figures">up to {formatDate(new Date(set.last_ms))}, {formatBytes(set.bytes)}</span>
+        <span class="soft figures">up to {formatZonedDate(new Date(set.last_ms))}, {formatBytes(set.bytes)}</span>
         <code>{set.directory}</code>
       </li>
     {/each}

@@ -4,7 +4,7 @@
   import { reql, systemTable } from "../api/reql";
   import FormDialog from "../components/FormDialog.svelte";
   import { catalog } from "../lib/catalog.svelte";
-  import { formatDate } from "../lib/format";
+  import { formatZonedDate } from "../lib/format";
   import { momentIn } from "./moment";
 
   let { set, onclose }: { set: BackupSet; onclose: () => void } = $props();
@@ -56,7 +56,7 @@
     <label class="field">
       <span>As of</span>
       <input class="input" type="datetime-local" step="1" bind:value={moment} />
-      <small>Any time since {formatDate(new Date(set.first_ms))}. By default the latest state, as of {formatDate(new Date(set.last_ms))}.</small>
+      <small>Any time since {formatZonedDate(new Date(set.first_ms))}. By default the latest state, as of {formatZonedDate(new Date(set.last_ms))}.</small>
     </label>
   {/if}
   <label class="field">

@@ -78,6 +78,13 @@ export function formatDate(moment: Date): string {
   return `${moment.toLocaleDateString("en-CA")} ${moment.toLocaleTimeString("en-GB")}`;
 }
 
+/** Like `formatDate`, with the browser's offset at that time: `2026-01-31 12:00:00 UTC+01:00`. */
+export function formatZonedDate(moment: Date): string {
+  const offset_min = -moment.getTimezoneOffset();
+  const clock = new Date(Math.abs(offset_min) * 60_000).toISOString().slice(11, 16);
+  return `${formatDate(moment)} UTC${offset_min === 0 ? "" : `${offset_min < 0 ? "-" : "+"}${clock}`}`;
+}
+
 export function plural(value: number, one: string, many = `${one}s`): string {
   return `${formatCount(value)} ${value === 1 ? one : many}`;
 }

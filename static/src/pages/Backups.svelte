@@ -18,7 +18,7 @@
   import { Attempt } from "../lib/attempt.svelte";
   import { catalog } from "../lib/catalog.svelte";
   import { copyText } from "../lib/clipboard";
-  import { formatBytes, formatCount, formatDate, formatSeconds, plural } from "../lib/format";
+  import { formatBytes, formatCount, formatSeconds, formatZonedDate, plural } from "../lib/format";
   import { Poll } from "../lib/poll.svelte";
   import { session } from "../lib/session.svelte";
   import { toasts } from "../lib/toasts.svelte";
@@ -70,7 +70,7 @@
     }
   }
 
-  const moment = (time_ms: number): string => formatDate(new Date(time_ms));
+  const moment = (time_ms: number): string => formatZonedDate(new Date(time_ms));
   const command = (source: string): string => `photondb restore ${source}${source.includes("://") ? " --backup-credentials-file FILE" : ""} --data-dir restored_data`;
 </script>
 
@@ -89,7 +89,7 @@
     <div>
       <h1>Backups</h1>
       <p class="soft figures">
-        {#if now}{plural(now.sets.length, "backup")}, {formatBytes(bytes)} in <code>{now.directory}</code>{#if isPartial}{" "}at {now.server}{/if}{:else}Copies of all data, taken while the server runs.{/if}
+        {#if now}{plural(now.sets.length, "backup")}, {formatBytes(bytes)} in <code>{now.directory}</code>{#if now.server}{" "}at {now.server}{/if}{:else}Copies of all data, taken while the server runs.{/if}
       </p>
     </div>
     <span class="spacer"></span>

@@ -90,3 +90,15 @@ test("only admin sees backups", async ({ request }) => {
   expect((await request.post("/api/backups", { headers, data: {} })).status()).toBe(403);
   expect((await request.delete("/api/backups/sets/any", { headers })).status()).toBe(403);
 });
+
+test.describe("in another zone", () => {
+  test.use({ timezoneId: "Asia/Kolkata" });
+
+  test("backups name their zone and their server", async ({ page, request }) => {
+    const { server } = (await (await request.get("/api/backups")).json()) as { server: string };
+    await open(page, "backups");
+    await expect(page.getByText(/^\d+ backups?, /)).toContainText(` at ${server}`);
+    await page.getByRole("button", { name: "Full backup" }).click();
+    await expect(page.getByRole("region", { name: /^Backup / }).getByRole("heading").first()).toHaveText(/:\d\d UTC\+05:30$/);
+  });
+});
