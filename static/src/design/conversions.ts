@@ -41,7 +41,9 @@ async function changedValues(place: TableName, { old, column }: Kept): Promise<S
   // A text that is too long is refused, whereas a cast to its length would cut it.
   const newType = fullType(column).replace(/^varchar\(\d+\)/, "text").replace(/^char(?:\(\d+\))?/, "bpchar");
   const converted = `${name}::${newType}`;
-  if (old.type === "" && /^timestamp(?:tz| with time zone)$/.test(oldType)) {
+  // SQL reads a field of mixed values as JSON. As text, only the times among them can change.
+  const hasTimes = /^timestamp(?:tz| with time zone)$/.test(oldType) || (oldType === "jsonb" && newType === "text");
+  if (old.type === "" && hasTimes) {
     // This fails for a type that cannot take times.
     await select(`SELECT ${converted} FROM ${tableName(place)} LIMIT 1`);
     return timeExamples(place, old.name, newType);

@@ -244,3 +244,12 @@ test("a type for times with offsets asks first, and shows them as the grid does"
   await setColumn(page, 3, { type: "timestamp" });
   await apply(page);
 });
+
+test("a time among other values does not lose its offset unasked", async ({ page, request }) => {
+  await sql(request, "SELECT 1");
+  await createTable(request, "visits", '[{id: 1, at: r.ISO8601("2026-03-30T00:34:00+01:00")}, {id: 2, at: "never"}]');
+  await openDesign(page, "visits");
+  await setColumn(page, 2, { type: "text" });
+  await apply(page, "1 value of “at” changes as text: “2026-03-30 00:34:00.000+01:00” becomes “2026-03-29 23:34:00+00”.");
+  expect(await query(request, 'r.table("visits").orderBy("id")("at")')).toEqual(["2026-03-29 23:34:00+00", "never"]);
+});
