@@ -1,1 +1,0 @@
-import{b as e}from"./unsaved.svelte-B_R4GRr0.js";import{X as t,Y as n,t as r}from"./session.svelte-BVpt9Z1y.js";async function i(){return r.sees(`replication`)&&e(n`${t(`replication`)}.isEmpty()`).catch(()=>!1)}export{i as t};
