@@ -114,5 +114,5 @@ test("an empty result is only reported when it is known", async ({ page }) => {
 
   await explore(page, "r.range(1e15).sum()", "Tree");
   await page.getByRole("button", { name: "Abort" }).click();
-  await expect(page.getByRole("tabpanel")).toHaveText("The query was stopped before it had a result.");
+  await expect(page.getByRole("tabpanel")).toHaveText("The query was stopped. It only reads, so it has changed nothing.");
 });
