@@ -70,7 +70,7 @@ test("a table is restored as of both times that its backup shows", async ({ page
   for (const [shown, into, outcome] of [[first, "test.first", "1 document is"], [last, "test.last", "2 documents are"]] as const) {
     const restore = await beginRestore(page, "test.notes", into);
     // The input drops seconds that are zero.
-    await page.getByLabel(/^As of/).fill(shown.replace(" ", "T").replace(/:00$/, ""));
+    await page.getByLabel(/^As of/).fill(shown.replace(/ UTC.*/, "").replace(" ", "T").replace(/:00$/, ""));
     await restore.click();
     await expect(page.getByText(`${outcome} in ${into} now.`)).toBeVisible();
   }
