@@ -8,12 +8,12 @@ use photondb_reql::TermType;
 use photondb_table::Declarations;
 
 use crate::description::CONFIG;
-use crate::expiry::{always_expires, not_expiring};
+use crate::expiry::{always_expires, may_have_expired, not_expiring};
 use crate::index_replacement::replace_index;
 use crate::plugins::used_in;
 use crate::report::Severity;
 use crate::restorer::{Destination, Restorer};
-use crate::server::{Cause, configure, find, items, method, text};
+use crate::server::{Cause, configure, items, text};
 use crate::target::{SERVER_DATABASES, Target, UNFINISHED};
 
 const GRAPHQL: &str = "graphql";
@@ -281,7 +281,7 @@ impl<D: Destination> Restorer<'_, D> {
         let name = self.label(target);
         let reason = if self.uncounted.contains(&name) {
             "lacks a rollup"
-        } else if self.pauses_expiry(target)? {
+        } else if self.pauses_expiry(target, &ttl)? {
             self.report.paused.push((name.clone(), ttl.clone()));
             "is paused"
         } else {
@@ -291,7 +291,7 @@ impl<D: Destination> Restorer<'_, D> {
         Ok(())
     }
 
-    fn pauses_expiry(&mut self, target: &Target) -> Result<bool, D::Error> {
+    fn pauses_expiry(&mut self, target: &Target, ttl: &Datum) -> Result<bool, D::Error> {
         if let Some(choice) = self.options.pauses_expiry {
             return Ok(choice);
         }
@@ -300,7 +300,7 @@ impl<D: Destination> Restorer<'_, D> {
         if SERVER_DATABASES.contains(&target.name.database.as_str()) {
             return Ok(false);
         }
-        Ok(find(self.destination, &method(TermType::IsEmpty, &target.term()))? != Some(Datum::Bool(true)))
+        may_have_expired(self.destination, &target.term(), ttl)
     }
 
     /// Some saved declarations, if the table is new and has any. Notes if an existing table has others.

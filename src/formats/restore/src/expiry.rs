@@ -3,8 +3,9 @@
 use photondb_catalog::SYSTEM_DATABASE;
 use photondb_client::Term;
 use photondb_datum::{Datum, json};
+use photondb_reql::TermType;
 
-use crate::server::{Server, configure, items, text};
+use crate::server::{Server, configure, find, items, method, text};
 use crate::target::TableName;
 
 /// Whether a table of this `table_type` cannot do without its `ttl`.
@@ -13,6 +14,24 @@ pub(crate) fn always_expires(table_type: Option<Datum>) -> bool {
         table_type.and_then(|table_type| text(&table_type, "kind")).as_deref(),
         Some("stream" | "deleted_rows")
     )
+}
+
+/// Whether a `ttl` would delete documents of a table at once, or the user cannot find that out.
+pub(crate) fn may_have_expired<S: Server>(
+    server: &mut S,
+    table: &Term,
+    ttl: &Datum,
+) -> Result<bool, S::Error> {
+    let Some(field) = ttl.get("field") else { return Ok(true) };
+    let seconds = ttl.get("seconds").unwrap_or(Datum::Number(0.0));
+    let oldest = Term::call(TermType::Sub, &[Term::call(TermType::Now, &[], &[]), Term::value(seconds)], &[]);
+    let has_expired = Term::function(|row| {
+        let time = Term::call(TermType::GetField, &[row, Term::value(field.clone())], &[]);
+        Term::call(TermType::Le, &[time, oldest], &[])
+    });
+
+    let expired = Term::call(TermType::Filter, &[table.has_fields(field), has_expired], &[]);
+    Ok(find(server, &method(TermType::IsEmpty, &expired))? != Some(Datum::Bool(true)))
 }
 
 /// The sentence for a table without its `ttl`. `reason` is a predicate, such as `is paused`.

@@ -54,7 +54,7 @@ pub struct RestoreOptions {
     /// Whether secondary indexes are left out.
     pub omits_indexes: bool,
     /// Whether new tables get no `ttl`, so that documents stay which have expired since they were saved. By default, that
-    /// holds for those with documents, except for the server's own tables.
+    /// holds for those with such documents, except for the server's own tables.
     pub pauses_expiry: Option<bool>,
     /// The grants that new tables and databases get again.
     pub grants: SavedGrants,

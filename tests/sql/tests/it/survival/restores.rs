@@ -296,7 +296,7 @@ fn a_single_table_has_its_deleted_rows_and_its_counter() {
 }
 
 #[test]
-fn expiry_is_paused_unless_it_is_asked_for() {
+fn expiry_can_be_paused() {
     let site = Site::start("SELECT 1");
     let expiring =
         "r.tableCreate('t', {ttl: {field: 'at', seconds: 3600}}).do(_ => r.table('t').insert({at: r.now()}))";
@@ -310,13 +310,12 @@ fn expiry_is_paused_unless_it_is_asked_for() {
     assert_eq!(reql(&start(&site.folder.path().join("whole")), paused), "[1,false]");
     site.notices("BACKUP DATABASE test TO 'b'; DROP TABLE t");
     let remedy = r#"table('t').config().update({"ttl":"#;
-    assert!(site.notices("RESTORE DATABASE copy FROM 'b'").contains(remedy));
     assert!(site.notices("RESTORE DATABASE paused FROM 'b' PAUSE EXPIRY").contains(remedy));
-    assert!(site.run(&site.server, "restore d.tar.gz").contains(remedy));
+    assert!(site.run(&site.server, "restore d.tar.gz --pause-expiry").contains(remedy));
     let restore = |fields: &str| {
         site.backup_task(&format!(r#"POST /api/backups/sets/{set}/restore {{"table": "test.t", {fields}}}"#))
     };
-    assert_eq!(restore(r#""into": "test.old""#)["last"]["paused_ttl"]["seconds"], 3600);
+    assert_eq!(restore(r#""into": "test.old", "pause_expiry": true"#)["last"]["paused_ttl"]["seconds"], 3600);
     let expiring = "r.db('rethinkdb').table('table_config').hasFields('ttl').count()";
     assert_eq!(reql(&site.server, expiring), "0");
 
@@ -324,6 +323,23 @@ fn expiry_is_paused_unless_it_is_asked_for() {
     site.run(&site.server, "restore d.tar.gz --resume-expiry");
     restore(r#""into": "test.resumed", "pause_expiry": false"#);
     assert_eq!(reql(&site.server, expiring), "3");
+}
+
+#[test]
+fn expiry_is_paused_if_it_would_delete_restored_documents() {
+    let site = Site::start("SELECT 1");
+    let create = "r.expr(['fresh', 'stale']).forEach(name => r.tableCreate(name, {ttl: {field: 'at', seconds: 3600}}))";
+    reql(&site.server, create);
+    reql(&site.server, "r.table('fresh').insert({at: r.now().sub(60)})");
+    site.run(&site.server, "export -d saved");
+    let expired = r#"[{"id": 1, "at": {"$reql_type$": "TIME", "epoch_time": 1, "timezone": "+00:00"}}]"#;
+    std::fs::write(site.folder.path().join("saved/test/stale.json"), expired).unwrap();
+
+    reql(&site.server, "[r.tableDrop('fresh'), r.tableDrop('stale')]");
+    assert!(site.run(&site.server, "import -d saved").contains("table test.stale is paused"));
+    let state = |name| format!("[r.table('{name}').count(), r.table('{name}').info().hasFields('ttl')]");
+    assert_eq!(reql(&site.server, &state("fresh")), "[1,true]");
+    assert_eq!(reql(&site.server, &state("stale")), "[1,false]");
 }
 
 #[test]
