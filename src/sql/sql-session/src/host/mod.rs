@@ -58,8 +58,7 @@ pub(crate) use self::system::SYSTEM_NAMESPACE;
 use self::system::jobs::JobHistory;
 use self::task::Task;
 use crate::errors::{cancelled, from_reql, outcome_unknown};
-use crate::request::{Description, Request, Response, SessionFacts, Work};
-use crate::statement::Statement;
+use crate::request::{Request, Response, Work};
 
 /// The database of a session that names none.
 pub(crate) const DEFAULT_DATABASE: &str = "test";
@@ -159,16 +158,6 @@ impl Host {
             );
         }
         Ok((response, stream))
-    }
-
-    /// The types that an earlier run of a statement has found, if they still hold. It checks no permission.
-    pub(crate) fn known_description(
-        &self,
-        statement: &Statement,
-        principal: &Principal,
-        facts: &SessionFacts,
-    ) -> Option<Arc<Description>> {
-        self.plans.description(statement, principal, facts, &self.descriptions.catalog.state())
     }
 
     pub(crate) fn connect(&self, name: &str) -> Result<Served> {

@@ -6,7 +6,6 @@ use std::sync::atomic::AtomicU8;
 use std::sync::atomic::Ordering::Relaxed;
 
 use photondb_base::inline_budget::is_inline;
-use photondb_catalog::{Principal, State};
 use photondb_datum::Text;
 use photondb_exec::StatementTables;
 use photondb_sql_exec::PreparedQuery;
@@ -24,9 +23,8 @@ use quick_cache::sync::Cache;
 
 use super::descriptions::Tolerance;
 use super::names::{Lookup, Names, Sampling, UsedTable};
-use super::transaction::Overlay;
 use crate::errors::{check_inline_budget, require_worker};
-use crate::request::{Description, SessionFacts};
+use crate::request::Description;
 use crate::statement::{CACHE_BYTES_MAX, CACHE_ENTRIES, CACHED_BYTES_MAX, INLINE_TEXT_BYTES_MAX, Statement};
 
 /// Estimated memory that a plan needs for each column of its tables, in bytes.
@@ -86,14 +84,6 @@ struct Key {
     search_path_hash: u64,
 }
 
-/// Where a statement runs within its session.
-#[derive(Clone, Copy, Default)]
-struct Place<'a> {
-    /// Whether it belongs to a stored function.
-    is_nested: bool,
-    overlay: Option<&'a Overlay>,
-}
-
 impl Key {
     fn parts(&self) -> (&str, &[Type], &str, &str, u64) {
         (self.statement.text(), &self.declared, &self.user, &self.database, self.search_path_hash)
@@ -132,40 +122,6 @@ impl Plans {
             cache: Cache::with_weighter(CACHE_ENTRIES, CACHE_BYTES_MAX, PlanSize),
             hasher: RandomState::new(),
         }
-    }
-
-    /// `None` if the plan is not cached.
-    fn key(
-        &self,
-        statement: &Statement,
-        declared: &Arc<[Type]>,
-        principal: &Principal,
-        facts: &SessionFacts,
-        place: Place<'_>,
-    ) -> Option<Key> {
-        let refreshed = place.overlay.map(|overlay| &overlay.refreshed).filter(|views| !views.is_empty());
-        let scope = (facts.settings.search_path(), &facts.temporary_schema, place.is_nested, refreshed);
-        statement.is_cacheable().then(|| Key {
-            statement: statement.clone(),
-            declared: Arc::clone(declared),
-            user: principal.user().clone(),
-            database: Arc::clone(&facts.database),
-            search_path_hash: self.hasher.hash_one(scope),
-        })
-    }
-
-    /// The types of a statement outside of a transaction, if a cached plan has them and only `state` decides them.
-    pub(super) fn description(
-        &self,
-        statement: &Statement,
-        principal: &Principal,
-        facts: &SessionFacts,
-        state: &State,
-    ) -> Option<Arc<Description>> {
-        let key = self.key(statement, &Arc::default(), principal, facts, Place::default())?;
-        let plan = self.cache.get(&key)?;
-        let holds = plan.catalog_version == state.version() && !plan.has_inferred_columns();
-        holds.then(|| Arc::clone(&plan.description))
     }
 }
 
@@ -257,9 +213,23 @@ impl Operation {
 
 impl<'a> Planner<'a> {
     pub(super) fn plan(self, statement: &Statement, declared: &Arc<[Type]>) -> Result<Arc<Plan>> {
-        let Names { caller, facts, overlay, is_nested, .. } = self.names;
-        let place = Place { is_nested: *is_nested, overlay: overlay.as_deref() };
-        let key = self.plans.key(statement, declared, caller.principal(), facts, place);
+        let Names { caller, facts, .. } = self.names;
+        let key = statement.is_cacheable().then(|| Key {
+            statement: statement.clone(),
+            declared: Arc::clone(declared),
+            user: caller.principal().user().clone(),
+            database: Arc::clone(&facts.database),
+            search_path_hash: self.plans.hasher.hash_one((
+                facts.settings.search_path(),
+                &facts.temporary_schema,
+                self.names.is_nested,
+                self.names
+                    .overlay
+                    .as_ref()
+                    .map(|overlay| &overlay.refreshed)
+                    .filter(|views| !views.is_empty()),
+            )),
+        });
         if let Some(plan) = key.as_ref().and_then(|key| self.plans.cache.get(key))
             && self.is_valid(&plan, self.sampling(statement, plan.coverage))?
         {

@@ -40,7 +40,6 @@ use self::rows::Cursor;
 pub use self::rows::Rows;
 use self::temporary::TemporaryTables;
 use crate::errors::{from_reql, too_many};
-use crate::host::Host;
 use crate::limits::ConversionLimits;
 use crate::reply::{Notice, Notices, Prepared, Reply};
 use crate::request::{Inputs, Response, SequenceValue, SessionFacts, Work};
@@ -160,30 +159,6 @@ impl SqlSession {
         self.begin_statement(&statement)?;
         let description = self.describe(&statement, &declared).await;
         Ok(Prepared { description: self.checked(description)?, statement, declared })
-    }
-
-    /// Like [`SqlSession::prepare`] without a request, if the statement has run before. Only its execution checks
-    /// permissions, so the client must learn nothing about these types before.
-    pub(crate) fn recall(&self, statement: &Statement) -> Option<Prepared> {
-        // A member of a cluster has to ask the leader whether its definitions are the newest.
-        let backend = &self.client.context().backend;
-        let facts = &self.environment.facts;
-        if backend.group().is_some() || self.block.is_some() || facts.acting_user.is_some() {
-            return None;
-        }
-
-        // The session itself describes these.
-        let effects = statement.effects();
-        if !matches!(statement.syntax(), Syntax::Data(_))
-            || effects.calls_own_function
-            || effects.updates_users
-        {
-            return None;
-        }
-
-        let host = Host::of(&backend.database()?);
-        let description = host.known_description(statement, self.client.principal(), facts)?;
-        Some(Prepared { description, statement: statement.clone(), declared: Arc::default() })
     }
 
     /// Runs a prepared statement. `is_last` promises that no other one runs before [`SqlSession::sync`], so that a write

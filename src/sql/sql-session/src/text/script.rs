@@ -202,13 +202,6 @@ impl Script {
         if self.request.params.is_empty() {
             return Ok(session.run(&statement, self.is_done()).await?);
         }
-
-        // A wrong parameter is reported below, once the client is known to have the permissions.
-        if let Some(known) = session.recall(&statement)
-            && let Ok(values) = read_parameters(session, &self.request, known.parameters())
-        {
-            return Ok(session.execute(&known, values, true).await?);
-        }
         let prepared = session.prepare(statement, &[]).await?;
         let values = read_parameters(session, &self.request, prepared.parameters())?;
         Ok(session.execute(&prepared, values, true).await?)
