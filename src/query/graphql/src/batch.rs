@@ -153,7 +153,7 @@ impl Level<'_> {
             return fetch(matches);
         }
 
-        // Whoever reaches this limit has too many rows in one list, or in the response.
+        // At this limit, either one list or the whole response has too many rows.
         let limit = lookup.rows_for(self.length).saturating_add(1).min(ROWS_MAX);
         tree.bind(fetch(tree.term(T::Limit, [matches, tree.number(limit)])), |rows| {
             let count = || tree.term(T::Count, [tree.variable(rows)]);
