@@ -25,6 +25,9 @@ pub trait SqlChannel: Send {
     /// Sets the form of the answers, and the URL of the WebSocket to which `SUBSCRIBE` refers.
     fn set_route(&mut self, _form: SqlForm, _socket_url: String) {}
 
+    /// Makes the next request write once, however often it is sent with this key. Only for [`SqlLifetime::Request`].
+    fn set_idempotency_key(&mut self, _key: String) {}
+
     /// Runs a subscription until the future is dropped, or returns the error that has ended it, as a JSON object.
     fn subscribe(self: Box<Self>, _subscriber: SqlSubscriber) -> BoxFuture<'static, serde_json::Value> {
         Box::pin(std::future::ready(no_sql()))

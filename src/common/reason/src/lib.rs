@@ -73,6 +73,10 @@ pub enum Reason {
     UnreadableMessage,
     /// The rules of a table are paused while its schema changes, so the same request may succeed later.
     Paused,
+    /// A write with the same idempotency key has been stored. This one has not.
+    AlreadyStored,
+    /// The idempotency key belongs to another request.
+    KeyReused,
 }
 
 /// What is missing or was dropped.
@@ -164,6 +168,8 @@ names! {
     "not_transactional" => NotTransactional,
     "unreadable_message" => UnreadableMessage,
     "paused" => Paused,
+    "already_stored" => AlreadyStored,
+    "key_reused" => KeyReused,
 }
 
 impl Reason {

@@ -63,6 +63,9 @@ pub enum TableError {
     /// Something that a transaction depends on has changed since it began. It has written nothing.
     #[error("something that the transaction has read has changed")]
     Conflict,
+    /// The receipt of a transaction exists already, so it has written nothing.
+    #[error("a write with the same key has been stored already")]
+    AlreadyStored,
     /// The table is in other Raft groups than the operation has assumed, or they hold back its writes. It has had no effect.
     #[error("The table has moved to other servers meanwhile. Run the query again.")]
     Moved,
@@ -121,6 +124,7 @@ impl TableError {
             | Self::Program(_)
             | Self::Limit { .. }
             | Self::Cancelled
+            | Self::AlreadyStored
             | Self::ForeignSnapshot => false,
         }
     }
@@ -136,6 +140,7 @@ impl From<&TableError> for Reason {
             TableError::Limit { what: TRANSACTION_SIZE, .. } => Self::TransactionTooLarge,
             TableError::Cancelled => Self::Cancelled,
             TableError::Conflict => Self::Conflict,
+            TableError::AlreadyStored => Self::AlreadyStored,
             TableError::Storage(error) => storage_reason(error),
             TableError::IndexNotReady(_)
             | TableError::IndexBroken { .. }

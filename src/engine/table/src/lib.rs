@@ -100,6 +100,7 @@ mod outbox;
 mod partitions;
 mod raised_limits;
 mod read;
+mod receipts;
 mod rollup;
 mod rollup_setup;
 mod shard_map;
@@ -162,6 +163,7 @@ pub use read::{
     ReadSnapshot, ShardStream, SnapshotToken, Source, WithinOp,
 };
 pub use rollup::{RollupError, RollupRule};
+pub use receipts::{RECEIPT_KEEP_MS_MAX, ReceiptKey, erase_receipts, trim_receipts};
 pub use rollup_setup::RollupSetup;
 pub use shard_map::{SHARD_MAPS, Shard, ShardMap};
 pub use shards::{

@@ -117,6 +117,8 @@ impl From<ReqlError> for TreeError {
             | Reason::OutOfMemory
             | Reason::Overloaded
             | Reason::Paused
+            | Reason::AlreadyStored
+            | Reason::KeyReused
             | Reason::DiskFull
             | Reason::Io
             | Reason::OutdatedStatement

@@ -19,6 +19,7 @@ use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::origin::{check_name, check_origin};
 use crate::route_access;
+use crate::idempotency_header::{idempotency_key, with_key};
 use crate::transaction_header::RequestTransaction;
 
 /// The header with the CSRF token of a session.
@@ -34,6 +35,8 @@ pub(crate) struct Caller {
     pub peer: Peer,
     /// The transaction to which the queries of the request belong.
     pub transaction: Option<RequestTransaction>,
+    /// The key with which its write happens once.
+    pub idempotency_key: Option<Text>,
 }
 
 /// The user of a request for the access log, set after authentication.
@@ -51,8 +54,9 @@ impl Caller {
         shared.context.access.admit_user(self.user()).map_err(|error| HttpError::from(&error))
     }
 
-    /// Makes a query part of the request's transaction, if there is one.
+    /// Makes a query part of the request's transaction, if there is one. An idempotency key makes one, too.
     pub(crate) fn in_transaction(&self, query: ClientQuery) -> Result<ClientQuery, ReqlError> {
+        let query = with_key(query, self.idempotency_key.as_ref())?;
         match self.transaction {
             Some(transaction) => transaction.include(query),
             None => Ok(query),
@@ -81,7 +85,7 @@ impl Caller {
         let logins = &shared.context.logins;
         let (options, sessions) = (&shared.endpoint.options, &shared.endpoint.sessions);
         let client = peer.client;
-        let caller = |identity, csrf| Self { identity, csrf, peer, transaction: None };
+        let caller = |identity, csrf| Self { identity, csrf, peer, transaction: None, idempotency_key: None };
         // Browsers never add this header on their own, so the page's origin does not matter.
         if let Some(bearer) = bearer(&parts.headers) {
             return Ok(caller(logins.log_in_bearer(bearer, client).await?, None));
@@ -133,7 +137,7 @@ impl FromRequestParts<Arc<Shared>> for Caller {
             // A request may be authenticated twice, always as the same user.
             drop(known.0.set(caller.user().clone()));
         }
-        Ok(Self { transaction: RequestTransaction::of(parts)?, ..caller })
+        Ok(Self { transaction: RequestTransaction::of(parts)?, idempotency_key: idempotency_key(parts)?, ..caller })
     }
 }
 

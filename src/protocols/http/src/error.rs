@@ -23,6 +23,7 @@ pub(crate) struct HttpError {
     pub status: StatusCode,
     /// The error's identifier for programs.
     kind: &'static str,
+    reason: Reason,
     message: String,
     place: Option<Box<Place>>,
     retry_after_seconds: Option<u64>,
@@ -64,7 +65,7 @@ impl HttpError {
 
     pub(crate) fn new(status: StatusCode, kind: &'static str, message: impl Into<String>) -> Self {
         let message = shorten(message.into(), MESSAGE_BYTES_MAX);
-        Self { status, kind, message, place: None, retry_after_seconds: None, details: None }
+        Self { status, kind, reason: Reason::Other, message, place: None, retry_after_seconds: None, details: None }
     }
 
     pub(crate) fn bad_request(message: impl Into<String>) -> Self {
@@ -125,6 +126,7 @@ impl HttpError {
     /// An error of a query, with the query's text if it is known.
     pub(crate) fn reql(error: ReqlError, query: Option<(String, Span)>, is_own_text: bool) -> Self {
         let mut answer = Self::new(status_of(&error), error.kind.name(), "");
+        answer.reason = error.reason;
         answer.retry_after_seconds = (error.reason == Reason::RateLimited).then_some(1);
         answer.message = shorten(error.message, REQL_MESSAGE_BYTES_MAX);
         answer.place = Some(Box::new(Place { backtrace: Some(error.backtrace), query, is_own_text }));
@@ -134,6 +136,9 @@ impl HttpError {
     /// Returns the value of the field `error` of the response.
     pub(crate) fn to_json(&self) -> Value {
         let mut object = json!({ "kind": self.kind, "message": self.message });
+        if self.reason != Reason::Other {
+            object[Reason::FIELD] = json!(self.reason.name());
+        }
         if let Some(details) = &self.details {
             object["details"] = Value::clone(details);
         }
@@ -168,7 +173,8 @@ impl HttpError {
 fn status_of(error: &ReqlError) -> StatusCode {
     match error.reason {
         Reason::RateLimited => StatusCode::TOO_MANY_REQUESTS,
-        Reason::Conflict => StatusCode::CONFLICT,
+        Reason::Conflict | Reason::AlreadyStored => StatusCode::CONFLICT,
+        Reason::KeyReused => StatusCode::UNPROCESSABLE_ENTITY,
         Reason::PositionLost => StatusCode::GONE,
         Reason::NoTransaction | Reason::TransactionLost => StatusCode::NOT_FOUND,
         Reason::LeaderLost if error.kind == ErrorKind::OpIndeterminate => StatusCode::BAD_GATEWAY,

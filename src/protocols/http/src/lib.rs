@@ -36,6 +36,7 @@ mod extract;
 mod forward;
 mod graphql;
 mod health;
+mod idempotency_header;
 mod keys;
 pub mod limits;
 mod lines;

@@ -31,6 +31,7 @@ use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::options::HttpOptions;
 use crate::spans::{self, TRACEPARENT, TRACESTATE};
+use crate::idempotency_header::IDEMPOTENCY_HEADER;
 use crate::transaction_header::TRANSACTION_HEADER;
 use crate::{backups, route_access};
 
@@ -138,6 +139,7 @@ fn cors(options: &HttpOptions) -> CorsLayer {
             CONTENT_TYPE,
             HeaderName::from_static(CSRF_HEADER),
             HeaderName::from_static("last-event-id"),
+            IDEMPOTENCY_HEADER,
             REQUEST_ID,
             TRACEPARENT,
             TRACESTATE,

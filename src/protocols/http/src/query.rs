@@ -17,6 +17,7 @@ use crate::caller::Caller;
 use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::extract::PathParameters;
+use crate::idempotency_header::with_key;
 use crate::lines;
 use crate::query_request::{Prepared, QueryRequest};
 
@@ -40,10 +41,14 @@ pub(crate) async fn ask(
     let is_large = bytes.len() > INLINE_BODY_BYTES_MAX;
     let budget = shared.context.parse_budget().within(limits);
     let transaction = caller.transaction;
+    let key = caller.idempotency_key.clone();
     let decode = move || {
         let prepared = prepare(&headers, bytes, &budget)?;
-        let Some(transaction) = transaction else { return Ok(prepared) };
-        transaction.include_checked(prepared.query).map(|query| Prepared { query, ..prepared })
+        let mut query = with_key(prepared.query, key.as_ref())?;
+        if let Some(transaction) = transaction {
+            query = transaction.include_checked(query)?;
+        }
+        Ok::<_, HttpError>(Prepared { query, ..prepared })
     };
     let Prepared { query, source, explain } =
         if is_large { context.on_worker(principal, limits, decode).await?? } else { decode()? };

@@ -312,6 +312,7 @@ impl From<TableError> for EvalError {
             TableError::Key(error) => error.into(),
             TableError::IndexQuery(error) => Self::logic(error.message),
             TableError::Cancelled => cancelled(&Cancel::current().unwrap_or_default()),
+            TableError::AlreadyStored => Self::failed(error.to_string()).because(reason),
             TableError::Limit { .. } => Self::resource(error.to_string()).because(reason),
             TableError::Remote(error) => {
                 let kind = match error.kind {

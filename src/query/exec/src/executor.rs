@@ -30,7 +30,7 @@ use crate::sequence::{RowStream, Sequence, Terminal, TerminalAnswer};
 use crate::shared_plans::SharedPlans;
 use crate::tables::CursorGuard;
 use crate::time_limit::{QUERY_TIMEOUT, QueryFacts, ServerTimeout, requested_timeout};
-use crate::transaction::{self, Transactions};
+use crate::transaction::{self, IdempotencyKey, Transactions};
 use crate::typed;
 use crate::value::{self, Kind, Value};
 
@@ -220,13 +220,23 @@ impl Executor {
     }
 
     pub(crate) fn start(&self, mut request: Request) -> std::result::Result<Answer, Failure> {
+        let key = IdempotencyKey::take_from(&mut request.query)
+            .map_err(|error| Failure::new(error, Acknowledgement::default()))?;
+        let Some(key) = key else { return self.start_with(request, None) };
+
+        let principal = request.principal.clone();
+        self.start_with(request, Some(&key))
+            .or_else(|failure| key.recall_query(&self.services, &principal, failure))
+    }
+
+    fn start_with(&self, mut request: Request, key: Option<&IdempotencyKey>) -> std::result::Result<Answer, Failure> {
         let QueryServices { catalog, tables, .. } = self.services.as_ref();
         if catalog.declarations_stamp() != 0 {
             typed::adapt_query(&mut request.query, &catalog.state(), tables)
                 .map_err(|error| Failure::new(error, Acknowledgement::default()))?;
         }
-        if let Some(mode) = request.query.transaction_mode() {
-            return transaction::run(&self.services, &self.options, request, mode);
+        if let Some(mode) = request.query.transaction_mode().or(key.map(|_| TransactionMode::Whole)) {
+            return transaction::run(&self.services, &self.options, request, mode, key);
         }
         let StartQuery { mut ast, optargs, explain: plan_only } = *request.query;
         let Request { principal, cancel, memory, .. } = request;

@@ -113,7 +113,7 @@ pub use tables::{
 pub use terms::write::PendingResult;
 pub use time_limit::{INTERNAL_CLIENT, QUERY_TIMEOUT, ServerTimeout};
 pub use transaction::{
-    Digest, HeldMemory, History, Marker, ReplayError, SharedDigest, StatementAllowance, StatementCaller,
+    Digest, HeldMemory, History, IdempotencyKey, KEPT_ANSWER_BYTES_MAX, Marker, ReplayError, SharedDigest, StatementAllowance, StatementCaller,
     StatementChance, StatementTransaction, TransactionEntry, TransactionLimits, TransactionMetrics,
     TransactionStatus, Transactions, TriggerRunner, commit_error,
 };

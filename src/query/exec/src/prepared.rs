@@ -9,7 +9,7 @@ use photondb_base::Cancel;
 use photondb_catalog::Principal;
 use photondb_datum::{Datum, Text};
 use photondb_plan::{Expression, Plan, lower_expression, lower_with_placeholders};
-use photondb_reql::{Ast, Bindings, READ_MODE, ReqlError, StartQuery, TermId, TermType, TransactionMode};
+use photondb_reql::{Ast, Bindings, IDEMPOTENCY_KEY, READ_MODE, ReqlError, StartQuery, TermId, TermType, TransactionMode};
 use photondb_table::Acknowledgement;
 
 use crate::environment::{Environment, EvaluationOptions, QueryServices};
@@ -80,7 +80,7 @@ impl PreparedQuery {
         let StartQuery { ast, optargs, explain } = query;
         let is_consulted = optargs.iter().any(|(name, _)| {
             executor::is_consulted(name)
-                || [acting::OPTION, acting::HIDE_CREDENTIALS].contains(&name.as_str())
+                || [acting::OPTION, acting::HIDE_CREDENTIALS, IDEMPOTENCY_KEY].contains(&name.as_str())
         });
         let is_unusual = *explain || is_consulted || query.has_exact_times();
         if is_unusual || ast.has(TermType::Changes) || ast.has(TermType::Info) {

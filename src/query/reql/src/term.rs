@@ -428,6 +428,7 @@ pub static GLOBAL_OPTARGS: &[&str] = &[
     "group_format",
     "header",
     "hide_credentials",
+    "idempotency_key",
     "identifier_format",
     "ignore_write_hook",
     "include_initial",

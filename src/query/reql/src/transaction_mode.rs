@@ -3,7 +3,7 @@
 
 use photondb_datum::{Datum, Text};
 
-use crate::{StartQuery, TermType};
+use crate::{StartQuery, TermType, may_write};
 
 /// The run option.
 pub const READ_MODE: &str = "read_mode";
@@ -13,6 +13,8 @@ pub const SERIALIZABLE: &str = "serializable";
 pub const SNAPSHOT: &str = "snapshot";
 /// The field of its value that names an open transaction.
 pub const TRANSACTION_FIELD: &str = "transaction";
+/// The run option with which a write happens once, however often it is sent. It makes the query a transaction.
+pub const IDEMPOTENCY_KEY: &str = "idempotency_key";
 
 /// How a query belongs to a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,6 +32,11 @@ pub enum TransactionMode {
 impl StartQuery {
     /// How the query belongs to a transaction, if it does.
     pub fn transaction_mode(&self) -> Option<TransactionMode> {
+        let is_keyed = || self.optarg(IDEMPOTENCY_KEY).is_some() && may_write(self);
+        self.requested_mode().or_else(|| is_keyed().then_some(TransactionMode::Whole))
+    }
+
+    fn requested_mode(&self) -> Option<TransactionMode> {
         let mode = self.optarg(READ_MODE)?;
         let id = match self.ast.constant(mode) {
             Some(Datum::String(mode)) => {

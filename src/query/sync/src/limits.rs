@@ -28,8 +28,6 @@ pub const ROWS_MESSAGE_BYTES: usize = 256 << 10;
 pub const SCAN_BYTES_MAX: usize = 64 << 20;
 /// Size in bytes above which a checkpoint is applied in parts.
 pub const CHECKPOINT_BYTES_MAX: usize = 64 << 20;
-/// How long receipts are kept. The last day allows for wrong clocks.
-pub const RECEIPT_KEEP_MS: u64 = 31 * DAY_MS;
 /// Maximum time since a mutation was first sent, for which a missing receipt proves that it has not run.
 pub const REPEAT_AGE_MS_MAX: u64 = 30 * DAY_MS;
 /// Maximum length of the message of a rejection in bytes.

@@ -35,6 +35,7 @@ impl Verdict {
             | Reason::OutOfMemory
             | Reason::AcrossPartitions
             | Reason::Unterminated
+            | Reason::KeyReused
             | Reason::NotTransactional => Self::Lasting(RejectionKind::Invalid),
 
             Reason::Conflict
@@ -47,6 +48,7 @@ impl Verdict {
             | Reason::Expired
             | Reason::Overloaded
             | Reason::Paused
+            | Reason::AlreadyStored
             | Reason::DiskFull
             | Reason::Io
             | Reason::OutdatedStatement

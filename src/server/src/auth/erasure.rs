@@ -12,7 +12,7 @@ use photondb_catalog::{AUTH_DATABASE, State, Table, User};
 use photondb_datum::pseudo::time;
 use photondb_datum::{Datum, Text};
 use photondb_reql::ReqlError;
-use photondb_sync::erase_receipts;
+use photondb_table::erase_receipts;
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
 

@@ -10,7 +10,7 @@ mod writes;
 use std::sync::Arc;
 use std::time::Duration;
 
-use photondb_sync::trim_receipts;
+use photondb_table::trim_receipts;
 use rustix::time::{ClockId, clock_gettime};
 use tokio::time::sleep;
 
@@ -41,7 +41,7 @@ async fn trim_regularly(context: Arc<Context>, database: Arc<OpenDatabase>) {
             match context.workers.run(move || trim_receipts(engine.as_ref(), now_ms())).await {
                 Ok(Ok(true)) => {}
                 Ok(Err(error)) => {
-                    break tracing::warn!(%error, "old receipts of replicas could not be removed");
+                    break tracing::warn!(%error, "old receipts of writes could not be removed");
                 }
                 Ok(Ok(false)) | Err(_) => break,
             }

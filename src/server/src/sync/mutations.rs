@@ -108,7 +108,7 @@ impl Runner {
                 Some(answer) => answer,
                 None => {
                     let answer = self.attempt(transaction, mutation)?;
-                    transaction.fork().attach(self.receipt(mutation.id).store(&answer, now_ms()));
+                    self.receipt(mutation.id).attach(transaction.fork(), &answer, now_ms());
                     answer
                 }
             };

@@ -48,6 +48,7 @@ fn state_of(error: &ReqlError) -> SqlState {
         }
         Reason::Paused => SqlState::OBJECT_IN_USE,
         Reason::Unterminated => SqlState::SYNTAX_ERROR,
+        Reason::AlreadyStored | Reason::KeyReused => SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
         Reason::Other
         | Reason::Missing(_)
         | Reason::Dropped(_)

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use photondb_exec::Marker;
+use photondb_exec::{IdempotencyKey, Marker};
 use photondb_server::handles::HandleId;
 use photondb_server::routing::Access;
 use photondb_sql_exec::Row;
@@ -88,6 +88,10 @@ pub(crate) enum Work {
     /// Drops the tables that have `ON COMMIT DROP`.
     DropCommittedTables,
     Commit,
+    /// Commits, unless a request with the same idempotency key has done so.
+    CommitOnce(KeyedAnswer),
+    /// Finds the answer of the request that has committed with this key. It is the `text`, if the `count` is 1.
+    Recall(IdempotencyKey),
     /// Checks that the rest of a result may still be fetched. It has the `text` of the first response.
     CheckAccess(String),
     /// Applies the markers of the transaction, which may release locks.
@@ -98,6 +102,16 @@ pub(crate) enum Work {
     CountRegistered,
     /// Renews it, and waits a moment for notifications. Each row has a process id, a channel and a payload.
     Watch,
+}
+
+/// What a commit stores for the repetitions of its request.
+#[derive(Clone)]
+pub(crate) struct KeyedAnswer {
+    pub(crate) key: IdempotencyKey,
+    /// `None` if it is too large to be kept.
+    pub(crate) answer: Option<String>,
+    /// Whether the request only has queries. They leave no receipt, unless their functions have changed something.
+    pub(crate) has_only_queries: bool,
 }
 
 /// One run of a query or a write, or a part of `COPY FROM`.
@@ -193,6 +207,7 @@ impl Request {
             | Work::ApplyMarkers
             | Work::Register
             | Work::CountRegistered
+            | Work::Recall(_)
             | Work::Watch => false,
             Work::Define(_) | Work::UpdateUsers(..) | Work::Administer(_) if self.transaction.is_some() => {
                 false
@@ -205,7 +220,8 @@ impl Request {
             | Work::UpdateUsers(..)
             | Work::CreateTemporarySchema(_)
             | Work::DropCommittedTables
-            | Work::Commit => true,
+            | Work::Commit
+            | Work::CommitOnce(_) => true,
         }
     }
 
@@ -217,7 +233,7 @@ impl Request {
             None if matches!(self.work, Work::Watch | Work::CountRegistered) => Access::Pinned,
             None if !self.work.changes_sequences()
                 && !self.work.needs_transaction()
-                && !matches!(self.work, Work::Register) =>
+                && !matches!(self.work, Work::Register | Work::Recall(_)) =>
             {
                 Access::Read
             }
@@ -227,6 +243,10 @@ impl Request {
 }
 
 impl Work {
+    pub(crate) fn is_commit(&self) -> bool {
+        matches!(self, Self::Commit | Self::CommitOnce(_))
+    }
+
     /// Its execution, if that is a part of `COPY FROM`.
     pub(crate) fn copied_rows(&self) -> Option<&Execution> {
         match self {
@@ -270,6 +290,8 @@ impl Work {
             | Self::Register
             | Self::CountRegistered
             | Self::Watch
+            | Self::Recall(_)
+            | Self::CommitOnce(_)
             | Self::Commit => None,
             Self::Describe(statement, _)
             | Self::Define(statement)

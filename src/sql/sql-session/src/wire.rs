@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_datum::Text;
-use photondb_exec::Marker;
+use photondb_exec::{IdempotencyKey, Marker};
 use photondb_reql::Reason;
 use photondb_server::handles::{HandleCalls, HandleId};
 use photondb_server::procedures::Call;
@@ -19,7 +19,7 @@ use photondb_sql_value::{Error, ErrorFields, Result, SqlState, Type, Value};
 use crate::errors::unreadable_message;
 use crate::reply::Notice;
 use crate::request::{
-    Description, Execution, Inputs, ObjectName, Output, Request, Response, SequenceValue, SessionFacts,
+    Description, Execution, Inputs, KeyedAnswer, ObjectName, Output, Request, Response, SequenceValue, SessionFacts,
     SettingChange, TransactionPart, Work,
 };
 use crate::settings::Settings;
@@ -193,6 +193,8 @@ wire_structs! {
     }
     SequenceValue { table_oid, column, number, is_latest }
     Execution { statement, inputs }
+    KeyedAnswer { key, answer, has_only_queries }
+    IdempotencyKey { text, digest }
     Inputs { declared, expected, parameters, rows, output }
     TransactionPart { id, begins, markers_before, markers }
     Description { parameters, columns }
@@ -210,7 +212,8 @@ wire_enums! {
     Work {
         0 Connect, 1 Describe(statement, types), 2 Execute(execution), 3 Define(statement), 4 Commit,
         5 CreateTemporarySchema(id), 6 DropCommittedTables, 7 Administer(statement), 8 UpdateUsers(columns, rows),
-        9 CheckAccess(access), 10 ApplyMarkers, 11 Register, 12 CountRegistered, 13 Watch
+        9 CheckAccess(access), 10 ApplyMarkers, 11 Register, 12 CountRegistered, 13 Watch,
+        14 CommitOnce(answer), 15 Recall(key)
     }
     Output { 0 Rows, 1 HeldRows, 2 Plan, 3 TimedPlan }
     Marker { 0 Save, 1 Release(position), 2 RollBackTo(position) }
@@ -220,6 +223,7 @@ wire_as!(bool, u8, |flag| u8::from(*flag), |byte| Some(byte != 0));
 wire_as!(usize, u64, |count| *count as u64, |count| count.try_into().ok());
 wire_as!(String, Vec<u8>, |text| text.as_bytes().to_vec(), |bytes| String::from_utf8(bytes).ok());
 wire_as!(Arc<str>, String, |text| text.to_string(), |text| Some(text.into()));
+wire_as!(Text, String, |text| text.to_string(), |text| Some(text.into()));
 wire_as!(SqlState, String, |state| state.code().to_owned(), |code| Self::from_code(&code));
 wire_as!(Reason, String, |reason| reason.name().to_owned(), |name| Some(Self::from_name(&name)));
 wire_as!(Error, ErrorFields, |error| ErrorFields::clone(error), |fields| Some(Self::from(fields)));

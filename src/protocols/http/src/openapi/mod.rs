@@ -14,6 +14,7 @@ use axum::response::{IntoResponse, Response};
 use photondb_reql::SERIALIZABLE;
 use serde_json::{Map, Value, json};
 
+use crate::idempotency_header::has_idempotency_keys;
 use crate::transaction_header::has_transactions;
 use operations::{OPERATIONS, Operation, Payload, QUERY_PARAMETERS};
 
@@ -69,6 +70,10 @@ fn openapi() -> Value {
     })
 }
 
+fn accepts_key(operation: &Operation) -> bool {
+    operation.method != "get" && has_idempotency_keys(operation.path)
+}
+
 fn describe(operation: &Operation) -> Value {
     let of_path = path_parameters(operation.path).map(|name| {
         json!({ "name": name, "in": "path", "required": true, "schema": { "type": "string", "minLength": 1 } })
@@ -82,6 +87,14 @@ fn describe(operation: &Operation) -> Value {
             "in": "header",
             "schema": { "anyOf": [{ "enum": [SERIALIZABLE] }, { "type": "string", "format": "uuid" }] },
             "description": "The id of an open transaction, or `serializable` to make the request a transaction of its own.",
+        })
+    });
+    let of_key = accepts_key(operation).then(|| {
+        json!({
+            "name": "Idempotency-Key",
+            "in": "header",
+            "schema": { "type": "string", "pattern": "^[!#-~]{1,255}$" },
+            "description": "Makes the request a transaction that happens once. A repetition gets the first answer.",
         })
     });
     let mut responses = Map::new();
@@ -98,7 +111,7 @@ fn describe(operation: &Operation) -> Value {
         "operationId": operation.id,
         "summary": operation.summary,
         "tags": [operation.tag],
-        "parameters": of_path.chain(of_query).chain(of_header).collect::<Vec<_>>(),
+        "parameters": of_path.chain(of_query).chain(of_header).chain(of_key).collect::<Vec<_>>(),
         "responses": responses,
     });
     if !operation.body.is_empty() {
@@ -136,7 +149,8 @@ mod tests {
             assert_eq!(described["operationId"], operation.id);
             let count = path_parameters(operation.path).count()
                 + operation.parameters.len()
-                + usize::from(has_transactions(operation.path));
+                + usize::from(has_transactions(operation.path))
+                + usize::from(accepts_key(operation));
             assert_eq!(described["parameters"].as_array().map(Vec::len), Some(count), "{}", operation.id);
         }
         let named: Vec<&str> = schemas::all()

@@ -15,6 +15,8 @@ use crate::transaction_header::RequestTransaction;
 
 /// The counters of an insert's summary.
 const COUNTS: [&str; 4] = ["inserted", "replaced", "unchanged", "errors"];
+/// Maximum size of the documents of a request with an idempotency key, in bytes.
+const KEYED_BYTES_MAX: usize = 16 << 20;
 
 /// The results so far.
 #[derive(Default)]
@@ -33,7 +35,9 @@ struct Progress {
 /// is a transaction of its own.
 pub(super) async fn insert(import: &Import<'_>, upload: &mut Upload, rows: Rows) -> Result<Datum, HttpError> {
     let mut given = import.given_numbers();
-    let inserted = if import.caller.transaction == Some(RequestTransaction::Own) {
+    let Caller { transaction, idempotency_key, .. } = import.caller;
+    // With a key, the file is one query, which is a transaction already.
+    let inserted = if *transaction == Some(RequestTransaction::Own) && idempotency_key.is_none() {
         insert_atomically(import, upload, rows, &mut given).await
     } else {
         insert_batches(import, upload, rows, Progress::default(), &mut given).await
@@ -75,9 +79,25 @@ async fn insert_batches(
 ) -> Result<(Datum, Vec<Message>), HttpError> {
     let Import { shared, caller, path, parameters, .. } = import;
     let write = parameters.write();
+    let mut held = Vec::new();
+    let mut held_bytes = 0;
     loop {
-        let batch;
+        let mut batch;
         (rows, batch) = upload.next_batch(rows).await.map_err(|error| progress.broken(&error))?;
+        if caller.idempotency_key.is_some() {
+            // The key belongs to one query, so no document is inserted before the last one has been read.
+            held_bytes += batch.documents.iter().map(Datum::packed_bytes).sum::<usize>();
+            if held_bytes > KEYED_BYTES_MAX {
+                let most = KEYED_BYTES_MAX >> 20;
+                return Err(HttpError::too_large(format!(
+                    "With an idempotency key, the documents of a file may have {most} MiB. Nothing was inserted."
+                )));
+            }
+            held.append(&mut batch.documents);
+            if batch.is_last && batch.error.is_none() {
+                batch.documents = std::mem::take(&mut held);
+            }
+        }
         if !batch.documents.is_empty() {
             progress.line = batch.line;
             let summary =

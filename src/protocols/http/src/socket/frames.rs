@@ -53,6 +53,11 @@ impl WebSocket {
         Self { connection: TokioIo::new(connection), parser, buffers: Buffers::default(), needs_flush: false }
     }
 
+    /// The size of the largest message that it reads.
+    pub(super) fn bytes_max(&self) -> usize {
+        self.parser.get_config().max_message_size.unwrap_or(usize::MAX)
+    }
+
     /// The next message. `None` when the connection has ended. Answers to it are added to the unsent bytes.
     pub(super) fn poll_receive(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<Message, Error>>> {
         loop {

@@ -56,6 +56,8 @@ pub(crate) struct Client {
     pub(crate) session: ClientSession,
     /// The messages for it.
     pub(crate) out: MessageQueue,
+    /// The size of the largest message that its socket reads.
+    pub(super) bytes_max: usize,
     address: SocketAddr,
     of_user: ConnectionCount,
     password_close_code: u16,
@@ -100,6 +102,7 @@ impl Client {
             shared,
             session,
             out: MessageQueue::default(),
+            bytes_max: socket.bytes_max(),
             address,
             of_user,
             password_close_code: P::PASSWORD_CLOSE_CODE,

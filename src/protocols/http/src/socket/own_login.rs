@@ -56,5 +56,7 @@ pub(crate) fn read_first(text: &str) -> FirstMessage {
 pub(crate) fn accepted(client: &Client) -> String {
     let uid = client.session.principal().uid();
     let expires_at = client.session.identity().expires_at_ms();
-    json!({ "type": "authenticated", "uid": uid.as_deref(), "expires_at": expires_at }).to_string()
+    let limits = client.session.restricted_limits();
+    let bytes_max = limits.map_or(client.bytes_max, |limits| limits.request_bytes_max.min(client.bytes_max));
+    json!({ "type": "authenticated", "uid": uid.as_deref(), "expires_at": expires_at, "message_bytes_max": bytes_max }).to_string()
 }

@@ -36,6 +36,9 @@ pub(super) async fn run(
         body::check_json(&parts.headers)?;
         let mut channel = session.into_sql_channel(SqlLifetime::Request);
         channel.set_route(form, socket_url(&parts, caller.peer.is_secure, form));
+        if let Some(key) = &caller.idempotency_key {
+            channel.set_idempotency_key(key.to_string());
+        }
         let answer = channel.answer(request).await;
         let status = StatusCode::from_u16(answer.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         Ok((status, [(CONTENT_TYPE, const { HeaderValue::from_static(JSON) })], answer.json).into_response())

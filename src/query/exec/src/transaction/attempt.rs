@@ -8,16 +8,22 @@ use parking_lot::Mutex;
 use photondb_base::{TableId, inline_budget};
 use photondb_catalog::Catalog;
 use photondb_datum::Datum;
-use photondb_reql::{Ast, Entity, ErrorKind, Reason, ReqlError};
+use photondb_reql::{Ast, Constraint, Entity, ErrorKind, Reason, ReqlError};
 use photondb_table::{Acknowledgement, Budget, Precedence, RefusedRow, TableError, Transaction, Turn};
 
 use super::chance::Chance;
-use super::{Caller, Start, conflict};
+use super::{Caller, KEPT_ANSWER_BYTES_MAX, Start, conflict};
 use crate::environment::{QueryServices, cancelled};
 use crate::error::{EvalError, Result as EvalResult};
 use crate::memory::{MemoryBudget, Purpose, Reservation};
 use crate::request::{Answer, Outcome, ResultStream};
 use crate::tables::CursorGuard;
+
+/// The fields of a result in a receipt, of which it has one.
+const KEPT_ATOM: &str = "atom";
+const KEPT_ROWS: &str = "rows";
+/// A receipt adds levels of its own to a value, and must stay readable.
+const KEPT_DEPTH_MAX: usize = 100;
 
 /// One attempt of a transaction, with its memory.
 #[derive(Clone)]
@@ -277,7 +283,11 @@ impl QueryTransaction {
         };
         // The function may have failed for a later row than the first refused one.
         let original = self.row_error.lock().take().filter(|error| error.message() == refusal.message);
-        Err(self.fail(original.unwrap_or_else(|| refusal.into())))
+        let mut error = original.unwrap_or_else(|| refusal.into());
+        if error.reason() == Reason::Other {
+            error = error.because(Reason::Violation(Constraint::Other));
+        }
+        Err(self.fail(error))
     }
 
     /// Makes the query fail with the error of a write.
@@ -288,6 +298,31 @@ impl QueryTransaction {
 }
 
 impl Results {
+    /// The result as one value, for a receipt. `None` if it is too large for one.
+    pub(super) fn to_kept(&self) -> Option<Datum> {
+        let (kind, values) = match &self.value {
+            ResultValue::Atom(value) => (KEPT_ATOM, std::slice::from_ref(value)),
+            ResultValue::Rows(rows) => (KEPT_ROWS, rows.rows.as_slice()),
+        };
+        let fits = values.iter().map(Datum::packed_bytes).sum::<usize>() <= KEPT_ANSWER_BYTES_MAX
+            && values.iter().all(|value| value.depth() <= KEPT_DEPTH_MAX);
+        fits.then(|| Datum::object([(kind, Datum::array(values.to_vec()))]))
+    }
+
+    /// Reads what [`Results::to_kept`] has returned.
+    pub(super) fn from_kept(kept: &Datum) -> Result<Self, ReqlError> {
+        let values = |kind| Some(kept.get(kind)?.as_array()?.to_vec());
+        let value = match (values(KEPT_ATOM).as_deref(), values(KEPT_ROWS)) {
+            (Some([value]), _) => ResultValue::Atom(value.clone()),
+            (_, Some(rows)) => {
+                let memory = Reservation::new(Purpose::Rows);
+                ResultValue::Rows(Rows { rows: rows.into_iter(), _memory: memory, guard: None })
+            }
+            _ => return Err(ReqlError::internal("The answer in a receipt is malformed.")),
+        };
+        Ok(Self { value, profile: None })
+    }
+
     pub(super) fn into_answer(self, acknowledgement: Acknowledgement) -> Answer {
         let outcome = match self.value {
             ResultValue::Atom(value) => Outcome::Atom(value),

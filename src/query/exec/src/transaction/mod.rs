@@ -6,6 +6,7 @@
 mod attempt;
 mod chance;
 mod history;
+mod idempotency;
 mod open;
 mod registry;
 mod replay;
@@ -20,7 +21,7 @@ use std::time::Duration;
 use photondb_base::{Cancel, inline_budget};
 use photondb_catalog::Principal;
 use photondb_reql::{
-    Ast, Effect, ErrorKind, GlobalOptions, READ_MODE, ReqlError, StartQuery, TermType, TransactionMode,
+    Ast, Effect, ErrorKind, GlobalOptions, READ_MODE, Reason, ReqlError, StartQuery, TermType, TransactionMode,
 };
 use photondb_table::{Acknowledgement, Precedence};
 
@@ -29,6 +30,7 @@ pub use self::attempt::commit_error;
 use self::attempt::{Attempt, Results};
 use self::chance::Chance;
 pub use self::history::{Digest, History, Marker, ReplayError, SharedDigest};
+pub use self::idempotency::{IdempotencyKey, KEPT_ANSWER_BYTES_MAX};
 pub use self::open::TransactionStatus;
 pub use self::registry::Transactions;
 pub use self::statement::{
@@ -99,6 +101,7 @@ pub(crate) fn run(
     defaults: &Arc<EvaluationOptions>,
     request: Request,
     mode: TransactionMode,
+    key: Option<&IdempotencyKey>,
 ) -> Result<Answer, Failure> {
     let Request { query, principal, cancel, memory } = request;
     let caller = Caller { services, cancel: &cancel, memory: &memory };
@@ -110,7 +113,7 @@ pub(crate) fn run(
     match mode {
         TransactionMode::Whole => run_with_deadline(caller, || {
             let start = |services| statement.start(caller, services);
-            run_whole(caller, &statement.principal, memory_limit, &statement.ast, &start)
+            run_whole(caller, &statement.principal, memory_limit, &statement.ast, &start, key)
         }),
         TransactionMode::Snapshot => run_on_snapshot(caller, &statement),
         _ if is_restricted(services, &statement.principal) => {
@@ -157,7 +160,7 @@ pub(crate) fn run_planned(
     ast: &Ast,
     start: Start<'_>,
 ) -> Result<Answer, Failure> {
-    run_whole(caller, principal, caller.services.memory.limits().query_bytes, ast, start)
+    run_whole(caller, principal, caller.services.memory.limits().query_bytes, ast, start, None)
         .map_err(without_writes)
 }
 
@@ -184,12 +187,16 @@ fn run_whole(
     memory_limit: usize,
     ast: &Ast,
     start: Start<'_>,
+    key: Option<&IdempotencyKey>,
 ) -> Result<Answer, ReqlError> {
     let services = caller.services;
     let budget = services.memory_budget(Arc::clone(caller.memory), memory_limit);
     let mut first = Attempt::begin(services, Arc::new(budget))?;
     let work = |attempt: &Attempt, _| {
         let results = allowance::attempt(|| attempt.run(services, ast, None, start))?;
+        if let Some(key) = key {
+            key.remember(services, principal, &attempt.transaction, results.to_kept())?;
+        }
         Ok(results.into_answer(attempt.commit(caller)?))
     };
     let precedence =
@@ -242,7 +249,7 @@ pub(crate) fn check_terms(ast: &Ast) -> Result<(), ReqlError> {
     let Some((site, term)) = ast.terms().find(|(_, term)| is_refused(*term)) else { return Ok(()) };
     let name = term.info().method;
     let message = format!("`{name}` cannot be used in a transaction, which only reads and writes documents.");
-    Err(EvalError::logic(message).at(site).into_reql(ast))
+    Err(EvalError::logic(message).because(Reason::NotTransactional).at(site).into_reql(ast))
 }
 
 /// The error after which a client should run its whole transaction again.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use photondb_base::{Cancel, inline_budget};
 use photondb_catalog::{Catalog, CatalogBranch, Principal};
+use photondb_datum::Datum;
 use photondb_reql::{Ast, ErrorKind, ReqlError};
 use photondb_table::{Acknowledgement, Precedence, RebaseError, Shards, Transaction};
 
@@ -14,6 +15,7 @@ use super::Caller;
 use super::attempt::Attempt;
 use super::chance::Chance;
 use super::history::History;
+use super::idempotency::IdempotencyKey;
 use super::open::OpenTransaction;
 use super::registry::Transactions;
 use crate::environment::{Environment, EvaluationOptions, QueryServices};
@@ -243,6 +245,12 @@ impl StatementCaller {
         self.services.memory_budget(usage, bytes_max)
     }
 
+    /// The answer to an earlier request with this key, if that has committed. The response must wait for the
+    /// acknowledgement, also if it is an error.
+    pub fn recall(&self, key: &IdempotencyKey, acknowledgement: &mut Acknowledgement) -> Result<Option<Datum>> {
+        key.recall(&self.services, &self.principal, acknowledgement)
+    }
+
     /// Begins a transaction of this statement alone.
     pub fn begin(&self) -> Result<StatementTransaction> {
         Attempt::begin(&self.services, Arc::new(self.budget(Arc::clone(&self.memory))))
@@ -355,6 +363,12 @@ impl StatementTransaction {
         let next = self.0.transaction.rebase(branch.map(CatalogBranch::tables), keeps_reads)?;
         self.0.continue_with(next);
         Ok(())
+    }
+
+    /// Makes the commit of this attempt store the answer to a request, or fail if its key has one. `None` stands for an
+    /// answer that is too large.
+    pub fn remember(&self, caller: &StatementCaller, key: &IdempotencyKey, answer: Option<Datum>) -> Result<()> {
+        key.remember(&caller.services, &caller.principal, &self.0.transaction, answer)
     }
 
     /// Stores the changes. It does not wait for the log. Afterwards, the transaction can only be restarted.

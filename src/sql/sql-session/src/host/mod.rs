@@ -140,7 +140,7 @@ impl Host {
         // In a cluster, a commit waits for other servers.
         let is_short =
             input_bytes <= INLINE_QUERY_BYTES_MAX && !(request.commits() && database.engine.is_replicated());
-        if is_short && matches!(request.work, Work::Commit) {
+        if is_short && request.work.is_commit() {
             gather_commits(database).await;
         }
         let limits = caller.restricted_limits();
@@ -186,12 +186,12 @@ fn admit(context: &Context, caller: &StatementCaller, work: &Work, input_bytes: 
     }
     // Describing the tables of a restricted user may read rows each time.
     if matches!(work, Work::Connect | Work::Describe(..)) && limits.is_none()
-        || matches!(work, Work::CheckAccess(_) | Work::ApplyMarkers)
+        || matches!(work, Work::CheckAccess(_) | Work::ApplyMarkers | Work::Recall(_))
     {
         return Ok(());
     }
     context.process.activity.count_query();
-    if matches!(work, Work::Commit) {
+    if work.is_commit() {
         return Ok(());
     }
     context.count_request(caller.principal(), limits.as_ref()).map_err(from_reql)

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use photondb_base::inline_budget::run_inline;
+use photondb_datum::Datum;
 use photondb_exec::StatementCaller;
 use photondb_reql::ReqlError;
 use photondb_server::durability::wait_for_seen;
@@ -17,7 +18,7 @@ use super::locks::{Obstacle, RequestLocks};
 use super::transaction::OpenTransaction;
 use super::{Host, RowAccess, Served, administration, definition, final_error};
 use crate::errors::{from_reql, transaction_lost};
-use crate::request::{Request, Work};
+use crate::request::{Request, Response, Work};
 use crate::statement::Statement;
 
 /// How often a statement outside of a transaction is tried before its conflict is reported.
@@ -204,7 +205,14 @@ impl Task {
             (None, Work::CreateTemporarySchema(_) | Work::Register | Work::CountRegistered | Work::Watch) => {
                 Err(Error::internal("this request is no task"))
             }
-            (None, Work::Commit | Work::ApplyMarkers) => Err(transaction_lost()),
+            (None, Work::Recall(key)) => {
+                let kept = caller.recall(key, &mut acknowledgement).map_err(from_reql);
+                kept.map(|kept| {
+                    let text = kept.as_ref().and_then(Datum::as_str).unwrap_or_default().to_owned();
+                    (Response { count: kept.is_some().into(), text, ..Response::default() }, None)
+                })
+            }
+            (None, Work::Commit | Work::CommitOnce(_) | Work::ApplyMarkers) => Err(transaction_lost()),
         };
         if request.facts.settings.demands_hard_commits() {
             acknowledgement.durable = acknowledgement.durable.max(acknowledgement.written);
@@ -221,7 +229,7 @@ impl Task {
 
     /// Ends a committed transaction. Those that wait for its locks need not wait for the log.
     fn finish(self) {
-        if let (Work::Commit, Some(part)) = (&self.request.work, &self.request.transaction) {
+        if self.request.work.is_commit() && let Some(part) = &self.request.transaction {
             self.host.handles.release(part.id, self.caller.principal());
         }
     }

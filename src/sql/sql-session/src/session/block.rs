@@ -37,6 +37,8 @@ pub enum TransactionStatus {
 
 pub(super) struct Block {
     pub(super) is_explicit: bool,
+    /// Whether it ends with [`SqlSession::commit_once`], so that nothing of it may be committed before.
+    pub(super) is_keyed: bool,
     is_failed: bool,
     /// Whether a query or a write has run, after which the isolation level is fixed.
     pub(super) has_run: bool,
@@ -171,6 +173,7 @@ impl SqlSession {
             facts.transaction_time_us = facts.statement_time_us;
             Block {
                 is_explicit: false,
+                is_keyed: false,
                 is_failed: false,
                 has_run: false,
                 has_committed_early: false,
@@ -212,16 +215,25 @@ impl SqlSession {
 
     /// Ends the block, whether or not its changes can be stored.
     pub(super) async fn commit(&mut self) -> Result<()> {
-        let committed = self.commit_hosted().await.map_err(|error| self.mention_early_commit(error));
+        if let Some(block) = self.block.as_mut().filter(|block| block.is_keyed) {
+            // Its answer is not complete yet.
+            block.is_explicit = false;
+            return Ok(());
+        }
+        self.commit_by(Work::Commit).await
+    }
+
+    pub(super) async fn commit_by(&mut self, work: Work) -> Result<()> {
+        let committed = self.commit_hosted(work).await.map_err(|error| self.mention_early_commit(error));
         self.end_block(committed.is_ok());
         committed
     }
 
-    async fn commit_hosted(&mut self) -> Result<()> {
+    async fn commit_hosted(&mut self, work: Work) -> Result<()> {
         if !self.block.as_ref().is_some_and(Block::is_hosted) {
             return Ok(());
         }
-        let committed = Box::pin(self.send(Work::Commit)).await;
+        let committed = Box::pin(self.send(work)).await;
         let block = self.block();
         if let Some(hosted) = block.hosted.take().filter(|_| committed.is_ok()) {
             hosted.handle.forget();

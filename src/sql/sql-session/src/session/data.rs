@@ -78,16 +78,18 @@ impl SqlSession {
             Box::pin(self.prepare_registration(effects.locks_for_session, effects.may_leave_no_locks))
                 .await?;
         }
-        let may_split = writes && !self.settings().is_atomic();
+        let is_keyed = self.block().is_keyed;
+        let may_split = writes && !is_keyed && !self.settings().is_atomic();
         // Only a transaction knows which actions of foreign keys are off. An insert may still commit in parts.
         let may_cascade = writes
             && self.settings().defers_foreign_keys()
             && (self.settings().is_atomic() || matches!(effects.write, Some("UPDATE" | "DELETE")));
         let block = self.block();
         block.has_run = true;
-        let is_alone = !block.is_explicit && !may_cascade && (is_last || may_split);
+        let is_alone = !block.is_explicit && !is_keyed && !may_cascade && (is_last || may_split);
         if !is_alone
             && (needs_fork
+                || is_keyed
                 || effects.calls_leader
                 || effects.calls_routine
                 || !self.settings().is_read_committed())

@@ -191,6 +191,10 @@ impl Failure {
         self.error.reason()
     }
 
+    pub(super) fn state(&self) -> SqlState {
+        self.error.state()
+    }
+
     pub(super) fn new(code: &'static str, error: Error) -> Self {
         Self { code, error }
     }
@@ -214,6 +218,8 @@ impl Failure {
             "RATE_LIMIT_EXCEEDED" => 429,
             "INTERNAL_ERROR" => 500,
             "TABLE_PAUSED" => 503,
+            _ if self.reason() == Reason::KeyReused => 422,
+            _ if self.reason() == Reason::AlreadyStored => 409,
             _ if self.error.state() == SqlState::TRANSACTION_RESOLUTION_UNKNOWN => 502,
             _ if self.error.state() == SqlState::CANNOT_CONNECT_NOW => 503,
             _ => 400,
@@ -225,6 +231,7 @@ impl Failure {
         let mut fields = json!({
             "kind": "SqlError", "code": self.code, "sqlstate": error.state().code(), "message": error.message(),
             "detail": error.detail(), "hint": error.hint(), "position": error.position(),
+            "reason": (error.reason() != Reason::Other).then_some(error.reason().name()),
         });
         if let Some(fields) = fields.as_object_mut() {
             fields.retain(|_, value| !value.is_null());

@@ -3,6 +3,7 @@
 //! Over HTTP, a request has a session of its own and gets all its results at once. A connection of the command line keeps
 //! its session, and gets one result or a part of one in each answer.
 
+mod idempotency;
 mod json;
 mod objects;
 mod script;
@@ -11,6 +12,7 @@ mod subscription;
 use std::time::Instant;
 
 use bytes::Bytes;
+use photondb_exec::IdempotencyKey;
 use photondb_server::BoxFuture;
 use photondb_server::metrics::QueryKind;
 use photondb_server::protocol::ClientSession;
@@ -19,8 +21,9 @@ use photondb_sql_value::{Error, SqlState};
 use serde::Serialize;
 
 use crate::errors::from_reql;
+use crate::session::Repetition;
 use crate::{Settings, SqlSession, Tag, TransactionStatus};
-use json::{Failure, Request, write_with_array};
+use json::{Failure, Request, invalid_request, write_with_array};
 pub(crate) use objects::ObjectWriter;
 use script::{Budget, Route, Script};
 use subscription::PolledSubscription;
@@ -39,6 +42,7 @@ pub(crate) fn open_channel(client: ClientSession, lifetime: SqlLifetime) -> Box<
         client,
         lifetime,
         route: Route { form: SqlForm::Versioned, socket_url: None },
+        key: None,
         script: None,
         subscription: None,
         session: None,
@@ -49,6 +53,8 @@ struct Channel {
     client: ClientSession,
     lifetime: SqlLifetime,
     route: Route,
+    /// The idempotency key of its only request.
+    key: Option<String>,
     /// The rest of the last request.
     script: Option<Script>,
     /// The subscription with which it has ended.
@@ -109,6 +115,10 @@ impl SqlChannel for Channel {
         self.route = Route { form, socket_url: Some(socket_url) };
     }
 
+    fn set_idempotency_key(&mut self, key: String) {
+        self.key = Some(key);
+    }
+
     fn subscribe(self: Box<Self>, subscriber: SqlSubscriber) -> BoxFuture<'static, serde_json::Value> {
         let client = self.client;
         Box::pin(async move {
@@ -166,6 +176,8 @@ impl Channel {
         let client = &self.client;
         client.lease().check().map_err(from_reql)?;
         let limits = client.context().restricted_limits(client.principal());
+        let key = self.key.take().map(|key| IdempotencyKey::new(&key, [&body[..], &[self.route.form as u8]]));
+        let key = key.transpose().map_err(|error| invalid_request(error.message))?;
         let request = match body.len() {
             ..=INLINE_REQUEST_BYTES_MAX => Request::decode(&body)?,
             _ => client
@@ -204,8 +216,17 @@ impl Channel {
             (None, false) => Script::parse(session, request, self.route.clone()).await?,
             _ => return Err(Error::new(SqlState::PROTOCOL_VIOLATION, "`next` must follow `has_more`").into()),
         };
-        let has_parts = self.lifetime == SqlLifetime::Connection;
-        if let Some(definition) = script.final_subscription(session).filter(|_| has_parts) {
+        if self.lifetime == SqlLifetime::Request {
+            let repetition = key.as_ref().map(|_| Repetition::of(script.statements())).transpose()?;
+            return match key.zip(repetition) {
+                None | Some((_, Repetition::Harmless)) => run_whole(session, client, script, succeeded).await,
+                Some((key, repetition)) => {
+                    Box::pin(idempotency::run_once(session, client, script, &key, repetition)).await
+                }
+            };
+        }
+
+        if let Some(definition) = script.final_subscription(session) {
             session.sync().await?;
             if session.status() != TransactionStatus::Idle {
                 let message = "SUBSCRIBE TO cannot run inside a transaction block";
@@ -214,30 +235,15 @@ impl Channel {
             let subscription = PolledSubscription::start(client.clone(), definition, script.wants_text());
             return self.subscription.insert(subscription).next_part().await;
         }
-        let bytes_max = if has_parts || limits.is_some() { SMALL_ANSWER_BYTES_MAX } else { ANSWER_BYTES_MAX };
+
         let mut results = Vec::new();
-        loop {
-            let tag =
-                script.write_next(session, client, Budget { bytes_max, has_parts }, &mut results).await?;
-            if script.is_done() {
-                break;
-            }
+        let budget = Budget { bytes_max: SMALL_ANSWER_BYTES_MAX, has_parts: true };
+        let tag = script.write_next(session, client, budget, &mut results).await?;
+        if script.is_done() {
+            session.sync().await?;
+        } else {
             succeeded.add(tag, session);
-            if has_parts {
-                self.script = Some(script);
-                return Ok(results);
-            }
-            if results.len() > bytes_max + ANSWER_MARGIN_BYTES {
-                let message = "the results are too large for one answer";
-                return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message).into());
-            }
-            results.push(b',');
-            tokio::task::coop::consume_budget().await;
-        }
-        session.sync().await?;
-        if !has_parts && session.status() != TransactionStatus::Idle {
-            let message = "a transaction must end within its request, so this one is rolled back";
-            return Err(Error::new(SqlState::INVALID_TRANSACTION_STATE, message).into());
+            self.script = Some(script);
         }
         Ok(results)
     }
@@ -253,4 +259,35 @@ impl Channel {
             session.take_notices();
         }
     }
+}
+
+/// Runs all statements of a request over HTTP. Returns JSON objects, separated by commas.
+async fn run_whole(
+    session: &mut SqlSession,
+    client: &ClientSession,
+    mut script: Script,
+    succeeded: &mut Succeeded,
+) -> Result<Vec<u8>, Failure> {
+    let bytes_max = if client.restricted_limits().is_some() { SMALL_ANSWER_BYTES_MAX } else { ANSWER_BYTES_MAX };
+    let mut results = Vec::new();
+    loop {
+        let tag = script.write_next(session, client, Budget { bytes_max, has_parts: false }, &mut results).await?;
+        if script.is_done() {
+            break;
+        }
+        succeeded.add(tag, session);
+        if results.len() > bytes_max + ANSWER_MARGIN_BYTES {
+            let message = "the results are too large for one answer";
+            return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message).into());
+        }
+        results.push(b',');
+        tokio::task::coop::consume_budget().await;
+    }
+
+    session.sync().await?;
+    if session.status() != TransactionStatus::Idle {
+        let message = "a transaction must end within its request, so this one is rolled back";
+        return Err(Error::new(SqlState::INVALID_TRANSACTION_STATE, message).into());
+    }
+    Ok(results)
 }

@@ -68,7 +68,7 @@ pub(super) struct Script {
     route: Route,
     /// The user of `EXECUTE AS` in the current statement.
     as_user: Option<String>,
-    request: Request,
+    request: Arc<Request>,
     statements: std::vec::IntoIter<Statement>,
     /// The rest of the current result.
     rows: Option<Rows>,
@@ -92,11 +92,28 @@ impl Script {
             _ => Ok(Self {
                 route,
                 as_user: None,
-                request,
+                request: Arc::new(request),
                 statements: statements.into_iter(),
                 rows: None,
                 row_count: 0,
             }),
+        }
+    }
+
+    /// The statements that have not begun.
+    pub(super) fn statements(&self) -> &[Statement] {
+        self.statements.as_slice()
+    }
+
+    /// A script with those statements, for another attempt.
+    pub(super) fn again(&self) -> Self {
+        Self {
+            route: self.route.clone(),
+            as_user: None,
+            request: Arc::clone(&self.request),
+            statements: self.statements.clone(),
+            rows: None,
+            row_count: 0,
         }
     }
 

@@ -59,12 +59,21 @@ impl Transaction {
     }
 
     fn commit_documents(&self, metadata: Option<Batch>) -> Result<Acknowledgement, TableError> {
-        let Progress { fork, writes, quotas, attached, .. } = std::mem::take(&mut *self.progress.lock());
+        self.check_no_receipt()?;
+        let Progress { fork, writes, quotas, receipt, .. } = std::mem::take(&mut *self.progress.lock());
         let may_wait = metadata.is_none();
-        let mut metadata = metadata.or(attached.map(|batch| *batch));
-        let is_hard = metadata.is_some() || writes.iter().any(|write| write.durability == Durability::Hard);
+        let mut is_hard =
+            metadata.is_some() || writes.iter().any(|write| write.durability == Durability::Hard);
         let mut changes =
             net_changes(writes).filter(|_| !self.has_conflict()).ok_or_else(|| self.conflict())?;
+
+        let mut metadata = metadata;
+        if let Some(receipt) = receipt {
+            // Without changes, the answer tells what was read, and that must survive a power failure.
+            is_hard |= receipt.durability == Durability::Hard || changes.is_empty();
+            let new_batch = if changes.is_empty() { Batch::new } else { empty_addition };
+            metadata.get_or_insert_with(new_batch).extend(&receipt.batch);
+        }
         if changes.is_empty() && metadata.is_none() {
             self.validate_read_only(&fork)?;
 
@@ -127,6 +136,14 @@ impl Transaction {
             self.shards.builder_of(table).keep_up_table(table);
         }
         stored.ok_or_else(|| self.conflict())
+    }
+
+    /// Fails if the write has been stored before. The read makes a rival that commits meanwhile cause a conflict.
+    fn check_no_receipt(&self) -> Result<(), TableError> {
+        let Some(key) = self.progress.lock().receipt.as_ref().map(|receipt| receipt.key.clone()) else {
+            return Ok(());
+        };
+        key.find(self.trees().as_ref())?.map_or(Ok(()), |_| Err(TableError::AlreadyStored))
     }
 
     fn enter_gates<'a>(

@@ -43,6 +43,7 @@ use super::latch::Latches;
 use super::table::{OpenTable, TableState};
 use crate::error::{TRANSACTION_SIZE, TableError};
 use crate::limits::TRANSACTION_BYTES_MAX;
+use crate::receipts::ReceiptKey;
 
 /// One attempt of a transaction. It is used through [`Shards`](crate::Shards), by one query at a time. Dropping it rolls
 /// it back.
@@ -88,9 +89,16 @@ struct Progress {
     quotas: Quotas,
     /// Whether a check of a foreign key was skipped.
     has_deferred: bool,
-    /// Changes of trees that belong to no table.
-    attached: Option<Box<Batch>>,
+    receipt: Option<Box<Receipt>>,
     commit_hooks: Vec<CommitHook>,
+}
+
+/// The receipt that a commit stores.
+#[derive(Clone)]
+struct Receipt {
+    key: ReceiptKey,
+    batch: Batch,
+    durability: Durability,
 }
 
 /// Runs once when its transaction has committed.
@@ -327,13 +335,16 @@ impl Transaction {
         TableError::Conflict
     }
 
-    fn base(&self) -> Arc<dyn Snapshot> {
+    /// The state on which it has begun. What is read from it causes no conflict.
+    pub fn base(&self) -> Arc<dyn Snapshot> {
         Arc::clone(self.progress.lock().fork.base())
     }
 
-    /// Sets changes of trees that belong to no table. The commit stores them durably, and reads do not see them before.
-    pub fn attach(&self, batch: Batch) {
-        self.progress.lock().attached = Some(Box::new(batch));
+    /// Sets the receipt that the commit stores, with at least this durability. Reads do not see it before. The commit
+    /// fails with [`TableError::AlreadyStored`] if its key has one by then.
+    pub fn attach(&self, key: ReceiptKey, record: &Datum, until_ms: u64, durability: Durability) {
+        let batch = key.store(record, until_ms);
+        self.progress.lock().receipt = Some(Box::new(Receipt { key, batch, durability }));
     }
 
     /// Adds something to do after the commit. A return to an earlier savepoint removes it.

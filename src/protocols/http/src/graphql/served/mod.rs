@@ -13,17 +13,18 @@ use axum::http::header::{ALLOW, CACHE_CONTROL, CONTENT_TYPE, UPGRADE};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
-use photondb_datum::Datum;
+use photondb_datum::{Datum, Text};
 use photondb_graphql::limits::REQUEST_BYTES_MAX;
 use photondb_graphql::{OperationKind, Request, parse_json};
 
 use self::failure::Failure;
-use self::runner::Runner;
+use self::runner::{Prepared, Runner};
 use super::refusal;
 use crate::caller::Caller;
 use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::extract::{PathParameters, QueryParameters};
+use crate::idempotency_header::with_key;
 use crate::{body, negotiation};
 
 const JSON: &str = "application/json";
@@ -35,7 +36,7 @@ pub(super) async fn get(State(shared): State<Arc<Shared>>, mut parts: Parts) -> 
         if parts.headers.get(UPGRADE).is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"websocket")) {
             return socket::open(shared, parts).await;
         }
-        let runner = identify(shared, &mut parts).await?;
+        let (runner, _) = identify(shared, &mut parts).await?;
         let QueryParameters::<BTreeMap<String, String>>(given) =
             QueryParameters::from_request_parts(&mut parts, &()).await?;
         let mut parameters = Vec::new();
@@ -45,7 +46,7 @@ pub(super) async fn get(State(shared): State<Arc<Shared>>, mut parts: Parts) -> 
                 parameters.push((name, if is_json { parse_json(text.as_bytes())? } else { text.into() }));
             }
         }
-        answer(&runner, &parts, &Datum::object(parameters)).await
+        answer(&runner, &parts, &Datum::object(parameters), None).await
     };
     answering.await.unwrap_or_else(refusal)
 }
@@ -53,7 +54,7 @@ pub(super) async fn get(State(shared): State<Arc<Shared>>, mut parts: Parts) -> 
 pub(super) async fn post(State(shared): State<Arc<Shared>>, request: HttpRequest) -> Response {
     let (mut parts, body) = request.into_parts();
     let answering = async {
-        let runner = identify(shared, &mut parts).await?;
+        let (runner, key) = identify(shared, &mut parts).await?;
         let bytes = match runner.session.restricted_limits().map(|limits| limits.request_bytes_max) {
             Some(max) if max < REQUEST_BYTES_MAX => {
                 body::read_within(&parts.headers, body, Some(max)).await?
@@ -61,21 +62,23 @@ pub(super) async fn post(State(shared): State<Arc<Shared>>, request: HttpRequest
             _ => body::read_at_most(&parts.headers, body, REQUEST_BYTES_MAX).await?,
         };
         body::check_json(&parts.headers)?;
-        answer(&runner, &parts, &runner.parse(bytes).await?).await
+        answer(&runner, &parts, &runner.parse(bytes).await?, key).await
     };
     answering.await.unwrap_or_else(refusal)
 }
 
-async fn identify(shared: Arc<Shared>, parts: &mut Parts) -> Result<Runner, HttpError> {
-    let session = Caller::from_request_parts(parts, &shared).await?.session(&shared);
-    Ok(Runner { shared, session, database: database(parts).await? })
+/// Returns the runner for the user of a request, and its idempotency key.
+async fn identify(shared: Arc<Shared>, parts: &mut Parts) -> Result<(Runner, Option<Text>), HttpError> {
+    let caller = Caller::from_request_parts(parts, &shared).await?;
+    let session = caller.session(&shared);
+    Ok((Runner { shared, session, database: database(parts).await? }, caller.idempotency_key))
 }
 
 async fn database(parts: &mut Parts) -> Result<Arc<str>, HttpError> {
     Ok(PathParameters::<String>::from_request_parts(parts, &()).await?.0.into())
 }
 
-async fn answer(runner: &Runner, parts: &Parts, parameters: &Datum) -> Result<Response, HttpError> {
+async fn answer(runner: &Runner, parts: &Parts, parameters: &Datum, key: Option<Text>) -> Result<Response, HttpError> {
     let is_strict = negotiation::preferred(&parts.headers, &[JSON, GRAPHQL_JSON]) == GRAPHQL_JSON;
     let mut response = match runner.prepare(&Request::read(parameters)?).await {
         Err(failure) => failure.into_response(is_strict),
@@ -89,10 +92,13 @@ async fn answer(runner: &Runner, parts: &Parts, parameters: &Datum) -> Result<Re
                     HttpError::new(StatusCode::METHOD_NOT_ALLOWED, "BadRequest", "A mutation needs POST.");
                 ([(ALLOW, "POST")], refusal(error)).into_response()
             }
-            _ => match runner.execute(prepared).await {
-                Ok(json) => Response::new(json.into()),
-                Err(failure) => failure.into_response(is_strict),
-            },
+            _ => {
+                let query = with_key(prepared.query, key.as_ref())?;
+                match runner.execute(Prepared { query, ..prepared }).await {
+                    Ok(json) => Response::new(json.into()),
+                    Err(failure) => failure.into_response(is_strict),
+                }
+            }
         },
     };
     let media_type = if is_strict {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use photondb_base::inline_budget;
 use photondb_datum::Datum;
 use photondb_reql::ErrorKind;
+use photondb_reql::Reason;
 use photondb_table::{
     ChangePair, Conflict, RefusedRow, ReturnChanges, RowError, Verb, WriteFunction, WriteSummary,
     check_replacement, duplicate_key, primary_key_of,
@@ -39,9 +40,10 @@ impl<'a> SystemRows<'a> {
         env.check_cancelled()?;
         if env.transaction().is_some() {
             return Err(EvalError::logic(format!(
-                "The system table `{}` cannot be written in a transaction.  Run this query without its `read_mode`.",
+                "The system table `{}` cannot be written in a transaction.  Run this query without its `read_mode` or its idempotency key.",
                 table.full_name()
-            )));
+            ))
+            .because(Reason::NotTransactional));
         }
         Ok(Self { env, handle: env.query()?.open_table(table)?, table, return_changes })
     }

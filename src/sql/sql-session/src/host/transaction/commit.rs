@@ -1,6 +1,7 @@
 //! Committing a transaction, with its definitions and notifications.
 
 use photondb_catalog::{CatalogBranch, CatalogError, Permission, Scope};
+use photondb_datum::Datum;
 use photondb_exec::{StatementTransaction, TransactionEntry};
 use photondb_sql_schema::table_error;
 use photondb_sql_value::{Error, Result, SqlState};
@@ -12,6 +13,7 @@ use super::progress::{Progress, branch_error};
 use crate::errors::{cancelled, conflict, from_reql, require_worker};
 use crate::host::execution::{REPLANS_MAX, Runner};
 use crate::host::replay::SHORT_STEPS_MAX;
+use crate::request::KeyedAnswer;
 
 /// Transactions with more changes are committed on a worker.
 const INLINE_CHANGES_MAX: usize = 32;
@@ -19,7 +21,31 @@ const INLINE_CHANGES_MAX: usize = 32;
 const BRANCH_COMMITS_MAX: usize = 50;
 
 impl Progress {
-    pub(super) fn commit(&mut self, runner: Runner<'_>, entry: &TransactionEntry) -> Result<Acknowledgement> {
+    /// Commits, unless a request with the same key has done so.
+    pub(super) fn commit_once(
+        &mut self,
+        runner: Runner<'_>,
+        entry: &TransactionEntry,
+        keyed: &KeyedAnswer,
+    ) -> Result<Acknowledgement> {
+        let has_effect = self.attempt.changes() > 0 || !self.actions.is_empty();
+        if has_effect || !keyed.has_only_queries {
+            return self.commit(runner, entry, Some(keyed));
+        }
+
+        // A function may have found nothing to do because the first attempt has done it.
+        match runner.caller.recall(&keyed.key, &mut Acknowledgement::default()) {
+            Ok(None) => self.commit(runner, entry, None),
+            _ => Err(write_error(TableError::AlreadyStored)),
+        }
+    }
+
+    pub(super) fn commit(
+        &mut self,
+        runner: Runner<'_>,
+        entry: &TransactionEntry,
+        keyed: Option<&KeyedAnswer>,
+    ) -> Result<Acknowledgement> {
         let is_long = self.attempt.changes() > INLINE_CHANGES_MAX
             || self.replays && self.recorder.len() > SHORT_STEPS_MAX;
         if is_long
@@ -33,8 +59,9 @@ impl Progress {
             self.attempt.fork().accept_changed_partitions();
         }
         let acknowledgement = if self.replays {
-            self.commit_replaying(runner)?
+            self.commit_replaying(runner, keyed)?
         } else {
+            remember(runner, &self.attempt, keyed)?;
             let committed = runner.caller.cancel().scope(|| self.commit_rebasing(runner));
             if committed.as_ref().err().is_none_or(|error| error.state() == SqlState::SERIALIZATION_FAILURE) {
                 entry.count_commit(committed.is_ok());
@@ -97,7 +124,7 @@ impl Progress {
         Err(conflict())
     }
 
-    fn commit_replaying(&mut self, runner: Runner<'_>) -> Result<Acknowledgement> {
+    fn commit_replaying(&mut self, runner: Runner<'_>, keyed: Option<&KeyedAnswer>) -> Result<Acknowledgement> {
         // A replay also checks permissions and row rules again.
         if self.attempt.changes() > 0 && (self.recorder.needs_replay() || self.has_old_definitions(runner)) {
             self.advance(runner)?;
@@ -109,6 +136,7 @@ impl Progress {
                     self.recorder.replay(runner, attempt)?;
                 }
                 check_on_fork(runner, attempt, true)?;
+                remember(runner, attempt, keyed)?;
                 attempt.commit(runner.caller).map_err(from_reql)
             });
             match committed.map_err(from_reql)? {
@@ -197,6 +225,12 @@ pub(super) fn check_on_fork(
             is_restricted,
         ))
     })
+}
+
+/// Adds the receipt of a request with a key to an attempt. A rebase keeps it, but a replay does not.
+fn remember(runner: Runner<'_>, attempt: &StatementTransaction, keyed: Option<&KeyedAnswer>) -> Result<()> {
+    let Some(KeyedAnswer { key, answer, .. }) = keyed else { return Ok(()) };
+    attempt.remember(runner.caller, key, answer.as_deref().map(Datum::from)).map_err(from_reql)
 }
 
 fn write_error(error: TableError) -> Error {

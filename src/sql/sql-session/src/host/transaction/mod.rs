@@ -220,7 +220,11 @@ impl OpenTransaction {
             Work::Define(statement) => progress.run_command(runner, statement),
             Work::ApplyMarkers => Ok((Response::default(), None)),
             Work::Commit => {
-                *acknowledgement = progress.commit(runner, &self.entry)?;
+                *acknowledgement = progress.commit(runner, &self.entry, None)?;
+                Ok((Response::default(), None))
+            }
+            Work::CommitOnce(keyed) => {
+                *acknowledgement = progress.commit_once(runner, &self.entry, keyed)?;
                 Ok((Response::default(), None))
             }
             _ => Err(outside_transactions()),
