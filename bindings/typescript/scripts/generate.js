@@ -18,6 +18,8 @@ const OMITTED = ["row"];
 const TYPES = { bool: "boolean", number: "number", string: "string", time: "Date", binary: "Uint8Array", array: "any[]", sequence: "any[]" };
 /** The same for parameters. @type {Record<string, string>} */
 const PARAMETERS = { number: "number", count: "number", position: "number", string: "string", name: "string", pattern: "string" };
+/** What stands for the names that no parameter may have. @type {Record<string, string>} */
+const RESERVED = { function: "callback", arguments: "values" };
 /** The receivers that methods are restricted to. */
 const RECEIVERS = ["number", "string", "time"];
 
@@ -77,5 +79,5 @@ function parameter(text, position, all) {
   const name = text.replace("?", "");
   const type = PARAMETERS[name] ? `Argument<${PARAMETERS[name]}>` : "Input";
   const number = all.filter((other) => other.replace("?", "") === name).length > 1 ? position + 1 : "";
-  return `${name === "function" ? "callback" : name}${number}${text.endsWith("?") ? "?" : ""}: ${type}`;
+  return `${RESERVED[name] ?? name}${number}${text.endsWith("?") ? "?" : ""}: ${type}`;
 }

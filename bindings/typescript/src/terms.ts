@@ -9,6 +9,8 @@ export const TERMS = {
   maxval: { id: 181, isConstant: true },
   do: { id: 64 },
   js: { id: 11, optionsAfter: 1 },
+  call: { id: 1007, isWrite: true },
+  ask: { id: 1008 },
   args: { id: 154 },
   branch: { id: 65 },
   or: { id: 66 },
@@ -338,6 +340,8 @@ export interface Functions {
   /** The value below every other value. */ minval: Value<any>;
   /** The value above every other value. */ maxval: Value<any>;
   /** Evaluates JavaScript to a value or a function. */ js(string: Argument<string>, options?: { [Name in "timeout"]?: Input }): Value<any>;
+  /** Calls a stored function, which may write. */ call(name: Argument<string>, values?: Input): Value<any>;
+  /** Calls a stored function that only reads. */ ask(name: Argument<string>, values?: Input): Value<any>;
   /** Spreads an array into the arguments of the enclosing term. */ args(array: Input): Value<any>;
   /** The value after the first true condition, otherwise the last value. */ branch(...values: Input[]): Value<any>;
   /** Fails with a message. Without one, repeats the error that `default` has caught. */ error(message?: Input): Value<any>;

@@ -2,6 +2,7 @@
 
 import type { Auth } from "./auth.js";
 import type { Live } from "./live.js";
+import type { Pages } from "./pages.js";
 import type { Methods } from "./terms.js";
 
 /** The options of one run. Those of the wire protocol are written in camel case. */
@@ -11,7 +12,10 @@ export interface RunOptions {
   /** Whether live queries show this write before the server confirms it. */
   optimistic?: boolean;
   durability?: "hard" | "soft";
-  readMode?: "single" | "majority" | "outdated";
+  /** `serializable` and `snapshot` make the query one transaction. */
+  readMode?: "single" | "majority" | "outdated" | "serializable" | "snapshot";
+  /** Refuses a query that may write. */
+  readOnly?: boolean;
   arrayLimit?: number;
   /** Seconds after which the server stops the query. */
   queryTimeout?: number;
@@ -47,6 +51,12 @@ export interface LiveQuery<T> extends Query<T> {
   live(options?: LiveOptions): Live<T>;
 }
 
+/** A query whose rows can be followed page by page. It must be in the order of an index. */
+export interface PagedQuery<Item> extends Query<unknown> {
+  /** Returns the first `size` rows as a store that stays up to date, and can load more. */
+  pages(options: { size: number }): Pages<Item>;
+}
+
 /** A value, or a query that computes it. */
 export type Argument<T> = T | Query<T>;
 /** Anything that can be sent. */
@@ -56,7 +66,7 @@ type Scalar = null | boolean | number | string | Date | Uint8Array;
 type IsAny<T> = 0 extends 1 & T ? true : false;
 /** A value of which any part may be a query. */
 export type Deep<T> = IsAny<T> extends true ? Input : unknown extends T ? Input : Query<T> | DeepParts<T>;
-type DeepParts<T> = T extends Scalar | undefined ? T : T extends readonly (infer E)[] ? readonly Deep<E>[] : { [K in keyof T]: Deep<T[K]> };
+type DeepParts<T> = T extends Scalar | undefined ? T : T extends readonly [unknown, ...unknown[]] ? { readonly [K in keyof T]: Deep<T[K]> } : T extends readonly (infer E)[] ? readonly Deep<E>[] : { [K in keyof T]: Deep<T[K]> };
 /** Some fields of a document, at any depth. */
 export type Patch<T> = IsAny<T> extends true ? Record<string, Input> : { [K in keyof T]?: T[K] extends Scalar | readonly unknown[] | undefined ? Deep<T[K]> : Deep<T[K]> | Patch<NonNullable<T[K]>> };
 /** The result of a value that contains queries. */
@@ -170,6 +180,8 @@ export interface Base<T> extends LiveQuery<T>, TypedMethods<T>, Omit<Methods, ke
   (computed: Query<string | number>): Value<any>;
   /** Returns the rows of a sequence or a changefeed as they arrive. */
   rows(options?: RunOptions): AsyncGenerator<Row<T>, void>;
+  /** Returns the first `size` rows as a store that stays up to date, and can load more. They must be in the order of an index. */
+  pages(options: { size: number }): Pages<Row<T>>;
 }
 
 /** The methods that only databases, tables and selections have. */

@@ -3,6 +3,7 @@
 import { expectTypeOf } from "vitest";
 import { type Auth, createClient, type User } from "../src/index.js";
 import { useAuth, useLive, useMutation, useQuery } from "../src/react.js";
+import { createReplica } from "../src/sync.js";
 
 interface Note {
   id: string;
@@ -111,3 +112,55 @@ export function logins(standIn: Auth): void {
 const ownNotes = notes.getAll("ida", { index: "author" });
 expectTypeOf(notes.getAll(r.args(ownNotes("stars")), { index: "stars" }).run()).resolves.toEqualTypeOf<Note[]>();
 expectTypeOf(notes.getAll(r.args(orders("note").coerceTo("array"))).run()).resolves.toEqualTypeOf<Note[]>();
+
+interface Line {
+  id: string;
+  number: number;
+  count: number;
+  total: number;
+  state: "open" | "paid";
+}
+
+interface Billing {
+  lines: { row: Line; key: "id"; indexes: { pair: ["open" | "paid", number?] }; filled: "number" | "state"; generated: "total"; late: "number" | "total" };
+  viewers: { row: { id: string; ticket: number; _connection: string }; key: "id"; indexes: {} };
+  "pay()": { arguments: { line: string; note?: string }; result: Line | null; writes: true };
+  "due()": { arguments: Record<string, never>; result: number; writes: false };
+  "shop.rate()": { arguments: [string]; result: number; writes: false };
+}
+
+export async function declarations(billing = createClient<Billing>({ urls: "" })): Promise<void> {
+  const lines = billing.table("lines");
+  expectTypeOf(await billing.call("pay", { line: lines.nth(0)("id") }).run({ readMode: "serializable" })).toEqualTypeOf<Line | null>();
+  expectTypeOf(await billing.ask("due").add(billing.ask("shop.rate", ["EUR"])).run()).toEqualTypeOf<number>();
+  expectTypeOf(lines.orderBy({ index: "pair" }).pages({ size: 1 }).state.data).toEqualTypeOf<Line[] | undefined>();
+  lines.insert({ count: 1 });
+  lines.between(["open"], ["open", billing.maxval], { index: "pair" }).update({ count: 2 });
+  lines.get("a").replace({ id: "a", number: 1, count: 1, state: "paid" });
+  billing.table("viewers").present({ ticket: 1 });
+  createClient({ urls: "" }).call("anything", { a: 1 })("b");
+
+  // @ts-expect-error The column is generated.
+  lines.insert({ count: 1, total: 1 });
+  // @ts-expect-error The column is generated.
+  lines.filter({ count: 1 }).update((line) => ({ count: 2, total: line("count") }));
+  // @ts-expect-error The parts of the key are swapped.
+  lines.getAll([1, "open"], { index: "pair" });
+  // @ts-expect-error The function may write.
+  billing.ask("pay", { line: "a" });
+  // @ts-expect-error The arguments are missing.
+  billing.call("pay");
+  // @ts-expect-error There is no such parameter.
+  billing.call("pay", { line: "a", not: "b" });
+  // @ts-expect-error It is a function.
+  billing.table("pay()");
+
+  const local = createReplica(billing);
+  const [line] = await local.table("lines").run();
+  expectTypeOf(line!.total).toEqualTypeOf<number | undefined>();
+  expectTypeOf(line!.count).toEqualTypeOf<number>();
+  await local.table("lines").insert({ count: 1 }).run();
+  await local.call("pay", { line: "a" });
+  // @ts-expect-error The outbox holds no queries.
+  await local.call("pay", { line: billing.uuid() });
+}

@@ -383,3 +383,37 @@ test("a shape can have a function, also after a reopening", async (context) => {
   db.sync.unfollow(above.replaceAll("row", "task"), 2);
   assert.deepEqual(ids(await synced(db), t), [1]);
 });
+
+test("a write that uses the old row is merged or rejected, also after a restart", async (context) => {
+  const t = await createTable([1, 2, 3].map((id) => ({ id, n: 1, tags: ["a"] })));
+  const directory = mkdtempSync("data-");
+  const before = await synced(open(directory, { sync: optionsFor(t) }));
+  before.sync.pause();
+  write(before, `${t}.get(1).update(row => ({n: row('n').add(1), tags: row('tags').setUnion(['c'])}))`);
+  write(before, `r.expr([1, 2]).forEach(n => ${t}.get(2).replace(row => row.merge({n: row('n').sub(n)})))`);
+  write(before, `${t}.get(3).update(row => ({n: row('n').mul(2)}))`);
+  before.close();
+
+  await server.run(`${t}.update({n: 10, tags: ['a', 'b']})`);
+  const db = await synced(replica(context, t, { directory }));
+  assert.deepEqual(db.runSync(`${t}.orderBy('id').map(row => [row('n'), row('tags').count()])`), [[11, 3], [7, 2], [10, 2]]);
+  const [{ id, kind, writes }, ...others] = db.sync.rejected();
+  assert.deepEqual([kind, writes[0].key, others], ["Conflict", 3, []]);
+  db.sync.resend(id);
+  assert.equal((await synced(db)).runSync(`${t}.get(3)('n')`), 2);
+});
+
+test("a new row shows estimates, and the server stores its own values", async (context) => {
+  const t = await createTable([], { columns: [{ name: "owner", type: "text" }, { name: "at", type: "timestamptz", default_function: "() => r.now()" }] });
+  const db = await synced(replica(context, t));
+  db.sync.pause();
+  write(db, `${t}.insert({id: 1})`);
+  write(db, `${t}.get(1).update({text: 'a'})`);
+  const shown = db.runSync(`${t}.get(1)`);
+  assert.equal(shown.owner, ann.uid);
+
+  await pause(20);
+  const stored = (await synced(db)).runSync(`${t}.get(1)`);
+  assert.deepEqual({ ...stored, at: shown.at }, shown);
+  assert.ok(stored.at > shown.at);
+});

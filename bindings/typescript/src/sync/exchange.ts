@@ -103,7 +103,7 @@ export class Exchange {
   #nextPush(draft: Draft): object {
     const { first, next, sent, sentAt } = PROGRESS.of(draft);
     const { bytes_max } = SETTINGS.of(draft).limits;
-    const mutations: Mutation[] = [];
+    const mutations: Partial<Mutation>[] = [];
     let bytes = ENVELOPE_BYTES;
     this.#push = { isAnswered: false, answers: [], barrier: LINK.of(draft).requested };
     for (let number = first; number < Math.min(next, first + (sent || PUSH_MUTATIONS_MAX)); number++) {
@@ -115,7 +115,8 @@ export class Exchange {
         this.#push.answers.push({ kind: sent ? "OutcomeUnknown" : "Invalid", message: `The write is too large: the server accepts ${bytes_max} bytes at once.` });
         break;
       }
-      mutations.push(mutation);
+      // A server that knows no calls would accept an empty list of writes.
+      mutations.push(mutation.call ? { id: mutation.id, call: mutation.call } : mutation);
     }
     if (!sent && mutations.length > 0) PROGRESS.update(draft, { sent: mutations.length, sentAt: Date.now() });
     return { type: "push", mutations, age_ms: sent ? Math.max(0, Date.now() - sentAt) : 0 };

@@ -20,22 +20,36 @@ export function merge(current: Row | undefined, write: RowWrite, facts: TableFac
 
 export function tryMerge(current: Row | undefined, write: RowWrite, facts: TableFacts): Row | undefined | typeof CONFLICT {
   if (!current !== !write.old) return CONFLICT;
-  const rules = Object.entries(facts.merge).map(([path, kind]): Rule => ({ path: path.split("."), kind, magnitude: (value) => ranked(value, declaredTypeOf(facts, path)) }));
+  const rules = rulesFor(current, write, facts);
+  if (rules === CONFLICT) return rules;
   const merged = current ? mergeAt(rules, current, write.old, write.new ?? undefined) : write.new;
   if (merged === CONFLICT || merged === undefined) return merged;
 
   // A sum may need rounding. The key stays as it is, because the row is stored under it.
-  return storedRow(merged as Row, facts.columns?.filter(({ name }) => name !== facts.primary_key));
+  return storedRow({ ...write.estimates, ...(merged as Row) }, facts.columns?.filter(({ name }) => name !== facts.primary_key));
 }
+
+/** Where the table has no rule, one follows from how the write has used the row. A value that it has read must be unchanged. */
+function rulesFor(current: Row | undefined, { old, uses = [] }: RowWrite, facts: TableFacts): Rule[] | typeof CONFLICT {
+  const ruleOf = (path: string[], kind: Rule["kind"]): Rule => ({ path, kind, magnitude: (value) => ranked(value, declaredTypeOf(facts, path.join("."))) });
+  const own = Object.entries(facts.merge).map(([path, kind]) => ruleOf(path.split("."), kind));
+  const rules = [...own];
+  for (const { path, kind } of uses) {
+    if (own.some((rule) => rule.path.every((name, at) => name === path[at]))) continue;
+    if (kind !== "read") rules.push(ruleOf(path, kind));
+    else if (differAt(path, current, old ?? undefined)) return CONFLICT;
+  }
+  return rules;
+}
+
+const differAt = (path: string[], left: Field, right: Field): boolean => order(path.reduce(fieldIn, left), path.reduce(fieldIn, right)) !== 0;
 
 /** `rules` are those at and below this value, with the rest of their paths. */
 function mergeAt(rules: Rule[], current: Field, old: Field, next: Field): Field | typeof CONFLICT {
   if (order(old, next) === 0) return current;
-  if (rules[0]?.path.length === 0) return mergeBy(rules[0], current, old, next);
-  if (!isPlain(next)) {
-    const hasChanged = (path: string[]): boolean => order(path.reduce(fieldIn, current), path.reduce(fieldIn, old)) !== 0;
-    return rules.some(({ path, kind }) => kind === "strict" && hasChanged(path)) ? CONFLICT : next;
-  }
+  const own = rules.find(({ path }) => path.length === 0);
+  if (own) return mergeBy(own, current, old, next);
+  if (!isPlain(next)) return rules.some(({ path, kind }) => kind === "strict" && differAt(path, current, old)) ? CONFLICT : next;
   const merged = new Map(Object.entries(isPlain(current) ? current : {}));
   for (const name of Object.keys({ ...next, ...(isPlain(old) ? old : {}) })) {
     const below = rules.filter(({ path }) => path[0] === name).map((rule) => ({ ...rule, path: rule.path.slice(1) }));

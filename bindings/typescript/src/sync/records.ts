@@ -3,7 +3,7 @@
 import type { Json } from "../connection.js";
 import { misuse, unsent } from "../error.js";
 import type { Collection, Draft, Records } from "./store.js";
-import type { RejectedWrite, SyncStatus } from "./types.js";
+import type { FieldUse, RejectedWrite, SyncStatus } from "./types.js";
 
 const SHAPES_MAX = 256;
 const SHAPES_BYTES_MAX = 256 << 10;
@@ -20,6 +20,9 @@ export interface RowWrite {
   key: Json;
   old: Row | null;
   new: Row | null;
+  uses?: FieldUse[];
+  /** What is shown for the fields of a new row that the server will fill in. */
+  estimates?: Row;
 }
 
 export interface Mutation {
@@ -27,6 +30,8 @@ export interface Mutation {
   writes: RowWrite[];
   /** The unanswered mutations that have inserted its rows. The server rejects it if it has rejected one of them. */
   needs?: string[];
+  /** Takes the place of the writes. */
+  call?: { db: string; name: string; arguments: Json };
 }
 
 export interface TableFacts {
@@ -37,6 +42,8 @@ export interface TableFacts {
   /** The rest is missing before the first connection, and with a server of an earlier version. */
   columns?: { name: string; type: string; default?: Json }[];
   key_columns?: string[];
+  /** What the server will probably store in the fields that a new row lacks. */
+  estimates?: Record<string, "now" | "today" | { uid: string }>;
   /** Each function is a term as JSON. */
   indexes?: { name: string; kind: string; multi: boolean; function: string }[];
 }
@@ -134,12 +141,13 @@ export function keyText(key: Json | undefined): string {
 export const newMutation = (writes: RowWrite[]): Mutation => ({ id: crypto.randomUUID().replaceAll("-", ""), writes });
 
 /** Adds a mutation to the outbox, unless the server would refuse its size. */
-export function enqueue(draft: Draft, { id, writes }: Mutation): void {
+export function enqueue(draft: Draft, given: Mutation): void {
+  const { id, writes } = given;
   const needs = [...new Set(writes.flatMap((write) => (write.old && draft.get(INSERTED, rowOf(write))) ?? []))].sort();
-  const mutation = needs.length > 0 ? { id, writes, needs } : { id, writes };
+  const mutation = needs.length > 0 ? { ...given, needs } : given;
   const { bytes_max, rows_max } = SETTINGS.of(draft).limits;
   if (mutation.writes.length > rows_max || bytesOf(mutation) + ENVELOPE_BYTES > bytes_max) {
-    throw unsent("ReqlResourceLimitError", `The write is too large: the server accepts ${rows_max} rows at once, and ${bytes_max} bytes of old and new rows.`);
+    throw unsent("ReqlResourceLimitError", `The write is too large: the server accepts ${rows_max} rows at once, and ${bytes_max} bytes of old and new rows, or of arguments.`);
   }
   const { next } = PROGRESS.of(draft);
   draft.set(OUTBOX, String(next), mutation);

@@ -1,6 +1,7 @@
 /** Puts the parts of a replica together, and follows the logins of its client. */
 
 import { type Built, createBuilder } from "../builder.js";
+import type { Json } from "../connection.js";
 import { misuse, unsent } from "../error.js";
 import { chainOf, tableOf, type Tables } from "../plan.js";
 import { forgetRows, HOST, type ReplicaHost, replicaName } from "../replica-host.js";
@@ -10,6 +11,7 @@ import { notify } from "../timers.js";
 import type { RunOptions } from "../types.js";
 import { decode } from "../values.js";
 import { encode, isTerm, isWrite, toJson, WIRE, type Wire } from "../wire.js";
+import { isPlain } from "./json.js";
 import { liveOf, type LiveSource } from "./live.js";
 import type { Views } from "./reads.js";
 import { enqueue, follow, LINK, newMutation, REJECTED, type Shape, unfollow } from "./records.js";
@@ -26,6 +28,14 @@ const SELECTING: number[] = [T.get.id, T.getAll.id, T.between.id, T.filter.id];
 function refuseOptions(options: object): void {
   const [name] = Object.keys(options);
   if (name !== undefined) throw misuse(`A replica has no option \`${name}\`.`);
+}
+
+/** A value without queries, in the JSON of the server. */
+function storedValue(value: unknown, place: string): Json {
+  const refuse = (wire: Wire): never => {
+    throw unsupported(wire);
+  };
+  return valueOf(encode(value, refuse, place));
 }
 
 /** Checks the form of a shape, and names its database. */
@@ -64,6 +74,12 @@ export function createReplica<Schema extends SchemaOf<Schema> = AnySchema>(clien
       core.tableOf(this[WIRE]);
       return liveOf(core, this[WIRE]);
     },
+    pages() {
+      throw misuse("A replica has no `pages`. It has all of its rows, so raise the `limit` of a live query.");
+    },
+    present() {
+      throw misuse("A replica has no `present`. Use the client's table.");
+    },
     toString(this: Built) {
       return JSON.stringify(toJson(this[WIRE]));
     },
@@ -72,7 +88,8 @@ export function createReplica<Schema extends SchemaOf<Schema> = AnySchema>(clien
     },
     client: identity,
   });
-  return { table: functions["table"], db: functions["db"], sync: syncOf(core), close: () => core.close() } as Replica<Schema>;
+  const call = (name: string, values?: unknown): Promise<void> => core.call(name, values);
+  return { table: functions["table"], db: functions["db"], call, sync: syncOf(core), close: () => core.close() } as Replica<Schema>;
 }
 
 class Core implements LiveSource {
@@ -131,12 +148,17 @@ class Core implements LiveSource {
     });
   }
 
+  async call(qualified: string, values: unknown = []): Promise<void> {
+    const stored = storedValue(values, "`call`");
+    if (typeof qualified !== "string" || !(isPlain(stored) || Array.isArray(stored))) throw misuse("`call` takes the name of a function, and its arguments as an object or an array.");
+    const dot = qualified.indexOf(".");
+    const call = { db: dot < 0 ? this.host.tables.db : qualified.slice(0, dot), name: qualified.slice(dot + 1), arguments: stored };
+    await this.#write((draft) => enqueue(draft, { ...newMutation([]), call }));
+  }
+
   async resend(id: string, rows: unknown = null): Promise<void> {
     const { replica } = this;
-    const refuse = (wire: Wire): never => {
-      throw unsupported(wire);
-    };
-    const stored = valueOf(encode(rows, refuse, "`resend`"));
+    const stored = storedValue(rows, "`resend`");
     await this.#write((draft) => resend(draft, id, stored, (table) => replica.view(table)));
   }
 

@@ -15,14 +15,19 @@ import { failed, validated } from "./writes.js";
 export function resend(draft: Draft, id: string, rows: Json, viewOf: (table: string) => TableView): void {
   const found = [...draft.all(REJECTED)].find(([, rejected]) => rejected.id === id);
   if (!found) throw misuse("No rejected write has this id.");
-  const [number, { kind, writes }] = found;
+  const [number, { kind, writes, call }] = found;
+  if (call) {
+    if (rows !== null) throw misuse("A call has no rows. To change its arguments, dismiss it and call again.");
+    enqueue(draft, { ...newMutation([]), call });
+    return draft.set(REJECTED, number, undefined);
+  }
   if (rows !== null && (!Array.isArray(rows) || rows.length !== writes.length)) throw misuse(`Expected a list with a row or null for each of the ${writes.length} writes.`);
 
   const written = new Map<string, Row | undefined>();
   const repeated: RowWrite[] = [];
   for (const [at, original] of writes.entries()) {
     const view = viewOf(`${original.db}.${original.table}`);
-    const write = rows ? mended(original, rows[at]!, view.facts) : original;
+    const write = withoutReads(rows ? mended(original, rows[at]!, view.facts) : original);
     if (!write.old && !write.new) continue;
 
     // A missing row may only have left the shapes. Its deletion would then be dropped, and its update become an insert.
@@ -35,12 +40,17 @@ export function resend(draft: Draft, id: string, rows: Json, viewOf: (table: str
     const row = old ? tryMerge(old, write, { ...view.facts, merge }) : (write.new ?? undefined);
     if (row === CONFLICT) throw failed(write.old ? "A field cannot be merged with its current value." : "A row with this key exists already.");
 
-    written.set(rowOf(write), row);
+    written.set(rowOf(write), row && { ...write.estimates, ...row });
     if (order(old, row) !== 0) repeated.push({ ...write, old: old ?? null, new: row ?? null });
   }
 
   if (repeated.length > 0) enqueue(draft, newMutation(repeated));
   draft.set(REJECTED, number, undefined);
+}
+
+function withoutReads({ uses: all = [], ...write }: RowWrite): RowWrite {
+  const uses = all.filter(({ kind }) => kind !== "read");
+  return uses.length > 0 ? { ...write, uses } : write;
 }
 
 function mended(write: RowWrite, given: Json, facts: TableFacts): RowWrite {

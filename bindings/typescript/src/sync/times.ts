@@ -4,7 +4,7 @@ import type { Json } from "../connection.js";
 import { type Field, secondsOf, timeOf } from "./json.js";
 import type { Row } from "./records.js";
 
-const DAY_SECONDS = 86_400;
+export const DAY_SECONDS = 86_400;
 /** Beyond this, a number of seconds cannot hold microseconds. */
 const EXACT_SECONDS_MAX = 2 ** 33;
 const TIMESTAMP = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(?:(:\d\d)(\.\d+)?)?(Z|[+-](?:[01]\d|2[0-3])(?::?[0-5]\d)?)?)?$/;

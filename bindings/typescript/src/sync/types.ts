@@ -1,4 +1,4 @@
-import type { AnySchema, Client, SchemaOf } from "../schema.js";
+import type { AnySchema, ArgumentList, ArgumentsOf, FunctionNames, SchemaOf, Tables } from "../schema.js";
 import type { Query } from "../types.js";
 
 export interface ReplicaOptions {
@@ -8,8 +8,15 @@ export interface ReplicaOptions {
   writable?: boolean;
 }
 
+type Late<T> = T extends { late: infer F extends string } ? F : never;
+type LocalRow<R, F extends string> = Omit<R, F> & Partial<Pick<R, F & keyof R>>;
+/** A new row lacks the fields that only the server can compute, until that has stored it. */
+type LocalSchema<Schema> = { [Name in keyof Schema]: [Late<Schema[Name]>] extends [never] ? Schema[Name] : { [Part in keyof Schema[Name]]: Part extends "row" ? LocalRow<Schema[Name][Part], Late<Schema[Name]>> : Schema[Name][Part] } };
+
 /** Its queries run on the local rows. It follows the logins of its client: each user has their own rows and outbox. */
-export interface Replica<Schema extends SchemaOf<Schema> = AnySchema> extends Pick<Client<Schema>, "table" | "db"> {
+export interface Replica<Schema extends SchemaOf<Schema> = AnySchema> extends Tables<LocalSchema<Schema>> {
+  /** Puts a call of a stored function into the outbox. Its changes appear when the server has run it. */
+  call<Name extends FunctionNames<Schema>>(name: Name, ...values: ArgumentList<ArgumentsOf<Schema, Name>>): Promise<void>;
   readonly sync: Sync;
   /** Ends its live queries and its connection. The stored data stays. */
   close(): void;
@@ -25,10 +32,18 @@ export interface SyncStatus {
   error: string | null;
 }
 
+/** How a write has used the old value of a field: it has added to a number, changed a set, or only read it. */
+export interface FieldUse {
+  path: string[];
+  kind: "counter" | "set" | "read";
+}
+
 /** A local write, with each of its rows before and after. */
 export interface PendingWrite {
   id: string;
-  writes: { db: string; table: string; key: unknown; old: unknown; new: unknown }[];
+  writes: { db: string; table: string; key: unknown; old: unknown; new: unknown; uses?: FieldUse[]; estimates?: Record<string, unknown> }[];
+  /** What `call` has put into the outbox. Then `writes` is empty. */
+  call?: { db: string; name: string; arguments: unknown };
 }
 
 /** A local write that the server has not accepted. It has been undone. */
@@ -58,7 +73,7 @@ export interface Sync {
   /** The rejected writes, beginning with the oldest. They stay until they are dismissed. */
   rejected(): Promise<RejectedWrite[]>;
   dismiss(id: string): Promise<void>;
-  /** Makes the changes of a rejected write again on today's rows, and dismisses it. `rows` replaces the `new` of each of its `writes`. */
+  /** Makes the changes of a rejected write again on today's rows, or repeats its call, and dismisses it. `rows` replaces the `new` of each of its `writes`. */
   resend(id: string, rows?: readonly (object | null)[]): Promise<void>;
   /** Uses a token of the same user in place of the client's login, which otherwise renews itself. */
   setToken(token: string): Promise<void>;

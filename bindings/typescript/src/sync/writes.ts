@@ -8,12 +8,14 @@ import { decode } from "../values.js";
 import { isTerm, type Term, type Wire } from "../wire.js";
 import { storedRow } from "./columns.js";
 import { ABSENT, bodyOf, compile, type Scope, WRONG_TYPE } from "./expressions.js";
-import { type Field, fieldIn, hasFields, isPlain, order, timeOf, typeOf } from "./json.js";
+import { type Field, fieldIn, hasFields, isPlain, order, secondsOf, timeOf, typeOf } from "./json.js";
 import { keyOf, planOf, type Views } from "./reads.js";
 import { keyText, type Row, type RowWrite, type TableFacts } from "./records.js";
 import { Selection } from "./results.js";
 import { isTable, optionsOf, unsupported } from "./terms.js";
-import { keepMicroseconds } from "./times.js";
+import { DAY_SECONDS, keepMicroseconds } from "./times.js";
+import type { FieldUse } from "./types.js";
+import { usesOf } from "./uses.js";
 import type { TableView } from "./view.js";
 
 export const WRITES = [T.insert.id, T.update.id, T.replace.id, T.delete.id];
@@ -44,6 +46,13 @@ function withDefaults(row: Row, columns: TableFacts["columns"] = []): Row {
   return { ...(Object.fromEntries(defaults) as Row), ...row };
 }
 
+/** What the server will probably store in the fields that a new row lacks. */
+function estimatesFor(row: Row, { facts, now }: Scope): Row {
+  const today = timeOf(Math.floor(secondsOf(now)! / DAY_SECONDS) * DAY_SECONDS);
+  const missing = Object.entries(facts.estimates ?? {}).filter(([name]) => !Object.hasOwn(row, name));
+  return storedRow(Object.fromEntries(missing.map(([name, kind]) => [name, kind === "now" ? now! : kind === "today" ? today : kind.uid])), facts.columns);
+}
+
 /** The primary key that the key columns of a row form, if its table has some. */
 function compositeKeyOf(row: Row, { key_columns = [] }: TableFacts): Json | undefined {
   const parts = key_columns.map((name) => fieldIn(row, name) ?? null);
@@ -70,6 +79,7 @@ export class Write {
   readonly #written = new Map<string, Row | undefined>();
   readonly #scope: Scope;
   readonly #returnsChanges: Wire | undefined;
+  #uses: FieldUse[] = [];
 
   constructor(term: Term, views: Views) {
     const options = term[0] === T.insert.id ? optionsOf(term, "conflict", ...OPTIONS) : optionsOf(term, ...OPTIONS);
@@ -96,6 +106,7 @@ export class Write {
 
     const keys = isTerm(target, T.get.id) ? [keyOf(target, facts)] : new Selection(planOf(target, views)).rows().map((row) => row[facts.primary_key]!);
     const body = bodyOf(argument);
+    this.#uses = usesOf(body);
     for (const key of keys) {
       this.#change(key, (old) => {
         const evaluate = (wire: Wire | undefined): Json => compile(wire, this.#scope).of(old);
@@ -124,7 +135,9 @@ export class Write {
 
     const row = { [primaryKey]: key, ...keyed };
     this.#change(key, (old) => {
-      if (!old || conflict === "replace") return withDefaults(row, facts.columns);
+      if (!old) return withDefaults(row, facts.columns);
+      // For the server this is an update, to which it adds no defaults.
+      if (conflict === "replace") return { ...estimatesFor(row, this.#scope), ...withDefaults(row, facts.columns) };
       if (conflict === "error") throw failed(`Duplicate primary key \`${primaryKey}\`: ${JSON.stringify(key)}.`);
       return conflict === "update" ? merged(old, row) : old;
     });
@@ -154,13 +167,18 @@ export class Write {
     const old = (this.#written.has(text) ? this.#written.get(text) : this.#view.get(text)) ?? null;
     const computed = compute(old);
     const row = computed === null ? null : this.#stored(key, old, computed);
+    const estimates = row && !old ? estimatesFor(row, this.#scope) : {};
+    const shown = row && { ...estimates, ...row };
 
     const isChanged = order(old, row) !== 0;
     this.result[!isChanged ? (old ? "unchanged" : "skipped") : !old ? "inserted" : row ? "replaced" : "deleted"]++;
-    if (isChanged || this.#returnsChanges === "always") this.result.changes?.push({ old_val: decode(old), new_val: decode(row) });
+    if (isChanged || this.#returnsChanges === "always") this.result.changes?.push({ old_val: decode(old), new_val: decode(shown) });
     if (!isChanged) return;
     const [db, table] = name.split(".") as [string, string];
-    this.writes.push({ db, table, key, old, new: row });
-    this.#written.set(text, row ?? undefined);
+    const write: RowWrite = { db, table, key, old, new: row };
+    if (old && this.#uses.length > 0) write.uses = this.#uses;
+    if (Object.keys(estimates).length > 0) write.estimates = estimates;
+    this.writes.push(write);
+    this.#written.set(text, shown ?? undefined);
   }
 }

@@ -1,20 +1,26 @@
 //! `photondb types`: writes the `Schema` of the TypeScript SDK, or classes for Python, from declarations, rows and indexes.
 
 mod declared;
+mod functions;
+mod index_keys;
 mod python;
 mod shape;
+mod typescript;
 
 use std::process::ExitCode;
 
 use clap::{Args, ValueEnum};
-use photondb_catalog::describes_plain_view;
+use photondb_catalog::signatures::{Signature, function_name};
+use photondb_catalog::sql_text::has_name;
+use photondb_catalog::{Rules, describes_plain_view};
 use photondb_client::Term;
-use photondb_datum::Datum;
+use photondb_datum::{Datum, Text};
 use photondb_files::DeclaredColumns;
 use photondb_reql::TermType;
 
-use self::shape::{Shape, block, literal, property};
-use crate::admin::index::parse_function;
+use self::functions::{Calls, Enumerations};
+use self::shape::{Shape, block, property};
+use self::typescript::table_type;
 use crate::admin::status::field;
 use crate::command_error::{self, CommandError};
 use crate::output::{counted, write_all};
@@ -25,7 +31,7 @@ use crate::transfer::table_choice::{DatabaseOption, TableChoice, TableName};
 pub const EXAMPLES: &str = "\
 Examples:
   photondb types > src/schema.ts
-      Write the types of all tables, for `createClient<Schema>(…)`.
+      Write the types of all tables and stored functions, for `createClient<Schema>(…)`.
   photondb types --db shop orders people
       Only two tables, for a client whose default database is `shop`.
   photondb types --language python > schema.py
@@ -71,21 +77,44 @@ struct Description {
     sample: Shape,
     /// The field that the rule `owner` fills.
     owner: Option<String>,
+    rules: Option<Rules>,
 }
 
 impl Description {
     /// Whether the server sets a field that a new row lacks.
     fn is_filled(&self, name: &str) -> bool {
         let column = self.columns.get(name);
-        let is_generated = !field(&self.info, &["sql", "columns", name, "generated"]).is_null();
         let holds_uuid = column.is_none_or(|column| {
             column.column_type.stored_form(&"00000000-0000-0000-0000-000000000000".into()).is_ok()
         });
 
         column.is_some_and(|column| column.has_default)
-            || is_generated
             || (name == self.key && holds_uuid)
             || self.owner.as_deref() == Some(name)
+    }
+
+    /// Whether the server computes a column from the others.
+    fn is_generated(&self, name: &str) -> bool {
+        !self.expression(name).is_null()
+    }
+
+    fn expression(&self, name: &str) -> Datum {
+        field(&self.info, &["sql", "columns", name, "generated"])
+    }
+
+    /// Whether a user may see a row without this field. A generated column without a rule follows its inputs.
+    fn may_hide(&self, name: &str) -> bool {
+        let rules = || self.rules.iter().flat_map(|rules| &rules.field_rules);
+        match (rules().find(|rule| rule.name.as_str() == name), self.expression(name).as_str()) {
+            (Some(own), _) => own.may_hide(),
+            (None, Some(text)) => rules().any(|rule| rule.may_hide() && has_name(text, &rule.name)),
+            (None, None) => false,
+        }
+    }
+
+    /// The labels of a column's enum, if it has one.
+    fn labels(&self, name: &str) -> Vec<Text> {
+        declared::labels_of(&field(&self.info, &["sql", "columns", name, "enumeration"]))
     }
 }
 
@@ -95,30 +124,10 @@ pub fn run(arguments: &TypesArguments) -> ExitCode {
         let choices = arguments.db.choices(&arguments.tables)?;
         let default_database = arguments.db.database(None)?;
         let mut session = arguments.session.open()?;
-        let mut members = Vec::new();
-        let mut descriptions = Vec::new();
+        let mut found = Found::default();
         for table in chosen_tables(&mut session, &choices, "types")? {
-            if choices.is_empty() && INTERNAL_DATABASES.contains(&table.database.as_str()) {
-                continue;
-            }
-            let info = session.run(&table.term().info())?;
-            if describes_plain_view(&info) {
-                eprintln!("photondb: {table} is left out: it is a view, whose rows only SQL can read");
-                continue;
-            }
-            if matches!(arguments.language, Language::Python) && is_placeholder(&info) {
-                continue;
-            }
-
-            let name =
-                if table.database == default_database { table.table.clone() } else { table.to_string() };
-            let description = describe(&mut session, &table, info, arguments.sample)?;
-            match arguments.language {
-                Language::Typescript => {
-                    let text = table_type(&mut session, &table, &description, arguments.sample)?;
-                    members.push(format!("{}: {text}", property(&name)));
-                }
-                Language::Python => descriptions.push((name, description)),
+            if !choices.is_empty() || !INTERNAL_DATABASES.contains(&table.database.as_str()) {
+                found.add(&mut session, table, arguments.sample)?;
             }
         }
 
@@ -126,11 +135,80 @@ pub fn run(arguments: &TypesArguments) -> ExitCode {
             "Written by `photondb types` from up to {} of each table. The default database is `{default_database}`.",
             counted(arguments.sample.into(), "row")
         );
+        let name_of = |table: &TableName| {
+            if table.database == default_database { table.table.clone() } else { table.to_string() }
+        };
         write_all(&match arguments.language {
-            Language::Typescript => format!("// {origin}\nexport interface Schema {}\n", block(members, 0)),
-            Language::Python => format!("# {origin}\n{}", python::Module::write(&descriptions)),
+            Language::Typescript => {
+                let members = found.members(&mut session, &name_of, arguments.sample)?;
+                format!("// {origin}\nexport interface Schema {}\n", block(members, 0))
+            }
+            Language::Python => {
+                let tables: Vec<_> =
+                    found.tables.into_iter().map(|(name, it)| (name_of(&name), it)).collect();
+                format!("# {origin}\n{}", python::Module::write(&tables))
+            }
         })
     })
+}
+
+/// What the chosen tables stand for.
+#[derive(Default)]
+struct Found {
+    tables: Vec<(TableName, Description)>,
+    /// The database and the name of each function, with its overloads.
+    functions: Vec<(TableName, Vec<Signature>)>,
+    enumerations: Enumerations,
+}
+
+impl Found {
+    fn add(&mut self, session: &mut Session, table: TableName, rows: u32) -> Result<(), CommandError> {
+        let info = session.run(&table.term().info())?;
+        if describes_plain_view(&info) {
+            eprintln!("photondb: {table} is left out: it is a view, whose rows only SQL can read");
+        } else if is_placeholder(&info) {
+            self.enumerations.add(&info);
+            let overloads = Signature::all_of(&field(&info, &["sql"]));
+            if let Some(name) = function_name(&table.table).filter(|_| !overloads.is_empty()) {
+                self.functions.push((TableName::new(&table.database, name), overloads));
+            }
+        } else {
+            let description = describe(session, &table, info, rows)?;
+            self.tables.push((table, description));
+        }
+        Ok(())
+    }
+
+    /// The members of `Schema`: the tables, and then the functions.
+    fn members(
+        &self,
+        session: &mut Session,
+        name_of: &dyn Fn(&TableName) -> String,
+        rows: u32,
+    ) -> Result<Vec<String>, CommandError> {
+        let mut members = Vec::new();
+        for (table, description) in &self.tables {
+            members.push(format!(
+                "{}: {}",
+                property(&name_of(table)),
+                table_type(session, table, description, rows)?
+            ));
+        }
+
+        for (function, overloads) in &self.functions {
+            let schema_name = |name: &str| {
+                let mut tables = self.tables.iter().map(|(table, _)| table);
+                tables.find(|table| table.database == function.database && table.table == name).map(name_of)
+            };
+            let calls = Calls { enumerations: &self.enumerations, schema_name: &schema_name };
+            members.push(format!(
+                "{}: {}",
+                property(&format!("{}()", name_of(function))),
+                calls.text(overloads)
+            ));
+        }
+        Ok(members)
+    }
 }
 
 /// Whether a table only stands for a type, a sequence or functions of SQL.
@@ -156,7 +234,11 @@ fn describe(
         eprintln!("photondb: table {table} is empty, so its fields are unknown");
     }
 
-    Ok(Description { info, columns, key, sample, owner: owner_of(session, table)? })
+    let rules = rules_of(session, table, &key)?;
+    let owner = rules.as_ref().map(|rules| field(&rules.describe(), &["owner"]));
+    let owner =
+        owner.as_ref().and_then(Datum::as_str).filter(|owner| !owner.contains(['.', '['])).map(str::to_owned);
+    Ok(Description { info, columns, key, sample, owner, rules })
 }
 
 /// The first and the last rows. Fields that were introduced late are often only in those with the largest keys.
@@ -168,99 +250,16 @@ fn sample_of(table: &TableName, key: &str, rows: u32) -> Term {
     Term::call(TermType::Union, &[end(TermType::Asc, rows / 2), end(TermType::Desc, rows.div_ceil(2))], &[])
 }
 
-/// Writes the type of a table in TypeScript.
-fn table_type(
-    session: &mut Session,
-    table: &TableName,
-    description: &Description,
-    rows: u32,
-) -> Result<String, CommandError> {
-    let Description { columns, key, sample: row, owner, .. } = description;
-    let sample = sample_of(table, key, rows);
-    let row = match row.text(2) {
-        _ if !columns.is_empty() => declared_row(columns, row, key),
-        text if text == "unknown" => "Record<string, unknown>".to_owned(),
-        text => text,
-    };
-    let mut indexes = Vec::new();
-    for index in session.run(&table.term().index_status())?.as_array().into_iter().flatten() {
-        let name = field(&index, &["index"]);
-        let name = name.as_str().unwrap_or_default();
-        indexes.push(format!("{}: {}", property(name), keys_of(session, &sample, name, &index)?.text(3)));
-    }
-    let mut members = vec![
-        format!("row: {row}"),
-        format!("key: {}", literal(key)),
-        format!("indexes: {}", block(indexes, 2)),
-    ];
-    let defaults = columns.iter().filter(|column| column.has_default).map(|column| literal(&column.name));
-    let mut filled: Vec<String> = defaults.collect();
-    filled.extend(owner.as_deref().map(literal).filter(|owner| !filled.contains(owner)));
-    if !filled.is_empty() {
-        members.push(format!("filled: {}", filled.join(" | ")));
-    }
-    Ok(block(members, 1))
-}
-
-/// Writes the type of a row: the declared columns in their order, and the other fields of the sample.
-fn declared_row(columns: &DeclaredColumns, sample: &Shape, key: &str) -> String {
-    let mut members = Vec::new();
-    if columns.get(key).is_none() && sample.field_text(key, 3).is_none() {
-        let key_type = if columns.formed_key().is_some() { "unknown[]" } else { "string" };
-        members.push(format!("{}: {key_type}", property(key)));
-    }
-    for column in columns.iter() {
-        let mark = if column.is_nullable { "?" } else { "" };
-        let text = declared::column_type(column, sample.field_text(&column.name, 3));
-        members.push(format!("{}{mark}: {text}", property(&column.name)));
-    }
-    members.extend(sample.members(2, |name| columns.get(name).is_none()));
-    block(members, 2)
-}
-
-/// Evaluates the function of an index for the sample. The type stays unknown for indexes that are not searched by
-/// the values of their function, and for functions that fail.
-fn keys_of(session: &mut Session, sample: &Term, name: &str, index: &Datum) -> Result<Shape, CommandError> {
-    let is_set = |option: &str| field(index, &[option]).is_truthy();
-    let mut keys = Shape::default();
-    let Some(function) = function_of(name, index).filter(|_| !is_set("geo") && !is_set("kind")) else {
-        return Ok(keys);
-    };
-    let value_of = |row| Term::call(TermType::Funcall, &[function, row], &[]).default(Datum::Null);
-    let values = match session.run(&sample.map(Term::function(value_of))) {
-        Err(error) if error.query().is_some() => return Ok(keys),
-        values => values?,
-    };
-    for value in values.as_array().into_iter().flatten() {
-        let each = match value {
-            Datum::Array(items) if is_set("multi") => items.to_vec(),
-            value => vec![value],
-        };
-        // Indexes have no entries for null and objects.
-        each.iter().filter(|key| !key.is_null() && !key.is_plain_object()).for_each(|key| keys.add(key));
-    }
-    Ok(keys)
-}
-
-/// Takes the function out of the text `indexCreate('name', function(row) { return …; }, {options})`.
-fn function_of(name: &str, index: &Datum) -> Option<Term> {
-    let query = index.get("query")?;
-    let arguments = query.as_str()?.strip_prefix(&format!("indexCreate('{name}', "))?;
-    let (body, _) = arguments.rsplit_once("; }")?;
-    parse_function(&format!("{body}; }}")).ok()
-}
-
-/// The field that the rule `owner` fills on insert, if it is at the top of a row.
-fn owner_of(session: &mut Session, table: &TableName) -> Result<Option<String>, CommandError> {
+/// The rules of a table, if it has some and the user may read them.
+fn rules_of(session: &mut Session, table: &TableName, key: &str) -> Result<Option<Rules>, CommandError> {
     let config = match session.run(&Term::call(TermType::Config, &[table.term()], &[])) {
         Err(error) if error.query().is_some() => {
             eprintln!(
-                "photondb: the rules of table {table} cannot be read, so `filled` is left out: {error}"
+                "photondb: the rules of table {table} cannot be read, so its types ignore them: {error}"
             );
             return Ok(None);
         }
         config => config?,
     };
-    let owner = field(&config, &["rules", "owner"]);
-    Ok(owner.as_str().filter(|owner| !owner.contains(['.', '['])).map(str::to_owned))
+    Ok(Rules::parse(&field(&config, &["rules"]), key).ok().flatten())
 }

@@ -2,13 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use photondb_datum::Datum;
+use photondb_datum::Text;
 use photondb_files::DeclaredColumn;
 use photondb_table::ScalarType;
 
 use super::Description;
 use super::shape::{Shape, Simple, literal};
-use crate::admin::status::field;
 
 const IMPORTS: &str = "import datetime\nimport typing\n";
 const ANY: &str = "typing.Any";
@@ -55,10 +54,13 @@ impl Module {
             self.classes.push(format!("{class}: typing.TypeAlias = {ANY_OBJECT}\n"));
             return;
         }
-        self.add_class(class, &row);
+        let shown =
+            |it: &Member| Member { is_required: it.is_required && !table.may_hide(&it.name), ..it.clone() };
+        self.add_class(class, &row.iter().map(shown).collect::<Vec<_>>());
 
         // A new row can leave out what the server fills in.
         let mut new_row = row;
+        new_row.retain(|member| !table.is_generated(&member.name));
         for member in &mut new_row {
             member.is_required &= !table.is_filled(&member.name);
         }
@@ -88,7 +90,7 @@ impl Module {
     fn column_type(&mut self, class: &str, column: &DeclaredColumn, table: &Description) -> String {
         let is_array = column.column_type.is_array;
         let sampled = table.sample.fields.get(column.name.as_str());
-        let labels = field(&table.info, &["sql", "columns", &column.name, "enumeration", "labels"]);
+        let labels = table.labels(&column.name);
 
         let element = match sampled {
             Some(shape) if column.has_json() && !is_array => {
@@ -212,9 +214,8 @@ fn simple_type(simple: Simple) -> &'static str {
 }
 
 /// The words of an enum of SQL as a type, if there are any.
-fn enumeration(labels: &Datum) -> Option<String> {
-    let words: Vec<String> =
-        labels.as_array()?.iter().filter_map(|word| word.as_str().map(literal)).collect();
+fn enumeration(labels: &[Text]) -> Option<String> {
+    let words: Vec<String> = labels.iter().map(|word| literal(word)).collect();
     (!words.is_empty()).then(|| format!("typing.Literal[{}]", words.join(", ")))
 }
 
@@ -261,7 +262,10 @@ mod tests {
         parse(rows).as_array().into_iter().flatten().for_each(|row| sample.add(&row));
 
         let columns = DeclaredColumns::from_info(&info);
-        (name.to_owned(), Description { columns, key: "id".to_owned(), sample, owner: None, info })
+        (
+            name.to_owned(),
+            Description { columns, key: "id".to_owned(), sample, owner: None, rules: None, info },
+        )
     }
 
     #[test]

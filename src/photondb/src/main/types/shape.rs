@@ -128,20 +128,15 @@ impl Shape {
         Some(self.fields.get(name)?.text(level))
     }
 
-    /// Writes the fields of the objects whose names satisfy a condition, for a block at this level.
-    pub fn members(&self, level: usize, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
-        let members = self.fields.iter().filter(|(name, _)| is_wanted(name)).map(|(name, field)| {
-            let mark = if field.values < self.objects { "?" } else { "" };
-            format!("{}{mark}: {}", property(name), field.text(level + 1))
-        });
-        members.collect()
-    }
-
     fn object_text(&self, level: usize) -> String {
         if self.fields.is_empty() {
             return "Record<string, unknown>".to_owned();
         }
-        block(self.members(level, |_| true), level)
+        let members = self.fields.iter().map(|(name, field)| {
+            let mark = if field.values < self.objects { "?" } else { "" };
+            format!("{}{mark}: {}", property(name), field.text(level + 1))
+        });
+        block(members, level)
     }
 }
 
