@@ -3,7 +3,7 @@
 import { type Auth, languages, LOGIN_PATIENCE, postOnce, reachable, sendOnce } from "./auth.js";
 import type { Connection } from "./connection.js";
 import { misuse, type PhotonError, unsent } from "./error.js";
-import { USER_CHANGED } from "./runner.js";
+import { USER_CHANGED } from "./once.js";
 import { type Session, storageOf, type Tokens, type User } from "./session.js";
 
 /** What the link in a mail asks for. Its code is for `verifyEmail` or `resetPassword`. */

@@ -5,10 +5,15 @@ import { createAuth, post } from "./auth.js";
 import { type Built, createBuilder } from "./builder.js";
 import { Cache } from "./cache.js";
 import { Connection, type Json } from "./connection.js";
-import { unsent } from "./error.js";
+import { Descriptions } from "./descriptions.js";
+import { misuse, unsent } from "./error.js";
+import type { Live } from "./live.js";
+import { USER_CHANGED } from "./once.js";
+import { createPages } from "./pages.js";
 import { planOf, type Tables } from "./plan.js";
+import { createPresence } from "./presence.js";
 import { eraseReplica, forgetRows, HOST, type ReplicaHost, replicaName } from "./replica-host.js";
-import { type Run, Runner, USER_CHANGED } from "./runner.js";
+import { type Run, Runner } from "./runner.js";
 import type { AnySchema, Client, SchemaOf } from "./schema.js";
 import { Session, storageOf, type Tokens, type TokenStorage, type User } from "./session.js";
 import { createSql } from "./sql.js";
@@ -16,7 +21,8 @@ import { SQL_DIALECT } from "./sql-socket.js";
 import { Subscriptions } from "./subscriptions.js";
 import { notify } from "./timers.js";
 import type { LiveOptions, RunOptions } from "./types.js";
-import { encodeOptions, isWrite, toJson, WIRE, type Wire } from "./wire.js";
+import type { Document } from "./values.js";
+import { encode, encodeOptions, isWrite, toJson, WIRE, type Wire } from "./wire.js";
 
 export interface ClientOptions {
   /** The HTTP URL of a server, or those of several servers of a cluster. */
@@ -37,7 +43,7 @@ export interface ClientOptions {
   storage?: TokenStorage;
   /** The name of the tokens and the cache in the browser. Set it to keep users logged in when `urls` change. */
   name?: string;
-  /** How long a server may take to accept a connection or to answer a ping. The default is 10,000. */
+  /** How long a server may take to accept a connection or to answer a ping. A write is repeated for three times as long. The default is 10,000. */
   timeoutMs?: number;
 }
 
@@ -45,24 +51,35 @@ export interface ClientOptions {
 export function createClient<Schema extends SchemaOf<Schema> = AnySchema>(options: ClientOptions): Client<Schema> {
   const core = new Core(options);
   const defaults = { db: core.tables.db };
-  const runOf = ({ signal, auth, optimistic = options.optimistic ?? options.offline ?? false, ...rest }: RunOptions = {}): Run => {
+  const runOf = ({ signal, auth, readOnly: _, optimistic = core.isOptimistic, ...rest }: RunOptions = {}): Run => {
     const own = toJson(encodeOptions(rest, wrap)) as Record<string, Json>;
     // It is plain JSON, whose arrays are no terms.
     if (auth !== undefined) own.auth = auth as Json;
     return { options: { ...defaults, ...own }, signal, optimistic };
   };
   const textOf = (wire: Wire): string => JSON.stringify(toJson(wire));
+  const live = (query: Wire, feedOptions: Record<string, Wire> = {}): Live<unknown> =>
+    core.subscriptions.live(textOf({ ...defaults, query, feedOptions }), planOf(query, core.tables, feedOptions));
+  const { auth, tables, descriptions, connection } = core;
+  const run = (query: Wire): Promise<unknown> => core.runner.run(query, runOf({ optimistic: false }));
+  const context = { auth, tables, descriptions, connection, live, run, encode: (value: unknown) => encode(value, wrap, "a row") };
+
   const { functions, wrap } = createBuilder({
     async run(this: Built, given?: RunOptions) {
+      if (given?.readOnly && isWrite(this[WIRE])) throw misuse("A query with `readOnly` cannot write.");
       return core.runner.run(this[WIRE], runOf(given));
     },
     rows(this: Built, given?: RunOptions) {
       return core.runner.rows(this[WIRE], runOf(given));
     },
     live(this: Built, given: LiveOptions = {}) {
-      const feedOptions = encodeOptions(given, wrap);
-      const key = textOf({ ...defaults, query: this[WIRE], feedOptions });
-      return core.subscriptions.live(key, planOf(this[WIRE], core.tables, feedOptions));
+      return live(this[WIRE], encodeOptions(given, wrap));
+    },
+    pages(this: Built, { size }: { size: number }) {
+      return createPages(context, this[WIRE], size);
+    },
+    present(this: Built, row: Document) {
+      return createPresence(context, this[WIRE], row);
     },
     toString(this: Built) {
       return textOf(this[WIRE]);
@@ -84,6 +101,9 @@ class Core implements ReplicaHost {
   readonly tables: Tables;
   readonly subscriptions: Subscriptions;
   readonly runner: Runner;
+  readonly connection: Connection;
+  readonly descriptions: Descriptions;
+  readonly isOptimistic: boolean;
   readonly auth;
   readonly sql;
   readonly erasureListeners = new Set<(uid: string) => void>();
@@ -117,12 +137,15 @@ class Core implements ReplicaHost {
     this.#mayBeAnonymous = options.cookie ?? (!globalThis.document && !this.#session.user);
     this.tables = { db, primaryKeys };
     const owner = (): string => this.#session.user?.uid ?? "";
-    this.subscriptions = new Subscriptions({ connection, sqlConnection, cache: this.#cache, options: { db }, owner });
-    this.runner = new Runner(connection, this.subscriptions, this.tables);
+    const descriptions = (this.descriptions = new Descriptions(connection));
+    const isOptimistic = (this.isOptimistic = options.optimistic ?? options.offline ?? false);
+    this.connection = connection;
+    this.subscriptions = new Subscriptions({ connection, sqlConnection, descriptions, isOptimistic, cache: this.#cache, options: { db }, owner });
+    this.runner = new Runner(connection, this.subscriptions, this.tables, this.closing);
     const logins = createAuth(connection, this.#session, name, () => this.#clearing);
     this.auth = withAccount(logins, connection, this.#session, (uid) => this.#erase(uid));
     const { signal } = this.#closing;
-    this.sql = createSql({ db, auth: this.auth, servers: sqlConnection.servers, subscriptions: this.subscriptions, closing: signal, credential });
+    this.sql = createSql({ db, auth: this.auth, servers: sqlConnection.servers, subscriptions: this.subscriptions, closing: signal, timeoutMs: connection.timeoutMs, credential });
     if (!globalThis.document) return;
     addEventListener("storage", () => this.#session.sync(), { signal });
     // A page that returns from the back-forward cache has missed the events of the storage.

@@ -1,6 +1,7 @@
 /** The WebSocket that carries all queries of a client. */
 
 import { type ErrorBody, PhotonError, UNREACHABLE, unsent } from "./error.js";
+import { isOutage } from "./once.js";
 import { Servers } from "./servers.js";
 import { openSocket, type Socket } from "./socket.js";
 import type { Timer } from "./timers.js";
@@ -21,6 +22,13 @@ export interface QueryRequest {
   restart?: boolean;
 }
 
+/** Asks for the description of a table, or for a name with which its rows end. */
+export interface TableRequest {
+  type: "describe" | "presence";
+  db: string;
+  table: string;
+}
+
 /** A batch of rows as the server sends it. An atom is one row. */
 export interface RowsMessage {
   id: number;
@@ -38,6 +46,7 @@ export interface RowsMessage {
 /** A message of the client, in the form of `/api/ws`. */
 export type ClientMessage =
   | (QueryRequest & { type: "query"; id: number })
+  | (TableRequest & { id: number })
   | { type: "more" | "cancel"; id: number }
   | { type: "auth"; token: string | null | undefined }
   | { type: "ping" };
@@ -54,7 +63,7 @@ export type ServerMessage =
   | RowsMessage
   | { type: "error"; id?: number; error: ErrorBody }
   | { type: "done"; id: number }
-  | { type: "pong" | "authenticated"; id?: undefined };
+  | { type: "pong" | "authenticated"; id?: undefined; message_bytes_max?: number };
 
 /** Receives the answers to a query. The last call is `error` or `done`. */
 export interface StreamHandlers {
@@ -94,8 +103,10 @@ const NORMAL = 1000;
 const BYTES_PER_HEARTBEAT_MIN = 65_536;
 /** The close code after which the server keeps feeds, so that they can be resumed. */
 const RESUMABLE = 4000;
-/** The errors of a server that runs, but has no contact with a leader. */
-const OUTAGE = /^Cannot perform \w+: .*\bleader\b/;
+/** The size of a message that every server takes from a client without a login. */
+const MESSAGE_BYTES_DEFAULT = 64 << 20;
+/** Finds a time with more than milliseconds, which the server rounds unless the query has an option. */
+const EXACT_TIME = /"epoch_time":-?\d+\.\d{4}/;
 
 const unreachable = (reason: string): PhotonError => unsent(UNREACHABLE, `No server can be reached. ${reason}`.trim());
 
@@ -121,6 +132,7 @@ export class Connection {
   /** Changes whenever the connection ends, so that late events are ignored. */
   #epoch = 0;
   #nextId = 1;
+  #bytesMax = MESSAGE_BYTES_DEFAULT;
   #timer: Timer | undefined;
   /** The number of heartbeats since the last message. */
   #silence = 0;
@@ -134,11 +146,13 @@ export class Connection {
   }
 
   /** Runs a query. No handler is called before this returns. */
-  open(request: QueryRequest, handlers: StreamHandlers): Stream {
+  open(request: QueryRequest | TableRequest, handlers: StreamHandlers): Stream {
     const id = this.#nextId++;
-    const entry = { handlers, text: this.#encode({ ...request, id, type: "query" }), isAnswered: false };
+    let text = this.#encode({ type: "query", ...request, id } as ClientMessage);
+    if ("query" in request && EXACT_TIME.test(text)) text = this.#encode({ ...request, options: { ...request.options, time_format: "exact" }, id, type: "query" });
+    const entry = { handlers, text, isAnswered: false };
     this.#entries.set(id, entry);
-    if (this.#state === "open") this.#start(entry);
+    if (this.#state === "open") this.#start(id, entry);
     else if (this.#state === "closed") void this.#connect();
     return {
       more: () => {
@@ -166,7 +180,7 @@ export class Connection {
   }
 
   /** Returns the messages of a query. The next batch of a sequence is requested when it is needed. */
-  async *messages(request: QueryRequest, signal?: AbortSignal): AsyncGenerator<RowsMessage, void> {
+  async *messages(request: QueryRequest | TableRequest, signal?: AbortSignal): AsyncGenerator<RowsMessage, void> {
     signal?.throwIfAborted();
     let queue: RowsMessage[] = [];
     let end: { error?: PhotonError } | undefined;
@@ -222,8 +236,14 @@ export class Connection {
     if (this.#state === "open") this.#socket?.send(this.#encode(message));
   }
 
-  #start(entry: Entry): void {
-    this.#socket?.send(entry.text!);
+  /** The server would close the connection for a message that is much too large. */
+  #start(id: number, entry: Entry): void {
+    const text = entry.text!;
+    if (text.length * 3 > this.#bytesMax && new TextEncoder().encode(text).length > this.#bytesMax) {
+      const error = unsent("TooLarge", `The request is larger than the limit of ${this.#bytesMax} bytes.`);
+      return queueMicrotask(() => this.#entries.delete(id) && entry.handlers.error(error));
+    }
+    this.#socket?.send(text);
     entry.text = null;
   }
 
@@ -253,7 +273,8 @@ export class Connection {
         this.#release(NORMAL);
         reject(error);
       };
-      const begin = (): void => {
+      const begin = (bytesMax = MESSAGE_BYTES_DEFAULT): void => {
+        this.#bytesMax = bytesMax;
         this.#begin(url);
         resolve();
       };
@@ -269,7 +290,7 @@ export class Connection {
           if (!isCurrent()) return;
           const message = this.#dialect?.decode(text) ?? (JSON.parse(text) as ServerMessage);
           if (this.#state === "open") this.#receive(message);
-          else if (message.type === "authenticated") begin();
+          else if (message.type === "authenticated") begin(message.message_bytes_max);
         },
         close: (code, reason) => {
           if (!isCurrent()) return;
@@ -291,7 +312,7 @@ export class Connection {
     this.#state = "open";
     this.#silence = 0;
     this.#beat();
-    for (const entry of this.#entries.values()) this.#start(entry);
+    for (const [id, entry] of this.#entries) this.#start(id, entry);
   }
 
   /** Counts heartbeats instead of time, because the timers of a background tab may be late. */
@@ -315,9 +336,8 @@ export class Connection {
     if (message.type === "rows") return entry.handlers.rows(message);
     this.#entries.delete(message.id!);
     if (message.type !== "error") return entry.handlers.done();
-    const isOutage = message.error.kind === "NoLeader" || (message.error.kind === "ReqlOpFailedError" && OUTAGE.test(message.error.message));
     // Queries that wait for their answers keep the connection, because their outcome would be unknown.
-    if (isOutage && this.servers.urls.length > 1 && [...this.#entries.values()].every((other) => other.isAnswered)) {
+    if (isOutage(message.error) && this.servers.urls.length > 1 && [...this.#entries.values()].every((other) => other.isAnswered)) {
       this.servers.leave(this.#url);
       this.drop();
     }

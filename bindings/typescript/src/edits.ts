@@ -41,7 +41,7 @@ export function valuesOf(write: Wire): unknown {
 }
 
 /** Returns the edits of an `insert` with primary keys, or of an `update`, `replace` or `delete` after `get`. */
-export function editsOf(write: Wire, tables: Tables): Edit[] {
+export function editsOf(write: Wire, tables: Tables, defaultsOf: (table: string) => Document): Edit[] {
   if (!isTerm(write, T.insert.id, T.update.id, T.replace.id, T.delete.id)) return [];
   const [id, [target, argument], options] = write;
   const { table, primaryKey } = tableOf(target, tables);
@@ -51,8 +51,9 @@ export function editsOf(write: Wire, tables: Tables): Edit[] {
     table && key !== undefined ? [{ table, key: JSON.stringify(key), apply, isShownBy }] : [];
   if (id === T.insert.id) {
     const conflict = options?.["conflict"];
+    const defaults = table ? defaultsOf(table) : {};
     const insert = (added: Document) => (row: unknown) =>
-      row === undefined || conflict === "replace" ? added : conflict === "update" ? merge(row, added) : row;
+      row === undefined || conflict === "replace" ? { ...defaults, ...added } : conflict === "update" ? merge(row, added) : row;
     const documents = [value].flat().filter(isDocument);
     return documents.flatMap((added) => edit(fieldOf(added, primaryKey), insert(added), (row) => contains(row, added, now)));
   }

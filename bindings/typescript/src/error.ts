@@ -6,6 +6,8 @@ export { PhotonError };
 export interface ErrorBody {
   kind: string;
   message: string;
+  /** The cause in a word, such as `unique` or `conflict`, if the server names one. */
+  reason?: string;
   /** The position of the error in the query. Bytes are counted from 0, lines and columns from 1. */
   position?: { offset: number; line: number; column: number };
   /** The part of `query` that caused the error, in UTF-8 bytes. */

@@ -34,8 +34,10 @@ export async function request<T>(method: string, url: string | URL, options: Req
     signal?.throwIfAborted();
     return new PhotonError({ kind: UNREACHABLE, message });
   };
-  const response = await fetch(url, init).catch(() => null);
-  if (!response) throw unreachable("The server cannot be reached.");
+  const isOffline = globalThis.navigator?.onLine === false;
+  const response = await fetch(url, init).catch(({ cause }: { cause?: { code?: string } }) => {
+    throw Object.assign(unreachable("The server cannot be reached."), { sent: !isOffline && !/REFUSED|NOTFOUND/.test(cause?.code ?? "") });
+  });
   if (response.status === 204) return null as T;
   const answer: unknown = await response.json().catch(() => null);
   if (!response.ok) throw errorOfAnswer(answer, response.status, response.statusText);

@@ -6,7 +6,9 @@ export type { ConnectionOptions, Json, QueryRequest, RowsMessage, Stream, Stream
 export { type ErrorBody, PhotonError, UNREACHABLE, VERIFICATION_REQUIRED } from "./error.js";
 export { apiUrl, errorOfAnswer, request, type RequestOptions } from "./http.js";
 export type { Live, LiveState } from "./live.js";
+export type { Pages, PagesState } from "./pages.js";
+export type { Presence, PresenceState } from "./presence.js";
 export type { AnySchema, Client, Database, NewRow, Range, SchemaOf, Selection, Single, Table, TableSchema } from "./schema.js";
 export type { TokenStorage, User } from "./session.js";
-export type { Sql, SqlQuery, SqlResult, SqlValue } from "./sql.js";
+export type { Sql, SqlOptions, SqlQuery, SqlResult, SqlValue } from "./sql.js";
 export type { Argument, Change, Groups, Input, LiveOptions, LiveQuery, Ordering, Query, RunOptions, Value, WriteResult } from "./types.js";

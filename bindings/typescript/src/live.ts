@@ -2,13 +2,14 @@
 
 import type { Cache } from "./cache.js";
 import type { Connection, Json, RowsMessage, Stream } from "./connection.js";
+import type { Descriptions } from "./descriptions.js";
 import { byKey, type Edit, withEdits } from "./edits.js";
 import { PhotonError, UNREACHABLE } from "./error.js";
-import { ORDERED_ROWS_MAX, type Plan } from "./plan.js";
+import { MAPPED, ORDERED_ROWS_MAX, PLACE, type Plan } from "./plan.js";
 import { type Change, OrderedRows, type Rows, SingleRow, UnorderedRows } from "./rows.js";
 import { inBackground, notify } from "./timers.js";
-import { compare, fieldOf } from "./values.js";
-import { toJson } from "./wire.js";
+import { compare, type Document, fieldOf, isDocument } from "./values.js";
+import { toJson, type Wire } from "./wire.js";
 
 /** The state of a live query. It is replaced, never changed. */
 export type LiveState<T> =
@@ -40,11 +41,27 @@ const RULES_CHANGED = "The rules have changed";
 /** How long a confirmed write is shown while its change has not arrived. Rules may hide it forever. */
 const CONFIRMED_MS = 3000;
 
+/** Whether another attempt would fail in the same way. */
+export const isFinal = (error: PhotonError): boolean => FINAL.test(error.kind) && !PASSING_LIMIT.test(error.message);
+
+const unplacedRows = new WeakMap<object, unknown>();
+
+/** A row as the query has asked for it. An unchanged one stays the same object. */
+function withoutPlace(row: unknown): unknown {
+  if (!isDocument(row) || !(PLACE in row)) return row;
+  const { [PLACE]: _, ...rest }: Document = row;
+  if (!unplacedRows.has(row)) unplacedRows.set(row, MAPPED in rest ? withoutPlace(rest[MAPPED]) : rest);
+  return unplacedRows.get(row);
+}
+
 /** What the live queries of a client share. */
 export interface LiveContext {
   connection: Connection;
   sqlConnection: Connection;
   cache: Cache | undefined;
+  descriptions: Descriptions;
+  /** Whether writes are shown early unless they say otherwise. */
+  isOptimistic: boolean;
   /** The run options. */
   options: Record<string, Json>;
   /** Names the current user in the cache. */
@@ -127,7 +144,20 @@ export class Subscription {
   }
 
   #open(): void {
-    const request = { query: toJson(this.#plan.feed), options: this.#context.options };
+    const { descriptions, isOptimistic } = this.#context;
+    const { placed, table, feed } = this.#plan;
+    if (table && isOptimistic) descriptions.load(table).catch(() => {});
+    if (!placed) return this.#follow(feed);
+
+    const waiting = (this.#stream = { more() {}, cancel() {} });
+    descriptions.orderOf(placed.table, placed.index).then(
+      (order) => this.#stream === waiting && this.#follow(placed.feed(order)),
+      (error: PhotonError) => this.#stream === waiting && this.#fail(error),
+    );
+  }
+
+  #follow(feed: Wire): void {
+    const request = { query: toJson(feed), options: this.#context.options };
     let isNew = !this.#token;
     const connection = this.#plan.isSql ? this.#context.sqlConnection : this.#context.connection;
     this.#stream = connection.open(isNew ? request : { ...request, resume: this.#token, restart: true }, {
@@ -170,7 +200,7 @@ export class Subscription {
   #fail(error: PhotonError): void {
     this.#stream?.cancel();
     this.#stream = undefined;
-    if (FINAL.test(error.kind) && !PASSING_LIMIT.test(error.message)) {
+    if (isFinal(error)) {
       void this.#context.cache?.clear(this.#context.owner(), this.#key);
       return this.stop(error);
     }
@@ -210,6 +240,7 @@ export class Subscription {
     if (hasOffsets ? isEdited && rows.every(isSortable) : order.length > 0) {
       rows = rows.toSorted((left, right) => order.reduce((found, [field, direction]) => found || direction * compare(fieldOf(left, field), fieldOf(right, field)), 0));
     }
+    if (this.#plan.placed) rows = rows.map(withoutPlace);
     this.#set({ status, data: isSingle ? (rows[0] ?? null) : rows.slice(start, end), error } as LiveState<unknown>);
   }
 

@@ -1,9 +1,10 @@
 /** How a live query is followed: which feed is opened, and what the client does with its rows. */
 
+import type { IndexOrder } from "./descriptions.js";
 import { misuse } from "./error.js";
 import { TERMS as T } from "./terms.js";
 import { compare, fieldOf, isDocument } from "./values.js";
-import { constantOf, isTerm, isWrite, type Term, type Wire } from "./wire.js";
+import { constantOf, FUNC, functionOf, isTerm, isWrite, MAKE_ARRAY, type Term, VAR, type Wire } from "./wire.js";
 
 /** The server sends positions only for a feed with a limit. This is the largest one that it allows by default. */
 export const ORDERED_ROWS_MAX = 100_000;
@@ -15,6 +16,10 @@ const ROW_WISE: number[] = [T.filter, T.map, T.merge, T.pluck, T.without, T.hasF
 const SINGLE: number[] = [T.get, T.count, T.sum, T.avg, T.min, T.max, T.nth].map((term) => term.id);
 /** The terms whose rows are whole documents. */
 const SELECTING: number[] = [T.db, T.table, T.get, T.getAll, T.between, T.filter, T.orderBy, T.limit, T.skip].map((term) => term.id);
+
+/** The fields in which a join sends the place of a row in an index, and the result of `map`. */
+export const PLACE = "$place";
+export const MAPPED = "$mapped";
 
 /** A field to sort by, with 1 for ascending and -1 for descending order. */
 export type SortKey = [field: string, direction: number];
@@ -28,6 +33,8 @@ export interface Tables {
 
 export interface Plan {
   feed: Wire;
+  /** Replaces `feed` for a join in the order of an index. It has no offsets, so each row gets the field `PLACE`. */
+  placed?: { table: string; index: string; feed(order: IndexOrder): Wire };
   /** Whether `feed` is a subscription of SQL. */
   isSql?: boolean;
   /** Whether the result is one value instead of an array. */
@@ -65,7 +72,7 @@ export function tableOf(wire: Wire | undefined, tables: Tables): { table: string
   return { table, primaryKey: (known as string | undefined) ?? "id" };
 }
 
-function sortKey(wire: Wire | undefined): SortKey {
+export function sortKey(wire: Wire | undefined): SortKey {
   const field = isTerm(wire, T.asc.id, T.desc.id) ? wire[1][0] : wire;
   if (typeof field !== "string") throw misuse("A live query is ordered by the names of fields or of an index, not by functions.");
   return [field, isTerm(wire, T.desc.id) ? -1 : 1];
@@ -108,8 +115,8 @@ function projectedPoint(chain: Term[]): Term | undefined {
 }
 
 /** Calls a part of a chain on another input. */
-function applyTo(input: Term, terms: Term[]): Term {
-  return terms.reduceRight((inner, [id, [, ...args]]): Term => [id, [inner, ...args]], input);
+export function applyTo(input: Term, terms: Term[]): Term {
+  return terms.reduceRight((inner, [id, [, ...args], options]): Term => (options ? [id, [inner, ...args], options] : [id, [inner, ...args]]), input);
 }
 
 /** Plans a live query. `given` are further options of its feed. */
@@ -134,12 +141,31 @@ export function planOf(query: Wire, tables: Tables, given: Record<string, Wire>)
       return results.includes(false) ? false : results.includes(undefined) ? undefined : true;
     },
   };
-  planOrder(plan, chain);
-  const options = { ...given, include_initial: true, include_states: true, include_offsets: plan.hasOffsets };
-  return { ...plan, feed: [T.changes.id, [plan.feed], options] };
+  const changes = (rows: Wire): Wire => [T.changes.id, [rows], { ...given, include_initial: true, include_states: true, include_offsets: plan.hasOffsets }];
+  planOrder(plan, chain, table, changes);
+  return { ...plan, feed: changes(plan.feed) };
 }
 
-function planOrder(plan: Plan, chain: Term[]): void {
+/** The key of a row in an index. */
+export const keyIn = ({ keyOf, primaryKey }: IndexOrder, row: Wire): Wire => (keyOf ? [T.do.id, [keyOf, row]] : [T.bracket.id, [row, primaryKey]]);
+
+/** Whether a term reads a table. */
+function hasTable(wire: Wire | undefined): boolean {
+  return Array.isArray(wire) ? wire[0] === T.table.id || wire[1].some(hasTable) : isDocument(wire) && Object.values(wire).some(hasTable);
+}
+
+/** Makes the terms that shape rows pass on the field `PLACE`. */
+function keepingPlace(shapes: Term[]): Term[] {
+  return shapes.map(([id, [input, ...args]], at): Term => {
+    if (id !== T.map.id) return [id, id === T.pluck.id ? [input!, ...args, PLACE] : [input!, ...args]];
+    const [callback] = args;
+    if (at > 0 || !isTerm(callback, FUNC)) throw misuse("In a live query with lookups in the order of an index, `map` comes last.");
+    const [parameters, body] = callback[1] as [Term, Wire];
+    return [id, [input!, [FUNC, [parameters, { [PLACE]: [T.bracket.id, [[VAR, [parameters[1][0]!]], PLACE]], [MAPPED]: body }]]]];
+  });
+}
+
+function planOrder(plan: Plan, chain: Term[], table: string | undefined, changes: (rows: Wire) => Wire): void {
   const isWindow = ([id]: Term): boolean => id === T.limit.id || id === T.skip.id;
   const last = chain.slice(0, chain.findIndex((term) => !isWindow(term) && !SHAPING.includes(term[0])));
   const inner = chain.slice(last.length);
@@ -157,6 +183,14 @@ function planOrder(plan: Plan, chain: Term[]): void {
   }
   if (fields.length > 0) throw misuse("A live query is ordered by an index or by fields, not by both.");
   const key = sortKey(options["index"]);
+  if (table && shapes.some(([, [, ...args]]) => args.some(hasTable))) {
+    const kept = keepingPlace(shapes);
+    const rows: Term = plan.end === Infinity ? applyTo(input as Term, inner.slice(0, inner.indexOf(ordering))) : [T.limit.id, [inner[0]!, plan.end]];
+    const place = (order: IndexOrder): Wire => functionOf((row) => ({ [PLACE]: [MAKE_ARRAY, [keyIn(order, row), [T.bracket.id, [row, order.primaryKey]]]] }));
+    plan.order = [[PLACE, key[1]]];
+    plan.placed = { table, index: key[0], feed: (order) => changes(applyTo([T.merge.id, [rows, place(order)]], kept)) };
+    return;
+  }
   plan.order = [key, [plan.primaryKey, key[1]]];
   plan.hasOffsets = true;
   plan.isCapped = plan.end === Infinity;

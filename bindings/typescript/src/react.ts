@@ -1,7 +1,7 @@
 /** React hooks. They need no provider, because a query knows its client. */
 
 import { useCallback, useEffect, useMemo, useRef, useState, useSyncExternalStore } from "react";
-import type { Auth, LiveQuery, LiveState, PhotonError, Query, User } from "./index.js";
+import type { Auth, LiveQuery, LiveState, Pages, PagesState, PhotonError, Presence, PresenceState, Query, User } from "./index.js";
 import type { Sync, SyncState } from "./sync.js";
 
 /** The state on the server, before the first result, and while the query is null. */
@@ -27,6 +27,43 @@ function useStore<Q extends Query<unknown>, State>(query: Q | null, open: (query
 export function useLive<T>(query: LiveQuery<T> | null): LiveState<T> & { retry(): void } {
   const [state, retry] = useStore(query, (query) => query.live());
   return useMemo(() => ({ ...state, retry }), [state, retry]);
+}
+
+const NO_PAGE = { ...LOADING, hasMore: false, isLoadingMore: false };
+const NO_PAGES: Pages<never> = { state: NO_PAGE, subscribe: () => () => {}, loadMore() {}, retry() {} };
+
+/** Returns a live list in the order of an index, which `loadMore` extends by a page. Null runs nothing. */
+export function usePages<Row>(
+  query: (Query<unknown> & { pages(options: { size: number }): Pages<Row> }) | null,
+  { size }: { size: number },
+): PagesState<Row> & Pick<Pages<Row>, "loadMore" | "retry"> {
+  const pages = useMemo(() => query?.pages({ size }) ?? NO_PAGES, [query?.client, query?.toString(), size]);
+  const state = useSyncExternalStore<PagesState<Row>>(pages.subscribe, () => pages.state, () => NO_PAGE);
+  return useMemo(() => ({ ...state, loadMore: pages.loadMore, retry: pages.retry }), [state, pages]);
+}
+
+const ABSENT: PresenceState = { status: "ended", error: undefined };
+
+/** Keeps a row in a table while the component is mounted, and updates it when `row` changes. With null, there is none. */
+export function usePresence<Row extends object>(table: (Query<unknown> & { present(row: Row): Presence<any> }) | null, row: NoInfer<Row>): PresenceState {
+  const [state, setState] = useState(ABSENT);
+  const presence = useRef<Presence<Row>>(undefined);
+  const sent = useRef(row);
+  const auth = table?.client.auth;
+  const uid = useSyncExternalStore(auth?.subscribe ?? IDLE.subscribe, () => auth?.user?.uid, () => undefined);
+
+  useEffect(() => {
+    const changes = Object.entries({ ...Object.fromEntries(Object.keys(sent.current).map((name) => [name, null])), ...row });
+    const isNew = ([name, value]: [string, unknown]): boolean => JSON.stringify(value) !== JSON.stringify(sent.current[name as keyof Row] ?? null);
+    presence.current?.update(Object.fromEntries(changes.filter(isNew)) as Partial<Row>);
+    sent.current = row;
+  }, [JSON.stringify(row)]);
+  useEffect(() => {
+    const own = (presence.current = table?.present(sent.current));
+    own?.subscribe(setState);
+    return () => own?.end();
+  }, [table?.client, table?.toString(), uid]);
+  return state;
 }
 
 /** The state of a query that runs once. */
@@ -63,7 +100,7 @@ class Read {
       this.listeners.forEach((listener) => listener());
     };
     set(shown === undefined ? LOADING : { ...LOADING, data: shown });
-    this.#query.run({ signal }).then(
+    this.#query.run({ signal, readOnly: true }).then(
       (data) => set({ status: "done", data, error: undefined }),
       (error: PhotonError) => set({ status: "failed", data: undefined, error }),
     );

@@ -2,18 +2,18 @@
 
 import type { Connection, Json, QueryRequest } from "./connection.js";
 import { type Edit, editsOf, valuesOf } from "./edits.js";
-import { misuse, PhotonError, UNREACHABLE, unsent } from "./error.js";
+import { type ErrorBody, misuse, PhotonError, UNREACHABLE, unsent } from "./error.js";
+import { once, USER_CHANGED } from "./once.js";
 import type { Tables } from "./plan.js";
 import type { Subscriptions } from "./subscriptions.js";
 import { TERMS as T } from "./terms.js";
 import type { WriteResult } from "./types.js";
-import { decode } from "./values.js";
-import { isTerm, isWrite, toJson, type Wire } from "./wire.js";
+import { decode, isDocument, mapValues } from "./values.js";
+import { functionOf, isTerm, isWrite, toJson, type Wire } from "./wire.js";
 
-/** The kind of the error that ends queries when a user logs in or out. */
-export const USER_CHANGED = "UserChanged";
-/** The kinds of errors that say nothing about what the server has done. */
-const INTERRUPTIONS = [UNREACHABLE, USER_CHANGED, "Closed", "ReqlOpIndeterminateError", "LeaderLost"];
+/** The reasons with which a transaction fails if one of its documents is refused. */
+const REFUSALS = ["primary_key", "unique", "foreign_key", "rule", "violation"];
+const DOCUMENT_WRITES: number[] = [T.insert.id, T.update.id, T.replace.id, T.delete.id];
 
 export interface Run {
   options: Record<string, Json>;
@@ -27,10 +27,12 @@ export class Runner {
   readonly #connection: Connection;
   readonly #subscriptions: Subscriptions;
   readonly #tables: Tables;
+  readonly #closing: AbortSignal;
   /** The last optimistic write of each document that is still running. */
   readonly #writing = new Map<string, Promise<unknown>>();
 
-  constructor(connection: Connection, subscriptions: Subscriptions, tables: Tables) {
+  constructor(connection: Connection, subscriptions: Subscriptions, tables: Tables, closing: AbortSignal) {
+    this.#closing = closing;
     this.#connection = connection;
     this.#subscriptions = subscriptions;
     this.#tables = tables;
@@ -41,14 +43,11 @@ export class Runner {
     return isWrite(wire) ? this.#write(wire, request, run) : this.#read(request, run.signal);
   }
 
-  /** Returns the rows of a sequence or a feed as they arrive. Nothing is repeated. */
+  /** Returns the rows of a sequence or a feed as they arrive. A read is not repeated. */
   async *rows(wire: Wire, run: Run): AsyncGenerator<unknown, void> {
-    try {
-      for await (const { kind, rows } of this.#connection.messages({ query: toJson(wire), options: run.options }, run.signal)) {
-        yield* kind === "atom" ? [decode(rows[0]!)].flat() : rows.map(decode);
-      }
-    } catch (error) {
-      throw isWrite(wire) ? writeError(error) : error;
+    if (isWrite(wire)) return yield* [await this.run(wire, run)].flat();
+    for await (const { kind, rows } of this.#connection.messages({ query: toJson(wire), options: run.options }, run.signal)) {
+      yield* kind === "atom" ? [decode(rows[0]!)].flat() : rows.map(decode);
     }
   }
 
@@ -79,23 +78,28 @@ export class Runner {
 
   async #write(wire: Wire, request: QueryRequest, run: Run): Promise<unknown> {
     const epoch = this.epoch;
-    const edits = run.optimistic ? editsOf(wire, this.#tables) : [];
+    const edits = run.optimistic ? editsOf(wire, this.#tables, (table) => this.#subscriptions.defaultsOf(table)) : [];
     const settle = this.#subscriptions.show(edits);
+    const isSummary = isTerm(wire, ...DOCUMENT_WRITES, T.forEach.id);
+    const attempt = (key: string | undefined): Promise<unknown> => {
+      if (epoch !== this.epoch) throw unsent(USER_CHANGED, "The user has changed.");
+      if (key) return this.#collect({ ...request, options: { ...request.options, idempotency_key: key } }, run.signal);
+      return this.#collect(isSummary ? request : { ...request, query: toJson(failingIfRefused(wire)) }, run.signal);
+    };
+
     try {
-      const result = await this.#inTurn(edits, async () => {
-        if (epoch !== this.epoch) throw unsent(USER_CHANGED, "The user has changed.");
-        if (run.signal?.aborted) throw unsent("Aborted", "The query was aborted.");
-        return this.#collect(request, run.signal);
-      });
-      const summary = isTerm(wire, T.insert.id, T.update.id, T.replace.id, T.delete.id, T.forEach.id) ? (result as WriteResult<unknown>) : null;
-      if (summary?.errors) {
-        throw Object.assign(new PhotonError({ kind: "WriteFailed", message: summary.first_error ?? "The write failed." }), { result });
-      }
+      const signal = run.signal ? AbortSignal.any([run.signal, this.#closing]) : this.#closing;
+      const result = await this.#inTurn(edits, () => once(attempt, this.#connection.timeoutMs, signal));
+      const summary = isSummary ? (result as WriteResult<unknown>) : null;
+      if (summary?.errors) throw writeFailed({ kind: "", message: summary.first_error ?? "The write failed." }, summary);
       settle(summary !== null && summary.inserted + summary.replaced + summary.deleted > 0);
       return result;
-    } catch (error) {
+    } catch (thrown) {
       settle(false);
-      throw Object.assign(writeError(error), { values: valuesOf(wire) });
+      const error = thrown as PhotonError;
+      const { message } = error;
+      const nothing = { inserted: 0, replaced: 0, unchanged: 0, deleted: 0, skipped: 0, errors: 1, first_error: message };
+      throw Object.assign(REFUSALS.includes(error.body.reason!) ? writeFailed(error.body, nothing) : error, { values: valuesOf(wire) });
     }
   }
 
@@ -109,12 +113,17 @@ export class Runner {
   }
 }
 
-/** Makes the error of a write say whether the write may have happened. */
-function writeError(error: unknown): PhotonError {
-  const known = error instanceof PhotonError ? error : null;
-  if (known && !known.sent && known.kind !== "ReqlDriverError") return unsent(known.kind, `${known.message} The write was not sent.`);
-  if (known && !INTERRUPTIONS.includes(known.kind)) return known;
-  const reason = known?.message ?? "The query was aborted.";
-  const message = reason.includes("may or may not") ? reason : `${reason} The write may or may not have taken effect.`;
-  return Object.assign(new PhotonError({ kind: "OutcomeUnknown", message }), { cause: error });
+function writeFailed(body: ErrorBody, result: WriteResult<unknown>): PhotonError {
+  return Object.assign(new PhotonError({ ...body, kind: "WriteFailed" }), { result });
+}
+
+/** Outside of a transaction, a refused document is only counted, and the rest of the query could hide that. */
+function failingIfRefused(wire: Wire): Wire {
+  if (!Array.isArray(wire)) return isDocument(wire) ? mapValues(wire, failingIfRefused) : wire;
+  const [id, args, options] = wire;
+  const term: Wire = [id, args.map(failingIfRefused), options ?? {}];
+  if (!DOCUMENT_WRITES.includes(id)) return term;
+
+  const check = functionOf((summary) => [T.branch.id, [[T.hasFields.id, [summary, "first_error"]], [T.error.id, [[T.bracket.id, [summary, "first_error"]]]], summary]]);
+  return [T.do.id, [check, term]];
 }

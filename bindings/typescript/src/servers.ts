@@ -22,8 +22,8 @@ export class Servers {
     if (url === this.current) this.#current = (this.#current + 1) % this.urls.length;
   }
 
-  /** Runs `attempt` with one server after the other, until it does not fail with an outage. */
-  async each<T>(attempt: (url: string) => Promise<T>): Promise<T> {
+  /** Runs `attempt` with one server after the other, until it does not fail with an outage after which `mayRepeat` allows that. */
+  async each<T>(attempt: (url: string) => Promise<T>, mayRepeat = (_: PhotonError): boolean => true): Promise<T> {
     const order = [...this.urls.slice(this.#current), ...this.urls.slice(0, this.#current)];
     let failure: unknown;
     for (const url of order) {
@@ -33,6 +33,7 @@ export class Servers {
         if (!(error instanceof PhotonError && (error.kind === UNREACHABLE || error.status > 501))) throw error;
         failure = error;
         this.leave(url);
+        if (!mayRepeat(error)) break;
       }
     }
     throw failure;

@@ -3,6 +3,7 @@ import type { PhotonError } from "./error.js";
 import { type Live, type LiveContext, type LiveState, LOADING, Subscription } from "./live.js";
 import type { Plan } from "./plan.js";
 import { backoffMs, type Timer } from "./timers.js";
+import type { Document } from "./values.js";
 
 /** The live queries of a client. They wait for a lost connection together. */
 export class Subscriptions {
@@ -33,6 +34,7 @@ export class Subscriptions {
 
   /** Loads all results again, because the user has changed. */
   restart(): void {
+    this.#context.descriptions.clear();
     for (const subscription of this.#list()) subscription.start();
   }
 
@@ -53,6 +55,11 @@ export class Subscriptions {
     const subscriptions = edits.length > 0 ? this.#list() : [];
     for (const subscription of subscriptions) subscription.show(edits);
     return (isConfirmed) => subscriptions.forEach((subscription) => subscription.settle(edits, isConfirmed));
+  }
+
+  /** See {@link Descriptions.defaultsOf}. */
+  defaultsOf(table: string): Document {
+    return this.#context.descriptions.defaultsOf(table);
   }
 
   #list(): Subscription[] {

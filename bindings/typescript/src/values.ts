@@ -33,6 +33,20 @@ function fromBase64(base64: string): Uint8Array {
   return bytes;
 }
 
+/** The property in which a date keeps the microseconds of the server, so that it selects the same rows when it is sent back. */
+const SECONDS = Symbol.for("photondb.seconds");
+
+function dateOf(seconds: number): Date {
+  const date = new Date(Math.round(seconds * 1000));
+  return date.getTime() / 1000 === seconds ? date : Object.defineProperty(date, SECONDS, { value: seconds });
+}
+
+/** The seconds since 1970. They have microseconds if the date comes from the server, and has not been changed. */
+export function secondsOf(date: Date): number {
+  const exact = (date as { [SECONDS]?: number })[SECONDS] ?? NaN;
+  return Math.round(exact * 1000) === date.getTime() ? exact : date.getTime() / 1000;
+}
+
 /** Converts times to `Date`, binary data to `Uint8Array`, and groups to `{group, reduction}`. */
 export function decode(value: Json): unknown {
   // Stored values can be nested more deeply than calls, so the copies wait in a list for their own conversion.
@@ -44,7 +58,7 @@ export function decode(value: Json): unknown {
       if (typeof part !== "object" || part === null) continue;
 
       const type = part["$reql_type$"];
-      if (type === "TIME") copy[name] = new Date(Math.round((part["epoch_time"] as number) * 1000));
+      if (type === "TIME") copy[name] = dateOf(part["epoch_time"] as number);
       else if (type === "BINARY") copy[name] = fromBase64(part["data"] as string);
       else waiting.push((copy[name] = copyOf(part) as Document));
     }
@@ -74,6 +88,7 @@ export function compare(left: unknown, right: unknown): number {
   if (type !== typeName(right)) return type < typeName(right) ? -1 : 1;
   if (type === "string") return compareTexts(left as string, right as string);
   if (type === "array" || type === "ptype binary") return compareLists(left as unknown[], right as unknown[]);
+  if (left instanceof Date) return secondsOf(left) - secondsOf(right as Date);
   if (!isDocument(left)) return Number(left) - Number(right);
   const fields = (value: unknown): unknown[] => Object.entries(value as Document).sort(([a], [b]) => compareTexts(a, b));
   return compareLists(fields(left), fields(right));

@@ -3,7 +3,7 @@
 import type { Json } from "./connection.js";
 import { misuse } from "./error.js";
 import { TERMS } from "./terms.js";
-import { decode, isDocument, mapValues, toBase64 } from "./values.js";
+import { decode, isDocument, mapValues, secondsOf, toBase64 } from "./values.js";
 
 export const MAKE_ARRAY = 2;
 export const VAR = 10;
@@ -23,6 +23,12 @@ export function isTerm(wire: Wire | undefined, ...ids: number[]): wire is Term {
   return Array.isArray(wire) && ids.includes(wire[0]);
 }
 
+/** A function of one parameter. */
+export function functionOf(body: (parameter: Term) => Wire): Term {
+  const variable = Symbol();
+  return [FUNC, [[MAKE_ARRAY, [variable]], body([VAR, [variable]])]];
+}
+
 /** Converts an argument to a term. `wrap` makes the queries that are passed to functions. */
 export function encode(value: unknown, wrap: (wire: Wire) => unknown, place: string, depth = 0): Wire {
   if (depth > DEPTH_MAX) throw misuse(`A value in ${place} contains itself, or is nested too deeply.`);
@@ -36,7 +42,7 @@ export function encode(value: unknown, wrap: (wire: Wire) => unknown, place: str
   if (Array.isArray(value)) return [MAKE_ARRAY, Array.from(value, (element) => encode(element, wrap, place, depth + 1))];
   if (value instanceof Uint8Array) return { $reql_type$: "BINARY", data: toBase64(value) };
   if (value instanceof Date && !Number.isNaN(value.getTime())) {
-    return { $reql_type$: "TIME", epoch_time: value.getTime() / 1000, timezone: "+00:00" };
+    return { $reql_type$: "TIME", epoch_time: secondsOf(value), timezone: "+00:00" };
   }
   if (!isDocument(value)) throw misuse(`Cannot send ${String(value)} (${typeof value}) in ${place}.`);
   return mapValues(value, (field, name) => {

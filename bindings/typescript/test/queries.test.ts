@@ -98,7 +98,7 @@ test("errors have the server's kind, and those of writes keep their values", asy
   expect(await failureOf(r.table("items").insert(rows).run())).toMatchObject({
     kind: "WriteFailed",
     message: expect.stringContaining("Duplicate primary key"),
-    result: { inserted: 1, errors: 1 },
+    result: { inserted: 0, errors: 1 },
     values: [rows[0], { id: "twice" }],
   });
 });
@@ -122,19 +122,55 @@ test("a server that hangs up at once is skipped without a timeout", async () => 
   listener.close();
 });
 
-test("after a lost connection, a read is repeated and a write is not", async () => {
+test("after a lost connection, a read is repeated and a write happens once", async () => {
   const relay = await relayTo(server);
   const r = clientOf(relay);
   await r.table("items").insert({ id: "counter", n: 0 }).run();
   const counter = () => server.run("r.table('items').get('counter')('n')");
   relay.hold();
-  const write = failureOf(r.expr([1]).forEach(() => r.table("items").get("counter").update((row) => ({ n: row("n").add(1) }))).run());
+  const write = r.expr([1]).forEach(() => r.table("items").get("counter").update((row) => ({ n: row("n").add(1) }))).run();
   const read = r.expr(7).run();
   await expect.poll(counter).toBe(1);
   relay.cut();
   relay.isDown = false;
-  expect(await write).toMatchObject({ kind: "OutcomeUnknown", message: expect.stringContaining("may or may not") });
+  expect(await write).toMatchObject({ replaced: 1 });
   expect([await read, await counter()]).toEqual([7, 1]);
+});
+
+test("a write says what is known if its answer cannot be had", async () => {
+  const relay = await relayTo(server);
+  const r = clientOf(relay, { timeoutMs: 1000 });
+  const lose = async (row: { id: string; text?: string }, isDown: boolean) => {
+    await expect.poll(() => r.now().run().then(Boolean, () => false)).toBe(true);
+    relay.hold();
+    const failure = failureOf(r.table("items").insert(row, { returnChanges: true }).run());
+    await expect.poll(() => server.run(`r.table('items').get('${row.id}')`)).not.toBeNull();
+    relay.cut();
+    relay.isDown = isDown;
+    return failure;
+  };
+  expect((await lose({ id: "large", text: "x".repeat(20_000) }, false)).kind).toBe("ResultLost");
+  expect(await lose({ id: "lost" }, true)).toMatchObject({ kind: "OutcomeUnknown", message: expect.stringContaining("may or may not") });
+});
+
+test("a refused write is an error wherever it stands in the query", async () => {
+  const r = clientOf(server);
+  const twice = r.table("items").insert([{ id: "both" }, { id: "both" }]);
+  for (const query of [twice("inserted"), r.expr([twice]), twice("errors").default(0)]) expect((await failureOf(query.run())).kind).toBe("WriteFailed");
+  expect(await r.table("items").get("both").run()).toBeNull();
+
+  // No transaction can create a table.
+  expect((await failureOf(r.tableCreate("beside").do(() => twice("inserted")).run())).message).toContain("Duplicate primary key");
+});
+
+test("a time keeps its microseconds on the way back", async () => {
+  const r = clientOf(server);
+  await r.sql`CREATE TABLE moments (id int PRIMARY KEY, at timestamptz);
+    INSERT INTO moments VALUES (1, '2030-01-01 00:00:00.000400Z'), (2, '2030-01-01 00:00:00.000600Z'), (3, '1960-01-01 00:00:00.999999Z')`.run();
+  for (const { id, at } of await r.table("moments").run()) {
+    expect(await r.table("moments").filter({ at })("id").run()).toEqual([id]);
+    expect(await r.sql`SELECT id FROM moments WHERE at = ${at}`.run()).toEqual([{ id }]);
+  }
 });
 
 test("a closed client refuses queries", async () => {

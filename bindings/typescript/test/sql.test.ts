@@ -18,15 +18,26 @@ test("values are parameters, and rows have their types", async () => {
   expect(() => sql`SELECT ${undefined}`).toThrow("undefined");
 });
 
-test("queries are repeated at other servers, and writes are not", async () => {
-  const relay = await relayTo(server);
-  relay.cut();
+test("statements are repeated at other servers, and take effect once", async () => {
+  const [down, lossy] = [await relayTo(server), await relayTo(server)];
+  down.cut();
   for (let round = 0; round < 8; round++) {
-    expect(await clientOf(server, { urls: [relay.url, server.url] }).sql`SELECT 1 n;`.run()).toEqual([{ n: 1 }]);
+    expect(await clientOf(server, { urls: [down.url, server.url] }).sql`SELECT 1 n;`.run()).toEqual([{ n: 1 }]);
   }
-  for (const text of ["DELETE FROM t", "SELECT 1; DELETE FROM t", "SELECT nextval('s')"]) {
-    expect((await failureOf(clientOf(relay).sql(text).run())).kind).toBe("OutcomeUnknown");
-  }
+  expect((await failureOf(clientOf(down, { timeoutMs: 100 }).sql`SELECT 1`.run())).kind).toBe("OutcomeUnknown");
+  expect((await failureOf(clientOf(down).sql`SELECT 1`.run({ readOnly: true }))).kind).toBe("Unreachable");
+
+  const { sql } = clientOf(lossy);
+  await sql`CREATE TABLE calls (id serial PRIMARY KEY);
+    CREATE FUNCTION note_call() RETURNS int LANGUAGE sql AS 'INSERT INTO calls DEFAULT VALUES RETURNING id'`.run();
+  await expect.poll(() => sql`SELECT 1 n`.run()).toEqual([{ n: 1 }]);
+  lossy.hold();
+  const call = sql`SELECT note_call() id`.run();
+  await expect.poll(() => server.run("r.table('calls').count()")).toBe(1);
+  lossy.cut();
+  lossy.isDown = false;
+  expect([await call, await server.run("r.table('calls').count()")]).toEqual([[{ id: 1 }], 1]);
+  expect((await failureOf(sql`SELECT note_call()`.run({ readOnly: true }))).body.sqlstate).toBe("25006");
 });
 
 test("a subscription outlives its connection and changes of its table", async () => {

@@ -49,6 +49,7 @@ mod member_issues;
 pub mod metrics;
 mod peers;
 mod permits;
+pub mod presence;
 pub mod procedures;
 mod process;
 pub mod protocol;

@@ -88,6 +88,8 @@ pub struct ProcessState {
     pub trusted_proxies: RwLock<Arc<[Network]>>,
     /// The connected replicas of applications.
     pub(crate) sync_clients: Arc<SyncClients>,
+    /// The names of the connections that rows end with.
+    pub(crate) presence: crate::presence::Reporter,
     /// The open connections of clients.
     pub connections: Arc<Connections>,
     /// The open subscriptions of SQL.
@@ -210,6 +212,7 @@ impl ProcessState {
             trusted_proxies: RwLock::new(options.trusted_proxies.as_slice().into()),
             connections: Arc::default(),
             sync_clients: Arc::default(),
+            presence: crate::presence::Reporter::default(),
             live_queries: Arc::default(),
             procedures: Registry::default(),
             reports: Registry::default(),
@@ -238,6 +241,7 @@ impl ProcessState {
         process.register_disconnections();
         process.register_account_calls();
         process.register_sync();
+        process.register_presence();
         process.leader_calls.register(CALLER_LIMITS, Arc::new(CallerLimits));
         process
     }

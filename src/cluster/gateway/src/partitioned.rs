@@ -29,7 +29,7 @@ pub(crate) fn is_write_by_keys(query: &StartQuery, accepts: AcceptsWrites<'_>) -
         node == ast.root()
             || node == table
             || ast.term_type(node).info().effect == Effect::Read
-                && !matches!(ast.term_type(node), TermType::Table | TermType::Changes)
+                && !matches!(ast.term_type(node), TermType::Table | TermType::Changes | TermType::Ask)
     };
     database.is_some()
         && ast.args(table).last().and_then(text).is_some_and(|name| accepts(database, name))

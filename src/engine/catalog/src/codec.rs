@@ -82,6 +82,8 @@ pub(crate) const FORMAT_VERSION_ROUTINES: u64 = 6;
 pub(crate) const FORMAT_VERSION_TEXT_SEARCH: u64 = 7;
 /// The format since which rollups group by null, and count every document or refuse to be read.
 pub(crate) const FORMAT_VERSION_COMPLETE_ROLLUPS: u64 = 7;
+/// The format since which fields can have rules.
+pub(crate) const FORMAT_VERSION_FIELD_RULES: u64 = 7;
 /// The format since which the rules of a table can be paused.
 pub(crate) const FORMAT_VERSION_PAUSED_RULES: u64 = 7;
 pub(crate) const HEADER: u8 = 0;

@@ -53,6 +53,7 @@ mod partitions;
 mod permissions;
 mod placement;
 pub mod plugins;
+pub mod presence;
 mod principal;
 mod profiles;
 mod record;
@@ -65,6 +66,7 @@ mod rules;
 mod server;
 mod server_record;
 mod shard_maps;
+pub mod signatures;
 pub mod sql_text;
 mod staging;
 mod state;
@@ -122,8 +124,8 @@ pub use replica_moves::ReplicaMoves;
 pub use role::Role;
 pub use rollup::Rollup;
 pub use rules::{
-    ClauseTest, FieldKind, LookedUpTable, ReadClause, RuleField, RuleIndex, Rules, RulesError, TableRules,
-    WriteRule,
+    ClauseTest, FieldKind, FieldRule, LookedUpTable, ReadClause, RuleField, RuleIndex, Rules, RulesError,
+    TableRules, WriteRule,
 };
 pub use server::ServerEdit;
 pub use server_record::{servers_in_record, stored_server, stored_servers};

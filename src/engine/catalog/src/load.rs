@@ -131,7 +131,8 @@ fn read_entry(key: &[u8], record: Bytes) -> Result<TableEntry> {
     let database = DatabaseId(fields.pass(1).uuid("database")?);
     let expires = fields.find("expiry").is_some_and(|expiry| !expiry.is_null());
     let is_ready = |index: DatumRef<'_>| index.get("ready").and_then(|ready| ready.as_bool()) == Some(true);
-    let is_ready = fields.pass(1).items("indexes")?.all(is_ready);
+    let finds_connections = |index: DatumRef<'_>| matches!(index.get("function"), Some(DatumRef::Binary(function)) if crate::presence::mentions_connection(function));
+    let is_ready = fields.pass(1).items("indexes")?.all(|index| is_ready(index) && !finds_connections(index));
     let name = fields.read("name", |name| name.as_str())?;
     let is_ready = is_ready && fields.find("proposal").is_none() && !crate::staging::is_staged(name);
     let has_rollups = fields.find("rollups").is_some_and(|rollups| !rollups.is_null());

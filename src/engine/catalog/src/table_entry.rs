@@ -47,6 +47,7 @@ impl TableEntry {
             database: table.database,
             name: table.name.clone(),
             is_settled: table.expiry.is_none()
+                && !table.indexes.values().any(|index| crate::presence::mentions_connection(&index.function))
                 && table.rollups.is_empty()
                 && table.view.is_none()
                 && table.sync.change_log.is_none()

@@ -128,8 +128,8 @@ pub struct TableEdit {
     pub graphql: Option<Option<GraphqlSettings>>,
     /// What it declares about its documents.
     pub declarations: Option<Definition>,
-    /// Further names that its columns once had.
-    pub former_columns: Vec<Text>,
+    /// The names that its columns once had.
+    pub former_columns: Option<Vec<Text>>,
     /// How others follow it.
     pub sync: SyncEdit,
 }
@@ -421,7 +421,9 @@ pub(crate) fn configure(
     if let Some(definition) = changes.declarations {
         declarations::confirm(edit, &mut table, definition, proposal)?;
     }
-    table.add_former_columns(&changes.former_columns);
+    if let Some(names) = &changes.former_columns {
+        table.set_former_columns(names);
+    }
     changes.partition.map_or(Ok(()), |by| crate::partitions::set(edit, &mut table, by))?;
     if let Some(shards) = changes.shards {
         check_shards(&shards)?;

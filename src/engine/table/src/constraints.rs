@@ -71,7 +71,8 @@ impl Declarations {
                 || has_note("checks", &|check| check.get("reql") == Some(Datum::string(CHECK_OF_SQL))))
     }
 
-    pub(crate) fn is_generated(&self, column: &str) -> bool {
+    /// Whether SQL computes a column from the others.
+    pub fn is_generated(&self, column: &str) -> bool {
         self.sql_note("columns").and_then(|columns| columns.get(column)?.get("generated")).is_some()
     }
 }

@@ -9,6 +9,7 @@ use photondb_base::IndexKind;
 use photondb_datum::{Datum, DatumRef, FieldLookup, Text};
 
 use crate::columns::{ColumnBatch, FieldPath};
+use crate::derivation::Derivations;
 use crate::error::{ProgramError, RowError, TableError};
 use crate::index_method::IndexDefinition;
 use crate::read::Source;
@@ -191,6 +192,11 @@ pub trait WriteFunction: Send + Sync {
         None
     }
 
+    /// How it uses the old row. Only the tables of an application's replica ask.
+    fn derivations(&self) -> Derivations {
+        Derivations::default()
+    }
+
     /// Whether the rows that it deletes must be gone, even from a table that keeps deleted rows.
     fn erases(&self) -> bool {
         false
@@ -227,6 +233,11 @@ pub trait WriteCondition {
 pub trait ConflictFunction: Send + Sync {
     /// Returns the row to store, given the stored and the inserted one.
     fn resolve(&self, old: &Datum, new: &Datum) -> Result<Datum, RowError>;
+
+    /// See [`WriteFunction::derivations`].
+    fn derivations(&self) -> Derivations {
+        Derivations::default()
+    }
 
     /// Whether a stored row is left alone, without a write hook or a new stamp.
     fn ignores_conflicts(&self) -> bool {

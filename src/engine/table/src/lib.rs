@@ -86,6 +86,7 @@ mod columns;
 mod constraints;
 mod declarations;
 mod deleted_rows;
+mod derivation;
 mod error;
 mod exact_sum;
 mod forwarded;
@@ -128,6 +129,7 @@ pub use declarations::{
     updated_seconds,
 };
 pub use deleted_rows::{DeletedRows, Deleter, RowOwners};
+pub use derivation::{Derivation, Derivations, Origin};
 pub use error::{ProgramError, RemoteError, RemoteErrorKind, RowError, TableError, storage_reason};
 pub use exact_sum::ExactSum;
 pub use forwarded::{Forwarded, ForwardedWrite, PendingWrite, collect_forwarded};
@@ -162,8 +164,8 @@ pub use read::{
     Budget, DatumRange, DocumentSet, IndexBounds, KeysOp, NarrowOp, Narrowed, NearestOp, ReadMode, ReadOp,
     ReadSnapshot, ShardStream, SnapshotToken, Source, WithinOp,
 };
-pub use rollup::{RollupError, RollupRule};
 pub use receipts::{RECEIPT_KEEP_MS_MAX, ReceiptKey, erase_receipts, trim_receipts};
+pub use rollup::{RollupError, RollupRule};
 pub use rollup_setup::RollupSetup;
 pub use shard_map::{SHARD_MAPS, Shard, ShardMap};
 pub use shards::{

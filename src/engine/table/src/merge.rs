@@ -1,5 +1,6 @@
 //! Merges the change that a replica has made to its copy of a row into the current row.
 
+use std::borrow::Cow;
 use std::cmp::{max_by_key, min_by_key};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,6 +8,7 @@ use photondb_base::stack::descend;
 use photondb_datum::{Datum, Object, Text};
 
 use crate::declarations::Column;
+use crate::derivation::{Derivation, Derivations, value_at};
 use crate::error::RowError;
 
 /// Maximum number of rules of a table.
@@ -103,6 +105,24 @@ impl MergeRules {
         self
     }
 
+    /// The rules for one write. Where the table has none, they follow from how the write has used the row. Fails if it
+    /// has read a value that has changed since.
+    pub fn for_write(&self, derivations: &Derivations, row: Versions<'_>) -> Result<Cow<'_, Self>, RowError> {
+        let mut rules = Cow::Borrowed(self);
+        let has_rule = |path: &[Text]| (1..=path.len()).any(|length| self.0.contains_key(&path[..length]));
+        for (path, derivation) in derivations.iter().filter(|(path, _)| !has_rule(path)) {
+            let kind = match derivation {
+                Derivation::Counter => Kind::Counter,
+                Derivation::Set => Kind::Set,
+                Derivation::Read if row.current.is_none() || row.old.is_none() => continue,
+                Derivation::Read if value_at(row.current, path) == value_at(row.old, path) => continue,
+                Derivation::Read => return Err(changed_meanwhile(path)),
+            };
+            rules.to_mut().0.insert(path.to_vec(), kind);
+        }
+        Ok(rules)
+    }
+
     /// The row to store, from versions whose `columns` have their stored forms. The error describes a conflict, and quotes
     /// no values.
     pub fn merge(&self, row: Versions<'_>, columns: &[Column]) -> Result<Option<Datum>, RowError> {
@@ -153,9 +173,7 @@ impl MergeRules {
     fn check_strict_within(&self, path: &[Text], value: Versions<'_>) -> Result<(), RowError> {
         for (strict, _) in self.0.iter().filter(|(_, kind)| **kind == Kind::Strict) {
             let Some(rest) = strict.strip_prefix(path) else { continue };
-            let within =
-                |outer: Option<&Datum>| rest.iter().try_fold(outer?.clone(), |value, name| value.get(name));
-            if within(value.current) != within(value.old) {
+            if value_at(value.current, rest) != value_at(value.old, rest) {
                 return Err(changed_meanwhile(strict));
             }
         }
@@ -210,5 +228,8 @@ fn dotted(path: &[Text]) -> String {
 }
 
 fn changed_meanwhile(path: &[Text]) -> RowError {
-    RowError::new(format!("The field `{}` has been changed meanwhile.", dotted(path)))
+    match path {
+        [] => RowError::new("The row has been changed meanwhile."),
+        _ => RowError::new(format!("The field `{}` has been changed meanwhile.", dotted(path))),
+    }
 }

@@ -5,6 +5,7 @@ use photondb_base::TableId;
 use photondb_datum::Datum;
 use photondb_storage::Batch;
 
+use crate::derivation::Origin;
 use crate::error::TableError;
 
 /// A change that the application has made to a row of a replica.
@@ -18,6 +19,8 @@ pub struct LocalWrite {
     pub old: Option<Datum>,
     /// The row after.
     pub new: Option<Datum>,
+    /// How it has come by its values.
+    pub origin: Origin,
 }
 
 /// Keeps local writes until the server has them.

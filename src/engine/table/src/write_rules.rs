@@ -16,6 +16,22 @@ pub trait WriteRules: Send + Sync {
     /// Whether the writer may see a row.
     fn is_visible(&self, row: &Datum) -> bool;
 
+    /// Whether the writer may not see all fields of the rows that they see.
+    fn hides_fields(&self) -> bool {
+        false
+    }
+
+    /// A visible row without its hidden fields. `None` if it has none.
+    fn masked(&self, _row: &Datum) -> Option<Datum> {
+        None
+    }
+
+    /// Checks the fields that the writer has given a row, before defaults and triggers. Adds those of the `stored` row
+    /// that must stay.
+    fn guard_fields(&self, _stored: &Datum, given: Datum) -> Result<Datum, RowError> {
+        Ok(given)
+    }
+
     /// Adds the fields that a new row gets by default. Called before the write hook. It must not change existing fields.
     fn complete(&self, row: Datum) -> Datum;
 

@@ -111,6 +111,7 @@ fn is_short(ast: &Candidate<'_>, id: TermId) -> bool {
         TermType::Insert => {
             is_table(ast, first) && args.get(1).is_some_and(|arg| is_small_literal(ast, *arg)) && rest(1)
         }
+        TermType::Ask => false,
         _ if term.info().effect.is_write() => false,
         TermType::EqJoin => {
             let (others, table) = args.split_at(args.len().min(2));

@@ -113,9 +113,10 @@ pub use tables::{
 pub use terms::write::PendingResult;
 pub use time_limit::{INTERNAL_CLIENT, QUERY_TIMEOUT, ServerTimeout};
 pub use transaction::{
-    Digest, HeldMemory, History, IdempotencyKey, KEPT_ANSWER_BYTES_MAX, Marker, ReplayError, SharedDigest, StatementAllowance, StatementCaller,
-    StatementChance, StatementTransaction, TransactionEntry, TransactionLimits, TransactionMetrics,
-    TransactionStatus, Transactions, TriggerRunner, commit_error,
+    CallMode, Digest, FunctionCall, HeldMemory, History, IdempotencyKey, KEPT_ANSWER_BYTES_MAX, Marker,
+    ReplayError, SharedDigest, StatementAllowance, StatementCaller, StatementChance, StatementTransaction,
+    TransactionEntry, TransactionLimits, TransactionMetrics, TransactionStatus, Transactions, TriggerRunner,
+    commit_error,
 };
 pub use typed::{check_view_numbers, sql_keys};
 pub use view::{ViewQuery, ViewTable};

@@ -94,7 +94,7 @@ impl QueryFacts<'_> {
     fn server_limit(self, server: &ServerTimeout) -> Option<Duration> {
         let limit = server.get()?;
         let is_spared = self.ast.terms().any(|(_, term)| match term {
-            T::Insert | T::Update | T::Replace | T::Delete | T::ForEach => false,
+            T::Insert | T::Update | T::Replace | T::Delete | T::ForEach | T::Call => false,
             T::Changes | T::IndexWait | T::Wait => true,
             _ => term.info().effect.is_write(),
         });

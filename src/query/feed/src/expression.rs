@@ -68,12 +68,6 @@ pub(crate) enum Audience {
     Watcher(Arc<dyn FeedWatcher>),
 }
 
-impl Audience {
-    pub(crate) fn of(view: Option<Arc<dyn FeedView>>) -> Self {
-        view.map_or(Self::Unrestricted, Self::Restricted)
-    }
-}
-
 /// Documents that a feed reads.
 pub(crate) struct Documents {
     stream: Box<dyn ShardStream>,
@@ -129,6 +123,12 @@ impl Expression {
             reports_limits: false,
             flushes: None,
         }
+    }
+
+    /// The same for the readers of a view. Writers test a filter on whole documents, where it could tell hidden values.
+    pub(crate) fn within(self, view: Option<Arc<dyn FeedView>>, filter: Option<Arc<FeedFilter>>) -> Self {
+        let filter = filter.filter(|_| view.as_ref().is_none_or(|view| !view.hides_fields()));
+        Self { filter, audience: view.map_or(Audience::Unrestricted, Audience::Restricted), ..self }
     }
 
     /// The documents that the readers may see. `None` for all.

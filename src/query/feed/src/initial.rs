@@ -57,6 +57,11 @@ impl Initial {
             return Ok(Self::Document(None));
         }
 
+        let document = match expression.restriction() {
+            Some(view) => document.map(|document| view.readable(document)),
+            None => document,
+        };
+
         // A copy, because the document may be part of a page and be kept for long.
         Ok(Self::Document(document.map(|document| document.view().to_datum())))
     }

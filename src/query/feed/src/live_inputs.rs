@@ -13,7 +13,7 @@ use photondb_reql::ReqlError;
 use photondb_table::{Budget, Change, ReadSnapshot, Shards};
 
 use crate::error::{closed, failed};
-use crate::expression::{Audience, Expression, Product};
+use crate::expression::{Expression, Product};
 use crate::hub::{FeedRequest, Hubs, Reader};
 use crate::interest::Interest;
 
@@ -53,14 +53,11 @@ impl Inputs {
     ) -> Result<Self, ReqlError> {
         let subscribe = |input: &LiveInput| {
             let interest = Interest::of(&input.scope)?;
-            let audience = Audience::of(input.view.clone());
             let expression = Expression {
                 table: input.table,
                 interest,
-                filter: input.filter.clone(),
-                audience,
                 product: Product::Steps,
-                ..expression.clone()
+                ..expression.clone().within(input.view.clone(), input.filter.clone())
             };
             let request = FeedRequest { expression, identity: None, squash: Squash::Off, rows_max };
             Ok(Input { reader: hubs.join(input.table, request)?, early: Vec::new(), has_more: false })

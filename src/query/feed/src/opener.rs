@@ -119,14 +119,12 @@ impl Feeds {
         let interest = Interest::of(&scope)?;
         let mut request = {
             let expression = Expression {
-                filter,
-                audience: Audience::of(view),
                 limits: options.limits,
                 transform,
                 delivery,
                 joins_hits: squash != Squash::Off,
                 flushes: options.flushes,
-                ..Expression::plain(&self.context, table, interest, format)
+                ..Expression::plain(&self.context, table, interest, format).within(view, filter)
             };
             FeedRequest { expression, identity, squash, rows_max: options.queue_rows_max }
         };

@@ -9,7 +9,7 @@ use photondb_reql::ReqlError;
 use photondb_table::{Budget, ReadOp, ReadSnapshot, Source};
 
 use crate::context::FeedContext;
-use crate::expression::{Audience, Documents, Expression};
+use crate::expression::{Documents, Expression};
 use crate::interest::Interest;
 use crate::row::RowFormat;
 
@@ -29,14 +29,13 @@ impl Selection {
             return Err(ReqlError::internal("a selection with a limit"));
         }
         let expression = Expression {
-            audience: Audience::of(plan.view.clone()),
-            filter: plan.filter.clone(),
             limits: plan.options.limits.clone(),
             transform: plan.transform.clone(),
             delivery: plan.delivery.clone(),
             joins_hits: true,
             reports_limits: true,
             ..Expression::plain(context, plan.table, Interest::of(&plan.scope)?, format)
+                .within(plan.view.clone(), plan.filter.clone())
         };
         Ok(Self { expression, source: plan.scope.source() })
     }

@@ -269,11 +269,13 @@ impl Shapes for FollowedShapes {
     }
 
     fn get(&self, shape: usize, key: &Datum) -> Result<Option<Datum>, ReqlError> {
-        let Expression { context, table, .. } = &self.shapes[shape].selection.expression;
-        context
-            .shards
-            .get(*table, key, ReadMode::Single, Some(self.snapshot()?))
-            .map_err(|error| failed(&error))
+        let expression = &self.shapes[shape].selection.expression;
+        let Expression { context, table, .. } = expression;
+        let document = context.shards.get(*table, key, ReadMode::Single, Some(self.snapshot()?));
+        Ok(document.map_err(|error| failed(&error))?.map(|document| match expression.restriction() {
+            Some(view) => view.readable(document),
+            None => document,
+        }))
     }
 
     fn release(&mut self) {

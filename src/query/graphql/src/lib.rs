@@ -20,6 +20,7 @@ mod batch;
 mod condition;
 mod document;
 mod error;
+mod function;
 mod introspection;
 pub mod limits;
 mod live;

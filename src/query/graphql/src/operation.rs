@@ -74,11 +74,18 @@ impl Operation {
         let mut keys = Vec::new();
         let mut live = None;
         let fields = planner.object(&[&operation.selection_set], |merged| {
+            let slot = terms.len();
+            if let Some(function) = schema.functions.get(merged.field.name.as_str()) {
+                let (term, output) = planner.call(function, &schema.visible, merged, slot)?;
+                terms.push(term);
+                keys.push(merged.field.response_key().clone());
+                return Ok(output);
+            }
+
             let Some(&(root, position)) = schema.roots.get(merged.field.name.as_str()) else {
                 return Ok(Output::Introspection);
             };
             let source = &schema.sources[position];
-            let slot = terms.len();
             let part = |(term, fields)| (term, Output::Part(slot, fields));
             let (term, output) = match root {
                 RootField::List if operation.is_query() => part(planner.list(source, merged)?),

@@ -35,6 +35,8 @@ pub(crate) enum Output {
     Document(Vec<Text>),
     /// The number in a slot.
     Number(usize),
+    /// The result of a function, which is a field of the object in a slot.
+    Result(usize, ExposedField),
     /// The row or null in a slot.
     Row(usize, Vec<Selected>),
     /// The rows in a slot.
@@ -183,6 +185,7 @@ impl<'a> Writer<'a> {
                 let shown = entries(&document).filter(|(name, _)| !hidden.contains(name));
                 self.json(Datum::object(shown).view())
             }
+            Output::Result(slot, field) => self.column(key, field, item(*slot)),
             Output::Number(slot) => self.json(item(*slot)),
             Output::Row(slot, fields) => self.row((key, None), fields, item(*slot)),
             Output::Rows(slot, fields) => self.rows(key, fields, item(*slot), usize::MAX),

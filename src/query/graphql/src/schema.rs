@@ -8,6 +8,7 @@ use photondb_catalog::graphql::{DOCUMENT_FIELD, ExposedField, RootField, SCALARS
 use photondb_table::UPDATED_COLUMN;
 
 use crate::error::Result;
+use crate::function::Function;
 use crate::scalars::is_ordered;
 use crate::source::{PAGES_SUFFIX, Source};
 
@@ -32,12 +33,20 @@ pub(crate) struct Schema {
     pub(crate) sources: Arc<[Source]>,
     /// The meaning of each root field, with the position of its table.
     pub(crate) roots: HashMap<String, (RootField, usize)>,
+    /// For each source, whether the principal may read it.
+    pub(crate) visible: Vec<bool>,
+    /// The functions that the principal may call, by their names.
+    pub(crate) functions: HashMap<String, Function>,
     /// The length of its definition in bytes.
     pub(crate) text_bytes: usize,
 }
 
 impl Schema {
-    pub(crate) fn new(sources: Arc<[Source]>, visible: &[bool]) -> Result<Self> {
+    /// `visible` has an element for each source, and then for each function.
+    pub(crate) fn new(sources: Arc<[Source]>, functions: &[Function], visible: &[bool]) -> Result<Self> {
+        let (visible, callable) = visible.split_at(sources.len());
+        let functions =
+            functions.iter().zip(callable).filter_map(|(it, is_callable)| is_callable.then_some(it));
         let mut text = SHARED_TYPES.to_owned();
         for (scalar, _) in SCALARS {
             let comparisons =
@@ -52,7 +61,12 @@ impl Schema {
             fields.add(source);
             roots.extend(RootField::ALL.map(|root| (root.name(&source.exposed), (root, position))));
         }
-        if roots.is_empty() {
+        for function in functions.clone() {
+            let (line, own_type) = function.definitions(&sources, visible);
+            text += &own_type;
+            *if function.signature.may_write { &mut fields.mutation } else { &mut fields.query } += &line;
+        }
+        if fields.query.is_empty() {
             fields.query +=
                 r#""No table that you may read has `graphql` in its `table_config`." _empty: Boolean"#;
         }
@@ -62,7 +76,8 @@ impl Schema {
         let text_bytes = text.len();
         let types =
             apollo_compiler::Schema::parse_and_validate(text, "schema").map_err(|invalid| invalid.errors)?;
-        Ok(Self { types, sources, roots, text_bytes })
+        let functions = functions.map(|function| (function.name.clone(), function.clone())).collect();
+        Ok(Self { types, sources, roots, visible: visible.to_vec(), functions, text_bytes })
     }
 }
 
@@ -109,7 +124,7 @@ fn page_field(name: &str, source: &Source) -> String {
     format!("{name}(where: {row}Where {order} {FIRST} after: String): {row}Connection!\n")
 }
 
-fn field_type(field: &ExposedField) -> String {
+pub(crate) fn field_type(field: &ExposedField) -> String {
     let scalar = scalar_name(field.column_type.scalar);
     if field.column_type.is_array { format!("[{scalar}]") } else { scalar.to_owned() }
 }
@@ -192,6 +207,7 @@ fn is_filled_in(source: &Source, field: &ExposedField) -> bool {
     let declarations = table.declarations();
     let owner = table.rules.as_ref().and_then(|stored| stored.rules.owner.as_ref());
     table.write_hook.is_some()
+        || declarations.is_generated(&field.column)
         || declarations.column(&field.column).is_some_and(|column| column.default.is_some())
         || field.column == table.primary_key && declarations.allows_generated_uuid(&table.primary_key)
         || owner.is_some_and(|owner| owner.text().split(['.', '[']).next() == Some(field.column.as_str()))

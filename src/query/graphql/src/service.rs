@@ -16,6 +16,7 @@ use quick_cache::sync::Cache;
 
 use crate::document;
 use crate::error::{Error, Result};
+use crate::function::Function;
 use crate::operation::Operation;
 use crate::request::Request;
 use crate::schema::Schema;
@@ -54,6 +55,7 @@ struct Tables {
     id: u64,
     state: Weak<State>,
     sources: Arc<[Source]>,
+    functions: Arc<[Function]>,
 }
 
 struct Entry<T> {
@@ -105,9 +107,9 @@ impl Service {
         let database = target.database_id()?;
         let tables =
             self.current_tables(target, database).unwrap_or_else(|| self.load_tables(target, database));
-        let key = (tables.id, target.visible(&tables.sources));
+        let key = (tables.id, target.visible(&tables));
         let schema = self.schemas.get_or_insert_with(&key, || {
-            Schema::new(tables.sources, &key.1)
+            Schema::new(tables.sources, &tables.functions, &key.1)
                 .map(|it| self.entry(it.text_bytes * SCHEMA_BYTES_PER_BYTE, it))
         })?;
         // A copy does not keep the rest of the request in memory.
@@ -127,7 +129,7 @@ impl Service {
         budget: &dyn TreeBudget,
     ) -> Option<Result<Operation>> {
         let tables = self.current_tables(target, target.database_id().ok()?)?;
-        let schema = self.schemas.get(&(tables.id, target.visible(&tables.sources)))?;
+        let schema = self.schemas.get(&(tables.id, target.visible(&tables)))?;
         let document = self.documents.get(&(schema.id, request.query.clone()))?;
         Some(Operation::new(target, &schema.value, &document.value, request, budget))
     }
@@ -152,13 +154,16 @@ impl Service {
         };
         let sources: Arc<[Source]> =
             database.into_iter().flat_map(|id| state.exposed_tables(id)).map(source).collect();
+        let functions: Arc<[Function]> =
+            database.into_iter().flat_map(|id| Function::all_of(state, id, &sources)).collect();
         let is_same = |known: &Tables| {
             let new = sources.iter().map(|it| (it.table(), it.is_writable));
             new.eq(known.sources.iter().map(|it| (it.table(), it.is_writable)))
+                && functions == known.functions
         };
         let known = self.databases.get(&database).filter(is_same);
         let id = known.map_or_else(|| self.next_id.fetch_add(1, Ordering::Relaxed), |known| known.id);
-        let tables = Tables { id, state: Arc::downgrade(state), sources };
+        let tables = Tables { id, state: Arc::downgrade(state), sources, functions };
         self.databases.insert(database, tables.clone());
         tables
     }
@@ -181,7 +186,7 @@ impl<'a> Target<'a> {
         }
     }
 
-    fn visible(self, sources: &[Source]) -> Vec<bool> {
+    fn visible(self, Tables { sources, functions, .. }: &Tables) -> Vec<bool> {
         let Self { state, principal, .. } = self;
         let is_restricted = state.is_restricted(principal);
         let is_visible = |source: &Source| {
@@ -194,6 +199,6 @@ impl<'a> Target<'a> {
                 state.check_access(principal, Permission::Read, scope).is_ok()
             }
         };
-        sources.iter().map(is_visible).collect()
+        sources.iter().map(is_visible).chain(functions.iter().map(|it| it.is_visible_to(principal))).collect()
     }
 }

@@ -35,6 +35,7 @@ impl Source {
             if index.ready
                 && matches!(index.kind, IndexKind::Ordered { multi: false, .. })
                 && let Some(columns) = IndexFunction::decode(&index.function).ok().and_then(|it| it.fields())
+                && !columns.iter().any(|column| table.may_hide(column))
             {
                 indexes.push(ColumnIndex { name: index.name.clone(), columns, is_primary: false });
             }

@@ -81,6 +81,11 @@ impl Tree {
         self.term(T::Table, [database, self.value(source.table().name.clone())])
     }
 
+    /// `call` or `ask`
+    pub(crate) fn call(&self, term: T, function: &str, arguments: Datum) -> TermId {
+        self.term(term, [self.value(format!("{}.{function}", self.database)), self.value(arguments)])
+    }
+
     pub(crate) fn function<const N: usize>(&self, body: impl FnOnce([Variable; N]) -> TermId) -> TermId {
         let parameters = [(); N].map(|()| Variable(self.variables.replace(self.variables.get() + 1)));
         let names = self.value(Datum::array(parameters.map(|parameter| parameter.0.into())));

@@ -36,6 +36,16 @@ pub trait FeedView: Send + Sync {
         self.shows(document)
     }
 
+    /// Whether the readers may not see all fields of the documents that they see.
+    fn hides_fields(&self) -> bool {
+        false
+    }
+
+    /// A visible document without its hidden fields.
+    fn readable(&self, document: Datum) -> Datum {
+        document
+    }
+
     /// Values of which each visible document has at least one. `None` if there are no such values. The result is the
     /// same each time.
     fn routes(&self) -> Option<Vec<FieldRoute>>;

@@ -19,6 +19,8 @@ terms! {
         Func = 69, "FUNC", "function", exactly(2), [], ALWAYS, Read, "name => expression -> function", "A function with named parameters.";
         Funcall = 64, "FUNCALL", "do", at_least(1), ["_SHORTCUT_", "_EVAL_FLAGS_"], ALWAYS, Read, "value.do(value, ..., function) -> value", "Calls a function with the given arguments.";
         Javascript = 11, "JAVASCRIPT", "js", exactly(1), ["timeout"], NEVER, Read, "r.js(string) -> value", "Evaluates JavaScript to a value or a function.";
+        Call = 1007, "CALL", "call", between(1, 2), [], NEVER, Write, "r.call(name, arguments?) -> value", "Calls a stored function, which may write.";
+        Ask = 1008, "ASK", "ask", between(1, 2), [], NEVER, Read, "r.ask(name, arguments?) -> value", "Calls a stored function that only reads.";
         Args = 154, "ARGS", "args", exactly(1), [], ALWAYS, Read, "r.args(array) -> arguments", "Spreads an array into the arguments of the enclosing term.";
     }
     Control {

@@ -33,7 +33,8 @@ impl StartQuery {
     /// How the query belongs to a transaction, if it does.
     pub fn transaction_mode(&self) -> Option<TransactionMode> {
         let is_keyed = || self.optarg(IDEMPOTENCY_KEY).is_some() && may_write(self);
-        self.requested_mode().or_else(|| is_keyed().then_some(TransactionMode::Whole))
+        self.requested_mode()
+            .or_else(|| (self.ast.has(TermType::Call) || is_keyed()).then_some(TransactionMode::Whole))
     }
 
     fn requested_mode(&self) -> Option<TransactionMode> {

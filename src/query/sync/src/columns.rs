@@ -31,7 +31,7 @@ impl RowWrite {
             |row: &Datum| with_field(stored_row(row, declarations.columns.iter()), primary_key, key.clone());
         let old = self.old.as_ref().map(row);
         let new = self.new.as_ref().map(row);
-        Self { table: self.table.clone(), key, old, new }
+        Self { key, old, new, ..self.clone() }
     }
 
     /// Fails if it changes one of the `former` columns, which would leave the value where no reader looks for it.

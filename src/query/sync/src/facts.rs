@@ -1,8 +1,10 @@
 //! What a replica knows about a table, so that its queries and writes mean the same as on the server.
 
+use std::collections::BTreeMap;
+
 use photondb_base::IndexKind;
 use photondb_catalog::{Index, IndexOptions, RuleField, Table};
-use photondb_datum::{Datum, Text};
+use photondb_datum::{Datum, Object, Text};
 use photondb_reql::index_function::IndexFunction;
 use photondb_reql::{Ast, TermId, TermType, decode_term, encode, print_index_create};
 use photondb_table::{Column, ColumnDefault, ColumnType, Declarations, MergeRules};
@@ -20,10 +22,23 @@ pub struct TableFacts {
     pub needs_key: bool,
     /// Its columns with their constant defaults. All are nullable, because a rule or a hook may fill them in.
     pub columns: Vec<Column>,
+    /// What a replica shows in a new row until the server has filled in these fields.
+    pub estimates: BTreeMap<Text, Estimate>,
     /// The columns from which a replica can form the primary key.
     pub key_columns: Vec<Text>,
     /// Its secondary indexes.
     pub indexes: Vec<IndexFacts>,
+}
+
+/// What the server will probably store in a field that a new row lacks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Estimate {
+    /// The current time.
+    Now,
+    /// The current day in UTC.
+    Today,
+    /// This `uid`.
+    User(Text),
 }
 
 /// A secondary index of the server.
@@ -52,8 +67,8 @@ impl TableFacts {
         Self { primary_key: primary_key.into(), ..Self::default() }
     }
 
-    /// Describes a table of the server.
-    pub fn of(table: &Table, audience: Audience) -> Self {
+    /// Describes a table of the server to the user with this `uid`.
+    pub fn of(table: &Table, audience: Audience, uid: Option<&Text>) -> Self {
         let declarations = table.declarations();
         let is_constant = |default: &ColumnDefault| matches!(default, ColumnDefault::Value(_));
         let column = |column: &Column| Column {
@@ -69,7 +84,16 @@ impl TableFacts {
         let can_form_key =
             declarations.key_columns.iter().all(|name| declarations.column(name).is_some_and(is_given));
 
+        let defaults = declarations
+            .columns
+            .iter()
+            .filter_map(|column| Some((column.name.clone(), Estimate::of(column.default.as_ref()?, uid)?)));
+        let owned = owner.filter(|name| audience == Audience::Restricted && !name.contains(['.', '[']));
+        let owned = owned.cloned().zip(uid.cloned().map(Estimate::User));
+        let is_key = |name: &Text| *name == table.primary_key || declarations.key_columns.contains(name);
+
         Self {
+            estimates: defaults.chain(owned).filter(|(name, _)| !is_key(name)).collect(),
             primary_key: table.primary_key.clone(),
             merge: table.sync.merge.clone(),
             needs_key: !declarations.key_holds_uuids(&table.primary_key),
@@ -85,14 +109,18 @@ impl TableFacts {
             let is_key = column.name == self.primary_key || self.key_columns.contains(&column.name);
             Column { is_nullable: !is_key, ..column.clone() }
         };
-        Declarations {
-            columns: self.columns.iter().map(column).collect(),
-            key_columns: self.key_columns.clone(),
-            ..Declarations::default()
+        let mut columns: Vec<_> = self.columns.iter().map(column).collect();
+        for column in &mut columns {
+            column.default =
+                self.estimates.get(&column.name).map(Estimate::to_default).or(column.default.take());
         }
+        Declarations { columns, key_columns: self.key_columns.clone(), ..Declarations::default() }
     }
 
-    pub(crate) fn describe(&self) -> Datum {
+    /// The description that clients get.
+    pub fn describe(&self) -> Datum {
+        let estimates = self.estimates.iter().map(|(name, estimate)| (name.clone(), estimate.describe()));
+        let estimates = (!self.estimates.is_empty()).then(|| ("estimates", Datum::object(estimates)));
         let fields = [
             ("primary_key", Datum::String(self.primary_key.clone())),
             ("merge", self.merge.describe()),
@@ -100,11 +128,19 @@ impl TableFacts {
             ("key_columns", Datum::array(self.key_columns.iter().cloned().map(Datum::String))),
             ("indexes", Datum::array(self.indexes.iter().map(IndexFacts::describe))),
         ];
-        Datum::object(fields.into_iter().chain(self.needs_key.then_some(("needs_key", Datum::Bool(true)))))
+        Datum::object(
+            fields
+                .into_iter()
+                .chain(self.needs_key.then_some(("needs_key", Datum::Bool(true))))
+                .chain(estimates),
+        )
     }
 
     pub(crate) fn read(record: &Datum) -> Option<Self> {
+        let estimates = record.get("estimates");
+        let estimates = estimates.iter().filter_map(Datum::as_object).flat_map(Object::iter);
         Some(Self {
+            estimates: estimates.filter_map(|(name, it)| Some((name, Estimate::read(&it)?))).collect(),
             primary_key: text(record, "primary_key")?,
             merge: MergeRules::parse(&record.get("merge")?).ok()?,
             needs_key: record.get("needs_key") == Some(Datum::Bool(true)),
@@ -112,6 +148,44 @@ impl TableFacts {
             key_columns: known_items(record, "key_columns", |name| name.as_str().map(Text::from)),
             indexes: known_items(record, "indexes", IndexFacts::read),
         })
+    }
+}
+
+impl Estimate {
+    const NOW: &str = "() => r.now()";
+    const TODAY: &str = "() => r.now().date()";
+
+    fn of(default: &ColumnDefault, uid: Option<&Text>) -> Option<Self> {
+        match default {
+            ColumnDefault::Caller => uid.cloned().map(Self::User),
+            ColumnDefault::Function(text) if *text == *Self::NOW => Some(Self::Now),
+            ColumnDefault::Function(text) if *text == *Self::TODAY => Some(Self::Today),
+            _ => None,
+        }
+    }
+
+    fn to_default(&self) -> ColumnDefault {
+        match self {
+            Self::Now => ColumnDefault::Function(Self::NOW.into()),
+            Self::Today => ColumnDefault::Function(Self::TODAY.into()),
+            Self::User(uid) => ColumnDefault::Value(Datum::String(uid.clone())),
+        }
+    }
+
+    fn describe(&self) -> Datum {
+        match self {
+            Self::Now => "now".into(),
+            Self::Today => "today".into(),
+            Self::User(uid) => Datum::object([("uid", Datum::String(uid.clone()))]),
+        }
+    }
+
+    fn read(record: &Datum) -> Option<Self> {
+        match record.as_str() {
+            Some("now") => Some(Self::Now),
+            Some("today") => Some(Self::Today),
+            _ => text(record, "uid").map(Self::User),
+        }
     }
 }
 

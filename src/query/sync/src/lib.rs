@@ -34,7 +34,7 @@ pub use digest::Digests;
 pub use facts::{Audience, IndexFacts, TableFacts};
 pub use local::{CatalogTables, LocalTables, RowId, RowUpdate};
 pub use message::{ClientMessage, FollowedShape, Push, Rows, SentRow, ServerMessage};
-pub use mutation::{Answer, Mutation, MutationLimits, Rejection, RejectionKind, RowWrite};
+pub use mutation::{Answer, FunctionCall, Mutation, MutationLimits, Rejection, RejectionKind, RowWrite};
 pub use receipt::Receipt;
 pub use replica::{Replica, SyncError, TreeRecord};
 pub use sender::{Sender, SentShape};

@@ -11,7 +11,7 @@ use photondb_catalog::{
     Catalog, Command, Definition, IndexOptions, SyncEdit, Table, TableEdit, TableOptions,
 };
 use photondb_datum::key::encode_long_primary;
-use photondb_datum::{Datum, DatumError, Text};
+use photondb_datum::{Datum, DatumError, Object, Text};
 use photondb_plan::feed::Wake;
 use photondb_storage::{Batch, Engine};
 use photondb_table::{
@@ -222,7 +222,7 @@ fn is_uuid(key: &Datum) -> bool {
 impl Outbox for TableOutbox {
     fn add(&self, writes: Vec<LocalWrite>, batch: &mut Batch) -> Result<(), TableError> {
         let tables = self.tables.read();
-        let named = |LocalWrite { table, key, old, new }| {
+        let named = |LocalWrite { table, key, old, new, origin }| {
             let (name, facts) = tables.get(&table).ok_or(TableError::NoTable(table))?;
             if facts.needs_key && old.is_none() && is_uuid(&key) {
                 let message = format!(
@@ -231,7 +231,23 @@ impl Outbox for TableOutbox {
                 );
                 return Err(RemoteError { kind: RemoteErrorKind::Logic, message }.into());
             }
-            Ok(RowWrite { table: name.clone(), key, old, new })
+
+            // The server fills these in again, with its own clock.
+            let is_estimate = |(name, _): &(Text, Datum)| {
+                origin.defaulted.contains(name) && facts.estimates.contains_key(name)
+            };
+            let fields = new.iter().filter_map(Datum::as_object).flat_map(Object::iter);
+            let (estimates, given): (Vec<_>, Vec<_>) = match origin.defaulted.is_empty() {
+                true => Default::default(),
+                false => fields.partition(is_estimate),
+            };
+            let estimates = Datum::object(estimates).as_object().filter(|it| !it.is_empty()).cloned();
+            let new = if estimates.is_some() { Some(Datum::object(given)) } else { new };
+            Ok(RowWrite {
+                derivations: origin.derivations,
+                estimates,
+                ..RowWrite::new(name.clone(), key, old, new)
+            })
         };
         let writes = writes.into_iter().map(named).collect::<Result<_, TableError>>()?;
         let limits = *self.limits.lock();

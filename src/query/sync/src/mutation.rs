@@ -3,10 +3,13 @@
 use std::collections::BTreeSet;
 
 use photondb_base::TreeId;
-use photondb_datum::{Datum, json};
+use photondb_datum::{Datum, Object, Text, json};
 use photondb_storage::{Batch, Direction, KeyRange, Snapshot, last_pushed, pushed_number};
-use photondb_table::{Column, MergeRules, RemoteError, RemoteErrorKind, RowError, TableError, Versions};
+use photondb_table::{
+    Column, Derivations, MergeRules, RemoteError, RemoteErrorKind, RowError, TableError, Versions,
+};
 
+use crate::columns::with_field;
 use crate::limits::{OUTBOX_BYTES_MAX, REJECTION_BYTES_MAX};
 use crate::local::RowId;
 use crate::message::{items, text};
@@ -28,6 +31,19 @@ pub struct Mutation {
     /// The mutations that have inserted its rows, and were unanswered when it was made. Without them, it could change
     /// other rows with the same keys.
     pub needs: BTreeSet<u128>,
+    /// Takes the place of the writes.
+    pub call: Option<FunctionCall>,
+}
+
+/// A call of a stored function that has waited for the server.
+#[derive(Clone, Debug, PartialEq)]
+pub struct FunctionCall {
+    /// The function's database.
+    pub database: Text,
+    /// Its name.
+    pub name: Text,
+    /// An object or an array.
+    pub arguments: Datum,
 }
 
 /// The change of one row.
@@ -41,6 +57,10 @@ pub struct RowWrite {
     pub old: Option<Datum>,
     /// The row that it has made of that.
     pub new: Option<Datum>,
+    /// How it has used the old row for that.
+    pub derivations: Derivations,
+    /// What the replica shows for the fields of a new row that the server will fill in.
+    pub estimates: Option<Object>,
 }
 
 /// What a server accepts from one client.
@@ -132,6 +152,11 @@ pub(crate) fn read_answer(record: &Datum) -> Option<Answer> {
 }
 
 impl RowWrite {
+    /// One whose values owe nothing to the old row.
+    pub fn new(table: TableName, key: Datum, old: Option<Datum>, new: Option<Datum>) -> Self {
+        Self { table, key, old, new, derivations: Derivations::default(), estimates: None }
+    }
+
     /// Merges it into the current version of its row. The error is a conflict.
     pub fn apply(
         &self,
@@ -139,7 +164,18 @@ impl RowWrite {
         rules: &MergeRules,
         columns: &[Column],
     ) -> Result<Option<Datum>, RowError> {
-        rules.merge(Versions { current, old: self.old.as_ref(), new: self.new.as_ref() }, columns)
+        let versions = Versions { current, old: self.old.as_ref(), new: self.new.as_ref() };
+        let merged = rules.for_write(&self.derivations, versions)?.merge(versions, columns)?;
+        Ok(merged.map(|row| self.with_estimates(row)))
+    }
+
+    /// A row as the replica shows it.
+    pub(crate) fn with_estimates(&self, row: Datum) -> Datum {
+        let estimates = self.estimates.iter().flat_map(Object::iter);
+        estimates.fold(row, |row, (name, value)| match row.get(&name) {
+            Some(_) => row,
+            None => with_field(row, &name, value),
+        })
     }
 
     /// Whether both versions have its key in this field.
@@ -148,19 +184,28 @@ impl RowWrite {
     }
 
     fn describe(&self) -> Datum {
-        Datum::object([
+        let fields = [
             ("db", Datum::String(self.table.database.clone())),
             ("table", Datum::String(self.table.name.clone())),
             ("key", self.key.clone()),
             ("old", self.old.clone().unwrap_or(Datum::Null)),
             ("new", self.new.clone().unwrap_or(Datum::Null)),
-        ])
+        ];
+        let uses = (!self.derivations.is_empty()).then(|| ("uses", self.derivations.describe()));
+        let estimates = self.estimates.clone().map(|estimates| ("estimates", Datum::Object(estimates)));
+        Datum::object(fields.into_iter().chain(uses).chain(estimates))
     }
 
     fn read(record: &Datum) -> Option<Self> {
         let version = |name| record.get(name).filter(|row| !row.is_null());
         let table = TableName { database: text(record, "db")?, name: text(record, "table")? };
-        let write = Self { table, key: record.get("key")?, old: version("old"), new: version("new") };
+        let write = Self {
+            derivations: record
+                .get("uses")
+                .map_or(Some(Derivations::default()), |it| Derivations::read(&it))?,
+            estimates: record.get("estimates").and_then(|estimates| estimates.as_object().cloned()),
+            ..Self::new(table, record.get("key")?, version("old"), version("new"))
+        };
         (write.old.is_some() || write.new.is_some()).then_some(write)
     }
 }
@@ -168,7 +213,7 @@ impl RowWrite {
 impl Mutation {
     /// A mutation that has not been enqueued.
     pub fn new(id: u128, writes: Vec<RowWrite>) -> Self {
-        Self { id, writes, needs: BTreeSet::new() }
+        Self { id, writes, needs: BTreeSet::new(), call: None }
     }
 
     /// Adds it to the outbox, in the batch of its rows. Fails if the server would refuse its size, or the outbox is full.
@@ -201,20 +246,44 @@ impl Mutation {
         Ok(())
     }
 
-    /// `{id, writes}`, with `needs` if there are any.
+    /// `{id, writes}` with `needs` if there are any, or `{id, call}`, which an earlier server refuses to read.
     pub fn describe(&self) -> Datum {
         let id = |id: &u128| Datum::from(format!("{id:032x}"));
         let needs = (!self.needs.is_empty()).then(|| ("needs", Datum::array(self.needs.iter().map(id))));
-        let writes = Datum::array(self.writes.iter().map(RowWrite::describe));
-        Datum::object([("id", id(&self.id)), ("writes", writes)].into_iter().chain(needs))
+        let work = match &self.call {
+            Some(call) => ("call", call.describe()),
+            None => ("writes", Datum::array(self.writes.iter().map(RowWrite::describe))),
+        };
+        Datum::object([("id", id(&self.id)), work].into_iter().chain(needs))
     }
 
     pub(crate) fn read(record: &Datum) -> Option<Self> {
         let id = |id: &Datum| u128::from_str_radix(id.as_str()?, 16).ok();
-        let writes = items(record, "writes", RowWrite::read)?;
+        let (writes, call) = match record.get("call") {
+            Some(call) => (Vec::new(), Some(FunctionCall::read(&call)?)),
+            None => (items(record, "writes", RowWrite::read)?, None),
+        };
         let needs = if record.get("needs").is_some() { items(record, "needs", id)? } else { Vec::new() };
-        let mutation = Self { id: id(&record.get("id")?)?, writes, needs: needs.into_iter().collect() };
+        let mutation = Self { id: id(&record.get("id")?)?, writes, needs: needs.into_iter().collect(), call };
         (mutation.needs.len() <= mutation.writes.len()).then_some(mutation)
+    }
+}
+
+impl FunctionCall {
+    fn describe(&self) -> Datum {
+        Datum::object([
+            ("db", Datum::String(self.database.clone())),
+            ("name", Datum::String(self.name.clone())),
+            ("arguments", self.arguments.clone()),
+        ])
+    }
+
+    fn read(record: &Datum) -> Option<Self> {
+        Some(Self {
+            database: text(record, "db")?,
+            name: text(record, "name")?,
+            arguments: record.get("arguments")?,
+        })
     }
 }
 

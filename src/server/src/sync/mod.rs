@@ -2,6 +2,7 @@
 
 mod clients;
 mod connection;
+mod description;
 mod job;
 mod mutations;
 mod subscription;
@@ -16,6 +17,7 @@ use tokio::time::sleep;
 
 pub(crate) use self::clients::{SyncClient, SyncClients};
 pub use self::connection::{SyncRequest, serve};
+pub use self::description::describe_table;
 use crate::auth::now_ms;
 use crate::context::Context;
 use crate::database::OpenDatabase;
@@ -27,6 +29,7 @@ const TRIM_PERIOD: Duration = Duration::from_secs(600);
 impl ProcessState {
     pub(crate) fn register_sync(&self) {
         self.leader_calls.register(mutations::PROCEDURE, Arc::new(mutations::Mutations::default()));
+        self.leader_calls.register(description::PROCEDURE, Arc::new(description::Descriptions));
         self.register_leader_task("receipts", |context, database| {
             Box::pin(trim_regularly(context, database))
         });

@@ -12,7 +12,7 @@ use photondb_reql::{Reason, ReqlError};
 use photondb_sync::limits::MUTATION_ROWS_MAX;
 use photondb_sync::{
     Answer, AttemptTime, ClientMessage, Doubts, Mutation, MutationLimits, Receipt, Rejection, RejectionKind,
-    RowWrite, ServerMessage,
+    ServerMessage,
 };
 use photondb_table::Acknowledgement;
 
@@ -93,7 +93,7 @@ impl Runner {
             let (answer, stored) = self.run_once(mutation, push.age_ms)?;
             answers.push(answer);
             acknowledgement = acknowledgement.and(stored);
-            rows += mutation.writes.len();
+            rows += if mutation.call.is_some() { self.rows_max } else { mutation.writes.len() };
             if rows >= self.rows_max || began.elapsed() > CALL_DURATION {
                 break;
             }
@@ -143,18 +143,18 @@ impl Runner {
         }
 
         let before = self.database.catalog.state();
-        let Err(stop) = self.write_in_time(transaction, &mutation.writes) else { return Ok(Ok(())) };
+        let Err(stop) = self.write_in_time(transaction, mutation) else { return Ok(Ok(())) };
         self.judge(mutation, stop, &before).map(Err)
     }
 
     /// Only processor time counts towards the limit, so a server that stands still rejects nothing.
-    fn write_in_time(&self, transaction: &StatementTransaction, writes: &[RowWrite]) -> Result<(), Stop> {
+    fn write_in_time(&self, transaction: &StatementTransaction, mutation: &Mutation) -> Result<(), Stop> {
         // With the margin, one attempt usually proves that a mutation is too costly.
         let mut deadline = self.time_limit.saturating_add(self.time_limit / 4);
         for attempt in 1..=ATTEMPTS_MAX {
             let began = Instant::now();
             let computed_before = processor_time();
-            let Err(stop) = self.write_within(deadline, transaction, writes) else { return Ok(()) };
+            let Err(stop) = self.write_within(deadline, transaction, mutation) else { return Ok(()) };
             let time = AttemptTime {
                 elapsed: began.elapsed(),
                 computed: processor_time().saturating_sub(computed_before),
@@ -176,7 +176,7 @@ impl Runner {
         &self,
         deadline: Duration,
         transaction: &StatementTransaction,
-        writes: &[RowWrite],
+        mutation: &Mutation,
     ) -> Result<(), Stop> {
         // A limit cancels this caller. The receipt is committed nevertheless.
         let caller = self
@@ -185,7 +185,7 @@ impl Runner {
             .statement_caller(self.principal.clone(), Cancel::default(), None)
             .with_time_limit(deadline);
         let start = transaction.fork().savepoint();
-        let write = || transaction.run(&caller, None, |tables| write_all(&tables, writes));
+        let write = || transaction.run(&caller, None, |tables| write_all(&tables, mutation));
         let written = caller.allowance().spend(write).flatten().map_err(Stop::Failed).flatten();
         if written.is_err() {
             transaction.fork().roll_back_to(start);

@@ -24,6 +24,7 @@ pub(super) struct Subscription {
     /// The tables as the replica knows them.
     pub(super) tables: BTreeMap<TableName, (TableId, TableFacts)>,
     audience: Audience,
+    uid: Option<photondb_datum::Text>,
     has_refusal: bool,
     catalog_version: u64,
     opened: Instant,
@@ -44,6 +45,7 @@ impl Subscription {
         let state = database.catalog.state();
         let audience =
             if caller.restricted_limits().is_some() { Audience::Restricted } else { Audience::Privileged };
+        let uid = caller.principal().uid();
         let mut tables = BTreeMap::new();
         let mut described = vec![None; followed.len()];
         let mut messages = Vec::new();
@@ -55,8 +57,9 @@ impl Subscription {
                 Ok((name, plan)) => {
                     let changed = || ReqlError::op_failed("The tables have changed during the load.");
                     let table = state.table_by_id(plan.table()).ok_or_else(changed)?;
-                    let (_, facts) =
-                        tables.entry(name).or_insert_with(|| (table.id, TableFacts::of(table, audience)));
+                    let (_, facts) = tables
+                        .entry(name)
+                        .or_insert_with(|| (table.id, TableFacts::of(table, audience, uid.as_ref())));
                     described[position] = Some(facts.clone());
                     shapes.push((SentShape { position, primary_key: table.primary_key.clone() }, digests));
                     plans.push(plan);
@@ -90,6 +93,7 @@ impl Subscription {
                 sender,
                 tables,
                 audience,
+                uid,
                 has_refusal,
                 catalog_version: state.version(),
                 opened: Instant::now(),
@@ -123,9 +127,9 @@ impl Subscription {
             return self.has_refusal && self.opened.elapsed() > REFUSAL_PERIOD;
         }
         let is_current = |(name, known): (&TableName, &(TableId, TableFacts))| {
-            state
-                .table(&name.database, &name.name)
-                .is_ok_and(|table| (table.id, TableFacts::of(table, self.audience)) == *known)
+            state.table(&name.database, &name.name).is_ok_and(|table| {
+                (table.id, TableFacts::of(table, self.audience, self.uid.as_ref())) == *known
+            })
         };
         if self.has_refusal || !self.tables.iter().all(is_current) {
             return true;

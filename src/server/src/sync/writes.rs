@@ -3,9 +3,9 @@
 use std::sync::{Arc, OnceLock};
 
 use photondb_datum::{Datum, Text};
-use photondb_exec::{AccessError, StatementTable, StatementTables};
+use photondb_exec::{AccessError, CallMode, StatementTable, StatementTables};
 use photondb_reql::{Constraint, Reason, ReqlError};
-use photondb_sync::{Rejection, RejectionKind, RowWrite};
+use photondb_sync::{FunctionCall, Mutation, Rejection, RejectionKind, RowWrite};
 use photondb_table::{
     Conflict, DeclarationLayout, MergeRules, RefusedRow, ReturnChanges, RowError, Verb, WriteFunction,
     WriteKind, WriteSummary,
@@ -32,7 +32,12 @@ impl From<AccessError> for Stop {
     }
 }
 
-pub(super) fn write_all(tables: &StatementTables, writes: &[RowWrite]) -> Result<(), Stop> {
+pub(super) fn write_all(tables: &StatementTables, mutation: &Mutation) -> Result<(), Stop> {
+    if let Some(FunctionCall { database, name, arguments }) = &mutation.call {
+        return Ok(tables.call_function(database, name, arguments, CallMode::Writing).map(drop)?);
+    }
+
+    let writes = &mutation.writes;
     let open = |write: &RowWrite| tables.open_named(&write.table.database, &write.table.name);
     let Some(first) = writes.first() else { return Ok(()) };
     open(first)?.with_deferred_keys(|| {
@@ -69,7 +74,7 @@ fn write(table: &StatementTable, writes: &[RowWrite]) -> Result<(), Stop> {
 
     former.extend(undeclared_changes(table, first));
     let merge = Arc::new(Merge {
-        write: stored(first),
+        write: RowWrite { estimates: None, ..stored(first) },
         rules: config.sync.merge.clone(),
         declared: config.declared.clone().unwrap_or_default(),
         former,

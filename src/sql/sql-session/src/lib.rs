@@ -46,5 +46,8 @@ pub fn register(process: &ProcessState) {
         process.leader_calls.register(revision.procedure(), Arc::new(host::ForwardedCalls(revision)));
     }
     process.sql.get_or_init(|| text::open_channel);
-    process.triggers.get_or_init(|| host::triggers_for_reql);
+    process.triggers.get_or_init(|| photondb_server::database::TriggerService {
+        start: host::triggers_for_reql,
+        call: host::call_for_reql,
+    });
 }

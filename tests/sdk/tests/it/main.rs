@@ -27,12 +27,43 @@ fn live_queries() {
 }
 
 #[test]
+fn presence() {
+    Package::open().run("vitest", &["run", "presence"]);
+}
+
+#[test]
+fn teams_through_losses_and_deploys() {
+    let _is_sample = photondb_sample::omits("more seeds, with more writes");
+    Package::open().run("vitest", &["run", "teams.test"]);
+}
+
+#[test]
+fn rules_for_fields() {
+    Package::open().run("vitest", &["run", "test/fields.test"]);
+}
+
+#[test]
+fn stored_functions() {
+    Package::open().run("vitest", &["run", "test/functions.test"]);
+}
+
+#[test]
+fn idempotency_keys() {
+    Package::open().run("vitest", &["run", "test/idempotency.test"]);
+}
+
+#[test]
+fn generated_types() {
+    Package::open().run("vitest", &["run", "generated-types"]);
+}
+
+#[test]
 fn replicas() {
     let run = |seed| photondb_simulation::run_replicas(seed, None).expect("a correct run").replay;
     let runs: Vec<_> = (1..=photondb_sample::size(30, 300, "replayed runs")).map(run).collect();
     let package = Package::open();
     package.write("test/replays.json", &format!("[{}]", runs.join(",")));
-    package.run("vitest", &["run", "sync.test", "sync-changes", "replay.test", "related"]);
+    package.run("vitest", &["run", "sync.test", "sync-changes", "sync-offline", "replay.test", "related"]);
 }
 
 #[test]

@@ -287,7 +287,7 @@ impl World {
                 (Some(row), _, 4) => Some(with(row, "state", whole(id as u64))),
                 (Some(_), ..) => None,
             };
-            writes.push(RowWrite { table: shape(0).table, key: whole(key), old, new });
+            writes.push(RowWrite::new(shape(0).table, whole(key), old, new));
         }
         Ok(self.clients[number].write(Mutation::new(id, writes))?)
     }

@@ -80,7 +80,12 @@ impl Table {
         self.add_former_columns(&lost);
     }
 
-    pub(crate) fn add_former_columns(&mut self, names: &[Text]) {
+    pub(crate) fn set_former_columns(&mut self, names: &[Text]) {
+        self.change_declared(|layout| layout.former_columns.clear());
+        self.add_former_columns(names);
+    }
+
+    fn add_former_columns(&mut self, names: &[Text]) {
         if names.is_empty() {
             return;
         }

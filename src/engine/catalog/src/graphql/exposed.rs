@@ -59,6 +59,13 @@ pub struct ExposedRelation {
     pub is_list: bool,
 }
 
+impl ExposedField {
+    /// A value of a function, whose name GraphQL allows.
+    pub fn nullable(name: &str, column_type: ColumnType) -> Self {
+        Self { name: name.to_owned(), column: name.into(), column_type, is_declared: true, is_nullable: true }
+    }
+}
+
 impl State {
     /// The tables of a database that have the setting `graphql`, with the relations among them.
     pub fn exposed_tables(&self, database: DatabaseId) -> Vec<ExposedTable> {
@@ -93,7 +100,8 @@ impl ExposedTable {
                     column: column.clone(),
                     column_type,
                     is_declared: declaration.is_some(),
-                    is_nullable: declaration.is_none_or(|it| it.is_nullable && !key_columns.contains(column)),
+                    is_nullable: table.may_hide(column)
+                        || declaration.is_none_or(|it| it.is_nullable && !key_columns.contains(column)),
                 });
             }
         }

@@ -3,12 +3,14 @@
 //! Their functions are ReQL text, which only the evaluator understands.
 
 mod field;
+mod field_rules;
 mod parse;
 mod stored;
 
 use photondb_datum::{Datum, Text};
 
 pub use field::{FieldKind, RuleField};
+pub use field_rules::FieldRule;
 pub use parse::RulesError;
 pub use stored::{RuleIndex, TableRules};
 pub(crate) use stored::{has_unfinished_index, set};
@@ -30,6 +32,10 @@ pub struct Rules {
     pub update: WriteRule,
     /// Which rows may be deleted.
     pub delete: WriteRule,
+    /// The fields that not everyone may read or write.
+    pub field_rules: Vec<FieldRule>,
+    /// Whether rows may get fields that a table from `CREATE TABLE` has not declared.
+    pub allows_undeclared: bool,
     /// Whether they only stand in for rules that will follow. Then they have no clauses, and deny every write.
     pub is_paused: bool,
     described: Datum,

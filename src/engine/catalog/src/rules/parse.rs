@@ -3,12 +3,13 @@
 use photondb_datum::{Datum, Object, Text};
 use thiserror::Error;
 
-use super::{ClauseTest, LookedUpTable, ReadClause, RuleField, Rules, WriteRule};
+use super::{ClauseTest, LookedUpTable, ReadClause, RuleField, Rules, WriteRule, field_rules};
 use crate::{AUTH_DATABASE, SYSTEM_DATABASE};
 
 /// Maximum number of clauses in `read`, and of functions in `with`.
 const PARTS_MAX: usize = 16;
-const KEYS: [&str; 7] = ["owner", "rows_max", "with", "read", "insert", "update", "delete"];
+const KEYS: [&str; 9] =
+    ["owner", "rows_max", "with", "read", "insert", "update", "delete", "fields", "undeclared"];
 const CLAUSE_KEYS: [&str; 5] = ["field", "auth", "value", "references", "where"];
 /// The only key of paused rules.
 pub(super) const PAUSED: &str = "paused";
@@ -63,13 +64,19 @@ impl Rules {
             fields = fields.with(Text::from("with"), Datum::Object(functions));
         }
         let mut read: Vec<_> = owner.iter().map(owner_clause).collect();
-        read.extend(clauses(fields.get("read"), primary_key)?);
+        read.extend(clauses("read", fields.get("read"), primary_key)?);
+        let field_rules = fields.get("fields").map(|rules| field_rules::parse(&rules, primary_key, &read));
+        let undeclared = fields.get("undeclared").unwrap_or(Datum::Bool(false));
         let write = |name| write_rule(name, fields.get(name), owner.is_some());
         Ok(Some(Self {
             rows_max: fields.get("rows_max").map(|rows| rows_max(&rows, owner.is_some())).transpose()?,
             insert: write("insert")?,
             update: write("update")?,
             delete: write("delete")?,
+            field_rules: field_rules.transpose()?.unwrap_or_default(),
+            allows_undeclared: undeclared
+                .as_bool()
+                .ok_or_else(|| expected("undeclared", "a boolean", &undeclared))?,
             owner,
             with,
             read,
@@ -80,7 +87,7 @@ impl Rules {
 }
 
 /// An object with some of the `known` keys, or with any if there are none.
-fn object<'a>(place: &str, datum: &'a Datum, known: &[&str]) -> Result<&'a Object> {
+pub(super) fn object<'a>(place: &str, datum: &'a Datum, known: &[&str]) -> Result<&'a Object> {
     let object = datum.as_object().filter(|object| !object.is_pseudo());
     let object = object.ok_or_else(|| expected(place, "an object", datum))?;
     match object.keys().find(|key| !known.is_empty() && !known.contains(&key.as_str())) {
@@ -93,7 +100,7 @@ fn object<'a>(place: &str, datum: &'a Datum, known: &[&str]) -> Result<&'a Objec
 }
 
 /// A key that is null counts as missing.
-fn without_nulls(object: &Object) -> Object {
+pub(super) fn without_nulls(object: &Object) -> Object {
     let nulls = object.iter().filter(|(_, value)| value.is_null());
     nulls.fold(object.clone(), |rest, (key, _)| rest.without(&key))
 }
@@ -161,24 +168,23 @@ fn owner_clause(field: &RuleField) -> ReadClause {
     }
 }
 
-fn clauses(read: Option<Datum>, primary_key: &str) -> Result<Vec<ReadClause>> {
-    const PLACE: &str = "read";
+pub(super) fn clauses(place: &str, read: Option<Datum>, primary_key: &str) -> Result<Vec<ReadClause>> {
     match read {
         None | Some(Datum::Bool(false)) => Ok(Vec::new()),
         Some(described @ Datum::Bool(true)) => Ok(vec![ReadClause {
-            name: Text::from(PLACE),
+            name: Text::from(place),
             described,
             test: ClauseTest::None,
             condition: None,
         }]),
         Some(Datum::Array(items)) if items.len() > PARTS_MAX => {
-            Err(RulesError::new(PLACE, format!("It can have at most {PARTS_MAX} clauses.")))
+            Err(RulesError::new(place, format!("It can have at most {PARTS_MAX} clauses.")))
         }
         Some(Datum::Array(items)) => {
-            let parse = |(position, item)| clause(&format!("{PLACE}[{position}]"), item, primary_key);
+            let parse = |(position, item)| clause(&format!("{place}[{position}]"), item, primary_key);
             items.iter().enumerate().map(parse).collect()
         }
-        Some(other) => Err(expected(PLACE, "an array of clauses or a boolean", &other)),
+        Some(other) => Err(expected(place, "an array of clauses or a boolean", &other)),
     }
 }
 

@@ -10,7 +10,8 @@ use photondb_table::IndexLayout;
 
 use super::{FieldKind, RuleField, Rules};
 use crate::codec::{
-    FORMAT_VERSION_ACCESS, FORMAT_VERSION_PAUSED_RULES, FORMAT_VERSION_RULE_REFERENCES, uuid, whole,
+    FORMAT_VERSION_ACCESS, FORMAT_VERSION_FIELD_RULES, FORMAT_VERSION_PAUSED_RULES,
+    FORMAT_VERSION_RULE_REFERENCES, uuid, whole,
 };
 use crate::command::Edit;
 use crate::error::CatalogError;
@@ -159,6 +160,9 @@ pub(crate) fn set(
         if rules.referenced_tables().next().is_some() {
             edit.state.require_format(FORMAT_VERSION_RULE_REFERENCES);
         }
+        if !rules.field_rules.is_empty() || rules.describe().get("undeclared").is_some() {
+            admit_field_rules(edit, table, &rules)?;
+        }
         let mut indexes: Vec<RuleIndex> = Vec::new();
         if rules.is_paused {
             admit_pause(edit)?;
@@ -189,5 +193,22 @@ fn admit_pause(edit: &mut Edit) -> Result<(), CatalogError> {
         return Err(CatalogError::Declarations(message.to_owned()));
     }
     edit.state.require_format(FORMAT_VERSION_PAUSED_RULES);
+    Ok(())
+}
+
+/// Servers of the last release could not load a table with rules for fields.
+fn admit_field_rules(edit: &mut Edit, table: &Table, rules: &Rules) -> Result<(), CatalogError> {
+    let refuse = |message: String| Err(CatalogError::Declarations(message));
+    if !edit.state.is_upgraded() {
+        return refuse("Fields can only have rules when the upgrade of the cluster is finished.".to_owned());
+    }
+    let key_columns = &table.declarations().key_columns;
+    if let Some(rule) = rules.field_rules.iter().find(|rule| key_columns.contains(&rule.name)) {
+        return refuse(format!(
+            "In `rules.fields.{}`: A column of the primary key cannot have a rule.",
+            rule.name
+        ));
+    }
+    edit.state.require_format(FORMAT_VERSION_FIELD_RULES);
     Ok(())
 }

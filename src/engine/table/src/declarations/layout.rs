@@ -1,10 +1,11 @@
 //! Everything that the writes of a table must observe, and its stored form.
 
 use photondb_base::TableId;
-use photondb_datum::{Datum, Text};
+use photondb_datum::{Datum, Object, Text};
 
 use super::parse::{self, DeclarationError, DeclaringTable, ReferencedTable};
 use super::{Declarations, ForeignKey, TableName};
+use crate::error::RowError;
 
 /// The declarations that concern the writes of a table.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -19,8 +20,24 @@ pub struct DeclarationLayout {
     pub revision: u64,
     /// Fields that belong to an unfinished change of columns. They will be removed, unless that change declares them.
     pub leftovers: Vec<Text>,
-    /// The last names that columns have lost by a renaming or a removal. Replicas that were offline still write to them.
+    /// The last names that columns have lost by a renaming or a removal. Old clients still write to them.
     pub former_columns: Vec<Text>,
+}
+
+impl DeclarationLayout {
+    /// Fails if a row gives a value to a column that no longer exists, where no reader would look for it.
+    pub(crate) fn check_former_columns(&self, old: &Datum, row: &Object) -> Result<(), RowError> {
+        let is_declared =
+            |name: &Text| self.proposed.iter().chain([&self.current]).any(|it| it.column(name).is_some());
+        let is_lost = |name: &&Text| {
+            row.get(name).is_some_and(|value| !value.is_null() && Some(value) != old.get(name))
+                && !is_declared(name)
+        };
+        match self.former_columns.iter().find(is_lost) {
+            Some(name) => Err(RowError::new(format!("The field `{name}` has been renamed or removed."))),
+            None => Ok(()),
+        }
+    }
 }
 
 /// A foreign key, as the table that it refers to knows it.

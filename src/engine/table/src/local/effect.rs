@@ -12,6 +12,7 @@ use super::expiry::{self, NEVER_DUE};
 use super::rollup::Touched;
 use super::table::{OpenIndex, TableState};
 use super::unique::{Duplicate, ValueHash, duplicate};
+use crate::derivation::Origin;
 use crate::error::{RowError, TableError};
 use crate::index_method::IndexValue;
 use crate::raised_limits::for_stored;
@@ -23,6 +24,8 @@ pub(crate) struct Effect {
     pub(crate) key: Bytes,
     pub(crate) old: Option<Datum>,
     pub(crate) new: Option<Datum>,
+    /// Only for a write to the table of an application's replica.
+    pub(crate) origin: Option<Arc<Origin>>,
 }
 
 /// Index entries of a document before and after a write. The buffers are reused for the next
@@ -61,6 +64,15 @@ pub(crate) fn differ_in_json_texts(old: &Datum, new: &Datum) -> bool {
 }
 
 impl Effect {
+    /// Adds a later change of the same document.
+    pub(crate) fn extend(&mut self, later: Self) {
+        if let Some((own, other)) = self.origin.as_ref().zip(later.origin) {
+            let rows = [&self.old, &self.new, &later.new].map(Option::as_ref);
+            self.origin = Some(Arc::new(own.then(&other, rows)));
+        }
+        self.new = later.new;
+    }
+
     /// Whether it leaves its row other than it was.
     pub(crate) fn is_change(&self) -> bool {
         let versions = self.old.as_ref().zip(self.new.as_ref());

@@ -286,7 +286,7 @@ fn deliver(
     // values are in every change after that snapshot.
     let indexes = requested_indexes(list, state);
     let table = state.layout.id;
-    for Effect { key, old, new } in effects {
+    for Effect { key, old, new, .. } in effects {
         let values = |index: &Arc<OpenIndex>| index_values(index, old.as_ref(), new.as_ref());
         let index_values = indexes.iter().filter_map(values).collect();
         let change = Arc::new(Change { table, log: LOG, position, key, old, new, index_values });

@@ -80,5 +80,5 @@ pub(super) fn differences(
             }
         }
     }
-    Ok(changed.into_iter().map(|(key, [old, new])| Effect { key, old, new }).collect())
+    Ok(changed.into_iter().map(|(key, [old, new])| Effect { key, old, new, origin: None }).collect())
 }

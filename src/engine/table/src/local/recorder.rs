@@ -76,7 +76,13 @@ impl Recorder {
     }
 }
 
-fn local_write(state: &TableState, Effect { old, new, .. }: &Effect) -> LocalWrite {
+fn local_write(state: &TableState, Effect { old, new, origin, .. }: &Effect) -> LocalWrite {
     let key = new.as_ref().or(old.as_ref()).and_then(|document| document.get(&state.layout.primary_key));
-    LocalWrite { table: state.layout.id, key: key.unwrap_or(Datum::Null), old: old.clone(), new: new.clone() }
+    LocalWrite {
+        table: state.layout.id,
+        key: key.unwrap_or(Datum::Null),
+        old: old.clone(),
+        new: new.clone(),
+        origin: origin.as_deref().cloned().unwrap_or_default(),
+    }
 }

@@ -209,7 +209,7 @@ fn collect(engine: &dyn Engine, batch: &Batch, affected: &mut [Affected]) -> Res
         let is_brought_back = (was_cold || is_in_memory(tree))
             && old.as_ref().map(packed::encode) == new.as_ref().map(packed::encode);
         if (old.is_some() || new.is_some()) && !is_brought_back {
-            table.effects.push(Effect { key, old, new });
+            table.effects.push(Effect { key, old, new, origin: None });
         }
     }
     Ok(())

@@ -10,6 +10,7 @@ mod foreign_keys;
 mod kept;
 mod moved;
 mod new_row;
+mod origin;
 mod outcome;
 mod partitioned;
 mod pending;
@@ -375,6 +376,9 @@ impl<'a> Writer<'a> {
                     Ok(NewRow::Moved(new)) => self.move_row(&mut pending, (task, key), old, new)?,
                     Err(refusal) => self.not_written(task, &old, refusal)?,
                 },
+            }
+            if state.layout.is_replica {
+                task.note_origin(key, &mut pending.effects);
             }
             if pending.is_full() || pending.batch.len() >= operations_max {
                 self.commit(&mut pending)?;

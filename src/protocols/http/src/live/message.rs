@@ -29,6 +29,10 @@ pub(crate) enum ClientMessage {
     More(u64),
     /// Cancel a query.
     Cancel(u64),
+    /// Describe a table.
+    Describe(TableMessage),
+    /// Give out a name with which the rows of a table end.
+    Presence(TableMessage),
     /// Reply with `pong`.
     Ping,
 }
@@ -43,6 +47,14 @@ pub(crate) struct QueryMessage {
     pub resume: Option<String>,
     /// Whether to start a new feed if the token has expired.
     pub restart: bool,
+}
+
+/// A request about a table.
+pub(crate) struct TableMessage {
+    /// The client's id of the request.
+    pub id: u64,
+    pub database: String,
+    pub table: String,
 }
 
 /// The fields of all messages.
@@ -62,6 +74,8 @@ struct Fields {
     #[serde(default)]
     restart: bool,
     token: Option<String>,
+    db: Option<String>,
+    table: Option<String>,
 }
 
 impl ClientMessage {
@@ -81,6 +95,12 @@ impl ClientMessage {
             "ping" => Ok(Self::Ping),
             "more" => Ok(Self::More(id?)),
             "cancel" => Ok(Self::Cancel(id?)),
+            kind @ ("describe" | "presence") => {
+                let table = fields.table.clone().ok_or_else(|| missing("table"))?;
+                let database = fields.db.clone().ok_or_else(|| missing("db"))?;
+                let message = TableMessage { id: id?, database, table };
+                Ok(if kind == "describe" { Self::Describe(message) } else { Self::Presence(message) })
+            }
             "query" => {
                 let (id, query) = (id?, fields.query.ok_or_else(|| missing("query"))?);
                 let Fields { options, explain, batch_rows, resume, restart, .. } = fields;
@@ -88,7 +108,7 @@ impl ClientMessage {
                 Ok(Self::Query(QueryMessage { id, request, resume, restart }))
             }
             other => Err(HttpError::bad_request(format!(
-                "There is no message type `{other}`; types are query, more, cancel, ping and auth."
+                "There is no message type `{other}`; types are query, more, cancel, describe, presence, ping and auth."
             ))),
         }
     }

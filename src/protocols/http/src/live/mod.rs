@@ -8,6 +8,7 @@ mod resume;
 mod sent_rows;
 mod socket;
 mod socket_query;
+mod table_request;
 mod token;
 
 pub(crate) use events::changes;

@@ -12,8 +12,9 @@ use photondb_server::access::request_too_large;
 use photondb_server::limits::INLINE_QUERY_BYTES_MAX;
 use tokio::sync::Semaphore;
 
-use super::message::{self, ClientMessage, QueryMessage};
+use super::message::{self, ClientMessage, QueryMessage, TableMessage};
 use super::socket_query::{Decoding, Ended, SocketQuery};
+use super::table_request::TableRequest;
 use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::limits::{QUERIES_PER_SOCKET_MAX, SOCKET_REQUESTS_MAX};
@@ -72,6 +73,12 @@ impl Protocol for Connection {
                 query.cancel.abort();
                 message::done(id)
             }),
+            Ok(ClientMessage::Describe(message)) => {
+                self.start_for_table(client, message, TableRequest::describe, started)
+            }
+            Ok(ClientMessage::Presence(message)) => {
+                self.start_for_table(client, message, TableRequest::attend, started)
+            }
             Ok(ClientMessage::Query(query)) => {
                 let id = query.id;
                 self.start(client, query, text.len(), started)
@@ -104,17 +111,7 @@ impl Connection {
         bytes: usize,
         started: &mut Started<Ended>,
     ) -> Result<(), HttpError> {
-        if self.queries.contains_key(&id) {
-            return Err(HttpError::bad_request(format!("A query with the id {id} is already open.")));
-        }
-        if self.queries.len() >= QUERIES_PER_SOCKET_MAX {
-            return Err(HttpError::bad_request(format!(
-                "Too many queries are open (over {QUERIES_PER_SOCKET_MAX})."
-            )));
-        }
-        if client.shared.has_new_password(client.session.identity()) {
-            return Err(HttpError::unauthorized(NEW_PASSWORD));
-        }
+        self.admit(client, id)?;
         let limits = client.session.restricted_limits();
         if let Some(bytes_max) = limits.map(|limits| limits.request_bytes_max).filter(|max| bytes > *max) {
             return Err(HttpError::too_large(request_too_large(bytes_max).message));
@@ -145,6 +142,42 @@ impl Connection {
             query.run(decoding)
         });
         self.queries.insert(id, Running { cancel, requests: requested });
+        Ok(())
+    }
+
+    /// Returns the error message if the request is refused at once.
+    fn start_for_table<F: Future<Output = Result<(), HttpError>> + Send + 'static>(
+        &mut self,
+        client: &Client,
+        message: TableMessage,
+        answer: fn(TableRequest) -> F,
+        started: &mut Started<Ended>,
+    ) -> Option<String> {
+        let id = message.id;
+        if let Err(error) = self.admit(client, id) {
+            return Some(message::error(Some(id), &error));
+        }
+
+        let answering =
+            answer(TableRequest { message, session: client.session.clone(), out: client.out.clone() });
+        let cancel = started.add(|_| async move { Ended::with(id, answering.await) });
+        self.queries.insert(id, Running { cancel, requests: Weak::new() });
+        None
+    }
+
+    /// Fails unless the client may begin another request with this id.
+    fn admit(&self, client: &Client, id: u64) -> Result<(), HttpError> {
+        if self.queries.contains_key(&id) {
+            return Err(HttpError::bad_request(format!("A query with the id {id} is already open.")));
+        }
+        if self.queries.len() >= QUERIES_PER_SOCKET_MAX {
+            return Err(HttpError::bad_request(format!(
+                "Too many queries are open (over {QUERIES_PER_SOCKET_MAX})."
+            )));
+        }
+        if client.shared.has_new_password(client.session.identity()) {
+            return Err(HttpError::unauthorized(NEW_PASSWORD));
+        }
         Ok(())
     }
 

@@ -45,6 +45,14 @@ pub(super) struct Ended {
     pub(super) last_message: String,
 }
 
+impl Ended {
+    pub(super) fn with(id: u64, outcome: Result<(), HttpError>) -> Self {
+        let last_message =
+            outcome.map_or_else(|error| message::error(Some(id), &error), |()| message::done(id));
+        Self { id, last_message }
+    }
+}
+
 /// All that an idle feed keeps on its socket.
 struct Delivery {
     id: u64,
@@ -67,9 +75,7 @@ impl SocketQuery {
                 delivery.feed.end();
                 delivered
             };
-            let last_message =
-                running.await.map_or_else(|error| message::error(Some(id), &error), |()| message::done(id));
-            Ended { id, last_message }
+            Ended::with(id, running.await)
         }
     }
 

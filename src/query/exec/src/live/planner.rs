@@ -331,6 +331,7 @@ fn index_on(env: &Environment, table: &TableRef, key: &KeyPath) -> Result<Option
         };
         if matches!(index.kind, IndexKind::Ordered { multi, .. } if multi == key.is_list)
             && fields().as_ref() == Some(&key.fields)
+            && table.view.as_ref().is_none_or(|view| view.opens_index(index.id))
             && query.index_progress(table, index.id)?.ready
         {
             return Ok(Some(index.id));

@@ -20,7 +20,7 @@ macro_rules! is_one_of {
 /// handle.
 fn is_open_term(term: TermType) -> bool {
     is_one_of! { term;
-        Datum MakeArray MakeObj Binary Minval Maxval Var ImplicitVar Func Funcall Args
+        Datum MakeArray MakeObj Binary Minval Maxval Var ImplicitVar Func Funcall Args Call Ask
         Branch Or And Not Default Error ForEach TypeOf CoerceTo Eq Ne Lt Le Gt Ge
         Add Sub Mul Div Mod Floor Ceil Round BitAnd BitOr BitXor BitNot BitSal BitSar Random
         Db Table Get GetAll Between Filter Insert Update Replace Delete
@@ -116,7 +116,8 @@ mod tests {
     #[test]
     fn open_terms_only_read_or_write_documents() {
         for info in TERMS.iter().filter(|info| is_open_term(info.term)) {
-            assert!(info.effect == Effect::Read || info.family == Family::Write, "{}", info.name);
+            let writes_documents = info.family == Family::Write || info.term == TermType::Call;
+            assert!(info.effect == Effect::Read || writes_documents, "{}", info.name);
         }
     }
 

@@ -10,7 +10,9 @@ use photondb_table::{ColumnType, ScalarType};
 
 use super::LookedUpTable;
 use super::feeds::claims_of;
+use super::fields::{CompiledField, writable_fields};
 use super::function::{Uses, parse};
+use super::inputs::check_conditions;
 use super::lookup::Lookup;
 use super::writes::WriteKind;
 use crate::environment::Environment;
@@ -23,6 +25,9 @@ pub(crate) struct RowRules {
     version: u64,
     pub(super) clauses: Vec<Arc<Clause>>,
     pub(super) lookups: Vec<Lookup>,
+    pub(super) fields: Vec<Arc<CompiledField>>,
+    /// Set if the table refuses all other fields.
+    pub(super) writable_fields: Option<Vec<Text>>,
     /// The function of each kind of write, if it has one.
     writes: [Option<WriteFunction>; 3],
     /// For the functions that use nothing but their arguments.
@@ -55,6 +60,7 @@ pub(super) enum WriteFunction {
 /// Checks the functions of rules that will be stored. Returns the tables that they read.
 pub fn check_rules(rules: &Rules) -> Result<Vec<LookedUpTable>, RulesError> {
     let compiled = RowRules::unbound(rules)?;
+    check_conditions(rules)?;
     let referenced = rules.referenced_tables().cloned();
     Ok(compiled.lookups.into_iter().flat_map(|lookup| lookup.tables).chain(referenced).collect())
 }
@@ -130,6 +136,12 @@ impl RowRules {
                 .iter()
                 .map(|(name, text)| Lookup::parse(name, text))
                 .collect::<Result<_, _>>()?,
+            fields: stored
+                .field_rules
+                .iter()
+                .map(|rule| CompiledField::new(table, rule, &clause))
+                .collect::<Result<_, _>>()?,
+            writable_fields: table.and_then(|table| writable_fields(table, &stored)),
             clauses: stored.read.iter().map(clause).collect::<Result<_, RulesError>>()?,
             writes: [write(WriteKind::Insert)?, write(WriteKind::Update)?, write(WriteKind::Delete)?],
             env: Environment::of_rules(0.0),

@@ -114,6 +114,14 @@ impl FeedView for ConditionalView {
         self.spend(&mut time_left, || self.shows(document))?
     }
 
+    fn hides_fields(&self) -> bool {
+        self.view.hides_fields
+    }
+
+    fn readable(&self, document: Datum) -> Datum {
+        RowView::readable(&self.view, document)
+    }
+
     fn routes(&self) -> Option<Vec<FieldRoute>> {
         self.view.routes()
     }

@@ -40,6 +40,14 @@ impl FeedView for RowView {
         possible
     }
 
+    fn hides_fields(&self) -> bool {
+        self.hides_fields
+    }
+
+    fn readable(&self, document: Datum) -> Datum {
+        Self::readable(self, document)
+    }
+
     fn routes(&self) -> Option<Vec<FieldRoute>> {
         if self.has_references() {
             return None;
@@ -98,6 +106,9 @@ impl RowView {
             ])
         };
         encode_value(&Datum::array(self.clauses().iter().map(describe)), out);
+        if self.hides_fields {
+            encode_value(&Datum::array(self.fields.iter().map(super::fields::ViewField::identity)), out);
+        }
         out.push(0);
     }
 }

@@ -45,12 +45,15 @@ impl RuleInputs {
         }
         // A function in `with` can return whole rows, whose fields the other rules read through `auth`.
         let mut through_auth = own.clone();
-        for clause in &rules.read {
+        let of_fields = || rules.field_rules.iter().flat_map(|rule| rule.read.iter().chain(&rule.write));
+        for clause in rules.read.iter().chain(of_fields()) {
             if let ClauseTest::FieldAndAuth(_, path) | ClauseTest::AuthAndValue(path, _) = &clause.test {
                 through_auth.names.extend(path.split('.').skip(1).map(Text::from));
             }
         }
-        own.names.extend(rules.fields().filter_map(|field| field.path().next().cloned()));
+        let compared = rules.fields().chain(of_fields().filter_map(|clause| clause.field()));
+        own.names.extend(compared.filter_map(|field| field.path().next().cloned()));
+        own.names.extend(rules.field_rules.iter().map(|rule| rule.name.clone()));
         let mut looked_up = Vec::new();
         for (name, text) in &rules.with {
             let lookup = Lookup::parse(name, text)?;
@@ -63,6 +66,20 @@ impl RuleInputs {
         looked_up.extend(rules.referenced_tables().map(|table| (table.clone(), primary_key.clone())));
         Ok(Self { own, looked_up })
     }
+}
+
+/// Fails if a `where` reads a hidden field. Which rows are visible would reveal something about it.
+pub(super) fn check_conditions(rules: &Rules) -> Result<(), RulesError> {
+    for (clause, text) in rules.read.iter().filter_map(|clause| Some((clause, clause.condition.as_ref()?))) {
+        let mut used = UsedNames::default();
+        used.add_function(&*parse("where", text, &["auth", "row"], Uses::Nothing)?);
+        if let Some(rule) = rules.field_rules.iter().find(|rule| rule.may_hide() && used.contains(&rule.name))
+        {
+            let problem = format!("It may read the field `{}`, and would reveal it.", rule.name);
+            return Err(RulesError::new(&format!("{}.where", clause.name), problem));
+        }
+    }
+    Ok(())
 }
 
 impl UsedNames {

@@ -9,6 +9,7 @@ mod binding;
 mod compiled;
 mod feed_conditions;
 mod feeds;
+mod fields;
 mod followed_keys;
 mod function;
 mod hidden_index;

@@ -236,6 +236,8 @@ impl RowView {
         op: ReadOp,
         run: impl Fn(ReadOp, bool) -> Result<T>,
     ) -> Result<T> {
+        self.check_source(&op.source).map_err(ProgramError::from)?;
+
         // A report is about the rows that have been checked.
         let is_reported = self.report.is_some();
         if is_reported && shards.estimate(&ReadOp::all(op.table))? <= SCANNED_ROWS_MAX {
@@ -259,7 +261,7 @@ impl RowView {
             Some(Arc::new(Guarded { view: Arc::clone(self), inner, counts_rows }))
         };
         if let Source::Nearest(nearest) = &mut op.source
-            && !self.sees_all()
+            && (!self.sees_all() || self.hides_fields)
         {
             // Only the results of a search count as read.
             nearest.filter = guarded(nearest.filter.take(), false);
@@ -393,7 +395,7 @@ impl RowView {
     /// The document that a read has found by its key, if it is visible.
     pub(crate) fn found(&self, document: Option<Datum>) -> Result<Option<Datum>> {
         let visible = match document {
-            Some(document) if self.admits(document.view())? => Some(document),
+            Some(document) if self.admits(document.view())? => Some(self.readable(document)),
             _ => None,
         };
         count_read(usize::from(visible.is_some()))?;
@@ -402,6 +404,7 @@ impl RowView {
 
     /// Visits the visible documents of many keys.
     pub(crate) fn look_up(&self, shards: &dyn Shards, op: &KeysOp, visit: KeyVisitor<'_>) -> Result<()> {
+        op.index.map_or(Ok(()), |index| self.check_index(index)).map_err(ProgramError::from)?;
         let mut counted = Ok(());
         shards.look_up(op, &mut |positions, document| match self.found(Some(document)) {
             Ok(Some(document)) => visit(positions, document),
@@ -445,9 +448,12 @@ impl RowMachine for GuardedMachine {
     fn row(&mut self, row: Row<'_>, out: &mut Vec<Datum>) -> std::result::Result<Flow, ProgramError> {
         if self.view.admits(row.document).map_err(EvalError::from)? {
             count_read(usize::from(self.counts_rows)).map_err(EvalError::from)?;
-            match &mut self.inner {
-                Some(machine) => return machine.row(row, out),
-                None => out.push(row.to_datum()),
+            match (&mut self.inner, self.view.masked(row.document)) {
+                (Some(machine), None) => return machine.row(row, out),
+                (Some(machine), Some(masked)) => {
+                    return machine.row(Row { document: masked.view(), ..row }, out);
+                }
+                (None, masked) => out.push(masked.unwrap_or_else(|| row.to_datum())),
             }
         }
         Ok(Flow::Continue)
@@ -490,6 +496,11 @@ impl ShardStream for ExactStream {
         let start = out.len();
         let more = self.stream.next_batch(budget, out);
         out.extract_if(start.., |row| !self.view.is_visible(row)).for_each(drop);
+        for row in &mut out[start..] {
+            if let Some(masked) = self.view.masked(row.view()) {
+                *row = masked;
+            }
+        }
         count_read(out.len() - start)?;
         more
     }

@@ -11,6 +11,7 @@ use photondb_table::DocumentSet;
 use smallvec::SmallVec;
 
 use super::compiled::Clause;
+use super::fields::ViewField;
 use super::function::decide_row;
 use super::report::Report;
 use super::view_size::ViewSize;
@@ -32,6 +33,10 @@ pub(crate) struct RowView {
     /// Without them.
     own_auth: Datum,
     pub(super) clauses: SmallVec<[ViewClause; 1]>,
+    /// The fields that the principal may not read or write in all rows.
+    pub(super) fields: Vec<ViewField>,
+    /// Whether one of them may be hidden.
+    pub(crate) hides_fields: bool,
     database: DatabaseRef,
     table: Text,
     /// The time of the query, if a function uses it.
@@ -88,7 +93,10 @@ impl RowView {
         table: Text,
     ) -> Self {
         let clauses = rules.clauses.iter().filter_map(|clause| ViewClause::new(clause, &auth)).collect();
+        let fields: Vec<_> = rules.fields.iter().filter_map(|rule| ViewField::new(rule, &auth)).collect();
         Self {
+            hides_fields: fields.iter().any(ViewField::may_hide),
+            fields,
             rules,
             auth,
             own_auth,
@@ -257,7 +265,7 @@ fn comparable(value: Option<Datum>) -> Values {
 
 impl ViewClause {
     /// `None` if the clause holds for no row.
-    fn new(clause: &Arc<Clause>, auth: &Datum) -> Option<Self> {
+    pub(super) fn new(clause: &Arc<Clause>, auth: &Datum) -> Option<Self> {
         let stored =
             |value, is_claim| crate::typed::stored_for_rule(value, clause.long_type.as_ref(), is_claim);
         let values = match &clause.stored.test {

@@ -128,7 +128,8 @@ impl TableHandle<'_, Read> {
 
     /// See [`Shards::may_choose_index`](photondb_table::Shards::may_choose_index).
     pub(crate) fn may_choose_index(&self, index: Option<IndexId>) -> bool {
-        self.shards().may_choose_index(self.table.id, index)
+        self.view().zip(index).is_none_or(|(view, index)| view.opens_index(index))
+            && self.shards().may_choose_index(self.table.id, index)
     }
 
     /// The newest state, for several reads that must agree.

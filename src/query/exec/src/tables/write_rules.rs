@@ -73,6 +73,21 @@ impl WriteRules for PrincipalRules {
         self.view.as_ref().is_none_or(|view| view.is_visible(row))
     }
 
+    fn hides_fields(&self) -> bool {
+        self.view.as_ref().is_some_and(|view| view.hides_fields)
+    }
+
+    fn masked(&self, row: &Datum) -> Option<Datum> {
+        self.view.as_ref()?.masked(row.view())
+    }
+
+    fn guard_fields(&self, stored: &Datum, given: Datum) -> Result<Datum, RowError> {
+        match &self.view {
+            Some(view) => view.guard_fields(stored, given),
+            None => Ok(given),
+        }
+    }
+
     fn complete(&self, row: Datum) -> Datum {
         let Some(owner) = &self.owner else { return row };
         // Primary keys are completed where they are generated.

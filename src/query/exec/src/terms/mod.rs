@@ -25,6 +25,7 @@ pub(crate) mod object;
 pub(crate) mod order;
 pub(crate) mod random;
 mod ranking;
+mod routine;
 pub(crate) mod script;
 pub(crate) mod search;
 mod series;
@@ -39,6 +40,7 @@ pub(crate) mod write;
 
 use photondb_reql::{Grouping, TermType as T};
 
+use crate::CallMode;
 use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
 use crate::value::Value;
@@ -190,6 +192,8 @@ pub(crate) fn dispatch(call: &Invocation<'_>) -> Result<Value> {
         T::Get => table::get(call),
         T::GetAll => table::get_all(call),
         T::Between | T::BetweenDeprecated => table::between(call),
+        T::Call => routine::call(call, CallMode::Writing),
+        T::Ask => routine::call(call, CallMode::Reading),
         T::Insert => write::insert(call),
         T::Update => write::update(call),
         T::Replace => write::replace(call),

@@ -288,6 +288,7 @@ fn find_index(call: &Invocation<'_>, table: &TableRef, name: &Text) -> Result<Fo
     let state = call.env.query()?.catalog();
     let config = state.table_by_id(table.id).ok_or_else(missing)?;
     let index = config.indexes.get(name.as_str()).ok_or_else(missing)?;
+    table.view.as_ref().map_or(Ok(()), |view| view.check_index(index.id))?;
     let progress = call.env.query()?.index_progress(table, index.id)?;
     if let Some(error) = progress.error.as_ref().filter(|_| !progress.ready) {
         return Err(super::index::unusable(name, table, error));

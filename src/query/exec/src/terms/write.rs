@@ -2,6 +2,7 @@
 
 mod answer;
 mod conditional;
+mod derivations;
 pub(crate) mod generated_key;
 mod insert;
 mod modify;

@@ -21,7 +21,8 @@ use std::time::Duration;
 use photondb_base::{Cancel, inline_budget};
 use photondb_catalog::Principal;
 use photondb_reql::{
-    Ast, Effect, ErrorKind, GlobalOptions, READ_MODE, Reason, ReqlError, StartQuery, TermType, TransactionMode,
+    Ast, Effect, ErrorKind, GlobalOptions, READ_MODE, Reason, ReqlError, StartQuery, TermType,
+    TransactionMode,
 };
 use photondb_table::{Acknowledgement, Precedence};
 
@@ -36,7 +37,7 @@ pub use self::registry::Transactions;
 pub use self::statement::{
     HeldMemory, StatementAllowance, StatementCaller, StatementChance, StatementTransaction, TransactionEntry,
 };
-pub use self::triggered::TriggerRunner;
+pub use self::triggered::{CallMode, FunctionCall, TriggerRunner};
 use crate::deadlines::Timed;
 use crate::environment::{EvaluationOptions, QueryServices};
 use crate::error::EvalError;
@@ -242,7 +243,7 @@ impl Statement {
 /// Refuses terms whose effects cannot be rolled back, and those that wait for other writers.
 pub(crate) fn check_terms(ast: &Ast) -> Result<(), ReqlError> {
     let is_refused = |term: TermType| match term {
-        TermType::Insert | TermType::Update | TermType::Replace | TermType::Delete => false,
+        TermType::Insert | TermType::Update | TermType::Replace | TermType::Delete | TermType::Call => false,
         TermType::Changes => true,
         _ => !matches!(term.info().effect, Effect::Read | Effect::Describe),
     };

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use photondb_base::{TableId, inline_budget};
+use photondb_catalog::sql_text::function_table;
 use photondb_datum::Datum;
-use photondb_reql::ReqlError;
+use photondb_reql::{ErrorKind, ReqlError};
 use photondb_table::{
     ChangePair, Precedence, RefusedRow, ReturnChanges, StatementWrites, TableError, Triggers, WriteKind,
     WriteOp, WriteSummary, observe_identities,
@@ -17,10 +18,75 @@ use crate::error::{EvalError, Result};
 use crate::tables::{StatementTables, Write};
 use crate::value::TableRef;
 
-/// Runs the triggers of tables for writers that know no SQL.
+/// Runs the triggers of tables, and stored functions, for clients that know no SQL.
 pub trait TriggerRunner: Send + Sync {
     /// The triggers for a statement that writes to a table within a transaction. `None` if the program has no SQL.
     fn start(&self, tables: StatementTables, table: TableId) -> Option<Arc<dyn Triggers>>;
+
+    /// Calls one of the functions that a table stands for. `None` if the program has no SQL.
+    fn call(
+        &self,
+        _tables: StatementTables,
+        _call: FunctionCall<'_>,
+    ) -> Option<std::result::Result<Datum, ReqlError>> {
+        None
+    }
+}
+
+/// Whether a stored function may write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CallMode {
+    /// It may not.
+    Reading,
+    /// It may, within the transaction of its caller.
+    Writing,
+}
+
+/// A call of a stored function.
+#[derive(Clone, Copy)]
+pub struct FunctionCall<'a> {
+    /// The table that stands for the functions of its name.
+    pub table: TableId,
+    /// An object by the names of the parameters, or an array in their order.
+    pub arguments: &'a Datum,
+    /// Whether it may write.
+    pub mode: CallMode,
+    /// The error if the caller may not know that it exists.
+    pub missing: &'a ReqlError,
+}
+
+/// Returns the result of a stored function.
+pub(crate) fn call_function(
+    env: Arc<Environment>,
+    database: &str,
+    name: &str,
+    arguments: &Datum,
+    mode: CallMode,
+) -> Result<Datum> {
+    inline_budget::before_waiting()?;
+    let query = env.query()?;
+    let missing = &match query.is_restricted() {
+        true => ReqlError::new(
+            ErrorKind::Permission,
+            format!(
+                "Function `{database}.{name}` does not exist, or `GRANT EXECUTE` has not opened it to you."
+            ),
+        ),
+        false => ReqlError::logic(format!("Function `{database}.{name}` does not exist.")),
+    };
+    let table = query.catalog().table(database, &function_table(name)).map(|table| table.id);
+    let call = FunctionCall {
+        table: table.map_err(|_| evaluation_error(missing.clone()))?,
+        arguments,
+        mode,
+        missing,
+    };
+
+    let tables = StatementTables::in_environment(Arc::clone(&env));
+    let result = query.services.triggers.as_ref().and_then(|runner| runner.call(tables, call));
+    result
+        .ok_or_else(|| EvalError::logic("Stored functions need a build with SQL."))?
+        .map_err(evaluation_error)
 }
 
 /// What has become of some rows that were written together.

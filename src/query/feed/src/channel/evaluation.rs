@@ -184,6 +184,7 @@ impl Channel {
                 SharedChange::new(Arc::new(part), self.gauge())
             }
         };
+        let Some(visible) = self.readable(visible) else { return Ok(Outcome::Silent) };
         if expression.product != Product::Rows {
             return Ok(Outcome::Ready(Event::Change(visible)));
         }
@@ -198,6 +199,17 @@ impl Channel {
             Squash::Ready | Squash::Seconds(_) => Rows::new(rows, self.gauge()).with_source(visible),
         };
         Ok(Outcome::Ready(Event::Rows(Arc::new(rows))))
+    }
+
+    /// A change without the fields that rules hide. `None` if nothing else has changed.
+    fn readable(&self, shared: Arc<SharedChange>) -> Option<Arc<SharedChange>> {
+        let Some(view) = self.expression.restriction().filter(|view| view.hides_fields()) else {
+            return Some(shared);
+        };
+        let mut change = photondb_table::Change::clone(&shared.change);
+        change.old = change.old.map(|document| view.readable(document));
+        change.new = change.new.map(|document| view.readable(document));
+        (change.old != change.new).then(|| SharedChange::new(Arc::new(change), self.gauge()))
     }
 
     /// Calls the functions of the row rules, which the writer has left out. `None` if they need more effort.

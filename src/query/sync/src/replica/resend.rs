@@ -88,6 +88,7 @@ impl Replica {
             }
 
             // The application has seen the conflict, so its value wins, and a deleted row comes back.
+            let write = &RowWrite { derivations: write.derivations.clone().without_reads(), ..write.clone() };
             let merged = match &old {
                 Some(current) => {
                     write.apply(Some(current), &facts.merge.clone().without_strict(), &facts.columns)
@@ -99,7 +100,7 @@ impl Replica {
             let columns = facts.columns.iter().filter(|column| column.name != facts.primary_key);
             let new = merged.map(|row| stored_row(&row, columns));
 
-            rows.insert(row, new.clone());
+            rows.insert(row, new.clone().map(|row| write.with_estimates(row)));
             if old != new {
                 repeated.push(RowWrite { old, new, ..write.clone() });
             }

@@ -165,9 +165,30 @@ impl Names {
     fn open(&self, stored: &StoredTable, sampling: Sampling<'_>) -> Result<Arc<Table>> {
         let table = self.is_visible(stored).then(|| self.describe(stored, sampling)).transpose()?;
         table
-            .map(|table| self.expand_refreshed(stored, table))
+            .map(|table| self.under_field_rules(stored, self.expand_refreshed(stored, table)))
             .filter(|table| !matches!(table.kind, TableKind::View(_)) || self.may(Permission::Read, stored))
             .ok_or_else(|| denied(stored))
+    }
+
+    /// A hidden column reads as null, and an index that may contain it finds no rows.
+    fn under_field_rules(&self, stored: &StoredTable, mut table: Arc<Table>) -> Arc<Table> {
+        let hides_fields = stored.rules.as_ref().is_some_and(|rules| rules.rules.hides_fields());
+        if !hides_fields || self.restricted_user().is_none() {
+            return table;
+        }
+
+        let Table { columns, indexes, .. } = Arc::make_mut(&mut table);
+        columns.iter_mut().for_each(|column| column.is_required &= !stored.may_hide(&column.name));
+        for index in indexes {
+            let has_only_shown_columns = index.expressions.is_empty()
+                && index.predicate.is_none()
+                && index.columns.iter().all(|column| !stored.may_hide(&columns[*column].name));
+            if !has_only_shown_columns {
+                (index.kind, index.formula, index.vectors) =
+                    (photondb_sql_plan::IndexKind::Opaque, None, Vec::new());
+            }
+        }
+        table
     }
 
     /// A live view that the transaction has refreshed is read like a plain one, and so includes its writes.

@@ -83,7 +83,7 @@ pub(super) fn note_writes(
 ) -> Result<(), StorageError> {
     let ledger = Ledger(state.layout.tree);
     let mut lookup = None;
-    for Effect { key, old, new } in effects {
+    for Effect { key, old, new, .. } in effects {
         ledger.set_hot(batch, key, new.as_ref().map(|new| new.packed_bytes()));
         if old.is_some()
             && let Some(stored) = lookup.get_or_insert_with(|| engine.snapshot().lookup(ledger.0)).get(key)?

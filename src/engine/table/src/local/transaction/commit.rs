@@ -204,7 +204,7 @@ pub(super) fn combined(writes: Vec<Write>) -> Option<impl Iterator<Item = TableC
         }
         for effect in effects {
             match positions.entry(effect.key.clone()) {
-                Entry::Occupied(known) => changes.effects[*known.get()].new = effect.new,
+                Entry::Occupied(known) => changes.effects[*known.get()].extend(effect),
                 Entry::Vacant(new) => {
                     new.insert(changes.effects.len());
                     changes.effects.push(effect);

@@ -107,7 +107,12 @@ fn effects(table: &OpenTable, trees: &dyn Snapshot, rows: &[StoredRow]) -> Resul
         let old = read_document(table, trees, key)?;
         let new = new.as_ref().map(packed::encode);
         if old.as_ref().map(packed::encode) != new {
-            effects.push(Effect { key: key.clone(), old, new: new.map(packed::decode).transpose()? });
+            effects.push(Effect {
+                key: key.clone(),
+                old,
+                new: new.map(packed::decode).transpose()?,
+                origin: None,
+            });
         }
     }
     Ok(effects)

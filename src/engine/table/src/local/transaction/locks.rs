@@ -199,7 +199,7 @@ impl Transaction {
     /// Adds a write that leaves a document as it is.
     #[inline(never)]
     pub(crate) fn expect(&self, table: &Arc<OpenTable>, key: Bytes, document: Datum) {
-        let effect = Effect { key, old: Some(document.clone()), new: Some(document) };
+        let effect = Effect { key, old: Some(document.clone()), new: Some(document), origin: None };
         let mut progress = self.progress.lock();
         progress.totals.effect_bytes += size_of::<Write>() + super::memory_bytes(&effect);
         progress.writes.push(Write {

@@ -90,6 +90,8 @@ struct Progress {
     /// Whether a check of a foreign key was skipped.
     has_deferred: bool,
     receipt: Option<Box<Receipt>>,
+    /// The last row that a statement has taken through its first steps, to insert it later.
+    last_proposal: Option<Datum>,
     commit_hooks: Vec<CommitHook>,
 }
 

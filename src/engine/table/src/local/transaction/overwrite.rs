@@ -39,7 +39,12 @@ impl LocalShards {
             let old = read_document(&changes.table, snapshot.as_ref(), &key)?;
             let new = new.as_ref().map(packed::encode);
             if old.as_ref().map(packed::encode) != new {
-                changes.effects.push(Effect { key, old, new: new.map(packed::decode).transpose()? });
+                changes.effects.push(Effect {
+                    key,
+                    old,
+                    new: new.map(packed::decode).transpose()?,
+                    origin: None,
+                });
             }
         }
         let mut changes: Vec<_> = changes.into_values().collect();

@@ -374,7 +374,7 @@ impl Transaction {
         for ((key, new), is_new) in unread.into_iter().zip(documents).zip(are_new) {
             batch.put(fetched_keys(state), &key, round);
             if is_new && new.is_some() {
-                let effect = Effect { key, old: None, new };
+                let effect = Effect { key, old: None, new, origin: None };
                 effect.prepare(state, &mut scratch).map_err(TableError::IndexQuery)?;
                 effect.apply(state, &mut batch, &scratch, &mut Touched::default(), false);
             }

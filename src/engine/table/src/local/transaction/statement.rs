@@ -81,6 +81,11 @@ impl Transaction {
         self.firing.lock().as_ref().map(|firing| Arc::clone(&firing.triggers))
     }
 
+    /// Whether [`StatementWrites::propose`] has last returned this row.
+    pub(crate) fn is_last_proposal(&self, row: &Datum) -> bool {
+        self.progress.lock().last_proposal.as_ref() == Some(row)
+    }
+
     /// Whether a row is that of the last proposal, which is then used up.
     pub(crate) fn take_proposal(&self, row: &Datum) -> bool {
         self.firing.lock().as_mut().and_then(|firing| firing.proposed.take()).as_ref() == Some(row)
@@ -145,6 +150,9 @@ impl StatementWrites<'_> {
         };
         if let (Ok(Some(proposal)), Some(firing)) = (&proposal, self.transaction.firing.lock().as_mut()) {
             firing.proposed = Some(proposal.row.clone());
+        }
+        if let Ok(Some(proposal)) = &proposal {
+            self.transaction.progress.lock().last_proposal = Some(proposal.row.clone());
         }
         checked(proposal)
     }

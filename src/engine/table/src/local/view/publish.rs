@@ -62,7 +62,7 @@ impl<'a> Publisher<'a> {
             // Equal rows can differ in the zones of their times.
             if old != new.as_ref().map(packed::encode) {
                 old_bytes += old.as_ref().map_or(0, Bytes::len);
-                let effect = Effect { key, old: old.map(packed::decode).transpose()?, new };
+                let effect = Effect { key, old: old.map(packed::decode).transpose()?, new, origin: None };
                 effect.prepare(&state, &mut scratch).map_err(TableError::IndexQuery)?;
                 effect.apply(&state, &mut self.batch, &scratch, &mut touched, false);
                 effects.push(effect);

@@ -42,7 +42,7 @@ impl Writer<'_> {
         if changed && !(old.is_null() && self.discards_inserts(pending.state)?) {
             let before = present(old.clone());
             let after = present(new.clone());
-            let effect = Effect { key: key.clone(), old: before, new: after };
+            let effect = Effect { key: key.clone(), old: before, new: after, origin: None };
             if let Err(error) = effect.prepare(pending.state, &mut pending.scratch) {
                 return self.refused(&old, error.into());
             }

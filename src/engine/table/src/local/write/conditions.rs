@@ -45,7 +45,7 @@ impl Writer<'_> {
         };
 
         let Some(condition) = function.condition() else { return Ok(false) };
-        match is_selected(condition, pending.state, &old) {
+        match is_selected(condition, pending.state, &self.readable(old.clone())) {
             Ok(true) => return Ok(false),
             // As in RethinkDB, a row that was selected twice is written twice.
             _ if pending.effects.iter().any(|effect| effect.key == *key) => return Ok(false),

@@ -119,6 +119,10 @@ impl Writer<'_> {
                 format!("Field `{name}` cannot be written until it has been removed from all documents.");
             return Err(RowError::new(message).into());
         }
+        if !declared.layout.former_columns.is_empty() && !self.op.skip.hook() {
+            declared.layout.check_former_columns(old, &row)?;
+        }
+
         // SQL has microseconds, so it means the times that it writes.
         if self.op.revision.is_none() && !old.is_null() {
             row =

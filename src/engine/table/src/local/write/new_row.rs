@@ -73,18 +73,21 @@ impl Writer<'_> {
         let takes_key =
             !old.is_null() && matches!(task.kind, TaskKind::Insert(..)) && self.has_expired(state, old);
         let old = if takes_key { &Datum::Null } else { old };
+        let masked = self.op.rules.as_ref().and_then(|rules| rules.masked(old));
+        let seen = masked.as_ref().unwrap_or(old);
         let (new, is_checked) = match task.kind {
             // The key was read from the document, so it is correct.
             TaskKind::Insert(document, _) if old.is_null() => (document.clone(), true),
             TaskKind::Insert(document, conflict) => {
-                (resolve_conflict(conflict, primary_key, old, document)?, false)
+                (resolve_conflict(conflict, primary_key, seen, document)?, false)
             }
             TaskKind::Replace(_, Verb::Update | Verb::Delete) if old.is_null() => (Datum::Null, true),
-            TaskKind::Replace(function, _) => (function.new_row(old)?, false),
+            TaskKind::Replace(function, _) => (function.new_row(seen)?, false),
         };
         let new = match &self.op.rules {
-            Some(rules) if task.is_new_row(old) => rules.complete(new),
-            _ => new,
+            Some(rules) if task.is_new_row(old) => self.guarded(old, rules.complete(new))?,
+            Some(_) => self.guarded(old, new)?,
+            None => new,
         };
         let new = match &state.declarations {
             Some(declared) if task.is_new_row(old) => self.with_defaults(state, declared, new)?,

@@ -39,7 +39,11 @@ impl Writer<'_> {
         self.report_change(ChangePair { old: Datum::Null, new: Datum::Null, error: Some(error.message) })
     }
 
-    pub(super) fn refused(&mut self, old: &Datum, error: RefusedRow) -> Result<(), TableError> {
+    pub(super) fn refused(&mut self, old: &Datum, mut error: RefusedRow) -> Result<(), TableError> {
+        // Messages quote rows from their second line on.
+        if let Some(end) = error.message.find('\n').filter(|_| self.hides_fields()) {
+            error.message.truncate(end);
+        }
         self.summary.errors += 1;
         self.summary.note_refusal(&error);
         if self.op.return_changes == ReturnChanges::Always {
@@ -54,7 +58,11 @@ impl Writer<'_> {
 
     pub(super) fn report_change(&mut self, pair: ChangePair) -> Result<(), TableError> {
         if self.summary.changes.len() < RETURN_CHANGES_ROWS_MAX {
-            self.summary.changes.push(pair);
+            self.summary.changes.push(ChangePair {
+                old: self.readable(pair.old),
+                new: self.readable(pair.new),
+                ..pair
+            });
             return Ok(());
         }
         let warning = format!("Too many changes, array truncated to {RETURN_CHANGES_ROWS_MAX}.");

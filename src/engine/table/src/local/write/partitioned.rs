@@ -131,7 +131,7 @@ impl Writer<'_> {
     ) -> Result<()> {
         let as_given = |task: &Task<'_>| match (&task.key, &task.kind) {
             (Ok(key), TaskKind::Insert(document, _)) if document.is_plain_object() => {
-                Some(Effect { key: key.clone(), old: None, new: Some(Datum::clone(document)) })
+                Some(Effect { key: key.clone(), old: None, new: Some(Datum::clone(document)), origin: None })
             }
             _ => None,
         };

@@ -88,7 +88,7 @@ impl Writer<'_> {
             return Ok(document.clone());
         }
         let document = match &self.op.rules {
-            Some(rules) => rules.complete(document.clone()),
+            Some(rules) => self.guarded(&Datum::Null, rules.complete(document.clone()))?,
             None => document.clone(),
         };
         let Some(given) = plain_object(&document) else { return Ok(document) };

@@ -241,8 +241,10 @@ impl Pass<'_> {
             let old = fetcher.resolve(snapshot, state.layout.tree, key, stub.clone(), &upcoming)?;
             if let Some(new) = self.reshaping.apply_packed(old.clone()).filter(|new| *new != old) {
                 let old = Some(packed::decode(old)?);
-                effects
-                    .insert(key.clone(), Effect { key: key.clone(), old, new: Some(packed::decode(new)?) });
+                effects.insert(
+                    key.clone(),
+                    Effect { key: key.clone(), old, new: Some(packed::decode(new)?), origin: None },
+                );
             }
         }
         Ok(effects)

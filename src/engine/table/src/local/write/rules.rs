@@ -6,7 +6,7 @@ use bytes::Bytes;
 use photondb_datum::Datum;
 
 use super::pending::Pending;
-use super::{NewRow, Task, TaskKind, Writer, insert_key};
+use super::{NewRow, Stage, Task, TaskKind, Writer, insert_key};
 use crate::error::{RowError, TableError};
 use crate::local::scan::Scan;
 use crate::local::table::{OpenIndex, TableState};
@@ -130,6 +130,27 @@ impl<'a> Writer<'a> {
         self.transaction.is_none_or(|transaction| transaction.has_entries(index))
     }
 
+    /// See [`WriteRules::guard_fields`]. A row that has passed them before has got further fields since.
+    pub(super) fn guarded(&self, stored: &Datum, given: Datum) -> Result<Datum, RefusedRow> {
+        let is_proposal =
+            || stored.is_null() && self.transaction.is_some_and(|it| it.is_last_proposal(&given));
+        match &self.op.rules {
+            Some(rules) if self.stage == Stage::Whole && !is_proposal() => {
+                rules.guard_fields(stored, given).map_err(denied)
+            }
+            _ => Ok(given),
+        }
+    }
+
+    /// A visible row without the fields that are hidden from the writer.
+    pub(super) fn readable(&self, row: Datum) -> Datum {
+        self.op.rules.as_ref().and_then(|rules| rules.masked(&row)).unwrap_or(row)
+    }
+
+    pub(super) fn hides_fields(&self) -> bool {
+        self.op.rules.as_ref().is_some_and(|rules| rules.hides_fields())
+    }
+
     /// The row as the writer may see it: null if it is hidden.
     pub(super) fn disclosed(&self, row: Datum) -> Datum {
         match &self.op.rules {
@@ -145,7 +166,9 @@ impl<'a> Writer<'a> {
         index: &OpenIndex,
         duplicate: &Duplicate,
     ) -> Result<RefusedRow, TableError> {
-        if self.op.rules.is_none() || !self.disclosed(pending.newest(duplicate.other_key())?).is_null() {
+        if self.op.rules.is_none()
+            || !self.hides_fields() && !self.disclosed(pending.newest(duplicate.other_key())?).is_null()
+        {
             return Ok(duplicate.refusal(index));
         }
         let name = index.name.read();

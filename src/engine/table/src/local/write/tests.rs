@@ -72,7 +72,7 @@ fn table() -> Arc<OpenTable> {
 }
 
 fn effect() -> Effect {
-    Effect { key: "key".into(), old: None, new: Some(Datum::object([("id", Datum::from(1))])) }
+    Effect { key: "key".into(), old: None, new: Some(Datum::object([("id", Datum::from(1))])), origin: None }
 }
 
 /// Inserts a row, with a mistake before its commit. Returns the broken promise.

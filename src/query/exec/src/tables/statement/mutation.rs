@@ -1,8 +1,13 @@
 //! The tables for the mutation of a replica, which sees them as a query of ReQL does.
 
+use std::sync::Arc;
+
+use photondb_datum::Datum;
+
 use super::{AccessError, Result, StatementTable, StatementTables};
 use crate::error::EvalError;
 use crate::rules::closed;
+use crate::transaction::triggered::{CallMode, call_function};
 
 impl StatementTables {
     /// Finds a table by its name. A restricted principal does not learn whether a closed one exists.
@@ -16,6 +21,17 @@ impl StatementTables {
             return Err(EvalError::logic(format!("Cannot write to the view `{database}.{name}`.")).into());
         }
         Ok(table)
+    }
+
+    /// Calls a stored function as the terms `call` and `ask` do.
+    pub fn call_function(
+        &self,
+        database: &str,
+        name: &str,
+        arguments: &Datum,
+        mode: CallMode,
+    ) -> Result<Datum> {
+        Ok(call_function(Arc::clone(&self.0.env), database, name, arguments, mode)?)
     }
 }
 

@@ -210,7 +210,11 @@ impl StatementWriter<'_> {
     /// statement has changed a row.
     pub fn stored_row(&self, key: &Datum) -> Result<Option<Datum>> {
         let shards = &self.env.query()?.services.tables.shards;
-        Ok(shards.get(self.table.config.id, key, photondb_table::ReadMode::Single, None)?)
+        let row = shards.get(self.table.config.id, key, photondb_table::ReadMode::Single, None)?;
+        Ok(match &self.table.reference.view {
+            Some(view) => row.map(|row| view.readable(row)),
+            None => row,
+        })
     }
 
     /// The values that an index would have for a document.
@@ -234,6 +238,12 @@ impl StatementWriter<'_> {
 
     /// Takes a new row through the steps before its keys are looked up. `None` if a trigger skips it.
     pub fn propose(&self, row: Object) -> Result<Option<Proposal>> {
+        if let Some(view) = &self.table.reference.view {
+            let guarded = view.guard_fields(&Datum::Null, Datum::Object(row.clone()));
+            guarded.map_err(|error| {
+                photondb_table::RefusedRow::new(photondb_table::Violation::Rule, error.message)
+            })?;
+        }
         let row = self.with_defaults(row, &|_| true)?;
         let kind = WriteKind::Insert { documents: Vec::new(), conflict: Conflict::Error };
         Ok(self.writes.propose(&self.table.operation(kind, ReturnChanges::No), row)??)

@@ -57,6 +57,10 @@ impl WriteFunction for Conditional {
         self.function.new_row(old)
     }
 
+    fn derivations(&self) -> photondb_table::Derivations {
+        self.function.derivations()
+    }
+
     fn condition(&self) -> Option<&dyn WriteCondition> {
         Some(self)
     }

@@ -162,6 +162,10 @@ impl ConflictFunction for Resolve {
             .map_err(|error| function_error(&self.env, error))
     }
 
+    fn derivations(&self) -> photondb_table::Derivations {
+        super::derivations::derivations_of(&self.function, 1)
+    }
+
     fn may_delete(&self) -> bool {
         true
     }

@@ -7,9 +7,11 @@ use photondb_datum::Datum;
 use photondb_plan::Operation;
 use photondb_reql::{Ast, TermId};
 use photondb_table::{
-    Budget, ByteReader, Evaluator, ReturnChanges, RowError, Verb, WriteFunction, WriteKind, WriteSummary,
+    Budget, ByteReader, Derivations, Evaluator, ReturnChanges, RowError, Verb, WriteFunction, WriteKind,
+    WriteSummary,
 };
 
+use super::derivations::derivations_of;
 use super::system::SystemRows;
 use super::{
     Merging, WITHOUT_ENVIRONMENT, WRITE_ROWS_MAX, WriteOptions, Written, check_hook_permission,
@@ -309,6 +311,10 @@ impl WriteFunction for Modify {
             return Err(RowError::new("Expected type OBJECT but found NULL."));
         }
         Ok(new)
+    }
+
+    fn derivations(&self) -> Derivations {
+        derivations_of(&self.function, 0)
     }
 
     fn encode(&self) -> Option<Vec<u8>> {

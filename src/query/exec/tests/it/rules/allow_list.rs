@@ -41,6 +41,7 @@ const OPEN: &[&str] = &[
     "[r.geojson(r.point(1, 1).toGeojson()).distance(r.point(1, 2)), r.line([0, 0], [0, 2], [2, 2]).fill().intersects(r.point(0, 0))]",
     "r.polygon([0, 0], [0, 3], [3, 3], [3, 0]).polygonSub(r.circle([1, 1], 10)).includes(r.point(2, 2))",
     "[T.getIntersecting(r.circle([0, 0], 10), {index: 'at'}).count(), T.getNearest(r.point(0, 0), {index: 'at'})]",
+    "r.branch(true, 'the terms are open, whatever their functions', [r.call('f'), r.ask('f')])",
     "[T.update({n: 0}), T.replace(row => row.without('n')), T.delete()]",
     "r.expr([7, 9]).forEach(id => T.insert({id: id, who: 'ann'}))",
 ];
@@ -138,6 +139,14 @@ fn open_terms_answer_as_on_a_copy() {
         assert_eq!(as_ann(&site, query, "{}"), copy.admin(&expanded(query)), "{query}");
     }
     assert_eq!(site.admin("r.table('t')('id')"), "[2,4,6,7,8,9]");
+}
+
+#[test]
+fn missing_functions_look_like_closed_ones() {
+    for query in ["r.call('f')", "r.ask('f', {a: 1})"] {
+        let answer = as_ann(&site(), query, "{}");
+        assert!(answer.starts_with("Function `test.f` does not exist, or `GRANT EXECUTE`"), "{answer}");
+    }
 }
 
 #[test]
