@@ -183,17 +183,17 @@ function planOrder(plan: Plan, chain: Term[], table: string | undefined, changes
   }
   if (fields.length > 0) throw misuse("A live query is ordered by an index or by fields, not by both.");
   const key = sortKey(options["index"]);
+  plan.isCapped = plan.end === Infinity;
+  const count = plan.isCapped ? ORDERED_ROWS_MAX : plan.end;
   if (table && shapes.some(([, [, ...args]]) => args.some(hasTable))) {
     const kept = keepingPlace(shapes);
-    const rows: Term = plan.end === Infinity ? applyTo(input as Term, inner.slice(0, inner.indexOf(ordering))) : [T.limit.id, [inner[0]!, plan.end]];
     const place = (order: IndexOrder): Wire => functionOf((row) => ({ [PLACE]: [MAKE_ARRAY, [keyIn(order, row), [T.bracket.id, [row, order.primaryKey]]]] }));
     plan.order = [[PLACE, key[1]]];
-    plan.placed = { table, index: key[0], feed: (order) => changes(applyTo([T.merge.id, [rows, place(order)]], kept)) };
+    plan.placed = { table, index: key[0], feed: (order) => changes(applyTo([T.merge.id, [[T.limit.id, [inner[0]!, count]], place(order)]], kept)) };
     return;
   }
   plan.order = [key, [plan.primaryKey, key[1]]];
   plan.hasOffsets = true;
-  plan.isCapped = plan.end === Infinity;
   // The server wants the limit last.
-  plan.feed = [T.limit.id, [applyTo(inner[0]!, shapes), plan.isCapped ? ORDERED_ROWS_MAX : plan.end]];
+  plan.feed = [T.limit.id, [applyTo(inner[0]!, shapes), count]];
 }

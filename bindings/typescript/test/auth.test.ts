@@ -77,7 +77,7 @@ test("live queries outlast a pause of their table", async () => {
   await setRules("news", "{paused: true}");
   for (const { shows } of lists) await shows([{ id: 1 }], "stale");
   expect((await failureOf(r.table("news").run())).body).toMatchObject({ kind: "ReqlOpFailedError" });
-  expect((await failureOf(r.sql`SELECT id FROM news`.run())).body).toMatchObject({ code: "TABLE_PAUSED", sqlstate: "55006" });
+  expect((await failureOf(r.sql`SELECT id FROM news`.run({ readOnly: true }))).body).toMatchObject({ code: "TABLE_PAUSED", sqlstate: "55006" });
 
   await setRules("news", "{read: [{field: 'id', value: 2}]}");
   for (const { shows } of lists) await shows([{ id: 2 }]);

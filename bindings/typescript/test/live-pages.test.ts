@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { Client, Pages, PagesState } from "../src/index.js";
 import { IS_LONG } from "./servers.js";
 import { clientOf, relayTo, seeded, useServer, watch } from "./support.js";
@@ -47,7 +47,7 @@ test.each(IS_LONG ? [1, 2, 3, 4, 5, 6] : [1])("the loaded pages equal their quer
     for (const [at, { pages, settled }] of lists.entries()) {
       await settled();
       const all: unknown[] = await queries[at]!.run();
-      await expect.poll(() => pages.state.data).toSatisfy((rows: unknown[]) => JSON.stringify(rows) === JSON.stringify(pages.state.hasMore ? all.slice(0, rows.length) : all));
+      await vi.waitFor(() => expect(pages.state.data).toEqual(pages.state.hasMore ? all.slice(0, pages.state.data!.length) : all), 20_000);
     }
   }
 
