@@ -21,7 +21,7 @@ const FIRST_TICKETS = 60;
 const sources = fileURLToPath(new URL("..", import.meta.url));
 const guide = readFileSync(join(sources, "../../docs/guide/teams.md"), "utf8");
 const blocksOf = (kind: string) => [...guide.matchAll(new RegExp(`^\`\`\`${kind}\\n([^]*?)^\`\`\``, "gm"))].map((match) => match[1]!);
-const soon = (check: () => unknown) => vi.waitFor(check, { timeout: 120_000, interval: 100 });
+const soon = (check: () => unknown) => vi.waitFor(check, { timeout: 60_000, interval: 100 });
 const development = new Server();
 const app = mkdtempSync(join(tmpdir(), "photondb-teams-"));
 let printed: { stdout: string; stderr: string };
@@ -30,7 +30,7 @@ let printed: { stdout: string; stderr: string };
 const DEPLOYS = {
   add: ["note", (line: string) => `${line}  { name = "urgent", type = "boolean", nullable = false, default = false },\n`],
   rename: ["title", () => blocksOf("toml")[0]!],
-  retype: ["hours", (line: string) => line.replace(/type = "\w+"/, 'type = "numeric(8, 2)"')],
+  retype: ["hours", (line: string) => line.replace(/type = "\w+"/, 'type = "text"')],
 } as const;
 
 function edit(folder: string, deploy: keyof typeof DEPLOYS): void {
@@ -89,6 +89,7 @@ interface Write {
   token: string;
   kind: string;
   user: User;
+  hours: number | undefined;
   /** Whether the rules and the schema allow it from its start to its end, or never. Undefined if a deploy decides. */
   isAllowed: boolean | undefined;
   error?: PhotonError;
@@ -179,8 +180,9 @@ test.each(SEEDS)("each write is stored once or reported, and open pages stay rig
       const target = (kind === "retitle" || kind === "delete") && role !== "customer" ? unused.pop() : undefined;
       if (!target && (kind === "retitle" || kind === "delete")) kind = "insert";
       if (kind === "delete") token = target!.title;
+      const hours = kind === "insert" && role !== "customer" && below(2) === 0 ? number : undefined;
       const query = {
-        insert: () => tickets.insert({ team, [text]: token, ...(isOld ? {} : { urgent: true }), ...(role === "customer" ? {} : { hours: number }) }),
+        insert: () => tickets.insert({ team, [text]: token, ...(isOld ? {} : { urgent: true }), ...(hours === undefined ? {} : { hours: isOld ? hours : String(hours) }) }),
         append: () => tickets.get(shared[at]!.id).update((row: any) => ({ note: row("note").default("").add(token) })),
         call: () => r.call("create_team", { name: token }),
         intrude: () => tickets.insert({ team: foreign, [text]: token }),
@@ -190,10 +192,10 @@ test.each(SEEDS)("each write is stored once or reported, and open pages stay rig
 
       const isAllowed = () => {
         if (kind !== "insert" && kind !== "retitle") return kind !== "intrude" && (kind !== "append" || role !== "customer");
-        const needed = (isOld || kind === "retitle" ? ["rename"] : ["rename", "add"]).map((deploy) => deploys.get(deploy));
-        return needed.includes("running") ? undefined : needed.includes(undefined) === isOld;
+        const deciding = ["rename", ...(hours === undefined ? [] : ["retype"]), ...(isOld || kind === "retitle" ? [] : ["add"])].map((deploy) => deploys.get(deploy));
+        return deciding.includes("running") ? undefined : deciding.every((state) => (state === "done") !== isOld);
       };
-      const write: Write = { token, kind, user, isAllowed: isAllowed() };
+      const write: Write = { token, kind, user, hours, isAllowed: isAllowed() };
       await throughLosses(user, below, () => query.run()).catch((error) => (write.error = error));
       if (write.isAllowed !== isAllowed()) write.isAllowed = undefined;
       writes.push(write);
@@ -206,17 +208,18 @@ test.each(SEEDS)("each write is stored once or reported, and open pages stay rig
   onTestFinished(() => void (isOver = true));
 
   const below = seeded(seed);
-  for (const events = ["add", "rename", "retype", "failover"] as (keyof typeof DEPLOYS | "failover")[]; events.length > 0; ) {
+  const waiting = Object.keys(DEPLOYS) as (keyof typeof DEPLOYS)[];
+  const [failoverAt, isDuringDeploy] = [below(waiting.length), seed % 2 === 0];
+  for (let at = 0; waiting.length > 0; at++) {
     await phase();
-    const event = events.splice(below(events.length), 1)[0]!;
-    if (event === "failover") {
-      await leader.kill();
-      continue;
-    }
-    edit(folder, event);
-    deploys.set(event, "running");
-    await apply();
-    deploys.set(event, "done");
+    if (at === failoverAt && !isDuringDeploy) await leader.kill().then(phase);
+    const deploy = waiting.splice(below(waiting.length), 1)[0]!;
+    edit(folder, deploy);
+    deploys.set(deploy, "running");
+    // A deploy that loses its leader may fail, and is then run again.
+    if (at === failoverAt && isDuringDeploy) await Promise.all([soon(apply), pause(below(1000)).then(() => leader.kill())]);
+    else await apply();
+    deploys.set(deploy, "done");
   }
   await phase();
   isOver = true;
@@ -234,6 +237,8 @@ test.each(SEEDS)("each write is stored once or reported, and open pages stay rig
   expect(wrong).toEqual([]);
   expect(new Set(writes.map(({ user, error }) => [user.isOld, !error].join())).size).toBe(4);
   expect(rows.filter((row) => "title" in row || typeof row.urgent !== "boolean")).toEqual([]);
+  const given = new Map([...first.map(({ title, hours }) => [title, hours] as const), ...writes.filter(({ kind }) => kind === "insert").map(({ token, hours }) => [token, hours] as const)]);
+  expect(rows.filter(({ subject, hours }) => given.has(subject) && (hours ?? undefined) !== given.get(subject)?.toString())).toEqual([]);
   expect(teams.find(({ id }) => id === team).tickets).toBe(rows.length);
   expect(await admin.table("members").count().run()).toBe(teams.length - 2 + users.length);
 
