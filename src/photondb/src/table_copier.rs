@@ -178,7 +178,7 @@ fn copy(
     let policy =
         if restore.allows_namesakes { Namesakes::Allowed } else { Namesakes::Refused("`allow_namesakes`") };
 
-    // A `dba` may restore, but could not tell the users apart.
+    // The identities are read as `admin`, because the role `dba` may restore but cannot read them.
     let present = Identities::read(&mut Live { principal: &Principal::embedded_admin(), ..live })?;
     let users = Identities::read(saved)?;
     let warnings =

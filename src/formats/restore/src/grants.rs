@@ -263,7 +263,7 @@ impl<D: Destination> Restorer<'_, D> {
             return Some(Omission::Denied);
         }
 
-        // Whoever has the grant on the original now needs no other proof, as after a change of the password.
+        // A grant on the original table proves the user's identity, even if the password has changed since.
         let Some(original) = &transfer.original else {
             return (!grants.is_same_person(user)).then_some(Omission::Namesake);
         };

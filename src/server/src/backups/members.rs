@@ -41,7 +41,7 @@ struct Answer {
     sets: Vec<SetReport>,
 }
 
-/// Makes a member tell its leader which sets its directory has.
+/// Registers the report with which a member lists the sets in its directory for the leader.
 pub(crate) fn answer_leader(process: &ProcessState, server: ServerId, directory: PathBuf) {
     let answer = move || {
         let sets = sets_in(&directory).ok()?;

@@ -363,11 +363,17 @@ impl Backups {
     }
 
     fn finish(&self, task: &Task, done: Result<Done, BackupError>) {
-        let finished = task.finish(done, self.now_ms());
-        finished.log();
-        if let (TaskKind::Verify(name), Outcome::Done | Outcome::Damaged) = (task.kind(), finished.outcome) {
-            self.keep_verification(name, &finished);
+        let mut finished = task.finish(done, self.now_ms());
+        if let (TaskKind::Verify(name), Outcome::Done | Outcome::Damaged) = (task.kind(), finished.outcome)
+            && let Err(error) = self.keep_verification(name, &finished)
+        {
+            // Damage is the more urgent news, and the next verification finds it again.
+            match finished.outcome {
+                Outcome::Done => finished = task.finish(Err(error), finished.ended_at_ms),
+                _ => tracing::warn!(%error, "A restart will forget the damage of backup {name}."),
+            }
         }
+        finished.log();
 
         let mut state = self.state.lock();
         state.failure = verifications::standing_failure(state.failure.take(), &finished);
@@ -376,16 +382,18 @@ impl Backups {
         state.running = None;
     }
 
-    fn keep_verification(&self, name: &str, finished: &Finished) {
+    fn keep_verification(&self, name: &str, finished: &Finished) -> Result<(), BackupError> {
         let verification = Verification {
             at_ms: finished.ended_at_ms,
             problems: finished.problems.clone(),
             newest_set: self.newest().ok().flatten().unwrap_or_else(|| name.to_owned()),
         };
-        if let Err(error) = verification.write(&self.directory.join(name)) {
-            tracing::warn!(%error, "A restart will forget the verification of backup {name}.");
+        let path = self.directory.join(name);
+        let written = verification.write(&path);
+        if written.is_ok() || finished.outcome == Outcome::Damaged {
+            self.state.lock().verified.insert(name.to_owned(), verification);
         }
-        self.state.lock().verified.insert(name.to_owned(), verification);
+        written.map_err(|source| BackupError::Io { operation: "record the verification in", path, source })
     }
 
     fn describe(&self, name: &str) -> Result<SetReport, BackupsError> {

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::{Datum, Text};
-use photondb_sql_value::{FixedEnvironment, Kind, Numeric, Type, Value, parse_text, stored, to_text};
+use photondb_sql_value::{FixedEnvironment, Json, Kind, Numeric, Type, Value, parse_text, stored, to_text};
 use photondb_table::{ColumnType, ScalarType};
 
 use crate::json::quote_numbers;
@@ -130,6 +130,17 @@ impl DeclaredColumn {
     /// The same, with the order of day and month in dates that do not begin with their year.
     pub(crate) fn parse_in_order(&self, text: &str, order: Option<DateOrder>) -> Result<Datum, String> {
         let is_array = self.column_type.is_array;
+        if is_array
+            && self.has_json()
+            && let Ok(Json::Array(items)) = Json::parse(text)
+        {
+            // The text of an element keeps the digits of its numbers.
+            let element = self.element();
+            let parse = |item: &Json| {
+                if matches!(item, Json::Null) { Ok(Datum::Null) } else { element.parse(&item.to_string()) }
+            };
+            return items.iter().map(parse).collect::<Result<Vec<_>, _>>().map(Datum::from);
+        }
         if is_array && let Some(items) = self.json_array(text) {
             return self.convert(&items);
         }
@@ -150,6 +161,11 @@ impl DeclaredColumn {
         if stored::keeps_digits(self.sql_type) { self.written_form(&written) } else { Ok(written) }
     }
 
+    fn element(&self) -> Self {
+        let column_type = ColumnType { is_array: false, ..self.column_type };
+        Self { column_type, sql_type: self.sql_type.element(), ..self.clone() }
+    }
+
     fn json_array(&self, text: &str) -> Option<Datum> {
         let text = text.trim_start().starts_with('[').then_some(text.as_bytes())?;
         let is_quoted = (self.has_numbers() || self.has_texts()) && !text.contains(&b'{');
@@ -165,11 +181,7 @@ impl DeclaredColumn {
         match value {
             Datum::String(text) => self.parse(text),
             Datum::Array(items) if self.column_type.is_array => {
-                let element = Self {
-                    column_type: ColumnType { is_array: false, ..self.column_type },
-                    sql_type: self.sql_type.element(),
-                    ..self.clone()
-                };
+                let element = self.element();
                 items
                     .iter()
                     .map(|item| element.convert(&item))
@@ -259,4 +271,20 @@ fn with_iso_date(text: &str, order: Option<DateOrder>) -> Result<Cow<'_, str>, S
         return Ok(text.into());
     }
     Err(format!("`{shown}` is not a date such as 2030-01-31"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::DeclaredColumns;
+
+    #[test]
+    fn an_array_of_json_keeps_long_numbers_as_a_single_value_does() {
+        let info = br#"{"columns": [{"name": "one", "type": "jsonb"}, {"name": "many", "type": "jsonb[]"}]}"#;
+        let columns = DeclaredColumns::from_info(&json::parse(info, ParseLimits::default()).unwrap());
+        let parse = |name, text: &str| columns.get(name).unwrap().parse(text).unwrap();
+        let element = r#"{"n": 12345678901234567890123}"#;
+        let expected = Datum::array([parse("one", element), Datum::Null, parse("one", "\"7\"")]);
+        assert_eq!(parse("many", &format!(r#"[{element}, null, "7"]"#)), expected);
+    }
 }
