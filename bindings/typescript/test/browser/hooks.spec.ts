@@ -58,6 +58,23 @@ const openReplica = (page: Page) => page.evaluate(`void (globalThis.local = crea
 const catchUp = (page: Page) => page.evaluate("local.sync.wait({ timeoutMs: 120_000 })");
 const failureOf = (page: Page, code: string) => page.evaluate(`${code}.then(() => "none", (error) => error instanceof PhotonError && error.kind)`);
 
+test("a list loads more, and its reader is present until the page is closed", async ({ page }) => {
+  await server.request("PATCH", "auth/settings", { guests: true });
+  await server.run("r.tableCreate('feed')", "r.table('feed').insert([{id: 1}, {id: 2}, {id: 3}])", "r.table('feed').config().update({rules: {read: true}})");
+  await server.run("r.tableCreate('readers')", "r.table('readers').indexCreate('_connection')", "r.table('readers').config().update({rules: {owner: 'who'}})");
+  const readers = () => server.run("r.table('readers')('rows').coerceTo('array')");
+  await page.goto(url);
+  await page.evaluate("r.auth.logInAsGuest()");
+  await expect(page.getByRole("article")).toHaveText("present: 1,2 and more");
+  await expect.poll(readers).toEqual([2]);
+
+  await page.getByRole("article").click();
+  await expect(page.getByRole("article")).toHaveText("present: 1,2,3");
+  await expect.poll(readers).toEqual([3]);
+  await page.close();
+  await expect.poll(readers).toEqual([]);
+});
+
 test("hooks hydrate, share their queries in StrictMode, and follow the user", async ({ page, context }) => {
   const [errors, queries]: [string[], string[]] = [[], []];
   page.on("pageerror", (error) => errors.push(error.message));

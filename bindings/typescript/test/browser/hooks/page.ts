@@ -1,11 +1,17 @@
 import type { Client } from "@photondb/sdk";
-import { useAuth, useLive, useMutation, useQuery } from "@photondb/sdk/react";
+import { useAuth, useLive, useMutation, usePages, usePresence, useQuery } from "@photondb/sdk/react";
 import { createElement as h, type ReactNode, StrictMode, useEffect } from "react";
 
 function Results({ r }: { r: Client }): ReactNode {
   const live = useLive(r.table("notes").filter((note) => note("n").gt(0)).count());
   const once = useQuery(r.table("notes").count());
   return h("li", { onClick: once.refetch }, `${live.status} ${live.data}, ${once.status} ${once.data}`);
+}
+
+function Feed({ r }: { r: Client }): ReactNode {
+  const { data = [], hasMore, loadMore } = usePages<{ id: number }>(r.table("feed").orderBy({ index: "id" }), { size: 2 });
+  const { status } = usePresence(r.table("readers"), { rows: data.length });
+  return h("article", { onClick: loadMore }, `${status}: ${data.map(({ id }) => id).join()}${hasMore ? " and more" : ""}`);
 }
 
 function Page({ r }: { r: Client }): ReactNode {
@@ -22,6 +28,7 @@ function Page({ r }: { r: Client }): ReactNode {
     h("button", { onClick: () => logInWithProvider("mock") }, "Log in"),
     h("button", { onClick: logOut }, "Log out"),
     h("button", { onClick: () => mutate() }, "Write"),
+    user?.provider === "guest" && h(Feed, { r }),
     h("output", null, error && `${error.kind} ${JSON.stringify(error.values)}`),
   );
 }
