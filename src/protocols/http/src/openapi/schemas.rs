@@ -68,6 +68,7 @@ fn error() -> Value {
     let inner = object(
         &[
             ("kind", string()),
+            ("reason", string()),
             ("message", string()),
             ("position", place),
             ("backtrace", list(json!({ "oneOf": [number(), string()] }))),

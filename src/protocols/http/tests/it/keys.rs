@@ -311,7 +311,7 @@ async fn a_revocation_closes_sockets_and_event_streams_before_the_next_write() {
         let mut socket = open_socket(&fixture).await;
         assert_eq!(
             log_in(&mut socket, &key).await,
-            json!({ "type": "authenticated", "uid": "worker", "expires_at": null })
+            json!({ "type": "authenticated", "uid": "worker", "expires_at": null, "message_bytes_max": 4 << 20 })
         );
         assert_eq!(socket.ask(1, "r.table('t').changes()").await["kind"], "feed");
         let events =
