@@ -259,6 +259,16 @@ test("triggers, indexes on expressions and deleted rows keep their hidden fields
   await expect(define(server, "INSERT INTO codes (id, secret) VALUES (5, 'classified')")).rejects.toThrow("duplicate key");
 });
 
+test("later indexes and generated columns are covered, too", async () => {
+  await define(server, `CREATE TABLE growing (id int PRIMARY KEY, "Top secret" text); INSERT INTO growing VALUES (1, 'classified')`);
+  await server.run("r.table('growing').config().update({rules: {read: true, fields: {'Top secret': {read: false}}}})");
+  expect((await ann().reql("r.table('growing')")).body.result).toEqual([{ id: 1 }]);
+  await define(server, `ALTER TABLE growing ADD loud text GENERATED ALWAYS AS (upper("Top secret")) STORED; CREATE INDEX by_loud ON growing (loud)`);
+  expect((await ann().reql("r.table('growing')")).body.result).toEqual([{ id: 1 }]);
+  expect((await ann().reql("r.table('growing').orderBy({index: 'by_loud'})")).status).toBe(403);
+  await expect(define(server, `ALTER TABLE growing RENAME "Top secret" TO other`)).rejects.toThrow();
+});
+
 test("rules that would reveal a field are refused", async () => {
   await define(server, "CREATE TABLE pairs (a int, b int, c int, PRIMARY KEY (a, b))");
   for (const rules of ["{read: true, fields: {a: {read: false}}}", "{read: [{field: 'c', value: 1}], fields: {c: {read: false}}}",
