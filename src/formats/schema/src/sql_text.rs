@@ -56,3 +56,8 @@ pub(crate) fn called_functions(sql: &str, home: &str) -> Vec<TableName> {
 pub(crate) fn function_table(database: &str, function: &str) -> TableName {
     TableName::new(database, &sql_text::function_table(function))
 }
+
+/// A name as an identifier.
+pub(crate) fn quoted(name: &str) -> String {
+    format!("\"{}\"", name.replace('"', "\"\""))
+}

@@ -156,3 +156,12 @@ mod tests {
         );
     }
 }
+
+/// The strings in an optional array.
+pub(crate) fn names(specified: Option<Datum>) -> Result<Option<Vec<Text>>, ReqlError> {
+    match specified {
+        None => Ok(None),
+        Some(Datum::Array(names)) => names.iter().map(|name| text(&name)).collect::<Result<_, _>>().map(Some),
+        Some(other) => Err(ReqlError::op_failed(format!("Expected an array, got {}", other.print()))),
+    }
+}

@@ -9,6 +9,7 @@ mod db_config;
 mod debug_scratch;
 pub mod fields;
 mod shards;
+mod table_columns;
 mod table_config;
 mod table_graphql;
 mod table_identities;

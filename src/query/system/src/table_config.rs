@@ -16,6 +16,7 @@ use photondb_table::{Declarations, Durability, MergeRules, Retention, RollupRule
 
 use super::fields::{self, Fields, within, wrong_format};
 use super::shards::ServerNames;
+use super::table_columns::{ColumnChange, DROPPED_COLUMNS, RENAMED_COLUMNS};
 use super::table_graphql::define_graphql;
 use super::table_identities::NextIdentities;
 use super::table_permissions::{check_move, check_rollups, require};
@@ -143,7 +144,7 @@ impl TableConfig {
             .map(drop)
     }
 
-    fn edit(&self, state: &State, table: &Table, write: &SystemWrite<'_>) -> Result<(), ReqlError> {
+    fn edit(&self, state: &State, table: &Arc<Table>, write: &SystemWrite<'_>) -> Result<(), ReqlError> {
         require(state, write, Permission::Config, Scope::Table(table.database, table.id))?;
         let row = Row::parse(write, state, Some(table)).map_err(wrong_format(self.name()))?;
         if row.database.id != table.database {
@@ -171,9 +172,14 @@ impl TableConfig {
             (!has_views).then(|| define_views(&self.0, state, write, &source, row.views)).transpose()?;
         let rules = define_rules(state, write, Some(table), &row.database, &table.primary_key, &row.rules)?;
         let graphql = define_graphql(&self.0, state, write, Some(table), &row.database)?;
-        let declarations =
+        let mut declarations =
             self.declare(state, write, (table.id, table.database), &row.name, &table.primary_key)?;
+        let former_columns = fields::names(write.new.get(FORMER_COLUMNS)).map_err(within(FORMER_COLUMNS))?;
+        let column_change = ColumnChange::parse(state, write, table)?;
         NextIdentities::parse(state, write, table)?.set(&self.0, table)?;
+        if let Some(change) = column_change {
+            change.run(&self.0, state, write, table, declarations.take())?;
+        }
         // Unchanged settings are left out, so that concurrent changes of them are not lost.
         let edit = TableEdit {
             name: (row.name != table.name).then_some(row.name),
@@ -193,7 +199,7 @@ impl TableConfig {
             rules: (rules.as_ref() != stored_rules(table)).then_some(rules),
             graphql: (graphql.as_ref() != table.graphql.as_deref()).then_some(graphql),
             declarations,
-            former_columns: former_columns(write.new).map_err(within(FORMER_COLUMNS))?,
+            former_columns,
             sync: row.sync,
         };
         self.0
@@ -273,8 +279,9 @@ impl Row {
         let sync = sync_changes(&mut fields, table)?;
         Declarations::SETTINGS.into_iter().for_each(|setting| drop(fields.take(setting)));
         if !is_new {
-            fields.take(NEXT_IDENTITIES);
-            fields.take(FORMER_COLUMNS);
+            for field in [NEXT_IDENTITIES, FORMER_COLUMNS, RENAMED_COLUMNS, DROPPED_COLUMNS] {
+                fields.take(field);
+            }
         }
         fields.finish()?;
         Ok(Self {
@@ -308,14 +315,6 @@ fn sync_changes(fields: &mut Fields<'_>, table: Option<&Table>) -> Result<SyncEd
         merge: (merge != current.merge).then_some(merge),
         replica_key: None,
     })
-}
-
-fn former_columns(row: &Datum) -> Result<Vec<Text>, ReqlError> {
-    match row.get(FORMER_COLUMNS) {
-        None => Ok(Vec::new()),
-        Some(Datum::Array(names)) => names.iter().map(|name| fields::text(&name)).collect(),
-        Some(other) => Err(ReqlError::op_failed(format!("Expected an array, got {}", other.print()))),
-    }
 }
 
 fn long_keys(specified: Option<Datum>) -> Result<bool, ReqlError> {

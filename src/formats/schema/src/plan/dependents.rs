@@ -462,6 +462,12 @@ fn fields_in_rules(table: &Table) -> Vec<(String, String)> {
         functions.push((format!("rules.read[{position}].where"), text(clause, "where")));
     }
     functions.extend(["insert", "update", "delete"].map(|key| (format!("rules.{key}"), text(&rules, key))));
+    for (field, rule) in fields(rules.get("fields")) {
+        let place = format!("rules.fields.{field}");
+        let clauses = ["read", "write"].into_iter().flat_map(|key| items(rule.get(key)));
+        let compared = clauses.filter_map(|clause| text(&clause, "field")).map(top_field);
+        found.extend(compared.chain([field.to_string()]).map(|used| (place.clone(), used)));
+    }
     for (place, function) in functions {
         let read = fields_of_rows_in(&function.unwrap_or_default());
         found.extend(read.into_iter().map(|field| (place.clone(), field)));

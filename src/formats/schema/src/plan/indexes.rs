@@ -104,6 +104,9 @@ impl Planner {
         let step = self.add(name, &format!("indexes.{index}"), format!("build index `{built}`"), wait);
         step.cost = Cost::Reads(count);
         step.details = vec![format!("+ {}", described(definition))];
+        if definition.flags.unique {
+            step.constraints.push(format!("unique index `{index}` of {name}"));
+        }
         if !exists {
             step.queries.insert(0, creation(name, built, definition, function_of(wanted, index)));
         }
@@ -136,7 +139,7 @@ impl Planner {
         }
     }
 
-    fn drop_index(&mut self, name: &TableName, index: &str) {
+    pub(super) fn drop_index(&mut self, name: &TableName, index: &str) {
         let table = self.table_mut(name);
         let dropped = table.indexes.remove(index);
         table.facts.unready_indexes.remove(index);

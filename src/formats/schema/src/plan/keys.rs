@@ -5,9 +5,11 @@ use photondb_restore::{TableName, items, text};
 use photondb_table::Declarations;
 
 use super::access::Exposure;
-use super::values::{bare_column, emptied_columns, removed_columns};
+use super::columns::renamed_in;
+use super::types::conversions;
+use super::values::{UNFILLED_PREFIX, bare_column, emptied_columns, removed_columns};
 use super::{Cost, Planner, Step};
-use crate::model::{Table, name_of, referenced_table};
+use crate::model::{Table, name_of, referenced_table, with_field};
 
 impl Planner {
     /// Like [`Planner::configure`] for declarations, which bring and take indexes, and are verified.
@@ -35,6 +37,7 @@ impl Planner {
         let is_verified = ["columns", "key_columns", "checks", "unique_keys", "foreign_keys"]
             .into_iter()
             .any(|setting| has_more(table, &before, setting));
+        let constraints = new_constraints(name, &before, table);
         let lost: Vec<_> =
             before.indexes.keys().filter(|index| !table.indexes.contains_key(*index)).collect();
         for index in lost {
@@ -42,6 +45,7 @@ impl Planner {
         }
 
         let step = self.steps.last_mut()?;
+        step.constraints = constraints;
         if is_verified {
             step.cost = Cost::Reads(before.facts.rows);
         }
@@ -57,6 +61,11 @@ impl Planner {
 
     fn keeps_foreign_key(&self, name: &TableName, key: &Datum) -> bool {
         let target = referenced_table(key, &name.database);
+        let renames = self.renames_of(&target);
+        let key = &renamed_in(&renamed_in(key, "columns", &self.renames_of(name)), "references", &renames);
+        if self.converts_any(name, key.get("columns")) || self.converts_any(&target, key.get("references")) {
+            return false;
+        }
         let is_wanted = self.wanted.tables.get(name).is_some_and(|it| it.list("foreign_keys").contains(key));
         if !is_wanted || self.replaced.contains(name) || self.replaced.contains(&target) {
             return false;
@@ -67,9 +76,20 @@ impl Planner {
         else {
             return true;
         };
-        let mut unique_keys = present.list("unique_keys");
+        let mut unique_keys: Vec<_> = present
+            .list("unique_keys")
+            .iter()
+            .map(|unique| renamed_in(unique, "columns", &renames))
+            .collect();
         unique_keys.retain(|unique| unique.get("columns") == key.get("references"));
         unique_keys.iter().all(|unique| wanted.list("unique_keys").contains(unique))
+    }
+
+    fn converts_any(&self, name: &TableName, columns: Option<Datum>) -> bool {
+        let columns = items(columns);
+        self.present.tables.get(name).zip(self.wanted.tables.get(name)).is_some_and(|(present, wanted)| {
+            conversions(present, wanted).iter().any(|it| columns.contains(&it.column.as_str().into()))
+        })
     }
 
     pub(super) fn declare(&mut self, name: &TableName, wanted: &Table) {
@@ -116,6 +136,24 @@ impl Planner {
     pub(super) fn add_foreign_keys(&mut self, name: &TableName, wanted: &Table) {
         self.redeclare(name, "add foreign keys", vec![("foreign_keys", wanted.get("foreign_keys"))]);
     }
+}
+
+/// The checks and keys that a table gets, apart from those that only get another name.
+fn new_constraints(name: &TableName, before: &Table, after: &Table) -> Vec<String> {
+    let mut found = Vec::new();
+    for (setting, kind) in
+        [("checks", "check"), ("unique_keys", "unique key"), ("foreign_keys", "foreign key")]
+    {
+        let known: Vec<Datum> = before.list(setting).iter().map(|it| with_field(it, "name", None)).collect();
+        for entry in after.list(setting) {
+            if !known.contains(&with_field(&entry, "name", None))
+                && !name_of(&entry).starts_with(UNFILLED_PREFIX)
+            {
+                found.push(format!("{kind} `{}` of {name}", name_of(&entry)));
+            }
+        }
+    }
+    found
 }
 
 /// Whether a list of a table has an entry that the same list of another one lacks.

@@ -15,6 +15,7 @@ mod settings;
 mod snapshots;
 mod step;
 mod tables;
+mod types;
 mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,7 +44,7 @@ impl Plan {
     pub fn new(present: &Schema, wanted: &Schema) -> Result<Self, Mistake> {
         let mut planner = Planner {
             present: present.clone(),
-            wanted: wanted.clone(),
+            wanted: wanted.with_oids_of(present),
             renames: BTreeMap::new(),
             replaced: BTreeSet::new(),
             former_rollups: present.derived("rollups").into_keys().collect(),
@@ -53,6 +54,7 @@ impl Plan {
             missing_indexes: Vec::new(),
             steps: Vec::new(),
         };
+        planner.mirror_deleted_rows();
         planner.match_tables()?;
         planner.match_rollups();
         planner.match_snapshots();
@@ -68,6 +70,7 @@ impl Plan {
         planner.look_for_sql();
         planner.create_users()?;
         planner.create_databases();
+        planner.create_accounts_for_keys();
         let first_restriction = planner.steps.len();
         planner.restrict_grants();
         let first_change = planner.steps.len();
@@ -83,6 +86,7 @@ impl Plan {
 
         planner.each_wanted(Planner::create_table);
         planner.each_wanted(Planner::rename_columns);
+        planner.each_wanted(Planner::convert_columns);
         planner.each_wanted(Planner::fill_columns);
         planner.each_wanted(Planner::free_index_names);
         planner.each_wanted(Planner::declare);

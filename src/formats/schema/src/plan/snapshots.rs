@@ -12,10 +12,11 @@ use photondb_restore::{TableName, method, text};
 
 use super::access::Exposure;
 use super::step::Statement;
+use super::types::conversions;
 use super::{Cost, Planner};
 use crate::files::sql_notes::UNREFRESHED;
 use crate::model::{Schema, Table, with_field};
-use crate::sql_text::qualified_names;
+use crate::sql_text::{qualified_names, quoted};
 
 /// The materialized views of a schema that are not live.
 pub(super) fn snapshots(schema: &Schema) -> BTreeSet<TableName> {
@@ -71,13 +72,17 @@ impl Planner {
         }
     }
 
-    /// Makes sure, before anything has changed, that the views can be filled.
+    /// Makes sure, before anything has changed, that the views can be filled and the columns converted.
     pub(super) fn look_for_sql(&mut self) {
-        let Some(name) = self.unfilled_views.keys().next().cloned() else { return };
+        let mut tables = self.kept_tables().into_iter();
+        let converted = tables.find(|(_, present, wanted)| !conversions(present, wanted).is_empty());
+        let filled = self.unfilled_views.keys().next().map(|name| (name.clone(), "sql", "fills this view"));
+        let converted = converted.map(|(name, ..)| (name, "columns", "converts columns"));
+        let Some((name, place, task)) = filled.or(converted) else { return };
         let step = self.add(
             &name,
-            "sql",
-            "check that the server runs SQL, which fills this view",
+            place,
+            format!("check that the server runs SQL, which {task}"),
             Term::object(&[]),
         );
         step.is_check = true;
@@ -111,20 +116,20 @@ impl Planner {
 
         let count =
             inputs.iter().filter_map(|input| self.present.tables.get(input)).map(|it| it.facts.rows).sum();
-        let statement = self.refresh_statement(name);
+        let statement = self.statement_about("REFRESH MATERIALIZED VIEW", name, "");
         self.exposures.push(Exposure::Rows(name.clone()));
         let step = self.add(name, "sql.view", "fill the materialized view", query);
         step.cost = Cost::Reads(count);
         step.statement = Some(statement);
     }
 
-    fn refresh_statement(&self, name: &TableName) -> Statement {
-        let quoted = |name: &str| format!("\"{}\"", name.replace('"', "\"\""));
+    /// A statement of SQL that has the name of a table between its `verb` and the `rest`.
+    pub(super) fn statement_about(&self, verb: &str, name: &TableName, rest: &str) -> Statement {
         let kind = self.wanted.databases.get(&name.database).and_then(|database| database.kind.as_ref());
         let parent = kind.and_then(|kind| text(kind, "db"));
         Statement {
             database: Some(parent.unwrap_or_else(|| name.database.clone())),
-            text: format!("REFRESH MATERIALIZED VIEW {}.{}", quoted(&name.database), quoted(&name.table)),
+            text: format!("{verb} {}.{}{rest}", quoted(&name.database), quoted(&name.table)),
         }
     }
 }

@@ -35,6 +35,10 @@ pub struct Step {
     pub place: Option<String>,
     /// Whether it changes nothing, and only fails if something is in the way of later steps.
     pub(crate) is_check: bool,
+    /// Whether it changes more than the planner knows, so that the further steps are planned again.
+    pub(crate) outdates_plan: bool,
+    /// The checks, keys and unique indexes that are not in force until it has succeeded.
+    pub(crate) constraints: Vec<String>,
     /// Precedes the queries.
     pub(crate) statement: Option<Statement>,
     pub(crate) queries: Vec<Term>,
@@ -52,7 +56,7 @@ pub(crate) struct Statement {
 }
 
 impl Step {
-    pub(super) fn new(target: &impl ToString, action: impl Into<String>, query: Term) -> Self {
+    pub(crate) fn new(target: &impl ToString, action: impl Into<String>, query: Term) -> Self {
         Self {
             target: target.to_string(),
             action: action.into(),
@@ -61,6 +65,8 @@ impl Step {
             loss: None,
             place: None,
             is_check: false,
+            outdates_plan: false,
+            constraints: Vec::new(),
             statement: None,
             queries: vec![query],
             cleanup: None,

@@ -1,6 +1,6 @@
 //! Creating, renaming and dropping databases and tables.
 
-use photondb_catalog::DELETED_ROWS_SUFFIX;
+use photondb_catalog::{AUTH_DATABASE, DELETED_ROWS_SUFFIX};
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_reql::TermType;
@@ -9,15 +9,68 @@ use photondb_restore::{TableName, configuration, method, text};
 use super::access::Exposure;
 use super::grants::{denials, grant};
 use super::step::rows;
+use super::values::bare_column;
 use super::{Planner, Step, differences, guarded, then};
 use crate::error::Mistake;
-use crate::model::{Database, Table, referenced_table, with_field};
+use crate::model::{Database, Table, name_of, referenced_table, with_field};
+
+const ACCOUNTS_TABLE: &str = "accounts";
 
 /// The settings that a table has from its first moment.
 const INITIAL_SETTINGS: [&str; 8] =
     ["long_keys", "durability", "key_columns", "columns", "checks", "unique_keys", "table_type", "ttl"];
 
 impl Planner {
+    /// Gives deleted rows the columns of their table, whatever their own file says, so that they can be recovered.
+    pub(super) fn mirror_deleted_rows(&mut self) {
+        for (name, origin) in self.wanted.tables.clone() {
+            let deleted =
+                self.wanted.tables.get_mut(&deleted_rows(&name)).filter(|it| holds_deleted_rows(it));
+            let Some(deleted) = deleted else { continue };
+            let key_columns = origin.list("key_columns");
+            let mirrored = |column: Datum| {
+                let name = name_of(&column);
+                let is_in_key = name == origin.primary_key || key_columns.contains(&name.as_str().into());
+                let own = deleted.entry("columns", &name).filter(|own| own.get("type") == column.get("type"));
+                own.unwrap_or_else(|| {
+                    with_field(&bare_column(&column), "nullable", Some(Datum::Bool(!is_in_key)))
+                })
+            };
+            let columns = Datum::array(origin.list("columns").into_iter().map(mirrored));
+            deleted.set("columns", Some(columns));
+            deleted.set("key_columns", origin.get("key_columns"));
+            deleted.primary_key = origin.primary_key;
+            deleted.hints.former_columns = origin.hints.former_columns;
+        }
+    }
+
+    /// The present table with the deleted rows of another one.
+    pub(super) fn deleted_rows_mut(&mut self, name: &TableName) -> Option<&mut Table> {
+        self.present.tables.get_mut(&deleted_rows(name)).filter(|table| holds_deleted_rows(table))
+    }
+
+    /// Creates the table of accounts for a foreign key. A server only does that by itself for its first account.
+    pub(super) fn create_accounts_for_keys(&mut self) {
+        let accounts = TableName::new(AUTH_DATABASE, ACCOUNTS_TABLE);
+        let refers = |(name, table): (&TableName, &Table)| {
+            table.list("foreign_keys").iter().any(|key| referenced_table(key, &name.database) == accounts)
+        };
+        if self.present.tables.iter().any(refers) || !self.wanted.tables.iter().any(refers) {
+            return;
+        }
+
+        let unless = |list: Term, name: &str, creation: Term| {
+            Term::call(TermType::Branch, &[list.contains(name), Term::object(&[]), creation], &[])
+        };
+        let database = Term::db(AUTH_DATABASE);
+        let databases = Term::call(TermType::DbList, &[], &[]);
+        let first = unless(databases, AUTH_DATABASE, method(TermType::DbCreate, &AUTH_DATABASE.into()));
+        let second = unless(database.table_list(), ACCOUNTS_TABLE, database.table_create(ACCOUNTS_TABLE));
+        self.push(Step::new(&accounts, "create the table, unless the server has it", first))
+            .queries
+            .push(second);
+    }
+
     /// Finds out which table of the server each file is about, and whether that can stay.
     pub(super) fn match_tables(&mut self) -> Result<(), Mistake> {
         self.find_renames()?;

@@ -2,14 +2,14 @@
 //!
 //! A new column with a default is declared as nullable, filled, and then declared as the file has it. Meanwhile a check
 //! that accepts every row marks it as unfilled, because a later run could not tell it from a column that only gets a
-//! new default. A removed column stays declared until its values are gone, for the same reason.
+//! new default. A removed column stays declared until the server drops it together with its values.
 
 use photondb_catalog::DELETED_ROWS_SUFFIX;
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_reql::TermType;
 use photondb_reql::text::TextQuery;
-use photondb_restore::{TableName, method, text};
+use photondb_restore::{TableName, configuration, method, text};
 
 use super::access::Exposure;
 use super::columns::{pending_renames, place_of};
@@ -19,7 +19,7 @@ use crate::files::toml_text::inline;
 use crate::model::{Table, name_of, with_field};
 
 /// Precedes the name of a column in the name of the check that marks it as unfilled.
-const UNFILLED_PREFIX: &str = "unfilled ";
+pub(super) const UNFILLED_PREFIX: &str = "unfilled ";
 /// The beginning of the function that stands for a default which only SQL can compute.
 const REFUSING_DEFAULT: &str = "() => r.error";
 
@@ -65,13 +65,17 @@ pub(super) fn added_columns(present: &Table, wanted: &Table) -> Vec<String> {
 
 /// The removed columns whose values go, too. That is so in the tables of SQL, whose rows have no other fields for it.
 pub(super) fn emptied_columns(present: &Table, wanted: &Table) -> Vec<String> {
-    let has_only_columns = |table: &Table| table.note("infers_columns") == Some(Datum::Bool(false));
     if !has_only_columns(present) || !has_only_columns(wanted) || is_view(wanted) {
         return Vec::new();
     }
     let mut names = removed_columns(present, wanted);
     names.retain(|name| !is_in_key(present, name));
     names
+}
+
+/// Whether SQL has made a table, so that it shows no undeclared fields.
+pub(super) fn has_only_columns(table: &Table) -> bool {
+    table.note("infers_columns") == Some(Datum::Bool(false))
 }
 
 fn is_unfilled(table: &Table, column: &str) -> bool {
@@ -179,33 +183,26 @@ impl Planner {
         }
     }
 
-    /// Removes the values of the columns that [`Planner::declare`] has kept for this, and then their declarations.
+    /// Drops the columns that [`Planner::declare`] has kept for this. The server drops them from deleted rows, too.
     pub(super) fn empty_columns(&mut self, name: &TableName, wanted: &Table) {
-        let present = self.table(name).clone();
-        let emptied = emptied_columns(&present, wanted);
+        let emptied = emptied_columns(self.table(name), wanted);
+        self.drop_unique_indexes_on(name, &emptied);
         for column in &emptied {
-            let rows = name.term().filter(Term::function(|row| has_key(&row, column)));
-            let without = Term::function(|row| {
-                // Another client may have deleted the row since it was found.
-                let cases = [row.eq(Datum::Null), Datum::Null.into(), row.without(column.as_str())];
-                Term::call(TermType::Branch, &cases, &[])
-            });
-            let write = rows.replace(without).option("ignore_write_hook", true);
+            let undeclare = |table: &mut Table| {
+                let others = table.list("columns").into_iter().filter(|known| name_of(known) != *column);
+                table.set("columns", Some(Datum::array(others)));
+            };
+            undeclare(self.table_mut(name));
+            self.deleted_rows_mut(name).into_iter().for_each(undeclare);
 
+            let update = Datum::object([("dropped_columns", Datum::array([Datum::from(column.as_str())]))]);
             let advice = self.rename_advice_for(name, column).map(|advice| format!("; {advice}"));
-            let step =
-                self.add(name, "columns", format!("remove the column `{column}` from the rows"), write);
-            step.cost = Cost::Rewrites(present.facts.rows);
+            let count = self.table(name).facts.rows;
+            let action = format!("remove the column `{column}` from the rows");
+            let step = self.add(name, "columns", action, configuration(&name.term(), &update));
+            step.cost = Cost::Rewrites(count);
             step.loss = Some(format!("its values{}", advice.unwrap_or_default()));
             self.expose_column(name, column);
-        }
-
-        if !emptied.is_empty() {
-            self.redeclare(
-                name,
-                "remove the declarations of columns",
-                vec![("columns", wanted.get("columns"))],
-            );
         }
     }
 
@@ -242,7 +239,7 @@ fn has_word(text: &str, name: &str) -> bool {
 }
 
 /// Unlike `hasFields`, this also holds for null.
-fn has_key(row: &Term, field: &str) -> Term {
+pub(super) fn has_key(row: &Term, field: &str) -> Term {
     method(TermType::Keys, row).contains(field)
 }
 

@@ -90,7 +90,7 @@ fn refusals_name_their_line_and_change_nothing() {
         (
             "",
             "columns = [\n{ name = 'b', renamed_from = 'a', type = 'int' }]",
-            "shop/t.toml:2: shop.t: check that no row has both",
+            "shop/t.toml:2: shop.t: check that no row has `b`",
         ),
         (
             "",

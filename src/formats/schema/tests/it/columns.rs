@@ -28,7 +28,7 @@ fn check_every_interruption(before: &Files, after: &Files, data_loss: DataLoss, 
         assert_eq!(fixture.json(ROWS), expected, "after {queries} queries");
         assert_eq!(fixture.pull(), schema(after).write());
         if !was_killed {
-            assert!(queries >= 2, "{queries}");
+            assert!(queries >= 1, "{queries}");
             break;
         }
     }
