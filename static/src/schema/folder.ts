@@ -12,7 +12,7 @@ export async function readFolder(picked: File[]): Promise<Folder> {
   const entries: [string, string][] = [];
   for (const file of picked) {
     const parts = file.webkitRelativePath.split("/").slice(1);
-    if (!/\.toml$/i.test(file.name) || parts.some((part) => part.startsWith("."))) continue;
+    if (!/\.(toml|sql)$/i.test(file.name) || parts.some((part) => part.startsWith("."))) continue;
 
     const path = parts.join("/");
     entries.push([path, decode(path, new Uint8Array(await file.arrayBuffer()))]);

@@ -3,7 +3,7 @@
 use photondb_schema::{Files, Plan, Schema, text_of_file};
 
 pub(crate) fn check(bytes: &[u8]) {
-    for path in ["shop.toml", "shop/orders.toml"] {
+    for path in ["shop.toml", "shop/orders.toml", "other/total.sql", "photondb_auth.toml"] {
         let Ok(text) = text_of_file(path, bytes) else { return };
         let lines = text.matches(['\n', '\r']).count() + 1;
         let files = Files::from([(path.to_owned(), text), ("other/people.toml".to_owned(), String::new())]);

@@ -47,6 +47,7 @@ mod sessions;
 mod settings;
 mod signing_keys;
 mod store;
+pub mod stored;
 mod verification;
 
 use std::net::IpAddr;

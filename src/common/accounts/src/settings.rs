@@ -13,7 +13,7 @@ use crate::password::check_length;
 use crate::store::{Row, damaged};
 use crate::{Accounts, Object};
 
-const ID: &str = "accounts";
+pub(crate) const ID: &str = "accounts";
 /// Maximum lifetime of an access token in seconds.
 pub(crate) const TOKEN_LIFETIME_SEC_MAX: u64 = 24 * 3600;
 const REDIRECT_URLS_MAX: usize = 100;
@@ -84,7 +84,7 @@ impl Default for Settings {
 }
 
 #[derive(Clone, Serialize, Deserialize)]
-struct SettingsRow {
+pub(crate) struct SettingsRow {
     id: String,
     settings: Settings,
     /// Stands for `allow_common_passwords`. Rows of version 0.1.0 lack it, so their applications go on accepting the passwords that they did.
@@ -93,11 +93,11 @@ struct SettingsRow {
 }
 
 impl SettingsRow {
-    fn into_settings(self) -> Settings {
+    pub(crate) fn into_settings(self) -> Settings {
         Settings { allow_common_passwords: !self.refuses_common_passwords, ..self.settings }
     }
 
-    fn of(settings: Settings) -> Self {
+    pub(crate) fn of(settings: Settings) -> Self {
         let refuses_common_passwords = !settings.allow_common_passwords;
         let settings = Settings { allow_common_passwords: false, ..settings };
         Self { id: ID.to_owned(), settings, refuses_common_passwords }
@@ -134,7 +134,7 @@ impl Settings {
         Ok(())
     }
 
-    fn with(&self, changes: &Object) -> Result<Self> {
+    pub(crate) fn with(&self, changes: &Object) -> Result<Self> {
         let Ok(Value::Object(mut fields)) = serde_json::to_value(self) else {
             return Err(damaged::<SettingsRow>());
         };

@@ -50,6 +50,8 @@ pub struct Schema {
     pub(crate) users: BTreeSet<String>,
     /// The tables in a server's other databases, with only their setting `sql`. They may need those in these databases.
     pub(crate) outside: BTreeMap<TableName, Table>,
+    /// The settings of accounts, if they were read or asked for.
+    pub(crate) accounts: Option<crate::accounts::Accounts>,
 }
 
 #[derive(Clone, Debug, Default)]

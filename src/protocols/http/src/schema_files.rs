@@ -83,7 +83,7 @@ async fn diff(administrator: Administrator, headers: HeaderMap, body: Body) -> A
 
 fn pull(server: &mut Administrator) -> Outcome<Files> {
     let databases = default_databases(server)?;
-    Ok(Schema::describe(server, &databases)?.write())
+    Ok(Schema::describe(server, &databases)?.with_accounts(server)?.write())
 }
 
 fn archive(files: &Files) -> std::io::Result<Vec<u8>> {

@@ -42,7 +42,7 @@ impl MailText {
         }
     }
 
-    fn check(&self, kind: MailKind) -> Result<()> {
+    pub(crate) fn check(&self, kind: MailKind) -> Result<()> {
         let subject = &self.subject;
         if subject.trim().is_empty()
             || subject.chars().count() > SUBJECT_CHARACTERS_MAX
@@ -122,7 +122,7 @@ impl Row for Templates {
 }
 
 fn id_of(kind: MailKind) -> String {
-    format!("template:{kind}")
+    crate::stored::templates_id(&kind.to_string())
 }
 
 /// The templates of all kinds of mails.

@@ -29,6 +29,14 @@ pub fn text_of_file(path: &str, bytes: &[u8]) -> Result<String, Mistake> {
     Ok(text.into_owned())
 }
 
+/// Checks the size of a file, and unifies its line ends: a function must not differ between checkouts on Windows and elsewhere.
+pub(super) fn normalized(path: &str, text: &str) -> Result<String, Mistake> {
+    if text.len() > FILE_BYTES_MAX {
+        return Err(Mistake::new(path, 1, format!("A file can have at most {FILE_BYTES_MAX} bytes.")));
+    }
+    Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
+}
+
 /// Where the parts of a file are. A *place* is a path such as `columns[2].type`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Source {
@@ -37,6 +45,24 @@ pub(crate) struct Source {
 }
 
 impl Source {
+    pub(super) fn of_file(path: &str) -> Self {
+        Self { file: path.to_owned(), lines: BTreeMap::new() }
+    }
+
+    pub(super) fn set_line(&mut self, place: &str, line: usize) {
+        self.lines.entry(place.to_owned()).or_insert(line);
+    }
+
+    /// Lets a place of the long form, and those within it, have the lines of a place that the file has.
+    pub(super) fn alias(&mut self, long: &str, written: &str) {
+        let within = self
+            .lines
+            .range(written.to_owned()..)
+            .map_while(|(place, line)| Some((place.strip_prefix(written)?, *line)));
+        let places: Vec<_> = within.map(|(rest, line)| (format!("{long}{rest}"), line)).collect();
+        places.into_iter().for_each(|(place, line)| self.set_line(&place, line));
+    }
+
     /// The line of a place, or else of the nearest one around it.
     pub fn line(&self, mut place: &str) -> usize {
         loop {
@@ -83,15 +109,10 @@ pub(super) struct Document {
 
 impl Document {
     pub fn parse(path: &str, text: &str) -> Result<Self, Mistake> {
-        if text.len() > FILE_BYTES_MAX {
-            return Err(Mistake::new(path, 1, format!("A file can have at most {FILE_BYTES_MAX} bytes.")));
-        }
-
-        // A function of several lines must not differ between checkouts on Windows and elsewhere.
-        let text = text.replace("\r\n", "\n").replace('\r', "\n");
+        let text = normalized(path, text)?;
         let mut converter = Converter {
             line_ends: text.match_indices('\n').map(|(offset, _)| offset).collect(),
-            source: Source { file: path.to_owned(), lines: BTreeMap::new() },
+            source: Source::of_file(path),
             text: &text,
         };
         let table = DeTable::parse(&text).map_err(|error| {

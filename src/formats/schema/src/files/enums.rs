@@ -10,7 +10,7 @@ use crate::function_text::strings_in;
 use crate::model::{Schema, Table, fields, name_of};
 
 /// Precedes the name of a column in the name of the check by which it only accepts labels.
-const CHECK_PREFIX: &str = "enum ";
+pub(super) const CHECK_PREFIX: &str = "enum ";
 const ADVICE: &str = "Make them the same, or change the type with SQL's ALTER TYPE and pull.";
 
 impl Schema {

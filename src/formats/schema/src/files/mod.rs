@@ -1,16 +1,23 @@
 //! A schema as the files of a folder: `DATABASE.toml`, and `DATABASE/TABLE.toml` for each table.
+//! A function is in `DATABASE/FUNCTION.sql`, and the settings of accounts are in `photondb_auth.toml`.
 
+mod accounts_file;
 mod database_file;
 mod document;
+mod enum_oids;
 mod enums;
+mod function_file;
 mod names;
 mod settings;
+mod short;
 pub(crate) mod sql_notes;
 mod table_reader;
 mod table_writer;
 pub(crate) mod toml_text;
+mod type_names;
+mod writing;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use photondb_catalog::NameKind;
 use photondb_restore::TableName;
@@ -18,16 +25,18 @@ use photondb_restore::TableName;
 use self::document::Document;
 pub(crate) use self::document::Source;
 pub use self::document::{FILE_BYTES_MAX, text_of_file};
+use self::type_names::{Types, enum_note};
 use crate::error::Mistake;
 use crate::live::is_reserved;
-use crate::model::{Hints, Schema};
+use crate::model::Schema;
 
 /// The texts of files, by their paths within the folder. These have `/` on every system.
 pub type Files = BTreeMap<String, String>;
 
 /// Whether a file of the folder belongs to the schema. Hidden ones do not, such as the locks of editors.
 pub fn is_schema_file(path: &str) -> bool {
-    stem(path).is_some() && !path.split('/').any(|part| part.starts_with('.'))
+    (stem(path).is_some() || folder_of_function(path).is_some())
+        && !path.split('/').any(|part| part.starts_with('.'))
 }
 
 fn stem(path: &str) -> Option<&str> {
@@ -36,15 +45,28 @@ fn stem(path: &str) -> Option<&str> {
         .map(|(stem, _)| stem)
 }
 
+/// The folder of a file that may have a function.
+fn folder_of_function(path: &str) -> Option<&str> {
+    let (folder, file) = path.split_once('/')?;
+    let (_, extension) = file.rsplit_once('.')?;
+    (extension.eq_ignore_ascii_case("sql") && !file.contains('/')).then_some(folder)
+}
+
 impl Schema {
     /// Reads and checks files. Those that are no [schema files](is_schema_file) are ignored.
     pub fn read(files: &Files) -> Result<Self, Mistake> {
         let mut schema = Self::default();
         let mut databases_by_folder = BTreeMap::new();
         let mut table_files = Vec::new();
+        let mut function_files = Vec::new();
         for (path, text) in files.iter().filter(|(path, _)| is_schema_file(path)) {
+            if let Some(folder) = folder_of_function(path) {
+                function_files.push((folder, path, text));
+                continue;
+            }
             let document = Document::parse(path, text)?;
             match stem(path).unwrap_or_default().split('/').collect::<Vec<_>>()[..] {
+                _ if path == accounts_file::PATH => schema.accounts = Some(accounts_file::read(&document)?),
                 [folder] => {
                     let name = document.name(NameKind::Database, folder)?;
                     let database = database_file::read(&document)?;
@@ -64,7 +86,7 @@ impl Schema {
             document.check_name(NameKind::Database, database, "")?;
             let name = TableName::new(database, &document.name(NameKind::Table, file)?);
             // Only a table of SQL can have a name that ReQL would refuse.
-            if document.root.get("sql").is_none() {
+            if document.root.get("sql").or(document.root.get(short::KIND)).is_none() {
                 let checked = photondb_catalog::check_name(NameKind::Table, &name.table);
                 checked.map_err(|error| document.source.mistake("name", error.to_string()))?;
             }
@@ -73,6 +95,26 @@ impl Schema {
             }
             schema.databases.entry(name.database.clone()).or_default();
             documents.insert(name, document);
+        }
+
+        let mut types = Types::of(documents.iter().map(|(name, it)| (name, enum_note(name, &it.root))));
+        for (folder, path, text) in function_files {
+            let database = databases_by_folder.get(folder).map_or(folder, String::as_str);
+            // A folder with nothing but SQL is no database. It may have seeds or migrations.
+            if !schema.databases.contains_key(database) {
+                continue;
+            }
+            let (table, document) =
+                function_file::read(path, text, types.entry(database.to_owned()).or_default())?;
+            document.check_name(NameKind::Table, &table, "")?;
+            let name = TableName::new(database, &table);
+            if let Some(other) = documents.get(&name) {
+                return Err(document.repeats(&table, &other.source));
+            }
+            documents.insert(name, document);
+        }
+        for (name, document) in &mut documents {
+            short::expand(name, document, types.entry(name.database.clone()).or_default())?;
         }
 
         let databases = schema.databases();
@@ -86,51 +128,6 @@ impl Schema {
         Ok(schema)
     }
 
-    /// Writes it in the one form that each schema has.
-    pub fn write(&self) -> Files {
-        self.write_over(&Self::default(), &Files::new())
-    }
-
-    /// Like [`Schema::write`], for a folder that has `files`, from which `earlier` was read. A file that already says the
-    /// same stays, with its path and its comments. Declared renames stay, too: other servers may not have seen them.
-    pub fn write_over(&self, earlier: &Self, files: &Files) -> Files {
-        let mut written = Files::new();
-
-        // The files of other databases stay in the folder.
-        let all: BTreeSet<&String> = self.databases.keys().chain(earlier.databases.keys()).collect();
-        let folders = names::file_names(all.into_iter().map(String::as_str));
-        for (name, database) in &self.databases {
-            let folder = &folders[name.as_str()];
-            let mut text = database_file::write(name, folder, database);
-            if let Some(known) = earlier.databases.get(name)
-                && let Some(source) = &known.source
-                && stem(&source.file) == Some(folder)
-                && database_file::write(name, folder, known) == text
-            {
-                text = files.get(&source.file).cloned().unwrap_or(text);
-            }
-            written.insert(format!("{folder}.toml"), text);
-
-            let tables = || self.tables.iter().filter(|(table, _)| table.database == *name);
-            let stems = names::file_names(tables().map(|(table, _)| table.table.as_str()));
-            for (table_name, table) in tables() {
-                let file = &stems[table_name.table.as_str()];
-                let path = format!("{folder}/{file}.toml");
-                let known = earlier.tables.get(table_name);
-                let hints = known.map(|known| self.valid_hints(table_name, &known.hints)).unwrap_or_default();
-                let mut text = table_writer::write(&table_name.table, file, table, &hints);
-                if let Some(known) = known
-                    && known.source.file == path
-                    && table_writer::write(&table_name.table, file, known, &known.hints) == text
-                {
-                    text = files.get(&path).cloned().unwrap_or(text);
-                }
-                written.insert(path, text);
-            }
-        }
-        written
-    }
-
     /// The paths of the files from which a database was read.
     pub fn paths_of(&self, database: &str) -> Vec<String> {
         let own = self.databases.get(database).and_then(|database| database.source.as_ref());
@@ -139,16 +136,6 @@ impl Schema {
             .chain(tables.map(|(_, table)| &table.source))
             .map(|source| source.file.clone())
             .collect()
-    }
-
-    /// Those hints of an earlier file whose former names are not in use again.
-    fn valid_hints(&self, name: &TableName, earlier: &Hints) -> Hints {
-        let table = &self.tables[name];
-        let mut hints = earlier.clone();
-        hints.former_name.take_if(|former| self.tables.contains_key(&TableName::new(&name.database, former)));
-        hints.former_columns.retain(|_, former| table.entry("columns", former).is_none());
-        hints.former_indexes.retain(|_, former| !table.indexes.contains_key(former));
-        hints
     }
 
     fn check_reserved(&self) -> Result<(), Mistake> {

@@ -12,6 +12,8 @@ use crate::model::{fields, with_field};
 
 /// The notes about the identity and the history of one server's table.
 const LOCAL_NOTES: [&str; 2] = ["oid", "versions"];
+/// The flags of a view that SQL only notes while they are set.
+const OMITTED_FLAGS: [&str; 2] = ["calls_functions", "is_unpopulated"];
 /// Makes writes of other protocols fire triggers. It follows from the other notes.
 const RUNS_ON_WRITES: &str = "runs_on_writes";
 /// The function that stands for a check which only SQL can evaluate.
@@ -121,7 +123,13 @@ const NOTES: Shape = Record(&[
     ("indexes", Map(&INDEX)),
     (
         "view",
-        Complete(&[("query", Words), ("is_materialized", Flag), ("columns", List(&Tuple(&[Words, TYPE])))]),
+        Complete(&[
+            ("query", Words),
+            ("is_materialized", Flag),
+            ("columns", List(&Tuple(&[Words, TYPE]))),
+            ("calls_functions", Flag),
+            ("is_unpopulated", Flag),
+        ]),
     ),
     ("enumeration", ENUMERATION),
     (
@@ -225,7 +233,10 @@ fn check(document: &Document, place: &str, value: &Datum, shape: &Shape) -> Resu
             document.check_keys(place, value, &keys.iter().map(|(key, _)| *key).collect::<Vec<_>>())?;
             keys.iter().try_for_each(|(key, inner)| match value.get(key) {
                 Some(value) => check(document, &child(place, key), &value, inner),
-                None => expect(matches!(shape, Record(_)), &format!("the key `{key}`")),
+                None => expect(
+                    matches!(shape, Record(_)) || OMITTED_FLAGS.contains(key),
+                    &format!("the key `{key}`"),
+                ),
             })
         }
     }

@@ -26,7 +26,7 @@ pub(super) fn read(
     neighbours: &Neighbours<'_>,
 ) -> Result<Table, Mistake> {
     let root = &document.root;
-    document.check_keys("", root, &[&OWN_KEYS[..], &SETTINGS].concat())?;
+    document.check_keys("", root, &[&OWN_KEYS[..], &SETTINGS, &super::short::KEYS].concat())?;
 
     let mut table =
         Table { source: document.source.clone(), grants: read_grants(document)?, ..Table::default() };

@@ -1,13 +1,38 @@
 //! Writing the file of a table.
 
 use photondb_datum::{Datum, Text};
-use photondb_restore::{PRIMARY_KEY_DEFAULT, text};
+use photondb_restore::{PRIMARY_KEY_DEFAULT, TableName, text};
 
 use super::database_file::grants_field;
-use super::{sql_notes, toml_text};
+use super::type_names::Types;
+use super::{short, sql_notes, toml_text};
 use crate::model::{Hints, Index, SETTINGS, Table, name_of, with_field};
 
-pub(super) fn write(name: &str, file_name: &str, table: &Table, hints: &Hints) -> String {
+/// The keys that precede the [`SETTINGS`].
+const FIRST_KEYS: [&str; 9] =
+    ["name", "renamed_from", short::KIND, "labels", "oid", "query", "sequence", "primary_key", "write_hook"];
+
+pub(super) fn write(
+    name: &TableName,
+    file_name: &str,
+    table: &Table,
+    hints: &Hints,
+    types: &Types,
+) -> String {
+    let root = short::shorten(name, &long_form(&name.table, file_name, table, hints), types);
+    let mut keys = FIRST_KEYS.to_vec();
+    for setting in SETTINGS {
+        if setting == "table_type" {
+            keys.extend(["triggers", "indexes"]);
+        }
+        keys.push(setting);
+    }
+    keys.push("grants");
+    let fields: Vec<_> = keys.into_iter().filter_map(|key| Some((key.into(), root.get(key)?))).collect();
+    toml_text::document(&fields)
+}
+
+pub(super) fn long_form(name: &str, file_name: &str, table: &Table, hints: &Hints) -> Datum {
     let mut fields: Vec<(Text, Datum)> = Vec::new();
     let mut add = |key: &str, value: Option<Datum>| fields.extend(value.map(|value| (key.into(), value)));
     add("name", (name != file_name).then(|| name.into()));
@@ -15,10 +40,8 @@ pub(super) fn write(name: &str, file_name: &str, table: &Table, hints: &Hints) -
     add("primary_key", (table.primary_key != PRIMARY_KEY_DEFAULT).then(|| table.primary_key.as_str().into()));
     add("write_hook", table.write_hook.clone().map(Datum::from));
 
+    add("indexes", indexes(table, hints));
     for setting in SETTINGS {
-        if setting == "table_type" {
-            add("indexes", indexes(table, hints));
-        }
         let value = table.get(setting).map(|value| match value {
             Datum::Array(entries) => {
                 Datum::array(entries.iter().map(|entry| shortened(setting, entry, hints)))
@@ -29,7 +52,7 @@ pub(super) fn write(name: &str, file_name: &str, table: &Table, hints: &Hints) -
         add(setting, value);
     }
     fields.extend(grants_field(&table.grants));
-    toml_text::document(&fields)
+    Datum::object(fields)
 }
 
 /// An entry of a list with its hints, and without what goes without saying.

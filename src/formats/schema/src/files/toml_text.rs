@@ -7,13 +7,19 @@ use crate::model::fields;
 
 /// An entry that is longer gets a section of its own, with a line for each key.
 const INLINE_BYTES_MAX: usize = 110;
+/// The lists of a file that have one line for each entry, however long.
+const INLINE_LISTS: [&str; 3] = ["columns", "foreign_keys", "unique_keys"];
 /// The keys that precede the others, which are in alphabetical order.
-const FIRST_KEYS: [&str; 12] = [
+const FIRST_KEYS: [&str; 16] = [
     "name",
     "renamed_from",
     "into",
     "kind",
     "type",
+    "timing",
+    "events",
+    "sql",
+    "subject",
     "owner",
     "with",
     "read",
@@ -31,13 +37,14 @@ pub(super) fn document(fields: &[(Text, Datum)]) -> String {
 }
 
 fn section(path: &[String], fields: &[(Text, Datum)], out: &mut String) {
-    let is_section = |value: &Datum| match value {
+    let is_section = |name: &str, value: &Datum| match value {
+        Datum::Array(_) if path.is_empty() && INLINE_LISTS.contains(&name) => false,
         Datum::Array(entries) => {
             entries.iter().all(|it| is_table(&it)) && entries.iter().any(|it| is_long(&it))
         }
         _ => is_table(value) && (path.is_empty() || is_long(value)),
     };
-    for (name, value) in fields.iter().filter(|(_, value)| !is_section(value)) {
+    for (name, value) in fields.iter().filter(|(name, value)| !is_section(name, value)) {
         let text = match value {
             Datum::Array(entries) if entries.iter().any(|entry| is_table(&entry)) => {
                 if path.is_empty() {
@@ -54,7 +61,7 @@ fn section(path: &[String], fields: &[(Text, Datum)], out: &mut String) {
         out.push_str(&format!("{} = {text}\n", key(name)));
     }
 
-    for (name, value) in fields.iter().filter(|(_, value)| is_section(value)) {
+    for (name, value) in fields.iter().filter(|(name, value)| is_section(name, value)) {
         let path = [path, &[key(name)]].concat();
         if let Datum::Array(entries) = value {
             for entry in entries.iter() {
@@ -102,7 +109,9 @@ fn is_table(value: &Datum) -> bool {
 }
 
 fn is_long(table: &Datum) -> bool {
-    let has_lines = |(_, value): &(Text, Datum)| value.as_str().is_some_and(has_plain_lines);
+    let has_lines = |(_, value): &(Text, Datum)| {
+        value.as_str().is_some_and(has_plain_lines) || is_table(value) && is_long(value)
+    };
     inline(table).len() > INLINE_BYTES_MAX || ordered(table).iter().any(has_lines)
 }
 

@@ -127,6 +127,11 @@ impl Fixture {
         Schema::describe(&mut client, &databases).expect("describes")
     }
 
+    pub fn describe_with_accounts(&self) -> Schema {
+        let mut client = Client { database: &self.0, queries_left: &Cell::new(None) };
+        self.describe().with_accounts(&mut client).expect("describes")
+    }
+
     pub fn pull(&self) -> Files {
         self.describe().write()
     }
