@@ -278,6 +278,15 @@ test("rules that would reveal a field are refused", async () => {
   }
 });
 
+test("neither a generated key nor a change of its row reveals a field", async () => {
+  await define(server, "CREATE TABLE hashed (mail text NOT NULL, id text GENERATED ALWAYS AS (lower(mail)) STORED PRIMARY KEY)");
+  await expect(server.run("r.table('hashed').config().update({rules: {read: true, fields: {mail: {read: false}}}})")).rejects.toThrow("primary key");
+
+  const rules = "{read: true, update: true, fields: {note: {read: [{field: 'agent', auth: 'uid'}]}}}";
+  await server.run("r.tableCreate('cases')", "r.table('cases').insert({id: 1, agent: 'bob', note: 'x'})", `r.table('cases').config().update({rules: ${rules}})`);
+  expect((await ann().reql("r.table('cases').get(1).update({agent: 'ann'})")).body.result.first_error).toContain("would show you the field `note`");
+});
+
 test("tables of SQL refuse undeclared fields of restricted users, and former columns of all", async () => {
   await define(server, "CREATE TABLE strict (id int PRIMARY KEY, old text, gone text); ALTER TABLE strict RENAME old TO new; ALTER TABLE strict DROP gone");
   const setRules = (more: string) => server.run(`r.table('strict').config().update({rules: {read: true, insert: true, update: true${more}}})`);

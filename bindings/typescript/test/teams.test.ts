@@ -100,7 +100,7 @@ function openPage({ r, isOld }: User, team: string) {
   const newest = r.table("tickets").between([team, r.minval], [team, r.maxval], { index: "by_time" }).orderBy({ index: r.desc("by_time") });
   const named = newest.merge((row: any) => ({ name: r.table("people").get(row("author"))("name").default(null) }));
   const queries = [r.table("teams"), r.table("tickets").count(), r.table("viewers"), newest.limit(5), r.table("tickets").pluck("id", isOld ? "title" : "subject")];
-  const shown = queries.map((query) => ({ query, live: query.live() }));
+  const shown = [...queries, r.sql`SELECT id, hours FROM tickets`].map((query) => ({ query, live: query.live() }));
   const pages = named.pages({ size: 12 });
   const failures: unknown[] = [];
   for (const store of [pages, ...shown.map(({ live }) => live)]) {

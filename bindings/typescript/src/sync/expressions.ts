@@ -14,8 +14,10 @@ import { nameOf, optionsOf, unsupported } from "./terms.js";
 const IMPLICIT_VAR = 13;
 
 /** The errors that the server would have for a row, too. They are frequent, so each exists once. */
-export const ABSENT = new Error("A field that the query reads is missing or null. Give it a `default`.");
+export const ABSENT = new Error();
 export const WRONG_TYPE = new Error("A value has the wrong type for its operation, or a number is too large.");
+
+const absent = (problem: string): Error => Object.assign(ABSENT, { message: `${problem}. Give it a \`default\`.` });
 
 export interface Expression {
   of: (row: Json) => Json;
@@ -56,7 +58,7 @@ const OPERATIONS: Record<number, (left: Json, right: Json) => Json | undefined> 
 };
 
 function checked<V>(value: Json, type: string): V {
-  if (typeOf(value) !== type) throw value === null ? ABSENT : WRONG_TYPE;
+  if (typeOf(value) !== type) throw value === null ? absent("A value that the query reads is null") : WRONG_TYPE;
   return value as V;
 }
 
@@ -135,7 +137,7 @@ function readField(term: Term, object: Json, name: string): Json {
   // The server would take the field from each element of an array.
   if (typeof object === "object" && object !== null && !isPlain(object)) throw unsupported(term);
   const value = fieldIn(checked(object, "object"), name);
-  if (value === undefined) throw ABSENT;
+  if (value === undefined) throw absent(`The field \`${name}\` is missing`);
   return value;
 }
 

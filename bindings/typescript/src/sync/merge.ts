@@ -66,7 +66,7 @@ function mergeBy({ kind, magnitude }: Rule, current: Field, old: Field, next: Fi
     const hasBoth = (current ?? null) !== null && (next ?? null) !== null;
     return hasBoth && order(magnitude(current), magnitude(next)) * (kind === "max" ? 1 : -1) > 0 ? current : next;
   }
-  if (order(current, old) === 0) return next;
+  if (order(current, old) === 0 || (kind !== "strict" && current === undefined && next === undefined)) return next;
   const [now, before, after] = [current, old, next].map((value) => value ?? (kind === "set" ? [] : 0));
   if (kind === "counter" && typeof now === "number" && typeof before === "number" && typeof after === "number") return now + (after - before);
   if (kind === "set" && Array.isArray(now) && Array.isArray(before) && Array.isArray(after)) {

@@ -194,6 +194,9 @@ impl Kind {
             (Self::Min, Some(current), Some(new)) => min_by_key(current, new, magnitude).clone(),
             (Self::Max | Self::Min, ..) => return Some(value.new.cloned()),
             _ if value.current == value.old => return Some(value.new.cloned()),
+            (Self::Counter | Self::Set, ..) if value.current.is_none() && value.new.is_none() => {
+                return Some(None);
+            }
             (Self::Strict, ..) => return None,
             (Self::Counter, ..) => {
                 let number = |value: Option<&Datum>| value.map_or(Some(0.0), Datum::as_number);

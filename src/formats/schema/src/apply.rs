@@ -1,5 +1,7 @@
 //! Running plans.
 
+use std::collections::BTreeSet;
+
 use photondb_datum::Datum;
 use photondb_restore::{Cause, Server, items, text, write};
 
@@ -36,7 +38,11 @@ pub type SqlRunner<'a, E> = dyn FnMut(Option<&str>, &str) -> Result<(), E> + 'a;
 /// The plan that brings the databases of a schema on a server to it.
 pub fn plan<S: Server>(server: &mut S, wanted: &Schema) -> Result<Plan, SchemaError<S::Error>> {
     let present = Schema::describe(server, &wanted.databases())?;
-    Ok(Plan::new(&present, wanted)?)
+    let mut plan = Plan::new(&present, wanted)?;
+    if let Some(accounts) = &wanted.accounts {
+        plan.steps.extend(accounts.steps(server)?);
+    }
+    Ok(plan)
 }
 
 /// Changes a server until it has a schema, and returns the number of steps.
@@ -49,27 +55,36 @@ pub fn apply<S: Server>(
 ) -> Result<usize, SchemaError<S::Error>> {
     let mut count = 0;
     let mut next = plan(server, wanted)?;
-    for _ in 0..ROUNDS_MAX {
-        if next.steps.is_empty() {
-            break;
-        }
+    let mut rounds = 0;
+    let mut outdating = BTreeSet::new();
+    while rounds < ROUNDS_MAX && !next.steps.is_empty() {
+        rounds += 1;
         let losses = next.losses();
         if data_loss == DataLoss::Refused && !losses.is_empty() {
             return Err(SchemaError::LosesData(losses));
         }
 
-        for step in &next.steps {
+        let is_first = count == 0;
+        for (position, step) in next.steps.iter().enumerate() {
             report(Progress::Step(step));
             match run(server, run_sql, step, report) {
                 Ok(()) => {}
                 // A plan begins with its checks.
-                Err(error) if step.is_check && count == 0 => {
+                Err(error) if step.is_check && is_first => {
                     return Err(SchemaError::Check { step: step.with_place(), error });
                 }
-                Err(error) => return Err(SchemaError::Step { step: step.with_place(), error }),
+                Err(error) => {
+                    let unenforced =
+                        next.steps[position..].iter().flat_map(|it| it.constraints.clone()).collect();
+                    return Err(SchemaError::Step { step: step.with_place(), error, unenforced });
+                }
+            }
+            count += 1;
+            if step.outdates_plan && outdating.insert(step.to_string()) {
+                rounds -= 1;
+                break;
             }
         }
-        count += next.steps.len();
         next = plan(server, wanted)?;
     }
 

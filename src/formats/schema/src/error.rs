@@ -38,13 +38,15 @@ pub enum SchemaError<E> {
     #[error("the plan loses data:\n  {}", .0.join("\n  "))]
     LosesData(Vec<String>),
     /// A step failed. The earlier ones have taken effect.
-    #[error("{step}: {error}")]
+    #[error("{step}: {error}{}", .unenforced.iter().flat_map(|it| ["\n  not in force: ", it]).collect::<String>())]
     #[non_exhaustive]
     Step {
         /// The step, after the file and the line that have asked for it.
         step: String,
         /// Its error.
         error: E,
+        /// The checks, keys and unique indexes of the files that are not in force. Earlier steps may have lifted them.
+        unenforced: Vec<String>,
     },
     /// A step that only checks has found something in the way. No step has changed anything.
     #[error("{step}: {error}")]

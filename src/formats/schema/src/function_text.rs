@@ -68,7 +68,19 @@ pub(crate) fn fields_of_rows_in(function: &str) -> Vec<String> {
     let parameters = ast.parameters(ast.root()).unwrap_or_default();
     let is_row =
         |id: TermId| ast.variable(id).is_some_and(|it| parameters.iter().skip(1).any(|row| *row == it));
+    fields_read(&ast, &is_row)
+}
 
+/// The fields that a function and those within it read by name from their parameters, except its first `skipped` ones.
+pub(crate) fn fields_of_parameters_in(function: &str, skipped: usize) -> Vec<String> {
+    let Ok(TextQuery { ast, .. }) = TextQuery::parse(function) else { return Vec::new() };
+    let parameters = ast.parameters(ast.root()).unwrap_or_default();
+    let is_row =
+        |id| ast.variable(id).is_some_and(|it| parameters.iter().take(skipped).all(|other| *other != it));
+    fields_read(&ast, &is_row)
+}
+
+fn fields_read(ast: &Ast, is_row: &dyn Fn(TermId) -> bool) -> Vec<String> {
     let mut names = Vec::new();
     for (id, term) in ast.terms() {
         use TermType as T;

@@ -1,4 +1,4 @@
-//! Schemas as folders of TOML files, and the plans that bring a server to them.
+//! Schemas as folders of files in TOML and SQL, and the plans that bring a server to them.
 //!
 //! * [`Schema::describe`] asks a server, with the descriptions of `photondb-restore`. [`Schema::read`] and
 //!   [`Schema::write`] convert from and to [`Files`].
@@ -10,8 +10,9 @@
 //! given last, and a table whose rules would apply to a mixture of both schemas is paused meanwhile.
 //!
 //! Does not know about: the disk, rows, users, the placement of tables, and the grammar of SQL. It uses ReQL for
-//! everything but filling a materialized view.
+//! everything but filling a materialized view and converting a column.
 
+mod accounts;
 mod apply;
 mod conversions;
 mod error;

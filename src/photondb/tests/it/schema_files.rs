@@ -28,12 +28,24 @@ fn a_folder_is_pulled_checked_and_applied() {
     assert!(refused.code == Some(1) && refused.errors.contains("--allow-data-loss"), "{refused:?}");
     assert_eq!(run("schema apply --allow-data-loss").code, Some(0));
 
-    // A file that is not understood stops a pull, and one of a missing table is removed.
+    // A file that is not understood stops a pull, and so does an edit that would be lost.
     fs::write(table("new"), "[package]").expect("writes");
     assert!(run("schema pull").errors.contains("new.toml:1: Unexpected key `package`"));
     fs::write(table("new"), "").expect("writes");
-    assert_eq!(run("schema pull").output, "Pulled 1 table into schema: 0 files written, 1 removed\n");
+    fs::write(table("kept"), "durability = 'soft'").expect("writes");
+    let refused = run("schema pull").errors;
+    assert!(refused.contains("new.toml") && refused.contains("kept.toml"), "{refused}");
+    assert_eq!(
+        run("schema pull --overwrite").output,
+        "Pulled 1 table into schema: 1 file written, 1 removed\n"
+    );
     assert!(table("kept").exists() && !table("new").exists());
+
+    // What has been applied is no such edit.
+    fs::write(table("new"), "# Mine").expect("writes");
+    assert_eq!(run("schema apply").code, Some(0));
+    fixture.database.run("r.tableDrop('new')").expect("drops");
+    assert_eq!(run("schema pull").output, "Pulled 1 table into schema: 0 files written, 1 removed\n");
 
     // A failed apply must not cost the files their rules.
     fixture.database.run("r.table('kept').config().update({rules: {paused: true}})").expect("pauses");
@@ -108,7 +120,7 @@ fn definitions_of_sql_reach_another_server() {
     run("source", &["query", DEFINITIONS]);
     run("source", &["schema", "pull"]);
 
-    let function = folder.path().join("schema/test/function-note.toml");
+    let function = folder.path().join("schema/test/note.sql");
     let text = fs::read_to_string(&function).expect("reads");
     fs::write(&function, text.replace("NEW.cents", "NEW.cents * 2")).expect("writes");
     run("copy", &["schema", "apply"]);
@@ -125,19 +137,21 @@ fn definitions_of_sql_reach_another_server() {
         assert_eq!(run("copy", &["query", query]), run("source", &["query", query]));
     }
 
-    for (needed, user) in [
-        ("function-note", "trigger `note`"),
-        ("mood", "column `m`"),
-        ("numbers", "column `n`"),
-        ("log", "view"),
-    ] {
-        let file = folder.path().join(format!("schema/test/{needed}.toml"));
+    for (needed, user) in [("function-note", "trigger `note`"), ("numbers", "column `n`"), ("log", "view")] {
+        let file = if needed == "function-note" {
+            function.clone()
+        } else {
+            folder.path().join(format!("schema/test/{needed}.toml"))
+        };
         let text = fs::read_to_string(&file).expect("reads");
         fs::remove_file(&file).expect("removes");
         let refused = ran(binary(folder.path(), &["schema", "diff", "--data-dir", "copy"]), "");
         assert!(refused.errors.contains(&format!("The {user} needs test.{needed}")), "{refused:?}");
         fs::write(&file, text).expect("writes");
     }
+    fs::remove_file(folder.path().join("schema/test/mood.toml")).expect("removes");
+    let refused = ran(binary(folder.path(), &["schema", "diff", "--data-dir", "copy"]), "");
+    assert!(refused.errors.contains("goods.toml:") && refused.errors.contains("mood"), "{refused:?}");
 }
 
 #[cfg(feature = "sql")]
@@ -193,4 +207,42 @@ fn changes_of_sql_reach_a_server_with_rows() {
 
     assert!(design("ALTER TABLE goods RENAME mail TO email").contains("renamed_from = \"mail\""));
     assert!(attempt("copy", &["schema", "apply"]).errors.contains("renamed_from = \"mail\""));
+}
+
+#[cfg(feature = "sql")]
+#[test]
+fn deleted_rows_follow_the_columns_of_their_table() {
+    use crate::support::{binary, ran};
+
+    let folder = tempfile::tempdir().expect("a folder");
+    let run = |arguments: &[&str]| {
+        let ran = ran(binary(folder.path(), &[arguments, &["--data-dir", "data"]].concat()), "");
+        assert_eq!(ran.code, Some(0), "{arguments:?}: {}", ran.errors);
+        ran.output
+    };
+    assert_eq!(ran(binary(folder.path(), &["create", "-d", "data"]), "").code, Some(0));
+    run(&[
+        "query",
+        "CREATE USER TABLE notes (id int PRIMARY KEY, body text, zip int, secret text);
+         INSERT INTO notes VALUES (1, 'milk', 7, 'x'); DELETE FROM notes",
+    ]);
+    run(&["schema", "pull"]);
+
+    let file = folder.path().join("schema/test/notes.toml");
+    let mut text = fs::read_to_string(&file).expect("reads");
+    for (old, new) in [
+        (r#"name = "body""#, r#"name = "content", renamed_from = "body""#),
+        (r#"name = "zip", type = "integer""#, r#"name = "zip", type = "text""#),
+        (r#"name = "secret", type = "text""#, r#"name = "n", type = "integer", default = 4"#),
+    ] {
+        assert!(text.contains(old), "{text}");
+        text = text.replace(old, new);
+    }
+    fs::write(&file, text).expect("writes");
+    run(&["schema", "apply", "--allow-data-loss"]);
+
+    run(&["query", "ALTER TABLE notes ADD secret text; UPDATE notes SET _deleted = false WHERE id = 1"]);
+    let row =
+        run(&["query", "-o", "csv", "SELECT content, zip || '!', n, secret IS NULL OR NULL FROM notes"]);
+    assert!(row.lines().last().is_some_and(|line| line.starts_with("milk,7!,4,t")), "{row}");
 }

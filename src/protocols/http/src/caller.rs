@@ -17,9 +17,9 @@ use photondb_web::{bearer, text};
 use crate::connection::Peer;
 use crate::endpoint::Shared;
 use crate::error::HttpError;
+use crate::idempotency_header::{idempotency_key, with_key};
 use crate::origin::{check_name, check_origin};
 use crate::route_access;
-use crate::idempotency_header::{idempotency_key, with_key};
 use crate::transaction_header::RequestTransaction;
 
 /// The header with the CSRF token of a session.
@@ -137,7 +137,11 @@ impl FromRequestParts<Arc<Shared>> for Caller {
             // A request may be authenticated twice, always as the same user.
             drop(known.0.set(caller.user().clone()));
         }
-        Ok(Self { transaction: RequestTransaction::of(parts)?, idempotency_key: idempotency_key(parts)?, ..caller })
+        Ok(Self {
+            transaction: RequestTransaction::of(parts)?,
+            idempotency_key: idempotency_key(parts)?,
+            ..caller
+        })
     }
 }
 

@@ -65,7 +65,15 @@ impl HttpError {
 
     pub(crate) fn new(status: StatusCode, kind: &'static str, message: impl Into<String>) -> Self {
         let message = shorten(message.into(), MESSAGE_BYTES_MAX);
-        Self { status, kind, reason: Reason::Other, message, place: None, retry_after_seconds: None, details: None }
+        Self {
+            status,
+            kind,
+            reason: Reason::Other,
+            message,
+            place: None,
+            retry_after_seconds: None,
+            details: None,
+        }
     }
 
     pub(crate) fn bad_request(message: impl Into<String>) -> Self {

@@ -29,9 +29,9 @@ use crate::caller::CSRF_HEADER;
 use crate::connection::Peer;
 use crate::endpoint::Shared;
 use crate::error::HttpError;
+use crate::idempotency_header::IDEMPOTENCY_HEADER;
 use crate::options::HttpOptions;
 use crate::spans::{self, TRACEPARENT, TRACESTATE};
-use crate::idempotency_header::IDEMPOTENCY_HEADER;
 use crate::transaction_header::TRANSACTION_HEADER;
 use crate::{backups, route_access};
 

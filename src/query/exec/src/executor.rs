@@ -229,7 +229,11 @@ impl Executor {
             .or_else(|failure| key.recall_query(&self.services, &principal, failure))
     }
 
-    fn start_with(&self, mut request: Request, key: Option<&IdempotencyKey>) -> std::result::Result<Answer, Failure> {
+    fn start_with(
+        &self,
+        mut request: Request,
+        key: Option<&IdempotencyKey>,
+    ) -> std::result::Result<Answer, Failure> {
         let QueryServices { catalog, tables, .. } = self.services.as_ref();
         if catalog.declarations_stamp() != 0 {
             typed::adapt_query(&mut request.query, &catalog.state(), tables)

@@ -9,7 +9,9 @@ use photondb_base::Cancel;
 use photondb_catalog::Principal;
 use photondb_datum::{Datum, Text};
 use photondb_plan::{Expression, Plan, lower_expression, lower_with_placeholders};
-use photondb_reql::{Ast, Bindings, IDEMPOTENCY_KEY, READ_MODE, ReqlError, StartQuery, TermId, TermType, TransactionMode};
+use photondb_reql::{
+    Ast, Bindings, IDEMPOTENCY_KEY, READ_MODE, ReqlError, StartQuery, TermId, TermType, TransactionMode,
+};
 use photondb_table::Acknowledgement;
 
 use crate::environment::{Environment, EvaluationOptions, QueryServices};

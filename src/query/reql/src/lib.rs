@@ -57,5 +57,7 @@ pub use print::{print_function, print_index_create, print_outline, print_term, p
 pub use scope::{FreeVariables, Parameters, Variable};
 pub use shape::{Bindings, Shape};
 pub use term::{Arity, Determinism, Effect, Family, GLOBAL_OPTARGS, Grouping, TERMS, TermInfo, TermType};
-pub use transaction_mode::{IDEMPOTENCY_KEY, READ_MODE, SERIALIZABLE, SNAPSHOT, TRANSACTION_FIELD, TransactionMode};
+pub use transaction_mode::{
+    IDEMPOTENCY_KEY, READ_MODE, SERIALIZABLE, SNAPSHOT, TRANSACTION_FIELD, TransactionMode,
+};
 pub use tree_size::{NODES_UNCOUNTED, TreeBudget};

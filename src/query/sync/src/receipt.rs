@@ -25,7 +25,9 @@ impl Receipt {
             let message = "The write was first sent to another server, or more than 30 days ago. It may have been applied.";
             return Ok((age_ms > REPEAT_AGE_MS_MAX).then(|| Err(RejectionKind::OutcomeUnknown.with(message))));
         };
-        read_answer(&record).map(Some).ok_or_else(|| StorageError::corrupt("receipts", 0, "an answer is malformed"))
+        read_answer(&record)
+            .map(Some)
+            .ok_or_else(|| StorageError::corrupt("receipts", 0, "an answer is malformed"))
     }
 
     /// Stores an answer with the transaction that has found none.
@@ -58,6 +60,9 @@ mod tests {
         assert_eq!(find("ann", RECEIPT_KEEP_MS_MAX), Some(answer));
 
         assert!(trim_receipts(&engine, RECEIPT_KEEP_MS_MAX + 6).unwrap());
-        assert_eq!(find("ann", RECEIPT_KEEP_MS_MAX).unwrap().unwrap_err().kind, RejectionKind::OutcomeUnknown);
+        assert_eq!(
+            find("ann", RECEIPT_KEEP_MS_MAX).unwrap().unwrap_err().kind,
+            RejectionKind::OutcomeUnknown
+        );
     }
 }

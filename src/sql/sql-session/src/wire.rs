@@ -19,8 +19,8 @@ use photondb_sql_value::{Error, ErrorFields, Result, SqlState, Type, Value};
 use crate::errors::unreadable_message;
 use crate::reply::Notice;
 use crate::request::{
-    Description, Execution, Inputs, KeyedAnswer, ObjectName, Output, Request, Response, SequenceValue, SessionFacts,
-    SettingChange, TransactionPart, Work,
+    Description, Execution, Inputs, KeyedAnswer, ObjectName, Output, Request, Response, SequenceValue,
+    SessionFacts, SettingChange, TransactionPart, Work,
 };
 use crate::settings::Settings;
 use crate::statement::Statement;

@@ -102,15 +102,20 @@ impl Table {
 
     /// The field of a rule, and the generated columns that are computed from it and have no rule of their own.
     pub fn fields_under<'a>(&'a self, rule: &'a FieldRule) -> impl Iterator<Item = &'a Text> {
+        let has_no_rule = |column: &&Text| {
+            self.rules.iter().flat_map(|stored| &stored.rules.field_rules).all(|other| other.name != **column)
+        };
+        std::iter::once(&rule.name).chain(self.generated_from(&rule.name).filter(has_no_rule))
+    }
+
+    /// The generated columns that read a field.
+    pub(super) fn generated_from<'a>(&'a self, field: &'a str) -> impl Iterator<Item = &'a Text> {
         let declarations = self.declarations();
-        let is_derived = move |column: &&Text| {
+        let reads_field = move |column: &&Text| {
             let expression =
                 declarations.sql_note("columns").and_then(|notes| notes.get(column)?.get("generated"));
-            let mut rules = self.rules.iter().flat_map(|stored| &stored.rules.field_rules);
-            expression.as_ref().and_then(Datum::as_str).is_some_and(|text| has_name(text, &rule.name))
-                && rules.all(|other| other.name != **column)
+            expression.as_ref().and_then(Datum::as_str).is_some_and(|text| has_name(text, field))
         };
-        std::iter::once(&rule.name)
-            .chain(declarations.columns.iter().map(|column| &column.name).filter(is_derived))
+        declarations.columns.iter().map(|column| &column.name).filter(reads_field)
     }
 }

@@ -209,6 +209,13 @@ fn admit_field_rules(edit: &mut Edit, table: &Table, rules: &Rules) -> Result<()
             rule.name
         ));
     }
+    let is_key = |name: &&Text| key_columns.contains(name) || **name == table.primary_key;
+    for rule in rules.field_rules.iter().filter(|rule| rule.may_hide()) {
+        if let Some(column) = table.generated_from(&rule.name).find(is_key) {
+            let problem = format!("The primary key is computed from it in `{column}`, and would reveal it.");
+            return refuse(format!("In `rules.fields.{}`: {problem}", rule.name));
+        }
+    }
     edit.state.require_format(FORMAT_VERSION_FIELD_RULES);
     Ok(())
 }

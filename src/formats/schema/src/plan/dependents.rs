@@ -61,6 +61,7 @@ impl Planner {
             self.check_types_of_readers(&name, &present, &wanted)?;
             self.check_snapshots_of_all_columns(&name, &present, &wanted)?;
             check_own_users(&present, &wanted)?;
+            self.check_former_names(&name, &present, &wanted)?;
         }
         for (name, table) in &self.wanted.tables {
             check_columns_of_triggers(table)?;
@@ -418,7 +419,7 @@ fn check_own_users(present: &Table, wanted: &Table) -> Result<(), Mistake> {
 }
 
 /// The table that stands for the function of a trigger, whose own table is in the database `home`.
-fn function_of_trigger(trigger: &Datum, home: &str) -> TableName {
+pub(super) fn function_of_trigger(trigger: &Datum, home: &str) -> TableName {
     let function = trigger.get("function").unwrap_or(Datum::Null);
 
     // SQL leaves the database empty if it is that of the table.

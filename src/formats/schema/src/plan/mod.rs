@@ -8,6 +8,7 @@ mod columns;
 mod computed;
 mod dependents;
 mod derived;
+mod former_names;
 mod grants;
 mod indexes;
 mod keys;

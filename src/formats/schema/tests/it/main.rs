@@ -6,5 +6,7 @@ mod dependents;
 mod interruptions;
 mod random;
 mod reading;
+mod renames;
 mod rules;
+mod short_form;
 mod support;

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use photondb_schema::{FILE_BYTES_MAX, Files, Mistake, Schema, SchemaError, is_schema_file, text_of_file};
 
+use super::hashes::Hashes;
 use crate::command_error::CommandError;
 
 /// How many levels are read. The third has no files of a schema, but shows that the wrong folder was named.
@@ -71,6 +72,33 @@ impl Folder {
         Schema::read(&self.files).map_err(|mistake| self.mistake(&mistake))
     }
 
+    /// Fails if [`Folder::replace`] would change or remove a file that was neither pulled nor applied as it is.
+    pub fn check_unedited(&self, replaced: &[String], files: &Files) -> Result<(), CommandError> {
+        let hashes = Hashes::read(&self.path)?;
+        let is_lost = |(relative, text): &(&String, &String)| {
+            let changes =
+                files.get(*relative).map_or_else(|| replaced.contains(relative), |new| new != *text);
+            changes && !hashes.knows(relative, text)
+        };
+        let lost: Vec<String> = self
+            .files
+            .iter()
+            .filter(is_lost)
+            .map(|(it, _)| self.path.join(it).display().to_string())
+            .collect();
+        if lost.is_empty() {
+            return Ok(());
+        }
+        let message = format!("these files may have edits that were never applied:\n  {}", lost.join("\n  "));
+        Err(CommandError::Refused(message)
+            .unfinished("nothing was written; apply them first, or let --overwrite replace or remove them"))
+    }
+
+    /// Notes that a server has the schema of all files, so that `pull` may replace them.
+    pub fn note_applied(&self) -> Result<(), CommandError> {
+        Hashes::read(&self.path)?.write(&self.files, &Files::new())
+    }
+
     /// Writes those of some files that have changed, and removes the `replaced` ones that are not among them.
     pub fn replace(&self, replaced: &[String], files: &Files) -> Result<Changes, CommandError> {
         let mut changes = Changes::default();
@@ -95,6 +123,10 @@ impl Folder {
             fs::rename(&partial, &path).map_err(CommandError::file("write", &path))?;
             changes.written += 1;
         }
+
+        let mut others = self.files.clone();
+        others.retain(|relative, _| !replaced.contains(relative));
+        Hashes::read(&self.path)?.write(files, &others)?;
         Ok(changes)
     }
 
@@ -114,7 +146,10 @@ impl Folder {
             SchemaError::LosesData(_) => refused.unfinished(
                 "--allow-data-loss runs it; to keep a table or a column under another name, give it `renamed_from`",
             ),
-            SchemaError::Step { error, .. } if error.is_fatal() => error.unfinished(CONTINUE),
+            SchemaError::Step { error, unenforced, .. } if error.is_fatal() => {
+                unenforced.iter().for_each(|constraint| super::warn(&format!("not in force: {constraint}")));
+                error.unfinished(CONTINUE)
+            }
             SchemaError::Step { .. } => refused.unfinished(CONTINUE),
             SchemaError::Check { .. } => refused.unfinished("nothing was changed"),
             _ => refused,

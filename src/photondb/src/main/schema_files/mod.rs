@@ -1,6 +1,7 @@
 //! `photondb schema`: keeps the schema in a folder of files, compares it with a server, and applies it.
 
 mod folder;
+mod hashes;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -51,6 +52,9 @@ enum SchemaVerb {
         /// Only this database, with its schemas of SQL; can be repeated [default: all but the server's own]
         #[arg(long = "db", value_name = "NAME")]
         databases: Vec<String>,
+        /// Also replace or remove files with edits that were never applied
+        #[arg(long)]
+        overwrite: bool,
     },
     /// Show the steps that would bring the server to the files, with what each costs and destroys
     Diff {
@@ -80,7 +84,9 @@ struct Place {
 /// Runs the command.
 pub fn run(arguments: &SchemaArguments) -> ExitCode {
     command_error::run(|| match &arguments.verb {
-        SchemaVerb::Pull { place, databases } => pull(arguments, &place.folder, databases),
+        SchemaVerb::Pull { place, databases, overwrite } => {
+            pull(arguments, &place.folder, databases, *overwrite)
+        }
         SchemaVerb::Diff { place, check } => {
             let plan = diff(arguments, &place.folder)?;
             if *check && !plan.steps.is_empty() {
@@ -95,7 +101,12 @@ pub fn run(arguments: &SchemaArguments) -> ExitCode {
     })
 }
 
-fn pull(arguments: &SchemaArguments, path: &Path, chosen: &[String]) -> Result<(), CommandError> {
+fn pull(
+    arguments: &SchemaArguments,
+    path: &Path,
+    chosen: &[String],
+    overwrite: bool,
+) -> Result<(), CommandError> {
     // Files that are not understood may be anything, so they are neither replaced nor removed.
     let folder = Folder::read_or_empty(path)?;
     let earlier = folder.schema().map_err(|error| {
@@ -117,6 +128,9 @@ fn pull(arguments: &SchemaArguments, path: &Path, chosen: &[String]) -> Result<(
 
     let files = schema.write_over(&earlier, &folder.files);
     let replaced: Vec<String> = databases.iter().flat_map(|name| earlier.paths_of(name)).collect();
+    if !overwrite {
+        folder.check_unedited(&replaced, &files)?;
+    }
     let changes = folder.replace(&replaced, &files)?;
     schema.possible_renames(&earlier).iter().for_each(|sentence| warn(sentence));
 
@@ -140,7 +154,12 @@ fn describe(session: &mut Session, chosen: &[String], folder: &Folder) -> Result
     let databases =
         if chosen.is_empty() { default_databases(session) } else { with_sql_schemas(session, chosen) };
     let databases = databases.map_err(|error| folder.error(error))?;
-    Schema::describe(session, &databases).map_err(|error| folder.error(error))
+    let schema = Schema::describe(session, &databases).map_err(|error| folder.error(error))?;
+    if chosen.is_empty() {
+        schema.with_accounts(session).map_err(|error| folder.error(error))
+    } else {
+        Ok(schema)
+    }
 }
 
 fn diff(arguments: &SchemaArguments, path: &Path) -> Result<Plan, CommandError> {
@@ -193,6 +212,11 @@ fn apply(arguments: &SchemaArguments, path: &Path, data_loss: DataLoss) -> Resul
     };
     let applied = photondb_schema::apply(&mut session, &mut run_sql, &wanted, data_loss, &mut report);
     let steps = applied.map_err(|error| folder.error(error))? as u64;
+
+    // A deployment may have a folder that it cannot write.
+    if let Err(error) = folder.note_applied() {
+        warn(&error.to_string());
+    }
 
     let sentence = format!("The server has the schema of the files, after {}", counted(steps, "step"));
     arguments.output.report(&sentence, &[("steps", number(steps))])

@@ -30,7 +30,8 @@ impl Import<'_> {
 
     async fn raise_identities(&self, given: &GivenNumbers) -> Result<(), QueryError> {
         // Counters take no part in transactions.
-        let session = Caller { transaction: None, idempotency_key: None, ..self.caller.clone() }.session(self.shared);
+        let session =
+            Caller { transaction: None, idempotency_key: None, ..self.caller.clone() }.session(self.shared);
         let mut query = QueryBuilder::new();
         let table = query.table(&self.path.db, &self.path.table);
         let root = query.term(TermType::Info, &[table]);

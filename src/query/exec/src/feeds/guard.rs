@@ -72,11 +72,12 @@ pub enum NeededColumns {
     All,
 }
 
-/// The error that ends a feed which has to be opened again. Clients recognise it by its beginning.
+/// The message that ends a feed which has to be opened again. Clients recognise it by its beginning.
+pub const RULES_CHANGED: &str =
+    "The rules have changed, or something that they depend on.  Open the changefeed again.";
+
 pub(super) fn rules_changed() -> ReqlError {
-    ReqlError::op_failed(
-        "The rules have changed, or something that they depend on.  Open the changefeed again.",
-    )
+    ReqlError::op_failed(RULES_CHANGED)
 }
 
 impl std::fmt::Debug for Guard {

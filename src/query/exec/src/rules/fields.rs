@@ -227,6 +227,13 @@ impl RowView {
             return Ok(false);
         }
 
+        if !is_shown && holds(&field.read, given.view()) {
+            let table = self.table_name();
+            return Err(RowError::new(format!(
+                "The rules of table `{table}` refuse this change, because it would show you the field `{name}`."
+            )));
+        }
+
         // Comparing with a hidden value would let the writer guess it.
         let is_harmless = match value {
             None => true,

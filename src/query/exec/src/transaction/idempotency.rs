@@ -98,13 +98,15 @@ impl IdempotencyKey {
         acknowledgement: &mut Acknowledgement,
     ) -> Result<Option<Datum>, ReqlError> {
         let trees = attempt::fork(services)?.base();
-        let unknown = |error| ReqlError::op_indeterminate(format!("The idempotency key cannot be read: {error}"));
+        let unknown =
+            |error| ReqlError::op_indeterminate(format!("The idempotency key cannot be read: {error}"));
         let Some(record) = self.receipt(principal).find(trees.as_ref()).map_err(unknown)? else {
             return Ok(None);
         };
         *acknowledgement = Acknowledgement::of(trees.position(), Durability::Hard);
 
-        if !matches!(record.get("digest"), Some(Datum::Binary(digest)) if digest[..] == self.digest.to_be_bytes()) {
+        if !matches!(record.get("digest"), Some(Datum::Binary(digest)) if digest[..] == self.digest.to_be_bytes())
+        {
             let message = "The idempotency key has been used for another request.  Nothing was written.";
             return Err(ReqlError::logic(message).because(Reason::KeyReused));
         }
@@ -124,7 +126,9 @@ impl IdempotencyKey {
         let mut acknowledgement = Acknowledgement::default();
         match self.recall(services, principal, &mut acknowledgement) {
             Ok(None) => Err(failure),
-            Ok(Some(kept)) => Ok(Results::from_kept(&kept).map_err(without_writes)?.into_answer(acknowledgement)),
+            Ok(Some(kept)) => {
+                Ok(Results::from_kept(&kept).map_err(without_writes)?.into_answer(acknowledgement))
+            }
             Err(error) => Err(Failure { error, acknowledgement }),
         }
     }
@@ -132,12 +136,16 @@ impl IdempotencyKey {
     /// Visitors have no uid, and are told apart by the user of their key.
     fn receipt(&self, principal: &Principal) -> ReceiptKey {
         let id = digest_of([principal.user().as_bytes(), self.text.as_bytes()]);
-        ReceiptKey::new(&principal.uid().unwrap_or_default(), &[&id.to_be_bytes()[..], &[KIND_OF_RECEIPT]].concat())
+        ReceiptKey::new(
+            &principal.uid().unwrap_or_default(),
+            &[&id.to_be_bytes()[..], &[KIND_OF_RECEIPT]].concat(),
+        )
     }
 }
 
 fn digest_of<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> u128 {
-    let digests: Vec<u8> = parts.into_iter().flat_map(|part| XxHash3_128::oneshot(part).to_be_bytes()).collect();
+    let digests: Vec<u8> =
+        parts.into_iter().flat_map(|part| XxHash3_128::oneshot(part).to_be_bytes()).collect();
     XxHash3_128::oneshot(&digests)
 }
 

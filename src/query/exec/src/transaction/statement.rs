@@ -247,7 +247,11 @@ impl StatementCaller {
 
     /// The answer to an earlier request with this key, if that has committed. The response must wait for the
     /// acknowledgement, also if it is an error.
-    pub fn recall(&self, key: &IdempotencyKey, acknowledgement: &mut Acknowledgement) -> Result<Option<Datum>> {
+    pub fn recall(
+        &self,
+        key: &IdempotencyKey,
+        acknowledgement: &mut Acknowledgement,
+    ) -> Result<Option<Datum>> {
         key.recall(&self.services, &self.principal, acknowledgement)
     }
 
@@ -367,7 +371,12 @@ impl StatementTransaction {
 
     /// Makes the commit of this attempt store the answer to a request, or fail if its key has one. `None` stands for an
     /// answer that is too large.
-    pub fn remember(&self, caller: &StatementCaller, key: &IdempotencyKey, answer: Option<Datum>) -> Result<()> {
+    pub fn remember(
+        &self,
+        caller: &StatementCaller,
+        key: &IdempotencyKey,
+        answer: Option<Datum>,
+    ) -> Result<()> {
         key.remember(&caller.services, &caller.principal, &self.0.transaction, answer)
     }
 

@@ -229,7 +229,9 @@ impl Task {
 
     /// Ends a committed transaction. Those that wait for its locks need not wait for the log.
     fn finish(self) {
-        if self.request.work.is_commit() && let Some(part) = &self.request.transaction {
+        if self.request.work.is_commit()
+            && let Some(part) = &self.request.transaction
+        {
             self.host.handles.release(part.id, self.caller.principal());
         }
     }

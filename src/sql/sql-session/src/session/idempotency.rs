@@ -25,14 +25,14 @@ impl Repetition {
     /// For the statements of one request. Fails if a key cannot keep their effects from being repeated.
     pub(crate) fn of(statements: &[Statement]) -> Result<Self> {
         let repetition = statements.iter().map(Self::of_statement).max().unwrap_or(Self::Harmless);
-        let is_command = |statement: &Statement, wanted: fn(&Command) -> bool| {
-            matches!(statement.syntax(), Syntax::Command(command) if wanted(command))
-        };
-        let commits_early = statements.iter().rev().skip(1).any(|it| is_command(it, |it| matches!(it, Command::Commit)));
+        let is_command = |statement: &Statement, wanted: fn(&Command) -> bool| matches!(statement.syntax(), Syntax::Command(command) if wanted(command));
+        let commits_early =
+            statements.iter().rev().skip(1).any(|it| is_command(it, |it| matches!(it, Command::Commit)));
         let rolls_back = statements.iter().any(|it| is_command(it, |it| matches!(it, Command::Rollback)));
 
         if repetition == Self::Unguarded || repetition != Self::Harmless && (commits_early || rolls_back) {
-            let message = "a request with an idempotency key must be one transaction that reads and writes rows";
+            let message =
+                "a request with an idempotency key must be one transaction that reads and writes rows";
             return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message)
                 .with_hint("Nothing has run. Send definitions and administration without a key.")
                 .because(Reason::NotTransactional));

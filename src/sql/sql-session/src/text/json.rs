@@ -191,6 +191,10 @@ impl Failure {
         self.error.reason()
     }
 
+    pub(super) fn message(&self) -> &str {
+        self.error.message()
+    }
+
     pub(super) fn state(&self) -> SqlState {
         self.error.state()
     }

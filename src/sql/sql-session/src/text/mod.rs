@@ -268,10 +268,12 @@ async fn run_whole(
     mut script: Script,
     succeeded: &mut Succeeded,
 ) -> Result<Vec<u8>, Failure> {
-    let bytes_max = if client.restricted_limits().is_some() { SMALL_ANSWER_BYTES_MAX } else { ANSWER_BYTES_MAX };
+    let bytes_max =
+        if client.restricted_limits().is_some() { SMALL_ANSWER_BYTES_MAX } else { ANSWER_BYTES_MAX };
     let mut results = Vec::new();
     loop {
-        let tag = script.write_next(session, client, Budget { bytes_max, has_parts: false }, &mut results).await?;
+        let tag =
+            script.write_next(session, client, Budget { bytes_max, has_parts: false }, &mut results).await?;
         if script.is_done() {
             break;
         }

@@ -78,7 +78,12 @@ async fn database(parts: &mut Parts) -> Result<Arc<str>, HttpError> {
     Ok(PathParameters::<String>::from_request_parts(parts, &()).await?.0.into())
 }
 
-async fn answer(runner: &Runner, parts: &Parts, parameters: &Datum, key: Option<Text>) -> Result<Response, HttpError> {
+async fn answer(
+    runner: &Runner,
+    parts: &Parts,
+    parameters: &Datum,
+    key: Option<Text>,
+) -> Result<Response, HttpError> {
     let is_strict = negotiation::preferred(&parts.headers, &[JSON, GRAPHQL_JSON]) == GRAPHQL_JSON;
     let mut response = match runner.prepare(&Request::read(parameters)?).await {
         Err(failure) => failure.into_response(is_strict),

@@ -124,7 +124,11 @@ impl Progress {
         Err(conflict())
     }
 
-    fn commit_replaying(&mut self, runner: Runner<'_>, keyed: Option<&KeyedAnswer>) -> Result<Acknowledgement> {
+    fn commit_replaying(
+        &mut self,
+        runner: Runner<'_>,
+        keyed: Option<&KeyedAnswer>,
+    ) -> Result<Acknowledgement> {
         // A replay also checks permissions and row rules again.
         if self.attempt.changes() > 0 && (self.recorder.needs_replay() || self.has_old_definitions(runner)) {
             self.advance(runner)?;

@@ -285,8 +285,9 @@ fn feed_failure(error: ReqlError) -> Failure {
 
 fn change_failure(failure: impl Into<Failure>) -> Failure {
     let failure = failure.into();
-    match failure.reason() {
-        Reason::Dropped(Entity::Table) => Failure::new("TABLE_CHANGED", table_changed()),
-        _ => failure,
+    let has_new_rules = failure.message() == photondb_exec::RULES_CHANGED;
+    if has_new_rules || failure.reason() == Reason::Dropped(Entity::Table) {
+        return Failure::new("TABLE_CHANGED", table_changed());
     }
+    failure
 }
