@@ -1,1 +1,0 @@
-import{b as e}from"./unsaved.svelte-B_R4GRr0.js";import{X as t,Z as n,t as r}from"./session.svelte-ClmWmIVU.js";async function i(){return r.sees(`replication`)&&e(t`${n(`replication`)}.isEmpty()`).catch(()=>!1)}export{i as t};
