@@ -43,6 +43,8 @@ export interface RejectedWrite {
   kind: "Denied" | "Conflict" | "Invalid" | "OutcomeUnknown";
   message: string;
   writes: { db: string; table: string; key: unknown; old: unknown; new: unknown }[];
+  /** Takes the place of the writes. */
+  call?: { db: string; name: string; arguments: unknown };
 }
 
 /** Converts the option `sync` to the names of the addon, which checks it. */
@@ -101,6 +103,11 @@ export class Sync {
    */
   resend(id: string, rows?: readonly (object | null)[]): void {
     call(this.#handle, "sync_resend", id, encodeArguments([rows ?? null]));
+  }
+
+  /** Lets the call of a stored function wait in the outbox. It runs once, in order with the writes, and may be rejected like them. */
+  call(name: string, values: object = {}): void {
+    call(this.#handle, "sync_call", name, encodeArguments([values]));
   }
 
   /** Continues with another token of the same user. */

@@ -44,7 +44,12 @@ class SyncStatus(TypedDict):
     error: str | None
 
 
-class RejectedWrite(TypedDict):
+class _RejectedCall(TypedDict, total=False):
+    call: dict[str, Any]
+    """Takes the place of the writes, and has `db`, `name` and `arguments`."""
+
+
+class RejectedWrite(_RejectedCall):
     """A local commit that the server has not accepted. It has been undone."""
 
     id: str
@@ -101,6 +106,13 @@ class Sync:
         `rows` replaces the `new` of each of its `writes`.
         """
         self._call("resend", id, encode_arguments((rows,)))
+
+    def call(self, name: str, arguments: Mapping[str, object] | Sequence[object] = ()) -> None:
+        """Lets the call of a stored function wait in the outbox.
+
+        It runs once, in order with the writes, and may be rejected like them.
+        """
+        self._call("call", name, encode_arguments((arguments,)))
 
     def set_token(self, token: str) -> None:
         """Continues with another token of the same user."""

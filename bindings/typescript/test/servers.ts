@@ -46,7 +46,8 @@ export class Server {
   #child: ChildProcess | undefined;
 
   async start(...flags: string[]): Promise<this> {
-    const child = spawn(BINARY, ["serve", "--directory", this.directory, "--driver-port", "0", "--http-port", "0", "--cache-size", "64", ...flags]);
+    const driverPort = flags.includes("--driver-port") ? [] : ["--driver-port", "0"];
+    const child = spawn(BINARY, ["serve", "--directory", this.directory, ...driverPort, "--http-port", "0", "--cache-size", "64", ...flags]);
     this.#child = child;
     process.once("exit", () => child.kill("SIGKILL"));
     this.url = `http://127.0.0.1:${await lineOf(child, /HTTP connections on port (\d+)/)}`;

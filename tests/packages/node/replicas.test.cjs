@@ -417,3 +417,23 @@ test("a new row shows estimates, and the server stores its own values", async (c
   assert.deepEqual({ ...stored, at: shown.at }, shown);
   assert.ok(stored.at > shown.at);
 });
+
+test("a call waits in the outbox, runs once, and can be sent again after a rejection", async (context) => {
+  const t = await createTable([{ id: 1, n: 0 }], { columns: [{ name: "id", type: "integer" }, { name: "n", type: "integer" }] });
+  const sql = (text) => fetch(`${server.url}/api/sql`, { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify({ sql: text }) });
+  assert.equal((await sql(`CREATE FUNCTION bump(step int) RETURNS void LANGUAGE sql AS 'UPDATE t${tables} SET n = n + step'`)).status, 200);
+  const directory = mkdtempSync("data-");
+  const before = await synced(open(directory, { sync: optionsFor(t) }));
+  before.sync.pause();
+  before.sync.call("bump", { step: 2 });
+  assert.equal(before.sync.status().pending, 1);
+  before.close();
+
+  const db = await synced(replica(context, t, { directory }));
+  const [{ id, kind, writes, call }] = db.sync.rejected();
+  assert.deepEqual([kind, writes, call], ["Denied", [], { db: "test", name: "bump", arguments: { step: 2 } }]);
+  await sql("GRANT EXECUTE ON FUNCTION bump TO PUBLIC");
+  db.sync.resend(id);
+  db.sync.call("bump", [3]);
+  assert.deepEqual([(await synced(db)).runSync(`${t}.get(1)('n')`), db.sync.rejected()], [5, []]);
+});

@@ -127,6 +127,9 @@ impl ReplicaLink {
             // The writes of a tree fail at once.
             ("rejected", LocalCopy::Tree(_)) => return Reply::value(&Datum::array([])),
             ("dismiss", LocalCopy::Tree(_)) => {}
+            ("call", LocalCopy::Tree(_)) => {
+                return Err(Error::Invalid("A tree has no functions.".to_owned()));
+            }
             ("resend", LocalCopy::Tree(_)) => {
                 return Err(Error::Invalid("No rejected write has this id.".to_owned()));
             }

@@ -76,12 +76,16 @@ impl TableCopy {
                 "follow" => replica.follow(&parse_shape(text, json)?)?,
                 "unfollow" => replica.unfollow(&parse_shape(text, json)?)?,
                 "dismiss" => replica.dismiss(text)?,
-                "resend" if !self.is_writable => {
+                "resend" | "call" if !self.is_writable => {
                     return Err(Error::Invalid("The replica is read-only.".to_owned()));
                 }
                 "resend" => {
                     let rows = json::parse_exact(json.as_bytes(), ParseLimits::default())?;
                     replica.resend(text, &rows, new_id())?;
+                }
+                "call" => {
+                    let arguments = json::parse_exact(json.as_bytes(), ParseLimits::default())?;
+                    replica.call(text, arguments, new_id())?;
                 }
                 "rejected" => return Reply::value(&Datum::array(replica.rejected()?)),
                 _ => return Err(Error::unknown_operation(operation)),

@@ -48,6 +48,11 @@ fn stored_functions() {
 }
 
 #[test]
+fn restored_applications() {
+    Package::open().run("vitest", &["run", "test/restores.test"]);
+}
+
+#[test]
 fn idempotency_keys() {
     Package::open().run("vitest", &["run", "test/idempotency.test"]);
 }

@@ -164,7 +164,9 @@ impl Replica {
         }
         records.sort();
         let joined = |parts: &Vec<Datum>| {
-            Datum::object(parts.iter().filter_map(Datum::as_object).flat_map(Object::iter))
+            let fields = parts.iter().filter_map(Datum::as_object).flat_map(Object::iter);
+            let is_call = parts.iter().any(|part| part.get("call").is_some());
+            Datum::object(fields.chain(is_call.then(|| ("writes".into(), Datum::array([])))))
         };
         Ok(records.iter().map(joined).collect())
     }

@@ -1,4 +1,4 @@
-//! Sends a rejected mutation again, perhaps with rows that the application has mended.
+//! The mutations that an application makes without a query: calls of functions, and rejected ones again.
 
 use std::collections::BTreeMap;
 
@@ -12,17 +12,24 @@ use super::{Replica, Result, SyncError};
 use crate::columns::{stored_row, with_field};
 use crate::facts::TableFacts;
 use crate::local::{RowId, RowUpdate};
-use crate::mutation::{Mutation, Rejection, RejectionKind, RowWrite};
+use crate::mutation::{FunctionCall, Mutation, Rejection, RejectionKind, RowWrite};
 
 /// The precision of times in JavaScript.
 const MILLISECOND: f64 = 0.001;
 const ROW_IS_MISSING: &str = "The replica no longer has a row that this write changes. Follow it first, or dismiss the write if the row was deleted.";
 
+/// The database of a function whose name has none.
+const DEFAULT_DATABASE: &str = "test";
+
 impl Replica {
     /// Makes the changes of a rejected mutation again on today's rows, as the mutation `new_id`, and dismisses it in the
     /// same commit. Unless `rows` is null, it has a new row for each write, or null for a deletion.
     pub fn resend(&self, id: &str, rows: &Datum, new_id: u128) -> Result<()> {
-        let (Mutation { id, mut writes, .. }, rejection) = self.find_rejected(id)?;
+        let (Mutation { id, mut writes, call, .. }, rejection) = self.find_rejected(id)?;
+        if call.is_some() && !rows.is_null() {
+            let message = "A call has no rows. To change its arguments, dismiss it and call again.";
+            return Err(SyncError::Invalid(message.to_owned()));
+        }
         if !rows.is_null() {
             let rows = rows.as_array().filter(|rows| rows.len() == writes.len()).ok_or_else(|| {
                 SyncError::Invalid(format!(
@@ -35,12 +42,39 @@ impl Replica {
             }
         }
 
-        let updated = self.tables.update(&mut || {
-            let mut update = self.repeat(&writes, rejection.kind, new_id)?;
+        self.commit_own(&mut || {
+            let mut update = match &call {
+                Some(call) => self.enqueue_call(call, new_id)?,
+                None => self.repeat(&writes, rejection.kind, new_id)?,
+            };
             update.batch.delete(STATE, rejected_key(id));
             Ok(update)
-        });
-        updated.map_err(|error| match error {
+        })
+    }
+
+    /// Puts the call of a stored function into the outbox, as the mutation `id`. A name may begin with its database.
+    pub fn call(&self, name: &str, arguments: Datum, id: u128) -> Result<()> {
+        if !arguments.is_plain_object() && arguments.as_array().is_none() {
+            return Err(SyncError::Invalid("The arguments must be an object or a list.".to_owned()));
+        }
+        let (database, name) = name.split_once('.').unwrap_or((DEFAULT_DATABASE, name));
+        let call = FunctionCall { database: database.into(), name: name.into(), arguments };
+        self.commit_own(&mut || self.enqueue_call(&call, id))
+    }
+
+    fn enqueue_call(&self, call: &FunctionCall, id: u128) -> std::result::Result<RowUpdate, TableError> {
+        let mut update = RowUpdate::default();
+        let mutation = Mutation { call: Some(call.clone()), ..Mutation::new(id, Vec::new()) };
+        mutation.enqueue(self.settings.limits, self.engine.snapshot().as_ref(), &mut update.batch)?;
+        Ok(update)
+    }
+
+    /// Commits something that the application has asked for.
+    fn commit_own(
+        &self,
+        prepare: &mut dyn FnMut() -> std::result::Result<RowUpdate, TableError>,
+    ) -> Result<()> {
+        self.tables.update(prepare).map_err(|error| match error {
             TableError::Remote(refusal) => SyncError::Invalid(refusal.message),
             other => other.into(),
         })?;
