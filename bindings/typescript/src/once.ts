@@ -12,6 +12,7 @@ const ENDED = [USER_CHANGED, "Closed"];
 const PASSING = ["conflict", "paused", "leader_lost", "stopping", "transaction_lost"];
 /** The reasons for which a write can only run without a key, because it does not fit into a transaction. */
 const UNKEYED = ["not_transactional", "transaction_too_large", "out_of_memory", "across_partitions"];
+const TOO_SLOW = "The transaction was rolled back, because it ran";
 /** A write is repeated for so many times `timeoutMs`. */
 const PATIENCE = 3;
 
@@ -35,7 +36,7 @@ export async function once<T>(attempt: (key: string | undefined) => Promise<T>, 
     } catch (error) {
       if (!(error instanceof PhotonError) || (error.sent && ENDED.includes(error.kind))) throw outcomeUnknown(error);
       if (error.body.reason === "already_stored") throw Object.assign(new PhotonError({ ...error.body, kind: "ResultLost" }), { cause: error });
-      if (key && UNKEYED.includes(error.body.reason!)) {
+      if (key && (UNKEYED.includes(error.body.reason!) || error.message.startsWith(TOO_SLOW))) {
         key = undefined;
         continue;
       }

@@ -1,5 +1,7 @@
 /** Two servers differ only in values that are hidden from Ann. So all their answers to her must be the same. */
 
+import { spawn } from "node:child_process";
+import { createInterface } from "node:readline";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { openSocket } from "../src/socket.js";
 import { createReplica } from "../src/sync.js";
@@ -236,6 +238,37 @@ test("subscriptions of SQL and replicas get rows without hidden fields", async (
   expect(JSON.stringify([states, await local.table("staff").run()])).not.toMatch(MARK);
   expect(guess.states.flatMap((state) => state.data ?? [])).toEqual([]);
   await expectProtected("replica");
+});
+
+test("related rows of a replica follow no hidden field", async () => {
+  await Promise.all(servers.map(fill));
+  await server.run("r.tableCreate('amounts')", "r.table('amounts').insert([{id: 10}, {id: 77002}])", "r.table('amounts').config().update({rules: {read: true}})");
+  const r = clientOf(server, { key: keys.get(server)! });
+  const keysOf = (table: string, field: string) => r.args(r.table(table)(field).coerceTo("array"));
+  const local = createReplica(r, { follow: [r.table("amounts").getAll(keysOf("docs", "pay"))] });
+  onTestFinished(() => local.close());
+  await local.sync.wait({ timeoutMs: 120_000 });
+  expect(await local.table("amounts").run()).toEqual([{ id: 10 }]);
+
+  await local.sync.follow(r.table("docs").getAll(keysOf("amounts", "id"), { index: "pay" }));
+  await expect.poll(async () => (await local.sync.status()).error).toContain("which its rules hide");
+  expect(await local.table("docs").run()).toEqual([]);
+});
+
+test("a subscription of GraphQL gets hidden fields as null, and none of their changes", async () => {
+  const results: unknown[] = [];
+  const query = "subscription {staff(where: {id: {eq: 2}}) {nodes {name pay}}}";
+  const client = `const socket = new WebSocket("${server.url.replace("http", "ws")}/api/graphql/test", "graphql-transport-ws");
+    socket.onopen = () => socket.send(JSON.stringify({ type: "connection_init", payload: { token: "${keys.get(server)!}" } }));
+    socket.onmessage = ({ data }) => data.includes("connection_ack") ? socket.send('{"type":"subscribe","id":"1","payload":{"query":"${query}"}}') : console.log(data);`;
+  // Node 20 has a WebSocket only with this flag.
+  const child = spawn(process.execPath, ["--experimental-websocket", "-e", client]);
+  onTestFinished(() => void child.kill());
+  createInterface(child.stdout).on("line", (line) => results.push(JSON.parse(line).payload.data.staff.nodes[0]));
+  await expect.poll(() => results).toHaveLength(1);
+  await server.run(...["S.get(2).update({pay: 77009})", "S.get(2).update({name: 'later'})"].map(expanded));
+  await expect.poll(() => results).toEqual([{ name: "n2", pay: null }, { name: "later", pay: null }]);
+  await fill(server);
 });
 
 test("triggers, indexes on expressions and deleted rows keep their hidden fields", async () => {

@@ -1,5 +1,6 @@
 // Compiles a program with the types that `photondb types` writes for a server without rows.
 import { writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { beforeAll, expect, test } from "vitest";
@@ -66,7 +67,8 @@ test("the types of TypeScript know the declarations, the rules and the functions
   const files = { "schema.ts": schema, "program.ts": PROGRAM, "package.json": '{"type": "module"}' };
   for (const [name, text] of Object.entries(files)) writeFileSync(join(server.directory, name), text);
   const options = "--noEmit --strict --module nodenext --target esnext --skipLibCheck program.ts".split(" ");
-  const { stdout } = await execute(join(sdk, "node_modules/.bin/tsc"), options, { cwd: server.directory }).catch((error) => ({ stdout: `${error}${error.stdout}` }));
+  const compiler = createRequire(import.meta.url).resolve("typescript/bin/tsc");
+  const { stdout } = await execute(process.execPath, [compiler, ...options], { cwd: server.directory }).catch((error) => ({ stdout: `${error}${error.stdout}` }));
   expect(stdout, schema).toBe("");
 });
 

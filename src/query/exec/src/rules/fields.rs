@@ -93,7 +93,8 @@ pub(super) fn writable_fields(table: &Table, rules: &Rules) -> Option<Vec<Text>>
     let is_strict =
         declarations.sql_note("infers_columns") == Some(Datum::Bool(false)) && !rules.allows_undeclared;
     let columns = declarations.columns.iter().map(|column| &column.name);
-    is_strict.then(|| columns.chain([&table.primary_key]).cloned().collect())
+    let compared = rules.fields().filter_map(|field| field.path().next());
+    is_strict.then(|| columns.chain(compared).chain([&table.primary_key]).cloned().collect())
 }
 
 impl ViewField {
