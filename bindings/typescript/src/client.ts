@@ -51,7 +51,9 @@ export interface ClientOptions {
 export function createClient<Schema extends SchemaOf<Schema> = AnySchema>(options: ClientOptions): Client<Schema> {
   const core = new Core(options);
   const defaults = { db: core.tables.db };
-  const runOf = ({ signal, auth, readOnly: _, optimistic = core.isOptimistic, ...rest }: RunOptions = {}): Run => {
+  const runOf = ({ signal, auth, optimistic = core.isOptimistic, ...rest }: RunOptions = {}): Run => {
+    // The client checks this one itself.
+    delete rest.readOnly;
     const own = toJson(encodeOptions(rest, wrap)) as Record<string, Json>;
     // It is plain JSON, whose arrays are no terms.
     if (auth !== undefined) own.auth = auth as Json;

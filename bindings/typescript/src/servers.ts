@@ -23,7 +23,7 @@ export class Servers {
   }
 
   /** Runs `attempt` with one server after the other, until it does not fail with an outage after which `mayRepeat` allows that. */
-  async each<T>(attempt: (url: string) => Promise<T>, mayRepeat = (_: PhotonError): boolean => true): Promise<T> {
+  async each<T>(attempt: (url: string) => Promise<T>, mayRepeat: (error: PhotonError) => boolean = () => true): Promise<T> {
     const order = [...this.urls.slice(this.#current), ...this.urls.slice(0, this.#current)];
     let failure: unknown;
     for (const url of order) {
