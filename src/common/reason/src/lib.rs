@@ -77,6 +77,8 @@ pub enum Reason {
     AlreadyStored,
     /// The idempotency key belongs to another request.
     KeyReused,
+    /// The rules by which a feed was opened have changed. It has to be opened again.
+    RulesChanged,
 }
 
 /// What is missing or was dropped.
@@ -170,6 +172,7 @@ names! {
     "paused" => Paused,
     "already_stored" => AlreadyStored,
     "key_reused" => KeyReused,
+    "rules_changed" => RulesChanged,
 }
 
 impl Reason {

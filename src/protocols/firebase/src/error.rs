@@ -119,6 +119,7 @@ impl From<ReqlError> for TreeError {
             | Reason::Paused
             | Reason::AlreadyStored
             | Reason::KeyReused
+            | Reason::RulesChanged
             | Reason::DiskFull
             | Reason::Io
             | Reason::OutdatedStatement

@@ -204,6 +204,7 @@ fn status_of(error: &ReqlError) -> StatusCode {
         | Reason::DiskFull
         | Reason::Io
         | Reason::OutdatedStatement
+        | Reason::RulesChanged
         | Reason::TemporaryTablesLost
         | Reason::NotTransactional
         | Reason::UnreadableMessage

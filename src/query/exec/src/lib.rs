@@ -86,7 +86,7 @@ pub use declarations::DeclarationTarget;
 pub use environment::terminated;
 pub use error::query_error;
 pub use executor::Executor;
-pub use feeds::{NeededColumns, RULES_CHANGED};
+pub use feeds::NeededColumns;
 pub use fetch::{
     AuthenticationScheme, FetchBody, FetchCredentials, FetchError, FetchMethod, FetchRequest, FetchResponse,
     FetchSession, Fetcher,

@@ -48,6 +48,7 @@ impl Verdict {
             | Reason::Expired
             | Reason::Overloaded
             | Reason::Paused
+            | Reason::RulesChanged
             | Reason::AlreadyStored
             | Reason::DiskFull
             | Reason::Io

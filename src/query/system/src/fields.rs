@@ -127,6 +127,15 @@ pub fn one_of<T: Copy>(datum: &Datum, choices: [(&str, T); 2]) -> Result<T, Reql
     })
 }
 
+/// The strings in an optional array.
+pub(crate) fn names(specified: Option<Datum>) -> Result<Option<Vec<Text>>, ReqlError> {
+    match specified {
+        None => Ok(None),
+        Some(Datum::Array(names)) => names.iter().map(|name| text(&name)).collect::<Result<_, _>>().map(Some),
+        Some(other) => Err(ReqlError::op_failed(format!("Expected an array, got {}", other.print()))),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -154,14 +163,5 @@ mod tests {
             "The change you're trying to make to `rethinkdb.t` has the wrong format. In `name`: \"a b\" is not a \
              valid table name; Use A-Z, a-z, 0-9, _ and - only"
         );
-    }
-}
-
-/// The strings in an optional array.
-pub(crate) fn names(specified: Option<Datum>) -> Result<Option<Vec<Text>>, ReqlError> {
-    match specified {
-        None => Ok(None),
-        Some(Datum::Array(names)) => names.iter().map(|name| text(&name)).collect::<Result<_, _>>().map(Some),
-        Some(other) => Err(ReqlError::op_failed(format!("Expected an array, got {}", other.print()))),
     }
 }

@@ -54,6 +54,7 @@ fn state_of(error: &ReqlError) -> SqlState {
         | Reason::Dropped(_)
         | Reason::NameTaken
         | Reason::NotTransactional
+        | Reason::RulesChanged
         | Reason::UnreadableMessage
         | Reason::NoTransaction => state_of_kind(error.kind),
     }

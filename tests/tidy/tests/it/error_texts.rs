@@ -10,6 +10,7 @@ const EXCEPTIONS: &[(&str, usize, &str)] = &[
     ("src/common/scram/src/exchange.rs", 2, "the messages of a login"),
     ("src/engine/cold/src/storage/bucket.rs", 1, "shortens the error of an object store"),
     ("src/engine/storage/src/store.rs", 1, "avoids repeating a line of the log"),
+    ("src/engine/table/src/local/write/outcome.rs", 1, "removes the rows that a message quotes"),
     ("src/formats/archive/src/reader.rs", 1, "the errors of `flate2`, which all have one kind"),
     ("src/formats/schema/src/files/document.rs", 2, "finds the line to show beside a message"),
     ("src/photondb/src/main/plugin/examples.rs", 1, "the author of a plugin states the expected text"),

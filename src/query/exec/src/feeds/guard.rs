@@ -12,7 +12,7 @@ use photondb_catalog::{Permission, Principal, SYSTEM_DATABASE_ID, Scope, State, 
 use photondb_datum::Text;
 use photondb_plan::feed::Wake;
 use photondb_plan::shared_values::SharedValues;
-use photondb_reql::ReqlError;
+use photondb_reql::{Reason, ReqlError};
 use photondb_table::Column;
 use smallvec::SmallVec;
 
@@ -72,12 +72,10 @@ pub enum NeededColumns {
     All,
 }
 
-/// The message that ends a feed which has to be opened again. Clients recognise it by its beginning.
-pub const RULES_CHANGED: &str =
-    "The rules have changed, or something that they depend on.  Open the changefeed again.";
-
+/// Ends a feed which has to be opened again. Clients recognise the message by its beginning.
 pub(super) fn rules_changed() -> ReqlError {
-    ReqlError::op_failed(RULES_CHANGED)
+    let message = "The rules have changed, or something that they depend on.  Open the changefeed again.";
+    ReqlError::op_failed(message).because(Reason::RulesChanged)
 }
 
 impl std::fmt::Debug for Guard {

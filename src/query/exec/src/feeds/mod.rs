@@ -27,8 +27,8 @@ use crate::sequence::{Density, Interleave, Output, Pipeline, Sequence, Source, S
 use crate::tables::TableFeed;
 
 pub(crate) use filter::filter_of;
+pub use guard::NeededColumns;
 pub(crate) use guard::{FeedGuards, KnownDefinition};
-pub use guard::{NeededColumns, RULES_CHANGED};
 pub(crate) use guarded::{FeedRights, FeedTable, GuardedFeed};
 pub(crate) use identity::{SharedQuery, is_feed};
 pub(crate) use lookups::{FollowedLookups, LookupKey};

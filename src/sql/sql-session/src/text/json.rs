@@ -191,10 +191,6 @@ impl Failure {
         self.error.reason()
     }
 
-    pub(super) fn message(&self) -> &str {
-        self.error.message()
-    }
-
     pub(super) fn state(&self) -> SqlState {
         self.error.state()
     }

@@ -285,8 +285,7 @@ fn feed_failure(error: ReqlError) -> Failure {
 
 fn change_failure(failure: impl Into<Failure>) -> Failure {
     let failure = failure.into();
-    let has_new_rules = failure.message() == photondb_exec::RULES_CHANGED;
-    if has_new_rules || failure.reason() == Reason::Dropped(Entity::Table) {
+    if matches!(failure.reason(), Reason::RulesChanged | Reason::Dropped(Entity::Table)) {
         return Failure::new("TABLE_CHANGED", table_changed());
     }
     failure
