@@ -100,7 +100,8 @@ fn creation() -> Step {
     let unless = |list: Term, name: &str, creation: Term| {
         Term::call(TermType::Branch, &[list.contains(name), Term::object(&[]), creation], &[])
     };
-    let (database, name) = (Term::db(AUTH_DATABASE), Table::Settings.name());
+    let database = Term::db(AUTH_DATABASE);
+    let name = Table::Settings.name();
     let first = unless(
         Term::call(TermType::DbList, &[], &[]),
         AUTH_DATABASE,

@@ -121,9 +121,12 @@ impl Schema {
             .map(|(name, _)| name)
     }
 
-    /// The number of its tables.
+    /// The number of its tables, without those that only stand for an enum, a sequence or functions of SQL.
     pub fn table_count(&self) -> usize {
-        self.tables.len()
+        let is_table = |table: &&Table| {
+            ["enumeration", "sequence", "functions"].iter().all(|it| table.note(it).is_none())
+        };
+        self.tables.values().filter(is_table).count()
     }
 
     /// The tables that the views or the rollups of all tables write, each with its source and its entry in `setting`.

@@ -27,7 +27,9 @@ impl Schema {
     /// same stays, with its path and its comments. Declared renames stay, too: other servers may not have seen them.
     pub fn write_over(&self, earlier: &Self, files: &Files) -> Files {
         let schema = self.with_provisional_oids(earlier);
-        let (types, earlier_types, no_types) = (schema.types(), earlier.types(), Types::default());
+        let types = schema.types();
+        let earlier_types = earlier.types();
+        let no_types = Types::default();
         let mut written = Files::new();
 
         // The files of other databases stay in the folder.

@@ -168,10 +168,7 @@ fn prepare(table: &mut Table, wanted: &Table, renames: &Renames) {
         if wanted_functions.contains(&function) || renames.iter().all(|(former, _)| !named.contains(former)) {
             return Some(check);
         }
-        let function = renames.iter().fold(function, |function, (former, new)| {
-            let quoted = ['"', '\''].map(|quote| [former, new].map(|name| format!("{quote}{name}{quote}")));
-            quoted.iter().fold(function, |function, [former, new]| function.replace(former, new))
-        });
+        let function = with_new_names(&function, renames);
         wanted_functions.contains(&function).then(|| with_field(&check, "function", Some(function.into())))
     };
     table.set("checks", Some(Datum::array(table.list("checks").into_iter().filter_map(follow))));
@@ -182,6 +179,14 @@ fn prepare(table: &mut Table, wanted: &Table, renames: &Renames) {
             .map(|(name, note)| (Text::from(new_name(&name, renames)), note));
         table.set("sql", Some(with_field(&notes, "columns", Some(Datum::object(columns)))));
     }
+}
+
+/// The text of a function, with the new names of columns in place of the former ones.
+pub(super) fn with_new_names(function: &str, renames: &Renames) -> String {
+    renames.iter().fold(function.to_owned(), |function, (former, new)| {
+        let quoted = ['"', '\''].map(|quote| [former, new].map(|name| format!("{quote}{name}{quote}")));
+        quoted.iter().fold(function, |function, [former, new]| function.replace(former, new))
+    })
 }
 
 fn rename_declared(table: &mut Table, renames: &Renames) {

@@ -4,6 +4,7 @@
 //! present schema, so a phase sees the server as it will be by then.
 
 mod access;
+mod checks;
 mod columns;
 mod computed;
 mod dependents;
@@ -62,6 +63,7 @@ impl Plan {
         planner.check_column_renames()?;
         planner.check_index_renames()?;
         planner.check_dependents()?;
+        planner.check_functions_of_checks()?;
         planner.find_possible_renames();
 
         planner.look_for_taken_fields();

@@ -41,7 +41,8 @@ pub(super) fn conversions(present: &Table, wanted: &Table) -> Vec<Conversion> {
         let column = name_of(&after);
         let former = renames.iter().find(|(_, new)| *new == column).map_or(&column, |(former, _)| former);
         let before = present.entry("columns", former)?;
-        let (from, to) = (text(&before, "type")?, text(&after, "type")?);
+        let from = text(&before, "type")?;
+        let to = text(&after, "type")?;
 
         // Then `type` is only the stored form of a type of SQL, such as an enum.
         let is_noted = wanted.note("columns").and_then(|notes| notes.get(&column)?.get("type")).is_some();
@@ -70,7 +71,8 @@ impl Conversion {
 
     /// Whether each value is either kept exactly, or refused.
     fn is_exact(&self) -> bool {
-        let (from, to) = (kind(&self.from), kind(&self.to));
+        let from = kind(&self.from);
+        let to = kind(&self.to);
         TEXTS.contains(&to)
             || TEXTS.contains(&from) && EXACT_TYPES.contains(&to)
             || to == "numeric"
@@ -117,6 +119,12 @@ fn note_types(table: &mut Table, conversions: &[Conversion]) {
         None => column,
     };
     table.set("columns", Some(Datum::array(table.list("columns").into_iter().map(converted))));
+}
+
+/// Whether a function that compares values of one type is also right for the other. Wide numbers are stored as strings.
+pub(super) fn are_compared_alike(from: &str, to: &str) -> bool {
+    let are_both = |family: &[&str]| family.contains(&kind(from)) && family.contains(&kind(to));
+    from == to || is_array(from) == is_array(to) && (are_both(&TEXTS) || are_both(&["smallint", "integer"]))
 }
 
 /// The name of a type, or of its elements, without modifiers.

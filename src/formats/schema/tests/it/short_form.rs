@@ -61,6 +61,52 @@ fn a_label_is_added_in_one_place() {
 }
 
 #[test]
+fn the_sql_of_a_check_does_not_change_without_its_function() {
+    const TEAMS: &str = "test/teams.toml";
+    let server = Fixture::with(&long_form());
+    for form in [long_form(), server.pull()] {
+        let half = edited(&form, TEAMS, "name <> ''", "name <> 'x'");
+        let error = server.plan(&half).expect_err("the function is the former one").to_string();
+        assert!(error.contains(TEAMS) && error.contains("`teams_name_check` has another `sql`"), "{error}");
+
+        let whole = edited(&half, TEAMS, r#"r.expr("")"#, r#"r.expr("x")"#);
+        assert!(!server.plan(&whole).expect("plans").steps.is_empty());
+    }
+}
+
+#[test]
+fn a_check_does_not_keep_the_function_for_another_type() {
+    let table = |column: &str, rest: &str, check: &str| {
+        let text = format!(
+            "sql_kind = 'table'\ncolumns = [{{ name = '{column}', {rest} }}]\n\
+             checks = [{{ name = '{check}', sql = '{column} > 0', function = 'row => row(\"{column}\").gt(0)' }}]"
+        );
+        files(&[("shop/t.toml", &text)])
+    };
+    let server = Fixture::with(&table("n", "type = 'smallint'", "positive"));
+    for wider in [
+        table("n", "type = 'bigint'", "positive"),
+        table("m", "type = 'bigint', renamed_from = 'n'", "positive"),
+    ] {
+        let error = server.plan(&wider).expect_err("a bigint may be a string").to_string();
+        assert!(error.contains("shop/t.toml:3") && error.contains("which gets another type"), "{error}");
+    }
+    for harmless in [
+        table("n", "type = 'integer'", "positive"),
+        table("m", "type = 'smallint', renamed_from = 'n'", "positive"),
+        table("n", "type = 'bigint'", "confirmed"),
+    ] {
+        assert!(!server.plan(&harmless).expect("plans").steps.is_empty());
+    }
+}
+
+#[test]
+fn enums_sequences_and_functions_are_not_counted_as_tables() {
+    // Four tables, one of deleted rows, and a view.
+    assert_eq!(schema(&long_form()).table_count(), 6);
+}
+
+#[test]
 fn a_note_that_no_abbreviation_gives_stays() {
     let table = "sql_kind = 'table'\ncolumns = [{ name = 'n', type = 'integer', default = 4 }]\n\
         sql.primary_key = 'own'\nsql.columns.n.default = { sql = '3', reql = '3' }";

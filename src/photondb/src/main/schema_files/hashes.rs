@@ -1,4 +1,4 @@
-//! The hidden file by which `pull` tells the files that a server has seen from those with edits that would be lost.
+//! The hidden file that lists the versions of files that a server has seen, so that `pull` overwrites no edit.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -32,7 +32,8 @@ pub(super) fn expand(document: &mut Document, types: &Types, is_of_sql: bool) ->
     let written_checks = checks.len();
 
     for (position, column) in columns.iter_mut().enumerate() {
-        let (name, place) = (name_of(column), format!("columns[{position}]"));
+        let name = name_of(column);
+        let place = format!("columns[{position}]");
         let mut note = notes.get(&name).cloned().unwrap_or_else(nothing);
         if let Some(written) = text(&note, "type") {
             let ty = types.require(document, &format!("sql.columns.{name}.type"), &written)?;
@@ -144,7 +145,8 @@ fn sequence_of(sql: &str) -> Option<&str> {
 
 /// The note that SQL makes for a default that is a plain value.
 fn literal_default(column: &Datum, note: &Datum) -> Option<Datum> {
-    let (value, ty) = (column.get("default")?, text(column, "type")?);
+    let value = column.get("default")?;
+    let ty = text(column, "type")?;
     let quoted = |text: &str| format!("'{}'", text.replace('\'', "''"));
     let sql = match &value {
         _ if ty == "jsonb"

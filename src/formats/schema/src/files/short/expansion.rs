@@ -91,8 +91,10 @@ fn expand_enum(document: &mut Document, note: Option<Datum>) -> Result<(), Mista
     let is_label =
         |(position, label): (usize, &Datum)| label.as_str().is_some() && !labels[..position].contains(label);
     take(&mut document.root, "oid");
-    let note = note.filter(|_| labels.iter().enumerate().all(is_label));
-    let note = note.ok_or_else(|| document.expected("labels", "a list of different strings"))?;
+    let note = match note {
+        Some(note) if labels.iter().enumerate().all(is_label) => note,
+        _ => return Err(document.expected("labels", "a list of different strings")),
+    };
     imply(&mut document.root, &["sql", "enumeration"], note);
     document.source.alias("sql.enumeration", "labels");
     Ok(())
