@@ -114,6 +114,12 @@ impl Site {
     fn index(&self, table: &str, arguments: &str) {
         self.admin(&format!("r.table('{table}').indexCreate({arguments})"));
         self.admin(&format!("r.table('{table}').indexWait()"));
+
+        // The catalog records this in the background, and any change of the metadata ends the kept lookups.
+        let id = self.table_id(table);
+        while self.services.catalog.state().table_by_id(id).unwrap().indexes.values().any(|it| !it.ready) {
+            std::thread::sleep(Duration::from_millis(1));
+        }
     }
 
     fn add_user(&self, name: &str, role: Option<Role>) {
