@@ -303,8 +303,9 @@ fn replicas_move_when_servers_leave_and_join() {
 
     // All of these belong to the last shard.
     run(&ann, "r.table('t').insert(r.range(600, 12000).map(id => ({id: id})))");
-    let sizes = "r.table('t').info()('doc_count_estimates').distinct()";
-    wait("shards of equal sizes", || (run(&bob, sizes) == "[2000]").then_some(()));
+    // The leader may rebalance during the insert. The rest then stays in the last shard, up to 1.5 times its share.
+    let is_even = "r.table('t').info()('doc_count_estimates').do(sizes => sizes.sum().eq(12000).and(sizes.max().le(3000)))";
+    wait("shards of similar sizes", || (run(&bob, is_even) == "true").then_some(()));
 }
 
 #[test]
