@@ -109,26 +109,26 @@ provide() {
 install_programs() {
   provide actionlint from_conda actionlint actionlint actionlint=1.7
   provide Helm from_conda helm helm kubernetes-helm=4.1.3
-  provide Kubernetes from_conda kubernetes kube-apiserver kubernetes-server=1.34 kubernetes-client=1.34 etcd rclone
   provide mdBook from_conda mdbook mdbook mdbook=0.5.2
   provide Prometheus from_debian promtool prometheus
   provide Redis from_conda redis redis-server redis-server=7.2
-  provide SeaweedFS from_conda seaweedfs weed seaweedfs=4.18
   provide capnp from_debian capnp capnproto
   provide Chromium from_debian "${PHOTONDB_CHROMIUM:-chromium}" chromium
-  provide Golang install_go
   provide Java install_java
   provide LibreOffice from_debian soffice libreoffice-calc-nogui
   provide OpenSSL from_debian openssl openssl
   provide PostgreSQL from_debian "${PHOTONDB_POSTGRES_BIN:-/usr/lib/postgresql/15/bin}/initdb" postgresql-15
-  provide snowball-data from_debian /usr/share/snowball/data snowball-data
   provide tmux from_debian tmux tmux
   provide "user namespaces" unshare --map-root-user --mount true
   if [ "${PHOTONDB_LONG:-0}" = 1 ]; then
+    provide Golang install_go
+    provide Kubernetes from_conda kubernetes kube-apiserver kubernetes-server=1.34 kubernetes-client=1.34 etcd rclone
     provide PgBouncer from_debian /usr/sbin/pgbouncer pgbouncer
     provide Postfix unpack_postfix
     provide rethinkdb-go install_go_suite
     provide Ruby install_ruby
+    provide SeaweedFS from_conda seaweedfs weed seaweedfs=4.18
+    provide snowball-data from_debian /usr/share/snowball/data snowball-data
   fi
   install_cargo_tool cargo-nextest 0.9.132
 }

@@ -1,4 +1,4 @@
-// Replays what one replica has done in runs of the seeded simulation. `cargo test -p photondb-sdk` writes the file.
+// Replays what one replica has done in runs of the seeded simulation. The test `replicas` of `tests/sdk` writes the file.
 import { existsSync, readFileSync } from "node:fs";
 import { expect, test, vi } from "vitest";
 import { Exchange } from "../src/sync/exchange.js";

@@ -20,7 +20,7 @@ fn keys_are_measured() {
 }
 
 #[test]
-#[ignore = "needs Redis"]
+#[ignore = "long run; needs Redis"]
 fn trees_are_measured() {
     let redis = format!("--redis-server={}", redis_program("redis-server").display());
     let output = run("--tree", &["--documents=300", "--feeds=500", &redis]);

@@ -9,6 +9,7 @@ fn write(folder: &Path, text: &str) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn errors_name_the_line_and_the_allowed_values() {
     let folder = tempfile::tempdir().expect("a folder");
     for (text, line, message) in [

@@ -123,7 +123,7 @@ fn regions() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn partitions() {
     let mut terminal = Terminal::new();
     terminal.follow("partitions.md");

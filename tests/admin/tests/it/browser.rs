@@ -1,6 +1,6 @@
 //! The pages in Chromium, with a real server.
 //!
-//! `.ci/run` opens every page, and does the everyday jobs. The other tests belong to `.ci/run long`.
+//! `.ci/run` opens every page, and edits related tables. The other tests belong to `.ci/run long`.
 
 use std::ffi::OsStr;
 use std::process::Command;
@@ -28,7 +28,7 @@ fn explorer() {
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "long run; needs Chromium"]
 fn texts_and_databases_of_queries() {
     run("notebook.spec.ts");
 }
@@ -40,32 +40,32 @@ fn outcomes_of_queries() {
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "long run; needs Chromium"]
 fn manual() {
     let parts = workspace_root().join("static/src/manual/parts.ts");
     run_with("manual.spec.ts", &[("PHOTONDB_PARTS", parts.as_ref())]);
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "long run; needs Chromium"]
 fn logins() {
     run("logins.spec.ts");
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "long run; needs Chromium"]
 fn graphql() {
     run("graphql.spec.ts");
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "long run; needs Chromium"]
 fn grid() {
     run("grid.spec.ts");
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "long run; needs Chromium"]
 fn scripts() {
     let guide = workspace_root().join("docs/guide/workbench.md");
     run_with("scripts.spec.ts", &[("PHOTONDB_GUIDE", guide.as_ref())]);
@@ -73,7 +73,7 @@ fn scripts() {
 
 /// Runs the code that the pages write, with the official drivers.
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "long run; needs Chromium"]
 fn copied_code() {
     let python = PythonClient::fetch().expect("the Python driver").command();
     let node = JavascriptClient::fetch().expect("the JavaScript driver").command();
@@ -95,7 +95,7 @@ fn sql() {
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "long run; needs Chromium"]
 fn declared_tables() {
     run("declared.spec.ts");
 }
@@ -205,7 +205,7 @@ fn views() {
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "long run; needs Chromium"]
 fn schema_files() {
     run("schema.spec.ts");
 }
@@ -235,13 +235,13 @@ fn search() {
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "long run; needs Chromium"]
 fn everyday_jobs() {
     run("everyday.spec.ts");
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "long run; needs Chromium"]
 fn keyboard() {
     run("keyboard.spec.ts");
 }
@@ -279,20 +279,20 @@ fn connections() {
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "long run; needs Chromium"]
 fn change_log_and_replicas() {
     run("sync.spec.ts");
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "long run; needs Chromium"]
 fn trees() {
     let port = free_port().expect("a port").to_string();
     run_with_server("trees.spec.ts", &["--tree-port", &port], &[("PHOTONDB_TEST_TREE_PORT", port.as_ref())]);
 }
 
 #[test]
-#[ignore = "needs Chromium, PostgreSQL and Redis"]
+#[ignore = "long run; needs Chromium, PostgreSQL and Redis"]
 fn the_page_about_protocols() {
     let redis = redis_program("redis-cli");
     let [postgres, resp] = [(); 2].map(|()| free_port().expect("a port").to_string());
@@ -333,7 +333,7 @@ fn mishaps_with_the_server() {
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "long run; needs Chromium"]
 fn outcomes_of_operating() {
     run("operating.spec.ts");
 }
@@ -375,7 +375,7 @@ fn users() {
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "long run; needs Chromium"]
 fn keys_accounts_and_rules() {
     run("auth.spec.ts");
 }
@@ -399,14 +399,14 @@ fn mail() {
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "long run; needs Chromium"]
 fn plugins() {
     run("plugins.spec.ts");
 }
 
 /// Restores the backup that the page has downloaded, and checks its documents.
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "long run; needs Chromium"]
 fn backups() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let fetched = folder.path().join("fetched.tar");
@@ -429,7 +429,7 @@ fn backups() {
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "long run; needs Chromium"]
 fn continuous_backup() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     // The page first shows a failure, because a file is in the way.

@@ -28,6 +28,7 @@ const PROGRAM: &str = r#"
     await notes.getAll("a", { index: "due" }).run();"#;
 
 #[test]
+#[ignore = "long run"]
 fn written_types_compile() {
     let build_folder = BuildFolder::open().expect("the packages can be fetched");
     let project = build_folder.project();

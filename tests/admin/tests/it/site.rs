@@ -37,7 +37,7 @@ fn build_pages(pages: &[(&str, &str)]) -> ScriptOutput {
 }
 
 #[test]
-#[ignore = "needs mdBook and Chromium"]
+#[ignore = "long run; needs mdBook and Chromium"]
 fn the_site_has_working_links_and_a_search() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let site = folder.path().join("site");

@@ -18,11 +18,13 @@ fn passwords_and_sessions() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn providers_and_browser_logins() {
     run("scripts/accounts/providers.js", 6);
 }
 
 #[test]
+#[ignore = "long run"]
 fn mails_and_own_accounts() {
     run_with_mail("scripts/accounts/mail.js", 12, &[]);
 }

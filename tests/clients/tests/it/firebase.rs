@@ -84,6 +84,7 @@ fn the_client_in_node() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn the_client_in_node_through_a_follower() {
     let folder = tempfile::tempdir().expect("a folder");
     let start = |name: &str, arguments: &[&str]| {
@@ -98,7 +99,7 @@ fn the_client_in_node_through_a_follower() {
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "long run; needs Chromium"]
 fn the_client_in_chromium() {
     let mut node = node();
     Browser::find().unwrap_or_else(|error| panic!("{error}")).prepare(&mut node);
@@ -111,6 +112,7 @@ fn the_library_for_tests_of_rules() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn the_chat_of_the_guide_prints_what_it_shows() {
     let site = Site::start(&EMULATOR);
     site.load(&site.guide("sh")[0]);

@@ -29,6 +29,7 @@ fn python(flags: &[&str], prepare: impl FnOnce(&mut Command, &Server)) -> String
 }
 
 #[test]
+#[ignore = "long run"]
 fn every_operation_of_the_library_works() {
     let output = python(&["--tree-emulator"], |command, _| {
         command.arg(file("scripts/firebase/admin_session.py"));
@@ -37,6 +38,7 @@ fn every_operation_of_the_library_works() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn id_tokens_keep_their_uids() {
     let output = python(&[], |command, server| {
         let ports =
@@ -47,6 +49,7 @@ fn id_tokens_keep_their_uids() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn the_example_of_the_guide_prints_what_it_shows() {
     let program = blocks(&["tree.md"], "python").concat();
     let output = python(&["--tree-emulator"], |command, server| {

@@ -86,6 +86,7 @@ impl Site {
 }
 
 #[test]
+#[ignore = "long run"]
 fn the_client_passes_its_own_tests() {
     let site = Site::start();
     let output = site.python(&["-m".as_ref(), "pytest".as_ref(), site.unpack_tests().as_ref()]);

@@ -48,7 +48,7 @@ fn address(server: &Server) -> String {
 }
 
 #[test]
-#[ignore = "needs Golang"]
+#[ignore = "long run; needs Golang"]
 fn program_passes_the_linters_and_prints_its_comments() {
     let package = Package::new();
     assert_eq!(package.run(Command::new("gofmt"), &["-d", "."]), "");

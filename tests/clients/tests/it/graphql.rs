@@ -29,27 +29,32 @@ fn schemas_values_and_mutations() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn random_operations_answer_like_the_reference_executor() {
     let rounds = if photondb_sample::omits("most random operations") { 100 } else { 2000 };
     at_one_server("random.js", vec![("PHOTONDB_GRAPHQL_ROUNDS", rounds)]);
 }
 
 #[test]
+#[ignore = "long run"]
 fn subscriptions() {
     at_one_server("live.js", Vec::new());
 }
 
 #[test]
+#[ignore = "long run"]
 fn reads_and_limits() {
     at_one_server("limits.js", Vec::new());
 }
 
 #[test]
+#[ignore = "long run"]
 fn audits_and_generated_types() {
     at_one_server("tools.js", Vec::new());
 }
 
 #[test]
+#[ignore = "long run"]
 fn clients_continue_through_a_failover() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = Cluster::start_with_http_and(folder.path(), &ARGUMENTS.map(str::to_owned), |_| ())

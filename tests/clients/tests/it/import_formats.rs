@@ -25,16 +25,19 @@ fn workbooks_and_exports_of_mongodb() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn exported_workbooks_have_types_and_no_formulas() {
     run(&["exported_workbook"], 1);
 }
 
 #[test]
+#[ignore = "long run"]
 fn number_formats_of_workbooks() {
     run(&["number_formats"], 2);
 }
 
 #[test]
+#[ignore = "long run"]
 fn exports_and_dumps_are_not_converted() {
     run(&["round_trips"], 7);
 }

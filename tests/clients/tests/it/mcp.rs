@@ -13,11 +13,13 @@ const ARGUMENTS: [&str; 3] =
     ["--restricted-rows-read=500", "--restricted-rate=100000", "--restricted-time-ms=120000"];
 
 #[test]
+#[ignore = "long run"]
 fn every_tool_answers() {
     run("tools.js");
 }
 
 #[test]
+#[ignore = "long run"]
 fn a_read_only_session_changes_nothing() {
     run("read_only.js");
 }
@@ -33,6 +35,7 @@ fn no_tool_reaches_credentials() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn results_are_limited_in_size_and_time() {
     run("limits.js");
 }

@@ -10,6 +10,7 @@ const TIMEOUT: Duration = Duration::from_secs(300);
 const PACKAGES: [&str; 4] = ["rethinkdb==2.4.10.post1", "pandas==3.1.2", "numpy==2.4.6", "tzdata==2026.6"];
 
 #[test]
+#[ignore = "long run"]
 fn calendar_windows_equal_those_of_pandas() {
     let packages = PythonClient::fetch_packages("python-2.4.10.post1-pandas-3.1.2-tzdata-2026.6", &PACKAGES);
     let guide = std::fs::read_to_string(workspace_root().join("docs/guide/series.md")).expect("a page");

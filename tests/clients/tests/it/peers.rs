@@ -49,6 +49,7 @@ fn naive_everyday_queries_get_the_answers_of_hand_written_ones() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn every_interface_gives_the_right_answers() {
     for arguments in [
         "--peers --rooms 11 --clients 2 --seconds 0.01 --runs 1",
@@ -65,7 +66,7 @@ fn every_interface_gives_the_right_answers() {
 }
 
 #[test]
-#[ignore = "needs Redis"]
+#[ignore = "long run; needs Redis"]
 fn every_delivery_reaches_the_audience() {
     let mut python = PythonClient::fetch().expect("the Python driver can be fetched").command();
     python.arg(workspace_root().join("benches/peers/audience")).arg("--photondb").arg(server_binary());

@@ -30,6 +30,7 @@ const JAVASCRIPT_PACKAGES: [&str; 14] = [
 const BENCHMARKS: &str = "ping_inline,ping_mbulk,set,get,incr,lpush,rpush,lpop,rpop,sadd,hset,spop,zadd,zpopmin,lrange_100,mset,xadd";
 
 #[test]
+#[ignore = "long run"]
 fn python_clients() {
     let mut python =
         PythonClient::fetch_packages(PYTHON_FOLDER, &PYTHON_PACKAGES).expect("the packages").command();
@@ -41,6 +42,7 @@ fn python_clients() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn javascript_clients() {
     let packages = JavascriptClient::fetch_packages(JAVASCRIPT_FOLDER, &JAVASCRIPT_PACKAGES);
     let mut node = packages.expect("the packages").command();

@@ -123,6 +123,7 @@ fn a_redis_is_imported_dumped_and_restored() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn a_kill_while_spreading_or_sweeping_leaves_whole_keys_and_no_other_rows() {
     let folder = tempfile::tempdir().expect("a folder");
     let data = folder.path().join("data");

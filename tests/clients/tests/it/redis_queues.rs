@@ -37,11 +37,13 @@ const PYTHON_SCRIPTS: [&str; 4] =
 const JAVASCRIPT_SCRIPTS: [&str; 3] = ["bullmq_jobs.js", "bull_jobs.js", "socket_io_adapters.js"];
 
 #[test]
+#[ignore = "long run"]
 fn python_applications_at_a_follower() {
     run_at_a_follower(&PYTHON_SCRIPTS);
 }
 
 #[test]
+#[ignore = "long run"]
 fn javascript_applications_at_a_follower() {
     run_at_a_follower(&JAVASCRIPT_SCRIPTS);
 }
@@ -59,6 +61,7 @@ fn javascript_applications_at_a_single_server() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn bullmq_completes_every_accepted_job_when_leaders_are_killed() {
     // Each job is several commits in a row, so the larger number takes hours without `--release`.
     let jobs =

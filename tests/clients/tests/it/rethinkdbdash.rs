@@ -27,6 +27,7 @@ const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 const PASSED_PERCENT_MIN: f64 = 98.0;
 
 #[test]
+#[ignore = "long run"]
 fn own_suite() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let server = Server::start(&folder.path().join("data")).expect("the server starts");
@@ -67,6 +68,7 @@ fn run_suite(port: u16, folder: &Path, expected: &ExpectedFailures, whole: bool)
 }
 
 #[test]
+#[ignore = "long run"]
 fn pool_discovers_servers() {
     let client = JavascriptClient::fetch_packages(FOLDER, &PACKAGES).expect("rethinkdbdash can be fetched");
     let folder = tempfile::tempdir().expect("a temporary folder");

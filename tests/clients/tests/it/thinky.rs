@@ -9,6 +9,7 @@ use photondb_test_support::{Cluster, JavascriptClient, Script, Server, server_bi
 const SCRIPT_TIMEOUT: Duration = Duration::from_secs(180);
 
 #[test]
+#[ignore = "long run"]
 fn an_application_runs_at_a_follower_after_a_failover_and_from_a_dump() {
     let client =
         JavascriptClient::fetch_packages("thinky-2.3.9", &["thinky@2.3.9"]).expect("thinky can be fetched");

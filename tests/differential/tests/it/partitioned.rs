@@ -46,7 +46,7 @@ fn partitions_by_key_equal_one_server() {
 
 /// Keys that are not arrays are hashed whole, so this also covers most of `key`.
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn partitions_by_prefix_equal_one_server() {
     compare("prefix", 500_001);
 }

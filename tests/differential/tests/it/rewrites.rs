@@ -72,6 +72,7 @@ fn compare(port: u16, first_seed: u64, count: u64) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn rewrites_change_no_answer() {
     let folder = tempfile::tempdir().expect("a folder");
     let options =
@@ -81,7 +82,7 @@ fn rewrites_change_no_answer() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn rewrites_change_no_answer_on_partitions() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = PartitionedCluster::start(folder.path(), "key", &WIDE_LIMITS).expect("a cluster");

@@ -112,6 +112,7 @@ fn a_user_sees_what_a_copy_of_the_visible_rows_shows() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn filters_may_use_indexes() {
     with_ready_indexes(Narrowing { rows_min: 0, rows_per_key_min: 1 }, (100_000, 3));
 }
@@ -155,7 +156,7 @@ fn rules_hold_without_their_hidden_indexes() {
 
 /// The queries also begin while hidden indexes are being built.
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn rules_hold_through_a_follower() {
     let folder = tempfile::tempdir().expect("a folder");
     let connect =

@@ -255,6 +255,7 @@ fn directories_without_a_server_are_backed_up_and_damage_is_reported() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn unused_space_can_be_returned() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let data = folder.path().join("data");

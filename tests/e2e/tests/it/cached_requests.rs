@@ -72,6 +72,7 @@ fn each_change_holds_for_the_next_request_at_a_single_server() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn each_change_holds_for_the_next_request_in_a_cluster() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = Cluster::start_with_http(folder.path(), |_| {}).expect("a cluster");

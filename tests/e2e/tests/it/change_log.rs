@@ -96,6 +96,7 @@ fn a_reader_resumes_after_crashes() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn the_command_prints_each_change_once_through_a_failover() {
     let _turn = crate::cluster_turn();
     let folder = tempfile::tempdir().expect("a folder");

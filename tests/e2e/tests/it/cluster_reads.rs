@@ -40,6 +40,7 @@ fn find(connection: &mut Connection, table: &str) -> Value {
 }
 
 #[test]
+#[ignore = "long run"]
 fn reads_run_on_the_server_of_their_client() {
     let folder = tempfile::tempdir().expect("a folder");
     let table = json!([15, ["rows"]]);
@@ -115,6 +116,7 @@ impl Feed {
 
 /// They describe the next leader without an error, and report nothing that has not changed.
 #[test]
+#[ignore = "long run"]
 fn changefeeds_of_system_tables_survive_the_leader() {
     let folder = tempfile::tempdir().expect("a folder");
     let create = |first: &Server| drop(value(&mut connect(first), &json!([60, ["rows"]])));

@@ -49,6 +49,7 @@ fn wait_until(mut condition: impl FnMut() -> bool) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn every_server_serves_all_keys_and_channels() {
     let (_turn, folder) = (cluster_turn(), tempfile::tempdir().expect("a folder"));
     let (mut cluster, proxy) = start(folder.path());
@@ -95,6 +96,7 @@ fn every_server_serves_all_keys_and_channels() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn waits_and_scripts_outlast_the_leader() {
     let _turn = cluster_turn();
     let folder = tempfile::tempdir().expect("a folder");
@@ -172,6 +174,7 @@ impl Drop for StopOnDrop<'_> {
 }
 
 #[test]
+#[ignore = "long run"]
 fn no_acknowledged_increment_is_lost_or_doubled_when_leaders_are_killed() {
     let (_turn, folder) = (cluster_turn(), tempfile::tempdir().expect("a folder"));
     let (mut cluster, proxy) = start(folder.path());

@@ -105,6 +105,7 @@ fn a_kill_withdraws_an_unverified_change_and_repeats_no_number() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn followers_enforce_declarations_across_a_failover() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let mut cluster = Cluster::start(folder.path(), None, &[], create).expect("a cluster");

@@ -259,6 +259,7 @@ fn no_single_permission_reveals_documents_or_passwords() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn followers_reveal_nothing_either() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = Cluster::start(folder.path(), None, &[], |_| {}).expect("a cluster");

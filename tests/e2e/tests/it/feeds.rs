@@ -119,6 +119,7 @@ fn wait_for_changes(
 }
 
 #[test]
+#[ignore = "long run"]
 fn ten_thousand_feeds_get_changes_and_cost_little() {
     let mut fixture = FeedServer::new();
     // Open a first feed before measuring, because it also allocates shared memory.
@@ -164,6 +165,7 @@ fn ten_thousand_feeds_get_changes_and_cost_little() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn the_feeds_of_many_users_get_their_own_changes_and_cost_little() {
     let mut fixture = FeedServer::new();
     fixture.writer.ask("r.table('t').config().update({rules: {owner: 'author'}})").expect("rules");
@@ -188,6 +190,7 @@ fn resident_kilobytes(server: &Server) -> u64 {
 }
 
 #[test]
+#[ignore = "long run"]
 fn a_stalled_reader_is_notified_and_costs_little() {
     let mut fixture = FeedServer::new();
     let mut reader = fixture.server.connect().expect("a connection");

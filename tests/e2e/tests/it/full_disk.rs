@@ -106,7 +106,7 @@ fn deletions_drops_and_expiry_free_a_full_disk() {
 }
 
 #[test]
-#[ignore = "needs user namespaces"]
+#[ignore = "long run; needs user namespaces"]
 fn deletions_free_the_disks_of_a_cluster() {
     let volumes = Volumes::mount(&["ann", "bob", "eve"], SIZE_MB).expect("user namespaces");
     let cluster = Cluster::start(&volumes.folder, None, &SMALL_CACHE, |_| {}).expect("a cluster");

@@ -44,6 +44,7 @@ fn no_protocol_reveals_a_write_before_it_is_durable() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn at_a_follower() {
     run("table.py", 2);
 }
@@ -55,6 +56,7 @@ fn at_a_follower_with_partitions() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn failures_are_the_same_at_a_leader_a_follower_and_a_proxy() {
     run("failures.py", 4);
 }

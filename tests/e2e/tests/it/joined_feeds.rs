@@ -6,6 +6,7 @@ use serde_json::json;
 use crate::reql::{PATIENCE, ask, connect, term_of};
 
 #[test]
+#[ignore = "long run"]
 fn joined_feeds_are_limited_by_memory() {
     let folder = tempfile::tempdir().expect("a folder");
     let arguments = ["--query-memory-max=32", "--total-query-memory-max=32"].map(String::from).to_vec();

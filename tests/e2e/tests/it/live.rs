@@ -109,6 +109,7 @@ fn write_at_random(mut connection: Connection, seed: u64) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn results_stay_right_when_the_leader_is_killed() {
     let _turn = crate::cluster_turn();
     let folder = tempfile::tempdir().expect("a folder");
@@ -251,6 +252,7 @@ fn a_server_never_shows_half_a_transaction() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn a_follower_never_shows_half_a_transaction() {
     let _turn = crate::cluster_turn();
     let folder = tempfile::tempdir().expect("a folder");

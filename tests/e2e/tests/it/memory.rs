@@ -97,6 +97,7 @@ impl Watch<'_> {
 }
 
 #[test]
+#[ignore = "long run"]
 fn memory_stays_close_to_the_cache_size() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let (cache, query) = (CACHE_MEGABYTES.to_string(), QUERY_MEGABYTES.to_string());

@@ -14,6 +14,7 @@ const CHECKS: &str = "not_a_server_error,status_code_conformance,content_type_co
                       response_headers_conformance,response_schema_conformance,unsupported_method";
 
 #[test]
+#[ignore = "long run"]
 fn the_server_matches_its_openapi_description() {
     let client = PythonClient::fetch_packages(FOLDER, &[SCHEMATHESIS]).expect("Schemathesis can be fetched");
     let folder = tempfile::tempdir().expect("a temporary folder");

@@ -62,6 +62,7 @@ fn errors_after_any_write_are_indeterminate() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn writes_that_a_cluster_interrupts_are_indeterminate() {
     let _turn = crate::cluster_turn();
     let folder = tempfile::tempdir().expect("a folder");

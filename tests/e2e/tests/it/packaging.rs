@@ -89,6 +89,7 @@ fn images_contain_what_the_dockerfile_says() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn releases_have_the_notices_of_others_and_normal_versions() {
     run_script("tests/e2e/scripts/release_texts.py");
 }

@@ -102,6 +102,7 @@ fn check_indexes(server: &Server) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn indexes_survive_moves_restarts_backups_and_dumps() {
     let _turn = crate::cluster_turn();
     let mut site = Site::start(1);
@@ -133,6 +134,7 @@ fn indexes_survive_moves_restarts_backups_and_dumps() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn a_missing_group_is_an_error_until_it_returns_or_is_given_up() {
     let _turn = crate::cluster_turn();
     let mut site = Site::start(1);
@@ -220,6 +222,7 @@ fn transfers_keep_their_total_in_reads_backups_and_moves() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn what_needs_one_log_is_refused_and_changes_nothing() {
     let _turn = crate::cluster_turn();
     let site = Site::start(1);
@@ -246,6 +249,7 @@ fn what_needs_one_log_is_refused_and_changes_nothing() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn tags_keep_rows_off_other_servers() {
     let _turn = crate::cluster_turn();
     let site = Site::start(2);

@@ -26,6 +26,7 @@ fn mail_status(server: &Server, is_awaited: impl Fn(&Value) -> bool) -> Value {
 }
 
 #[test]
+#[ignore = "long run"]
 fn a_sign_up_outlives_an_outage_a_failover_and_a_restore() {
     let folder = tempfile::tempdir().expect("a folder");
     let closed_port = free_port().expect("a port");

@@ -96,6 +96,7 @@ fn read(server: &Server, key: Option<&Key>) -> u16 {
 }
 
 #[test]
+#[ignore = "long run"]
 fn a_revocation_holds_at_once_at_a_follower_with_a_lease() {
     let regions = Regions::start([&[CALM]; 3]);
     // The quorum is near, so the third server learns of each change long after its commit.
@@ -119,6 +120,7 @@ fn a_revocation_holds_at_once_at_a_follower_with_a_lease() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn the_preferred_leader_takes_over_under_load_and_returns() {
     let flags: &[&str] = &[CALM, "--leader-tag=eu", "--postgres-port=0"];
     let mut regions = Regions::start([flags; 3]);
@@ -160,6 +162,7 @@ fn the_preferred_leader_takes_over_under_load_and_returns() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn nonvoting_servers_answer_reads_and_are_not_needed_for_writes() {
     let mut regions = Regions::start([&[], &["--nonvoting"], &["--nonvoting", "--postgres-port=0"]]);
     let votes = "r.db('rethinkdb').table('replication').orderBy('name')('votes')";
@@ -282,6 +285,7 @@ fn gather_leaders(regions: &Regions) -> u64 {
 }
 
 #[test]
+#[ignore = "long run"]
 fn joint_commits_draw_the_leaders_of_their_groups_without_failing() {
     let regions = start_with_sql();
     create_users(regions.server(0), "parted", THREE_GROUPS);

@@ -147,6 +147,7 @@ fn start_all(cluster: &mut Cluster) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn servers_stop_in_any_order() {
     let folder = tempfile::tempdir().expect("a folder");
     let create = |server: &Server| {

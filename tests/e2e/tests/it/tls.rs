@@ -232,6 +232,7 @@ fn the_python_driver_connects_with_tls() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn the_javascript_driver_connects_with_tls() {
     run(JavascriptClient::fetch().expect("the JavaScript driver can be fetched").command(), "tls.js");
 }

@@ -44,6 +44,7 @@ fn use_credentials(server: &Server, leader: &Server, namespace: &str) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn followers_and_proxies_check_credentials_while_the_leader_has_no_tree_port() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut cluster = Cluster::start_with_http(folder.path(), |_| {}).expect("a cluster");

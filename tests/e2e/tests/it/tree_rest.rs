@@ -14,6 +14,7 @@ fn rest(server: &Server, route: &str, body: &Value) -> (u16, Value) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn every_server_answers_and_a_write_without_a_leader_is_refused() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut cluster = Cluster::start(folder.path(), None, &EMULATOR, |_| {}).expect("a cluster");

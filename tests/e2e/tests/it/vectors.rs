@@ -123,6 +123,7 @@ fn entries(connection: &mut Connection) -> u64 {
 }
 
 #[test]
+#[ignore = "long run"]
 fn searches_are_right_after_kills() {
     let seed = std::env::var(SEED_VARIABLE).ok().and_then(|seed| seed.parse().ok());
     let seed = seed.unwrap_or_else(photondb_sample::seed);

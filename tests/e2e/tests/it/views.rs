@@ -50,6 +50,7 @@ fn assert_equal(connection: &mut Connection) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn every_change_counts_once_after_kills_and_in_backups() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let (folder, random) = (folder.path(), SeededRandom::new(3));
@@ -92,6 +93,7 @@ fn views_are_live_after_a_dump() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn followers_serve_views_while_the_leader_is_replaced() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let random = SeededRandom::new(4);

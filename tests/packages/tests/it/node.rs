@@ -27,6 +27,7 @@ fn check_installation(project: &Project) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn the_tarball_of_a_release_works() {
     let project = Project::new();
     run(npm_install(&project)
@@ -54,6 +55,7 @@ fn the_tarball_of_a_release_works() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn the_packages_for_a_registry_work() {
     let project = Project::new();
     run(&mut npm_install(&project));
@@ -63,6 +65,7 @@ fn the_packages_for_a_registry_work() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn npm_installs_from_a_git_url() {
     let project = Project::new();
     run(npm_install(&project)

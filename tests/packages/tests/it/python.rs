@@ -32,6 +32,7 @@ fn check_installation(project: &Project) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn the_wheel_of_a_release_works() {
     let project = Project::new();
     run(pip_install(&project).args(project.release("wheel")));

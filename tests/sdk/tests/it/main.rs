@@ -15,6 +15,7 @@ fn queries_and_logins() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn accounts_and_mail() {
     Package::open().run("vitest", &["run", "account.test"]);
 }
@@ -27,42 +28,50 @@ fn live_queries() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn presence() {
     Package::open().run("vitest", &["run", "presence"]);
 }
 
 #[test]
+#[ignore = "long run"]
 fn teams_through_losses_and_deploys() {
     let _is_sample = photondb_sample::omits("more seeds, with more writes");
     Package::open().run("vitest", &["run", "teams.test"]);
 }
 
 #[test]
+#[ignore = "long run"]
 fn rules_for_fields() {
     Package::open().run("vitest", &["run", "test/fields.test"]);
 }
 
 #[test]
+#[ignore = "long run"]
 fn stored_functions() {
     Package::open().run("vitest", &["run", "test/functions.test"]);
 }
 
 #[test]
+#[ignore = "long run"]
 fn restored_applications() {
     Package::open().run("vitest", &["run", "test/restores.test"]);
 }
 
 #[test]
+#[ignore = "long run"]
 fn idempotency_keys() {
     Package::open().run("vitest", &["run", "test/idempotency.test"]);
 }
 
 #[test]
+#[ignore = "long run"]
 fn generated_types() {
     Package::open().run("vitest", &["run", "generated-types"]);
 }
 
 #[test]
+#[ignore = "long run"]
 fn replicas() {
     let run = |seed| photondb_simulation::run_replicas(seed, None).expect("a correct run").replay;
     let runs: Vec<_> = (1..=photondb_sample::size(30, 300, "replayed runs")).map(run).collect();
@@ -78,18 +87,19 @@ fn replicas_answer_as_the_server_does() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn installed_package_and_guides() {
     Package::open().run("vitest", &["run", "package"]);
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "long run; needs Chromium"]
 fn hooks_in_a_browser() {
     Package::open().run_in_browser(&["hooks"]);
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "long run; needs Chromium"]
 fn example_in_a_browser() {
     Package::open().run_in_browser(&["example", "--grep", "two users"]);
 }
@@ -101,7 +111,7 @@ fn accounts_in_a_browser() {
 }
 
 #[test]
-#[ignore = "needs Chromium"]
+#[ignore = "long run; needs Chromium"]
 fn example_through_a_failover() {
     Package::open().run_in_browser(&["example", "--grep-invert", "two users"]);
 }

@@ -9,6 +9,7 @@ use photondb_differential::{World, judge_seed};
 const QUERIES: u64 = 300;
 
 #[test]
+#[ignore = "long run"]
 fn evicted_tables_agree_with_arrays() {
     compare(&|options| photondb_shards::open_evicted(options).map(|(database, _)| database));
 }

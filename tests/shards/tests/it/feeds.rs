@@ -72,6 +72,7 @@ fn random_write(random: &SeededRandom) -> String {
 }
 
 #[test]
+#[ignore = "long run"]
 fn feeds_of_evicted_documents_equal_their_queries() {
     let (database, _) = photondb_shards::open_evicted(&DatabaseOptions::in_memory()).expect("a database");
     follow_random_writes(&database);

@@ -89,6 +89,7 @@ fn a_seed_determines_the_whole_run() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn broken_rules_are_found() {
     for mistake in [
         Mistake::EvaluateTooEarly,

@@ -70,11 +70,13 @@ fn assert_found(mistake: GroupMistake, known_seed: u64, symptom: &str) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn a_snapshot_that_follows_a_moved_table_is_found() {
     assert_found(GroupMistake::ReadNewestHome, 481, "half of transaction");
 }
 
 #[test]
+#[ignore = "long run"]
 fn a_snapshot_with_states_from_both_sides_of_a_move_is_found() {
     assert_found(GroupMistake::IgnoreLaterMoves, 16, "half of transaction");
 }
@@ -85,6 +87,7 @@ fn a_statement_with_a_write_and_without_an_earlier_commit_is_found() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn reads_that_are_validated_behind_a_fence_are_found() {
     assert_found(GroupMistake::PassFencesWithReads, 1, "Cycle");
 }
@@ -105,6 +108,7 @@ fn a_validation_that_ends_at_a_push_is_found() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn a_decision_that_is_forgotten_too_early_is_found() {
     assert_found(GroupMistake::ForgetDecisionsEarly, 36, "LostAppend");
 }
@@ -120,11 +124,13 @@ fn a_backup_that_orders_joint_commits_by_time_is_found() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn a_backup_that_does_not_wait_for_a_move_is_found() {
     assert_found(GroupMistake::MergeAcrossMoves, 225, "restored backup");
 }
 
 #[test]
+#[ignore = "long run"]
 fn restored_servers_that_elect_each_other_are_found() {
     assert_found(GroupMistake::TrustRestoredDisks, 19, "without acknowledged entries");
 }

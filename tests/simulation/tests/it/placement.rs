@@ -26,6 +26,7 @@ fn clusters_heal_and_balance_at_a_bounded_rate() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn planted_mistakes_are_found() {
     for (mistake, symptom) in [
         (PlacementMistake::IgnoreCopies, "still copying"),

@@ -63,14 +63,14 @@ fn over_http_and_after_a_restart() {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "long run; needs Python"]
 fn on_the_command_line() {
     let folder = TempDir::new().expect("a folder");
     run_statements(&start(&folder), "command_line");
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "long run; needs Python"]
 fn at_the_port_of_a_follower() {
     let folder = TempDir::new().expect("a folder");
     let cluster = Cluster::start(folder.path(), None, &PORT, |_| {}).expect("a cluster");
@@ -79,7 +79,7 @@ fn at_the_port_of_a_follower() {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "long run; needs Python"]
 fn beside_other_clients() {
     let folder = TempDir::new().expect("a folder");
     let mut script = python("../administration/scenarios.py");

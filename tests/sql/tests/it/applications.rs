@@ -88,7 +88,7 @@ fn interpreter(extension: &str, packages: &[&str], folder: &Path) -> (Command, O
 }
 
 #[test]
-#[ignore = "needs Python and PostgreSQL"]
+#[ignore = "long run; needs Python and PostgreSQL"]
 fn django() {
     run("django.py", &["django==5.2.20", PSYCOPG]);
 }
@@ -100,7 +100,7 @@ fn prisma() {
 }
 
 #[test]
-#[ignore = "needs Node"]
+#[ignore = "long run; needs Node"]
 fn knex() {
     run("knex.js", &["knex@3.3.0", PG]);
 }

@@ -99,7 +99,7 @@ fn psql_lists_databases_and_users() {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "long run; needs Python"]
 fn sqlalchemy_and_asyncpg() {
     let packages = ["sqlalchemy==2.1.9", "psycopg[binary]==3.3.10", "asyncpg==0.32.0"];
     let python =

@@ -131,7 +131,7 @@ fn psycopg() {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "long run; needs Python"]
 fn asyncpg() {
     Site::secured().run(python("asyncpg_session.py"));
 }
@@ -148,7 +148,7 @@ fn node_postgres() {
 }
 
 #[test]
-#[ignore = "needs Java"]
+#[ignore = "long run; needs Java"]
 fn jdbc() {
     let mut java = Command::new("java");
     java.args(["-XX:TieredStopAtLevel=1", "-Duser.timezone=Asia/Kolkata", "-cp", JDBC_DRIVER]);
@@ -168,7 +168,7 @@ fn psql_copies_and_sets() {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "long run; needs PostgreSQL"]
 fn pgbench() {
     let site = Site::start(false, &[]);
     let run = |arguments: &str| {
@@ -251,7 +251,7 @@ fn pg_dump_saves_a_view_of_reql_as_a_table() {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL"]
+#[ignore = "long run; needs PostgreSQL"]
 fn postgresql_makes_the_same_of_our_dump_as_of_the_definitions() {
     let postgres = photondb_sql::Postgres::start();
     let mut shell = Command::new("sh");
@@ -273,7 +273,7 @@ fn logins_at_a_single_server() {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "long run; needs Python"]
 fn logins_at_a_follower_and_a_proxy_while_the_leader_has_no_port() {
     let folder = tempfile::tempdir().expect("a folder");
     let (cluster, follower) = Site::follower(folder.path());

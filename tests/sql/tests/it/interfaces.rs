@@ -43,7 +43,7 @@ fn http() {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "long run; needs Python"]
 fn logins_and_subscriptions() {
     let folder = tempfile::tempdir().expect("a folder");
     // The defaults are too low for a debug build on a busy machine, and for a fast one.
@@ -54,7 +54,7 @@ fn logins_and_subscriptions() {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "long run; needs Python"]
 fn subscriptions_in_a_cluster() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = Cluster::start_with_http(folder.path(), |_| ()).expect("a cluster");
@@ -92,7 +92,7 @@ fn command_line() {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "long run; needs Python"]
 fn through_a_proxy() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = Cluster::start_with_http(folder.path(), |_| ()).expect("a cluster");

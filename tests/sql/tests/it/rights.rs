@@ -133,7 +133,7 @@ fn a_single_server_withdraws_rights() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn followers_and_proxies_withdraw_rights() {
     let folder = TempDir::new().expect("a folder");
     let cluster = Cluster::start(folder.path(), None, &FLAGS, |_| {}).expect("a cluster");

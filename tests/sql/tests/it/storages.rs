@@ -22,32 +22,32 @@ fn run(arguments: &[&str], service: Option<(&str, PathBuf)>) {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "long run; needs Python"]
 fn directories_and_the_guide() {
     run(&["directories.py"], None);
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "long run; needs Python"]
 fn procedures_and_restored_tables() {
     run(&["other_ports.py"], None);
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "long run; needs Python"]
 fn imports_of_parquet_files() {
     run(&["imports.py"], None);
 }
 
 #[test]
-#[ignore = "needs Python and SeaweedFS"]
+#[ignore = "long run; needs Python and SeaweedFS"]
 fn s3() {
     let weed = installed_program("seaweedfs", "weed");
     run(&["object_stores.py", "ObjectStores.test_s3"], Some(("WEED", weed)));
 }
 
 #[test]
-#[ignore = "needs Python and Node"]
+#[ignore = "long run; needs Python and Node"]
 fn azure() {
     let packages = JavascriptClient::fetch_packages("azurite-3.35.0", &["azurite@3.35.0"])
         .expect("Azurite can be fetched");
@@ -56,13 +56,13 @@ fn azure() {
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "long run; needs Python"]
 fn mock_of_google() {
     run(&["object_stores.py", "ObjectStores.test_google", "ObjectStores.test_google_failures"], None);
 }
 
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "long run; needs Python"]
 fn client_options_of_the_environment() {
     run(&["object_stores.py", "Environment"], None);
 }

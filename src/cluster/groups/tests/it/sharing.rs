@@ -10,6 +10,7 @@ use crate::server::{Server, insert, wait};
 const SHARDS: usize = 6;
 
 #[test]
+#[ignore = "long run"]
 fn databases_share_groups_once_a_server_has_many() {
     let server = Server::start(None);
     let names: Vec<_> = (0..12).map(|number| format!("tenant_{number}")).collect();

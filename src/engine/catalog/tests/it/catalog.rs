@@ -364,6 +364,7 @@ fn observers_see_the_author_of_each_change() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn many_tables() {
     const TABLES: usize = 2000;
     let server = new_server();

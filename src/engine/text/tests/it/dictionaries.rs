@@ -67,7 +67,7 @@ fn misses(name: &str, words: &[&str]) -> Vec<String> {
 }
 
 #[test]
-#[ignore = "needs snowball-data"]
+#[ignore = "long run; needs snowball-data"]
 fn words_are_found_in_each_spelling_and_by_each_prefix() {
     assert!(Path::new(FOLDER).exists(), "Debian's package snowball-data is not installed");
     let count = photondb_sample::size(150, 5000, "words of each language");

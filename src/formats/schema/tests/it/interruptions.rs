@@ -91,6 +91,7 @@ fn access(fixture: &Fixture) -> BTreeSet<String> {
 }
 
 #[test]
+#[ignore = "long run"]
 fn every_interruption_is_safe_and_can_be_continued() {
     let whole = filled();
     let mut allowed = access(&whole);

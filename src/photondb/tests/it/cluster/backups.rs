@@ -51,6 +51,7 @@ fn a_partitioned_table_is_restored_with_its_replicas() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn the_sets_of_an_earlier_leader_are_listed() {
     let folder = TempDir::new().expect("a folder");
     let mut servers = cluster(folder.path());

@@ -93,7 +93,7 @@ fn connect_all(ports: &[u16], key: &str) -> Vec<Client> {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn keys_and_records_work_at_every_server_and_survive_the_leader() {
     let folder = tempfile::tempdir().expect("a folder");
     let (mut servers, mut ports) = start(folder.path());

@@ -57,6 +57,7 @@ fn statistics_include_groups(server: &Server, cache_mb: &str) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn reads_of_partitions_are_counted() {
     let folder = TempDir::new().expect("a folder");
     let [ann, bob, _eve] = cluster(folder.path());
@@ -77,6 +78,7 @@ fn reads_of_partitions_are_counted() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn table_is_partitioned_listed_and_returned() {
     let folder = TempDir::new().expect("a folder");
     let [ann, bob, _eve] = cluster(folder.path());
@@ -95,6 +97,7 @@ fn table_is_partitioned_listed_and_returned() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn unavailable_group_is_reported_and_its_files_are_checked() {
     let folder = TempDir::new().expect("a folder");
     let [ann, bob, mut eve] = cluster(folder.path());

@@ -159,7 +159,7 @@ pub(super) fn start_proxy(
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn live_queries_logins_and_the_audit_log_survive_the_leader() {
     let folder = TempDir::new().expect("a folder");
     let (mut servers, certificates) = start_cluster(folder.path(), &["ann", "bob", "eve"], &["--audit-log"]);
@@ -206,7 +206,7 @@ fn live_queries_logins_and_the_audit_log_survive_the_leader() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn health_checks_and_metrics_describe_the_server_that_is_asked() {
     let folder = TempDir::new().expect("a folder");
     let (mut servers, certificates) = start_cluster(folder.path(), &["ann", "bob"], &[]);
@@ -274,7 +274,7 @@ fn a_proxy_does_not_spare_clients_their_certificates() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn http_clients_of_a_proxy_do_not_notice_that_the_leader_stops() {
     let folder = TempDir::new().expect("a folder");
     let (mut servers, _) = start_cluster(folder.path(), &["ann", "bob", "eve"], &[]);

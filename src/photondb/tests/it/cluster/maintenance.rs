@@ -24,7 +24,7 @@ fn signal(server: &Server, name: &str) {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn readiness_is_lost_without_a_leader_and_liveness_only_without_progress() {
     let folder = TempDir::new().expect("a folder");
     let [ann, bob, eve] = cluster(folder.path());
@@ -53,7 +53,7 @@ fn readiness_is_lost_without_a_leader_and_liveness_only_without_progress() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn only_one_of_three_servers_may_stop() {
     let folder = TempDir::new().expect("a folder");
     let [ann, bob, mut eve] = cluster(folder.path());

@@ -30,7 +30,7 @@ fn count(server: &Server) -> Datum {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn servers_that_could_not_work_do_not_join() {
     let folder = TempDir::new().expect("a folder");
     let (ann, mut bob) = (first(&folder), Server::new(folder.path(), "bob"));
@@ -57,7 +57,7 @@ fn servers_that_could_not_work_do_not_join() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn copy_of_a_running_member_does_not_start() {
     let folder = TempDir::new().expect("a folder");
     let [ann, mut bob, _eve] = cluster(folder.path());
@@ -86,7 +86,7 @@ fn copy_of_a_running_member_does_not_start() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn clusters_with_the_same_secret_stay_apart() {
     let folder = TempDir::new().expect("a folder");
     let mut ann = first(&folder);

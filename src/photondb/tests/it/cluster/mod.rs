@@ -269,7 +269,7 @@ fn acknowledged_writes_survive_every_server() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn servers_are_listed_and_removed() {
     let folder = TempDir::new().expect("a folder");
     let mut servers = cluster(folder.path());
@@ -325,7 +325,7 @@ fn servers_are_listed_and_removed() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn lag_is_reported() {
     let folder = TempDir::new().expect("a folder");
     let [ann, bob, mut eve] = cluster(folder.path());
@@ -478,7 +478,7 @@ fn http_clients_survive_the_leader() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn lost_first_server_founds_no_second_cluster() {
     let folder = TempDir::new().expect("a folder");
     let mut servers = ["ann", "bob", "eve"].map(|name| Server::new(folder.path(), name));

@@ -30,7 +30,7 @@ fn kill_and_forget_log(server: &mut Server) {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn another_server_may_fail_once_a_replacement_is_ready() {
     let folder = TempDir::new().expect("a folder");
     let [ann, mut bob, mut eve] = cluster(folder.path());
@@ -58,7 +58,7 @@ fn another_server_may_fail_once_a_replacement_is_ready() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn group_without_a_quorum_blocks_neither_a_start_nor_the_feeds_of_other_keys() {
     let folder = TempDir::new().expect("a folder");
     let mut servers = cluster(folder.path());
@@ -98,7 +98,7 @@ fn group_without_a_quorum_blocks_neither_a_start_nor_the_feeds_of_other_keys() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn rebalance_gives_partitions_to_a_new_server() {
     let folder = TempDir::new().expect("a folder");
     let [mut ann, mut bob] = ["ann", "bob"].map(|name| Server::new(folder.path(), name));

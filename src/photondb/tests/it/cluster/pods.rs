@@ -165,6 +165,7 @@ fn expect(pod: u32, query: &str, expected: &str) {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
+#[ignore = "long run"]
 fn pods_are_replaced_and_scaled_without_losing_shards() {
     let folder = TempDir::new().expect("a folder");
     let mut set = StatefulSet::new(folder.path());

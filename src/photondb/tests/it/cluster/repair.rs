@@ -20,7 +20,7 @@ fn count(server: &Server) -> Datum {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn last_server_continues_and_lost_ones_cannot_return() {
     let folder = TempDir::new().expect("a folder");
     let [mut ann, mut bob, mut eve] = cluster(folder.path());
@@ -114,7 +114,7 @@ fn repaired_stranger_at_the_address_of_a_member_is_ignored() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn survivor_describes_the_cluster_and_is_repaired_by_a_query() {
     let folder = TempDir::new().expect("a folder");
     let [mut ann, mut bob, mut eve] = cluster(folder.path());

@@ -42,7 +42,7 @@ fn by_role(mut servers: [Server; 3]) -> [Server; 3] {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn servers_recover_from_older_snapshots() {
     let folder = TempDir::new().expect("a folder");
     let [mut former_leader, other, _third] = by_role(sharded(folder.path(), 3, 1));
@@ -101,7 +101,7 @@ fn the_only_server_needs_its_log_or_a_repair() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn servers_are_only_ready_after_they_have_caught_up() {
     let folder = TempDir::new().expect("a folder");
     let [mut ann, mut bob] = ["ann", "bob"].map(|name| Server::new(folder.path(), name));
@@ -156,6 +156,7 @@ fn a_server_that_is_far_behind_copies_once_and_answers_reads() {
 
 #[test]
 #[cfg(target_os = "linux")]
+#[ignore = "long run"]
 fn a_server_restarts_after_its_program_was_replaced() {
     let folder = TempDir::new().expect("a folder");
     // A link needs the file system of the program.
@@ -176,7 +177,7 @@ fn a_server_restarts_after_its_program_was_replaced() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn short_writes_continue_while_a_stopping_leader_waits_for_a_long_one() {
     let folder = TempDir::new().expect("a folder");
     let [mut leader, other, _third] = by_role(cluster(folder.path()));
@@ -201,7 +202,7 @@ fn short_writes_continue_while_a_stopping_leader_waits_for_a_long_one() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn a_stopping_leader_does_not_wait_for_the_clients_of_a_killed_server() {
     let folder = TempDir::new().expect("a folder");
     let [mut leader, other, mut killed] = by_role(cluster(folder.path()));
@@ -215,7 +216,7 @@ fn a_stopping_leader_does_not_wait_for_the_clients_of_a_killed_server() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn feeds_report_the_loss_of_the_majority() {
     let folder = TempDir::new().expect("a folder");
     let mut servers = cluster(folder.path());
@@ -246,7 +247,7 @@ fn feeds_report_the_loss_of_the_majority() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn removing_a_dead_server_waits_for_the_new_replicas() {
     let folder = TempDir::new().expect("a folder");
     let [leader, _other, mut dead] = by_role(sharded(folder.path(), 3, 2));

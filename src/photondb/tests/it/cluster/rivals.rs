@@ -27,7 +27,7 @@ fn first(folder: &TempDir) -> Server {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn a_server_returns_although_it_knows_none_of_the_others() {
     let folder = TempDir::new().expect("a folder");
     let [mut away, bob, eve] = cluster(folder.path());
@@ -41,7 +41,7 @@ fn a_server_returns_although_it_knows_none_of_the_others() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn servers_learn_of_a_repair_from_followers_and_newer_members() {
     let folder = TempDir::new().expect("a folder");
     let [mut ann, bob, mut eve] = cluster(folder.path());
@@ -64,7 +64,7 @@ fn servers_learn_of_a_repair_from_followers_and_newer_members() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn a_snapshot_of_the_only_member_ends_when_others_have_joined() {
     let folder = TempDir::new().expect("a folder");
     let (mut ann, snapshot) = (first(&folder), folder.path().join("snapshot"));
@@ -87,7 +87,7 @@ fn a_snapshot_of_the_only_member_ends_when_others_have_joined() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn a_server_that_has_left_keeps_its_data_until_it_is_admitted() {
     let folder = TempDir::new().expect("a folder");
     let mut ann = first(&folder);

@@ -8,7 +8,7 @@ use super::shards::{run, sharded};
 use super::{term, wait};
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn every_server_applies_the_rules_of_a_sharded_table() {
     let folder = TempDir::new().expect("a folder");
     let servers = sharded(folder.path(), 3, 1);

@@ -127,7 +127,7 @@ fn every_section_with_commands_has_a_test() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn servers_are_removed_only_while_a_majority_remains() {
     let mut guide = Guide::new(2);
     guide.servers[2].kill();
@@ -163,7 +163,7 @@ fn lost_servers_are_replaced() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn servers_return_late_and_from_snapshots() {
     let mut guide = Guide::new(1);
     guide.servers[2].kill();
@@ -182,7 +182,7 @@ fn servers_return_late_and_from_snapshots() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn writes_that_the_majority_has_lost_can_be_kept() {
     let mut guide = Guide::new(3);
     for server in [1, 2] {
@@ -209,7 +209,7 @@ fn writes_that_the_majority_has_lost_can_be_kept() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn wiped_first_server_is_no_healthy_database() {
     let mut guide = Guide::new(2);
     guide.wipe(0);
@@ -243,7 +243,7 @@ fn wiped_first_server_is_no_healthy_database() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn all_servers_move() {
     let mut guide = Guide::new(1);
     guide.servers.iter_mut().for_each(Server::kill);
@@ -266,7 +266,7 @@ fn all_servers_move() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn survivor_with_all_shards_is_repaired() {
     let mut guide = Guide::new(3);
     [0, 2].into_iter().for_each(|server| guide.servers[server].kill());
@@ -275,7 +275,7 @@ fn survivor_with_all_shards_is_repaired() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn shards_are_only_given_up_on_request_and_can_be_handed_back() {
     let mut guide = Guide::new(1);
     [0, 2].into_iter().for_each(|server| guide.servers[server].kill());
@@ -310,7 +310,7 @@ fn shards_are_only_given_up_on_request_and_can_be_handed_back() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn documents_that_a_stale_survivor_has_missed_are_imported() {
     let mut guide = Guide::new(3);
     let shard = "{primary_replica: 'one', replicas: ['one']}";
@@ -334,7 +334,7 @@ fn documents_that_a_stale_survivor_has_missed_are_imported() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn lost_documents_are_erased() {
     let mut guide = Guide::new(1);
     guide.wipe(2);

@@ -16,7 +16,7 @@ fn log_in(server: &Server, password: &str) -> Option<Connection> {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn a_new_secret_replaces_the_old_one_when_all_servers_have_it() {
     let folder = TempDir::new().expect("a folder");
     let mut servers = ["ann", "bob", "eve", "old"].map(|name| Server::new(folder.path(), name));
@@ -54,7 +54,7 @@ fn a_new_secret_replaces_the_old_one_when_all_servers_have_it() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn a_member_sets_the_initial_password_before_it_has_clients() {
     let folder = TempDir::new().expect("a folder");
     let [ann, mut bob, _eve] = super::cluster(folder.path());

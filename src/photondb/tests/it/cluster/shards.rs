@@ -79,7 +79,7 @@ pub(super) fn assert_same_documents_in(server: &Server, table: &str) {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn repeated_scans_of_long_shards_see_every_write() {
     let folder = TempDir::new().expect("a folder");
     let servers = cluster(folder.path());
@@ -105,7 +105,7 @@ fn repeated_scans_of_long_shards_see_every_write() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn queries_are_answered_as_without_shards() {
     let folder = TempDir::new().expect("a folder");
     let servers = sharded(folder.path(), 4, 1);
@@ -163,7 +163,7 @@ fn queries_are_answered_as_without_shards() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn feeds_report_old_values_from_other_servers() {
     let folder = TempDir::new().expect("a folder");
     let servers = sharded(folder.path(), 3, 1);
@@ -280,7 +280,7 @@ fn only_replica_is_waited_for_or_erased() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn replicas_move_when_servers_leave_and_join() {
     let folder = TempDir::new().expect("a folder");
     let [mut ann, mut bob, mut eve] = sharded(folder.path(), 6, 1);
@@ -395,7 +395,7 @@ fn server_that_copies_the_data_keeps_its_shards() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn backups_contain_all_shards() {
     let folder = TempDir::new().expect("a folder");
     let servers = sharded(folder.path(), 3, 1);

@@ -21,7 +21,7 @@ fn tree(server: &Server, words: &str, input: &str) -> String {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn every_server_imports_and_exports_with_tls() {
     let folder = TempDir::new().expect("a folder");
     let (mut servers, _) = start_cluster(folder.path(), &["ann", "bob", "eve"], &[]);

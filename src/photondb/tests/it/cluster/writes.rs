@@ -10,7 +10,7 @@ use super::{ask, cluster, term, wait};
 
 /// Many writers wait for each other's locks while their changes are replicated.
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn concurrent_writers_do_not_stop_the_leader() {
     const WRITERS: u32 = 48;
     const WRITES: u32 = 40;
@@ -36,7 +36,7 @@ fn concurrent_writers_do_not_stop_the_leader() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn writes_see_earlier_ones_that_are_being_replicated() {
     const WRITERS: usize = 9;
     const WRITES: usize = 40;

@@ -64,6 +64,7 @@ fn no_snapshot_has_a_dangling_reference() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn a_key_that_is_added_under_writes_holds_from_then_on() {
     let database = database(&["[r.tableCreate('parents'), r.tableCreate('children')]"]);
     let declare = |keys: &str| {

@@ -153,6 +153,7 @@ fn shop(random: &SeededRandom) -> Shop {
 }
 
 #[test]
+#[ignore = "long run"]
 fn mirrors_equal_their_queries_after_each_few_writes() {
     let seed = photondb_sample::seed();
     let random = SeededRandom::new(seed);

@@ -107,7 +107,7 @@ fn start_cluster(folder: &Path) -> Vec<Node> {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn a_protocol_without_code_for_clusters_works_at_every_server_and_survives_the_leader() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut nodes = start_cluster(folder.path());

@@ -117,6 +117,7 @@ fn catch_up(changes: &mut Cursor, copy: &mut BTreeSet<String>) -> bool {
 }
 
 #[test]
+#[ignore = "long run"]
 fn under_random_writes_a_feed_has_the_rows_of_its_query_or_ends() {
     let app = tracker();
     let random = SeededRandom::new(1);

@@ -69,6 +69,7 @@ fn spilled_groups_equal_those_in_memory() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn many_groups_are_streamed() {
     let files = Files::at_most(usize::MAX);
     let executor = executor(files.clone());

@@ -192,6 +192,7 @@ fn naive_queries_read_few_documents() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn work_in_advance_waits_until_the_written_query_has_paid_for_it() {
     let blog = Blog::new();
     let cases = [

@@ -274,6 +274,7 @@ impl Documents {
 }
 
 #[test]
+#[ignore = "long run"]
 fn searches_are_right_while_documents_change() {
     let (engine, executor) = with_functions(functions());
     let mut documents = Documents { executor, random: SeededRandom::new(5) };

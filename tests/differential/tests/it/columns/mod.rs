@@ -49,6 +49,7 @@ pub fn begin(subject: &Subject) -> String {
 }
 
 #[test]
+#[ignore = "long run"]
 fn scans_agree_between_writes_and_on_old_snapshots() {
     let seeds = seeds(300, 5000);
     let dice = Dice::new(seeds.start);
@@ -102,6 +103,7 @@ fn scans_agree_between_writes_and_on_old_snapshots() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn all_kinds_of_queries_agree() {
     let [off, on] = [OFF, ON]
         .map(|columns| World::opened_by(&|options| Ok(Subject::open(options, columns).database)).unwrap());

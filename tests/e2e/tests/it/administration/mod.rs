@@ -24,6 +24,7 @@ const NO_REASON: &str = "(no reason yet)";
 const SERVERS: [(&str, &[&str]); 3] = [("a", &["east"]), ("b", &["west"]), ("c", &["west", "ssd"])];
 
 #[test]
+#[ignore = "long run"]
 fn two_servers() {
     compare("two_servers", 2);
 }

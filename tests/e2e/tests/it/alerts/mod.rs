@@ -24,7 +24,7 @@ pub fn promtool(verb: &str, file: &Path) {
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "long run; needs Prometheus"]
 fn rules_fire_for_their_conditions_only() {
     promtool("test", &workspace_root().join("tests/e2e/tests/it/alerts/rules.yaml"));
 }

@@ -120,7 +120,7 @@ fn check_dashboards(prometheus: &Prometheus) {
 }
 
 #[test]
-#[ignore = "needs Prometheus"]
+#[ignore = "long run; needs Prometheus"]
 fn failures_of_a_cluster_fire_their_alerts() {
     let _turn = crate::cluster_turn();
     let folder = tempfile::tempdir().unwrap();

@@ -81,6 +81,7 @@ fn fail_view(server: &Server, receiver: &Receiver) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn alerts_are_retried_and_end_after_a_restart() {
     let folder = tempfile::tempdir().unwrap();
     let receiver = Receiver::start(&[503]);
@@ -110,6 +111,7 @@ fn alerts_are_retried_and_end_after_a_restart() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn a_cluster_posts_each_alert_once_also_without_a_majority() {
     const UNREACHABLE: &str = "unreachable_server";
     let _turn = crate::cluster_turn();

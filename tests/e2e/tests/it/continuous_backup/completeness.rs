@@ -10,6 +10,7 @@ use super::{
 };
 
 #[test]
+#[ignore = "long run"]
 fn a_cluster_that_stops_sends_its_last_writes() {
     let folder = tempdir().expect("a folder");
     let store = Store::directory(folder.path());

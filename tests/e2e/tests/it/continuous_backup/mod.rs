@@ -296,14 +296,14 @@ fn next_leader_continues_in_a_directory() {
 }
 
 #[test]
-#[ignore = "needs SeaweedFS"]
+#[ignore = "long run; needs SeaweedFS"]
 fn lost_server_is_restored_from_s3() {
     let folder = tempdir().expect("a folder");
     lose_a_server(folder.path(), &Store::seaweedfs(folder.path()));
 }
 
 #[test]
-#[ignore = "needs SeaweedFS"]
+#[ignore = "long run; needs SeaweedFS"]
 fn next_leader_continues_in_s3() {
     let folder = tempdir().expect("a folder");
     lose_a_leader_and_then_the_cluster(folder.path(), &Store::seaweedfs(folder.path()));
@@ -316,14 +316,14 @@ fn old_files_are_removed_from_a_directory() {
 }
 
 #[test]
-#[ignore = "needs SeaweedFS"]
+#[ignore = "long run; needs SeaweedFS"]
 fn old_files_are_removed_from_s3() {
     let folder = tempdir().expect("a folder");
     expire_the_first_base(folder.path(), &Store::seaweedfs(folder.path()));
 }
 
 #[test]
-#[ignore = "needs SeaweedFS"]
+#[ignore = "long run; needs SeaweedFS"]
 fn long_files_are_sent_in_parts() {
     let folder = tempdir().expect("a folder");
     let store = Store::seaweedfs(folder.path());

@@ -36,6 +36,7 @@ fn server(cluster: &Cluster, number: usize) -> &Server {
 }
 
 #[test]
+#[ignore = "long run"]
 fn points_and_the_last_proof_outlast_their_leader() {
     let folder = tempdir().expect("a folder");
     let store = Store::directory(folder.path());

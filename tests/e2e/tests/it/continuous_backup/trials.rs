@@ -97,7 +97,7 @@ fn files_that_expire_in_a_directory_raise_no_alarm() {
 }
 
 #[test]
-#[ignore = "needs SeaweedFS"]
+#[ignore = "long run; needs SeaweedFS"]
 fn files_that_expire_in_s3_raise_no_alarm() {
     try_while_files_expire(Store::seaweedfs);
 }

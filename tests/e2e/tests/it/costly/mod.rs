@@ -162,6 +162,7 @@ fn queries_stay_within_their_limits() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn statements_stay_within_their_limits() {
     check_ways(&[
         ("SQL port", clients::sql, SQL),

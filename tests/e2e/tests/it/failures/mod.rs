@@ -227,6 +227,7 @@ fn fail_in_each_way(is_partitioned: bool) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn clients_survive_random_administration() {
     administer_at_random(false);
 }

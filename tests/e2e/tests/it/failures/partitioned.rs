@@ -22,6 +22,7 @@ impl Trial<'_> {
 }
 
 #[test]
+#[ignore = "long run"]
 fn clients_survive_failures_of_any_server() {
     fail_in_each_way(true);
 }

@@ -99,7 +99,7 @@ fn text(output: Output) -> String {
 }
 
 #[test]
-#[ignore = "needs Helm"]
+#[ignore = "long run; needs Helm"]
 fn chart_fits_kubernetes() {
     text(offline(&["lint", "--strict"], &chart(), &[]));
     let validator =

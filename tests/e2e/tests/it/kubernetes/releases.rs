@@ -11,7 +11,7 @@ use super::{chart, checks, error, project, render, restore, text};
 pub const IMAGE: &str = "--set image.repository=registry.example/photondb";
 
 #[test]
-#[ignore = "needs Helm and Kubernetes"]
+#[ignore = "long run; needs Helm and Kubernetes"]
 fn chart_works_on_an_api_server() {
     let plane = &ControlPlane::start();
     let parts: [fn(&ControlPlane); 9] = [

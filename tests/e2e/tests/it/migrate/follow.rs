@@ -10,6 +10,7 @@ use super::{Proxy, Role, Run, SHOP, Site, assert_equal, assert_says};
 use crate::reql::{ask, connect, photondb};
 
 #[test]
+#[ignore = "long run"]
 fn definitions_and_permissions_are_followed() {
     let [old, new] = Site::old_and_new();
     old.ask(SHOP);
@@ -51,6 +52,7 @@ fn definitions_and_permissions_are_followed() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn an_overflow_is_mended_and_an_empty_server_is_not_followed() {
     let [mut old, new] = Site::old_and_new();
     old.ask("r.tableCreate('t')\n r.table('t').insert({id: 'doomed'})");

@@ -17,6 +17,7 @@ const PERIOD: Duration = Duration::from_millis(50);
 const PERIOD_DELETIONS: usize = 10;
 
 #[test]
+#[ignore = "long run"]
 fn documents_move_there_and_back_while_everything_is_killed() {
     let documents = photondb_sample::size(5_000, 1_000_000, "documents");
     let [mut old, mut new] = Site::old_and_new();

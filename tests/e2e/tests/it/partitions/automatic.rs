@@ -66,6 +66,7 @@ fn check_creation_without_a_server(site: &mut Site) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn a_lost_server_is_replaced_and_a_new_one_gets_its_share() {
     let _turn = crate::cluster_turn();
     let mut site = Site::start_in(tempfile::tempdir().expect("a folder"), 3, &["--automatic-sharding"]);
@@ -106,6 +107,7 @@ fn a_lost_server_is_replaced_and_a_new_one_gets_its_share() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn a_table_from_before_the_other_servers_gets_three_replicas() {
     let _turn = crate::cluster_turn();
     let folder = tempfile::tempdir().expect("a folder");

@@ -44,6 +44,7 @@ fn transfer(mut client: postgres::Client, is_over: &AtomicBool) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn any_moment_is_restored_without_half_a_transaction() {
     let _turn = crate::cluster_turn();
     let folder = tempfile::tempdir().expect("a folder");

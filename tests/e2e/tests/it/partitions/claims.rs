@@ -30,6 +30,7 @@ fn claim_all(server: &Server, selection: &str) -> u64 {
 }
 
 #[test]
+#[ignore = "long run"]
 fn six_workers_claim_each_job_once() {
     let site = Site::start(1);
     run(site.server(0), "r.table('t').update({state: 'new', claims: 0})");

@@ -143,6 +143,7 @@ fn check_racing_writers(site: &mut Site) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn unique_values_hold_through_migrations_moves_and_failovers() {
     let _turn = crate::cluster_turn();
     let mut site = Site::start(3);

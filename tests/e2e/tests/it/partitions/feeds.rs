@@ -55,6 +55,7 @@ fn check_steps(changes: &[Value], keys: usize, first: usize) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn feeds_and_positions_follow_a_table_through_its_moves() {
     let _turn = crate::cluster_turn();
     let site = Site::start(3);

@@ -119,6 +119,7 @@ fn a_snapshot_sees_no_half_transfer_after_a_move(site: &Site) {
 
 /// The parts share a cluster, because starting one takes longer than most of them.
 #[test]
+#[ignore = "long run"]
 fn readers_and_long_statements_are_isolated() {
     let _turn = crate::cluster_turn();
     let site = Site::start(3);

@@ -35,6 +35,7 @@ fn open_cursor(connection: &mut Connection, read: &str) -> (u64, Vec<Value>) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn cursors_continue_when_another_server_restarts() {
     let _turn = crate::cluster_turn();
     let mut site = Site::start(3);

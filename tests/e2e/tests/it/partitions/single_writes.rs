@@ -28,6 +28,7 @@ const WRITES: [&str; 16] = [
 ];
 
 #[test]
+#[ignore = "long run"]
 fn their_results_are_those_of_an_ordinary_table_at_every_server() {
     let _turn = crate::cluster_turn();
     let site = Site::start(3);
@@ -54,6 +55,7 @@ fn their_results_are_those_of_an_ordinary_table_at_every_server() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn a_server_whose_shared_log_is_damaged_copies_its_groups_again() {
     let _turn = crate::cluster_turn();
     let mut site = Site::start(3);

@@ -30,6 +30,7 @@ fn compile(folder: &Path, module: &Path, abort: &str) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn the_examples_pass_and_their_modules_are_up_to_date() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     for name in ["cjk", "slug", "units"] {
@@ -50,6 +51,7 @@ fn the_examples_pass_and_their_modules_are_up_to_date() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn the_templates_work() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let run = |words: &str| command(folder.path(), NO_SERVER, words);

@@ -140,6 +140,7 @@ fn assert_version(connection: &mut Connection, version: u64) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn no_entry_is_wrong_after_random_writes_upgrades_and_failovers() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let folder = folder.path();

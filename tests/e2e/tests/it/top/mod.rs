@@ -144,7 +144,7 @@ fn users_see_and_end_queries_with_their_own_permissions() {
 }
 
 #[test]
-#[ignore = "needs tmux"]
+#[ignore = "long run; needs tmux"]
 fn the_view_outlives_its_server_and_the_majority() {
     let _turn = crate::cluster_turn();
     let folder = tempfile::tempdir().unwrap();

@@ -45,6 +45,7 @@ fn race(server: &Server, count: usize, options: &str, rivals: [&str; 2]) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn transactions_and_constraints_hold_beside_logs_views_expiry_and_cold_rows() {
     let _turn = crate::cluster_turn();
     let folder = tempfile::tempdir().expect("a folder");

@@ -77,12 +77,14 @@ fn wait_for_commits(workload: &Workload, styles: &[Style]) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn transactions_are_serializable_while_leaders_are_killed() {
     kill_leaders(&["shards: 3, replicas: 2"]);
 }
 
 /// Two tables have different groups, and the third one stays in the root.
 #[test]
+#[ignore = "long run"]
 fn transactions_across_partitions_are_serializable() {
     kill_leaders(&["shards: 3, replicas: 3, partition: 'key'", "shards: 2, replicas: 3, partition: 'key'"]);
 }

@@ -9,6 +9,7 @@ use crate::cluster_turn;
 const ROUNDS_PER_KILL: u64 = 3;
 
 #[test]
+#[ignore = "long run"]
 fn caches_equal_the_tree_and_no_transaction_is_lost_when_leaders_are_killed() {
     let (_turn, folder) = (cluster_turn(), tempfile::tempdir().expect("a folder"));
     let rules = json!({".read": true, ".write": true, "items": {".indexOn": "score"}});

@@ -18,6 +18,7 @@ fn departed() -> Value {
 }
 
 #[test]
+#[ignore = "long run"]
 fn the_cluster_runs_the_operations_of_a_killed_leader_follower_and_proxy() {
     let (_turn, folder) = (cluster_turn(), tempfile::tempdir().expect("a folder"));
     let mut servers = Servers::start(folder.path(), &rules());
@@ -42,6 +43,7 @@ fn the_cluster_runs_the_operations_of_a_killed_leader_follower_and_proxy() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn a_single_server_runs_the_operations_when_it_starts_again() {
     let folder = tempfile::tempdir().expect("a folder");
     let start = || Server::start_with(&folder.path().join("data"), &options(&EMULATOR)).expect("it starts");

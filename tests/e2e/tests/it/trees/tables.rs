@@ -12,6 +12,7 @@ use crate::credentials::{Key, run, term};
 const LEAVES: &str = "r.db('tree').table('default')";
 
 #[test]
+#[ignore = "long run"]
 fn reql_reads_and_watches_the_leaves_at_any_server() {
     let (_turn, folder) = (cluster_turn(), tempfile::tempdir().expect("a folder"));
     let servers = Servers::start(folder.path(), &json!({".read": true, ".write": true}));

@@ -135,7 +135,7 @@ fn postgres_has_the_same_errors() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn followers_and_proxies_have_the_same_errors() {
     let flags = ["--postgres-port", "0"];
     let folder = tempfile::tempdir().expect("a folder");

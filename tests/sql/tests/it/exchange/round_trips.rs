@@ -173,6 +173,7 @@ fn term(value: &Value) -> Value {
 }
 
 #[test]
+#[ignore = "long run"]
 fn exports_come_back_by_every_way() {
     let mut source = Source::fill();
     for format in ["csv", "json", "ndjson", "parquet", "xlsx"] {

@@ -254,7 +254,7 @@ fn erasure_reaches_files_and_views() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn a_server_does_not_leave_with_the_only_copy() {
     let site = Site::new();
     let prepare = |founder: &Server| drop(run(&mut connect(founder), TABLE));

@@ -182,7 +182,7 @@ fn backups_are_restored_without_the_storage() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn a_cluster_shares_cold_rows_through_a_failover() {
     let site = Site::new();
     let mut cluster =
@@ -219,7 +219,7 @@ fn a_cluster_shares_cold_rows_through_a_failover() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn a_directory_that_is_not_shared_gets_no_rows() {
     let site = Site::new();
     let mut cluster = site.start_cluster(|_| ());

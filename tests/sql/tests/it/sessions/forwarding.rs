@@ -9,7 +9,7 @@ use super::cluster::{PORT, start_three};
 use super::{connect, options, reql, run, try_run, wait_until};
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn parameters_and_rows_cross_servers_in_their_own_size() {
     const BYTES: usize = 1_000_000;
     let directory = tempfile::tempdir().expect("a directory");
@@ -48,7 +48,7 @@ fn assert_sends(network: &Network, bytes: usize, mut request: impl FnMut()) {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn locks_end_with_their_server_and_no_sooner() {
     let (_cluster, [leader, killed, surviving]) = start_three();
     let observer = &mut connect(&leader);

@@ -24,7 +24,7 @@ fn fill(client: &mut Client) {
 }
 
 #[test]
-#[ignore = "needs user namespaces"]
+#[ignore = "long run; needs user namespaces"]
 fn a_shared_table_can_be_emptied() {
     let volumes = Volumes::mount(&["data"], SIZE_MB).expect("user namespaces");
     let server = start(&volumes);

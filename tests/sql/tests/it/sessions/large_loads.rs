@@ -79,6 +79,7 @@ fn the_table_keeps_its_definition_and_its_identities_have_no_gap() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn a_load_evaluates_the_constraints_of_sql() {
     let database = PhotonDb::start();
     let client = &mut database.connect();
@@ -223,7 +224,7 @@ fn a_kill_leaves_all_rows_or_none() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn followers_load_and_get_all_rows_or_none() {
     let (_cluster, [leader, follower, other]) = start_three();
     let client = &mut connect(&follower);

@@ -114,7 +114,7 @@ fn restricted_users_hold_up_nobody() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn followers_share_the_locks_and_close_connections_that_lose_one() {
     let (_cluster, [leader, follower, other]) = super::cluster::start_three();
     work_off(100, |number| connect([&leader, &follower, &other][number % 3]));

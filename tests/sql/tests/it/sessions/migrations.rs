@@ -199,7 +199,7 @@ fn a_crash_leaves_the_old_columns_or_the_new_ones() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn followers_keep_their_feeds_and_a_new_leader_has_the_columns() {
     let site = Site::new();
     let mut cluster = site.start_cluster(|_| ());

@@ -116,7 +116,7 @@ fn copies_use_the_zone_and_incomplete_views_fail() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn a_follower_rewrites_shards_and_uses_sequences_and_temporary_tables() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut cluster = Cluster::start(directory.path(), None, &PORT, |_| {}).expect("a cluster");

@@ -33,6 +33,7 @@ fn a_wide_document_does_not_hide_common_fields() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn inferred_columns_follow_the_documents_that_a_user_may_read() {
     let database = PhotonDb::start();
     let server = &database.server;

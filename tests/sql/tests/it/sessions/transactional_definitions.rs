@@ -88,7 +88,7 @@ fn a_kill_leaves_a_whole_version() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn a_failover_leaves_a_whole_version() {
     let (_cluster, [leader, follower, other]) = super::cluster::start_three();
     run(&mut connect(&follower), TABLES);

@@ -77,6 +77,7 @@ fn files(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 }
 
 #[test]
+#[ignore = "long run"]
 fn restarts_and_every_kind_of_backup() {
     let site = Site::new();
     super::restart_and_back_up(site.folder.path(), std::slice::from_ref(&site.flag));
@@ -96,7 +97,7 @@ fn restarts_and_every_kind_of_backup() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn members_join_convert_and_rotate() {
     let site = Site::new();
     let mut cluster = super::join_and_fail_over(site.folder.path(), std::slice::from_ref(&site.flag));

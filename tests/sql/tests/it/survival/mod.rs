@@ -255,7 +255,7 @@ fn restart_and_back_up(folder: &Path, flags: &[String]) {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn a_join_and_a_failover() {
     let folder = TempDir::new().unwrap();
     join_and_fail_over(folder.path(), &[]);

@@ -357,6 +357,7 @@ fn an_import_lets_identities_continue_beyond_its_numbers() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn a_document_may_be_far_longer_as_text() {
     let site = Site::start(
         "CREATE TABLE t (id int PRIMARY KEY, v text[]); INSERT INTO t VALUES (1, ARRAY[repeat(chr(1), 23000000)])",

@@ -67,6 +67,7 @@ fn queries(values: &[&str]) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "long run"]
 fn indexes_miss_no_row_and_keep_the_order() {
     let database = PhotonDb::start();
     let client = &mut database.connect();

@@ -170,7 +170,7 @@ impl Feed {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn their_rows_outlive_followers_and_end_with_the_leader() {
     fn server(cluster: &Cluster, member: usize) -> &Server {
         cluster.members[member].server.as_ref().expect("it runs")

@@ -8,7 +8,7 @@ use postgres::NoTls;
 use super::{check, config, reql, restricted_user, set_rules};
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn every_server_reads_and_writes_all_shards() {
     let directory = tempfile::tempdir().expect("a directory");
     let arguments = ["--postgres-port", "0", "--restricted-time-ms", "120000"];

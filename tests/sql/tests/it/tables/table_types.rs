@@ -80,7 +80,7 @@ fn all_spellings_and_id_functions() {
 }
 
 #[test]
-#[ignore = "needs a cluster"]
+#[ignore = "long run; needs a cluster"]
 fn users_are_isolated_at_a_follower() {
     let directory = tempfile::tempdir().expect("a directory");
     let arguments = ["--postgres-port", "0", "--restricted-rate", "100000", "--restricted-time-ms", "120000"];

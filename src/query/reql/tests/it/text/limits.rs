@@ -106,6 +106,7 @@ fn the_memory_of_a_tree_is_requested_before_it_is_built() {
 }
 
 #[test]
+#[ignore = "long run"]
 fn too_many_terms_are_refused_before_they_are_built() {
     let budget = Budget::new(0);
     let zeros = "0,".repeat(4_000_001);

@@ -77,13 +77,13 @@ fn compare_rules(kind: &str, count: usize, outcomes: usize) {
 }
 
 #[test]
-#[ignore = "needs Node"]
+#[ignore = "long run; needs Node"]
 fn expressions_agree() {
     compare_rules("expressions", photondb_sample::size(2_000, 60_000, "expressions"), 4);
 }
 
 #[test]
-#[ignore = "needs Node"]
+#[ignore = "long run; needs Node"]
 fn patterns_agree() {
     compare_rules("patterns", photondb_sample::size(500, 15_000, "patterns"), 3);
 }

@@ -277,6 +277,7 @@ fn run(seed: u64, restores: usize) {
 }
 
 #[test]
+#[ignore = "long run"]
 fn restores_have_exactly_the_acknowledged_writes() {
     let restores = photondb_sample::size(14, 40, "restores of a history");
     if let Ok(seed) = std::env::var("PHOTONDB_RESTORE_SEED") {

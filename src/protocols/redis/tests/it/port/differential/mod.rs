@@ -167,7 +167,7 @@ fn compare(version: &str) {
 }
 
 #[test]
-#[ignore = "needs Redis"]
+#[ignore = "long run; needs Redis"]
 fn random_commands_get_the_replies_of_redis_in_resp2() {
     compare("2");
 }
