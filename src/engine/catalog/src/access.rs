@@ -5,6 +5,7 @@ use photondb_datum::Text;
 
 use crate::credential::{AUTH_DATABASE, CredentialLimits};
 use crate::error::CatalogError;
+use crate::files::FILES_DATABASE;
 use crate::model::User;
 use crate::permissions::{Permission, Permissions, Scope};
 use crate::principal::Principal;
@@ -24,6 +25,7 @@ enum Area {
     Ordinary,
     System,
     Credentials,
+    Files,
     SavedQueries,
 }
 
@@ -74,6 +76,7 @@ impl State {
             // With `config`, the table could be renamed and then read.
             (_, Area::SavedQueries) => return false,
             (Some(Role::Dba), _) => permission != Permission::Connect,
+            (_, Area::Files) => return user.grants.allows_without_global(permission, scope),
             (Some(Role::Service | Role::User), Area::Ordinary) => is_about_rows,
             (Some(Role::Service | Role::User), Area::System) | (None, _) => false,
         };
@@ -198,6 +201,7 @@ impl State {
             Scope::Database(id) | Scope::Table(id, _) if self.auth_database() == Some(id) => {
                 Area::Credentials
             }
+            Scope::Database(id) | Scope::Table(id, _) if self.files_database() == Some(id) => Area::Files,
             Scope::Table(database, table) if self.saved_queries() == Some((database, table)) => {
                 Area::SavedQueries
             }
@@ -210,13 +214,18 @@ impl State {
         Some((database, self.tables.find(database, SAVED_QUERIES_TABLE)?.id))
     }
 
+    fn files_database(&self) -> Option<DatabaseId> {
+        self.databases.get(FILES_DATABASE).map(|database| database.id)
+    }
+
     fn auth_database(&self) -> Option<DatabaseId> {
         self.databases.get(AUTH_DATABASE).map(|database| database.id)
     }
 
     /// Whether a permission reaches credentials, or the rows that a view or rollup has computed from them.
     fn leads_to_credentials(&self, principal: &Principal, permission: Permission, scope: Scope) -> bool {
-        let is_other = |scope| self.area(scope) != Area::Credentials;
+        // The database of files has the key of their links.
+        let is_other = |scope| !matches!(self.area(scope), Area::Credentials | Area::Files);
         let is_derived =
             self.user(principal.user()).is_some_and(|user| !self.all_sources(user, scope, is_other));
 
@@ -263,7 +272,7 @@ impl State {
     /// tables.
     pub fn is_privileged(&self, user: &str) -> bool {
         let leads_to_all = |scope, permissions: &Permissions| match self.area(scope) {
-            Area::Ordinary | Area::SavedQueries => false,
+            Area::Ordinary | Area::Files | Area::SavedQueries => false,
             Area::System => permissions.write == Some(true),
             Area::Credentials => {
                 Permission::ALL.iter().any(|permission| permissions.get(*permission) == Some(true))
@@ -311,6 +320,11 @@ impl State {
         }
         if self.auth_database() != new.auth_database() {
             return Err(CatalogError::AuthDatabase);
+        }
+        // Its creator would own the files of all tables.
+        if self.files_database() != new.files_database() && !self.manages_credentials(author) {
+            let message = format!("Only an administrator can create, drop or rename `{FILES_DATABASE}`.");
+            return Err(CatalogError::Declarations(message));
         }
         if self.saved_queries() != new.saved_queries() {
             return Err(CatalogError::SavedQueries);

@@ -319,6 +319,7 @@ impl Catalog {
         author.map_or(Ok(()), |author| old.check_author(&edit.state, author, &users))?;
         declarations::follow_types(old, &mut edit)?;
         declarations::link(old, &mut edit);
+        crate::files::follow(old, &mut edit)?;
         crate::derived::keep_closed(old, &mut edit);
         declarations::check(old, &edit.state)?;
         declarations::function_users::check(old, &edit.state)?;
@@ -495,6 +496,10 @@ impl TableLayouts for StoredLayouts {
 
     fn deleted_rows(&self, table: TableId) -> Option<photondb_table::DeletedRows> {
         self.0.upgrade()?.state().kept_rows(table)
+    }
+
+    fn file_records(&self) -> Option<TableId> {
+        Some(self.0.upgrade()?.state().file_store()?.records.id)
     }
 }
 

@@ -65,7 +65,7 @@ pub fn check(
         for table in state.tables_of(database.id) {
             let name = format!("{}.{}", database.name, table.name);
             let mut report_progress = |documents| progress(CheckProgress { table: &name, documents });
-            let found = match table.partitioning.home {
+            let mut found = match table.partitioning.home {
                 Some(_) => {
                     report.tables_in_partitions.push(name.clone());
                     TableReport::default()
@@ -78,6 +78,12 @@ pub fn check(
                     &mut report_progress,
                 )?,
             };
+            crate::files::check_files(snapshot.as_ref(), &state, table, &mut |problem| {
+                found.problem_count += 1;
+                if found.problems.len() < photondb_table::limits::CHECK_PROBLEMS_MAX {
+                    found.problems.push(problem);
+                }
+            })?;
             report.tables.push((name, found));
         }
     }

@@ -19,6 +19,7 @@ use crate::cold;
 use crate::declarations::Proposal;
 use crate::error::CatalogError;
 use crate::expiry::{Expiry, TimeToLive};
+use crate::hidden_index::HiddenIndex;
 use crate::model::{
     CacheSetting, ClusterConfig, Database, DatabaseKind, Index, Server, ServerId, ShardConfig, Table, User,
     WriteAcks, WriteHookConfig,
@@ -84,6 +85,8 @@ pub(crate) const FORMAT_VERSION_TEXT_SEARCH: u64 = 7;
 pub(crate) const FORMAT_VERSION_COMPLETE_ROLLUPS: u64 = 7;
 /// The format since which fields can have rules.
 pub(crate) const FORMAT_VERSION_FIELD_RULES: u64 = 7;
+/// The format since which columns can have files.
+pub(crate) const FORMAT_VERSION_FILES: u64 = 7;
 /// The format since which the rules of a table can be paused.
 pub(crate) const FORMAT_VERSION_PAUSED_RULES: u64 = 7;
 pub(crate) const HEADER: u8 = 0;
@@ -185,8 +188,22 @@ pub(crate) fn put_table(batch: &mut Batch, table: &Table) {
     let partitioning = table.partitioning.record().map(|record| ("partitioning", record));
     let tiered = table.is_tiered.then_some(("tiered", Datum::Bool(true)));
     let sync = table.sync.record().map(|record| ("sync", record));
-    let optional =
-        [sync, cold, tiered, declared, long_keys, proposal, rollups, rules, view, dependents, partitioning];
+    let files = (!table.file_indexes.is_empty())
+        .then(|| ("files", Datum::array(table.file_indexes.iter().map(HiddenIndex::record))));
+    let optional = [
+        sync,
+        cold,
+        files,
+        tiered,
+        declared,
+        long_keys,
+        proposal,
+        rollups,
+        rules,
+        view,
+        dependents,
+        partitioning,
+    ];
     let record =
         Datum::object(fields.into_iter().chain(graphql).chain(named).chain(optional.into_iter().flatten()));
     put(batch, id_key(TABLE, table.id.0), &record);
@@ -389,6 +406,10 @@ fn read_table_without_graphql(fields: &Fields<'_>) -> Result<Table> {
             Some(_) => {
                 fields.items("rollups")?.map(|item| read_rollup(&Fields::of(item))).collect::<Result<_>>()?
             }
+        },
+        file_indexes: match fields.find("files") {
+            None => Vec::new(),
+            Some(_) => fields.items("files")?.map(HiddenIndex::read).collect::<Result<_>>()?,
         },
         rules: match fields.find("rules") {
             None => None,

@@ -43,6 +43,7 @@ impl State {
             graphql,
             declared: _,
             proposal: _,
+            file_indexes: _,
             cold: _,
             is_tiered: _,
             sync,

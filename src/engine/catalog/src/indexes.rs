@@ -211,7 +211,7 @@ pub(crate) fn mark(edit: &mut Edit, table: TableId, index: IndexId, ready: bool)
         expiry.ready = ready;
     } else if let Some(rollup) = table.rollups.iter_mut().find(|rollup| rollup.id == index) {
         rollup.ready = ready;
-    } else if let Some(hidden) = table.rule_indexes_mut().iter_mut().find(|hidden| hidden.id == index) {
+    } else if let Some(hidden) = table.hidden_indexes_mut().find(|hidden| hidden.id == index) {
         hidden.ready = ready;
     } else if let Some(found) = table.indexes.values_mut().find(|known| known.id == index) {
         Arc::make_mut(found).ready = ready;

@@ -39,7 +39,9 @@ mod describe;
 mod directory_record;
 mod error;
 mod expiry;
+mod files;
 pub mod graphql;
+mod hidden_index;
 mod indexes;
 mod invariants;
 mod levels;
@@ -104,6 +106,8 @@ pub use declarations::{
 pub use derived::CLOSED_TO;
 pub use error::{CatalogError, ErrorClass};
 pub use expiry::{Expiry, TimeToLive, TimeToLiveError};
+pub use files::{FILE_PARTS, FILE_RECORDS, FILES_DATABASE, FileStore};
+pub use hidden_index::HiddenIndex;
 pub use indexes::{IndexOptions, WriteHookChange};
 pub use levels::{LEVEL, OLDEST_LEVEL, store_first_settings, stored_level};
 pub use model::{
@@ -124,8 +128,8 @@ pub use replica_moves::ReplicaMoves;
 pub use role::Role;
 pub use rollup::Rollup;
 pub use rules::{
-    ClauseTest, FieldKind, FieldRule, LookedUpTable, ReadClause, RuleField, RuleIndex, Rules, RulesError,
-    TableRules, WriteRule,
+    ClauseTest, FieldKind, FieldRule, LookedUpTable, ReadClause, RuleField, Rules, RulesError, TableRules,
+    WriteRule,
 };
 pub use server::ServerEdit;
 pub use server_record::{servers_in_record, stored_server, stored_servers};

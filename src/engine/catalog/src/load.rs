@@ -143,6 +143,7 @@ fn read_entry(key: &[u8], record: Bytes) -> Result<TableEntry> {
         && stream_option("volatile").is_none()
         && stream_option("memory_mb").is_none()
         && !has_rollups
+        && fields.find("files").is_none()
         && fields.find("partitioning").is_none()
         && fields.find("sync").and_then(|sync| sync.get("change_log")).is_none()
         && fields.find("tiered").is_none()

@@ -14,11 +14,12 @@ use photondb_table::{DeclarationLayout, Durability, IndexLayout, TableLayout, Vi
 use crate::declarations::Proposal;
 use crate::expiry::Expiry;
 use crate::graphql::GraphqlSettings;
+use crate::hidden_index::HiddenIndex;
 use crate::permissions::Grants;
 use crate::profiles::UserProfile;
 use crate::role::Role;
 use crate::rollup::Rollup;
-use crate::rules::{RuleIndex, TableRules};
+use crate::rules::TableRules;
 use crate::sync::SyncSettings;
 use crate::view::DependentView;
 
@@ -107,6 +108,8 @@ pub struct Table {
     pub graphql: Option<Arc<GraphqlSettings>>,
     /// Its declarations, and the foreign keys that refer to it. `None` if there are neither.
     pub declared: Option<Arc<DeclarationLayout>>,
+    /// The indexes that find the rows of a file, one for each column. The records of files have one on their uploader.
+    pub file_indexes: Vec<HiddenIndex>,
     /// The change of its declarations that is being verified.
     pub proposal: Option<Proposal>,
     /// When and where its documents are flushed.
@@ -122,12 +125,17 @@ pub struct Table {
 
 impl Table {
     /// The hidden indexes of its rules.
-    pub fn rule_indexes(&self) -> &[RuleIndex] {
+    pub fn rule_indexes(&self) -> &[HiddenIndex] {
         self.rules.as_ref().map_or(&[], |rules| &rules.indexes)
     }
 
-    pub(crate) fn rule_indexes_mut(&mut self) -> &mut [RuleIndex] {
-        self.rules.as_mut().map_or(&mut [], |rules| &mut rules.indexes)
+    /// The hidden indexes of its rules and its files.
+    pub fn hidden_indexes(&self) -> impl Iterator<Item = &HiddenIndex> {
+        self.rule_indexes().iter().chain(&self.file_indexes)
+    }
+
+    pub(crate) fn hidden_indexes_mut(&mut self) -> impl Iterator<Item = &mut HiddenIndex> {
+        self.rules.iter_mut().flat_map(|rules| &mut rules.indexes).chain(&mut self.file_indexes)
     }
 
     /// The trees of its documents and indexes.
@@ -137,14 +145,14 @@ impl Table {
         let rollups = self.rollups.iter().map(|rollup| rollup.tree);
         let views =
             self.view.iter().map(|view| view.tree).chain(self.dependents.iter().map(|view| view.notes));
-        let rules = self.rule_indexes().iter().map(|index| index.tree);
+        let hidden = self.hidden_indexes().map(|index| index.tree);
         let log = self.sync.change_log.map(|log| log.tree);
         std::iter::once(self.tree)
             .chain(indexes)
             .chain(expiry)
             .chain(rollups)
             .chain(views)
-            .chain(rules)
+            .chain(hidden)
             .chain(log)
     }
 
@@ -157,7 +165,8 @@ impl Table {
     /// The description of the table that is needed to open it.
     pub fn layout(&self) -> TableLayout {
         let indexes = self.indexes.values().map(|index| index.layout());
-        let indexes = indexes.chain(self.rule_indexes().iter().map(RuleIndex::layout));
+        let indexes = indexes.chain(self.rule_indexes().iter().map(HiddenIndex::rule_layout));
+        let indexes = indexes.chain(self.file_indexes.iter().map(HiddenIndex::file_layout));
         let notes = self.dependents.iter().map(|view| ViewLayout::notes_index(view.notes));
         let views = notes.chain(self.view.iter().map(ViewLayout::state_index));
         TableLayout {

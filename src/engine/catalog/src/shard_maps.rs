@@ -165,7 +165,7 @@ pub(crate) fn erase(
     for rollup in &mut table.rollups {
         renew(&mut rollup.id, &mut rollup.tree, &mut rollup.ready)?;
     }
-    for index in table.rule_indexes_mut() {
+    for index in table.hidden_indexes_mut() {
         renew(&mut index.id, &mut index.tree, &mut index.ready)?;
     }
     if let Some(expiry) = &mut table.expiry {

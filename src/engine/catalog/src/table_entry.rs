@@ -49,6 +49,7 @@ impl TableEntry {
             is_settled: table.expiry.is_none()
                 && !table.indexes.values().any(|index| crate::presence::mentions_connection(&index.function))
                 && table.rollups.is_empty()
+                && table.file_indexes.is_empty()
                 && table.view.is_none()
                 && table.sync.change_log.is_none()
                 && !table.is_tiered

@@ -20,6 +20,8 @@ pub(crate) struct TableSet {
     maps: TableMaps,
     /// The tables whose rules read tables, once they were needed.
     with_dependent_rules: Arc<OnceLock<Vec<Arc<Table>>>>,
+    /// The tables with columns of files, once they were needed.
+    with_files: Arc<OnceLock<Vec<Arc<Table>>>>,
     /// The source of each table that a rollup is written to, once that was needed.
     rollup_sources: Arc<OnceLock<HashMap<TableId, TableId>>>,
 }
@@ -96,6 +98,22 @@ impl TableSet {
         Ok(self.with_dependent_rules.get_or_init(|| found))
     }
 
+    /// The tables with columns of files.
+    pub(crate) fn with_files(&self) -> Result<&[Arc<Table>], StorageError> {
+        if let Some(known) = self.with_files.get() {
+            return Ok(known);
+        }
+
+        let mut found = Vec::new();
+        for entry in self.unsettled() {
+            let Some(table) = entry.try_table()? else { continue };
+            if table.declared.is_some() && !table.file_indexes.is_empty() {
+                found.push(Arc::clone(table));
+            }
+        }
+        Ok(self.with_files.get_or_init(|| found))
+    }
+
     /// The table whose rollup has recorded this one as its target.
     pub(crate) fn rollup_source(&self, target: TableId) -> Result<Option<TableId>, StorageError> {
         if let Some(sources) = self.rollup_sources.get() {
@@ -161,6 +179,7 @@ impl TableSet {
             self.maps = stored.maps().clone();
         }
         self.with_dependent_rules = Arc::default();
+        self.with_files = Arc::default();
         self.rollup_sources = Arc::default();
         &mut self.maps
     }

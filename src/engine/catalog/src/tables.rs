@@ -341,6 +341,7 @@ pub(crate) fn create(
         rules: None,
         graphql: None,
         declared: None,
+        file_indexes: Vec::new(),
         proposal: None,
         cold: None,
         is_tiered: false,

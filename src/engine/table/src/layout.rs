@@ -50,6 +50,11 @@ pub trait TableLayouts: Send + Sync {
     fn deleted_rows(&self, _table: TableId) -> Option<crate::DeletedRows> {
         None
     }
+
+    /// The table with the records of [files](crate::files), once there is one.
+    fn file_records(&self) -> Option<TableId> {
+        None
+    }
 }
 
 /// How documents expire: a fixed time after the time in one of their fields. Documents in which

@@ -22,6 +22,7 @@
 //! * A row of a [cold] file is alive exactly while a stub refers to it. The batch that removes a stub notes that.
 //! * A function runs once per document and write. The log contains its effects.
 //! * Every document meets the current [`Declarations`] of its table. A write that concerns a foreign key is a transaction.
+//! * A row begins to name a [file](files) only in a commit that has read its record, and leaves that without an expiry.
 //! * [`WriteRules`] judge the stored row under its latch, before any function receives it.
 //!
 //! Does not know about: how a function is evaluated (the [`Evaluator`] is injected), names of
@@ -89,6 +90,7 @@ mod deleted_rows;
 mod derivation;
 mod error;
 mod exact_sum;
+pub mod files;
 mod forwarded;
 mod function;
 pub mod ids;
@@ -124,9 +126,9 @@ pub use constraints::{CHECK_OF_SQL, Constraints, CopiedRows};
 pub use declarations::written_digits::{keeping_digits, with_written_digits, written_digits};
 pub use declarations::{
     AccessLevel, Check, Column, ColumnDefault, ColumnType, Decimal, DeclarationError, DeclarationLayout,
-    Declarations, DeclaringTable, Deferral, ForeignKey, KeyIndex, ReferencedTable, ReferentialAction,
-    Referrer, STREAM_MEMORY_MB_MAX, ScalarType, TableName, TableType, UPDATED_COLUMN, USER_COLUMN, UniqueKey,
-    updated_seconds,
+    Declarations, DeclaringTable, Deferral, FileLimits, ForeignKey, KeyIndex, ReferencedTable,
+    ReferentialAction, Referrer, STREAM_MEMORY_MB_MAX, ScalarType, TableName, TableType, UPDATED_COLUMN,
+    USER_COLUMN, UniqueKey, updated_seconds,
 };
 pub use deleted_rows::{DeletedRows, Deleter, RowOwners};
 pub use derivation::{Derivation, Derivations, Origin};

@@ -44,6 +44,11 @@ pub trait WriteRules: Send + Sync {
         Ok(false)
     }
 
+    /// Whether the writer may put the [file](crate::files) of a record into a row.
+    fn may_name_file(&self, _record: &Datum) -> Result<bool, TableError> {
+        Ok(false)
+    }
+
     /// The limit on the writer's rows, if there is one.
     fn quota(&self) -> Option<&dyn Quota>;
 

@@ -40,7 +40,7 @@ pub fn scalar_name(scalar: ScalarType) -> &'static str {
         S::Numeric { .. } | S::UnconstrainedNumeric => "Decimal",
         S::Date | S::Timestamp | S::TimestampTz => "DateTime",
         S::Bytea => "Base64",
-        S::Json | S::Jsonb => "JSON",
+        S::Json | S::Jsonb | S::File => "JSON",
     }
 }
 

@@ -143,6 +143,12 @@ pub(crate) fn check_branch(old: &State, new: &State) -> Result<()> {
         let has_other_function = before.indexes.values().any(|known| {
             after.indexes.values().any(|index| index.id == known.id && index.function != known.function)
         });
+        let has_other_files =
+            !before.file_indexes.iter().map(|it| it.id).eq(after.file_indexes.iter().map(|it| it.id));
+        if has_other_files {
+            let feature = "columns of files cannot be changed across partitions within a transaction. Run the statement by itself";
+            return Err(refusal(old, before, feature));
+        }
         if has_other_function || before.primary_key != after.primary_key || before.rules != after.rules {
             let feature = "keys and rules cannot be changed across partitions within a transaction. Run the statement by itself";
             return Err(refusal(old, before, feature));

@@ -65,7 +65,7 @@ impl Table {
         let mut table = self.in_root();
         if self.partitioning.home.is_some() {
             table.indexes.values_mut().for_each(|index| Arc::make_mut(index).ready = false);
-            table.rule_indexes_mut().iter_mut().for_each(|index| index.ready = false);
+            table.hidden_indexes_mut().for_each(|index| index.ready = false);
             table.expiry.iter_mut().for_each(|expiry| expiry.ready = false);
         }
         codec::put_table(batch, &table);

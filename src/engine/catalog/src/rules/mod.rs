@@ -12,7 +12,7 @@ use photondb_datum::{Datum, Text};
 pub use field::{FieldKind, RuleField};
 pub use field_rules::FieldRule;
 pub use parse::RulesError;
-pub use stored::{RuleIndex, TableRules};
+pub use stored::TableRules;
 pub(crate) use stored::{has_unfinished_index, set};
 
 /// The value of `rules`.

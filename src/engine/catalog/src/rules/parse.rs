@@ -4,7 +4,7 @@ use photondb_datum::{Datum, Object, Text};
 use thiserror::Error;
 
 use super::{ClauseTest, LookedUpTable, ReadClause, RuleField, Rules, WriteRule, field_rules};
-use crate::{AUTH_DATABASE, SYSTEM_DATABASE};
+use crate::{AUTH_DATABASE, FILES_DATABASE, SYSTEM_DATABASE};
 
 /// Maximum number of clauses in `read`, and of functions in `with`.
 const PARTS_MAX: usize = 16;
@@ -224,7 +224,7 @@ fn referenced_table(place: &str, datum: &Datum) -> Result<LookedUpTable> {
     if database.is_empty() || table.is_empty() {
         return Err(RulesError::new(place, "Expected `TABLE` or `DATABASE.TABLE`."));
     }
-    if [SYSTEM_DATABASE, AUTH_DATABASE].contains(&database) {
+    if [SYSTEM_DATABASE, AUTH_DATABASE, FILES_DATABASE].contains(&database) {
         return Err(RulesError::new(place, format!("Rules cannot read the database `{database}`.")));
     }
     Ok(LookedUpTable { database: Some(database.into()), name: table.into() })

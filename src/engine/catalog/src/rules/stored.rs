@@ -4,17 +4,17 @@ use std::any::Any;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
-use photondb_base::{IndexId, IndexKind, TreeId};
 use photondb_datum::{Datum, DatumRef, Text};
 use photondb_table::IndexLayout;
 
 use super::{FieldKind, RuleField, Rules};
 use crate::codec::{
     FORMAT_VERSION_ACCESS, FORMAT_VERSION_FIELD_RULES, FORMAT_VERSION_PAUSED_RULES,
-    FORMAT_VERSION_RULE_REFERENCES, uuid, whole,
+    FORMAT_VERSION_RULE_REFERENCES, whole,
 };
 use crate::command::Edit;
 use crate::error::CatalogError;
+use crate::hidden_index::HiddenIndex;
 use crate::model::Table;
 use crate::record::Fields;
 
@@ -26,21 +26,8 @@ pub struct TableRules {
     /// The version of the metadata that has set them. Other rules of the table have another one.
     pub version: u64,
     /// One for each ordinary field that the clauses compare. Paused rules keep those of their predecessors.
-    pub indexes: Vec<RuleIndex>,
+    pub indexes: Vec<HiddenIndex>,
     compiled: Compiled,
-}
-
-/// The hidden index on a field.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RuleIndex {
-    /// The [text](RuleField::text) of the field.
-    pub field: Text,
-    /// The index.
-    pub id: IndexId,
-    /// The tree of its entries.
-    pub tree: TreeId,
-    /// Whether the tree is complete.
-    pub ready: bool,
 }
 
 /// What the evaluator has made of the rules. A copy is empty, because tables are copied to be changed.
@@ -67,7 +54,7 @@ impl fmt::Debug for Compiled {
 
 impl TableRules {
     /// The hidden index on a field. The primary key needs none.
-    pub fn index_of(&self, field: &RuleField) -> Option<&RuleIndex> {
+    pub fn index_of(&self, field: &RuleField) -> Option<&HiddenIndex> {
         self.indexes.iter().find(|index| index.field == *field.text())
     }
 
@@ -78,38 +65,21 @@ impl TableRules {
 
     /// The part of a table's record.
     pub(crate) fn record(&self) -> Datum {
-        let index = |index: &RuleIndex| {
-            Datum::object([
-                ("field", Datum::String(index.field.clone())),
-                ("id", uuid(index.id.0)),
-                ("ready", Datum::Bool(index.ready)),
-                ("tree", whole(index.tree.0)),
-            ])
-        };
         Datum::object([
             ("definition", self.rules.describe()),
-            ("indexes", Datum::array(self.indexes.iter().map(index))),
+            ("indexes", Datum::array(self.indexes.iter().map(HiddenIndex::record))),
             ("version", whole(self.version)),
         ])
     }
 
     /// Reads the result of [`TableRules::record`].
     pub(crate) fn read(record: DatumRef<'_>, primary_key: &str) -> Result<Self, CatalogError> {
-        let index = |record: DatumRef<'_>| -> Result<RuleIndex, CatalogError> {
-            let fields = Fields::of(record);
-            Ok(RuleIndex {
-                field: fields.text("field")?,
-                id: IndexId(fields.uuid("id")?),
-                ready: fields.bool("ready")?,
-                tree: TreeId(fields.whole("tree")?),
-            })
-        };
         let fields = Fields::of(record);
         let rules =
             fields.read("definition", |rules| Rules::parse(&rules.to_datum(), primary_key).ok()?)?;
         Ok(Self {
             rules: Arc::new(rules),
-            indexes: fields.items("indexes")?.map(index).collect::<Result<_, _>>()?,
+            indexes: fields.items("indexes")?.map(HiddenIndex::read).collect::<Result<_, _>>()?,
             version: fields.whole("version")?,
             compiled: Compiled::default(),
         })
@@ -129,17 +99,10 @@ impl Table {
     }
 }
 
-impl RuleIndex {
-    /// The index in the form that tables need.
-    pub(crate) fn layout(&self) -> IndexLayout {
-        IndexLayout {
-            id: self.id,
-            name: Text::from(format!("rule on {}", self.field)),
-            tree: self.tree,
-            kind: IndexKind::Ordered { multi: true, unique: false },
-            function: RuleField::index_function(&self.field),
-            ready: self.ready,
-        }
+impl HiddenIndex {
+    /// The index of a rule in the form that tables need.
+    pub(crate) fn rule_layout(&self) -> IndexLayout {
+        self.layout(format!("rule on {}", self.field), RuleField::index_function(&self.field))
     }
 }
 
@@ -163,20 +126,21 @@ pub(crate) fn set(
         if !rules.field_rules.is_empty() || rules.describe().get("undeclared").is_some() {
             admit_field_rules(edit, table, &rules)?;
         }
-        let mut indexes: Vec<RuleIndex> = Vec::new();
+        let mut indexes: Vec<HiddenIndex> = Vec::new();
         if rules.is_paused {
             admit_pause(edit)?;
             indexes.append(&mut former);
         }
         for field in rules.fields().filter(|field| field.kind() == FieldKind::Ordinary) {
-            let is_on_field = |index: &RuleIndex| index.field == *field.text();
+            let is_on_field = |index: &HiddenIndex| index.field == *field.text();
             if let Some(position) = former.iter().position(is_on_field) {
                 indexes.push(former.remove(position));
             } else if !indexes.iter().any(is_on_field) {
-                // Numbers of trees are never used again, and are no random ids.
-                let tree = edit.new_tree_beside(table.tree);
-                let id = IndexId(u128::from(tree.0));
-                indexes.push(RuleIndex { field: field.text().clone(), id, tree, ready: is_new });
+                indexes.push(HiddenIndex::new(
+                    field.text().clone(),
+                    edit.new_tree_beside(table.tree),
+                    is_new,
+                ));
             }
         }
         let (rules, version) = (Arc::new(rules), edit.state.version + 1);

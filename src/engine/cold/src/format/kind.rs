@@ -85,7 +85,7 @@ impl Kind {
             | ScalarType::RegConfig
             | ScalarType::Uuid => Self::Text,
             ScalarType::Bytea => Self::Binary,
-            ScalarType::Json | ScalarType::Jsonb => Self::Json,
+            ScalarType::Json | ScalarType::Jsonb | ScalarType::File => Self::Json,
             ScalarType::Date => Self::Date,
             ScalarType::Timestamp => Self::Timestamp { has_zone: false },
             ScalarType::TimestampTz => Self::Timestamp { has_zone: true },

@@ -52,7 +52,7 @@ impl Site {
 pub fn random_columns(random: &mut Rng) -> Vec<Column> {
     let column = |name: &str| {
         let column_type = ColumnType::parse(random.choice(TYPES).unwrap()).unwrap();
-        random.bool().then(|| Column { name: name.into(), column_type, is_nullable: true, default: None })
+        random.bool().then(|| Column::new(name, column_type))
     };
     NAMES.into_iter().filter_map(column).collect()
 }

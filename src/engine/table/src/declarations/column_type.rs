@@ -76,6 +76,8 @@ pub enum ScalarType {
     TsQuery,
     /// The name of a configuration of text search.
     RegConfig,
+    /// An object that names a [file](crate::files).
+    File,
 }
 
 impl ColumnType {
@@ -118,6 +120,12 @@ impl ColumnType {
         matches!(self.scalar, ScalarType::TsVector | ScalarType::TsQuery | ScalarType::RegConfig)
     }
 
+    /// The type itself, or `jsonb` in place of `file`.
+    #[must_use]
+    pub fn without_files(self) -> Self {
+        if self.scalar == ScalarType::File { Self { scalar: ScalarType::Jsonb, ..self } } else { self }
+    }
+
     /// Whether it has more digits than the metadata format 4 allows.
     pub fn is_wide_numeric(self) -> bool {
         matches!(self.scalar, ScalarType::Numeric { precision, .. } if precision > FORMER_PRECISION_MAX)
@@ -151,7 +159,7 @@ fn unknown(text: &str) -> String {
     format!(
         "There is no type `{shown}`. The types are boolean, smallint, integer, bigint, serial, real, double precision, \
          numeric(p, s), text, varchar(n), char(n), bytea, json, jsonb, date, timestamp, timestamptz, time, interval, \
-         uuid, tsvector, tsquery and regconfig, and arrays such as text[]."
+         uuid, tsvector, tsquery, regconfig and file, and arrays such as text[]."
     )
 }
 
@@ -182,6 +190,7 @@ impl ScalarType {
             ("tsvector", []) => Self::TsVector,
             ("tsquery", []) => Self::TsQuery,
             ("regconfig", []) => Self::RegConfig,
+            ("file", []) => Self::File,
             _ => return None,
         })
     }
@@ -234,6 +243,7 @@ impl fmt::Display for ScalarType {
             Self::TsVector => "tsvector",
             Self::TsQuery => "tsquery",
             Self::RegConfig => "regconfig",
+            Self::File => "file",
         })
     }
 }

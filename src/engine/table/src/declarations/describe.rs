@@ -52,6 +52,7 @@ impl Column {
                 fields.extend((*start != 1).then_some(("start", Datum::Number(*start as f64))));
             }
         }
+        fields.extend(self.files.describe());
         Datum::object(fields)
     }
 }

@@ -62,6 +62,15 @@ impl DeclarationLayout {
         self.in_force().flat_map(|declarations| &declarations.foreign_keys)
     }
 
+    /// The names of the current and the proposed columns of files, each once.
+    pub fn file_columns(&self) -> Vec<Text> {
+        let columns = self.in_force().flat_map(Declarations::file_columns);
+        let mut names: Vec<_> = columns.map(|column| column.name.clone()).collect();
+        names.sort_unstable();
+        names.dedup();
+        names
+    }
+
     /// Whether its writes need SQL, for triggers or for constraints.
     pub fn runs_sql(&self) -> bool {
         self.in_force().any(Declarations::runs_sql)

@@ -4,6 +4,7 @@ mod column_type;
 mod decimal;
 mod describe;
 mod duration;
+mod file_limits;
 mod layout;
 mod parse;
 mod table_type;
@@ -16,6 +17,7 @@ use photondb_datum::{Datum, Text};
 pub use self::column_type::{ColumnType, ScalarType};
 pub use self::decimal::Decimal;
 pub use self::describe::TableName;
+pub use self::file_limits::FileLimits;
 pub use self::layout::{DeclarationLayout, Referrer};
 pub use self::parse::{DeclarationError, DeclaringTable, ReferencedTable};
 pub use self::table_type::{
@@ -55,6 +57,8 @@ pub struct Column {
     pub is_nullable: bool,
     /// What a new document gets if it lacks the field.
     pub default: Option<ColumnDefault>,
+    /// What it accepts, if its values are files.
+    pub files: FileLimits,
 }
 
 /// The value of a column in a new document that lacks it.
@@ -158,6 +162,22 @@ pub struct KeyIndex<'a> {
 }
 
 impl Column {
+    /// A column that may be null, and has no default.
+    pub fn new(name: impl Into<Text>, column_type: ColumnType) -> Self {
+        Self {
+            name: name.into(),
+            column_type,
+            is_nullable: true,
+            default: None,
+            files: FileLimits::default(),
+        }
+    }
+
+    /// Whether its type is `file` or `file[]`.
+    pub fn holds_files(&self) -> bool {
+        self.column_type.scalar == ScalarType::File
+    }
+
     /// Whether a sequence numbers it.
     pub fn is_identity(&self) -> bool {
         matches!(self.default, Some(ColumnDefault::Identity { .. }))
@@ -232,9 +252,16 @@ impl Declarations {
         self.sql.as_ref()?.get(name)
     }
 
-    /// Whether a default depends on who writes.
+    /// Whether a default, or the files that a row may name, depend on who writes.
     pub fn needs_caller(&self) -> bool {
-        self.columns.iter().any(|column| matches!(column.default, Some(ColumnDefault::Caller)))
+        let needs_caller =
+            |column: &Column| matches!(column.default, Some(ColumnDefault::Caller)) || column.holds_files();
+        self.columns.iter().any(needs_caller)
+    }
+
+    /// The columns of the type `file` or `file[]`.
+    pub fn file_columns(&self) -> impl Iterator<Item = &Column> {
+        self.columns.iter().filter(|column| column.holds_files())
     }
 
     /// A column by its name.
@@ -286,6 +313,7 @@ impl Declarations {
         let is_known = |column: &Column| {
             known.column(&column.name).is_some_and(|old| {
                 old.column_type == column.column_type
+                    && old.files == column.files
                     && (column.is_nullable || !old.is_nullable)
                     && (old.is_identity() || !column.is_identity())
             })

@@ -8,8 +8,8 @@ use thiserror::Error;
 
 use super::value::EXACT_INTEGER_MAX;
 use super::{
-    Check, Column, ColumnDefault, ColumnType, Declarations, Deferral, ForeignKey, ReferentialAction,
-    TableName, TableType, UniqueKey, listed,
+    Check, Column, ColumnDefault, ColumnType, Declarations, Deferral, FileLimits, ForeignKey,
+    ReferentialAction, TableName, TableType, UniqueKey, listed,
 };
 use crate::limits::{DECLARATIONS_MAX, DEFAULT_DEPTH_MAX, KEY_COLUMNS_MAX};
 
@@ -91,6 +91,11 @@ impl Declarations {
     fn check_keys(&self, table: &DeclaringTable<'_>) -> Result<()> {
         let primary_key = &table.primary_key;
         let is_key = |name: &Text| self.key_columns.contains(name) || name == primary_key;
+        let is_derived = |column: &&Column| is_key(&column.name) || self.is_generated(&column.name);
+        if let Some(column) = self.file_columns().find(is_derived) {
+            let problem = format!("`{}` has files, so it can be neither generated nor a key.", column.name);
+            return Err(DeclarationError::new("columns", problem));
+        }
         if !self.key_columns.is_empty() && self.column(primary_key).is_some() {
             let problem =
                 format!("`{primary_key}` contains the values of `key_columns`, so it can't be a column.");
@@ -152,7 +157,7 @@ fn key_columns(settings: &Datum, table: &DeclaringTable<'_>) -> Result<Vec<Text>
 fn column(place: String, item: &Datum, is_key: &dyn Fn(&Text) -> bool) -> Result<Column> {
     const FIELDS: [&str; 8] =
         ["name", "type", "nullable", "default", "default_function", "generator", "identity", "start"];
-    let entry = Entry::new(place, item, &FIELDS)?;
+    let entry = Entry::new(place, item, &[&FIELDS[..], &FileLimits::FIELDS].concat())?;
     let (name, type_name) = (entry.required_text("name")?, entry.required_text("type")?);
     let serial = ColumnType::of_serial(&type_name);
     let column_type = serial.map_or_else(|| ColumnType::parse(&type_name), Ok);
@@ -165,7 +170,20 @@ fn column(place: String, item: &Datum, is_key: &dyn Fn(&Text) -> bool) -> Result
             entry.invalid("nullable", "An identity or a column of the primary key always has a value.")
         );
     }
-    Ok(Column { name, column_type, is_nullable, default: default(&entry, column_type, is_identity)? })
+    let default = default(&entry, column_type, is_identity)?;
+    let column = Column { name, column_type, is_nullable, default, files: FileLimits::parse(&entry)? };
+
+    if column.holds_files() && column.default.as_ref().is_some_and(|default| !is_empty_list(default)) {
+        return Err(entry.invalid("default", "The only default of a column of files is an empty list."));
+    }
+    match FileLimits::FIELDS.into_iter().find(|field| entry.get(field).is_some()) {
+        Some(field) if !column.holds_files() => Err(entry.invalid(field, "Only a column of files has this.")),
+        _ => Ok(column),
+    }
+}
+
+fn is_empty_list(default: &ColumnDefault) -> bool {
+    matches!(default, ColumnDefault::Value(Datum::Array(items)) if items.is_empty())
 }
 
 fn default(entry: &Entry<'_>, column_type: ColumnType, is_identity: bool) -> Result<Option<ColumnDefault>> {

@@ -152,6 +152,7 @@ impl ScalarType {
             (Self::TsVector, Datum::String(text)) => Some(TsVector::parse(text).ok()?.to_string().into()),
             (Self::TsQuery, Datum::String(text)) => Some(TsQuery::parse(text).ok()?.to_string().into()),
             (Self::RegConfig, Datum::String(text)) => Some(Configuration::named(text)?.name().into()),
+            (Self::File, _) => unchanged(crate::files::is_value(value)),
             (Self::Uuid, Datum::String(text)) => {
                 Uuid::try_parse(text).ok().map(|uuid| uuid.to_string().into())
             }
@@ -186,6 +187,7 @@ impl ScalarType {
             Self::TimestampTz => "a time, or a string with a zone such as \"2030-01-31T12:00:00Z\" (with microseconds only from 1698 to 2241)",
             Self::Time => "a string such as \"12:30:00\"",
             Self::Interval => "a duration in ISO 8601, such as \"P1DT12H\"",
+            Self::File => "the object that an upload has returned, with id, name, type, size and sha256",
             Self::Uuid => "a UUID as a string",
             Self::TsVector => "the text of a tsvector, such as \"cat:3 fat:2A\"",
             Self::TsQuery => "the text of a tsquery, such as \"cat & !dog\"",

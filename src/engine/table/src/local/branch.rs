@@ -53,6 +53,12 @@ impl LocalShards {
         layouts.get()?.deleted_rows(table)
     }
 
+    /// The table with the records of files, according to the same metadata.
+    pub(super) fn file_records(&self) -> Option<TableId> {
+        let layouts = self.branch.as_ref().map_or(&self.tables.layouts, |branch| &branch.layouts);
+        layouts.get()?.file_records()
+    }
+
     /// The builder that looks after the indexes of a table.
     pub(super) fn builder_of(&self, table: &OpenTable) -> &Arc<Builder> {
         match &self.branch {

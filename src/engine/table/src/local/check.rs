@@ -98,6 +98,13 @@ pub enum TableProblem {
         /// The error that a write of it would report.
         error: RowError,
     },
+    /// A file that is missing or damaged, or bytes that belong to none.
+    File {
+        /// Its id.
+        id: Text,
+        /// The end of a sentence about it.
+        problem: &'static str,
+    },
 }
 
 impl fmt::Display for TableProblem {
@@ -121,6 +128,7 @@ impl fmt::Display for TableProblem {
             Self::MalformedEntry { index } => write!(f, "index `{index}` has an entry that cannot be read"),
             Self::Duplicate { error } => write!(f, "{error}"),
             Self::Orphan { key, error } => write!(f, "in the document with the primary key `{key}`: {error}"),
+            Self::File { id, problem } => write!(f, "file {id} {problem}"),
         }
     }
 }

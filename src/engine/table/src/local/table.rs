@@ -25,6 +25,7 @@ use super::survey::Surveys;
 use super::view::{NoEntries, OpenView};
 use crate::declarations::DeclarationLayout;
 use crate::error::{RowError, TableError};
+use crate::files;
 use crate::function::{Evaluator, WriteHook};
 use crate::index_method::{IndexDefinition, IndexValue};
 use crate::layout::{ExpiryLayout, IndexLayout, TableLayout};
@@ -147,7 +148,8 @@ fn load_definition(
 ) -> Result<IndexDefinition, RowError> {
     match kind {
         IndexKind::Ordered { multi, .. } => {
-            let function = evaluator.index_function(stored)?;
+            let function =
+                files::load_index_function(stored).map_or_else(|| evaluator.index_function(stored), Ok)?;
             Ok(IndexDefinition { function, method: Arc::new(Ordered { multi: *multi }) })
         }
         other => evaluator.index_definition(other, stored),
@@ -338,6 +340,13 @@ impl TableState {
     /// Fails if the table is a view, which only its own updates may write to.
     pub(crate) fn check_writable(&self) -> Result<(), TableError> {
         self.view().map_or(Ok(()), |_| Err(TableError::ReadOnly))
+    }
+
+    /// Whether its rows are the records of files, which the hidden index on their uploader shows.
+    pub(crate) fn holds_file_records(&self) -> bool {
+        let is_on_uploader =
+            |index: &Arc<OpenIndex>| files::indexed_field(&index.stored) == Some(files::UPLOADER);
+        self.declarations.is_none() && self.indexes.iter().any(is_on_uploader)
     }
 
     /// Whether writes have to check for duplicate values.

@@ -1,11 +1,12 @@
 //! Writes: evaluate each row once, and commit in batches.
 //!
 //! Every writer's rows take the same steps: defaults, triggers before the row, write hook, generated columns, types and
-//! checks, write rule, unique keys, and then, for the whole statement, foreign keys and the triggers after the rows.
+//! checks, write rule, files, unique keys, and then, for the whole statement, foreign keys and the triggers after the rows.
 
 mod acceptance;
 mod conditions;
 mod declared;
+mod files;
 mod foreign_keys;
 mod kept;
 mod moved;

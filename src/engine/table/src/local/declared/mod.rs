@@ -34,6 +34,7 @@ pub(crate) struct OpenDeclarations {
     /// Whether a generated column belongs to the primary key.
     pub(crate) has_generated_key: bool,
     pub(crate) digit_columns: Option<DigitColumns>,
+    pub(crate) file_columns: Vec<Text>,
     has_foreign_keys: bool,
     /// Whether a foreign key refers to columns that an update can change.
     has_referenced_unique_key: bool,
@@ -54,6 +55,7 @@ impl OpenDeclarations {
             has_sql_constraints: layout.in_force().any(Declarations::has_sql_constraints),
             has_generated_key: layout.current.primary_columns(primary_key).iter().any(is_generated),
             digit_columns: DigitColumns::new(&layout.current),
+            file_columns: layout.file_columns(),
             has_foreign_keys: layout.foreign_keys().next().is_some(),
             has_referenced_unique_key: layout.referrers.iter().any(is_to_unique_key),
             layout: Arc::clone(&layout),
@@ -61,7 +63,7 @@ impl OpenDeclarations {
         }
     }
 
-    /// Whether a write may violate a foreign key, or set off its actions.
+    /// Whether a write may violate a foreign key, or set off its actions. A file counts as a key into the records.
     pub(super) fn concerns_foreign_keys(&self, kind: &WriteKind) -> bool {
         let (may_put, may_update, may_delete) = match kind {
             WriteKind::Insert { conflict: Conflict::Error, .. } => (true, false, false),
@@ -70,7 +72,7 @@ impl OpenDeclarations {
             WriteKind::Replace { verb: Verb::Delete, .. } => (false, false, true),
             WriteKind::Insert { .. } | WriteKind::Replace { .. } => (true, true, true),
         };
-        may_put && self.has_foreign_keys
+        may_put && (self.has_foreign_keys || !self.file_columns.is_empty())
             || may_update && self.has_referenced_unique_key
             || may_delete && !self.layout.referrers.is_empty()
     }

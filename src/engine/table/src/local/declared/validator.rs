@@ -4,8 +4,11 @@ use std::sync::Arc;
 
 use photondb_datum::{Datum, FieldLookup, Object, ObjectRef, Text, pseudo};
 
-use crate::declarations::{Column, ColumnDefault, ColumnType, Declarations, UniqueKey, key_value, listed};
+use crate::declarations::{
+    Column, ColumnDefault, ColumnType, Declarations, FileLimits, UniqueKey, key_value, listed,
+};
 use crate::error::RowError;
+use crate::files;
 use crate::function::{CheckFunction, DefaultFunction, Evaluator};
 use crate::ids::IdKind;
 use crate::local::keys;
@@ -32,6 +35,7 @@ pub(crate) struct LoadedColumn {
     pub(crate) is_key: bool,
     column_type: ColumnType,
     is_nullable: bool,
+    files: Option<FileLimits>,
 }
 
 pub(crate) enum LoadedDefault {
@@ -56,6 +60,7 @@ impl Validator {
             is_key: declarations.primary_columns(primary_key).contains(&column.name),
             column_type: column.column_type,
             is_nullable: column.is_nullable,
+            files: column.holds_files().then(|| column.files.clone()),
         };
         let checks = declarations.checks.iter();
         Self {
@@ -218,9 +223,23 @@ impl LoadedColumn {
                 ),
             )
         })?;
+        if let Some(limits) = &self.files {
+            check_files(name, limits, &stored)?;
+        }
         let is_identical = found.is_clone_of(&stored) || found.view().is_identical(stored.view());
         Ok((!is_identical).then_some((found, stored)))
     }
+}
+
+fn check_files(column: &Text, limits: &FileLimits, value: &Datum) -> Result<(), RefusedRow> {
+    for file in files::listed_in(value) {
+        let media_type = file.get("type").and_then(|name| name.as_text().cloned()).unwrap_or_default();
+        if let Some(problem) = limits.refusal(&media_type, files::size_of(&file)) {
+            let message = format!("Column `{column}` {problem}.");
+            return Err(RefusedRow::new(Violation::OutOfRange(column.clone()), message));
+        }
+    }
+    Ok(())
 }
 
 /// Fails if the index of a unique key would omit a row that has all its columns, and so miss duplicates.

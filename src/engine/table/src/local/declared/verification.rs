@@ -15,6 +15,7 @@ use super::references::dangling;
 use super::validator::Validator;
 use crate::declarations::{Column, Declarations, ForeignKey, key_value};
 use crate::error::TableError;
+use crate::files;
 use crate::function::Flow;
 use crate::local::LocalShards;
 use crate::local::table::OpenTable;
@@ -22,7 +23,7 @@ use crate::local::transaction::Transaction;
 use crate::local::unique::shown;
 use crate::read::{Budget, ReadOp, ReadSnapshot};
 use crate::shards::Shards;
-use crate::violation::RefusedRow;
+use crate::violation::{RefusedRow, Violation};
 
 /// Interval at which the builds of indexes are checked.
 const WAIT_INTERVAL: Duration = Duration::from_millis(5);
@@ -77,6 +78,13 @@ impl LocalShards {
         };
         let identities = added.columns.iter().filter(is_new_identity);
         let mut starts: Vec<(&Text, u64)> = identities.map(|column| (&column.name, 0)).collect();
+        // A renamed column has its files from the former one.
+        let leftovers = state.layout.declarations.as_ref().map_or(&[][..], |layout| &layout.leftovers);
+        let is_new = |name: &&Text| {
+            !current.column(name).is_some_and(Column::holds_files) && !leftovers.contains(name)
+        };
+        let new_file_columns: Vec<_> =
+            added.file_columns().map(|column| &column.name).filter(is_new).collect();
         let (snapshot, now_seconds) = (self.snapshot(table.id)?, self.context.clock.now_seconds());
         let mut violation = None;
         let snapshot_of = |table| match transaction {
@@ -89,6 +97,7 @@ impl LocalShards {
         visit_all(self, op, Budget::default().rows_max, |document| {
             TableError::check_cancelled()?;
             let invalid = document.as_object().and_then(|row| validator.verify(row, now_seconds).err());
+            let invalid = invalid.or_else(|| unchecked_file(&document, &new_file_columns));
             let problem = match invalid {
                 None => self.find_dangling(table.id, &document, &added.foreign_keys, &referenced)?,
                 invalid => invalid,
@@ -129,6 +138,15 @@ impl LocalShards {
         }
         Ok(None)
     }
+}
+
+/// The error for a document with a value in a new column of files. Nobody has checked that its writer may name the file.
+fn unchecked_file(document: &Datum, columns: &[&Text]) -> Option<RefusedRow> {
+    let column = *columns.iter().find(|column| !files::named_in(document, column).is_empty())?;
+    let message = format!(
+        "Field `{column}` has values, so it cannot become a column of files. Add another column, and copy them."
+    );
+    Some(RefusedRow::new(Violation::WrongType(column.clone()), message))
 }
 
 /// The names of the columns, if declarations have nothing else, and are met by documents that lack them.

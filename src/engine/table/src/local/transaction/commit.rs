@@ -60,6 +60,7 @@ impl Transaction {
 
     fn commit_documents(&self, metadata: Option<Batch>) -> Result<Acknowledgement, TableError> {
         self.check_no_receipt()?;
+        self.claim_files()?;
         let Progress { fork, writes, quotas, receipt, .. } = std::mem::take(&mut *self.progress.lock());
         let may_wait = metadata.is_none();
         let mut is_hard =
@@ -263,7 +264,7 @@ pub(super) fn store(
     let effects = || changes.iter().flat_map(|changes| &changes.effects);
     if effects().all(|effect| effect.new.is_none()) {
         batch.set_purpose(Purpose::Freeing);
-    } else if only_moves_to_deleted_rows(changes) {
+    } else if only_moves_to_deleted_rows(changes) || only_updates_file_records(changes) {
         batch.set_purpose(Purpose::Maintaining);
     }
     if effects().count() >= SORTED_ROWS_MIN && !changes.iter().all(TableChanges::are_in_order) {
@@ -297,6 +298,13 @@ fn only_moves_to_deleted_rows(changes: &[TableChanges]) -> bool {
     let mut originals = changes.iter().filter(|changes| !holds_copies(changes)).peekable();
     originals.peek().is_some()
         && originals.flat_map(|changes| &changes.effects).all(|effect| effect.new.is_none())
+}
+
+/// Whether the changes only update records of files. That precedes their removal, so it must work on a full disk.
+fn only_updates_file_records(changes: &[TableChanges]) -> bool {
+    changes.iter().all(|changes| {
+        changes.state.holds_file_records() && changes.effects.iter().all(|effect| effect.old.is_some())
+    })
 }
 
 impl TableChanges {

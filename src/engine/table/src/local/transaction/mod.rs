@@ -8,6 +8,7 @@ mod conflicts;
 mod defaults;
 mod deferrals;
 mod definitions;
+mod files;
 mod group_rows;
 mod identities;
 mod load;
@@ -25,7 +26,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_base::{LogPosition, TableId, inline_budget};
-use photondb_datum::Datum;
+use photondb_datum::{Datum, Text};
 use photondb_storage::{Batch, Durability, Engine, Fork, Snapshot, StorageError};
 
 pub use self::conflicts::{Attempted, Precedence, Turn, repeat_after_conflicts};
@@ -92,6 +93,8 @@ struct Progress {
     receipt: Option<Box<Receipt>>,
     /// The last row that a statement has taken through its first steps, to insert it later.
     last_proposal: Option<Datum>,
+    /// The ids of the files in the rows that it has changed or deleted.
+    files_in_hand: BTreeSet<Text>,
     commit_hooks: Vec<CommitHook>,
 }
 
@@ -409,6 +412,7 @@ impl Transaction {
         progress.fork_for(state).apply(batch)?;
         progress.written.insert(table.id);
         progress.note_keys(state, &effects);
+        progress.take_files_in_hand(state, &effects);
         let totals = &mut progress.totals;
         totals.batch_bytes = batch_bytes;
         totals.changes += effects.len();

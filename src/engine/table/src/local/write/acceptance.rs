@@ -40,6 +40,9 @@ impl Writer<'_> {
             }
         }
         if changed && !(old.is_null() && self.discards_inserts(pending.state)?) {
+            if let Some(error) = self.misnamed_file(pending.state, &old, &new)? {
+                return self.refused(&old, error);
+            }
             let before = present(old.clone());
             let after = present(new.clone());
             let effect = Effect { key: key.clone(), old: before, new: after, origin: None };
