@@ -33,6 +33,7 @@ mod disclosure;
 pub mod durability;
 mod durable_file;
 mod error;
+pub mod files;
 mod forwarded_query;
 mod halted_replicas;
 pub mod handles;

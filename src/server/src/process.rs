@@ -112,6 +112,8 @@ pub struct ProcessState {
     pub triggers: OnceLock<crate::database::TriggerService>,
     /// Sends the mails of accounts, if the server has a way to.
     pub mailer: OnceLock<Arc<Mailer>>,
+    /// What makes the thumbnails of files, if this build has it.
+    pub thumbnails: OnceLock<crate::files::MakeThumbnail>,
     /// The databases for which there are internal sessions.
     pub(crate) internal_databases: Arc<Registry<()>>,
     /// Whether the last round of erasing has left a deleted user or account.
@@ -223,6 +225,7 @@ impl ProcessState {
             sql: OnceLock::new(),
             triggers: OnceLock::new(),
             mailer: OnceLock::new(),
+            thumbnails: OnceLock::new(),
             internal_databases: Arc::default(),
             is_erasure_blocked: AtomicBool::new(false),
             revocations: Arc::default(),
@@ -242,6 +245,7 @@ impl ProcessState {
         process.register_account_calls();
         process.register_sync();
         process.register_presence();
+        process.register_files();
         process.leader_calls.register(CALLER_LIMITS, Arc::new(CallerLimits));
         process
     }

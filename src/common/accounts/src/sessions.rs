@@ -24,6 +24,8 @@ use crate::{Accounts, Object};
 /// For how long a session lasts after the last use of a refresh token, in milliseconds.
 pub const SESSION_MS: u64 = 30 * 24 * 3600 * 1000;
 const PREFIX: &str = "pdr_";
+/// A download keeps such a token until its end.
+const SERVER_TOKEN_LIFETIME_SEC: u64 = 24 * 3600;
 
 pub(crate) const ENDED: AccountError = AccountError::Revoked("The session has ended.");
 
@@ -260,16 +262,34 @@ impl Accounts {
         secret: &str,
     ) -> Result<Tokens> {
         let lifetime_sec = self.settings().await?.token_lifetime_sec;
+        let access_token = self.access_token(keys, account, &hash(family), lifetime_sec)?;
+        let refresh_token = format!("{PREFIX}{family}.{secret}");
+        Ok(Tokens { access_token, token_type: "Bearer", expires_in: lifetime_sec, refresh_token, user })
+    }
+
+    /// A token for the server's own use, once it has other proof that a request belongs to a session.
+    pub async fn token_of_session(&self, id: &str) -> Result<String> {
+        let session = self.store.peek::<Session>(id).await?;
+        let session = session.filter(|session| session.expires_at.0 > self.host.now_ms()).ok_or(ENDED)?;
+        let keys = self.existing_signing_keys().await?.ok_or(ENDED)?;
+        self.access_token(&keys, &session.account, id, SERVER_TOKEN_LIFETIME_SEC)
+    }
+
+    fn access_token(
+        &self,
+        keys: &SigningKeys,
+        account: &str,
+        session: &str,
+        lifetime_sec: u64,
+    ) -> Result<String> {
         let now_ms = self.host.now_ms();
-        let access_token = keys.sign(&json!({
+        keys.sign(&json!({
             "iss": OWN_ISSUER,
             "aud": OWN_ISSUER,
             "sub": account,
-            "sid": hash(family),
+            "sid": session,
             "iat": now_ms / 1000,
             "exp": now_ms.div_ceil(1000) + lifetime_sec,
-        }))?;
-        let refresh_token = format!("{PREFIX}{family}.{secret}");
-        Ok(Tokens { access_token, token_type: "Bearer", expires_in: lifetime_sec, refresh_token, user })
+        }))
     }
 }

@@ -11,7 +11,7 @@ use photondb_server::protocol::{Identity, ProtocolState};
 use tokio::sync::Semaphore;
 
 use crate::cursors::Cursors;
-use crate::limits::{JOINING_SOCKETS_MAX, REQUESTS_MAX};
+use crate::limits::{JOINING_SOCKETS_MAX, REQUESTS_MAX, UPLOADS_MAX};
 use crate::live::LiveFeeds;
 use crate::options::HttpOptions;
 use crate::sessions::Sessions;
@@ -25,6 +25,7 @@ pub(crate) struct HttpEndpoint {
     /// See [`Client::wait_to_join`](crate::socket::Client::wait_to_join).
     pub(crate) joining: Semaphore,
     pub(crate) requests: Semaphore,
+    pub(crate) uploads: Semaphore,
     pub(crate) answers: Answers,
     #[cfg(feature = "graphql")]
     pub(crate) graphql: photondb_graphql::Service,
@@ -66,6 +67,7 @@ impl Shared {
             live: Arc::new(LiveFeeds::new(server.context.process.capacity.lost_feeds_max)),
             joining: Semaphore::new(JOINING_SOCKETS_MAX),
             requests: Semaphore::new(REQUESTS_MAX),
+            uploads: Semaphore::new(UPLOADS_MAX),
             answers: Answers::default(),
             #[cfg(feature = "graphql")]
             graphql: photondb_graphql::Service::default(),

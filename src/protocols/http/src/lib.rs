@@ -33,6 +33,7 @@ mod cursors;
 mod endpoint;
 mod error;
 mod extract;
+mod files;
 mod forward;
 mod graphql;
 mod health;

@@ -88,3 +88,7 @@ pub const SQL_MESSAGE_BYTES_MAX: usize = 1024 * 1024;
 pub const WORKERS_PER_SOCKET_MAX: usize = 4;
 /// Maximum length of the id of a subscription, in bytes.
 pub const SUBSCRIPTION_ID_BYTES_MAX: usize = 256;
+/// Maximum number of files that are received at the same time. Each has one part in memory.
+pub const UPLOADS_MAX: usize = 1024;
+/// Maximum number of files whose URLs one request asks for.
+pub const LINKS_MAX: usize = 1000;

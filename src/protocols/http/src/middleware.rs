@@ -10,7 +10,8 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::http::header::{
-    ACCESS_CONTROL_REQUEST_HEADERS, AUTHORIZATION, CONNECTION, CONTENT_TYPE, RETRY_AFTER,
+    ACCEPT_RANGES, ACCESS_CONTROL_REQUEST_HEADERS, AUTHORIZATION, CONNECTION, CONTENT_DISPOSITION,
+    CONTENT_RANGE, CONTENT_TYPE, ETAG, IF_NONE_MATCH, IF_RANGE, RANGE, RETRY_AFTER,
 };
 use axum::http::request::Parts;
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode, Version};
@@ -33,7 +34,7 @@ use crate::idempotency_header::IDEMPOTENCY_HEADER;
 use crate::options::HttpOptions;
 use crate::spans::{self, TRACEPARENT, TRACESTATE};
 use crate::transaction_header::TRANSACTION_HEADER;
-use crate::{backups, route_access};
+use crate::{backups, files, route_access};
 
 /// How long browsers cache the CORS settings.
 const CORS_AGE: Duration = Duration::from_secs(3600);
@@ -42,7 +43,7 @@ const COMPRESSED_BYTES_MIN: u64 = 1024;
 /// The default level takes several times as long, and saves little more.
 const COMPRESSION_LEVEL: CompressionLevel = CompressionLevel::Precise(2);
 
-type Compressible = And<And<DefaultPredicate, SizeAbove>, NotForContentType>;
+type Compressible = And<And<And<DefaultPredicate, SizeAbove>, NotForContentType>, WithoutRanges>;
 type MemberService = CatchPanic<Cors<Compression<Router, Compressible>>, Crashed>;
 
 /// The routes of a server with what surrounds them. All connections share it.
@@ -62,7 +63,8 @@ impl Application {
     pub(crate) fn of_member(shared: Arc<Shared>, router: Router) -> Self {
         let compressible = DefaultPredicate::new()
             .and(SizeAbove::new(COMPRESSED_BYTES_MIN))
-            .and(NotForContentType::const_new(backups::TAR));
+            .and(NotForContentType::const_new(backups::TAR))
+            .and(WithoutRanges);
         let service = ServiceBuilder::new()
             .layer(CatchPanicLayer::custom(Crashed))
             .layer(cors(&shared.endpoint.options))
@@ -81,6 +83,9 @@ impl Application {
         request.extensions_mut().insert(peer);
 
         let span = spans::begin(&request);
+        // The layer for CORS answers each `OPTIONS` by itself.
+        let asks_about_tus =
+            request.method() == Method::OPTIONS && request.uri().path().starts_with(files::PATH);
         let mut response = match refusal {
             // Only the router leaves out the body by itself.
             Some(refusal) if request.method() == Method::HEAD => refusal.map(|_| Body::empty()),
@@ -88,6 +93,9 @@ impl Application {
             None => span.around(pin!(self.route(request))).await,
         };
         span.end(|| Outcome::Status(response.status().as_u16()));
+        if asks_about_tus {
+            files::advertise(response.headers_mut());
+        }
 
         self.shared.endpoint.answers.count(response.status());
         entry.end(&mut response);
@@ -134,18 +142,31 @@ fn cors(options: &HttpOptions) -> CorsLayer {
     CorsLayer::new()
         .allow_origin(origins)
         .allow_methods([Method::GET, Method::POST, Method::PUT, Method::PATCH, Method::DELETE])
-        .allow_headers([
-            AUTHORIZATION,
-            CONTENT_TYPE,
-            HeaderName::from_static(CSRF_HEADER),
-            HeaderName::from_static("last-event-id"),
-            IDEMPOTENCY_HEADER,
-            REQUEST_ID,
-            TRACEPARENT,
-            TRACESTATE,
-            TRANSACTION_HEADER,
-        ])
-        .expose_headers([REQUEST_ID, RETRY_AFTER])
+        .allow_headers(
+            [
+                AUTHORIZATION,
+                CONTENT_TYPE,
+                HeaderName::from_static(CSRF_HEADER),
+                HeaderName::from_static("last-event-id"),
+                IDEMPOTENCY_HEADER,
+                REQUEST_ID,
+                TRACEPARENT,
+                TRACESTATE,
+                TRANSACTION_HEADER,
+                RANGE,
+                IF_RANGE,
+                IF_NONE_MATCH,
+            ]
+            .into_iter()
+            .chain(files::REQUEST_HEADERS)
+            .collect::<Vec<_>>(),
+        )
+        .expose_headers(
+            [REQUEST_ID, RETRY_AFTER, CONTENT_DISPOSITION, CONTENT_RANGE, ETAG]
+                .into_iter()
+                .chain(files::RESPONSE_HEADERS)
+                .collect::<Vec<_>>(),
+        )
         .max_age(CORS_AGE)
 }
 
@@ -157,7 +178,18 @@ fn is_open_to_any_origin(request: &Parts) -> bool {
         announced.split(',').any(|name| name.trim().eq_ignore_ascii_case(AUTHORIZATION.as_str()));
     bearer(&request.headers).is_some()
         || route_access::is_public(request.uri.path())
+        || files::has_link(&request.uri)
         || request.method == Method::OPTIONS && announces_credential
+}
+
+/// Leaves a stored file as it is, because its ranges and its `ETag` refer to those bytes.
+#[derive(Clone)]
+struct WithoutRanges;
+
+impl Predicate for WithoutRanges {
+    fn should_compress<B: http_body::Body>(&self, response: &axum::http::Response<B>) -> bool {
+        !response.headers().contains_key(ACCEPT_RANGES)
+    }
 }
 
 /// Answers a request whose handler has panicked.

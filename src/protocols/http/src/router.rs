@@ -16,8 +16,8 @@ use crate::error::HttpError;
 use crate::limits::{REQUEST_TIMEOUT, REQUESTS_MAX};
 use crate::mount::{self, Mount};
 use crate::{
-    accounts, backups, bundle, forward, graphql, health, keys, live, login, metrics, openapi, parse, query,
-    resources, schema_files, sql, sync, terms,
+    accounts, backups, bundle, files, forward, graphql, health, keys, live, login, metrics, openapi, parse,
+    query, resources, schema_files, sql, sync, terms,
 };
 
 /// What limits the requests of a route.
@@ -25,7 +25,7 @@ use crate::{
 enum Limits {
     NumberAndTime,
     Number,
-    /// For files of the program, and for sockets and streams, which count as connections.
+    /// For files of the program, for sockets and streams, which count as connections, and for uploads.
     None,
 }
 
@@ -43,6 +43,7 @@ pub(crate) fn router(shared: Arc<Shared>, mounts: &[Mount]) -> Router {
         .route("/api/logout", post(login::log_out))
         .merge(sql::routes())
         .merge(keys::routes())
+        .merge(files::routes())
         .merge(accounts::routes())
         .merge(resources::routes())
         .merge(schema_files::routes())
@@ -56,7 +57,8 @@ pub(crate) fn router(shared: Arc<Shared>, mounts: &[Mount]) -> Router {
         .route("/_admin", get(bundle::redirect))
         .route("/_admin/", get(bundle::index))
         .route("/_admin/{*path}", get(bundle::file))
-        .merge(sql::socket_routes());
+        .merge(sql::socket_routes())
+        .merge(files::upload_routes());
 
     let within = |limits| from_fn_with_state((Arc::clone(&shared), limits), admit);
     timed

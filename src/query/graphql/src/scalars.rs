@@ -20,7 +20,7 @@ pub(crate) fn is_ordered(field: &ExposedField) -> bool {
 
 /// Whether an index can have every value of a field's type.
 pub(crate) fn is_indexable(field: &ExposedField) -> bool {
-    !field.column_type.is_array && !matches!(field.column_type.scalar, S::Json | S::Jsonb)
+    !field.column_type.is_array && !matches!(field.column_type.scalar, S::Json | S::Jsonb | S::File)
 }
 
 /// Whether a field has decimals that are stored as strings, which no index orders.
@@ -130,7 +130,7 @@ pub(crate) fn write(column_type: ColumnType, value: DatumRef<'_>, out: &mut Vec<
 fn write_scalar(scalar: S, value: DatumRef<'_>, out: &mut Vec<u8>) -> Option<()> {
     let text = match (scalar, value) {
         (_, DatumRef::Null)
-        | (S::Json | S::Jsonb, _)
+        | (S::Json | S::Jsonb | S::File, _)
         | (S::Boolean, DatumRef::Bool(_))
         | (S::Real | S::Double, DatumRef::Number(_))
         | (S::TsVector | S::TsQuery | S::RegConfig, DatumRef::String(_))

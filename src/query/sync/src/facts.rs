@@ -72,9 +72,9 @@ impl TableFacts {
         let declarations = table.declarations();
         let is_constant = |default: &ColumnDefault| matches!(default, ColumnDefault::Value(_));
         let column = |column: &Column| Column {
-            is_nullable: true,
             default: column.default.clone().filter(is_constant),
-            ..column.clone()
+            // Replicas of the last release do not know the type `file`, and only the server can check its values.
+            ..Column::new(column.name.clone(), column.column_type.without_files())
         };
 
         // Only the server fills in an owner or a computed default.
@@ -200,10 +200,8 @@ fn describe_column(column: &Column) -> Datum {
 
 fn read_column(record: &Datum) -> Option<Column> {
     Some(Column {
-        name: text(record, "name")?,
-        column_type: ColumnType::parse(&text(record, "type")?).ok()?,
-        is_nullable: true,
         default: record.get("default").map(ColumnDefault::Value),
+        ..Column::new(text(record, "name")?, ColumnType::parse(&text(record, "type")?).ok()?)
     })
 }
 

@@ -83,8 +83,11 @@ impl BearerLogins {
 
     /// The identity for a key or token that was checked recently, and is still valid.
     pub(crate) fn recall(&self, text: &str) -> Option<Identity> {
+        self.cached(Sha256::digest(text).into())
+    }
+
+    fn cached(&self, digest: [u8; 32]) -> Option<Identity> {
         let version = self.context.upgrade()?.process.revocations.settings_version();
-        let digest: [u8; 32] = Sha256::digest(text).into();
         let now_ms = now_ms();
         self.cache
             .lock()
@@ -95,6 +98,20 @@ impl BearerLogins {
 
     /// Checks a key or token, and caches it.
     pub(crate) async fn check(&self, text: &str) -> Result<Identity, TokenRefusal> {
+        self.check_and_cache(text, Sha256::digest(text).into()).await
+    }
+
+    /// The identity of a session whose holder the caller has checked. It gets a token, which other servers accept.
+    pub(crate) async fn check_session(&self, id: &str) -> Result<Identity, TokenRefusal> {
+        // No text begins with this byte, so no client can present the entry.
+        let digest = Sha256::new().chain_update([0xff]).chain_update(id).finalize().into();
+        match self.cached(digest) {
+            Some(identity) => Ok(identity),
+            None => self.check_and_cache(&self.context()?.accounts.token_of_session(id).await?, digest).await,
+        }
+    }
+
+    async fn check_and_cache(&self, text: &str, digest: [u8; 32]) -> Result<Identity, TokenRefusal> {
         let context = self.context()?;
         let settings_version = context.process.revocations.settings_version();
         let presented = if key_id(text).is_some() { Presented::Key(text) } else { Presented::Token(text) };
@@ -111,7 +128,7 @@ impl BearerLogins {
             let room = cache.len() / 3;
             cache.reserve(room);
         }
-        cache.insert(Sha256::digest(text).into(), entry);
+        cache.insert(digest, entry);
         Ok(identity)
     }
 

@@ -245,6 +245,7 @@ impl Eraser {
         for uid in erased.iter().filter_map(Datum::as_str) {
             erase_receipts(self.database.engine.as_ref(), uid)
                 .map_err(|error| ReqlError::op_failed(error.to_string()))?;
+            crate::files::cancel_uploads_of(&self.database, uid)?;
         }
         erase_copies(&self.database, &self.cancel)?;
         if state.table(AUTH_DATABASE, KEYS).is_ok() {

@@ -41,6 +41,7 @@ use crate::box_future::BoxFuture;
 use crate::context::Context;
 use crate::database::OpenDatabase;
 use crate::durability::{wait_for_log, wait_for_seen};
+use crate::files;
 use crate::limits::{INLINE_BUDGET, INLINE_QUERY_BYTES_MAX};
 use crate::protocol::Principal;
 use crate::workers::guarded;
@@ -116,6 +117,10 @@ pub async fn run_call(
     if procedure.as_str() == PORT_KEYS {
         // No principal of a client may write these rows, so a procedure could not.
         return Box::pin(answer_call(context, principal, request)).await.map_err(|failure| failure.error);
+    }
+    if procedure.as_str() == files::PROCEDURE {
+        // Restricted users have files, too, and no documents of procedures.
+        return Box::pin(files::answer(context, database, principal, request)).await;
     }
     let Some(procedure) = context.process.procedures.find(&procedure) else {
         let missing = || {

@@ -10,6 +10,7 @@ mod feed;
 mod forwarded;
 mod identity;
 mod internal;
+mod link_login;
 mod listener;
 mod local_feed;
 mod local_query;

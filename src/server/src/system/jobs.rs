@@ -58,9 +58,9 @@ impl SystemTable for JobsTable {
             let view = ViewStatus::read(&self.0.tables, &state, table);
             rows.extend(view.and_then(|view| view.job(&state, format, &servers)));
             // The layout also has the hidden indexes, with names such as `rule on author`.
-            let of_rules = |id| table.rule_indexes().iter().any(|index| index.id == id);
+            let is_hidden = |id| table.hidden_indexes().any(|index| index.id == id);
             let is_listed = |index: &&IndexLayout| {
-                of_rules(index.id) || table.indexes.values().any(|own| own.id == index.id)
+                is_hidden(index.id) || table.indexes.values().any(|own| own.id == index.id)
             };
             for index in table.layout().indexes.iter().filter(|index| !index.ready).filter(is_listed) {
                 let Ok(progress) = self.0.shards.index_progress(table.id, index.id) else { continue };

@@ -38,8 +38,11 @@ impl Session {
 }
 
 fn is_open_to_drivers(runner: &QueryRunner, body: &[u8]) -> bool {
-    let procedure = Call::procedure_in(body).and_then(|name| runner.context.process.procedures.find(name));
-    runner.restricted_limits().is_none() && procedure.is_some_and(|procedure| procedure.is_open_to_drivers())
+    let is_open = |name| {
+        let procedure = runner.context.process.procedures.find(name);
+        name == photondb_server::files::PROCEDURE || procedure.is_some_and(|it| it.is_open_to_drivers())
+    };
+    runner.restricted_limits().is_none() && Call::procedure_in(body).is_some_and(is_open)
 }
 
 async fn call(runner: &QueryRunner, body: Bytes, form: CallForm) -> Result<Bytes, ReqlError> {

@@ -1,6 +1,7 @@
 //! `/api/openapi.json`: an OpenAPI description of this interface.
 
 mod accounts;
+mod files;
 mod keys;
 mod operations;
 mod schema_files;
@@ -45,6 +46,7 @@ fn openapi() -> Value {
     let schemas: Map<String, Value> = schemas::all()
         .into_iter()
         .chain(keys::all())
+        .chain(files::all())
         .chain(accounts::all())
         .chain(schema_files::all())
         .chain(sql::all())
@@ -156,6 +158,7 @@ mod tests {
         let named: Vec<&str> = schemas::all()
             .into_iter()
             .chain(keys::all())
+            .chain(files::all())
             .chain(accounts::all())
             .chain(schema_files::all())
             .chain(sql::all())

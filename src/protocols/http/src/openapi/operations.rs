@@ -31,7 +31,21 @@ pub(super) enum Payload {
 /// Name, schema and description of a parameter in the query string.
 type QueryParameter = (&'static str, fn() -> Value, &'static str);
 
-pub(super) const QUERY_PARAMETERS: [QueryParameter; 45] = [
+pub(super) const QUERY_PARAMETERS: [QueryParameter; 51] = [
+    ("type", || json!({"type":"string"}), "The media type of the file, in place of `Content-Type`."),
+    ("table", || json!({"type":"string"}), "The table for which the file is meant."),
+    ("column", || json!({"type":"string"}), "Its column, whose limits then apply before the body is read."),
+    (
+        "link",
+        || json!({"type":"string"}),
+        "The signature in a URL from `/api/files/urls`, in place of a login.",
+    ),
+    (
+        "thumbnail",
+        || json!({"type":"integer","minimum":1,"maximum":2048}),
+        "A size that the column declares.",
+    ),
+    ("download", || json!({"type":"string"}), "Makes a browser save the file instead of showing it."),
     ("purge", || json!({"type":"boolean"}), "Whether to erase at once, instead of after 30 days."),
     (
         "filter",
@@ -212,6 +226,11 @@ operations! {
     "post" "/api/transactions" "beginTransaction" "transactions" "Begins a transaction." [] [] &[("201", "The new transaction.", &[Payload::Json("Transaction")])];
     "post" "/api/transactions/{id}/commit" "commitTransaction" "transactions" "Commits a transaction. After a conflict, the status is 409 and nothing is written." [] [] NOTHING;
     "delete" "/api/transactions/{id}" "rollBackTransaction" "transactions" "Rolls a transaction back." [] [] NOTHING;
+    "post" "/api/files" "uploadFile" "files" "Uploads a file, which a write can then store in a column. With `Tus-Resumable`, it begins a resumable upload." [&["name", "type", "db", "table", "column"]] [ANY_FILE] &[("201", "The value for a row.", &[Payload::Json("File")])];
+    "post" "/api/files/urls" "fileUrls" "files" "URLs that read files as the caller, without a header." [] [Payload::Json("FileIds")] &[("200", "One for each id.", &[Payload::Json("FileUrls")])];
+    "get" "/api/files/{id}" "downloadFile" "files" "The bytes of a file whose row the caller may read." [&["link", "thumbnail", "download"]] [] &[("200", "The file.", &[Payload::Bytes("*/*")]), ("206", "The range that was asked for.", &[Payload::Bytes("*/*")]), ("304", "It has the given `ETag`.", &[])];
+    "get" "/api/files/uploads/{id}" "uploadStatus" "files" "An upload that no row has claimed. `HEAD` and `PATCH` follow the tus protocol." [] [] &[("200", "The value for a row, or null until it is complete.", &[Payload::Json("UploadedFile")])];
+    "delete" "/api/files/uploads/{id}" "cancelUpload" "files" "Removes such an upload." [] [] NOTHING;
     "get" "/api/changes" "changes" "queries" "The changes of a query as server-sent events." [&["query", "db"]] [] &[("200", "Events.", &[Payload::Text("text/event-stream")])];
     "post" "/api/parse" "parse" "queries" "Converts a query to the term that drivers send." [] [Payload::Json("QueryText")] &[("200", "The term.", &[Payload::Json("ParsedQuery")])];
     "get" "/api/terms" "terms" "queries" "The terms of the language." [] [] &[("200", "All terms.", &[Payload::Json("Terms")])];

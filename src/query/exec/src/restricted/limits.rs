@@ -38,6 +38,8 @@ pub struct RestrictedLimits {
     pub feed_queue_bytes_max: usize,
     /// Steps of evaluation that a changefeed may take for one change.
     pub feed_steps_max: u64,
+    /// Size of the uploaded files that no row has claimed yet, in bytes. It holds for a whole cluster.
+    pub upload_bytes_max: u64,
 }
 
 impl Default for RestrictedLimits {
@@ -54,6 +56,7 @@ impl Default for RestrictedLimits {
             feeds_max: 100,
             feed_queue_bytes_max: MIB,
             feed_steps_max: 10_000,
+            upload_bytes_max: 1 << 30,
         }
     }
 }

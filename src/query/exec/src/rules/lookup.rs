@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
-use photondb_catalog::{AUTH_DATABASE, LookedUpTable, RulesError, SYSTEM_DATABASE, State};
+use photondb_catalog::{AUTH_DATABASE, FILES_DATABASE, LookedUpTable, RulesError, SYSTEM_DATABASE, State};
 use photondb_datum::{Datum, Text};
 use photondb_plan::FunctionTemplate;
 use photondb_reql::{Ast, ErrorKind, NamedTable, TermId, TermType};
@@ -49,7 +49,7 @@ impl Lookup {
             .ok_or_else(|| RulesError::new(&place, "Tables must be named by strings, without options."))?;
         let mut databases = tables.iter().filter_map(|table| table.database.as_ref());
         if let Some(database) =
-            databases.find(|name| [SYSTEM_DATABASE, AUTH_DATABASE].contains(&name.as_str()))
+            databases.find(|name| [SYSTEM_DATABASE, AUTH_DATABASE, FILES_DATABASE].contains(&name.as_str()))
         {
             return Err(RulesError::new(&place, format!("Rules cannot read the database `{database}`.")));
         }

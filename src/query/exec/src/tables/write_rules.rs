@@ -7,6 +7,7 @@ use photondb_catalog::{FieldKind, RuleField};
 use photondb_datum::{Datum, ObjectBuilder, Text};
 use photondb_table::{DatumRange, Quota, RowError, RowOwners, Source, TableError, WriteRules};
 
+use super::FileReader;
 use crate::restricted::LIMIT_REACHED;
 use crate::rules::{Denial, Referrers, RowView, ViewClause, WriteKind};
 
@@ -22,6 +23,8 @@ pub(super) struct PrincipalRules {
     caller: Option<Text>,
     /// Only if the write can insert rows.
     referrers: Option<Referrers>,
+    /// Only if the table may have columns of files.
+    files: Option<FileReader>,
 }
 
 /// The principal as the owner of rows.
@@ -33,11 +36,15 @@ struct Owner {
 impl PrincipalRules {
     pub(super) fn new(view: Option<&Arc<RowView>>, deletion_refusal: Option<RowError>) -> Self {
         let owner = view.and_then(|view| Some(Owner { uid: view.owner()?.1, view: Arc::clone(view) }));
-        Self { view: view.cloned(), deletion_refusal, owner, caller: None, referrers: None }
+        Self { view: view.cloned(), deletion_refusal, owner, caller: None, referrers: None, files: None }
     }
 
     pub(super) fn with_caller(self, caller: Option<Text>) -> Self {
         Self { caller, ..self }
+    }
+
+    pub(super) fn with_files(self, files: Option<FileReader>) -> Self {
+        Self { files, ..self }
     }
 
     pub(super) fn with_referrers(self, referrers: Option<Referrers>) -> Self {
@@ -127,6 +134,10 @@ impl WriteRules for PrincipalRules {
 
         let uid = view.auth().get("uid").filter(RuleField::is_comparable);
         referrers.reserve(row, uid.as_ref())
+    }
+
+    fn may_name_file(&self, record: &Datum) -> Result<bool, TableError> {
+        self.files.as_ref().map_or(Ok(false), |files| files.may_name(record))
     }
 
     fn quota(&self) -> Option<&dyn Quota> {

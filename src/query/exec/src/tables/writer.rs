@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use photondb_base::inline_budget;
-use photondb_catalog::{AUTH_DATABASE, TREE_DATABASE, TREE_META_SUFFIX};
+use photondb_catalog::{AUTH_DATABASE, TREE_DATABASE, TREE_META_SUFFIX, Table};
 use photondb_datum::Datum;
 use photondb_reql::ReqlError;
 use photondb_table::{Conflict, ProgramError, RowError, TableError, Verb, WriteKind, WriteOp, WriteSummary};
 
 use super::write_rules::PrincipalRules;
-use super::{Delete, TableHandle, Write};
+use super::{Delete, FileReader, TableHandle, Write};
 use crate::error::EvalError;
 use crate::request::SystemWrite;
 use crate::restricted::allowance;
@@ -41,7 +41,8 @@ impl TableHandle<'_, Write> {
         };
         let view = self.view_at(None);
         let referrers = self.referrers(&op).map_err(ProgramError::from)?;
-        if referrers.is_some() || view.as_ref().is_some_and(|view| view.has_references()) {
+        if referrers.is_some() || view.as_ref().is_some_and(|view| view.has_references()) || self.has_files()
+        {
             // A lookup may have to wait, and by then the query could not be repeated on another thread.
             inline_budget::before_waiting().map_err(|error| ProgramError::from(EvalError::from(error)))?;
         }
@@ -51,7 +52,8 @@ impl TableHandle<'_, Write> {
             || self.may_reach_hidden_rows(&op)
         {
             let caller = self.table.needs_caller.then(|| self.query.principal.uid()).flatten();
-            let rules = PrincipalRules::new(view.as_deref(), deletion_refusal);
+            let files = self.table.needs_caller.then(|| FileReader::of_query(self.query));
+            let rules = PrincipalRules::new(view.as_deref(), deletion_refusal).with_files(files);
             op.rules = Some(Arc::new(rules.with_caller(caller).with_referrers(referrers)));
         }
         if let (Some(view), Some(transaction)) = (self.view(), &self.query.services.transaction) {
@@ -89,6 +91,11 @@ impl TableHandle<'_, Write> {
             return Ok(None);
         }
         Referrers::of(&self.query.catalog(), op.table, &self.query.services.tables.shards)
+    }
+
+    fn has_files(&self) -> bool {
+        let has_indexes = |table: &Arc<Table>| !table.file_indexes.is_empty();
+        self.table.needs_caller && self.query.catalog().table_by_id(self.table.id).is_some_and(has_indexes)
     }
 
     /// Whether the table has credentials, or the rules of a tree.

@@ -2,6 +2,7 @@
 
 mod changes;
 mod erasure;
+mod files;
 mod horizon;
 mod mutation;
 mod reads;
@@ -18,6 +19,7 @@ use photondb_catalog::{Principal, State, Table};
 use photondb_reql::{Ast, ReqlError};
 use photondb_table::{Acknowledgement, ReadSnapshot, RefusedRow, TableError, Transaction, Triggers};
 
+pub use self::files::FileReader;
 pub use self::writes::StatementWriter;
 use super::{AccessMode, TableHandle};
 use crate::environment::{Environment, EvaluationOptions, QueryServices};
