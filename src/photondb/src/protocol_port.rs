@@ -134,4 +134,6 @@ pub(crate) fn register_procedures(process: &ProcessState) {
     photondb_redis::register(process);
     photondb_fluxion::register(process);
     photondb_firebase::register(process);
+    #[cfg(feature = "thumbnails")]
+    process.thumbnails.get_or_init(|| photondb_thumbnails::make);
 }

@@ -294,6 +294,11 @@ impl Destination for Copy<'_> {
                 !saved.settings(&["sql"]).is_some_and(|it| describes_plain_view(&it))
             };
             let Some(saved) = target.description.as_ref().filter(has_rows) else { continue };
+            let rows = TableName::new(&saved.database, &saved.table).term();
+            if let Some(query) = photondb_restore::files::select(saved, &rows) {
+                let rows = self.saved.0.query(&query.start())?;
+                photondb_restore::files::load(&mut self.live, rows.map(|row| Ok(row?)))?;
+            }
             let copied = self.copy_documents(saved, &target.name)?;
             if !target.name.table.ends_with(DELETED_ROWS_SUFFIX) {
                 self.documents = copied;

@@ -1,5 +1,5 @@
 //! The paths of an archive's members: `DUMP/DATABASE/TABLE.json` and `DUMP/DATABASE/TABLE.info`. The
-//! first folder may be missing. A plugin is `DUMP/NAME@VERSION.plugin`, users are in `DUMP/server.access`, and databases
+//! first folder may be missing. The files that its rows name are in `DUMP/DATABASE/TABLE.files`. A plugin is `DUMP/NAME@VERSION.plugin`, users are in `DUMP/server.access`, and databases
 //! without tables in `DUMP/empty.databases`. RethinkDB's tools ignore these.
 
 use crate::error::ArchiveError;
@@ -27,6 +27,7 @@ pub(crate) fn is_plugin(path: &str) -> bool {
 pub(crate) enum Content {
     Documents,
     Description,
+    Files,
 }
 
 impl Content {
@@ -34,6 +35,7 @@ impl Content {
         match self {
             Self::Documents => "json",
             Self::Description => "info",
+            Self::Files => "files",
         }
     }
 }
@@ -60,6 +62,7 @@ impl Member {
         let content = match extension {
             "json" => Content::Documents,
             "info" => Content::Description,
+            "files" => Content::Files,
             "csv" => return Err(ArchiveError::member(path, "dumps do not contain CSV files; use `import`")),
             _ => return Ok(None),
         };

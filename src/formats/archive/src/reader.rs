@@ -52,6 +52,8 @@ pub struct ArchivedTable {
     pub description: Option<TableDescription>,
     /// Length of the text of its documents in bytes.
     pub documents_bytes: u64,
+    /// Whether the archive has the files that they name.
+    pub has_files: bool,
 }
 
 impl Archive {
@@ -113,12 +115,14 @@ impl Archive {
                 table: member.table,
                 description: None,
                 documents_bytes: 0,
+                has_files: false,
             });
             match member.content {
                 Content::Documents => {
                     table.documents_bytes = length;
                     with_documents.push(key);
                 }
+                Content::Files => table.has_files = true,
                 Content::Description => {
                     table.description = Some(TableDescription::parse(path, &read_whole(path, source)?)?)
                 }
@@ -142,6 +146,26 @@ impl Archive {
     /// it does not read are skipped.
     pub fn each<E: From<ArchiveError>>(
         &self,
+        visit: impl FnMut(&ArchivedTable, Documents<&mut dyn Read>) -> Result<(), E>,
+    ) -> Result<(), E> {
+        self.each_member(Content::Documents, visit)
+    }
+
+    /// The same for the records and the parts of the files that their rows name.
+    pub fn each_with_files<E: From<ArchiveError>>(
+        &self,
+        visit: impl FnMut(&ArchivedTable, Documents<&mut dyn Read>) -> Result<(), E>,
+    ) -> Result<(), E> {
+        if self.tables.iter().any(|table| table.has_files) {
+            self.each_member(Content::Files, visit)
+        } else {
+            Ok(())
+        }
+    }
+
+    fn each_member<E: From<ArchiveError>>(
+        &self,
+        content: Content,
         mut visit: impl FnMut(&ArchivedTable, Documents<&mut dyn Read>) -> Result<(), E>,
     ) -> Result<(), E> {
         self.files(|path, _, source| {
@@ -150,7 +174,7 @@ impl Archive {
                 (&table.database, &table.table).cmp(&(&member.database, &member.table))
             };
             match self.tables.binary_search_by(order).map(|position| &self.tables[position]) {
-                Ok(table) if member.content == Content::Documents => {
+                Ok(table) if member.content == content => {
                     let documents = Documents::new(path, source).with_document_bytes_max(DOCUMENT_BYTES_MAX);
                     visit(table, documents.with_microseconds()).map(|()| true)
                 }

@@ -85,6 +85,16 @@ impl<W: Write> ArchiveWriter<W> {
         self.append(description, Content::Documents, length, file)
     }
 
+    /// Adds the files that the rows of a table name: the record of each, followed by its parts.
+    pub fn add_files(
+        &mut self,
+        description: &TableDescription,
+        files: TableSpool,
+    ) -> Result<(), ArchiveError> {
+        let (file, length) = files.finish()?;
+        self.append(description, Content::Files, length, file)
+    }
+
     /// Adds the manifest of a plugin with its code. `label` is `NAME@VERSION`.
     pub fn add_plugin(&mut self, label: &str, plugin: &Datum) -> Result<(), ArchiveError> {
         self.append_value(&format!("{label}{PLUGIN_SUFFIX}"), plugin)

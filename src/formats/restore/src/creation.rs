@@ -89,6 +89,7 @@ impl<D: Destination> Restorer<'_, D> {
             true => former_timestamp_columns(target),
             false => target.columns.table_options(),
         };
+        add_file_columns(target, &mut options);
         options.push(("primary_key", target.primary_key.as_str().into()));
 
         // Only a table of SQL can have such a name. Its real settings follow.
@@ -138,6 +139,20 @@ impl<D: Destination> Restorer<'_, D> {
         }
         Ok(is_marked)
     }
+}
+
+/// A field with values cannot become a column of files later.
+fn add_file_columns(target: &Target, options: &mut Vec<(&'static str, Datum)>) {
+    let mut columns = target.description.as_ref().map(crate::files::columns).unwrap_or_default();
+    if columns.is_empty() {
+        return;
+    }
+    if let Some(position) = options.iter().position(|(name, _)| *name == "columns") {
+        let others = items(Some(options.remove(position).1));
+        columns.retain(|column| others.iter().all(|other| other.get("name") != column.get("name")));
+        columns.extend(others);
+    }
+    options.push(("columns", Datum::array(columns)));
 }
 
 /// The options that convert the timestamps of earlier versions' dumps. Those with microseconds are strings, and keys with

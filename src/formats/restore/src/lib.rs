@@ -18,6 +18,7 @@ mod denials;
 mod derived;
 mod description;
 mod expiry;
+pub mod files;
 mod grants;
 mod identities;
 mod index_replacement;

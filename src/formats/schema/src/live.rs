@@ -1,7 +1,9 @@
 //! The schema that a server has.
 
 use photondb_archive::TableDescription;
-use photondb_catalog::{AUTH_DATABASE, SYSTEM_DATABASE, TREE_DATABASE, is_temporary_database};
+use photondb_catalog::{
+    AUTH_DATABASE, FILES_DATABASE, SYSTEM_DATABASE, TREE_DATABASE, is_temporary_database,
+};
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_datum::pseudo::keeping_microseconds;
@@ -46,7 +48,7 @@ pub fn with_sql_schemas<S: Server>(
 
 /// Whether no files can describe a database.
 pub(crate) fn is_reserved(database: &str) -> bool {
-    [SYSTEM_DATABASE, AUTH_DATABASE].contains(&database) || is_temporary_database(database)
+    [SYSTEM_DATABASE, AUTH_DATABASE, FILES_DATABASE].contains(&database) || is_temporary_database(database)
 }
 
 impl Schema {

@@ -30,6 +30,7 @@ use crate::changes::{self, ChangesArguments};
 use crate::command_error::EXIT_CODES;
 use crate::config::{self, ConfigArguments};
 use crate::data_directory::{KEY_FILE, KeyFile, Keys};
+use crate::files::{self, FilesArguments};
 use crate::mcp::{self, McpArguments};
 use crate::operator::{self, OperatorArguments};
 use crate::plugin::{self, PluginArguments};
@@ -190,6 +191,9 @@ pub enum Command {
     /// Rebuild outdated indexes
     #[command(after_help = with_exit_codes(index_rebuild::EXAMPLES))]
     IndexRebuild(Box<IndexRebuildArguments>),
+    /// Upload and download the files in columns
+    #[command(after_help = with_exit_codes(files::EXAMPLES))]
+    Files(Box<FilesArguments>),
     /// Create, test, install and upgrade plugins
     #[command(after_help = with_exit_codes(plugin::EXAMPLES))]
     Plugin(Box<PluginArguments>),

@@ -10,6 +10,7 @@ mod config;
 mod confirm;
 mod data_directory;
 mod file_size_limit;
+mod files;
 mod mcp;
 mod mistakes;
 mod operator;
@@ -110,6 +111,7 @@ fn run(command_line: CommandLine, words: &[OsString]) -> ExitCode {
         Some(Command::Table(arguments)) => schema::run_table(&arguments),
         Some(Command::Index(arguments)) => index::run(&arguments),
         Some(Command::IndexRebuild(arguments)) => index_rebuild::run(&arguments),
+        Some(Command::Files(arguments)) => files::run(&arguments),
         Some(Command::Plugin(arguments)) => plugin::run(&arguments),
         Some(Command::User(arguments)) => user::run(&arguments),
         Some(Command::Key(arguments)) => key::run(&arguments),

@@ -63,10 +63,9 @@ fn keys(
 
 fn column(name: &str, scalar: ScalarType, default: Option<ColumnDefault>) -> Column {
     Column {
-        name: name.into(),
-        column_type: ColumnType { scalar, is_array: false },
         is_nullable: default.is_none(),
         default,
+        ..Column::new(name, ColumnType { scalar, is_array: false })
     }
 }
 

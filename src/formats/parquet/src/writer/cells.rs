@@ -45,7 +45,9 @@ pub fn element_type(name: &str, column: &FileColumn) -> Result<Type, ParquetErro
         ScalarType::Real => (PhysicalType::FLOAT, None),
         ScalarType::Double => (PhysicalType::DOUBLE, None),
         ScalarType::Bytea => (PhysicalType::BYTE_ARRAY, None),
-        ScalarType::Json | ScalarType::Jsonb => (PhysicalType::BYTE_ARRAY, Some(LogicalType::Json)),
+        ScalarType::Json | ScalarType::Jsonb | ScalarType::File => {
+            (PhysicalType::BYTE_ARRAY, Some(LogicalType::Json))
+        }
         ScalarType::Date => (PhysicalType::INT32, Some(LogicalType::Date)),
         ScalarType::Time => (PhysicalType::INT64, Some(LogicalType::time(false, TimeUnit::MICROS))),
         ScalarType::Timestamp => (PhysicalType::INT64, Some(LogicalType::timestamp(false, TimeUnit::MICROS))),

@@ -10,6 +10,7 @@ use photondb_datum::Datum;
 use photondb_reql::TermType;
 use photondb_reql::text::TextQuery;
 use photondb_restore::{TableName, configuration, method, text};
+use photondb_table::FileLimits;
 
 use super::access::Exposure;
 use super::columns::{pending_renames, place_of};
@@ -90,10 +91,12 @@ fn is_in_key(table: &Table, column: &str) -> bool {
     column == table.primary_key || table.list("key_columns").contains(&column.into())
 }
 
-/// A column that demands nothing but its type.
+/// A column that demands nothing but its type, which includes the limits of files.
 pub(super) fn bare_column(column: &Datum) -> Datum {
     let column_type = column.get("type").unwrap_or(Datum::Null);
-    Datum::object([("name", name_of(column).into()), ("nullable", Datum::Bool(true)), ("type", column_type)])
+    let fields = [("name", name_of(column).into()), ("nullable", Datum::Bool(true)), ("type", column_type)];
+    let limits = FileLimits::FIELDS.into_iter().filter_map(|field| Some((field, column.get(field)?)));
+    Datum::object(fields.into_iter().chain(limits))
 }
 
 /// What to write if one of the `added` columns is meant to be `removed` under another name.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use photondb_catalog::AUTH_DATABASE;
+use photondb_catalog::{AUTH_DATABASE, FILES_DATABASE};
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_reql::{ErrorKind, Reason, TermType};
@@ -282,7 +282,9 @@ pub fn rename_table(session: &mut Session, old: &TableName, new: &TableName) -> 
 fn all_tables(session: &mut Session, db: &DatabaseOption) -> Result<Vec<TableName>, CommandError> {
     let databases = if db.is_given() { vec![db.database(None)?.to_owned()] } else { session.databases()? };
     let mut tables = Vec::new();
-    for database in databases.iter().filter(|name| ![SYSTEM_DATABASE, AUTH_DATABASE].contains(&name.as_str()))
+    for database in databases
+        .iter()
+        .filter(|name| ![SYSTEM_DATABASE, AUTH_DATABASE, FILES_DATABASE].contains(&name.as_str()))
     {
         let names = session.names(&Term::db(database).table_list())?;
         tables.extend(names.into_iter().map(|table| TableName { database: database.clone(), table }));

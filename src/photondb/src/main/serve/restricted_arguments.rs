@@ -52,6 +52,10 @@ pub struct RestrictedArguments {
     /// Steps of evaluation that a changefeed may take for one change
     #[arg(long, value_name = "COUNT", default_value_t = defaults().feed_steps_max, env = "PHOTONDB_RESTRICTED_FEED_STEPS", value_parser = value_parser!(u64).range(1..))]
     restricted_feed_steps: u64,
+
+    /// Uploaded files that are in no row yet, in the whole cluster: megabytes, or a size such as 4GB; `auto` is 1 GB
+    #[arg(long, value_name = "SIZE", default_value = "auto", env = "PHOTONDB_RESTRICTED_UPLOADS")]
+    restricted_uploads: MemorySize,
 }
 
 fn defaults() -> RestrictedLimits {
@@ -74,6 +78,7 @@ impl RestrictedArguments {
         limits.feeds_max = self.restricted_feeds;
         limits.feed_queue_bytes_max = bytes(self.restricted_feed_queue, limits.feed_queue_bytes_max);
         limits.feed_steps_max = self.restricted_feed_steps;
+        limits.upload_bytes_max = bytes(self.restricted_uploads, limits.upload_bytes_max as usize) as u64;
         limits
     }
 }

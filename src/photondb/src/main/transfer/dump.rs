@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use clap::Args;
 use photondb_archive::{ArchiveWriter, TableDescription};
-use photondb_catalog::{AUTH_DATABASE, is_temporary_database};
+use photondb_catalog::{AUTH_DATABASE, FILES_DATABASE, is_temporary_database};
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_restore::{Cause, Denials, EmptyDatabase, Server, deleted_rows_of, describe, plugins};
@@ -162,11 +162,12 @@ fn dump(arguments: &DumpArguments) -> Result<(), CommandError> {
         add_empty_databases(&empty_databases, &mut archive)?;
         add_plugins(session, &tables, choices.is_empty(), completeness, &mut archive)?;
         let mut totals = Totals::default();
-        reading.all(tables, |table, spool| {
+        reading.all(tables, |table, contents| {
             totals.tables += 1;
-            totals.documents += spool.documents();
+            totals.documents += contents.documents.documents();
             totals.indexes += table.indexes.len() as u64;
-            Ok(archive.add(table, spool)?)
+            archive.add(table, contents.documents)?;
+            Ok(contents.files.map_or(Ok(()), |files| archive.add_files(table, files))?)
         })?;
         archive.finish()?.flush().map_err(CommandError::file("write", &path))?;
         Ok::<_, CommandError>(totals)
@@ -338,7 +339,9 @@ pub fn list_tables(
     choices: &mut [TableChoice],
 ) -> Result<Vec<TableName>, CommandError> {
     let mut names = Vec::new();
-    for database in session.databases()?.into_iter().filter(|database| database != SYSTEM_DATABASE) {
+    // Files travel with the tables whose rows name them.
+    let is_copied = |database: &String| ![SYSTEM_DATABASE, FILES_DATABASE].contains(&database.as_str());
+    for database in session.databases()?.into_iter().filter(is_copied) {
         if !choices.iter().all(TableChoice::is_table)
             && let Some(parent) = photondb_restore::parent_database(session, &database)?
         {

@@ -12,7 +12,7 @@ use photondb_archive::{Archive, ArchivedTable, Documents};
 use photondb_datum::{Datum, Object};
 use photondb_restore::{
     Cause, EmptyDatabase, Identities, JsonTexts, Load, PERMISSIONS, RestoreOptions, RowOwners, SavedGrants,
-    Server, Target, items, plugins,
+    Server, Target, files, items, plugins,
 };
 
 use crate::admin::restore_backup::{self, RestoreBackupArguments};
@@ -290,6 +290,23 @@ impl Source<'_> {
     fn load(&self, session: &mut Session, tables: &[Load<'_>]) -> Result<Incomplete, CommandError> {
         let mut incomplete = Incomplete::new();
         let mut pending: BTreeMap<_, _> = tables.iter().map(|table| (&table.target.name, table)).collect();
+        self.archive.each_with_files(|archived, rows| {
+            let name = name_of(archived);
+            if !pending.contains_key(&name) {
+                return Ok(());
+            }
+            self.progress.set_message(format!("files of {name}"));
+            match files::load(session, rows.map(|row| Ok(row?))) {
+                Err(error) if Session::cause(&error) == Cause::Fatal => return Err(error),
+                Err(error) => {
+                    pending.remove(&name);
+                    incomplete.push((name, format!("its files could not be stored: {error}")));
+                }
+                Ok(()) => {}
+            }
+            Ok(())
+        })?;
+
         let mut refused_before = u64::MAX;
         for pass in 1..=PASSES_MAX {
             let mut refusals = BTreeMap::new();

@@ -7,12 +7,12 @@ use std::thread;
 
 use photondb_archive::{TableDescription, TableSpool};
 use photondb_base::limits::THREAD_STACK_BYTES;
-use photondb_catalog::describes_plain_view;
+use photondb_catalog::{FILES_DATABASE, describes_plain_view};
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_datum::pseudo::keeping_microseconds;
 use photondb_reql::{ErrorKind, READ_MODE, Reason, SNAPSHOT, TermType};
-use photondb_restore::{Cause, Denials, JsonTexts, Server, TableName, describe};
+use photondb_restore::{Cause, Denials, JsonTexts, Server, TableName, describe, files};
 
 use crate::command_error::CommandError;
 use crate::printable::printable;
@@ -30,7 +30,14 @@ const SHAPE: [&str; 4] = ["id", "primary_key", "columns", "leftovers"];
 /// Maximum number of snapshots that are begun because tables have changed.
 const SNAPSHOTS_MAX: usize = 20;
 
-type Finished = (TableDescription, TableSpool);
+type Finished = (TableDescription, Contents);
+
+/// What was read of a table.
+pub struct Contents {
+    pub documents: TableSpool,
+    /// The files that they name, unless there are none.
+    pub files: Option<TableSpool>,
+}
 
 /// What has happened to some tables since they were described.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,7 +72,7 @@ impl Reading<'_> {
     pub fn all(
         &self,
         tables: Vec<TableDescription>,
-        mut done: impl FnMut(&TableDescription, TableSpool) -> Result<(), CommandError>,
+        mut done: impl FnMut(&TableDescription, Contents) -> Result<(), CommandError>,
     ) -> Result<(), CommandError> {
         let mut done = |table: &TableDescription, spool| match self.json_texts(table) {
             Some(texts) => done(&texts.announce(table.clone()), spool),
@@ -77,7 +84,7 @@ impl Reading<'_> {
                 self.progress
                     .note("note: the tables are read one by one, so they may show different moments");
             }
-            let queries: Vec<_> = tables.iter().map(|table| self.documents(table).start()).collect();
+            let queries: Vec<_> = tables.iter().map(|table| self.contents(table).start()).collect();
             let take = |position, mut rows: Rows<'_>| self.spool(&tables[position], &mut rows);
             return read_tables(self.pool, self.clients, &queries, take, |position, spool| {
                 done(&tables[position], spool)
@@ -213,10 +220,20 @@ impl Reading<'_> {
 
     /// The documents of one table after the other, each followed by a number.
     fn query(&self, tables: &VecDeque<TableDescription>) -> Vec<u8> {
-        let end = Term::call(TermType::Range, &[1.into()], &[]);
-        let parts: Vec<_> = tables.iter().flat_map(|table| [self.documents(table), end.clone()]).collect();
-        Term::call(TermType::Union, &parts, &[("interleave", false.into())])
-            .start_with(&[(READ_MODE, SNAPSHOT.into())])
+        let parts: Vec<_> = tables.iter().flat_map(|table| [self.contents(table), end()]).collect();
+        in_sequence(&parts).start_with(&[(READ_MODE, SNAPSHOT.into())])
+    }
+
+    /// The documents of a table. If it has columns of files, a number and those files follow.
+    fn contents(&self, table: &TableDescription) -> Term {
+        match self.files(table) {
+            Some(files) => in_sequence(&[self.documents(table), end(), files]),
+            None => self.documents(table),
+        }
+    }
+
+    fn files(&self, table: &TableDescription) -> Option<Term> {
+        files::select(table, &table_term(table, self.read_outdated)).filter(|_| !table.is_in_memory())
     }
 
     fn json_texts(&self, table: &TableDescription) -> Option<JsonTexts> {
@@ -255,8 +272,32 @@ impl Reading<'_> {
         }
     }
 
+    fn spool(&self, table: &TableDescription, rows: &mut Rows<'_>) -> Result<Contents, CommandError> {
+        let documents = self.spool_documents(table, rows)?;
+        if self.files(table).is_none() {
+            return Ok(Contents { documents, files: None });
+        }
+
+        let mut files = TableSpool::new(self.folder)?;
+        for row in rows {
+            match row {
+                Ok(row @ Datum::Object(_)) => files.push(&row)?,
+                Ok(_) => break,
+                Err(error) if Session::cause(&error) == Cause::Denied => {
+                    return Err(files_denied(table, &error));
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(Contents { documents, files: (files.documents() > 0).then_some(files) })
+    }
+
     /// Collects the documents up to the end, or up to the next number.
-    fn spool(&self, table: &TableDescription, rows: &mut Rows<'_>) -> Result<TableSpool, CommandError> {
+    fn spool_documents(
+        &self,
+        table: &TableDescription,
+        rows: &mut Rows<'_>,
+    ) -> Result<TableSpool, CommandError> {
         self.progress.set_message(name_of(table).to_string());
         let mut spool = TableSpool::new(self.folder)?;
         let mut flaws = Flaws::default();
@@ -278,6 +319,22 @@ impl Reading<'_> {
         }
         Ok(spool)
     }
+}
+
+/// The sequence with one number, which ends the rows before it.
+fn end() -> Term {
+    Term::call(TermType::Range, &[1.into()], &[])
+}
+
+fn in_sequence(parts: &[Term]) -> Term {
+    Term::call(TermType::Union, parts, &[("interleave", false.into())])
+}
+
+fn files_denied(table: &TableDescription, error: &CommandError) -> CommandError {
+    CommandError::Refused(format!(
+        "cannot read the files of {}: {error}\nLog in with the role `dba`, or with `read` on the database {FILES_DATABASE}",
+        name_of(table)
+    ))
 }
 
 /// Whether a server has not understood a query, as opposed to being unable to answer it now.

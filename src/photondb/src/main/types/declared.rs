@@ -15,7 +15,8 @@ pub fn labels_of(enumeration: &Datum) -> Vec<Text> {
 
 /// The type of a column's values as drivers get them. `sampled` is what the rows show, and describes JSON.
 pub fn column_type(column: &DeclaredColumn, labels: &[Text], sampled: Option<String>) -> String {
-    let sampled = sampled.filter(|_| column.has_json() && !column.column_type.is_array);
+    let ColumnType { scalar, is_array } = column.column_type;
+    let sampled = sampled.filter(|_| column.has_json() && !is_array && scalar != ScalarType::File);
     let text = sampled.unwrap_or_else(|| value_type(column.column_type, labels));
     if column.is_nullable { or_null(&text) } else { text }
 }
@@ -27,6 +28,7 @@ pub fn value_type(column_type: ColumnType, labels: &[Text]) -> String {
         _ if !labels.is_empty() => union.as_str(),
         ScalarType::Json | ScalarType::Jsonb if column_type.is_array => return "unknown[]".to_owned(),
         ScalarType::Json | ScalarType::Jsonb => "unknown",
+        ScalarType::File => "{ id: string; name: string; type: string; size: number; sha256: string }",
         ScalarType::Boolean => "boolean",
         ScalarType::SmallInt | ScalarType::Integer | ScalarType::Real | ScalarType::Double => "number",
         ScalarType::Numeric { precision, .. } if precision <= f64::DIGITS => "number",

@@ -42,7 +42,7 @@ table, in the order of their primary keys. A field that some of them lack is opt
 differ, so check the result.";
 
 /// The databases in which the server keeps its own data.
-const INTERNAL_DATABASES: [&str; 2] = ["photondb", "photondb_auth"];
+const INTERNAL_DATABASES: [&str; 3] = ["photondb", "photondb_auth", "photondb_files"];
 
 /// Arguments of `photondb types`.
 #[derive(Debug, Args)]

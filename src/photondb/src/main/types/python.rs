@@ -180,6 +180,7 @@ impl Module {
 fn scalar_type(scalar: ScalarType) -> &'static str {
     match scalar {
         ScalarType::Json | ScalarType::Jsonb => ANY,
+        ScalarType::File => "dict[str, str | int]",
         ScalarType::Boolean => "bool",
         ScalarType::SmallInt | ScalarType::Integer => "int",
         ScalarType::BigInt => "int | str",

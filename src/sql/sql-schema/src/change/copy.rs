@@ -13,11 +13,11 @@ use photondb_sql_value::{
 };
 use photondb_table::{
     Budget, Conflict, Durability, ReadOp, ReturnChanges, Shards, Skip, USER_COLUMN, WriteKind, WriteOp,
-    WriteSummary,
+    WriteSummary, files,
 };
 
 use crate::describe::key_columns;
-use crate::draft::{Content, Draft, Step};
+use crate::draft::{Content, Draft, Step, cannot_convert};
 use crate::errors::table_error;
 use crate::hidden_columns::ROW_COLUMN;
 use crate::host::{Host, RowFunction};
@@ -99,7 +99,17 @@ pub(super) fn fill_with(
     store: &mut dyn FnMut(Vec<Datum>) -> Result<WriteSummary>,
 ) -> Result<u64> {
     let table = draft.described()?;
-    let mut writer = Writer { draft, store, table, batch: Vec::new(), batch_bytes: 0, count: 0, misfits: 0 };
+    let new_file_columns = draft.new_file_columns();
+    let mut writer = Writer {
+        draft,
+        store,
+        table,
+        new_file_columns,
+        batch: Vec::new(),
+        batch_bytes: 0,
+        count: 0,
+        misfits: 0,
+    };
     let mut scales = BTreeMap::<usize, u32>::new();
     match (&draft.content, &draft.old) {
         (Content::Copy(_), Some(old)) => copy(draft, old, &mut writer)?,
@@ -353,6 +363,7 @@ struct Writer<'a> {
     draft: &'a Draft<'a>,
     store: &'a mut dyn FnMut(Vec<Datum>) -> Result<WriteSummary>,
     table: photondb_sql_plan::Table,
+    new_file_columns: Vec<Text>,
     batch: Vec<Datum>,
     batch_bytes: usize,
     count: u64,
@@ -374,6 +385,11 @@ impl Writer<'_> {
             document = document.repacked(key, Some(TableId(self.count.into()).to_string().into()));
         }
         let document = Datum::Object(document);
+        if let Some(name) =
+            self.new_file_columns.iter().find(|name| !files::named_in(&document, name).is_empty())
+        {
+            return Err(cannot_convert(name));
+        }
         self.batch_bytes += document.packed_bytes();
         self.batch.push(document);
         if self.batch.len() < BATCH_ROWS_MAX && self.batch_bytes < BATCH_BYTES_MAX {

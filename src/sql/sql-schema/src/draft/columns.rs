@@ -82,10 +82,12 @@ impl Draft<'_> {
         let is_nullable = !self.key_columns().contains(&name.into());
         let columns = &mut self.declarations.columns;
         let position = columns.iter().position(|column| column.name == *name).unwrap_or_else(|| {
-            columns.push(Column { name: name.into(), column_type, is_nullable, default: None });
+            columns.push(Column { is_nullable, ..Column::new(name, column_type) });
             columns.len() - 1
         });
-        columns[position].column_type = column_type;
+        if !columns[position].holds_files() {
+            columns[position].column_type = column_type;
+        }
         Ok(&mut columns[position])
     }
 
@@ -93,8 +95,11 @@ impl Draft<'_> {
     pub fn add_column(&mut self, definition: &ast::ColumnDef) -> Result<Vec<TableConstraint>> {
         let name = &identifier(&definition.name);
         let serial = serial_type(&definition.data_type);
-        let ty = serial.map_or_else(|| resolve_type_in(&definition.data_type, self.host.schema()), Ok)?;
+        let files = self.file_type(&definition.data_type)?;
+        let implied = serial.or(files.as_ref().map(|files| files.value_type));
+        let ty = implied.map_or_else(|| resolve_type_in(&definition.data_type, self.host.schema()), Ok)?;
         self.add_field(name, ty)?;
+        files.map_or(Ok(()), |files| self.declare_files(name, files))?;
         self.declare(name)?.default = serial.map(|_| ColumnDefault::Identity { start: 1 });
         self.set_required(name, serial.is_some())?;
         if serial.is_some() {
@@ -126,6 +131,7 @@ impl Draft<'_> {
                 }
                 ColumnOption::Default(default) => {
                     if let Some(value) = self.set_new_default(name, default)? {
+                        self.check_default_of_files(name)?;
                         self.rewrite(Some(Step::Complete(name.as_str().into(), ty, value)));
                     }
                 }
@@ -302,7 +308,7 @@ impl Draft<'_> {
         })
     }
 
-    pub fn set_type(&mut self, name: &str, ty: Type, using: Option<&ast::Expr>) -> Result<()> {
+    pub(super) fn set_type(&mut self, name: &str, ty: Type, using: Option<&ast::Expr>) -> Result<()> {
         let position = self.position(name)?;
         let old = self.table.columns[position].clone();
         self.check_not_computed_from(name, SqlState::FEATURE_NOT_SUPPORTED)?;

@@ -21,6 +21,11 @@ impl Draft<'_> {
             let name = &column.name;
             self.add_field(name, column.ty)?;
             self.set_required(name, column.is_required)?;
+            if let Some(original) = model.declarations.column(name).filter(|it| it.holds_files()) {
+                let declared = self.declare(name)?;
+                declared.column_type = original.column_type;
+                declared.files = original.files.clone();
+            }
             let note = model.notes.column(name).clone();
             self.notes.column(name).comment = note.comment.filter(|_| includes("comments"));
             let is_serial = column.identity.is_some() && note.identity.is_none();

@@ -4,6 +4,7 @@ mod columns;
 mod computed;
 mod computed_indexes;
 mod constraints;
+mod files;
 mod indexes;
 mod lexeme_indexes;
 mod like;
@@ -26,6 +27,7 @@ use photondb_sql_value::{Error, Result, SqlState, Type};
 use photondb_table::Declarations;
 
 pub(crate) use self::constraints::check_reference_types;
+pub(crate) use self::files::cannot_convert;
 use self::settings::Settings;
 pub(crate) use self::settings::stream_access;
 use crate::describe::{HIDDEN_KEY, describe, key_columns, needs_sample};

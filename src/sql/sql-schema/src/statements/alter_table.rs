@@ -7,7 +7,7 @@ use photondb_catalog::{Command, Permission, Table, TableEdit, check_sql_table_na
 use photondb_sql_plan::ast::{
     self, AlterColumnOperation, AlterTableOperation as Operation, DropBehavior, TableConstraint,
 };
-use photondb_sql_plan::{TableName, identifier, resolve_type_in, sequence_call, table_name};
+use photondb_sql_plan::{TableName, identifier, sequence_call, table_name};
 use photondb_sql_value::{Error, Result, SqlState};
 
 use super::triggers;
@@ -238,7 +238,7 @@ fn modify_column(
     if options.iter().any(|option| matches!(option, ast::ColumnOption::Default(_))) {
         draft.set_default(name, None)?;
     }
-    draft.set_type(name, resolve_type_in(data_type, draft.host.schema())?, None)?;
+    draft.set_data_type(name, data_type, None)?;
     options.iter().try_for_each(|option| match option {
         ast::ColumnOption::Null => draft.set_required(name, false),
         ast::ColumnOption::NotNull => draft.set_required(name, true),
@@ -254,7 +254,7 @@ fn alter_column(draft: &mut Draft<'_>, name: &str, operation: &AlterColumnOperat
         AlterColumnOperation::SetDefault { value } => draft.set_new_default(name, value).map(drop),
         AlterColumnOperation::DropDefault => draft.set_default(name, None).map(drop),
         AlterColumnOperation::SetDataType { data_type, using, .. } => {
-            draft.set_type(name, resolve_type_in(data_type, draft.host.schema())?, using.as_ref())
+            draft.set_data_type(name, data_type, using.as_ref())
         }
         AlterColumnOperation::AddGenerated { generated_as: Some(kind), sequence_options } => {
             draft.add_identity(name, *kind, sequence_options.as_deref().unwrap_or_default())

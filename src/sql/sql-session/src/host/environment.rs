@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use photondb_base::TableId;
 use photondb_catalog::{
-    AUTH_DATABASE, Database, DatabaseKind, Permission, SYSTEM_DATABASE_ID, Scope, Table as StoredTable,
-    is_temporary_database,
+    AUTH_DATABASE, Database, DatabaseKind, FILES_DATABASE, Permission, SYSTEM_DATABASE_ID, Scope,
+    Table as StoredTable, is_temporary_database,
 };
 use photondb_exec::HeldMemory;
 use photondb_sql_catalog::{self as catalogs, Catalog, Role, Setting, Source};
@@ -183,7 +183,7 @@ impl StatementEnvironment {
 
     fn sees(&self, database: &Database) -> bool {
         database.name.as_str() == &*self.names.facts.database
-            || database.name.as_str() != AUTH_DATABASE
+            || ![AUTH_DATABASE, FILES_DATABASE].contains(&database.name.as_str())
                 && !is_temporary_database(&database.name)
                 && self.names.lists(database.id)
     }

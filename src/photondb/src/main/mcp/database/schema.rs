@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use photondb_catalog::{AUTH_DATABASE, describes_plain_view};
+use photondb_catalog::{AUTH_DATABASE, FILES_DATABASE, describes_plain_view};
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_mcp::{Deadline, Failure, Output};
@@ -43,7 +43,7 @@ pub(super) fn list_tables(
 
     for database in only.map_or(all, |name| vec![name.to_owned()]) {
         // No tool can use its tables.
-        if database == AUTH_DATABASE {
+        if database == AUTH_DATABASE || database == FILES_DATABASE {
             continue;
         }
         let tables = match session.run(&Term::db(&database).table_list()) {

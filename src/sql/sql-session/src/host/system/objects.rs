@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use photondb_catalog::{AUTH_DATABASE, Database, Permission, Role, Table, User, is_temporary_database};
+use photondb_catalog::{
+    AUTH_DATABASE, Database, FILES_DATABASE, Permission, Role, Table, User, is_temporary_database,
+};
 use photondb_sql_exec::Row;
 use photondb_sql_plan::TableKind;
 use photondb_sql_schema::{schema_versions, table_options};
@@ -133,7 +135,7 @@ fn users(names: &Names) -> Result<Vec<Row>> {
 /// The databases of applications. A restricted user, a key or a token only sees those that are open to it.
 pub(in crate::host) fn visible_databases(names: &Names) -> impl Iterator<Item = &Arc<Database>> {
     names.state.databases().filter(|database| {
-        database.name.as_str() != AUTH_DATABASE
+        ![AUTH_DATABASE, FILES_DATABASE].contains(&database.name.as_str())
             && !is_temporary_database(&database.name)
             && names.lists(database.id)
     })

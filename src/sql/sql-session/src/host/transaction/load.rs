@@ -223,6 +223,7 @@ fn obstacle_in_definition(table: &Table) -> Option<&'static str> {
         (table.sync.change_log.is_some() || table.sync.is_replica, "has a change log"),
         (declarations.table_type.is_some(), "has a TYPE"),
         (table.rules.is_some(), "has row rules"),
+        (!table.file_indexes.is_empty(), "has files"),
         (table.write_hook.is_some(), "has a write hook"),
         (declarations.has_triggers(), "has triggers"),
         (table.expiry.is_some(), "has a time to live"),

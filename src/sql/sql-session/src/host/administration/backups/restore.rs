@@ -6,7 +6,9 @@ use std::sync::Arc;
 
 use photondb_archive::{Archive, ArchiveError, Documents, TableDescription};
 use photondb_base::DatabaseId;
-use photondb_catalog::{AUTH_DATABASE, NameKind, Permission, SYSTEM_DATABASE, Scope, check_name};
+use photondb_catalog::{
+    AUTH_DATABASE, FILES_DATABASE, NameKind, Permission, SYSTEM_DATABASE, Scope, check_name,
+};
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_restore::{
@@ -27,7 +29,8 @@ use crate::host::system::SYSTEM_NAMESPACE;
 const BATCH_ROWS_MAX: usize = 512;
 /// Size from which documents are written.
 const BATCH_BYTES_MAX: u64 = 1 << 20;
-const RESERVED_NAMES: [&str; 4] = [AUTH_DATABASE, SYSTEM_DATABASE, SYSTEM_NAMESPACE, "information_schema"];
+const RESERVED_NAMES: [&str; 5] =
+    [AUTH_DATABASE, FILES_DATABASE, SYSTEM_DATABASE, SYSTEM_NAMESPACE, "information_schema"];
 
 /// A running restore.
 struct Restorer<'a> {
@@ -281,6 +284,10 @@ impl Destination for Restorer<'_> {
             tables.iter().map(|Load { target, .. }| (&target.name.table, *target)).collect();
         let mut counts = BTreeMap::new();
         if let Some(archive) = &self.archive {
+            archive.each_with_files(|table, rows| match wanted.contains_key(&table.table) {
+                true => photondb_restore::files::load(&mut Reql(self.host), rows.map(|row| Ok(row?))),
+                false => Ok(()),
+            })?;
             archive.each(|table, documents| {
                 let count = match wanted.get(&table.table) {
                     Some(target) => self.load_table(target, documents)?,

@@ -1,17 +1,21 @@
 //! Writing one snapshot of a database into a dump.
 
+use std::collections::HashSet;
 use std::path::Path;
 use std::sync::Arc;
 
 use photondb_archive::{ArchiveWriter, TableDescription, TableSpool};
-use photondb_catalog::{AUTH_DATABASE, Database, DatabaseKind, State, Table, is_temporary_database};
-use photondb_datum::Datum;
+use photondb_base::TableId;
+use photondb_catalog::{
+    AUTH_DATABASE, Database, DatabaseKind, FILES_DATABASE, State, Table, is_temporary_database,
+};
+use photondb_datum::{Datum, Text};
 use photondb_restore::{Denials, IDENTITIES, JsonTexts, PERMISSIONS, TableName, plugins, read_grants};
 use photondb_seal::{SealedWriter, private};
 use photondb_server::auth::now_ms;
 use photondb_sql_schema::{Host, table_error};
 use photondb_sql_value::{Error, Result, SqlState};
-use photondb_table::{Budget, ReadOp, ReadSnapshot};
+use photondb_table::{Budget, ReadMode, ReadOp, ReadSnapshot, files};
 
 use super::directory::{BackupDirectory, DUMP, Manifest, io_error};
 use super::{Administrator, Reql, archive_error, identities};
@@ -29,6 +33,9 @@ pub(super) fn take(
     if name == AUTH_DATABASE || is_temporary_database(name) {
         return Err(Error::unsupported("a backup of credentials or temporary tables"));
     }
+    if name == FILES_DATABASE {
+        return Err(Error::unsupported("a backup of files without their tables"));
+    }
     let database = names.state.database(name).map_err(|_| no_namespace(name))?;
     if written.rsplit('.').next() != Some("public") {
         check_has_no_schemas(&names.state, database)?;
@@ -37,7 +44,10 @@ pub(super) fn take(
     tables.iter().try_for_each(|table| names.check_readable(table))?;
     let staged = directory.stage()?;
 
-    let ids: Vec<_> = tables.iter().map(|table| table.id).collect();
+    let store =
+        names.state.file_store().filter(|_| tables.iter().any(|table| !table.file_indexes.is_empty()));
+    let parts = store.map(|store| store.parts.id);
+    let ids: Vec<_> = tables.iter().map(|table| table.id).chain(parts).collect();
     let snapshot = ids
         .split_first()
         .map(|(first, others)| host.shards().delivered_snapshot(*first, others))
@@ -73,11 +83,15 @@ pub(super) fn take(
     }
     for (table, description) in tables.iter().zip(descriptions) {
         let texts = JsonTexts::for_table(&description);
-        let documents = read(host, table, texts.as_ref(), snapshot.clone(), staged.path())?;
+        let mut files = FileSpool::new(host, parts, snapshot.as_ref(), staged.path())?;
+        let documents = read(host, table, texts.as_ref(), snapshot.clone(), staged.path(), &mut files)?;
         let description = texts.iter().fold(description, |description, texts| texts.announce(description));
         manifest.rows.insert(table.name.to_string(), documents.documents());
         manifest.hidden_tables += usize::from(table.holds_deleted_rows());
         archive.add(&description, documents).map_err(archive_error)?;
+        if files.spool.documents() > 0 {
+            archive.add_files(&description, files.spool).map_err(archive_error)?;
+        }
     }
     archive.finish().map_err(archive_error)?.finish().and_then(|file| file.sync_all()).map_err(io_error)?;
     directory.publish(staged, manifest, names.caller.cancel())
@@ -129,6 +143,7 @@ fn read(
     texts: Option<&JsonTexts>,
     snapshot: Option<ReadSnapshot>,
     folder: &Path,
+    files: &mut FileSpool<'_>,
 ) -> Result<TableSpool> {
     let mut spool = TableSpool::new(folder).map_err(archive_error)?;
     if table.declarations().is_in_memory() {
@@ -142,6 +157,7 @@ fn read(
         host.environment().check_cancelled()?;
         has_more = stream.next_batch(Budget::default(), &mut documents).map_err(table_error)?;
         for document in documents.drain(..) {
+            files.add_those_of(table, &document)?;
             let document = match document.as_object() {
                 Some(fields) => {
                     table.leftovers().iter().fold(fields.clone(), |fields, name| fields.without(name)).into()
@@ -153,4 +169,53 @@ fn read(
         }
     }
     Ok(spool)
+}
+
+/// The files that the rows of one table name, in the form that [`photondb_restore::files`] loads.
+struct FileSpool<'a> {
+    host: &'a dyn Host,
+    parts: Option<TableId>,
+    snapshot: Option<&'a ReadSnapshot>,
+    added: HashSet<Text>,
+    spool: TableSpool,
+}
+
+impl<'a> FileSpool<'a> {
+    fn new(
+        host: &'a dyn Host,
+        parts: Option<TableId>,
+        snapshot: Option<&'a ReadSnapshot>,
+        folder: &Path,
+    ) -> Result<Self> {
+        Ok(Self {
+            host,
+            parts,
+            snapshot,
+            added: HashSet::new(),
+            spool: TableSpool::new(folder).map_err(archive_error)?,
+        })
+    }
+
+    fn add_those_of(&mut self, table: &Table, row: &Datum) -> Result<()> {
+        for file in table.declarations().file_columns().flat_map(|column| files::named_in(row, &column.name))
+        {
+            let id = files::id_of(&file);
+            if !self.added.insert(id.clone()) {
+                continue;
+            }
+
+            self.spool.push(&file).map_err(archive_error)?;
+            for number in 0..files::size_of(&file).div_ceil(files::PART_BYTES as u64) {
+                self.host.environment().check_cancelled()?;
+                let key = files::part_key(&id, number as i64);
+                let part = self
+                    .parts
+                    .map(|parts| self.host.shards().get(parts, &key, ReadMode::Single, self.snapshot));
+                let part = part.transpose().map_err(table_error)?.flatten();
+                let part = part.ok_or_else(|| incomplete(format!("file {id} cannot be read")))?;
+                self.spool.push(&part).map_err(archive_error)?;
+            }
+        }
+        Ok(())
+    }
 }
