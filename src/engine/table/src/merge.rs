@@ -10,6 +10,7 @@ use photondb_datum::{Datum, Object, Text};
 use crate::declarations::Column;
 use crate::derivation::{Derivation, Derivations, value_at};
 use crate::error::RowError;
+use crate::files;
 
 /// Maximum number of rules of a table.
 const RULES_MAX: usize = 1000;
@@ -222,8 +223,9 @@ fn merge_sets(current: &[Datum], old: &[Datum], new: &[Datum]) -> Datum {
     Datum::array(kept.chain(added).filter(|item| seen.insert(*item)).cloned())
 }
 
+/// An object whose fields are merged one by one. A mixture of two files would be none.
 fn plain(value: Option<&Datum>) -> Option<&Object> {
-    value?.as_object().filter(|fields| !fields.is_pseudo())
+    value.filter(|value| !files::is_value(value))?.as_object().filter(|fields| !fields.is_pseudo())
 }
 
 fn dotted(path: &[Text]) -> String {

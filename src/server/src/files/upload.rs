@@ -2,7 +2,7 @@
 //! So an upload delays another commit by one part at most.
 
 use bytes::Bytes;
-use photondb_catalog::{Permission, Scope, State, Table};
+use photondb_catalog::{KeyScope, Permission, Scope, State, Table};
 use photondb_datum::{Datum, Object, Text};
 use photondb_reql::ReqlError;
 use photondb_table::files::{self, DATA, EXPIRES_AT, FILE_BYTES_MAX, PART_BYTES, UPLOADER};
@@ -73,6 +73,7 @@ impl FileAccess {
             return Err(FileError::Invalid("The bytes reach beyond the end of a part.".to_owned()));
         }
         let end = offset + bytes.len() as u64;
+        self.check_scope()?;
         self.check_room(bytes.len() as u64)?;
 
         transact(&self.database, |store| {
@@ -115,12 +116,21 @@ impl FileAccess {
     }
 
     pub(super) fn cancel(&self, id: &str) -> Result<()> {
+        self.check_scope()?;
         transact(&self.database, |store| self.own_upload(store, id).and_then(|_| store.condemn(id)))
     }
 
     pub(super) fn own_upload(&self, store: &Store<'_>, id: &str) -> Result<Datum> {
         let reader = self.database.executor.file_reader(&self.principal);
         store.record(id)?.filter(|record| reader.has_uploaded(record)).ok_or(FileError::NotFound)
+    }
+
+    /// A user's upload may have begun with another credential.
+    fn check_scope(&self) -> Result<()> {
+        if self.principal.limits().is_some_and(|limits| limits.scope == KeyScope::Readonly) {
+            return Err(FileError::Forbidden("A key that only reads cannot change an upload.".to_owned()));
+        }
+        Ok(())
     }
 
     /// The size up to which the principal could put a file of some type into a column: the named one, or any.
