@@ -101,11 +101,8 @@ impl Database {
     }
 
     fn facts(&self) -> TableFacts {
-        let column = |name, type_name| Column {
-            name,
-            column_type: ColumnType::parse(type_name).expect("a type"),
-            is_nullable: true,
-            default: None,
+        let column = |name: photondb_datum::Text, type_name| {
+            Column::new(name, ColumnType::parse(type_name).expect("a type"))
         };
         let columns =
             vec![column("bid".into(), "numeric(20, 0)"), column(note_column(self.renamings), "integer")];
