@@ -29,6 +29,9 @@ export const SYSTEM_DATABASE = "rethinkdb";
 /** The database with keys, accounts and providers. */
 export const AUTH_DATABASE = "photondb_auth";
 
+/** The database with the bytes of all files. */
+export const FILES_DATABASE = "photondb_files";
+
 /** The database with the tables of all trees. */
 export const TREE_DATABASE = "tree";
 

@@ -1,5 +1,5 @@
 import { isDenied, messageOf, run } from "../api/client";
-import { AUTH_DATABASE, Query, reql, SYSTEM_DATABASE, systemTable, tableQuery } from "../api/reql";
+import { AUTH_DATABASE, FILES_DATABASE, Query, reql, SYSTEM_DATABASE, systemTable, tableQuery } from "../api/reql";
 import type { Document } from "../api/types";
 import { isPlaceholder, isPlainView, type Declarations } from "../table/declarations";
 import type { ViewRule } from "../views/views";
@@ -37,7 +37,8 @@ const OWN_DATABASE = "photondb";
 
 /** Returns the database that a user most likely means. */
 export function likelyDatabase(databases: readonly string[]): string | undefined {
-  return databases.find((name) => name === DEFAULT_DATABASE) ?? databases.find((name) => name !== OWN_DATABASE && name !== AUTH_DATABASE) ?? databases[0];
+  const ordinary = databases.filter((name) => ![OWN_DATABASE, AUTH_DATABASE, FILES_DATABASE].includes(name));
+  return ordinary.find((name) => name === DEFAULT_DATABASE) ?? ordinary[0] ?? databases.find((name) => name !== FILES_DATABASE);
 }
 
 /** Number of documents that are read to find the fields of a table. */

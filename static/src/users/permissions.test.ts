@@ -45,6 +45,16 @@ it("falls back on the role, and lets delete follow write", () => {
   expect(allows([{ user: "ann", permissions: { write: true, delete: false } }], "delete", { database: "d" })).toBe(false);
 });
 
+it("opens the database of files only to a dba, and to its own grants", () => {
+  const parts = { database: "photondb_files", table: "parts" };
+  const everything = [{ user: "ann", permissions: { read: true } }];
+  expect(([null, "service", "dba"] as const).map((role) => allows(everything, "read", parts, role))).toEqual([false, false, true]);
+  expect(allows([], "config", parts, "dba")).toBe(true);
+  expect(allows([{ user: "ann", permissions: { read: false } }], "read", parts, "dba")).toBe(false);
+  expect(allows([{ user: "ann", database: parts.database, permissions: { read: true } }], "read", parts)).toBe(true);
+  expect(allows([{ user: "ann", ...parts, permissions: { read: true } }], "read", parts, "service")).toBe(true);
+});
+
 it("gives an owner the rights on the table, unless usage is denied", () => {
   const place = { database: "d", table: "t" };
   const rows = [{ user: "ann", ...place, permissions: { owner: true, delete: false } }];

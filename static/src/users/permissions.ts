@@ -1,4 +1,4 @@
-import { AUTH_DATABASE, Query, reql, SYSTEM_DATABASE, tableQuery } from "../api/reql";
+import { AUTH_DATABASE, FILES_DATABASE, Query, reql, SYSTEM_DATABASE, tableQuery } from "../api/reql";
 import type { Json, PermissionRow, Rights, Role } from "../api/types";
 import { momentOf } from "../lib/values";
 
@@ -50,15 +50,16 @@ export function settingOf(rights: Rights, right: Right): Setting {
 
 /**
  * Whether some rows of `permissions` allow something: the narrowest scope that mentions the right decides, and
- * otherwise the role. What is granted on everything includes neither the system tables nor the credentials.
+ * otherwise the role. What is granted on everything includes neither the system tables, nor the credentials, nor the files.
  * A denial of `usage` suspends all rights.
  */
 export function allows(rows: readonly PermissionRow[], right: Right, { database, table }: Scope, role: Role | null = null): boolean {
-  const isOrdinary = database !== SYSTEM_DATABASE && database !== AUTH_DATABASE;
+  const isOrdinary = database !== SYSTEM_DATABASE && database !== AUTH_DATABASE && database !== FILES_DATABASE;
   const levels: Scope[] = [];
   if (database !== undefined && table !== undefined) levels.push({ database, table });
   if (database !== undefined) levels.push({ database });
-  if (isOrdinary) levels.push({});
+  // A dba reaches the files as any other database, so a denial on everything holds for them, too.
+  if (isOrdinary || (database === FILES_DATABASE && role === "dba")) levels.push({});
   const applying = levels.flatMap((level) => rows.filter((row) => row.database === level.database && row.table === level.table));
   if (applying.some((row) => row.permissions.usage === false)) return false;
 
