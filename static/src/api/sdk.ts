@@ -5,4 +5,6 @@
 
 export { Connection, type Json, type RowsMessage, type Stream } from "../../../bindings/typescript/src/connection";
 export { type ErrorBody, PhotonError, UNREACHABLE } from "../../../bindings/typescript/src/error";
+export { createFiles, type StoredFile, type UploadOptions } from "../../../bindings/typescript/src/files";
 export { apiUrl, errorOfAnswer, request } from "../../../bindings/typescript/src/http";
+export { Servers } from "../../../bindings/typescript/src/servers";

@@ -1,10 +1,10 @@
 /** What the grid and its forms need to know about a declared column. */
 import { fieldOf } from "../lib/values";
-import { defaultOf, primaryColumns, type Declarations } from "../table/declarations";
+import { defaultOf, primaryColumns, type Declarations, type FileLimits } from "../table/declarations";
 
 export interface Column {
   name: string;
-  /** The type of its values or of their elements, such as `numeric(8, 2)`. An enum is a `text`. */
+  /** The type of its values or of their elements, such as `numeric(8, 2)`. An enum is a `text`, and a file a `jsonb`. */
   scalar: string;
   isArray: boolean;
   /** The type as SQL names it. */
@@ -16,6 +16,8 @@ export interface Column {
   initial: string | null;
   /** The expression of a generated column. */
   generated: string | null;
+  /** Present for a column of files. */
+  files?: FileLimits;
 }
 
 /** What a primary key without a default gets. */
@@ -26,6 +28,7 @@ export const isIntegerType = (type: string): boolean => /^(?:smallint|integer|bi
 export const isFloatType = (type: string): boolean => type === "real" || type === "double precision";
 export const isNumberType = (type: string): boolean => isIntegerType(type) || isFloatType(type) || /^numeric(?:\(.*\))?$/.test(type);
 export const isJsonType = (type: string): boolean => type === "json" || type === "jsonb";
+export const isFileType = (type: string): boolean => type === "file" || type === "file[]";
 export const isMomentType = (type: string): boolean => ["date", "timestamp", "timestamptz"].includes(type);
 
 /** Whether any text is a value of the column, so that an empty input is not null. */
@@ -41,7 +44,8 @@ export function columnOf(table: Declarations, name: string): Column | undefined 
 
   const note = fieldOf(table.sql?.columns ?? {}, name);
   const isArray = declared.type.endsWith("[]");
-  const scalar = declared.type.replace(/\[\]$/, "");
+  const holdsFiles = isFileType(declared.type);
+  const scalar = holdsFiles ? "jsonb" : declared.type.replace(/\[\]$/, "");
 
   // The server generates a missing primary key, if its type can hold a UUID.
   const getsUuid = name === table.primary_key && ["text", "varchar", "uuid"].includes(declared.type);
@@ -55,6 +59,7 @@ export function columnOf(table: Declarations, name: string): Column | undefined 
     isNullable: declared.nullable !== false && !primaryColumns(table).includes(name),
     initial: declared.identity ? "next number" : (defaultOf(table, declared) ?? (getsUuid ? RANDOM_UUID : null)),
     generated: note?.generated ?? null,
+    ...(holdsFiles && { files: declared }),
   };
 }
 

@@ -17,10 +17,12 @@ const EXAMPLES: Record<string, string> = {
   json: '{"a": 1}',
   jsonb: '{"a": 1}',
 };
+/** Only the server can make such a value. */
+const FILE_EXAMPLE = '{"id": "…", "name": "the whole answer of POST /api/files"}';
 
 /** A text that the column accepts, if its type does not make that obvious. */
-export function exampleOf({ scalar, isArray, choices }: Column): string | null {
-  const example = EXAMPLES[scalar];
+export function exampleOf({ scalar, isArray, choices, files }: Column): string | null {
+  const example = files ? FILE_EXAMPLE : EXAMPLES[scalar];
   if (!isArray) return example ?? null;
   if (isTextType(scalar)) return `[${(choices?.slice(0, 2) ?? ["a", "b"]).map((word) => JSON.stringify(word)).join(", ")}]`;
   return `[${example ?? (scalar === "boolean" ? "true, false" : "1, 2")}]`;

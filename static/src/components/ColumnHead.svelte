@@ -2,6 +2,7 @@
   import type { Json } from "../api/types";
   import type { SortKey } from "../grid/address";
   import type { Printed } from "../lib/values";
+  import type { FileLimits } from "../table/declarations";
 
   /** What is known about a column. */
   export interface Heading {
@@ -13,6 +14,8 @@
     /** Whether it belongs to the primary key. */
     isKey?: boolean;
     print?: (value: Json) => Printed;
+    /** Present for a column of files. */
+    files?: FileLimits | undefined;
   }
 
   /** The controls of a grid whose columns can be arranged and whose cells can be selected. */

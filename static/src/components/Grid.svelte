@@ -4,6 +4,7 @@
   import { flushSync, onMount, untrack } from "svelte";
   import { SvelteMap } from "svelte/reactivity";
   import type { Json } from "../api/types";
+  import CellPreview, { PREVIEW_PX } from "../file/CellPreview.svelte";
   import { isInRange, rangeOf, type Cell } from "../grid/range";
   import { fitWidths, textWidth } from "../lib/columns";
   import { markHidden } from "../lib/hidden";
@@ -147,7 +148,8 @@
       return textWidth(type === "number" ? "0".repeat(text.length + 1) : marked, type === "array" || type === "object" ? fonts.code : fonts.text);
     });
     const link_px = tools?.linked.includes(name) ? LINK_PX : 0;
-    return Math.min(Math.max(head_px, Math.max(0, ...cells) + link_px) + PADDING_PX, COLUMN_MAX_PX);
+    const preview_px = heading?.files ? PREVIEW_PX : 0;
+    return Math.min(Math.max(head_px, Math.max(0, ...cells) + link_px + preview_px) + PADDING_PX, COLUMN_MAX_PX);
   }
 
   function isNumber(value: Json | undefined, name: string): boolean {
@@ -365,6 +367,7 @@
           {#each columns as name, column (name)}
             {@const cell = cellOf(value, name)}
             {@const link = tools?.linkOf(index, name)}
+            {@const limits = tools && headings?.get(name)?.files}
             <span
               class="cell"
               class:number={cell === null ? isNumeric(name) : isNumber(cell, name)}
@@ -378,7 +381,7 @@
               onpointerdown={(event) => pressCell(event, index, column)}
               onpointerenter={(event) => enterCell(event, index, column)}
               ondblclick={() => tools?.onedit()}
-              id={cellId(index, column)}>{#if value === undefined}<span class="waiting"></span>{:else}<Value value={cell === undefined ? cell : printedOf(cell, name)} />{/if}{#if link}<a
+              id={cellId(index, column)}>{#if value === undefined}<span class="waiting"></span>{:else}{#if limits}<CellPreview value={cell} {limits} />{/if}<Value value={cell === undefined ? cell : printedOf(cell, name)} />{/if}{#if link}<a
                   href={link.href} tabindex="-1" title="{link.label} (>)" aria-label={link.label} onclick={tools?.onleave}><ArrowUpRight size={13} /></a>{/if}</span
             >
           {/each}

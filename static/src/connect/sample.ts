@@ -45,8 +45,8 @@ export function exampleTableOf(table: TableInfo, sample: readonly Document[]): E
 
   // A key is given unless it is counted, so that the other examples find the row that this one inserts.
   const isNeeded = (column: Column): boolean => isRequired(column) || (keyNames.includes(column.name) && (column.initial === null || column.initial === RANDOM_UUID));
-  // A made-up value would refer to no row.
-  const isFree = ({ name }: Column): boolean => !keyNames.includes(name) && !table.foreign_keys?.some((key) => key.columns.includes(name));
+  // A made-up value would refer to no row, or to no file.
+  const isFree = ({ name, files }: Column): boolean => !files && !keyNames.includes(name) && !table.foreign_keys?.some((key) => key.columns.includes(name));
   const needed = written.filter(isNeeded);
   const optional = written.filter((column) => !isNeeded(column) && isFree(column) && column.initial === null && column.scalar !== "bytea");
   const shown = [...needed, ...optional.slice(0, Math.max(FIELDS_MAX - needed.length, 0))];

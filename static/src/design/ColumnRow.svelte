@@ -1,5 +1,6 @@
 <script lang="ts">
   import Trash from "@lucide/svelte/icons/trash-2";
+  import { isFileType } from "../column/column";
   import { needsValue, type Column, type Design } from "./model";
   import { DEFAULT_LABELS, defaultKindsOf, sizeExample, TYPE_GROUPS } from "./types";
 
@@ -22,6 +23,9 @@
   const example = $derived(sizeExample(column.type));
   const isListed = (type: string): boolean => TYPE_GROUPS.some(([, types]) => types.includes(type));
   const isLocked = $derived(onlyDeclares && old !== undefined);
+  const holdsFiles = $derived(isFileType(column.type));
+  /** SQL converts nothing to files. ReQL declares them for a field without values. */
+  const isImpossible = (type: string): boolean => isFileType(type) && old !== undefined && old.type !== type && !onlyDeclares;
 
   function setType(type: string): void {
     if (sizeExample(type) !== example) column.size = "";
@@ -45,12 +49,14 @@
   <div class="pair type">
     <select class="input" aria-label="Type" bind:value={() => column.type, setType}>
       {#if old?.type === ""}<option value="">any (not declared)</option>{:else if old && !isListed(old.type)}<option>{old.type}</option>{/if}
-      {#each TYPE_GROUPS as [label, types] (label)}<optgroup {label}>{#each types as type (type)}<option>{type}</option>{/each}</optgroup>{/each}
+      {#each TYPE_GROUPS as [label, types] (label)}
+        <optgroup label={types.some(isImpossible) ? `${label} (need a new column)` : label}>{#each types as type (type)}<option disabled={isImpossible(type)}>{type}</option>{/each}</optgroup>
+      {/each}
     </select>
     {#if example}<input class="input size" aria-label="Size" placeholder="size" title="For example {example}" bind:value={column.size} autocomplete="off" />{/if}
   </div>
   <div class="pair initial">
-    <select class="input" aria-label="Default" disabled={column.type === ""} bind:value={() => column.defaultKind, setDefault}>
+    <select class="input" aria-label="Default" disabled={column.type === "" || (column.type === "file" && column.defaultKind === "none")} bind:value={() => column.defaultKind, setDefault}>
       {#each defaultKindsOf(column.type) as kind (kind)}<option value={kind}>{DEFAULT_LABELS[kind]}</option>{/each}
       {#if old?.defaultKind === "other"}<option value="other">{old.defaultText}</option>{/if}
     </select>
@@ -60,10 +66,17 @@
     <input type="checkbox" disabled={column.type === "" || rank >= 0 || column.defaultKind === "identity"} bind:checked={() => needsValue(design, column), (is) => (column.isRequired = is)} /><span>NOT NULL</span>
   </label>
   <label class="check key" title={onlyDeclares ? NEEDS_SQL : undefined}>
-    <input type="checkbox" disabled={onlyDeclares} bind:checked={() => rank >= 0, setKey} /><span>Primary key</span>
+    <input type="checkbox" disabled={onlyDeclares || (holdsFiles && rank < 0)} bind:checked={() => rank >= 0, setKey} /><span>Primary key</span>
     {#if rank >= 0 && design.primary.length > 1}<b class="tag accent figures">{rank + 1}</b>{/if}
   </label>
   <button class="button quiet icon remove" type="button" aria-label="Remove column {column.name}" title="Remove" disabled={isLocked && (old?.type === "" || rank >= 0)} onclick={onremove}><Trash /></button>
+  {#if holdsFiles}
+    <div class="files">
+      <label><span class="soft">Largest size</span><input class="input" placeholder="any, or 5 MB" bind:value={column.files.size} spellcheck="false" autocomplete="off" /></label>
+      <label><span class="soft">Media types</span><input class="input" placeholder="any, or image/*, application/pdf" bind:value={column.files.types} spellcheck="false" autocomplete="off" autocapitalize="off" /></label>
+      <label><span class="soft">Thumbnails in pixels</span><input class="input" placeholder="none, or 64, 256" bind:value={column.files.thumbnails} spellcheck="false" autocomplete="off" /></label>
+    </div>
+  {/if}
 </div>
 
 <style>
@@ -116,6 +129,19 @@
     grid-area: remove;
   }
 
+  .files {
+    display: grid;
+    grid-column: 2 / -2;
+    grid-template-columns: minmax(0, 1fr) minmax(0, 2fr) minmax(0, 1fr);
+    gap: var(--space-2);
+    margin-bottom: var(--space-2);
+  }
+
+  .files span {
+    display: block;
+    font-size: var(--text-small);
+  }
+
   .check {
     white-space: nowrap;
   }
@@ -139,6 +165,12 @@
       grid-template: "name name remove" "type type type" "value value value" "required key key" 24px / auto 1fr auto;
       padding-bottom: var(--space-3);
       border-bottom: 1px solid var(--line);
+    }
+
+    .files {
+      grid-column: 1 / -1;
+      grid-template-columns: minmax(0, 1fr);
+      margin-bottom: 0;
     }
 
     .required {

@@ -1,8 +1,10 @@
 /** Compares two designs of a table. */
+import { isFileType } from "../column/column";
 import { equalJson } from "../lib/values";
 import type { Declarations } from "../table/declarations";
 import { describeCheckLosses, describeIndexLoss, describeKeyLoss, indexesOn, type IndexDefinition } from "../table/dependents";
 import { valueOfType } from "../text";
+import { argumentsOf, settingsProblems } from "./files";
 import { columnOf, namesOf, needsValue, type Column, type Design, type Foreign, type Unique } from "./model";
 import { fullType, isValidSize, sizeExample } from "./types";
 
@@ -14,6 +16,8 @@ export interface Kept {
   column: Column;
   isRenamed: boolean;
   isRetyped: boolean;
+  /** Whether a column of files has other settings. No value changes. */
+  hasNewLimits: boolean;
   hasNewDefault: boolean;
 }
 
@@ -45,7 +49,8 @@ function compare(old: Column, column: Column): Kept {
   const isRetyped = fullType(old) !== fullType(column);
   // The same text can be another value of another type.
   const hasNewValue = column.defaultKind === "value" && (isRetyped || old.defaultText !== column.defaultText);
-  return { old, column, isRenamed: old.name !== column.name, isRetyped, hasNewDefault: old.defaultKind !== column.defaultKind || hasNewValue };
+  const hasNewLimits = isFileType(column.type) && !equalJson(argumentsOf(old.files), argumentsOf(column.files));
+  return { old, column, isRenamed: old.name !== column.name, isRetyped, hasNewLimits, hasNewDefault: old.defaultKind !== column.defaultKind || hasNewValue };
 }
 
 function differingKeys<Key>(before: Key[], after: Key[]): { dropped: Key[]; added: Key[] } {
@@ -60,6 +65,7 @@ export function problemsOf(design: Design): string[] {
     ...(names.includes("") ? ["Give each column a name."] : []),
     ...names.filter((name, at) => name !== "" && names.indexOf(name) < at).map((name) => `Two columns have the name “${name}”.`),
     ...design.columns.flatMap(columnProblems),
+    ...design.columns.filter(({ id, type }) => isFileType(type) && design.primary.includes(id)).map(({ name }) => `“${name}” has files, so it cannot be in the primary key.`),
     ...(design.uniques.some(({ columns }) => columns.length === 0) ? ["Choose the columns of each unique key."] : []),
     ...design.foreigns.flatMap((key) => foreignProblems(design, key)),
   ];
@@ -68,6 +74,7 @@ export function problemsOf(design: Design): string[] {
 
 function columnProblems(column: Column): string[] {
   const { name, type, defaultKind, defaultText } = column;
+  if (isFileType(type)) return settingsProblems(name, column.files);
   if (!isValidSize(column)) return [`Write the size of “${name}” like ${sizeExample(type)}, or leave it empty.`];
   try {
     if (defaultKind === "value") valueOfType(type, defaultText);
@@ -92,6 +99,12 @@ export function lossesOf(before: Design, after: Design): string[] {
     ...dropped.map(({ name }) => `All values of “${name}” are deleted.`),
     ...(hasNewPrimary ? [`The primary key ${key}. The table is copied, and its changefeeds end.`] : []),
   ];
+}
+
+/** Returns the columns that stop keeping their files, in either language. */
+export function fileLossesOf(before: Design, after: Design): string[] {
+  const ended = before.columns.filter(({ id, type }) => isFileType(type) && !isFileType(columnOf(after, id)?.type ?? ""));
+  return ended.map(({ name }) => `The files of “${name}” are deleted, unless another column of files names them.`);
 }
 
 /** Returns the keys, checks and indexes that a change in SQL drops, also those that go with a column. */

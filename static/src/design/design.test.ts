@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { Seeded } from "../lib/seeded";
 import type { Declarations } from "../table/declarations";
-import { lossesOf, problemsOf } from "./changes";
+import { fileLossesOf, lossesOf, problemsOf } from "./changes";
 import { designOf, emptyDesign, newColumn, newId, withoutColumn, type Column, type Design } from "./model";
 import { alterInReql, createInReql } from "./reql";
 import { alterInSql, createInSql } from "./sql";
@@ -154,5 +154,47 @@ describe("a changed table", () => {
       }
       expect(names, `seed ${seed}`).toEqual(wanted);
     }
+  });
+});
+
+describe("columns of files", () => {
+  const cover = { name: "cover", type: "file", bytes_max: 2_000_001, types: ["image/*"], thumbnails: [64, 256] };
+  const pages = { name: "pages", type: "file[]", default: [], bytes_max: 5 * 1024 * 1024 };
+  const table: Declarations = { primary_key: "id", columns: [cover, pages] };
+  const reqlOf = (edit: Parameters<typeof edited>[0]): unknown => optionsOf(alterInReql(PLACE, [], ...edited(edit, table))?.text ?? "{}")["columns"];
+
+  it("are created with their settings", () => {
+    const files = { size: "1.5 MiB", types: "Image/*  application/pdf,", thumbnails: "64 px, 256" };
+    const design = { ...emptyDesign(), columns: [newColumn({ name: "a", type: "file[]", files, defaultKind: "empty" }), newColumn({ name: "b", type: "file" }), newColumn({ name: "c", files })] };
+    expect(oneLine(createInSql(PLACE, design))).toContain(`"a" file('1536 kB', 'image/*', 'application/pdf', '64px', '256px')[] DEFAULT '{}', "b" file, "c" text )`);
+    expect(optionsOf(createInReql(PLACE, design, {}).text)["columns"]).toEqual([
+      { name: "a", type: "file[]", default: [], bytes_max: 1_572_864, types: ["image/*", "application/pdf"], thumbnails: [64, 256] },
+      { name: "b", type: "file" },
+      { name: "c", type: "text" },
+    ]);
+  });
+
+  it("keep them while other things change", () => {
+    expect(sqlOf(() => {}, table)).toBe("");
+    expect(sqlOf((_, column) => void (column("cover").isRequired = true), table)).toBe('ALTER COLUMN "cover" SET NOT NULL;');
+    expect(reqlOf((_, column) => void (column("pages").defaultKind = "none"))).toEqual([cover, { ...pages, default: undefined }]);
+  });
+
+  it("change them without a conversion", () => {
+    const edit = (_: Design, column: (name: string) => Column): void => void (column("cover").files.types = "");
+    expect(sqlOf(edit, table)).toBe(`ALTER COLUMN "cover" TYPE file('2000001 bytes', '64px', '256px');`);
+    expect(reqlOf(edit)).toEqual([{ ...cover, types: undefined }, pages]);
+    expect(fileLossesOf(...edited(edit, table))).toEqual([]);
+  });
+
+  it("lose their files with their type", () => {
+    const edit = (_: Design, column: (name: string) => Column): void => void (column("cover").type = "jsonb");
+    expect(reqlOf(edit)).toEqual([{ name: "cover", type: "jsonb" }, pages]);
+    expect(fileLossesOf(...edited(edit, table))).toEqual([expect.stringContaining("“cover” are deleted")]);
+  });
+
+  it("refuse unreadable settings, and are no key", () => {
+    const column = newColumn({ name: "a", type: "file", files: { size: "big", types: "png", thumbnails: "1.5" } });
+    expect(problemsOf({ ...emptyDesign(), columns: [column], primary: [column.id] })).toHaveLength(4);
   });
 });

@@ -5,10 +5,11 @@ import { fieldOf } from "../lib/values";
 import { defaultOf, notedOrder, primaryColumns, shownValue, type Declarations, type DeclaredColumn, type ForeignKey, type UniqueKey } from "../table/declarations";
 import type { TableName } from "../table/edits";
 import { draftOf, sqlTextOf } from "../text";
+import { settingsOf, type FileSettings } from "./files";
 import { splitType } from "./types";
 
 /** `other` is a default that the form cannot express. It can be kept or replaced. */
-export type DefaultKind = "none" | "value" | "identity" | "now" | "uuid" | "other";
+export type DefaultKind = "none" | "value" | "identity" | "now" | "uuid" | "empty" | "other";
 
 export interface Column {
   id: string;
@@ -17,6 +18,8 @@ export interface Column {
   type: string;
   /** The length, or the precision and the scale. */
   size: string;
+  /** Only `file` and `file[]` use them. */
+  files: FileSettings;
   isRequired: boolean;
   defaultKind: DefaultKind;
   defaultText: string;
@@ -56,7 +59,7 @@ const SERVER_COLUMNS = new Set(["_user", "_updated", "_deleted", "_row"]);
 let lastId = 0;
 export const newId = (): string => String(++lastId);
 
-export const newColumn = (fields: Partial<Column> = {}): Column => ({ id: newId(), name: "", type: "text", size: "", isRequired: false, defaultKind: "none", defaultText: "", ...fields });
+export const newColumn = (fields: Partial<Column> = {}): Column => ({ id: newId(), name: "", type: "text", size: "", files: settingsOf({}), isRequired: false, defaultKind: "none", defaultText: "", ...fields });
 
 /** A table that does not exist yet. */
 export const emptyDesign = (): Design => ({ columns: [], primary: [], uniques: [], foreigns: [] });
@@ -80,7 +83,7 @@ export function designOf(place: TableName, table: Declarations, fields: readonly
   const names = new Set([...noted, ...primary.filter((name) => !isDeclared(name)), ...declared.map(({ name }) => name), ...keyed, ...free]);
   const columns = ownColumns(table, [...names]).map((name) => {
     const stored = declared.find((column) => column.name === name);
-    return newColumn(stored ? { name, ...storedType(table, stored), isRequired: stored.nullable === false, ...storedDefault(table, stored), stored } : { name, type: "" });
+    return newColumn(stored ? { name, ...storedType(table, stored), files: settingsOf(stored), isRequired: stored.nullable === false, ...storedDefault(table, stored), stored } : { name, type: "" });
   });
   const ids = (key: string[]): string[] => ownColumns(table, key).map((name) => columns.find((column) => column.name === name)?.id ?? "");
   const foreigns = foreign_keys.map((stored): Foreign => {
@@ -100,6 +103,7 @@ function storedType({ sql }: Declarations, { name, type }: DeclaredColumn): Pick
 
 function storedDefault(table: Declarations, column: DeclaredColumn): Pick<Column, "defaultKind" | "defaultText"> {
   if (column.identity) return { defaultKind: "identity", defaultText: "" };
+  if (column.type === "file[]" && column.default !== undefined) return { defaultKind: "empty", defaultText: "" };
   if (column.default !== undefined) {
     const text = isJsonType(column.type) ? sqlTextOf(column.type, column.default) : draftOf(shownValue(table, column.name, column.default)).text.replaceAll(/\n\s*/g, " ");
     // An input has one line.

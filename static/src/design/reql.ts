@@ -1,11 +1,13 @@
 /** The queries of ReQL for a design. They declare columns and keys, and rewrite no document. */
 import { Query, reql, tableQuery } from "../api/reql";
 import type { Document, Json } from "../api/types";
+import { isFileType } from "../column/column";
 import { equalJson, withoutFields } from "../lib/values";
 import { HIDDEN_KEY } from "../table/declarations";
 import type { TableName } from "../table/edits";
 import { valueOfType } from "../text";
 import { changesOf } from "./changes";
+import { limitsOf } from "./files";
 import { emptyDesign, namesOf, needsValue, referencesOf, type Column, type Design } from "./model";
 import { fullType } from "./types";
 
@@ -44,8 +46,9 @@ function listsOf(place: TableName, before: Design, after: Design, indexes: reado
   const columns = after.columns.filter(({ type }) => type !== "").map((column) => {
     const { stored } = column;
     const kept = changes.kept.find(({ old }) => old.id === column.id);
-    const initial = stored && !kept?.hasNewDefault ? withoutFields({ ...stored } as Document, ["name", "type", "nullable"]) : defaultOf(column);
-    return { name: column.name, type: stored && !kept?.isRetyped ? stored.type : fullType(column), ...(needsValue(after, column) && { nullable: false }), ...initial };
+    const initial = stored && !kept?.hasNewDefault ? withoutFields({ ...stored } as Document, ["name", "type", "nullable", "bytes_max", "types", "thumbnails"]) : defaultOf(column);
+    const limits = isFileType(column.type) ? (limitsOf(column.files) as Document) : {};
+    return { name: column.name, type: stored && !kept?.isRetyped ? stored.type : fullType(column), ...(needsValue(after, column) && { nullable: false }), ...initial, ...limits };
   });
   const unique_keys = after.uniques.map((key) => named(key.columns, key.stored));
   const foreign_keys = after.foreigns.map((key) => {
@@ -74,6 +77,8 @@ function defaultOf({ type, defaultKind, defaultText }: Column): Document {
       return { default_function: type === "date" ? "() => r.now().date()" : "() => r.now()" };
     case "uuid":
       return { default_function: "() => r.uuid()" };
+    case "empty":
+      return { default: [] };
     default:
       return {};
   }

@@ -1,11 +1,12 @@
 /** The statements of SQL for a design. All names are quoted, and all values are literals. */
 import type { Json } from "../api/types";
-import { isJsonType } from "../column/column";
+import { isFileType, isJsonType } from "../column/column";
 import { fieldOf } from "../lib/values";
 import type { SqlNotes } from "../table/declarations";
 import type { TableName } from "../table/edits";
 import { sqlTextOf, valueOfType } from "../text";
 import { changesOf, type Changes, type Kept } from "./changes";
+import { argumentsOf } from "./files";
 import { ACTIONS, namesOf, needsValue, referencesOf, type Column, type Design, type Foreign, type Unique } from "./model";
 import { fullType } from "./types";
 
@@ -95,9 +96,9 @@ function renamings(after: Design, kept: Kept[]): [string, string][] {
   return [...first, ...last];
 }
 
-function columnChanges(before: Design, after: Design, { old, column, isRetyped, hasNewDefault }: Kept): string[] {
+function columnChanges(before: Design, after: Design, { old, column, isRetyped, hasNewLimits, hasNewDefault }: Kept): string[] {
   const changes: string[] = [];
-  if (isRetyped) changes.push(`TYPE ${fullType(column)}${conversion(old, column)}`);
+  if (isRetyped || hasNewLimits) changes.push(`TYPE ${sqlType(column)}${conversion(old, column)}`);
   const isRequired = needsValue(after, column);
   if (isRequired !== needsValue(before, old)) changes.push(isRequired ? "SET NOT NULL" : "DROP NOT NULL");
   if (hasNewDefault && column.defaultKind === "identity") changes.push(`ADD ${IDENTITY}`);
@@ -110,8 +111,14 @@ function conversion(old: Column, { name, type }: Column): string {
   return old.type === "" || old.type === type ? "" : ` USING ${quoteName(name)}::${type.replace(/^(?:var)?char/, "text")}`;
 }
 
+function sqlType(column: Column): string {
+  const settings = isFileType(column.type) ? argumentsOf(column.files) : [];
+  if (settings.length === 0) return fullType(column);
+  return `file(${settings.map(quoteText).join(", ")})${column.type === "file[]" ? "[]" : ""}`;
+}
+
 function definition(design: Design, column: Column): string {
-  const parts = [quoteName(column.name), fullType(column)];
+  const parts = [quoteName(column.name), sqlType(column)];
   if (column.defaultKind === "identity") parts.push(IDENTITY);
   else {
     if (needsValue(design, column)) parts.push("NOT NULL");
@@ -123,6 +130,7 @@ function definition(design: Design, column: Column): string {
 function defaultOf({ type, defaultKind, defaultText }: Column): string {
   if (defaultKind === "now") return type === "date" ? "CURRENT_DATE" : "now()";
   if (defaultKind === "uuid") return "gen_random_uuid()";
+  if (defaultKind === "empty") return "'{}'";
   const value = valueOfType(type, defaultText);
   const isBare = !isJsonType(type) && (typeof value === "number" || typeof value === "boolean");
   return isBare ? String(value) : quoteText(sqlTextOf(type, value));

@@ -7,6 +7,7 @@ export const TYPE_GROUPS: [label: string, types: string[]][] = [
   ["Numbers", ["integer", "bigint", "smallint", "numeric", "double precision", "real"]],
   ["Time", ["timestamptz", "timestamp", "date", "time", "interval"]],
   ["Others", ["boolean", "jsonb", "json", "bytea"]],
+  ["Files", ["file", "file[]"]],
   ["Arrays", ["text[]", "integer[]", "bigint[]", "numeric[]", "double precision[]", "boolean[]", "uuid[]", "date[]", "timestamptz[]"]],
 ];
 
@@ -16,6 +17,7 @@ export const DEFAULT_LABELS: Record<Exclude<DefaultKind, "other">, string> = {
   identity: "next number",
   now: "current time",
   uuid: "random UUID",
+  empty: "empty list",
 };
 
 type Typed = Pick<Column, "type" | "size">;
@@ -42,7 +44,8 @@ export function isValidSize({ type, size }: Typed): boolean {
 }
 
 export function defaultKindsOf(type: string): Exclude<DefaultKind, "other">[] {
-  if (type === "") return ["none"];
+  if (type === "" || type === "file") return ["none"];
+  if (type === "file[]") return ["none", "empty"];
   if (isIntegerType(type)) return ["none", "value", "identity"];
   if (["timestamptz", "timestamp", "date"].includes(type)) return ["none", "value", "now"];
   return type === "uuid" || type === "text" ? ["none", "value", "uuid"] : ["none", "value"];

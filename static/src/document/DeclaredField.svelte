@@ -5,11 +5,14 @@
   import ColumnInput from "../column/ColumnInput.svelte";
   import { editedAs, entryOf, type Entry } from "../column/entry";
   import Lookup from "../column/Lookup.svelte";
+  import FileInput from "../file/FileInput.svelte";
   import type { Reference } from "../grid/references";
+  import type { TableName } from "../table/edits";
   import { parseEntry } from "../text";
 
   /** The row of a form for a declared column. Its type is fixed, and it cannot be removed. */
   interface Props {
+    place: TableName;
     column: Column;
     value: Json | undefined;
     /** What a cleared input stands for: undefined leaves the field out of a new document. */
@@ -26,7 +29,7 @@
     onpick: (values: Document) => void;
   }
 
-  let { column: declared, value, blank, isKey, reference, fixed, autofocus, onchange, oninvalid, onpick }: Props = $props();
+  let { place, column: declared, value, blank, isKey, reference, fixed, autofocus, onchange, oninvalid, onpick }: Props = $props();
 
   const uid = $props.id();
   // svelte-ignore state_referenced_locally
@@ -37,6 +40,20 @@
   // What is typed is kept as it is, because a value can be written in several ways.
   let entry = $state(originalEntry);
   let problem = $state<string | null>(null);
+  let isUploading = false;
+
+  function changeFiles(next: Json): void {
+    onchange(next ?? (column.isArray ? null : blank));
+    // More files of a list may follow.
+    if (isUploading) oninvalid();
+  }
+
+  /** The form cannot be saved during an upload. */
+  function setUploading(is: boolean): void {
+    isUploading = is;
+    if (is) oninvalid();
+    else onchange(value);
+  }
 
   function typed(next: Entry): void {
     entry = next;
@@ -61,9 +78,13 @@
     </small>
   </div>
   <div class="value">
-    <ColumnInput id={uid} label={column.name} {column} {entry} {blank} {autofocus} readonly={fixed} invalid={problem !== null} onchange={typed}>
-      {#if reference}<Lookup {reference} {onpick} />{/if}
-    </ColumnInput>
+    {#if column.files}
+      <FileInput id={uid} {place} {column} {value} {autofocus} readonly={fixed} onchange={changeFiles} onbusy={setUploading} />
+    {:else}
+      <ColumnInput id={uid} label={column.name} {column} {entry} {blank} {autofocus} readonly={fixed} invalid={problem !== null} onchange={typed}>
+        {#if reference}<Lookup {reference} {onpick} />{/if}
+      </ColumnInput>
+    {/if}
     {#if problem}<small class="wrong">{problem}</small>{/if}
   </div>
 </div>

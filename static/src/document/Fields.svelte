@@ -5,10 +5,12 @@
   import { referenceOf, type Reference } from "../grid/references";
   import { equalJson, fieldOf, withoutFields } from "../lib/values";
   import { computedFields, inDeclaredOrder, isFixed, primaryColumns, type Declarations } from "../table/declarations";
+  import type { TableName } from "../table/edits";
   import DeclaredField from "./DeclaredField.svelte";
   import Field from "./Field.svelte";
 
   interface Props {
+    place: TableName;
     document: Document;
     table: Declarations;
     /** The foreign keys of the table. */
@@ -22,7 +24,7 @@
     valid: boolean;
   }
 
-  let { document, table, references, stored, readOnly, onchange, valid = $bindable() }: Props = $props();
+  let { place, document, table, references, stored, readOnly, onchange, valid = $bindable() }: Props = $props();
 
   /** Fields whose input is not valid. */
   let wrong = $state.raw<ReadonlySet<string>>(new Set());
@@ -77,6 +79,7 @@
     {#if column}
       {#key lookups.get(name)}
         <DeclaredField
+          {place}
           {column}
           {fixed}
           value={fieldOf(document, name)}

@@ -12,7 +12,7 @@ const KEYWORDS =
   "in index inner insert intersect into is join key lateral left like limit materialized not nothing nulls offset on or order over " +
   "partition primary recursive references rename returning right rollback savepoint schema select set show table then to truncate " +
   "union unique update using values view when where with";
-const TYPES = "bigint bigserial boolean bytea date integer interval jsonb numeric real serial smallint text timestamp timestamptz uuid varchar vector";
+const TYPES = "bigint bigserial boolean bytea date file integer interval jsonb numeric real serial smallint text timestamp timestamptz uuid varchar vector";
 const DIALECT = SQLDialect.define({ keywords: KEYWORDS, types: TYPES, doubleDollarQuotedStrings: true, operatorChars: "+-*/<>=~!@#%^&|?", specialVar: "" });
 const WORDS = `${KEYWORDS} ${TYPES} null true false`.split(" ");
 

@@ -6,6 +6,7 @@
   import Lookup from "../column/Lookup.svelte";
   import Failure from "../components/Failure.svelte";
   import Overlay from "../components/Overlay.svelte";
+  import FileInput from "../file/FileInput.svelte";
   import { Attempt } from "../lib/attempt.svelte";
   import { guardUnsaved } from "../lib/unsaved.svelte";
   import { equalJson, fieldOf } from "../lib/values";
@@ -48,14 +49,15 @@
   // svelte-ignore state_referenced_locally
   const initial = inputOf(declared, seen, rows.kindOf(column));
   // svelte-ignore state_referenced_locally
-  let input = $state.raw(typed === null ? initial : beginningWith(initial, typed));
+  let input = $state.raw(typed === null || declared?.files ? initial : beginningWith(initial, typed));
   /** The values for the other columns of a foreign key, after a row was looked up. */
   let companions = $state.raw<Document>({});
   /** The value that another user has stored in the meantime. Only its own button overwrites it. */
   let conflict = $state.raw<{ theirs: Json | undefined } | null>(null);
+  let isUploading = $state(false);
   const attempt = new Attempt();
   const changed = $derived(JSON.stringify(input) !== JSON.stringify(initial) || Object.keys(companions).length > 0);
-  guardUnsaved(() => changed);
+  guardUnsaved(() => changed || isUploading);
 
   /** Changes one field of the current document, so that the edits of others to its other fields stay. */
   async function store(): Promise<void> {
@@ -90,7 +92,7 @@
 
   /** `shift` is the number of columns by which the selection then moves. */
   async function save(shift = 0): Promise<void> {
-    if (conflict) return;
+    if (conflict || isUploading) return;
     const isDone = await attempt.run(async () => changed && store());
     if (isDone) onclose(shift);
   }
@@ -111,7 +113,7 @@
   /** Tab leaves the cell, as in a spreadsheet. F2 takes its place for reaching the other controls. */
   function onkeydown(event: KeyboardEvent & { currentTarget: HTMLElement }): void {
     const [main, next] = event.currentTarget.querySelectorAll<HTMLElement>("textarea, select, input, button");
-    if (event.target !== main || event.isComposing) return;
+    if (declared?.files || event.target !== main || event.isComposing) return;
     if (event.key === "F2") next?.focus();
     else if (event.key === "Tab" && !attempt.error) void save(event.shiftKey ? -1 : 1);
     else return;
@@ -142,14 +144,19 @@
 <Overlay label="Edit {column}" at={{ x: box.x - PADDING_PX, y: box.y - PADDING_PX }} onclose={cancel} onleave={() => save()}>
   <!-- svelte-ignore a11y_no_noninteractive_element_interactions -->
   <form style:padding="{PADDING_PX}px" onsubmit={(event) => (event.preventDefault(), save())} {onkeydown} onclickcapture={ignoreRepeated} {@attach placeCaret}>
-    <ValueInput bind:input>{#if reference}<Lookup {reference} onpick={pick} />{/if}</ValueInput>
+    {#if declared?.files}
+      {@const value = input.column && input.entry === null ? null : parseInput(input)}
+      <FileInput place={rows.place} column={declared} {value} autofocus onchange={(next) => (input = inputOf(declared, next))} onbusy={(is) => (isUploading = is)} />
+    {:else}
+      <ValueInput bind:input>{#if reference}<Lookup {reference} onpick={pick} />{/if}</ValueInput>
+    {/if}
     {#each Object.entries(companions) as [name, value] (name)}<p class="soft">Also sets {name} to {printedField(rows.table, name, value).text}.</p>{/each}
     <Failure error={attempt.error} />
     <div class="row">
-      <span class="soft spacer">{#if !conflict}<kbd>Enter</kbd> saves, <kbd>F2</kbd> options{/if}</span>
+      <span class="soft spacer">{#if !conflict && !declared?.files}<kbd>Enter</kbd> saves, <kbd>F2</kbd> options{/if}</span>
       <button class="button" type="button" onclick={cancel}>{conflict ? "Keep theirs" : "Cancel"}</button>
       {#if conflict}<button class="button danger" type="button" onclick={overwrite}>Overwrite</button>
-      {:else}<button class="button primary" type="submit" aria-disabled={attempt.busy || undefined}>Save</button>{/if}
+      {:else}<button class="button primary" type="submit" aria-disabled={attempt.busy || isUploading || undefined}>Save</button>{/if}
     </div>
   </form>
 </Overlay>

@@ -17,5 +17,6 @@ function headingOf(table: Declarations, name: string): Heading {
     isNumeric: column && !column.isArray && isNumberType(column.scalar),
     isKey: primaryColumns(table).includes(name),
     print: (value) => printedField(table, name, value),
+    files: column?.files,
   };
 }

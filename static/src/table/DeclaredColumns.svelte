@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { printLimits } from "../file/file";
   import type { TableInfo } from "../lib/catalog.svelte";
   import { href } from "../lib/route";
   import { defaultOf, type ForeignKey } from "./declarations";
@@ -21,12 +22,14 @@
       {#each info.columns ?? [] as column (column.name)}
         {@const initial = defaultOf(info, column)}
         {@const generated = info.sql?.columns?.[column.name]?.generated}
+        {@const limits = printLimits(column)}
         <tr>
           <td><code>{column.name}</code></td>
           <td><code>{column.type}</code></td>
           <td>
             {#if primary.includes(column.name)}<span class="tag accent">primary key</span>{/if}
             {#if column.nullable === false}<span class="tag">NOT NULL</span>{/if}
+            {#if limits}<span class="tag">{limits}</span>{/if}
             {#each info.unique_keys?.filter(({ columns }) => columns.includes(column.name)) ?? [] as { columns }, at (at)}
               <span class="tag">unique{columns.length > 1 ? ` (${columns.join(", ")})` : ""}</span>
             {/each}

@@ -165,7 +165,7 @@
     <Similar {place} {primaryKey} {vectors} document={shown} {onopen} locked={changed} />
   {:else if view === "fields" && typed.problem === undefined}
     {#key shown}
-      <Fields document={typed.document} {table} {references} stored={shown !== null} {readOnly} onchange={(next) => (text = printFields(table, next))} bind:valid />
+      <Fields {place} document={typed.document} {table} {references} stored={shown !== null} {readOnly} onchange={(next) => (text = printFields(table, next))} bind:valid />
     {/key}
   {:else}
     <div class="edit card">

@@ -3,7 +3,16 @@ import type { FieldKind } from "../document/fields";
 import { fieldOf, hasMicroseconds, printShort, printTime, typeOf } from "../lib/values";
 import { NUMBER_DIGITS_MAX } from "../text/digits";
 
-export interface DeclaredColumn {
+/** The settings of a column of files. */
+export interface FileLimits {
+  bytes_max?: number;
+  /** The allowed media types, such as `image/*`. */
+  types?: string[];
+  /** Their longer sides, in pixels. */
+  thumbnails?: number[];
+}
+
+export interface DeclaredColumn extends FileLimits {
   name: string;
   /** As in PostgreSQL, such as `numeric(8, 2)` or `text[]`. */
   type: string;
@@ -91,7 +100,7 @@ export interface Declarations {
 export const HIDDEN_KEY = "_key";
 const UPDATED = "_updated";
 const KINDS: [RegExp, FieldKind][] = [
-  [/\[\]$|^json|^bytea/, "code"],
+  [/\[\]$|^json|^bytea|^file$/, "code"],
   [/^(?:smallint|integer|bigint|real|double|numeric)/, "number"],
   [/^(?:date|timestamp)/, "time"],
   [/^boolean/, "switch"],

@@ -1,6 +1,7 @@
 /** Writes the stored values of declared columns as SQL returns them. Arrays are in brackets, as elsewhere in the grid. */
 import type { Document, Json } from "../api/types";
 import { columnOf, elementOf, isFloatType, isJsonType, isMomentType, isNumberType, isTextType, scaleOf, type Column } from "../column/column";
+import { printFiles } from "../file/file";
 import { fieldOf, printedPlainly, printNested, printShort, typeOf, type Printed } from "../lib/values";
 import { primaryColumns, type Declarations } from "../table/declarations";
 import { printInterval } from "./interval";
@@ -26,6 +27,8 @@ export function sqlTextOf(type: string, value: Json): string {
 
 /** Returns the beginning of a value for a cell. */
 export function printed(column: Column, value: Json): Printed {
+  const files = column.files ? printFiles(value) : null;
+  if (files !== null) return { text: files, type: "string" };
   if (isJsonType(column.scalar) && isJsonNull(value)) return { text: "null", type: "object" };
 
   const text = print(column, value, SHOWN_LENGTH);

@@ -114,6 +114,12 @@ fn designing_tables() {
 
 #[test]
 #[ignore = "long run; needs Chromium"]
+fn files_in_tables() {
+    run("files.spec.ts");
+}
+
+#[test]
+#[ignore = "long run; needs Chromium"]
 fn jumps_and_diagrams_of_tables() {
     run("references.spec.ts");
 }
