@@ -1,1 +1,0 @@
-import{b as e}from"./unsaved.svelte-DTLCbjtX.js";import{X as t,Z as n,t as r}from"./session.svelte-CD5Xg8o0.js";async function i(){return r.sees(`replication`)&&e(t`${n(`replication`)}.isEmpty()`).catch(()=>!1)}export{i as t};

@@ -1,0 +1,1 @@
+function e(e){let[t=``,r=``]=e.replace(/^#\/?/,``).split(/\?(.*)/s,2);return{path:t.split(`/`).filter(Boolean).map(n),parameters:new URLSearchParams(r)}}function t(e,t={}){let n=new URLSearchParams(t).toString();return`#/${e.map(encodeURIComponent).join(`/`)}${n?`?${n}`:``}`}function n(e){try{return decodeURIComponent(e)}catch{return e}}export{e as n,t};
