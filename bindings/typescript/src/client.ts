@@ -7,6 +7,7 @@ import { Cache } from "./cache.js";
 import { Connection, type Json } from "./connection.js";
 import { Descriptions } from "./descriptions.js";
 import { misuse, unsent } from "./error.js";
+import { createFiles, type Files } from "./files.js";
 import type { Live } from "./live.js";
 import { USER_CHANGED } from "./once.js";
 import { createPages } from "./pages.js";
@@ -93,7 +94,7 @@ export function createClient<Schema extends SchemaOf<Schema> = AnySchema>(option
       return client;
     },
   });
-  const client = { ...functions, auth: core.auth, sql: core.sql, close: () => core.close(), [HOST]: core } as unknown as Client<Schema>;
+  const client = { ...functions, auth: core.auth, sql: core.sql, files: core.files(), close: () => core.close(), [HOST]: core } as unknown as Client<Schema>;
   return client;
 }
 
@@ -166,6 +167,12 @@ class Core implements ReplicaHost {
 
   hasCredential(): boolean {
     return Boolean(this.#session.user ?? this.#options.key) || this.#mayBeAnonymous;
+  }
+
+  files(token?: () => string | undefined): Files {
+    const { auth, closing, tables, connection } = this;
+    const credential = async (refused?: string): Promise<string | null> => token?.() ?? this.#credential(refused);
+    return createFiles({ db: tables.db, auth, closing, credential, servers: connection.servers, timeoutMs: connection.timeoutMs });
   }
 
   connect(token: () => string | undefined, signal: AbortSignal): Connection {

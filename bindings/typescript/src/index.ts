@@ -4,6 +4,7 @@ export { type ClientOptions, createClient } from "./client.js";
 export { Connection } from "./connection.js";
 export type { ConnectionOptions, Json, QueryRequest, RowsMessage, Stream, StreamHandlers } from "./connection.js";
 export { type ErrorBody, PhotonError, UNREACHABLE, VERIFICATION_REQUIRED } from "./error.js";
+export type { FileOptions, Files, StoredFile, UploadOptions } from "./files.js";
 export { apiUrl, errorOfAnswer, request, type RequestOptions } from "./http.js";
 export type { Live, LiveState } from "./live.js";
 export type { Pages, PagesState } from "./pages.js";

@@ -1,7 +1,7 @@
 /** React hooks. They need no provider, because a query knows its client. */
 
 import { useCallback, useEffect, useMemo, useRef, useState, useSyncExternalStore } from "react";
-import type { Auth, LiveQuery, LiveState, Pages, PagesState, PhotonError, Presence, PresenceState, Query, User } from "./index.js";
+import type { Auth, FileOptions, Files, LiveQuery, LiveState, Pages, PagesState, PhotonError, Presence, PresenceState, Query, StoredFile, User } from "./index.js";
 import type { Sync, SyncState } from "./sync.js";
 
 /** The state on the server, before the first result, and while the query is null. */
@@ -189,4 +189,49 @@ export function useAuth<A extends Auth = Auth>({ auth }: { readonly auth: A }): 
 /** Returns the state of a replica, with its pending and rejected writes. It is undefined until the replica has opened. */
 export function useSync({ sync }: { readonly sync: Sync }): SyncState | undefined {
   return useSyncExternalStore(sync.subscribe, () => sync.current, () => undefined);
+}
+
+const URL_RETRY_MS = 2000;
+/** URLs end, so a page that stays open asks again. Usually the answer is the same. */
+const URL_RENEWAL_MS = 600_000;
+
+/** Returns the URL of a file at a client or a replica. It is undefined without a file, and until the URL is known. */
+export function useFileUrl(
+  { auth, files }: { readonly auth: Auth; readonly files: Pick<Files, "url"> },
+  file: Pick<StoredFile, "id"> | null | undefined,
+  { thumbnail, download }: FileOptions = {},
+): string | undefined {
+  const uid = useSyncExternalStore(auth.subscribe, () => auth.user?.uid, () => undefined);
+  const id = file?.id;
+  const store = useMemo(() => urlStoreOf(files, id, { thumbnail, download }), [files, uid, id, thumbnail, download]);
+  return useSyncExternalStore(store.subscribe, store.url, () => undefined);
+}
+
+function urlStoreOf(files: Pick<Files, "url">, id: string | undefined, options: FileOptions) {
+  let current: string | undefined;
+  const subscribe = (listener: () => void): (() => void) => {
+    let isWanted = true;
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    const ask = async (id: string): Promise<void> => {
+      try {
+        const url = await files.url({ id }, options);
+        // This does nothing with the URL of a server.
+        if (!isWanted) return URL.revokeObjectURL(url);
+        current = url;
+        if (!url.startsWith("blob:")) timer = setTimeout(ask, URL_RENEWAL_MS, id);
+        listener();
+      } catch (error) {
+        const { kind, status } = error as PhotonError;
+        if (isWanted && (kind === "Unreachable" || status >= 429)) timer = setTimeout(ask, URL_RETRY_MS, id);
+      }
+    };
+    if (id) void ask(id);
+    return () => {
+      isWanted = false;
+      clearTimeout(timer);
+      if (current) URL.revokeObjectURL(current);
+      current = undefined;
+    };
+  };
+  return { subscribe, url: () => current };
 }

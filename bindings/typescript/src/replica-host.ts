@@ -1,6 +1,7 @@
 /** What a client provides for its replica, whose code is in another bundle. */
 
 import type { Connection } from "./connection.js";
+import type { Files } from "./files.js";
 import type { Tables } from "./plan.js";
 
 /** The property of a client that contains its {@link ReplicaHost}. */
@@ -16,6 +17,8 @@ export interface ReplicaHost {
   readonly erasureListeners: Set<(uid: string) => void>;
   /** Whether it has a user or a key, or may connect without. */
   hasCredential(): boolean;
+  /** The files of the server. `token` may replace the client's login. */
+  files(token: () => string | undefined): Files;
   /** Returns a connection that follows the client's login until `signal` is aborted. `token` may replace that login. */
   connect(token: () => string | undefined, signal: AbortSignal): Connection;
 }

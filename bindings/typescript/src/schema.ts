@@ -1,6 +1,7 @@
 /** The types of tables and of the client, which follow from an application's schema. */
 
 import type { AccountAuth } from "./account.js";
+import type { Files } from "./files.js";
 import type { Presence } from "./presence.js";
 import type { Sql } from "./sql.js";
 import type { Functions, Methods } from "./terms.js";
@@ -135,6 +136,8 @@ export interface Client<Schema extends SchemaOf<Schema> = AnySchema>
   readonly auth: AccountAuth;
   /** Builds statements of SQL. The server needs a build with SQL. */
   readonly sql: Sql;
+  /** Uploads and downloads the files in columns. */
+  readonly files: Files;
   /** Ends all queries and the connection, so that a Node program can exit. The user stays logged in. */
   close(): void;
   /** Calls a stored function, which may write. The query is one transaction. */

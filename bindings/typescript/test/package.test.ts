@@ -44,9 +44,9 @@ test("the package is small, and brings nothing else", () => {
   expect(readdirSync(join(app, "node_modules")).filter((name) => !name.startsWith("."))).toEqual(["@photondb"]);
   const dist = join(app, "node_modules/@photondb/sdk/dist");
   expect(readdirSync(dist).filter((name) => name.endsWith(".js"))).toEqual(["index.js", "react.js", "sync.js"]);
-  expect(gzipSync(read(dist, "sync.js")).length).toBeLessThan(28_000);
+  expect(gzipSync(read(dist, "sync.js")).length).toBeLessThan(28_500);
   expect(read(dist, "index.js")).not.toMatch(/^import /m);
-  expect(gzipSync(read(dist, "index.js") + read(dist, "react.js")).length).toBeLessThan(26_000);
+  expect(gzipSync(read(dist, "index.js") + read(dist, "react.js")).length).toBeLessThan(26_300);
 });
 
 test("the code of the README runs in Node, which exits after close()", async () => {

@@ -2,6 +2,7 @@
 
 import type { Json } from "../connection.js";
 import { unsent } from "../error.js";
+import { missingFile, refusalOf, releaseFiles, withUploadedFiles } from "./files.js";
 import { isDeeperThan } from "./json.js";
 import { bytesOf, clearRows, empty, entriesOf, ENVELOPE_BYTES, INSERTED, keyText, leave, LINK, omittedOf, OUTBOX, PROGRESS, REJECTED, rowOf, rowsOf, SETTINGS, stagedOf, TABLES } from "./records.js";
 import type { Mutation, OwnShape, Rejection, Row, TableFacts } from "./records.js";
@@ -89,7 +90,7 @@ export class Exchange {
   #needsPush(records: Records): boolean {
     const { first, next } = PROGRESS.of(records);
     const { requested, passed } = LINK.of(records);
-    return !this.#push && (first < next || passed < requested);
+    return !this.#push && (first < next || passed < requested) && !missingFile(records, first);
   }
 
   #isCurrent(records: Records): boolean {
@@ -107,7 +108,11 @@ export class Exchange {
     let bytes = ENVELOPE_BYTES;
     this.#push = { isAnswered: false, answers: [], barrier: LINK.of(draft).requested };
     for (let number = first; number < Math.min(next, first + (sent || PUSH_MUTATIONS_MAX)); number++) {
-      const mutation = draft.get(OUTBOX, String(number))!;
+      const stored = draft.get(OUTBOX, String(number))!;
+      const refusal = refusalOf(draft, stored);
+      if (refusal && mutations.length === 0) this.#push.answers.push(refusal);
+      if (refusal || missingFile(draft, number)) break;
+      const mutation = withUploadedFiles(draft, stored);
       bytes += bytesOf(mutation);
       if (mutations.length > 0 && bytes > Math.min(bytes_max, PUSH_BYTES)) break;
       if (bytes > bytes_max) {
@@ -149,6 +154,7 @@ export class Exchange {
       PROGRESS.update(draft, { first: first + answers.length, sent: Math.max(0, sent - answers.length) });
       if (this.#isCurrent(draft)) LINK.update(draft, { passed: barrier });
       this.#push = undefined;
+      releaseFiles(draft);
     }
     this.#phase = "live";
     LINK.update(draft, { state: this.#refusal ? "denied" : "live", error: this.#refusal ?? omissionOf(draft), syncedAt: Date.now() });

@@ -44,12 +44,15 @@ function rulesFor(current: Row | undefined, { old, uses = [] }: RowWrite, facts:
 
 const differAt = (path: string[], left: Field, right: Field): boolean => order(path.reduce(fieldIn, left), path.reduce(fieldIn, right)) !== 0;
 
+/** The fields of two files do not make a third. */
+const isFile = (value: object): boolean => "sha256" in value && Object.keys(value).sort().join() === "id,name,sha256,size,type";
+
 /** `rules` are those at and below this value, with the rest of their paths. */
 function mergeAt(rules: Rule[], current: Field, old: Field, next: Field): Field | typeof CONFLICT {
   if (order(old, next) === 0) return current;
   const own = rules.find(({ path }) => path.length === 0);
   if (own) return mergeBy(own, current, old, next);
-  if (!isPlain(next)) return rules.some(({ path, kind }) => kind === "strict" && differAt(path, current, old)) ? CONFLICT : next;
+  if (!isPlain(next) || isFile(next)) return rules.some(({ path, kind }) => kind === "strict" && differAt(path, current, old)) ? CONFLICT : next;
   const merged = new Map(Object.entries(isPlain(current) ? current : {}));
   for (const name of Object.keys({ ...next, ...(isPlain(old) ? old : {}) })) {
     const below = rules.filter(({ path }) => path[0] === name).map((rule) => ({ ...rule, path: rule.path.slice(1) }));

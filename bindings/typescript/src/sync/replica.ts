@@ -11,6 +11,7 @@ import { notify } from "../timers.js";
 import type { RunOptions } from "../types.js";
 import { decode } from "../values.js";
 import { encode, isTerm, isWrite, toJson, WIRE, type Wire } from "../wire.js";
+import { addFile, FILES } from "./files.js";
 import { isPlain } from "./json.js";
 import { liveOf, type LiveSource } from "./live.js";
 import type { Views } from "./reads.js";
@@ -19,7 +20,7 @@ import { resend } from "./resend.js";
 import { resultOf } from "./results.js";
 import type { Draft, Store } from "./store.js";
 import { unsupported, valueOf } from "./terms.js";
-import type { Replica, ReplicaOptions, Sync, SyncState } from "./types.js";
+import type { Replica, ReplicaFiles, ReplicaOptions, Sync, SyncState } from "./types.js";
 import { UserReplica } from "./user-replica.js";
 import { Write, WRITES } from "./writes.js";
 
@@ -36,6 +37,11 @@ function storedValue(value: unknown, place: string): Json {
     throw unsupported(wire);
   };
   return valueOf(encode(value, refuse, place));
+}
+
+/** The URL of a blob has the origin of the page, so only media keeps its type. */
+function inert(content: Blob): Blob {
+  return /^(image|audio|video)\/[\w.-]+$/.test(content.type) ? content : content.slice(0, content.size, "application/octet-stream");
 }
 
 /** Checks the form of a shape, and names its database. */
@@ -89,7 +95,7 @@ export function createReplica<Schema extends SchemaOf<Schema> = AnySchema>(clien
     client: identity,
   });
   const call = (name: string, values?: unknown): Promise<void> => core.call(name, values);
-  return { table: functions["table"], db: functions["db"], call, sync: syncOf(core), close: () => core.close() } as Replica<Schema>;
+  return { table: functions["table"], db: functions["db"], call, auth: client.auth, files: core.files, sync: syncOf(core), close: () => core.close() } as Replica<Schema>;
 }
 
 class Core implements LiveSource {
@@ -161,6 +167,15 @@ class Core implements LiveSource {
     const stored = storedValue(rows, "`resend`");
     await this.#write((draft) => resend(draft, id, stored, (table) => replica.view(table)));
   }
+
+  readonly files: ReplicaFiles = {
+    add: async (content, { name = (content as File).name } = {}) => this.#write((draft) => addFile(draft, content, name)),
+    url: async (file, options) => {
+      const { replica } = this;
+      const local = await replica.change((draft) => draft.get(FILES, file.id));
+      return local?.content ? URL.createObjectURL(inert(local.content)) : replica.files.url(local?.uploaded ?? file, options);
+    },
+  };
 
   #write<R>(work: (draft: Draft) => R): Promise<R> {
     const { replica } = this;

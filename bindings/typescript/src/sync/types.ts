@@ -1,3 +1,5 @@
+import type { Auth } from "../auth.js";
+import type { FileOptions, StoredFile } from "../files.js";
 import type { AnySchema, ArgumentList, ArgumentsOf, FunctionNames, SchemaOf, Tables } from "../schema.js";
 import type { Query } from "../types.js";
 
@@ -18,6 +20,9 @@ export interface Replica<Schema extends SchemaOf<Schema> = AnySchema> extends Ta
   /** Puts a call of a stored function into the outbox. Its changes appear when the server has run it. */
   call<Name extends FunctionNames<Schema>>(name: Name, ...values: ArgumentList<ArgumentsOf<Schema, Name>>): Promise<void>;
   readonly sync: Sync;
+  readonly files: ReplicaFiles;
+  /** The logins of its client. */
+  readonly auth: Auth;
   /** Ends its live queries and its connection. The stored data stays. */
   close(): void;
 }
@@ -86,4 +91,11 @@ export interface Sync {
   readonly current: SyncState | undefined;
   /** Calls the listener whenever `current` changes. Returns a function that unsubscribes. */
   subscribe(listener: (state: SyncState | undefined) => void): () => void;
+}
+
+export interface ReplicaFiles {
+  /** Keeps a file on the device, and returns a value for a row. The replica uploads the file before it sends that write. */
+  add(content: Blob, options?: { name?: string }): Promise<StoredFile>;
+  /** Like the client's `files.url`. A file that is still on the device has a `blob:` URL, without thumbnails. */
+  url(file: Pick<StoredFile, "id">, options?: FileOptions): Promise<string>;
 }

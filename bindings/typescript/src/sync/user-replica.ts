@@ -1,8 +1,10 @@
 /** The replica of one user in one tab: its store, its share of the connection, and the operations of `sync`. */
 
 import { misuse, type PhotonError, UNREACHABLE, unsent } from "../error.js";
+import type { Files } from "../files.js";
 import type { ReplicaHost } from "../replica-host.js";
 import { inBackground, notify } from "../timers.js";
+import { FILES } from "./files.js";
 import { type Lead, Leadership, untilAborted } from "./leadership.js";
 import { WriteLists } from "./listing.js";
 import { clearRows, follow, INSERTED, LINK, OUTBOX, PROGRESS, REJECTED, SETTINGS, type Shape, TABLES, unfollow } from "./records.js";
@@ -16,6 +18,7 @@ const REOPEN_PAUSE_MS = 5000;
 
 export class UserReplica {
   readonly store: Store;
+  readonly files: Files;
   /** Called after each change of the records, and when the replica opens, fails or closes. */
   readonly listeners = new Set<() => void>();
   isOpen = false;
@@ -38,13 +41,14 @@ export class UserReplica {
   constructor(host: ReplicaHost, name: string | undefined, listed: Shape[] | undefined) {
     const { signal } = this.#closing;
     this.#listed = listed;
+    this.files = host.files(() => this.token);
     this.store = new Store(name, (isOwn) => this.#changed(isOwn), [SETTINGS.collection, TABLES]);
     this.#lists = new WriteLists(this.store);
 
     const lead: Lead = async (deposed) => {
       await this.refresh();
       if (deposed.aborted) return;
-      this.#uplink = new Uplink(this.store, host.connect(() => this.token, deposed), deposed, (error) => this.#fail(error));
+      this.#uplink = new Uplink(this.store, host.connect(() => this.token, deposed), this.files, deposed, (error) => this.#fail(error));
       this.#changed(false);
       await untilAborted(deposed);
       if (signal.aborted) await this.store.close();
@@ -135,6 +139,7 @@ export class UserReplica {
       draft.clear(OUTBOX);
       draft.clear(INSERTED);
       draft.clear(REJECTED);
+      draft.clear(FILES);
       SETTINGS.update(draft, { uid: null });
       PROGRESS.update(draft, { first: PROGRESS.of(draft).next, sent: 0 });
       LINK.update(draft, { connection: null, state: "offline", error: null, syncedAt: null });
