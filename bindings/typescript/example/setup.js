@@ -19,6 +19,7 @@ const TABLES = {
   // Everybody who sees a list may change its tasks.
   tasks: {
     index: "list",
+    columns: [{ name: "photo", type: "file", bytes_max: 10_000_000, types: ["image/jpeg", "image/png", "image/gif", "image/webp"], thumbnails: [96] }],
     rules: {
       with: { lists: `auth => ${joined}.eqJoin('list', r.table('lists'))('right').filter({shared: true}).union(${owned})('id')` },
       read: [{ field: "list", auth: "lists" }],
@@ -46,6 +47,7 @@ export async function setUp(url, password, pages = []) {
     await run(`r.table('${name}').indexList().contains('${index}').or(r.table('${name}').indexCreate('${index}'))`);
     await run(`r.table('${name}').indexWait()`);
   }
+  await run(`r.table('tasks').config().update({columns: ${JSON.stringify(TABLES.tasks.columns)}})`);
   for (const [name, { rules }] of Object.entries(TABLES)) {
     await run(`r.table('${name}').config().update({rules: r.literal(${JSON.stringify(rules)})})`);
   }

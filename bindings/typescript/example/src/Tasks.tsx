@@ -2,6 +2,7 @@ import type { Query } from "@photondb/sdk";
 import { useLive, useMutation, useSync } from "@photondb/sdk/react";
 import { AddForm } from "./AddForm";
 import { type List, local, r } from "./db";
+import { Photo } from "./Photo";
 
 export function Tasks({ list, isOwner }: { list: List; isOwner: boolean }) {
   const inList = local.table("tasks").getAll(list.id, { index: "list" });
@@ -27,13 +28,14 @@ export function Tasks({ list, isOwner }: { list: List; isOwner: boolean }) {
       <AddForm label="New task" add={add} />
       {error && <p role="alert">{error.message}</p>}
       <ul aria-label="Tasks">
-        {tasks.data?.map(({ id, text, done }) => (
+        {tasks.data?.map(({ id, text, done, photo }) => (
           <li key={id}>
             <label>
               <input type="checkbox" checked={done} onChange={() => mutate(local.table("tasks").get(id).update({ done: !done }))} />
               <span>{text}</span>
             </label>
             {pending.has(id) && <small>Pending</small>}
+            <Photo id={id} text={text} photo={photo} />
             <button aria-label={`Delete ${text}`} onClick={() => mutate(local.table("tasks").get(id).delete())}>×</button>
           </li>
         ))}

@@ -1,8 +1,8 @@
-import { createClient } from "@photondb/sdk";
+import { createClient, type StoredFile } from "@photondb/sdk";
 import { createReplica } from "@photondb/sdk/sync";
 
 export type List = { id: string; name: string; owner: string; shared: boolean };
-export type Task = { id: string; list: string; text: string; done: boolean; created: Date };
+export type Task = { id: string; list: string; text: string; done: boolean; created: Date; photo?: StoredFile | null };
 
 interface Schema {
   lists: { row: List; key: "id"; indexes: { owner: string }; filled: "owner" };
