@@ -75,6 +75,26 @@ test("a list loads more, and its reader is present until the page is closed", as
   await expect.poll(readers).toEqual([]);
 });
 
+test("a file's URL is never that of another file or user, and arrives after an outage", async ({ page, context }) => {
+  await server.request("PATCH", "auth/settings", { guests: true });
+  await server.run("r.tableCreate('photos', {columns: [{name: 'photo', type: 'file'}]})");
+  await signUp(page);
+  const shown = () => page.evaluate<{ uid?: string; id?: string; url?: string }[]>("shown");
+  const urls = async () => new Set((await shown()).flatMap(({ url }) => url ?? [])).size;
+  await page.evaluate(`setFile({ id: "${randomUUID()}" })`);
+  await expect.poll(urls).toBe(1);
+
+  await context.setOffline(true);
+  await Promise.all([page.waitForEvent("requestfailed"), page.evaluate(`setFile({ id: "${randomUUID()}" })`)]);
+  await context.setOffline(false);
+  await expect.poll(urls).toBe(2);
+  await page.evaluate("r.auth.logInAsGuest()");
+  await expect.poll(urls).toBe(3);
+  await page.evaluate("r.auth.logOut()");
+  await expect.poll(async () => (await shown()).at(-1)).toEqual({ id: expect.any(String) });
+  expect(new Set((await shown()).filter(({ url }) => url).map((render) => JSON.stringify(render))).size).toBe(3);
+});
+
 test("hooks hydrate, share their queries in StrictMode, and follow the user", async ({ page, context }) => {
   const [errors, queries]: [string[], string[]] = [[], []];
   page.on("pageerror", (error) => errors.push(error.message));

@@ -59,6 +59,24 @@ fn restored_applications() {
 }
 
 #[test]
+fn files() {
+    let _is_sample = photondb_sample::omits("a larger file");
+    Package::open().run("vitest", &["run", "test/files.test"]);
+}
+
+#[test]
+#[ignore = "long run"]
+fn files_share_the_fate_of_rows() {
+    Package::open().run("vitest", &["run", "test/files-fate"]);
+}
+
+#[test]
+#[ignore = "long run"]
+fn restored_files() {
+    Package::open().run("vitest", &["run", "test/files-restores"]);
+}
+
+#[test]
 #[ignore = "long run"]
 fn idempotency_keys() {
     Package::open().run("vitest", &["run", "test/idempotency.test"]);
@@ -108,6 +126,12 @@ fn example_in_a_browser() {
 #[ignore = "long run; needs Chromium"]
 fn accounts_in_a_browser() {
     Package::open().run_in_browser(&["accounts.spec"]);
+}
+
+#[test]
+#[ignore = "long run; needs Chromium"]
+fn photos_in_a_browser() {
+    Package::open().run_in_browser(&["photos.spec"]);
 }
 
 #[test]

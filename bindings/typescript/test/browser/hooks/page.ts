@@ -1,6 +1,6 @@
 import type { Client } from "@photondb/sdk";
-import { useAuth, useLive, useMutation, usePages, usePresence, useQuery } from "@photondb/sdk/react";
-import { createElement as h, type ReactNode, StrictMode, useEffect } from "react";
+import { useAuth, useFileUrl, useLive, useMutation, usePages, usePresence, useQuery } from "@photondb/sdk/react";
+import { createElement as h, type ReactNode, StrictMode, useEffect, useState } from "react";
 
 function Results({ r }: { r: Client }): ReactNode {
   const live = useLive(r.table("notes").filter((note) => note("n").gt(0)).count());
@@ -12,6 +12,15 @@ function Feed({ r }: { r: Client }): ReactNode {
   const { data = [], hasMore, loadMore } = usePages<{ id: number }>(r.table("feed").orderBy({ index: "id" }), { size: 2 });
   const { status } = usePresence(r.table("readers"), { rows: data.length });
   return h("article", { onClick: loadMore }, `${status}: ${data.map(({ id }) => id).join()}${hasMore ? " and more" : ""}`);
+}
+
+/** Records each render in `shown`. */
+function FileUrl({ r }: { r: Client }): ReactNode {
+  const [file, setFile] = useState<{ id: string } | null>(null);
+  const [shown] = useState<unknown[]>([]);
+  shown.push({ uid: r.auth.user?.uid, id: file?.id, url: useFileUrl(r, file) });
+  useEffect(() => void Object.assign(globalThis, { setFile, shown }), [shown]);
+  return null;
 }
 
 function Page({ r }: { r: Client }): ReactNode {
@@ -29,6 +38,7 @@ function Page({ r }: { r: Client }): ReactNode {
     h("button", { onClick: logOut }, "Log out"),
     h("button", { onClick: () => mutate() }, "Write"),
     user?.provider === "guest" && h(Feed, { r }),
+    h(FileUrl, { r }),
     h("output", null, error && `${error.kind} ${JSON.stringify(error.values)}`),
   );
 }
