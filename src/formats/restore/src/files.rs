@@ -49,11 +49,13 @@ pub fn select(table: &TableDescription, rows: &Term) -> Option<Term> {
     }));
     let ids = named.filter(Term::function(|file| file.ne(Datum::Null))).field("id");
 
-    // Unlike `distinct`, a sort has no limit on its rows.
+    // Unlike `distinct`, a sort has no limit on its rows. It returns an array, from which all bytes would become one, too.
+    let sorted = ids.order_by(Term::function(|id| id));
+    let stream = Term::call(TermType::Range, &[1.into()], &[]).concat_map(Term::function(|_| sorted.clone()));
     let unless_repeated = Term::function3(|previous, id, _| {
         Term::call(TermType::Branch, &[id.eq(previous), empty.clone(), Term::array(&[id])], &[])
     });
-    let fold = [ids.order_by(Term::function(|id| id)), Datum::Null.into(), Term::function2(|_, id| id)];
+    let fold = [stream, Datum::Null.into(), Term::function2(|_, id| id)];
     let ids = Term::call(TermType::Fold, &fold, &[("emit", unless_repeated)]);
 
     let stored = Term::function(|id| {

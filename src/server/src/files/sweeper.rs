@@ -22,8 +22,12 @@ use crate::database::OpenDatabase;
 const PAUSE_MIN: Duration = Duration::from_secs(2);
 /// The pause is also this multiple of the time that the searches have taken.
 const PAUSE_FACTOR: u32 = 50;
-/// Interval of sweeps without a write at this server. They find expired uploads, and rows that have expired in partitions.
+/// The search for a file that takes longer has waited, as for an election.
+const SEARCH_TIME_MAX: Duration = Duration::from_millis(2);
+/// Interval of sweeps without a write at this server. They find expired uploads.
 const IDLE_PERIOD: Duration = Duration::from_secs(600);
+/// The same if a table with files has partitions, whose writes the leader does not see.
+const PARTITIONS_PERIOD: Duration = Duration::from_secs(15);
 /// Number of records that are judged together.
 const RECORDS_MAX: usize = 512;
 /// Number of parts that one commit deletes.
@@ -51,8 +55,8 @@ pub(super) async fn run(context: Arc<Context>, database: Arc<OpenDatabase>) {
         }
 
         let outcome: Result<()> = async {
-            let current = on_worker(&context, &database, activity).await?;
-            if last_sweep.is_none_or(|(known, at)| known != current || at.elapsed() >= IDLE_PERIOD) {
+            let (current, period) = on_worker(&context, &database, activity).await?;
+            if last_sweep.is_none_or(|(known, at)| known != current || at.elapsed() >= period) {
                 pause = PAUSE_MIN.max(sweep(&context, &database).await? * PAUSE_FACTOR);
                 last_sweep = Some((current, Instant::now()));
             }
@@ -75,13 +79,16 @@ async fn on_worker<T: Send + 'static>(
     context.workers.run(move || work(&database)).await?
 }
 
-fn activity(database: &OpenDatabase) -> Result<Activity> {
+/// Also returns the interval of sweeps while it stays the same.
+fn activity(database: &OpenDatabase) -> Result<(Activity, Duration)> {
     let state = database.catalog.state();
+    let tables = state.tables_with_files()?;
     let mut rows = 0u64;
-    for table in state.tables_with_files()?.iter().chain(state.file_store().map(|store| store.records)) {
+    for table in tables.iter().chain(state.file_store().map(|store| store.records)) {
         rows = rows.wrapping_add(database.sources.shards.statistics(table.id)?.rows_written);
     }
-    Ok((state.version(), rows))
+    let has_partitions = tables.iter().any(|table| state.is_partitioned(table.id));
+    Ok(((state.version(), rows), if has_partitions { PARTITIONS_PERIOD } else { IDLE_PERIOD }))
 }
 
 /// Judges all records. Returns the time that the searches have taken.
@@ -120,7 +127,7 @@ fn judge(database: &OpenDatabase, after: Text) -> Result<Judged> {
     // The order matters: a row that names a file after this search has changed the record that was read before it.
     let state = database.catalog.state();
     let unnamed = unnamed_among(database, &state, records.iter().map(files::id_of).collect())?;
-    let search_time = began.elapsed();
+    let search_time = began.elapsed().min(SEARCH_TIME_MAX * records.len() as u32);
     let Some(unnamed) = unnamed.filter(|_| database.catalog.state().version() == state.version()) else {
         // The next version of the catalog causes another sweep.
         return Ok(Judged { last, condemned, search_time });
