@@ -1,23 +1,10 @@
 /** What an application relies on holds in a server that was restored from a backup or a dump. */
 
-import { once } from "node:events";
 import { rmSync } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { bearer, define, restrictedKey, routesOf } from "./routes.js";
-import { BINARY, execute, Server } from "./servers.js";
-import { clientOf } from "./support.js";
-
-/** Returns a server that has not started, and the options with which commands reach it. */
-async function newServer() {
-  const listener = createServer().listen(0, "127.0.0.1");
-  await once(listener, "listening");
-  const port = String((listener.address() as AddressInfo).port);
-  listener.close();
-  const server = new Server();
-  onTestFinished(() => server.remove());
-  return { server, start: () => server.start("--driver-port", port), connect: ["--connect", `127.0.0.1:${port}`] };
-}
+import { BINARY, execute, type Server } from "./servers.js";
+import { clientOf, newServer } from "./support.js";
 
 test("rules for fields, former columns, keys and presence mean the same after a restore", async () => {
   const [original, fromBackup, fromDump] = [await newServer(), await newServer(), await newServer()];

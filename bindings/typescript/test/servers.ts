@@ -44,12 +44,15 @@ export class Server {
   url = "";
   readonly directory = mkdtempSync(join(tmpdir(), "photondb-sdk-"));
   #child: ChildProcess | undefined;
+  #flags: string[] = [];
 
   async start(...flags: string[]): Promise<this> {
     const driverPort = flags.includes("--driver-port") ? [] : ["--driver-port", "0"];
     const child = spawn(BINARY, ["serve", "--directory", this.directory, ...driverPort, "--http-port", "0", "--cache-size", "64", ...flags]);
-    this.#child = child;
-    process.once("exit", () => child.kill("SIGKILL"));
+    [this.#child, this.#flags] = [child, flags];
+    const abandon = () => child.kill("SIGKILL");
+    process.once("exit", abandon);
+    child.once("exit", () => process.off("exit", abandon));
     this.url = `http://127.0.0.1:${await lineOf(child, /HTTP connections on port (\d+)/)}`;
     while (!(await fetch(`${this.url}/health/ready`)).ok) await pause(20);
     return this;
@@ -77,6 +80,12 @@ export class Server {
 
   async kill(): Promise<void> {
     if (this.#child) await end(this.#child, "SIGKILL");
+  }
+
+  /** Kills the server, and starts it with the same flags. Its `url` changes. */
+  async restart(): Promise<this> {
+    await this.kill();
+    return this.start(...this.#flags);
   }
 
   async remove(): Promise<void> {

@@ -1,3 +1,5 @@
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
 import { type Client, type ClientOptions, createClient, type LiveOptions, type LiveQuery, type LiveState, type PhotonError } from "../src/index.js";
 import { Relay, Server } from "./servers.js";
@@ -8,6 +10,17 @@ export function useServer(): Server {
   beforeAll(() => server.start().then(() => {}));
   afterAll(() => server.remove());
   return server;
+}
+
+/** Returns a server that has not started, and the options with which commands reach it. */
+export async function newServer() {
+  const listener = createServer().listen(0, "127.0.0.1");
+  await once(listener, "listening");
+  const port = String((listener.address() as AddressInfo).port);
+  listener.close();
+  const server = new Server();
+  onTestFinished(() => server.remove());
+  return { server, start: (...flags: string[]) => server.start("--driver-port", port, ...flags), connect: ["--connect", `127.0.0.1:${port}`] };
 }
 
 /** Returns a client that is closed after the test. Its timeout suits a busy machine. */
