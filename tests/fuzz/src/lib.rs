@@ -24,6 +24,7 @@ mod accounts;
 mod archive;
 mod backup;
 mod builtins;
+mod byte_range;
 mod datum;
 mod declarations;
 mod envelope;
@@ -83,6 +84,7 @@ pub const TARGETS: [Target; 37] = [
     Target { name: "accounts", check: accounts::check, input_bytes_max: 2048 },
     Target { name: "archive", check: archive::check, input_bytes_max: 8192 },
     Target { name: "backup", check: backup::check, input_bytes_max: 2048 },
+    Target { name: "byte_range", check: byte_range::check, input_bytes_max: 64 },
     Target { name: "datum", check: datum::check, input_bytes_max: 2048 },
     Target { name: "declarations", check: declarations::check, input_bytes_max: 1024 },
     Target { name: "envelope", check: envelope::check, input_bytes_max: 512 },

@@ -1,4 +1,4 @@
-//! What the ports that speak HTTP share: how they read hosts, origins, credentials, client addresses and bodies.
+//! What the ports that speak HTTP share: how they read hosts, origins, credentials, client addresses, ranges and bodies.
 //!
 //! Invariants:
 //!
@@ -11,6 +11,7 @@ mod body;
 mod forwarded_for;
 mod headers;
 mod origin;
+mod range;
 
 use std::time::Duration;
 
@@ -18,6 +19,7 @@ pub use body::{discard_body, for_each_part, read_body};
 pub use forwarded_for::{forwarded_client, is_forwarded};
 pub use headers::{bearer, called, check_host, text};
 pub use origin::{is_listed_origin, is_local_name, is_loopback_name};
+pub use range::Selection;
 
 /// Why a request cannot be read.
 #[derive(Debug, thiserror::Error)]

@@ -19,6 +19,7 @@ use hyper_util::service::TowerToHyperService;
 use photondb_backup::RemoteDirectory;
 use photondb_server::protocol::Stream;
 use photondb_server::tls::{TlsEndpoint, TlsError, TlsFiles, TlsProtocol};
+use photondb_web::Selection;
 use subtle::ConstantTimeEq;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{JoinSet, spawn_blocking};
@@ -151,8 +152,8 @@ fn is_backup_name(name: &str) -> bool {
 }
 
 fn requested_range(headers: &HeaderMap, length: u64) -> Option<Range<u64>> {
-    let (first, last) = headers.get(RANGE)?.to_str().ok()?.strip_prefix("bytes=")?.split_once('-')?;
-    let start: u64 = first.parse().ok()?;
-    let end = last.parse::<u64>().ok()?.saturating_add(1).min(length);
-    (start < end && end - start <= RANGE_BYTES_MAX).then_some(start..end)
+    match Selection::parse(headers.get(RANGE)?.to_str().ok()?, length) {
+        Selection::Some(range) if range.end - range.start <= RANGE_BYTES_MAX => Some(range),
+        _ => None,
+    }
 }

@@ -28,6 +28,8 @@ fn damaged_seeds_are_accepted() {
         ("sql_text", "procedures"),
         ("sql_copy", "binary"),
         ("envelope", "writing"),
+        ("byte_range", "bounded"),
+        ("declarations", "files"),
         ("rethinkdb_config", "instance"),
         ("schema_file", "settings"),
     ] {

@@ -19,7 +19,7 @@ use photondb_server::files::{
     FileError, FileRequest, PART_BYTES, StoredFile, log_in_by_link, type_of_thumbnail,
 };
 use photondb_server::protocol::ClientSession;
-use photondb_web::text;
+use photondb_web::{Selection, text};
 use serde::Deserialize;
 
 use super::presentation::{POLICY, Purpose, content_type, disposition};
@@ -34,14 +34,6 @@ pub(super) struct Parameters {
     link: Option<String>,
     thumbnail: Option<u32>,
     download: Option<String>,
-}
-
-/// The bytes that a request asks for.
-#[derive(Debug, PartialEq, Eq)]
-enum Selection {
-    All,
-    Some(Range<u64>),
-    BeyondEnd,
 }
 
 pub(super) async fn download(
@@ -114,24 +106,10 @@ fn has_current_copy(headers: &HeaderMap, tag: &str) -> bool {
     known.any(|known| known == "*" || known.trim_start_matches("W/") == tag)
 }
 
-/// RFC 9110 lets a server ignore a header that is malformed, or has several ranges.
 fn select(headers: &HeaderMap, tag: &str, size: u64) -> Selection {
     let is_same_file = text(headers, IF_RANGE.as_str()).is_none_or(|known| known == tag);
-    let wanted = text(headers, RANGE.as_str()).filter(|_| is_same_file && size > 0);
-    let bounds = wanted.and_then(|wanted| wanted.strip_prefix("bytes=")?.split_once('-'));
-    let range = bounds.and_then(|bounds| match bounds {
-        ("", count) => Some(size.saturating_sub(count.parse().ok()?)..size),
-        (first, "") => Some(first.parse().ok()?..size),
-        (first, last) => {
-            let (first, last): (u64, u64) = (first.parse().ok()?, last.parse().ok()?);
-            (first <= last).then(|| first..last.saturating_add(1).min(size))
-        }
-    });
-    match range {
-        None => Selection::All,
-        Some(range) if range.is_empty() => Selection::BeyondEnd,
-        Some(range) => Selection::Some(range),
-    }
+    let wanted = text(headers, RANGE.as_str()).filter(|_| is_same_file);
+    wanted.map_or(Selection::All, |wanted| Selection::parse(wanted, size))
 }
 
 /// Reads the first part now, so that its error has a status. The others are read as the client accepts them.
@@ -174,32 +152,4 @@ async fn thumbnail(session: &ClientSession, id: &str, pixels: u32) -> Result<Byt
     FileRequest::MakeThumbnail { id: id.to_owned(), pixels }.ask::<()>(session).await?;
     let made = read.send(session, &[]).await?;
     if made.is_empty() { Err(FileError::NotFound) } else { Ok(made) }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn ranges_follow_rfc_9110() {
-        for (wanted, expected) in [
-            ("bytes=0-0", Selection::Some(0..1)),
-            ("bytes=4-", Selection::Some(4..10)),
-            ("bytes=4-18446744073709551615", Selection::Some(4..10)),
-            ("bytes=-3", Selection::Some(7..10)),
-            ("bytes=-30", Selection::Some(0..10)),
-            ("bytes=-0", Selection::BeyondEnd),
-            ("bytes=10-", Selection::BeyondEnd),
-            ("bytes=12-14", Selection::BeyondEnd),
-            ("bytes=5-4", Selection::All),
-            ("bytes=0-1,4-5", Selection::All),
-            ("bytes=-", Selection::All),
-            ("lines=1-2", Selection::All),
-        ] {
-            let mut headers = HeaderMap::from_iter([(RANGE, HeaderValue::from_static(wanted))]);
-            assert_eq!(select(&headers, "\"a\"", 10), expected, "{wanted}");
-            headers.insert(IF_RANGE, HeaderValue::from_static("\"b\""));
-            assert_eq!(select(&headers, "\"a\"", 10), Selection::All);
-        }
-    }
 }
