@@ -1,6 +1,6 @@
 /** The bytes of a file share the fate of the rows that name it. */
 
-import { readdirSync, readFileSync, rmSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
@@ -120,6 +120,27 @@ test("space comes back with a row's time, its column and its table", async () =>
   await define(server, "ALTER TABLE altered DROP doc; DROP TABLE dropped; TRUNCATE emptied; ALTER TABLE kept RENAME doc TO renamed");
   await expectOnly(server, [kept, waiting]);
   await expectHashes(server, [kept, waiting]);
+});
+
+test("no change of a column deletes its files unasked", async () => {
+  const { server, start, connect } = await newServer();
+  const schema = `${server.directory}-schema`;
+  onTestFinished(() => rmSync(schema, { recursive: true, force: true }));
+  await (await start()).run(`r.tableCreate('a', {${COLUMNS}})`);
+  const file = await publish(server, "a", 1);
+  const declare = (columns: object[]) => server.run(`r.table('a').config().update({columns: ${literal(columns)}})`);
+
+  await expect(define(server, "ALTER TABLE a ALTER doc TYPE jsonb")).rejects.toThrow("its files would be deleted");
+  await expect(declare([{ name: "doc", type: "jsonb" }])).rejects.toThrow("`doc` has files");
+  await expect(declare([])).rejects.toThrow("`doc` has files");
+  await declare([{ name: "doc", type: "file" }]);
+
+  await execute(BINARY, ["schema", "pull", schema, ...connect]);
+  writeFileSync(join(schema, "test", "a.toml"), "columns = []\n");
+  await expect(execute(BINARY, ["schema", "apply", schema, ...connect])).rejects.toThrow("--allow-data-loss");
+  await expectHashes(server, [file]);
+  await execute(BINARY, ["schema", "apply", schema, "--allow-data-loss", ...connect]);
+  await expectOnly(server, []);
 });
 
 test("a kept row keeps its file, and an erased account none", async () => {

@@ -223,6 +223,9 @@ describe("over HTTP", () => {
       expect([response.status, response.headers.get("Content-Type"), response.headers.get("ETag")]).toEqual([200, expect.stringMatching(/^image\//), `"${file.sha256}-${pixels}"`]);
       expect(dimensionsOf(await bytesOf(response))).toEqual(dimensions);
     }
+    const unnamed = await ann.publish(PHOTO, "cover", { name: "scan", table: "posts", column: "cover" });
+    const { headers } = await ann.get(unnamed, "?thumbnail=32");
+    expect(headers.get("Content-Disposition")).toContain(`"scan-32.${headers.get("Content-Type")!.replace("image/", "")}"`);
     for (const pixels of ["33", "0", "-32", "x"]) expect(await ann.status(file, `?thumbnail=${pixels}`), pixels).toBe(400);
     expect([await bob.status(file, "?thumbnail=32"), await bob.status(file, "?thumbnail=33")]).toEqual([404, 404]);
 

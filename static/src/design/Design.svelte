@@ -16,7 +16,7 @@
   import { fetchIndexes, type IndexDefinition } from "../table/dependents";
   import { editing } from "../table/editing.svelte";
   import type { TableName } from "../table/edits";
-  import { changesOf, droppedRulesOf, fileLossesOf, lossesOf, newNamesOf, problemsOf, type Language } from "./changes";
+  import { changesOf, droppedRulesOf, lossesOf, newNamesOf, problemsOf, type Language } from "./changes";
   import { describeConversions } from "./conversions";
   import Designer from "./Designer.svelte";
   import { designOf, emptyDesign, type Design } from "./model";
@@ -41,10 +41,7 @@
     const { language, table, design: before } = start;
     return language === "SQL" ? alterInSql(place, table.sql ?? {}, before, design) : (alterInReql(place, table.indexes, before, design)?.text ?? "");
   });
-  const losses = $derived.by(() => {
-    if (!start || !statement) return [];
-    return [...(start.language === "SQL" ? lossesOf(start.design, design) : []), ...fileLossesOf(start.design, design)];
-  });
+  const losses = $derived(start?.language === "SQL" && statement ? lossesOf(start.design, design) : []);
   /** Alone, these need no confirmation, because they can be added again. */
   const droppedRules = $derived(start?.language === "SQL" && statement ? droppedRulesOf(start.design, design, start.table, start.indexes) : []);
   const warnings = $derived([...losses, ...droppedRules]);

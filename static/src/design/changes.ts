@@ -101,12 +101,6 @@ export function lossesOf(before: Design, after: Design): string[] {
   ];
 }
 
-/** Returns the columns that stop keeping their files, in either language. */
-export function fileLossesOf(before: Design, after: Design): string[] {
-  const ended = before.columns.filter(({ id, type }) => isFileType(type) && !isFileType(columnOf(after, id)?.type ?? ""));
-  return ended.map(({ name }) => `The files of “${name}” are deleted, unless another column of files names them.`);
-}
-
 /** Returns the keys, checks and indexes that a change in SQL drops, also those that go with a column. */
 export function droppedRulesOf(before: Design, after: Design, table: Declarations, indexes: readonly IndexDefinition[]): string[] {
   const { dropped, uniques, foreigns } = changesOf(before, after);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { Seeded } from "../lib/seeded";
 import type { Declarations } from "../table/declarations";
-import { fileLossesOf, lossesOf, problemsOf } from "./changes";
+import { lossesOf, problemsOf } from "./changes";
 import { designOf, emptyDesign, newColumn, newId, withoutColumn, type Column, type Design } from "./model";
 import { alterInReql, createInReql } from "./reql";
 import { alterInSql, createInSql } from "./sql";
@@ -184,13 +184,11 @@ describe("columns of files", () => {
     const edit = (_: Design, column: (name: string) => Column): void => void (column("cover").files.types = "");
     expect(sqlOf(edit, table)).toBe(`ALTER COLUMN "cover" TYPE file('2000001 bytes', '64px', '256px');`);
     expect(reqlOf(edit)).toEqual([{ ...cover, types: undefined }, pages]);
-    expect(fileLossesOf(...edited(edit, table))).toEqual([]);
   });
 
-  it("lose their files with their type", () => {
+  it("lose their settings with their type", () => {
     const edit = (_: Design, column: (name: string) => Column): void => void (column("cover").type = "jsonb");
     expect(reqlOf(edit)).toEqual([{ name: "cover", type: "jsonb" }, pages]);
-    expect(fileLossesOf(...edited(edit, table))).toEqual([expect.stringContaining("“cover” are deleted")]);
   });
 
   it("refuse unreadable settings, and are no key", () => {

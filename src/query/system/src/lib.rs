@@ -11,6 +11,7 @@ pub mod fields;
 mod shards;
 mod table_columns;
 mod table_config;
+mod table_files;
 mod table_graphql;
 mod table_identities;
 mod table_permissions;

@@ -30,7 +30,7 @@ pub(super) const DROPPED_COLUMNS: &str = "dropped_columns";
 pub(super) struct ColumnChange {
     /// The present and the new names.
     renamed: Vec<(Text, Text)>,
-    dropped: Vec<Text>,
+    pub(super) dropped: Vec<Text>,
 }
 
 impl ColumnChange {

@@ -17,6 +17,7 @@ use photondb_table::{Declarations, Durability, MergeRules, Retention, RollupRule
 use super::fields::{self, Fields, within, wrong_format};
 use super::shards::ServerNames;
 use super::table_columns::{ColumnChange, DROPPED_COLUMNS, RENAMED_COLUMNS};
+use super::table_files::check_files_stay;
 use super::table_graphql::define_graphql;
 use super::table_identities::NextIdentities;
 use super::table_permissions::{check_move, check_rollups, require};
@@ -176,6 +177,9 @@ impl TableConfig {
             self.declare(state, write, (table.id, table.database), &row.name, &table.primary_key)?;
         let former_columns = fields::names(write.new.get(FORMER_COLUMNS)).map_err(within(FORMER_COLUMNS))?;
         let column_change = ColumnChange::parse(state, write, table)?;
+        if let Some(given) = &declarations {
+            check_files_stay(&self.0, state, table, &given.declarations, column_change.as_ref())?;
+        }
         NextIdentities::parse(state, write, table)?.set(&self.0, table)?;
         if let Some(change) = column_change {
             change.run(&self.0, state, write, table, declarations.take())?;

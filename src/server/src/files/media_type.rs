@@ -1,10 +1,11 @@
 //! The media type that a file gets.
 
+use photondb_datum::Text;
 use photondb_table::files::is_media_type;
 
 use super::{FileError, Result};
 
-const UNKNOWN: &str = "application/octet-stream";
+pub(super) const UNKNOWN: &str = "application/octet-stream";
 /// What curl sends unless it is told otherwise.
 const FORM: &str = "application/x-www-form-urlencoded";
 
@@ -24,11 +25,17 @@ pub(super) fn announced(name: &str, header: Option<&str>) -> Result<String> {
     Ok(given)
 }
 
+/// Whether a file of an unknown type may yet turn out to have one of these, which are as a column lists them.
+pub(super) fn may_reveal(types: &[Text]) -> bool {
+    types.iter().any(|name| *name == *"image/*" || has_signature(name))
+}
+
+fn has_signature(name: &str) -> bool {
+    (name.starts_with("image/") || name == "application/pdf") && infer::is_mime_supported(name)
+}
+
 /// Corrects the type of an image or a PDF by its first bytes. A photo often has the wrong extension.
 pub(super) fn confirmed<'a>(announced: &'a str, head: &[u8]) -> &'a str {
-    let has_signature = |name: &str| {
-        (name.starts_with("image/") || name == "application/pdf") && infer::is_mime_supported(name)
-    };
     if announced != UNKNOWN && (!has_signature(announced) || infer::is_mime(head, announced)) {
         return announced;
     }

@@ -24,7 +24,7 @@ const RESTRICTED_UPLOADS_MAX: usize = 500;
 const UPLOADS_MAX: u64 = 1_000_000;
 /// Maximum length of a file's name, in bytes.
 const NAME_BYTES_MAX: usize = 1024;
-/// Uploads leave a tenth of the disk to other writes, but not more than this.
+/// Uploads leave a fifth of the disk to other writes, but not more than this. Both are above the engine's reserve.
 const SPARED_DISK_BYTES_MAX: u64 = 1 << 30;
 
 /// The fields that only the record of an incomplete file has.
@@ -154,7 +154,10 @@ impl FileAccess {
                 None => "No table that you may write has a column of the type file.".to_owned(),
             }));
         };
-        let accepting = columns.iter().filter(|limits| limits.allows_type(media_type));
+        let is_unknown = media_type == media_type::UNKNOWN;
+        let accepting = columns.iter().filter(|limits| {
+            limits.allows_type(media_type) || is_unknown && media_type::may_reveal(&limits.types)
+        });
         accepting.map(|limits| limits.bytes_max.unwrap_or(FILE_BYTES_MAX)).max().ok_or_else(|| {
             FileError::WrongType(match first.refusal(media_type, 0) {
                 Some(problem) if columns.len() == 1 => format!("The column {problem}."),
@@ -224,7 +227,7 @@ impl FileAccess {
         let Some(disk) = self.database.sources.disk_room.as_ref().and_then(|measure| measure()) else {
             return Ok(());
         };
-        let spared = (disk.total_bytes / 10).min(SPARED_DISK_BYTES_MAX);
+        let spared = (disk.total_bytes / 5).min(SPARED_DISK_BYTES_MAX);
         if disk.available_bytes < spared + bytes { Err(FileError::NoRoom) } else { Ok(()) }
     }
 }

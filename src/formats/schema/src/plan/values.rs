@@ -10,7 +10,7 @@ use photondb_datum::Datum;
 use photondb_reql::TermType;
 use photondb_reql::text::TextQuery;
 use photondb_restore::{TableName, configuration, method, text};
-use photondb_table::FileLimits;
+use photondb_table::{ColumnType, FileLimits, ScalarType};
 
 use super::access::Exposure;
 use super::columns::{pending_renames, place_of};
@@ -64,13 +64,19 @@ pub(super) fn added_columns(present: &Table, wanted: &Table) -> Vec<String> {
     names
 }
 
-/// The removed columns whose values go, too. That is so in the tables of SQL, whose rows have no other fields for it.
+/// The removed columns whose values go, too. That is so in the tables of SQL, whose rows have no other fields for it, and
+/// with files, which only their columns keep.
 pub(super) fn emptied_columns(present: &Table, wanted: &Table) -> Vec<String> {
-    if !has_only_columns(present) || !has_only_columns(wanted) || is_view(wanted) {
+    if is_view(wanted) {
         return Vec::new();
     }
+    let is_of_sql = has_only_columns(present) && has_only_columns(wanted);
+    let has_files = |name: &str| {
+        let type_name = present.entry("columns", name).and_then(|column| text(&column, "type"));
+        type_name.is_some_and(|it| ColumnType::parse(&it).is_ok_and(|it| it.scalar == ScalarType::File))
+    };
     let mut names = removed_columns(present, wanted);
-    names.retain(|name| !is_in_key(present, name));
+    names.retain(|name| (is_of_sql || has_files(name)) && !is_in_key(present, name));
     names
 }
 

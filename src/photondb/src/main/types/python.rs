@@ -23,6 +23,7 @@ const RESERVED: &str = "False None True and as assert async await break class co
 pub struct Module {
     classes: Vec<String>,
     names: BTreeSet<String>,
+    file_class: Option<String>,
 }
 
 #[derive(Clone)]
@@ -93,6 +94,7 @@ impl Module {
         let labels = table.labels(&column.name);
 
         let element = match sampled {
+            _ if column.column_type.scalar == ScalarType::File => self.file_class(),
             Some(shape) if column.has_json() && !is_array => {
                 self.shape_type(&format!("{class}{}", capitalized(&column.name)), shape)
             }
@@ -101,6 +103,20 @@ impl Module {
 
         let annotation = if is_array { format!("list[{}]", or_none(element)) } else { element };
         if column.is_nullable { or_none(annotation) } else { annotation }
+    }
+
+    /// The class of all files, which is written at its first use.
+    fn file_class(&mut self) -> String {
+        if let Some(name) = &self.file_class {
+            return name.clone();
+        }
+        let member = |name: &str| {
+            let annotation = if name == "size" { "int" } else { "str" };
+            Member { name: name.to_owned(), annotation: annotation.to_owned(), is_required: true }
+        };
+        let name = self.new_name("StoredFile");
+        self.add_class(&name, &["id", "name", "type", "size", "sha256"].map(member));
+        self.file_class.insert(name).clone()
     }
 
     fn sampled_members(
@@ -179,8 +195,7 @@ impl Module {
 
 fn scalar_type(scalar: ScalarType) -> &'static str {
     match scalar {
-        ScalarType::Json | ScalarType::Jsonb => ANY,
-        ScalarType::File => "dict[str, str | int]",
+        ScalarType::Json | ScalarType::Jsonb | ScalarType::File => ANY,
         ScalarType::Boolean => "bool",
         ScalarType::SmallInt | ScalarType::Integer => "int",
         ScalarType::BigInt => "int | str",

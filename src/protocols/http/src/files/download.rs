@@ -66,14 +66,23 @@ pub(super) async fn download(
         Some(pixels) => Some(thumbnail(&session, &file.id, pixels).await?),
         None => None,
     };
-    let (media_type, size) = match &thumbnail {
-        Some(bytes) => (type_of_thumbnail(bytes), bytes.len() as u64),
-        None => (file.media_type.as_str(), file.size),
+    let (media_type, size, name) = match &thumbnail {
+        Some(bytes) => {
+            let media_type = type_of_thumbnail(bytes);
+            let stem = file.name.rsplit_once('.').map_or(&file.name[..], |(stem, _)| stem);
+            (
+                media_type,
+                bytes.len() as u64,
+                format!("{stem}{suffix}.{}", media_type.trim_start_matches("image/")),
+            )
+        }
+        None => (file.media_type.as_str(), file.size, file.name),
     };
-    let purpose = if parameters.download.is_some() { Purpose::Save } else { Purpose::Show };
+    let purpose =
+        if parameters.download.is_some_and(|value| value != "false") { Purpose::Save } else { Purpose::Show };
     headers.insert(ACCEPT_RANGES, HeaderValue::from_static("bytes"));
     headers.insert(CONTENT_TYPE, content_type(media_type));
-    headers.insert(CONTENT_DISPOSITION, disposition(&file.name, media_type, purpose));
+    headers.insert(CONTENT_DISPOSITION, disposition(&name, media_type, purpose));
     headers.insert(CONTENT_SECURITY_POLICY, POLICY);
     headers.insert(REFERRER_POLICY, HeaderValue::from_static("no-referrer"));
     headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));

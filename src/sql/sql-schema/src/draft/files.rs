@@ -84,14 +84,12 @@ impl Draft<'_> {
                 self.declare_files(name, new)
             }
             Some(_) => Err(cannot_convert(name)),
-            None => {
-                if holds_files {
-                    let column = self.declare(name)?;
-                    column.column_type.scalar = ScalarType::Jsonb;
-                    column.files = FileLimits::default();
-                }
-                self.set_type(name, resolve_type_in(data_type, self.host.schema())?, using)
-            }
+            None if holds_files => Err(Error::new(
+                SqlState::DATATYPE_MISMATCH,
+                format!("column \"{name}\" cannot get another type, because its files would be deleted"),
+            )
+            .with_hint("Add another column, copy the values with UPDATE, and drop this one.")),
+            None => self.set_type(name, resolve_type_in(data_type, self.host.schema())?, using),
         }
     }
 
@@ -101,7 +99,7 @@ impl Draft<'_> {
         if !column.holds_files() || column.default == Some(ColumnDefault::Value(Datum::array([]))) {
             return Ok(());
         }
-        Err(Error::unsupported("a default for a column of files, except for an empty array"))
+        Err(Error::unsupported("a default with files"))
     }
 
     /// The columns of files that a copy does not fill from such a column of the old table. They must stay empty.
