@@ -15,7 +15,7 @@ mod upload;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use photondb_base::inline_budget::{OverBudget, run_inline};
+use photondb_base::inline_budget::{InlineBudget, OverBudget, run_inline};
 use photondb_catalog::Principal;
 use photondb_reql::ReqlError;
 use photondb_storage::Seen;
@@ -37,6 +37,10 @@ use crate::workers::guarded;
 
 /// The name of the procedure that answers each [`FileRequest`].
 pub const PROCEDURE: &str = "files";
+
+/// A cached part is passed on without a copy, so its size costs no time.
+const READ_BUDGET: InlineBudget =
+    InlineBudget { bytes_max: INLINE_BUDGET.bytes_max + PART_BYTES, ..INLINE_BUDGET };
 
 type Result<T> = std::result::Result<T, FileError>;
 
@@ -108,7 +112,7 @@ impl FileAccess {
         context: &Context,
         work: impl Fn(&Self) -> Result<T> + Send + 'static,
     ) -> Result<T> {
-        match Seen::collect(|| run_inline(INLINE_BUDGET, || guarded(|| work(self)))) {
+        match Seen::collect(|| run_inline(READ_BUDGET, || guarded(|| work(self)))) {
             (Ok(result), seen) => wait_for_seen(seen).await.and(result)?,
             (Err(OverBudget), _) => Box::pin(self.write(context, work)).await,
         }
