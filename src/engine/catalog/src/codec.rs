@@ -190,22 +190,10 @@ pub(crate) fn put_table(batch: &mut Batch, table: &Table) {
     let sync = table.sync.record().map(|record| ("sync", record));
     let files = (!table.file_indexes.is_empty())
         .then(|| ("files", Datum::array(table.file_indexes.iter().map(HiddenIndex::record))));
-    let optional = [
-        sync,
-        cold,
-        files,
-        tiered,
-        declared,
-        long_keys,
-        proposal,
-        rollups,
-        rules,
-        view,
-        dependents,
-        partitioning,
-    ];
-    let record =
-        Datum::object(fields.into_iter().chain(graphql).chain(named).chain(optional.into_iter().flatten()));
+    let optional =
+        [sync, cold, tiered, declared, long_keys, proposal, rollups, rules, view, dependents, partitioning];
+    let optional = optional.into_iter().flatten().chain(files);
+    let record = Datum::object(fields.into_iter().chain(graphql).chain(named).chain(optional));
     put(batch, id_key(TABLE, table.id.0), &record);
 }
 

@@ -235,6 +235,7 @@ NO_WRITERS = {
     "src/query/reql": "names the terms",
     "src/query/plan": "plans the terms",
     "src/cluster": "passes the writes of others on",
+    "src/server/src/files/store.rs": "writes only the records and parts of files",
     "src/sql/sql-schema": "rewrites whole tables, which the tests of definitions cover",
     "src/formats/schema": "sends ReQL",
     "src/photondb/src/main/shell": "sends ReQL",
