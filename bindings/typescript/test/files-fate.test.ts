@@ -1,10 +1,11 @@
 /** The bytes of a file share the fate of the rows that name it. */
 
-import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import type { StoredFile } from "../src/index.js";
+import { png } from "./images.js";
 import { bearer, define, routesOf } from "./routes.js";
 import { BINARY, Cluster, execute, IS_LONG, type Server } from "./servers.js";
 import { expectHashes, expectOnly, expectWhole, expireUploads, literal, PART, statusOf, upload } from "./stored-files.js";
@@ -81,6 +82,21 @@ function contentsOf(directory: string): Buffer[] {
   const files = readdirSync(directory, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
   return files.map((entry) => readFileSync(join(entry.parentPath, entry.name)));
 }
+
+test("the examples of the guide work", async () => {
+  const page = readFileSync(new URL("../../../docs/guide/files.md", import.meta.url), "utf8");
+  const examplesIn = (language: string) => [...page.matchAll(new RegExp(`\`\`\`${language}\\n([^]*?)\`\`\``, "g"))].map(([, text]) => text!);
+  const server = await startWith(examplesIn("sql")[0]!);
+  await server.run(examplesIn("js")[0]!);
+
+  const [cwd, photo] = [`${server.directory}-photos`, png(8, 8)];
+  mkdirSync(cwd);
+  onTestFinished(() => rmSync(cwd, { recursive: true }));
+  writeFileSync(join(cwd, "photo.jpg"), photo);
+  await execute("sh", ["-ec", examplesIn("sh")[0]!.replaceAll("localhost:8080", server.url)], { cwd });
+  expect(readFileSync(join(cwd, "copy.jpg"))).toEqual(photo);
+  expect(await server.run("r.table('posts').get('hello')('cover')")).toMatchObject({ name: "photo.jpg", type: "image/png" });
+});
 
 test("files stay whole under kills", async () => {
   const server = await (await newServer()).start();
