@@ -202,6 +202,16 @@ describe("over HTTP", () => {
     await expect.poll(() => remainsOf(id), { interval: 100 }).toBe(0);
   });
 
+  test("one user cannot take the room for all uploads", async () => {
+    const guest = userOf(bearer((await (await guestAt()).auth.accessToken())!));
+    const open = Array.from({ length: 64 }, () => begin("name=slow.bin", { ...guest.headers, "Content-Length": "10" }).sending);
+    await expect.poll(async () => (await recordsNamed("slow.bin")).length, { timeout: 60_000 }).toBe(64);
+    expect([(await guest.post("x")).status, (await bob.post("x")).status]).toEqual([503, 201]);
+
+    open[0]!.destroy();
+    await expect.poll(async () => (await guest.post("x")).status).toBe(201);
+  });
+
   test("the quota counts the files that are in no row", async () => {
     const guest = userOf(bearer((await (await guestAt()).auth.accessToken())!));
     const announce = (length: number) => guest.post("", {}, { ...TUS, "Upload-Length": String(length) });

@@ -16,8 +16,12 @@ pub enum Selection {
 impl Selection {
     /// Reads the header for a content of some size. RFC 9110 lets a server ignore one that is malformed, or has several ranges.
     pub fn parse(header: &str, size: u64) -> Self {
+        if size == 0 {
+            return Self::All;
+        }
+
         let bounds = header.strip_prefix("bytes=").and_then(|bounds| bounds.split_once('-'));
-        let range = bounds.filter(|_| size > 0).and_then(|bounds| match bounds {
+        let range = bounds.and_then(|bounds| match bounds {
             ("", count) => Some(size.saturating_sub(count.parse().ok()?)..size),
             (first, "") => Some(first.parse().ok()?..size),
             (first, last) => {

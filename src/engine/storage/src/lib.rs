@@ -27,6 +27,7 @@
 
 mod background;
 mod batch;
+mod bulk;
 mod cache_budget;
 mod check;
 mod checkpoint;

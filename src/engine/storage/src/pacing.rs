@@ -57,7 +57,10 @@ impl<'a> Pacer<'a> {
         self.log_syncs = log_syncs;
         if self.quiet_pieces < QUIET_PIECES_MAX && self.has_time() {
             self.shared.sync_data()?;
-            self.shared.control.pause(PAUSE);
+            // Without pauses, the pieces keep up with an upload.
+            if !self.shared.has_much_bulk() {
+                self.shared.control.pause(PAUSE);
+            }
         }
         Ok(())
     }

@@ -11,6 +11,7 @@ use photondb_base::{BrokenInvariant, LogPosition, inline_budget, invariant};
 
 use crate::background::Control;
 use crate::batch::{Batch, OperationRef, OperationRefs, SyncWaiters, malformed_record};
+use crate::bulk::{BULK_BYTES_MIN, CHECKPOINT_BULK_BYTES};
 use crate::cache_budget::CacheBudget;
 use crate::checkpoint::Checkpointer;
 use crate::compaction::Usage;
@@ -89,6 +90,8 @@ pub(crate) struct Counters {
     /// Memory that was taken from the page cache.
     pub borrowed_bytes: AtomicU64,
     pub log_bytes_since_checkpoint: AtomicU64,
+    /// The part of that which is in bulk values.
+    pub bulk_bytes: AtomicU64,
     pub commits: AtomicU64,
     pub checkpoints: AtomicU64,
     /// Number of threads that wait for a checkpoint of their own.
@@ -180,10 +183,13 @@ impl Shared {
         let mut is_relieved = false;
         let position = loop {
             self.make_room()?;
-            self.warm(&record)?;
+            let bulk_bytes = self.warm(&record)?;
             let admit = || self.reserve.admit(self, demand, is_relieved);
             match self.log_and_apply(&record, pushes_start, waiters, is_synced_early, &mut reads, admit)? {
-                Attempt::Applied(position) => break position,
+                Attempt::Applied(position) => {
+                    self.counters.bulk_bytes.fetch_add(bulk_bytes, Ordering::Relaxed);
+                    break position;
+                }
                 Attempt::Conflict => return Ok(None),
                 Attempt::NoMemory => {}
                 Attempt::NoSpace => {
@@ -202,16 +208,21 @@ impl Shared {
     }
 
     /// Loads the pages that the batch will change, without holding a lock. An unreadable page thus
-    /// fails the batch before it is logged, and applying the batch never waits for the disk.
-    fn warm(&self, record: &Bytes) -> Result<(), StorageError> {
+    /// fails the batch before it is logged, and applying the batch never waits for the disk. Returns the size of its bulk values.
+    fn warm(&self, record: &Bytes) -> Result<u64, StorageError> {
         let view = self.view();
         view.check()?;
         let mut trees = WarmTrees::default();
+        let mut bulk_bytes = 0;
         for operation in OperationRefs::new(record) {
             match operation {
-                OperationRef::Put { tree, key, .. } | OperationRef::Delete { tree, key } => {
+                OperationRef::Put { tree, key, value } => {
                     trees.warm(&view, tree, key)?;
+                    if value.len() >= BULK_BYTES_MIN {
+                        bulk_bytes += value.len() as u64;
+                    }
                 }
+                OperationRef::Delete { tree, key } => trees.warm(&view, tree, key)?,
                 OperationRef::DropTree { tree } => {
                     view.find(&view.catalog, &tree_key(tree))?;
                 }
@@ -220,7 +231,7 @@ impl Shared {
                 OperationRef::Malformed => return Err(malformed_record()),
             }
         }
-        Ok(())
+        Ok(bulk_bytes)
     }
 
     /// Appends a record to the log and applies it, if there is memory for it and `admit` finds space on the disk.
@@ -341,6 +352,7 @@ impl Shared {
         self.counters.frozen_bytes.fetch_add(dirty_bytes, Ordering::Relaxed);
         self.counters.dirty_bytes.store(0, Ordering::Relaxed);
         self.counters.log_bytes_since_checkpoint.store(0, Ordering::Relaxed);
+        self.counters.bulk_bytes.store(0, Ordering::Relaxed);
     }
 
     /// After a failed checkpoint, the changes that it froze still count as unwritten.
@@ -400,7 +412,17 @@ impl Shared {
         let log_bytes = counters.log_bytes_since_checkpoint.load(Ordering::Relaxed);
         counters.dirty_bytes.load(Ordering::Relaxed) > self.budget.dirty_bytes_checkpoint()
             || log_bytes > self.options.checkpoint_log_bytes
+            || self.has_much_bulk()
             || !self.has_room()
+    }
+
+    /// Whether bulk values are worth a checkpoint. They must be most of the changes, or the pages of other writers would be
+    /// written much more often.
+    pub(crate) fn has_much_bulk(&self) -> bool {
+        let dirty_bytes = self.counters.dirty_bytes.load(Ordering::Relaxed);
+        // A value that has been replaced takes no memory.
+        let bulk_bytes = self.counters.bulk_bytes.load(Ordering::Relaxed).min(dirty_bytes);
+        bulk_bytes > CHECKPOINT_BULK_BYTES && bulk_bytes > dirty_bytes / 2
     }
 
     /// Whether changes are within their budget. A single commit may exceed it.

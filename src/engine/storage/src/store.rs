@@ -11,6 +11,7 @@ use photondb_seal::Key;
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
 
+use crate::bulk::{BULK_BYTES_MIN, RecentReads};
 use crate::counter::Counter;
 use crate::disk::DiskFile;
 use crate::error::StorageError;
@@ -23,7 +24,7 @@ use crate::sealing::{ALTERED, DataKey, overhead_bytes, slot_content};
 
 /// Name of the data file.
 pub(crate) const DATA: &str = "data";
-/// Values up to this size are always cached.
+/// Values up to this size can be in any cache.
 const CACHED_VALUE_BYTES_MIN: u64 = 256 * 1024;
 /// What a read from the operating system's memory takes of an inline budget, and the bytes for each further step.
 const READ_STEPS: usize = 32;
@@ -61,6 +62,7 @@ pub(crate) struct Store {
     cache_bytes_max: AtomicU64,
     /// Whether the cache is nearly full, so that it must know which pages are used.
     is_crowded: AtomicBool,
+    recent_bulk: RecentReads,
     hits: Counter,
     misses: Counter,
     /// The last read failure.
@@ -82,6 +84,7 @@ impl Store {
             cache,
             cache_bytes_max,
             is_crowded: AtomicBool::new(false),
+            recent_bulk: RecentReads::default(),
             hits: Counter::default(),
             misses: Counter::default(),
             damage: LastFailure::default(),
@@ -157,8 +160,10 @@ impl Store {
         }
         self.misses.increment();
         let value = self.read(pointer)?;
-        self.cache.insert(pointer.offset, Cached::Value(value.clone()));
-        self.update_is_crowded();
+        if value.len() < BULK_BYTES_MIN || self.recent_bulk.repeats(pointer.offset) {
+            self.cache.insert(pointer.offset, Cached::Value(value.clone()));
+            self.update_is_crowded();
+        }
         Ok(value)
     }
 
@@ -313,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn large_values_are_cached_by_large_caches() {
+    fn large_values_are_cached_by_large_caches_at_their_second_read() {
         let file = SimulatedDisk::default().create(DATA).unwrap();
         let bytes = vec![7; 1 << 20];
         file.write_all_at(&bytes, 4096).unwrap();
@@ -321,7 +326,7 @@ mod tests {
         let pointer = Pointer { offset: 4096, length: 1 << 20, checksum, slots_below: false };
         for (cache_bytes_max, hits) in [(256 << 20, 1), (32 << 20, 0)] {
             let store = Store::new(Arc::clone(&file), cache_bytes_max);
-            for _ in 0..2 {
+            for _ in 0..3 {
                 assert_eq!(store.value(&pointer).unwrap().len(), bytes.len());
             }
             assert_eq!(store.hits(), hits, "{cache_bytes_max}");

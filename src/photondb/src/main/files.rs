@@ -187,8 +187,8 @@ fn store(
 
 fn get(arguments: &GetArguments) -> Result<(), CommandError> {
     let mut server = Transfer::open(&arguments.tool)?;
-    let file: StoredFile =
-        server.ask(&FileRequest::Open { id: arguments.id.clone(), thumbnail: None }, &[])?;
+    let file: StoredFile = server
+        .ask(&FileRequest::Open { id: arguments.id.clone(), thumbnail: None, with_start: false }, &[])?;
     let path = arguments.file.clone().unwrap_or_else(|| local_name(&file));
     if path.as_os_str() == STANDARD {
         return server.receive_all(

@@ -90,5 +90,7 @@ pub const WORKERS_PER_SOCKET_MAX: usize = 4;
 pub const SUBSCRIPTION_ID_BYTES_MAX: usize = 256;
 /// Maximum number of files that are received at the same time. Each has one part in memory.
 pub const UPLOADS_MAX: usize = 1024;
+/// The same for one restricted user.
+pub const RESTRICTED_UPLOADS_MAX: u32 = 64;
 /// Maximum number of files whose URLs one request asks for.
 pub const LINKS_MAX: usize = 1000;

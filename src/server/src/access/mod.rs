@@ -167,6 +167,11 @@ impl Access {
         }
     }
 
+    /// Counts an upload of a restricted user, unless the user has `max` of them.
+    pub fn admit_upload(self: &Arc<Self>, uid: Text, max: u32) -> Result<ConnectionCount, AccessError> {
+        self.count_connection(Subject::AtProtocol("uploads", Box::new(Subject::Uid(uid))), max)
+    }
+
     /// Counts a connection of a user whom [`Access::check_connections`] has admitted.
     pub fn connect_user(self: &Arc<Self>, user: &str) -> ConnectionCount {
         match limit_of_user(&self.options.connections_per_user, user) {

@@ -48,6 +48,13 @@ impl FileAccess {
         StoredFile::of(&file).ok_or(FileError::NotFound)
     }
 
+    /// A file with its thumbnail, or else with its first part.
+    pub(super) fn start(&self, id: &str, thumbnail: Option<u32>) -> Result<(StoredFile, Bytes)> {
+        let file = self.open(id, thumbnail)?;
+        let number = thumbnail.map_or(0, |pixels| -i64::from(pixels));
+        Ok((file, Store::open(&self.database)?.bytes(id, number)?))
+    }
+
     pub(super) fn part(&self, id: &str, number: i64) -> Result<Bytes> {
         let thumbnail = (number < 0).then(|| u32::try_from(number.unsigned_abs()).unwrap_or(u32::MAX));
         self.open(id, thumbnail)?;

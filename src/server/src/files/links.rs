@@ -102,7 +102,9 @@ impl LinkKey {
         let (nonce, rest) = bytes.split_first_chunk::<NONCE_BYTES>()?;
         let (tag, sealed) = rest.split_first_chunk::<TAG_BYTES>()?;
 
-        let (nonce, tag, mut content) = (XNonce::from(*nonce), Tag::from(*tag), sealed.to_vec());
+        let nonce = XNonce::from(*nonce);
+        let tag = Tag::from(*tag);
+        let mut content = sealed.to_vec();
         self.cipher()
             .decrypt_inout_detached(&nonce, id.as_bytes(), content.as_mut_slice().into(), &tag)
             .ok()?;

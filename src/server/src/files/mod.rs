@@ -82,8 +82,11 @@ pub(crate) async fn answer(
         }
         FileRequest::Status { id } => request::reply(access.read(context, move |it| it.status(&id)).await),
         FileRequest::Cancel { id } => request::reply(access.write(context, move |it| it.cancel(&id)).await),
-        FileRequest::Open { id, thumbnail } => {
+        FileRequest::Open { id, thumbnail, with_start: false } => {
             request::reply(access.read(context, move |it| it.open(&id, thumbnail)).await)
+        }
+        FileRequest::Open { id, thumbnail, with_start: true } => {
+            request::reply_with_start(access.read(context, move |it| it.start(&id, thumbnail)).await)
         }
         FileRequest::Read { id, part } => match access.read(context, move |it| it.part(&id, part)).await {
             Ok(bytes) => Ok(bytes),

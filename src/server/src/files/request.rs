@@ -1,4 +1,4 @@
-//! The steps of transfers, and their form between servers: a line of JSON, followed by the bytes to append.
+//! The steps of transfers, and their form between servers: a line of JSON, followed by the bytes of a part.
 
 use bytes::Bytes;
 use photondb_datum::Datum;
@@ -43,6 +43,8 @@ pub enum FileRequest {
         id: String,
         /// The size of a thumbnail that its column must declare.
         thumbnail: Option<u32>,
+        /// Whether the reply also has the thumbnail or else the first part, as [`FileRequest::Read`] would.
+        with_start: bool,
     },
     /// Asks for the bytes of a part, which are the whole reply. It is empty if there is no such part to read.
     Read {
@@ -138,9 +140,8 @@ impl FileRequest {
 
     pub(super) fn decode(request: &Bytes) -> std::result::Result<(Self, Bytes), ReqlError> {
         let malformed = || ReqlError::client("Expected a request about a file.");
-        let end = request.iter().position(|byte| *byte == b'\n').ok_or_else(malformed)?;
-        let step = serde_json::from_slice(&request[..end]).map_err(|_| malformed())?;
-        Ok((step, request.slice(end + 1..)))
+        let (line, bytes) = split_line(request).ok_or_else(malformed)?;
+        Ok((serde_json::from_slice(line).map_err(|_| malformed())?, bytes))
     }
 
     /// Takes the step wherever it belongs, and returns its reply as it is.
@@ -151,6 +152,13 @@ impl FileRequest {
             _ => Call::at_leader,
         };
         Ok(session.call(call(PROCEDURE, self.encode(bytes))).await?)
+    }
+
+    /// Takes the step [`FileRequest::Open`], and also returns the bytes of its reply.
+    pub async fn open(&self, session: &ClientSession) -> Result<(StoredFile, Bytes)> {
+        let reply = self.send(session, &[]).await?;
+        let (line, bytes) = split_line(&reply).unwrap_or((&reply, Bytes::new()));
+        Ok((decode_reply(line)?, bytes))
     }
 
     /// Takes a step without bytes, and returns its result.
@@ -168,7 +176,20 @@ pub(super) fn reply<T: Serialize>(result: Result<T>) -> std::result::Result<Byte
     }
 }
 
-/// Reads the reply to any request but [`FileRequest::Read`].
+/// The reply to [`FileRequest::Open`].
+pub(super) fn reply_with_start(result: Result<(StoredFile, Bytes)>) -> std::result::Result<Bytes, ReqlError> {
+    match result {
+        Ok((file, start)) if !start.is_empty() => Ok([&reply(Ok(file))?[..], b"\n", &start].concat().into()),
+        result => reply(result.map(|(file, _)| file)),
+    }
+}
+
+fn split_line(message: &Bytes) -> Option<(&[u8], Bytes)> {
+    let end = message.iter().position(|byte| *byte == b'\n')?;
+    Some((&message[..end], message.slice(end + 1..)))
+}
+
+/// Reads a reply without the bytes of a part.
 pub fn decode_reply<T: DeserializeOwned>(reply: &[u8]) -> Result<T> {
     serde_json::from_slice(reply).map_err(|error| ReqlError::internal(error.to_string()))?
 }

@@ -128,9 +128,10 @@ fn judge(database: &OpenDatabase, after: Text) -> Result<Judged> {
     let state = database.catalog.state();
     let unnamed = unnamed_among(database, &state, records.iter().map(files::id_of).collect())?;
     let search_time = began.elapsed().min(SEARCH_TIME_MAX * records.len() as u32);
-    let Some(unnamed) = unnamed.filter(|_| database.catalog.state().version() == state.version()) else {
+    let unnamed = match unnamed {
+        Some(unnamed) if database.catalog.state().version() == state.version() => unnamed,
         // The next version of the catalog causes another sweep.
-        return Ok(Judged { last, condemned, search_time });
+        _ => return Ok(Judged { last, condemned, search_time }),
     };
 
     let is_unnamed = |record: &Datum| unnamed.binary_search(&files::id_of(record)).is_ok();

@@ -118,8 +118,10 @@ fn indexed_fields(state: &State, table: &Table) -> Vec<Text> {
     if table.name == *FILE_RECORDS && state.database_name(table) == *FILES_DATABASE {
         return vec![UPLOADER.into()];
     }
-    let declared = table.declared.as_ref().filter(|_| !table.sync.is_replica);
-    declared.map(|declared| declared.file_columns()).unwrap_or_default()
+    match &table.declared {
+        Some(declared) if !table.sync.is_replica => declared.file_columns(),
+        _ => Vec::new(),
+    }
 }
 
 fn refused(message: impl Into<String>) -> CatalogError {

@@ -43,6 +43,29 @@ fn values(snapshot: &Arc<dyn Snapshot>) -> Vec<Vec<u8>> {
 }
 
 #[test]
+fn bulk_values_pass_through_little_memory() {
+    let disk = Arc::new(SimulatedDisk::default());
+    let options = OpenOptions { background: false, cache_bytes_max: 4 << 30, ..OpenOptions::new(disk) };
+    let engine = DiskEngine::open(options).unwrap();
+    let part = vec![7; 128 << 10];
+    for number in 0..1100 {
+        put(&engine, number, &part);
+        assert!(engine.statistics().dirty_bytes < 20 << 20);
+    }
+    engine.checkpoint().unwrap();
+
+    let read =
+        |count| (0..count).for_each(|n| assert!(engine.snapshot().get(TREE, &key(n)).unwrap().is_some()));
+    read(1100);
+    read(1100);
+    assert!(engine.statistics().cache_bytes < 1 << 20, "a long run is never cached");
+    read(10);
+    read(10);
+    assert!(engine.statistics().cache_bytes > 1 << 20, "a repeated read is");
+    engine.close().unwrap();
+}
+
+#[test]
 fn idle_engine_writes_a_checkpoint() {
     let directory = tempfile::tempdir().unwrap();
     let options = OpenOptions {

@@ -233,7 +233,10 @@ impl Reading<'_> {
     }
 
     fn files(&self, table: &TableDescription) -> Option<Term> {
-        files::select(table, &table_term(table, self.read_outdated)).filter(|_| !table.is_in_memory())
+        if table.is_in_memory() {
+            return None;
+        }
+        files::select(table, &table_term(table, self.read_outdated))
     }
 
     fn json_texts(&self, table: &TableDescription) -> Option<JsonTexts> {

@@ -16,8 +16,10 @@ pub fn labels_of(enumeration: &Datum) -> Vec<Text> {
 /// The type of a column's values as drivers get them. `sampled` is what the rows show, and describes JSON.
 pub fn column_type(column: &DeclaredColumn, labels: &[Text], sampled: Option<String>) -> String {
     let ColumnType { scalar, is_array } = column.column_type;
-    let sampled = sampled.filter(|_| column.has_json() && !is_array && scalar != ScalarType::File);
-    let text = sampled.unwrap_or_else(|| value_type(column.column_type, labels));
+    let text = match sampled {
+        Some(sampled) if column.has_json() && !is_array && scalar != ScalarType::File => sampled,
+        _ => value_type(column.column_type, labels),
+    };
     if column.is_nullable { or_null(&text) } else { text }
 }
 

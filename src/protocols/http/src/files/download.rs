@@ -15,9 +15,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
-use photondb_server::files::{
-    FileError, FileRequest, PART_BYTES, StoredFile, log_in_by_link, type_of_thumbnail,
-};
+use photondb_server::files::{FileError, FileRequest, PART_BYTES, log_in_by_link, type_of_thumbnail};
 use photondb_server::protocol::ClientSession;
 use photondb_web::{Selection, text};
 use serde::Deserialize;
@@ -50,7 +48,11 @@ pub(super) async fn download(
         }
         None => Caller::from_request_parts(&mut request, &shared).await?.session(&shared),
     };
-    let file: StoredFile = FileRequest::Open { id, thumbnail: parameters.thumbnail }.ask(&session).await?;
+    // Most files are small, and then this is the only step.
+    let is_plain = [RANGE, IF_NONE_MATCH].iter().all(|name| !request.headers.contains_key(name));
+    let with_start = is_plain && request.method == Method::GET;
+    let (file, start) =
+        FileRequest::Open { id, thumbnail: parameters.thumbnail, with_start }.open(&session).await?;
 
     // A browser keeps the bytes, but asks each time whether it may still show them.
     let suffix = parameters.thumbnail.map(|pixels| format!("-{pixels}")).unwrap_or_default();
@@ -63,7 +65,8 @@ pub(super) async fn download(
     }
 
     let thumbnail = match parameters.thumbnail {
-        Some(pixels) => Some(thumbnail(&session, &file.id, pixels).await?),
+        Some(pixels) if start.is_empty() => Some(thumbnail(&session, &file.id, pixels).await?),
+        Some(_) => Some(start.clone()),
         None => None,
     };
     let (media_type, size, name) = match &thumbnail {
@@ -105,7 +108,7 @@ pub(super) async fn download(
     let body = match thumbnail {
         _ if request.method == Method::HEAD || range.is_empty() => Body::empty(),
         Some(bytes) => bytes.slice(range.start as usize..range.end as usize).into(),
-        None => body_of(session, file.id, range).await?,
+        None => body_of(session, file.id, range, start).await?,
     };
     Ok((status, headers, body).into_response())
 }
@@ -117,13 +120,20 @@ fn has_current_copy(headers: &HeaderMap, tag: &str) -> bool {
 
 fn select(headers: &HeaderMap, tag: &str, size: u64) -> Selection {
     let is_same_file = text(headers, IF_RANGE.as_str()).is_none_or(|known| known == tag);
-    let wanted = text(headers, RANGE.as_str()).filter(|_| is_same_file);
-    wanted.map_or(Selection::All, |wanted| Selection::parse(wanted, size))
+    match text(headers, RANGE.as_str()) {
+        Some(wanted) if is_same_file => Selection::parse(wanted, size),
+        _ => Selection::All,
+    }
 }
 
-/// Reads the first part now, so that its error has a status. The others are read as the client accepts them.
-async fn body_of(session: ClientSession, id: String, range: Range<u64>) -> Result<Body, FileError> {
-    let first = first_bytes(&session, &id, &range).await?;
+/// Reads the first part now unless `start` has it, so that its error has a status. The others are read as the client accepts them.
+async fn body_of(
+    session: ClientSession,
+    id: String,
+    range: Range<u64>,
+    start: Bytes,
+) -> Result<Body, FileError> {
+    let first = if start.is_empty() { first_bytes(&session, &id, &range).await? } else { start };
     let rest = range.start + first.len() as u64..range.end;
     if rest.is_empty() {
         return Ok(first.into());

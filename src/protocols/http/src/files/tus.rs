@@ -99,7 +99,7 @@ async fn append_body(shared: &Shared, session: &ClientSession, id: String, reque
         return Err(FileError::WrongType(format!("Expected a body of the type {PIECE_TYPE}.")).into());
     }
     let offset = number(&parts.headers, &OFFSET)?;
-    let _permit = admit(shared, &parts.headers)?;
+    let _permit = admit(shared, session, &parts.headers)?;
 
     let upload: Upload = FileRequest::Status { id }.ask(session).await?;
     if offset != upload.offset {

@@ -10,6 +10,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use futures_util::StreamExt;
 use http_body::Body as _;
+use photondb_server::access::ConnectionCount;
 use photondb_server::files::{ColumnName, FileRequest, NewUpload, PART_BYTES, Upload, decode_reply};
 use photondb_server::protocol::ClientSession;
 use photondb_web::{WebError, text};
@@ -21,7 +22,7 @@ use crate::caller::Caller;
 use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::extract::QueryParameters;
-use crate::limits::{BODY_TIMEOUT, UPLOADS_MAX};
+use crate::limits::{BODY_TIMEOUT, RESTRICTED_UPLOADS_MAX, UPLOADS_MAX};
 
 /// What a client says about its file, in the URL or in the metadata of tus.
 #[derive(Default, Deserialize)]
@@ -67,13 +68,13 @@ pub(super) async fn upload(
         return Ok(tus::answer(tus::create(&session, &parts.headers, description).await));
     }
 
-    let _permit = admit(&shared, &parts.headers)?;
+    let _permit = admit(&shared, &session, &parts.headers)?;
     let announced = text(&parts.headers, CONTENT_TYPE.as_str()).map(str::to_owned);
     description.media_type = description.media_type.or(announced);
     let upload: Upload =
         FileRequest::Begin(description.into_upload(body.size_hint().exact())?).ask(&session).await?;
 
-    // Nobody else knows the id, so nobody could resume it.
+    // The client does not know the id yet, so it could not resume the upload.
     let mut unfinished = Unfinished { session: session.clone(), id: Some(upload.id.clone()) };
     let upload = receive(&session, upload, body, Extent::Rest).await?;
     let file = upload.file.ok_or_else(|| HttpError::bad_request("The body has ended early."))?;
@@ -82,13 +83,26 @@ pub(super) async fn upload(
 }
 
 /// Counts a request with the bytes of a file, until the result is dropped.
-pub(super) fn admit<'a>(shared: &'a Shared, headers: &HeaderMap) -> Result<SemaphorePermit<'a>, HttpError> {
+pub(super) fn admit<'a>(
+    shared: &'a Shared,
+    session: &ClientSession,
+    headers: &HeaderMap,
+) -> Result<(SemaphorePermit<'a>, ConnectionCount), HttpError> {
     if text(headers, CONTENT_ENCODING.as_str()).is_some_and(|encoding| encoding != "identity") {
         let message = "A file is stored as it is sent, so it cannot have a Content-Encoding.";
         return Err(HttpError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "BadRequest", message));
     }
+
+    let of_user = match (session.restricted_limits(), session.principal().uid()) {
+        (Some(_), Some(uid)) => {
+            shared.context.access.admit_upload(uid, RESTRICTED_UPLOADS_MAX).map_err(|_| {
+                HttpError::busy(format!("You are already sending {RESTRICTED_UPLOADS_MAX} files."), 1)
+            })?
+        }
+        _ => ConnectionCount::default(),
+    };
     let busy = |_| HttpError::busy(format!("The server is already receiving {UPLOADS_MAX} files."), 1);
-    shared.endpoint.uploads.try_acquire().map_err(busy)
+    Ok((shared.endpoint.uploads.try_acquire().map_err(busy)?, of_user))
 }
 
 /// Appends a body part by part. While one is committed, the next waits in the buffers of the connection.

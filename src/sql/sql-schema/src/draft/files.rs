@@ -34,9 +34,12 @@ impl Draft<'_> {
         }
 
         let mut limits = FileLimits::default();
+        let mut accepts_all = false;
         for argument in arguments.iter().map(ToString::to_string) {
             let argument = argument.trim_matches('\'');
-            if argument.contains('/') {
+            if argument == "*/*" {
+                accepts_all = true;
+            } else if argument.contains('/') {
                 limits.types.push(argument.into());
             } else if let Some(pixels) =
                 argument.strip_suffix("px").and_then(|digits| digits.trim().parse().ok())
@@ -45,6 +48,9 @@ impl Draft<'_> {
             } else if limits.bytes_max.replace(self.size_in_bytes(argument)?).is_some() {
                 return Err(Error::invalid_parameter("type file takes only one size"));
             }
+        }
+        if accepts_all {
+            limits.types.clear();
         }
         Ok(Some(FileType { value_type, limits }))
     }

@@ -42,7 +42,7 @@ impl Writer<'_> {
             // The error is the same for a file of others, whose existence stays secret.
             _ => {
                 let message = format!(
-                    "Column `{column}` names a file that you have neither uploaded nor may read, or that has expired."
+                    "Column `{column}` names a file that you have neither uploaded nor may read, or that this server does not have."
                 );
                 return Ok(Some(RefusedRow::new(Violation::Rule, message)));
             }

@@ -44,8 +44,8 @@ pub(super) fn take(
     tables.iter().try_for_each(|table| names.check_readable(table))?;
     let staged = directory.stage()?;
 
-    let store =
-        names.state.file_store().filter(|_| tables.iter().any(|table| !table.file_indexes.is_empty()));
+    let has_files = tables.iter().any(|table| !table.file_indexes.is_empty());
+    let store = if has_files { names.state.file_store() } else { None };
     let parts = store.map(|store| store.parts.id);
     let ids: Vec<_> = tables.iter().map(|table| table.id).chain(parts).collect();
     let snapshot = ids
