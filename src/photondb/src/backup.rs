@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use photondb_backup::{BackupError, BackupMode, BackupSet, EngineSource, Moment, take};
-use photondb_server::backups::{GuardedSource, check_single_database};
+use photondb_server::backups::{GuardedSource, check_single_database, pause_timers};
 
 use crate::database::Database;
 
@@ -21,8 +21,10 @@ impl Database {
 }
 
 /// Creates the data directory `data` from the newest backup in `backups`. Fails if these are the backups of several databases.
+/// The timers of its tables are paused.
 pub fn restore_backup(backups: impl AsRef<Path>, data: impl AsRef<Path>) -> Result<(), BackupError> {
     let mut set = BackupSet::open(backups.as_ref())?;
     check_single_database(&set, Moment::Latest)?;
-    set.restore_into(Moment::Latest, data.as_ref(), &mut |_| true).map(drop)
+    set.restore_into(Moment::Latest, data.as_ref(), &mut |_| true)?;
+    pause_timers(data.as_ref(), None).map(drop)
 }

@@ -38,9 +38,11 @@ pub fn restore_encrypted_backup(
     data: impl AsRef<Path>,
     key_file: impl AsRef<Path>,
 ) -> Result<(), BackupError> {
-    let mut set = BackupSet::open(backups.as_ref())?.with_keys(Some(&read_keys(key_file.as_ref())?));
+    let keys = read_keys(key_file.as_ref())?;
+    let mut set = BackupSet::open(backups.as_ref())?.with_keys(Some(&keys));
     photondb_server::backups::check_single_database(&set, Moment::Latest)?;
-    set.restore_into(Moment::Latest, data.as_ref(), &mut |_| true).map(drop)
+    set.restore_into(Moment::Latest, data.as_ref(), &mut |_| true)?;
+    photondb_server::backups::pause_timers(data.as_ref(), Some(&keys)).map(drop)
 }
 
 fn read_keys(path: &Path) -> Result<KeyRing, StorageError> {

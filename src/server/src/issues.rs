@@ -49,6 +49,7 @@ pub fn issues(sources: &Sources) -> Vec<Issue> {
     issues.extend(stopped_rollups(sources));
     issues.extend(incomplete_rollups(sources));
     issues.extend(of_views(sources));
+    issues.extend(crate::timers::issues(sources));
     issues.extend(sources.cold.issues());
     issues.extend(sources.backups.iter().flat_map(|backups| backups.issues()));
     issues.extend(sources.backups.as_ref().and_then(|backups| backups.continuous()?.issue()));

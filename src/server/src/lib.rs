@@ -48,6 +48,7 @@ pub mod live_queries;
 mod log_book;
 mod member_issues;
 pub mod metrics;
+mod own_rows;
 mod peers;
 mod permits;
 pub mod presence;
@@ -67,6 +68,7 @@ mod stuck_work;
 mod subscribers;
 pub mod sync;
 mod system;
+mod timers;
 pub mod tls;
 mod workers;
 

@@ -114,6 +114,8 @@ pub struct ProcessState {
     pub mailer: OnceLock<Arc<Mailer>>,
     /// What makes the thumbnails of files, if this build has it.
     pub thumbnails: OnceLock<crate::files::MakeThumbnail>,
+    /// What the timers of tables do.
+    pub timers: crate::timers::TimerStatus,
     /// The databases for which there are internal sessions.
     pub(crate) internal_databases: Arc<Registry<()>>,
     /// Whether the last round of erasing has left a deleted user or account.
@@ -226,6 +228,7 @@ impl ProcessState {
             triggers: OnceLock::new(),
             mailer: OnceLock::new(),
             thumbnails: OnceLock::new(),
+            timers: crate::timers::TimerStatus::default(),
             internal_databases: Arc::default(),
             is_erasure_blocked: AtomicBool::new(false),
             revocations: Arc::default(),
@@ -246,6 +249,7 @@ impl ProcessState {
         process.register_sync();
         process.register_presence();
         process.register_files();
+        process.register_timers();
         process.leader_calls.register(CALLER_LIMITS, Arc::new(CallerLimits));
         process
     }

@@ -12,13 +12,14 @@
   import { Poll } from "../lib/poll.svelte";
   import { session } from "../lib/session.svelte";
   import { toasts } from "../lib/toasts.svelte";
+  import Timers, { type TimersInfo } from "./Timers.svelte";
 
   interface Job {
     id: [string, string];
     type: string;
     servers: string[];
     duration_sec: number | null;
-    info: {
+    info: TimersInfo & {
       query?: string;
       user?: string;
       client_address?: string | null;
@@ -72,7 +73,7 @@
 {:else if jobs.value && !jobs.denied}
   <div class="card scroll-x">
     {#if jobs.value.length === 0}
-      <p class="empty soft">Nothing is running. Long queries, open transactions, builds and backfills appear here. You can end queries and transactions.</p>
+      <p class="empty soft">Nothing is running. Long queries, open transactions, builds, backfills, timers and deliveries appear here. You can end queries and transactions.</p>
     {:else}
       <table class="table">
         <thead><tr><th>Job</th>{#if isAlone === false}<th>Server</th>{/if}<th>User</th><th class="number">Memory</th><th class="number">Runs for</th><th><span class="unseen">Actions</span></th></tr></thead>
@@ -86,6 +87,8 @@
                   <p class="soft figures">{plural(job.info.queries ?? 0, "query", "queries")}, {plural(job.info.changes ?? 0, "uncommitted change")}, idle for {formatSeconds(job.info.idle_sec ?? 0)}</p>
                 {:else if job.type === "view_construction"}
                   <p>Building view <strong>{job.info.db}.{job.info.table}</strong></p>
+                {:else if job.type === "timers" || job.type === "deliveries"}
+                  <Timers info={job.info} />
                 {:else if job.type === "table_move"}
                   <p>Moving <strong>{job.info.db}.{job.info.table}</strong></p>
                   {#if job.info.error}<p class="soft"><Message text="The move will be tried again: {job.info.error}" /></p>{/if}

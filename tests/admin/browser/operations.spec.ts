@@ -111,12 +111,14 @@ test("a table with several shards lists them", async ({ page, request }) => {
   await expect(page.getByRole("link", { name: "Shards" })).toHaveCount(0);
 });
 
-test("backfills and builds show their progress", async ({ page }) => {
+test("backfills and builds show their progress, and timers their failures", async ({ page }) => {
+  const failure = { key: "<b>7</b>", attempts: 3, error: "division by zero", retry_in_sec: 4 };
   const table = { db: "test", table: "people" };
   const result = [
     { id: ["backfill", "1"], type: "backfill", duration_sec: 4, servers: ["ann", "bob"], info: { ...table, source_server: "ann", destination_server: "bob", progress: 0.25 } },
     { id: ["index_construction", "2"], type: "index_construction", duration_sec: 2, servers: ["ann"], info: { ...table, index: "age", progress: 0.5 } },
     { id: ["view_construction", "3"], type: "view_construction", duration_sec: null, servers: ["ann"], info: { ...table, progress: 0.75 } },
+    { id: ["timers", "4"], type: "timers", duration_sec: null, servers: ["ann"], info: { ...table, function: "greet", next_at: null, failing: 1, failures: [failure] } },
   ];
   await page.route("**/api/query", (route) => {
     if (!route.request().postData()?.includes("photondb-admin-jobs")) return route.fallback();
@@ -128,6 +130,7 @@ test("backfills and builds show their progress", async ({ page }) => {
   await expect(backfill.getByRole("button")).toHaveCount(0);
   await expect(page.getByRole("row", { name: "Building index age" }).getByRole("progressbar")).toHaveJSProperty("value", 0.5);
   await expect(page.getByRole("row", { name: "Building view test.people" }).getByRole("progressbar")).toHaveJSProperty("value", 0.75);
+  await expect(page.getByRole("row", { name: "Timers of test.people call greet" })).toContainText(/Row "<b>7<\/b>": 3 attempts.*division by zero/s);
   await expectAccessible(page, "backfills");
   await page.setViewportSize({ width: 360, height: 740 });
   await expectFits(page, "backfills at 360 px");

@@ -326,6 +326,7 @@ impl Catalog {
         crate::graphql::check(old, &edit.state)?;
         views::check(old, &edit.state)?;
         crate::dependencies::check(old, &edit.state)?;
+        crate::timers::check(old, &edit.state, author)?;
         // By itself, the server only removes what it has left unfinished.
         if author.is_some() {
             crate::dependencies::rules::check(old, &edit.state, self.tables.stored_functions())?;

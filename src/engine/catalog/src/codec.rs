@@ -33,6 +33,7 @@ use crate::rules::TableRules;
 use crate::server_record::read_tags;
 use crate::state::State;
 use crate::sync::SyncSettings;
+use crate::timers::Timers;
 use crate::view::{DependentView, ViewRule};
 
 /// The tree with the metadata.
@@ -87,6 +88,8 @@ pub(crate) const FORMAT_VERSION_COMPLETE_ROLLUPS: u64 = 7;
 pub(crate) const FORMAT_VERSION_FIELD_RULES: u64 = 7;
 /// The format since which columns can have files.
 pub(crate) const FORMAT_VERSION_FILES: u64 = 7;
+/// The format since which tables can have timers.
+pub(crate) const FORMAT_VERSION_TIMERS: u64 = 7;
 /// The format since which the rules of a table can be paused.
 pub(crate) const FORMAT_VERSION_PAUSED_RULES: u64 = 7;
 pub(crate) const HEADER: u8 = 0;
@@ -192,7 +195,8 @@ pub(crate) fn put_table(batch: &mut Batch, table: &Table) {
         .then(|| ("files", Datum::array(table.file_indexes.iter().map(HiddenIndex::record))));
     let optional =
         [sync, cold, tiered, declared, long_keys, proposal, rollups, rules, view, dependents, partitioning];
-    let optional = optional.into_iter().flatten().chain(files);
+    let timers = table.timers.record().map(|record| ("timers", record));
+    let optional = optional.into_iter().flatten().chain(files).chain(timers);
     let record = Datum::object(fields.into_iter().chain(graphql).chain(named).chain(optional));
     put(batch, id_key(TABLE, table.id.0), &record);
 }
@@ -409,6 +413,7 @@ fn read_table_without_graphql(fields: &Fields<'_>) -> Result<Table> {
         tree: TreeId(fields.whole("tree")?),
         graphql: None,
         sync: fields.find("sync").map(SyncSettings::read).transpose()?.unwrap_or_default(),
+        timers: fields.find("timers").map(Timers::read).transpose()?.unwrap_or_default(),
         is_tiered: fields.find("tiered").is_some(),
         partitioning: fields
             .find("partitioning")

@@ -100,6 +100,12 @@ impl Needs {
             needs.add(&part, Name::Relative(text(function.get("database")), holder));
             needs.add_calls(&part, &text(trigger.get("condition")));
         }
+        if let Some(rule) = &table.timers.rule
+            && let Some(call) = rule.function()
+        {
+            let part = format!("setting `{}` of", rule.describe().0);
+            needs.add(&part, Name::Relative(String::new(), function_table(call)));
+        }
         items(declarations.sql_note(FUNCTIONS)).iter().for_each(|function| needs.add_function(function));
         needs
     }
@@ -240,7 +246,8 @@ pub(crate) fn check(old: &State, new: &State) -> Result<(), CatalogError> {
 
     let former = Resolver::new(old);
     let future = Resolver::new(new);
-    for user in new.tables().filter(|table| table.declarations().sql.is_some() && !is_staged(&table.name)) {
+    let has_needs = |table: &Table| table.declarations().sql.is_some() || table.timers.rule.is_some();
+    for user in new.tables().filter(|table| has_needs(table) && !is_staged(&table.name)) {
         let Some(before) = old.table_by_id(user.id).filter(|before| !is_being_restored(before)) else {
             continue;
         };

@@ -36,6 +36,7 @@ impl State {
             indexes: _,
             write_hook: _,
             expiry: _,
+            timers,
             rollups: _,
             view: _,
             dependents: _,
@@ -77,6 +78,7 @@ impl State {
         }
         fields.extend(table.flush_policy().map(|policy| ("cold", policy.describe())));
         fields.extend(sync.describe());
+        fields.extend(timers.describe());
         if !table.rollups.is_empty() {
             fields.push(("rollups", rollup::describe(&table.rollups)));
         }

@@ -80,6 +80,7 @@ mod table_set;
 mod tables;
 mod temporary;
 mod text_search;
+mod timers;
 mod tree_tables;
 mod users;
 mod view;
@@ -137,5 +138,9 @@ pub use state::{ClusterMember, SYSTEM_DATABASE, SYSTEM_DATABASE_ID, State};
 pub use sync::{SyncEdit, SyncSettings};
 pub use tables::{TableChange, TableEdit, TableOptions};
 pub use temporary::{is_temporary_database, temporary_database_name};
+pub use timers::{
+    DELIVER, DUE, REQUEST_BODY, SCHEDULE, TIMER_SETTINGS, TIMERS_PAUSED, TimerRule, Timers, TimersEdit,
+    pause_timers,
+};
 pub use users::{ADMIN, ITERATIONS_MAX, Password, UserChange, UserSettings, app_user_row, changes_users};
 pub use view::{DependentView, ViewDefinition, ViewRule, ViewRuleError};

@@ -147,6 +147,7 @@ fn read_entry(key: &[u8], record: Bytes) -> Result<TableEntry> {
         && fields.find("partitioning").is_none()
         && fields.find("sync").and_then(|sync| sync.get("change_log")).is_none()
         && fields.find("tiered").is_none()
+        && fields.find("timers").is_none()
         && fields.find("view").is_none();
     let name =
         Text::from_utf8(record.slice_ref(name.as_bytes())).map_err(|_| CatalogError::Damaged("name"))?;

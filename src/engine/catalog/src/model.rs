@@ -21,6 +21,7 @@ use crate::role::Role;
 use crate::rollup::Rollup;
 use crate::rules::TableRules;
 use crate::sync::SyncSettings;
+use crate::timers::Timers;
 use crate::view::DependentView;
 
 /// Identifies a server for as long as its data directory exists.
@@ -96,6 +97,8 @@ pub struct Table {
     pub write_hook: Option<WriteHookConfig>,
     /// How documents expire, if they do.
     pub expiry: Option<Expiry>,
+    /// When a stored function is called for it.
+    pub timers: Timers,
     /// The tables with aggregates of this one.
     pub rollups: Vec<Rollup>,
     /// The view that it contains.
@@ -129,13 +132,14 @@ impl Table {
         self.rules.as_ref().map_or(&[], |rules| &rules.indexes)
     }
 
-    /// The hidden indexes of its rules and its files.
+    /// The hidden indexes of its rules, its files and its timers.
     pub fn hidden_indexes(&self) -> impl Iterator<Item = &HiddenIndex> {
-        self.rule_indexes().iter().chain(&self.file_indexes)
+        self.rule_indexes().iter().chain(&self.file_indexes).chain(&self.timers.index)
     }
 
     pub(crate) fn hidden_indexes_mut(&mut self) -> impl Iterator<Item = &mut HiddenIndex> {
-        self.rules.iter_mut().flat_map(|rules| &mut rules.indexes).chain(&mut self.file_indexes)
+        let of_rules = self.rules.iter_mut().flat_map(|rules| &mut rules.indexes);
+        of_rules.chain(&mut self.file_indexes).chain(&mut self.timers.index)
     }
 
     /// The trees of its documents and indexes.
@@ -167,6 +171,7 @@ impl Table {
         let indexes = self.indexes.values().map(|index| index.layout());
         let indexes = indexes.chain(self.rule_indexes().iter().map(HiddenIndex::rule_layout));
         let indexes = indexes.chain(self.file_indexes.iter().map(HiddenIndex::file_layout));
+        let indexes = indexes.chain(self.timers.index_layout());
         let notes = self.dependents.iter().map(|view| ViewLayout::notes_index(view.notes));
         let views = notes.chain(self.view.iter().map(ViewLayout::state_index));
         TableLayout {

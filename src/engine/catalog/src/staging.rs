@@ -89,7 +89,7 @@ impl Catalog {
     }
 }
 
-/// Gives a staged table its name. It inherits the grants, the rules, the write hook, the expiry, the flush policy,
+/// Gives a staged table its name. It inherits the grants, the rules, the write hook, the expiry, the timers, the flush policy,
 /// the merge rules, `graphql` and the views of the table that it replaces. A change log begins anew.
 pub(crate) fn publish(edit: &mut Edit, id: TableId, name: Text, replaced: Option<TableId>) -> Result<()> {
     check_sql_table_name(&name)?;
@@ -112,6 +112,8 @@ pub(crate) fn publish(edit: &mut Edit, id: TableId, name: Text, replaced: Option
         settings.sync.change_log = Some(old.sync.retention());
         settings.sync.merge = Some(old.sync.merge.clone());
         settings.ttl = Some(old.expiry.as_ref().map(|expiry| expiry.ttl.clone()));
+        settings.timers.rule = Some(old.timers.rule.clone());
+        settings.timers.is_paused = Some(old.timers.is_paused);
         let rules =
             old.rules.as_ref().map(|stored| Rules::parse(&stored.rules.describe(), &table.primary_key));
         settings.rules = rules.transpose().map_err(|error| CatalogError::Declarations(error.to_string()))?;

@@ -50,6 +50,7 @@ impl TableEntry {
                 && !table.indexes.values().any(|index| crate::presence::mentions_connection(&index.function))
                 && table.rollups.is_empty()
                 && table.file_indexes.is_empty()
+                && table.timers.record().is_none()
                 && table.view.is_none()
                 && table.sync.change_log.is_none()
                 && !table.is_tiered

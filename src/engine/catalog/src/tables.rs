@@ -26,6 +26,7 @@ use crate::shard_maps::{self, Starts};
 use crate::staging::is_staged;
 use crate::state::{SYSTEM_DATABASE, State};
 use crate::sync::{self, SyncEdit, SyncSettings};
+use crate::timers::{self, DUE, TimerRule, Timers, TimersEdit};
 use crate::view::ViewDefinition;
 use crate::{rollup, rollup_targets, users, views};
 
@@ -116,6 +117,8 @@ pub struct TableEdit {
     pub data: Option<Datum>,
     /// How documents expire. The inner `None` means never.
     pub ttl: Option<Option<TimeToLive>>,
+    /// When a stored function is called for it.
+    pub timers: TimersEdit,
     /// When and where documents are flushed. The inner `None` brings the cold ones back.
     pub cold: Option<Option<FlushPolicy>>,
     /// The tables with aggregates of this one.
@@ -220,7 +223,7 @@ impl CatalogEditor<'_> {
         Ok(done.map(|old, new| TableChange::new(old, new, id)))
     }
 
-    /// Fails if new declarations take a column from its readers, or if a document does not fit a new `ttl`.
+    /// Fails if new declarations take a column from its readers, or if a document does not fit a new `ttl` or `due`.
     fn check_edit(&self, id: TableId, edit: &TableEdit) -> Result<(), CatalogError> {
         let state = self.catalog.state();
         let Some(table) = state.table_by_id(id) else { return Ok(()) };
@@ -232,9 +235,16 @@ impl CatalogEditor<'_> {
         if let Some(Some(ttl)) = &edit.ttl
             && table.expiry.as_ref().is_none_or(|former| former.ttl.field != ttl.field)
             && !table.has_foreign_documents()
-            && let Some(reason) = self.catalog.tables.verify_expiry(id, &ttl.field)?
+            && let Some(reason) = self.catalog.tables.verify_times(id, "ttl", &ttl.field)?
         {
             return Err(self.unfit(table, "The `ttl` was not set.", &reason));
+        }
+        if let Some(Some(TimerRule::Due { field, .. })) = &edit.timers.rule
+            && !matches!(&table.timers.rule, Some(TimerRule::Due { field: former, .. }) if former == field)
+            && !table.has_foreign_documents()
+            && let Some(reason) = self.catalog.tables.verify_times(id, DUE, field)?
+        {
+            return Err(self.unfit(table, "`due` was not set.", &reason));
         }
         Ok(())
     }
@@ -335,6 +345,7 @@ pub(crate) fn create(
         partitioning: crate::Partitioning::default(),
         write_hook: None,
         expiry,
+        timers: Timers::default(),
         rollups: Vec::new(),
         view: None,
         dependents: Vec::new(),
@@ -406,6 +417,7 @@ pub(crate) fn configure(
         table.expiry =
             ttl.map(|ttl| Expiry { ttl, id: expiry, tree: edit.new_tree_beside(old.tree), ready: false });
     }
+    timers::set(edit, &mut table, changes.timers)?;
     changes.cold.map_or(Ok(()), |policy| cold::set_policy(edit, &mut table, policy))?;
     sync::set(edit, &mut table, changes.sync)?;
     if let Some(rules) = changes.rollups {

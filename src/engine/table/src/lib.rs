@@ -108,6 +108,7 @@ mod rollup;
 mod rollup_setup;
 mod shard_map;
 mod shards;
+pub mod timers;
 mod triggers;
 mod types;
 mod view;

@@ -315,8 +315,13 @@ pub trait Tables: Send + Sync {
     /// Returns the first document for which a unique index has no key, although it has a value. Reads the table.
     fn verify_index(&self, table: TableId, index: IndexId) -> Result<Option<RowError>, TableError>;
 
-    /// The same for a document that has something else than a time or null in the field of a future `ttl`.
-    fn verify_expiry(&self, table: TableId, field: &Text) -> Result<Option<RowError>, TableError>;
+    /// The same for a document that has something else than a time or null in the field that a future setting names.
+    fn verify_times(
+        &self,
+        table: TableId,
+        setting: &str,
+        field: &Text,
+    ) -> Result<Option<RowError>, TableError>;
 
     /// Sets the observer of index builds. Called once, before tables are opened.
     fn observe_indexes(&self, observer: Arc<dyn IndexObserver>);

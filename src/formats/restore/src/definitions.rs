@@ -1,7 +1,9 @@
 //! The settings that follow the documents of a table. Earlier, a write hook would process them a second time, and foreign
 //! keys would dictate their order.
 
-use photondb_catalog::{FORMER_COLUMNS, NEXT_IDENTITIES};
+use photondb_catalog::{
+    DELIVER, DUE, FORMER_COLUMNS, NEXT_IDENTITIES, SCHEDULE, TIMER_SETTINGS, TIMERS_PAUSED,
+};
 use photondb_client::Term;
 use photondb_datum::{Datum, Text};
 use photondb_reql::TermType;
@@ -19,7 +21,7 @@ use crate::target::{SERVER_DATABASES, Target, UNFINISHED};
 const GRAPHQL: &str = "graphql";
 
 /// The fields of `table_config` that belong to one server, or have a step of their own.
-const SPECIAL_SETTINGS: [&str; 15] = [
+const SPECIAL_SETTINGS: [&str; 19] = [
     "partition",
     "id",
     "db",
@@ -35,6 +37,10 @@ const SPECIAL_SETTINGS: [&str; 15] = [
     "cold",
     "ttl",
     "rules",
+    DUE,
+    SCHEDULE,
+    DELIVER,
+    TIMERS_PAUSED,
 ];
 
 /// All other fields of the saved row in `table_config`, unless they have their defaults.
@@ -53,6 +59,12 @@ fn other_settings(target: &Target) -> Vec<(Text, Datum)> {
         .flat_map(|row| row.iter())
         .filter(is_other)
         .collect()
+}
+
+/// The sentence for a table whose timers a restore has paused.
+pub fn paused_timers(database: &str, table: &str) -> String {
+    let query = format!("r.db('{database}').table('{table}').config().update({{{TIMERS_PAUSED}: false}})");
+    format!("the timers or deliveries of table {database}.{table} are paused until {query}")
 }
 
 impl<D: Destination> Restorer<'_, D> {
@@ -226,6 +238,7 @@ impl<D: Destination> Restorer<'_, D> {
             }
         }
         self.set_expiry(target)?;
+        self.set_timers(target)?;
         let mut last = other_settings(target);
         let data =
             last.iter().position(|(name, _)| name.as_str() == "data").map(|position| last.remove(position).1);
@@ -288,6 +301,25 @@ impl<D: Destination> Restorer<'_, D> {
             return self.set(target, "`ttl`", &Datum::object([("ttl", ttl)])).map(drop);
         };
         self.report.add(Severity::Warning, not_expiring(&name, reason, ttl));
+        Ok(())
+    }
+
+    /// The original may still run, or this is only a test. So its timers wait until a user has decided.
+    fn set_timers(&mut self, target: &Target) -> Result<(), D::Error> {
+        let saved =
+            TIMER_SETTINGS.into_iter().find_map(|setting| Some((setting, target.saved_config(setting)?)));
+        let Some((setting, rule)) = saved else { return Ok(()) };
+        let name = self.label(target);
+        if target.is_renamed() {
+            // The function would act on the rows of the original.
+            self.report.add(Severity::Note, format!("table {name} has no `{setting}`, because it is a copy"));
+            return Ok(());
+        }
+
+        let settings = Datum::object([(setting, rule), (TIMERS_PAUSED, Datum::Bool(true))]);
+        if self.set(target, &format!("`{setting}`"), &settings)? {
+            self.report.add(Severity::Warning, paused_timers(&name.database, &name.table));
+        }
         Ok(())
     }
 

@@ -34,6 +34,7 @@ mod source_denials;
 mod target;
 
 pub use databases::EmptyDatabase;
+pub use definitions::paused_timers;
 pub use denials::{Denials, app_user_creation};
 pub use description::{
     Described, declared_columns, deleted_rows_of, describe, parent_database, saved_config,

@@ -21,8 +21,8 @@ use crate::model::{Database, Index, SETTINGS, Schema, Table, fields, with_field}
 use crate::{function_text, times};
 
 /// The fields of `table_config` that belong to one server, or that the description has in another place.
-const OTHER_FIELDS: [&str; 8] =
-    ["db", "id", "indexes", "name", "partition", "primary_key", "shards", "write_hook"];
+const OTHER_FIELDS: [&str; 9] =
+    ["timers_paused", "db", "id", "indexes", "name", "partition", "primary_key", "shards", "write_hook"];
 
 /// The databases of a server, without those that the server and its protocols define.
 pub fn default_databases<S: Server>(server: &mut S) -> Result<Vec<String>, SchemaError<S::Error>> {

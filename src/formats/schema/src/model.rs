@@ -13,7 +13,7 @@ use crate::files::Source;
 use crate::function_text;
 
 /// The fields of `table_config` that files hold, apart from the primary key, in the order in which they are written.
-pub(crate) const SETTINGS: [&str; 19] = [
+pub(crate) const SETTINGS: [&str; 22] = [
     "key_columns",
     "long_keys",
     "durability",
@@ -24,6 +24,9 @@ pub(crate) const SETTINGS: [&str; 19] = [
     "foreign_keys",
     "table_type",
     "ttl",
+    "due",
+    "schedule",
+    "deliver",
     "views",
     "rollups",
     "rules",

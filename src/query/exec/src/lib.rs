@@ -108,7 +108,7 @@ pub use sort::{NoSpill, SpillFile, SpillSpace};
 pub use stored_function::{StoredFunctions, ZoneNames};
 pub use tables::{
     AccessError, DocumentTable, Documents, FileReader, GroupCall, GroupOutcome, JournalState, PlannedShape,
-    RowMemory, StatementTable, StatementTables, StatementWriter, TableSetup, WriteMark,
+    RowEdit, RowMemory, StatementTable, StatementTables, StatementWriter, TableSetup, WriteMark,
 };
 pub use terms::write::PendingResult;
 pub use time_limit::{INTERNAL_CLIENT, QUERY_TIMEOUT, ServerTimeout};

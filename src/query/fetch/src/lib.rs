@@ -36,9 +36,10 @@ const RESPONSE_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// web servers cannot block the whole database.
 const REQUESTS_MAX: usize = 128;
 
-/// Whether requests can be sent to a URL.
-pub fn is_valid_url(url: &str) -> bool {
-    address::Address::parse(url).is_ok()
+/// Whether requests can be sent to a URL, which must name its scheme.
+pub fn is_web_url(url: &str) -> bool {
+    let has_scheme = url.starts_with("http://") || url.starts_with("https://");
+    has_scheme && !url.contains(char::is_whitespace) && address::Address::parse(url).is_ok()
 }
 
 /// Sends requests with HTTP/1.1, and with TLS for `https` URLs.

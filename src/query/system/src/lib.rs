@@ -17,6 +17,7 @@ mod table_identities;
 mod table_permissions;
 mod table_rules;
 mod table_status;
+mod table_timers;
 mod table_views;
 mod watchers;
 
@@ -143,11 +144,12 @@ pub const LISTED: [&str; 12] = [
 
 /// Tables that `tableList` does not return: one for debugging, and those that RethinkDB does not
 /// have.
-pub const UNLISTED: [&str; 14] = [
+pub const UNLISTED: [&str; 15] = [
     "_debug_scratch",
     "audit_log",
     "cold_status",
     "connections",
+    "destinations",
     "groups",
     "plugin_code",
     "plugins",

@@ -120,6 +120,12 @@ impl ColumnChange {
             if *name == table.primary_key || declarations.key_columns.contains(name) {
                 return refuse(name, "belongs to the primary key");
             }
+            if let Some(rule) = table.timers.rule.as_ref().filter(|rule| rule.reads(name)) {
+                return refuse(
+                    name,
+                    &format!("is used by the setting `{}`. Remove that first", rule.describe().0),
+                );
+            }
             if name.as_str() == photondb_datum::pseudo::REQL_TYPE {
                 return refuse(name, "has a reserved name");
             }

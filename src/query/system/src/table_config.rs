@@ -5,7 +5,7 @@ use std::sync::Arc;
 use photondb_base::{Clock, DatabaseId, IdentifierFormat, SystemClock, TableId};
 use photondb_catalog::{
     Database, Definition, FORMER_COLUMNS, NEXT_IDENTITIES, Permission, Scope, ShardConfig, State, SyncEdit,
-    Table, TableEdit, TableOptions, TimeToLive, ViewRule, WriteAcks, implied_partition,
+    Table, TableEdit, TableOptions, TimeToLive, TimersEdit, ViewRule, WriteAcks, implied_partition,
 };
 use photondb_datum::{Datum, Text};
 use photondb_exec::{DeclarationTarget, SystemWrite};
@@ -22,6 +22,7 @@ use super::table_graphql::define_graphql;
 use super::table_identities::NextIdentities;
 use super::table_permissions::{check_move, check_rollups, require};
 use super::table_rules::{define_rules, stored_rules};
+use super::table_timers::timer_changes;
 use super::table_views::{Source, define_views};
 use super::{Sources, SystemTable, refused};
 
@@ -47,6 +48,8 @@ struct Row {
     rules: Datum,
     /// Only the changed settings.
     sync: SyncEdit,
+    /// The same.
+    timers: TimersEdit,
 }
 
 impl SystemTable for TableConfig {
@@ -205,6 +208,7 @@ impl TableConfig {
             declarations,
             former_columns,
             sync: row.sync,
+            timers: row.timers,
         };
         self.0
             .wait_until_durable(self.0.catalog.edit_as(write.principal).configure_table(table.id, edit))
@@ -281,6 +285,7 @@ impl Row {
         fields.take("graphql");
         let rules = fields.take("rules").unwrap_or(Datum::Null);
         let sync = sync_changes(&mut fields, table)?;
+        let timers = timer_changes(&mut fields, table)?;
         Declarations::SETTINGS.into_iter().for_each(|setting| drop(fields.take(setting)));
         if !is_new {
             for field in [NEXT_IDENTITIES, FORMER_COLUMNS, RENAMED_COLUMNS, DROPPED_COLUMNS] {
@@ -304,6 +309,7 @@ impl Row {
             views,
             rules,
             sync,
+            timers,
         })
     }
 }

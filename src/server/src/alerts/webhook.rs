@@ -25,9 +25,7 @@ pub struct Webhook {
 impl Webhook {
     /// `None` unless this is a valid URL that begins with `http://` or `https://`.
     pub fn new(url: &str, format: AlertFormat) -> Option<Self> {
-        let has_scheme = url.starts_with("http://") || url.starts_with("https://");
-        let is_valid = has_scheme && !url.contains(char::is_whitespace) && photondb_fetch::is_valid_url(url);
-        is_valid.then(|| Self {
+        photondb_fetch::is_web_url(url).then(|| Self {
             url: url.to_owned(),
             format,
             fetcher: HttpFetcher::with_limit(Arc::new(SystemRandom::default()), RESPONSE_BYTES_MAX),

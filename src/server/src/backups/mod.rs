@@ -11,6 +11,7 @@ mod members;
 mod report;
 mod table;
 mod task;
+mod timers;
 mod trials;
 mod verifications;
 
@@ -39,6 +40,7 @@ pub use photondb_backup::BackupMode;
 pub use report::{FileReport, SetReport};
 pub use table::{RestoreNote, RestoredTable, TablePlace, TableRestore, TableRestorer};
 pub use task::{BackupCounts, Finished, LastBackup, Outcome, TaskKind, TaskReport};
+pub use timers::pause_timers;
 pub use trials::{TrialRunner, TrialStatus};
 pub use verifications::Verification;
 

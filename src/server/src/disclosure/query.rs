@@ -64,7 +64,7 @@ pub(super) fn mentions_password(wire: &[u8]) -> bool {
     PASSWORD_WORDS.iter().any(|word| wire.windows(word.len()).any(|part| part.eq_ignore_ascii_case(word)))
 }
 
-/// Whether the query writes, and uses a table that may be `rethinkdb.users` or `storages`. A password can reach them
+/// Whether the query writes, and uses a table that may be `rethinkdb.users`, `storages` or `destinations`. A password can reach them
 /// through any term, so all values of such a query are suspect.
 fn may_set_password(query: &StartQuery) -> bool {
     let ast = &query.ast;
@@ -75,7 +75,9 @@ fn may_set_password(query: &StartQuery) -> bool {
             [database, name] => (Some(database), name),
             _ => return true,
         };
-        ["users", "storages"].iter().any(|wanted| may_be(ast.constant(name).and_then(Datum::as_str), wanted))
+        ["users", "storages", "destinations"]
+            .iter()
+            .any(|wanted| may_be(ast.constant(name).and_then(Datum::as_str), wanted))
             && database.is_some_and(|database| may_be(database_name(ast, database), SYSTEM_DATABASE))
     };
     ast.terms().any(|(_, term)| term.info().effect == Effect::Write)

@@ -7,6 +7,8 @@ use photondb_reql::ReqlError;
 use photondb_table::TableError;
 use serde::{Deserialize, Serialize};
 
+use crate::own_rows::WriteError;
+
 /// Why a request about a file fails. All but the last travel in its reply.
 #[derive(Debug, Deserialize, Serialize, thiserror::Error)]
 pub enum FileError {
@@ -64,5 +66,14 @@ impl From<TableError> for FileError {
 impl From<CatalogError> for FileError {
     fn from(error: CatalogError) -> Self {
         ReqlError::op_failed(error.to_string()).into()
+    }
+}
+
+impl From<WriteError> for FileError {
+    fn from(error: WriteError) -> Self {
+        match error {
+            WriteError::Table(error) => error.into(),
+            WriteError::Refused(message) => ReqlError::op_failed(message).into(),
+        }
     }
 }

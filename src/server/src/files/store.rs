@@ -4,18 +4,16 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_base::TableId;
-use photondb_catalog::{CatalogError, FILE_PARTS, FILE_RECORDS, FILES_DATABASE, Table, TableOptions};
+use photondb_catalog::{FILE_PARTS, FILE_RECORDS, FILES_DATABASE, Table};
 use photondb_datum::{Datum, Object, pseudo};
 use photondb_reql::ReqlError;
 use photondb_table::files::{self, DATA, EXPIRES_AT};
-use photondb_table::{
-    Budget, Conflict, Precedence, ReadMode, ReadOp, ReturnChanges, RowError, Shards, Skip, Transaction, Verb,
-    WriteFunction, WriteKind, WriteOp,
-};
+use photondb_table::{Precedence, ReadMode, ReadOp, Shards, Transaction};
 
 use super::{FileError, Result};
 use crate::auth::{now_ms, random_bytes};
 use crate::database::OpenDatabase;
+use crate::own_rows;
 
 /// The table with the key of links, in the row [`LINK_KEY`].
 const SETTINGS: &str = "settings";
@@ -70,13 +68,7 @@ impl<'a> Store<'a> {
 
     /// The first rows of a read.
     pub(super) fn first(&self, op: ReadOp, count: usize) -> Result<Vec<Datum>> {
-        let mut stream = self.shards.read(op)?;
-        let mut rows = Vec::new();
-        while rows.len() < count
-            && stream.next_batch(Budget { rows_max: count - rows.len(), ..Budget::default() }, &mut rows)?
-        {
-        }
-        Ok(rows)
+        Ok(own_rows::first(self.shards, op, count)?)
     }
 
     pub(super) fn put_record(&self, record: Object) -> Result<()> {
@@ -95,34 +87,11 @@ impl<'a> Store<'a> {
     }
 
     pub(super) fn delete(&self, table: TableId, keys: Vec<Datum>) -> Result<()> {
-        self.write(table, WriteKind::Replace { keys, function: Arc::new(Deletion), verb: Verb::Delete })
+        Ok(own_rows::delete(self.shards, table, keys)?)
     }
 
     fn put(&self, table: TableId, row: Datum) -> Result<()> {
-        self.write(table, WriteKind::Insert { documents: vec![row], conflict: Conflict::Replace })
-    }
-
-    fn write(&self, table: TableId, kind: WriteKind) -> Result<()> {
-        let summary = self.shards.write(WriteOp {
-            table,
-            kind,
-            durability: None,
-            return_changes: ReturnChanges::No,
-            skip: Skip::HookAndTriggers,
-            now_seconds: now_ms() as f64 / 1000.0,
-            rules: None,
-            revision: None,
-            own_checks: None,
-        })?;
-        summary.first_error.map_or(Ok(()), |message| Err(ReqlError::op_failed(message).into()))
-    }
-}
-
-struct Deletion;
-
-impl WriteFunction for Deletion {
-    fn new_row(&self, _old: &Datum) -> std::result::Result<Datum, RowError> {
-        Ok(Datum::Null)
+        Ok(own_rows::put(self.shards, table, row)?)
     }
 }
 
@@ -155,19 +124,10 @@ pub(super) fn prepare(database: &OpenDatabase) -> Result<()> {
         return Ok(());
     }
 
-    // Another request may take each step at the same time.
-    match database.catalog.edit().create_database(FILES_DATABASE) {
-        Ok(_) | Err(CatalogError::DatabaseExists(_)) => {}
-        Err(error) => return Err(error.into()),
+    for name in [FILE_RECORDS, FILE_PARTS] {
+        own_rows::table(&database.catalog, FILES_DATABASE, name)?;
     }
-    for name in [FILE_RECORDS, FILE_PARTS, SETTINGS] {
-        match database.catalog.edit().create_table(FILES_DATABASE, name, TableOptions::default()) {
-            Ok(_) | Err(CatalogError::TableExists { .. }) => {}
-            Err(error) => return Err(error.into()),
-        }
-    }
-
-    let settings = database.catalog.state().table(FILES_DATABASE, SETTINGS)?.id;
+    let settings = own_rows::table(&database.catalog, FILES_DATABASE, SETTINGS)?;
     transact(database, |store| {
         if store.shards.get(settings, &LINK_KEY.into(), ReadMode::Single, None)?.is_some() {
             return Ok(());

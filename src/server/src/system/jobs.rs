@@ -1,5 +1,5 @@
-//! `jobs`: running queries, open transactions, builds of indexes and views, backfills and moves. Deleting the row of a query or
-//! a transaction ends it.
+//! `jobs`: running queries, open transactions, builds of indexes and views, backfills, moves and timers. Deleting the row of a
+//! query or a transaction ends it.
 
 use std::sync::Arc;
 
@@ -84,6 +84,7 @@ impl SystemTable for JobsTable {
                 ]));
             }
         }
+        rows.extend(crate::timers::job_rows(&self.0, format, &servers));
         let peers = self.0.process.peers();
         rows.extend(
             peers

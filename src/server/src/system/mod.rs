@@ -116,6 +116,7 @@ impl SystemCatalog {
             Box::new(connections::ConnectionsTable(Arc::clone(&sources))),
             Box::new(current_issues::CurrentIssues(Arc::clone(&sources))),
             Box::new(DbConfig(Arc::clone(&sources.tables))),
+            Box::new(crate::timers::DestinationsTable(Arc::clone(&sources))),
             Box::new(jobs::JobsTable(Arc::clone(&sources))),
             Box::new(logs::LogsTable(Arc::clone(&sources))),
             Box::new(permissions::PermissionsTable::new(Arc::clone(&sources), system_table_ids())),

@@ -16,22 +16,25 @@ const NAME: &str = "secrets";
 
 pub(super) struct Secrets(pub(super) Arc<Sources>);
 
-/// Fails if a table is this one, unless its reader has all permissions. No grant opens it, and no changefeed, which has
+/// Fails if a table is this one or `destinations`, unless its reader has all permissions. No grant opens it, and no changefeed, which has
 /// no `reader`.
 pub(super) fn check_reader(
     sources: &Sources,
     table: &str,
     reader: Option<&Principal>,
 ) -> Result<(), ReqlError> {
-    if table == NAME && reader.is_some_and(Principal::hides_credentials) {
+    let has_secrets = [NAME, "destinations"].contains(&table);
+    if has_secrets && reader.is_some_and(Principal::hides_credentials) {
         return Err(ReqlError::permission(CatalogError::HiddenCredentials.to_string()));
     }
-    if table != NAME || reader.is_some_and(|reader| sources.catalog.state().has_all_permissions(reader)) {
+    if !has_secrets || reader.is_some_and(|reader| sources.catalog.state().has_all_permissions(reader)) {
         return Ok(());
     }
     Err(ReqlError::new(
         ErrorKind::Permission,
-        "Only `admin` and the role `system` may use `rethinkdb.secrets`, with their passwords and without changefeeds.",
+        format!(
+            "Only `admin` and the role `system` may use `rethinkdb.{table}`, with their passwords and without changefeeds."
+        ),
     ))
 }
 

@@ -11,6 +11,7 @@ static TABLES: &[&[Function]] = &[
     crate::datetime::construction::FUNCTIONS,
     crate::datetime::extraction::FUNCTIONS,
     crate::datetime::rounding::FUNCTIONS,
+    crate::datetime::schedule::FUNCTIONS,
     crate::formatting::FUNCTIONS,
     crate::system::FUNCTIONS,
     crate::system::PRIVILEGE_FUNCTIONS,

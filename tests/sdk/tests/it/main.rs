@@ -77,6 +77,23 @@ fn restored_files() {
 }
 
 #[test]
+fn timers() {
+    Package::open().run("vitest", &["run", "test/timers.test"]);
+}
+
+#[test]
+#[ignore = "long run"]
+fn deliveries() {
+    Package::open().run("vitest", &["run", "test/deliveries"]);
+}
+
+#[test]
+#[ignore = "long run"]
+fn timers_through_faults_and_restores() {
+    Package::open().run("vitest", &["run", "test/timers-fate"]);
+}
+
+#[test]
 #[ignore = "long run"]
 fn idempotency_keys() {
     Package::open().run("vitest", &["run", "test/idempotency.test"]);

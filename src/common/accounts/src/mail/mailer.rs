@@ -11,6 +11,7 @@ use tokio::time::timeout;
 
 use super::conversation::{Failure, Verdict};
 use super::letters::Mail;
+use super::queue::check_recipient;
 use super::smtp::{MailerError, Smtp};
 use super::wording::MailText;
 use crate::rows::Time;
@@ -97,6 +98,18 @@ impl Mailer {
     pub async fn send_test(&self, to: &str) -> Result<(), String> {
         self.smtp.as_ref().ok_or("there is no mail server")?;
         self.send_by_hand(&Mail { to: to.to_owned(), content: MailText::test() }).await
+    }
+
+    /// Sends a mail of the application once. The error is the reason why it was not accepted.
+    pub async fn send_text(&self, to: String, content: MailText, now_ms: u64) -> Result<(), String> {
+        if check_recipient(&to).is_err() || content.subject.contains(char::is_control) {
+            return Err("a mail needs one address, and a subject of one line".to_owned());
+        }
+
+        let mail = Mail { to, content };
+        self.hand_over(&mail).await.map_err(|failure| failure.reason)?;
+        self.keep(mail, now_ms);
+        Ok(())
     }
 
     /// Changes no counter, because the caller learns the outcome.

@@ -35,6 +35,14 @@ pub(crate) fn check(state: &State, table: &Table, new: &Declarations) -> Result<
         ))
     };
     for column in &lost {
+        if let Some(rule) = table.timers.rule.as_ref().filter(|rule| rule.reads(&column.name)) {
+            return Err(CatalogError::Needed(format!(
+                "The setting `{}` of table `{database}.{}` reads the column `{}`. Remove that setting first.",
+                rule.describe().0,
+                table.name,
+                column.name
+            )));
+        }
         if let Some(user) = own_reader(old, new, &column.name) {
             return Err(refusal(&user, column));
         }

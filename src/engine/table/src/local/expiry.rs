@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use photondb_base::{Clock, TreeId};
-use photondb_datum::{Datum, Text, packed, pseudo};
+use photondb_datum::{Datum, Text, packed};
 use photondb_storage::{Direction, Durability, Engine, KeyRange, stub};
 
 use super::build::Builder;
@@ -23,6 +23,7 @@ use crate::error::{RowError, TableError};
 use crate::function::{IndexFunction, WriteFunction};
 use crate::index_method::{IndexEntry, IndexMethod, IndexValue};
 use crate::limits::{EXPIRY_BATCH_ROWS_MAX, EXPIRY_SWEEP_MS};
+use crate::timers::{seconds_of, unfit_time};
 use crate::write::{ReturnChanges, Skip, Verb, WriteKind, WriteOp};
 
 /// Later than any expiry time.
@@ -61,10 +62,6 @@ impl ExpiryRule {
     }
 }
 
-fn seconds_of(time: &Datum) -> Option<f64> {
-    time.as_object().filter(|_| time.is_time()).map(pseudo::epoch_time)
-}
-
 impl IndexFunction for ExpiryRule {
     fn value(&self, document: &Datum) -> Result<Option<Datum>, RowError> {
         Ok(document.get(&self.field))
@@ -82,21 +79,10 @@ impl IndexMethod for ExpiryRule {
                 let key = Bytes::copy_from_slice(&due.to_be_bytes());
                 out.push(IndexValue::Raw(IndexEntry::new(key, Bytes::new())));
             }
-            None => out.extend(unfit_time(&self.field, &time).map(IndexValue::Unfit)),
+            None => out.extend(unfit_time("ttl", &self.field, &time).map(IndexValue::Unfit)),
         }
         Ok(())
     }
-}
-
-/// Why a value cannot be in the field of a `ttl`.
-pub(super) fn unfit_time(field: &str, value: &Datum) -> Option<RowError> {
-    if value.is_null() || value.is_time() {
-        return None;
-    }
-    let found = value.type_name();
-    Some(RowError::new(format!(
-        "The table's `ttl` needs a time or null in the field `{field}`, but found {found}."
-    )))
 }
 
 /// The expiry time in an entry of the hidden index.

@@ -162,8 +162,13 @@ impl Tables for LocalShards {
         self.find_unfit_for_index(table, index)
     }
 
-    fn verify_expiry(&self, table: TableId, field: &Text) -> Result<Option<RowError>, TableError> {
-        self.find_unfit_for_expiry(table, field)
+    fn verify_times(
+        &self,
+        table: TableId,
+        setting: &str,
+        field: &Text,
+    ) -> Result<Option<RowError>, TableError> {
+        self.find_unfit_time(table, setting, field)
     }
 
     fn observe_indexes(&self, observer: Arc<dyn IndexObserver>) {

@@ -148,6 +148,9 @@ fn load_definition(
 ) -> Result<IndexDefinition, RowError> {
     match kind {
         IndexKind::Ordered { multi, .. } => {
+            if let Some(definition) = crate::timers::load_index(stored) {
+                return Ok(definition);
+            }
             let function =
                 files::load_index_function(stored).map_or_else(|| evaluator.index_function(stored), Ok)?;
             Ok(IndexDefinition { function, method: Arc::new(Ordered { multi: *multi }) })

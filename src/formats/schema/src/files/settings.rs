@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use photondb_base::TableId;
 use photondb_catalog::graphql::GraphqlSettings;
-use photondb_catalog::{NameKind, Rules, TimeToLive, ViewRule, check_name};
+use photondb_catalog::{
+    DELIVER, DUE, NameKind, Rules, SCHEDULE, TimeToLive, TimerRule, ViewRule, check_name,
+};
 use photondb_datum::{Datum, Text};
 use photondb_restore::{PRIMARY_KEY_DEFAULT, TableName, items, text};
 use photondb_table::cold::FlushPolicy;
@@ -79,7 +81,9 @@ pub(super) fn read(
     table.set("long_keys", document.flag("long_keys", settings.get("long_keys"))?.map(Datum::Bool));
     table.set("data", settings.get("data"));
 
-    for setting in ["ttl", "views", "rollups", "rules", "graphql", "change_log", "merge", "cold"] {
+    for setting in
+        ["ttl", DUE, SCHEDULE, DELIVER, "views", "rollups", "rules", "graphql", "change_log", "merge", "cold"]
+    {
         if let Some(value) = settings.get(setting) {
             let value = normal_form(setting, &value, &table.primary_key)
                 .map_err(|message| document.source.locate(setting, &message))?;
@@ -138,6 +142,7 @@ fn normal_form(setting: &str, value: &Datum, primary_key: &str) -> Result<Option
     }
     Ok(match setting {
         "ttl" => TimeToLive::parse(value).map_err(message)?.map(|ttl| ttl.describe()),
+        DUE | SCHEDULE | DELIVER => TimerRule::parse(setting, value)?.map(|rule| rule.describe().1),
         "views" => {
             Some(Datum::array(ViewRule::parse_all(value).map_err(message)?.iter().map(ViewRule::describe)))
         }

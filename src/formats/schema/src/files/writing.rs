@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use photondb_catalog::FUNCTION_TABLE_PREFIX;
+use photondb_catalog::{FUNCTION_TABLE_PREFIX, SCHEDULE};
 use photondb_datum::Datum;
 use photondb_restore::TableName;
 
@@ -123,7 +123,12 @@ fn function_name(table: &TableName) -> Option<&str> {
 
 /// The statements for a table that stands for a function, if they say all about it.
 fn function_text(name: &TableName, table: &Table, hints: &Hints, types: &Types) -> Option<String> {
-    let text = function_file::write(function_name(name)?, &table.note("functions")?, types)?;
+    let mut text = function_file::write(function_name(name)?, &table.note("functions")?, types)?;
+    if let Some(schedule) = table.get(SCHEDULE) {
+        let [cron, zone] = ["cron", "zone"].map(|field| photondb_restore::text(&schedule, field));
+        text = format!("{} {} {}\n{text}", function_file::SCHEDULE_COMMENT, cron?, zone?);
+    }
+
     let (read_name, mut document) = function_file::read("", &text, types).ok()?;
     short::expand(name, &mut document, types).ok()?;
     let long: Datum = table_writer::long_form(&name.table, &name.table, table, hints);

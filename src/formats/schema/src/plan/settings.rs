@@ -1,5 +1,6 @@
 //! The settings that take one write each: expiry, GraphQL, the change log and others.
 
+use photondb_catalog::{DELIVER, DUE, SCHEDULE};
 use photondb_datum::Datum;
 use photondb_restore::{TableName, text};
 
@@ -19,6 +20,13 @@ impl Planner {
         let exposed_name = |table: &Table| table.get("graphql").map(|graphql| graphql.get("name"));
         if wanted.as_ref().is_none_or(|wanted| exposed_name(wanted) != exposed_name(&present)) {
             self.configure(name, "remove the table from GraphQL", vec![("graphql", None)]);
+        }
+
+        // Their columns or their functions may be about to go.
+        for (setting, noun) in [(DUE, "timers"), (DELIVER, "deliveries")] {
+            if wanted.as_ref().is_none_or(|wanted| wanted.get(setting) != present.get(setting)) {
+                self.configure(name, &format!("stop the {noun}"), vec![(setting, None)]);
+            }
         }
 
         // A foreign key cannot refer to a table whose rows expire. A stream needs its `ttl` while it is one.
@@ -55,6 +63,15 @@ impl Planner {
                 with_field(settings, "fields", present.get("graphql").and_then(|it| it.get("fields")));
         }
         self.configure(name, "serve the table by GraphQL", vec![("graphql", graphql)]);
+
+        self.configure(name, "set the schedule", vec![(SCHEDULE, wanted.get(SCHEDULE))]);
+        for (setting, noun) in [(DUE, "timers"), (DELIVER, "deliveries")] {
+            if let Some(step) =
+                self.configure(name, &format!("start the {noun}"), vec![(setting, wanted.get(setting))])
+            {
+                step.cost = Cost::Reads(present.facts.rows);
+            }
+        }
 
         if let Some(step) = self.configure(name, "set the expiry of rows", vec![("ttl", wanted.get("ttl"))])
             && let Some(ttl) = wanted.get("ttl")

@@ -53,6 +53,25 @@ fn mail(context: &Context, families: &mut Families) {
     }
 }
 
+fn timers(context: &Context, families: &mut Families) {
+    let timers = &context.process.timers;
+    for (outcome, count) in [("committed", &timers.runs), ("failed", &timers.failures)] {
+        let help = "Calls of stored functions by timers and schedules. A failed one is tried again.";
+        families.counter("photondb_timer_calls_total", help, &[("outcome", outcome)], count.get() as f64);
+    }
+    for (outcome, count) in [("delivered", &timers.deliveries), ("failed", &timers.failed_deliveries)] {
+        let help = "Attempts to deliver the rows of tables. After a failed one, the row stays.";
+        families.counter(
+            "photondb_delivery_attempts_total",
+            help,
+            &[("outcome", outcome)],
+            count.get() as f64,
+        );
+    }
+    let help = "Timers and requests that wait for another attempt at this server.";
+    families.gauge("photondb_timers_failing", help, &[], timers.failing() as f64);
+}
+
 fn collect(shared: &Shared, principal: Option<&Principal>) -> Result<String, HttpError> {
     let context = &shared.context;
     let mut families = Families::default();
@@ -68,6 +87,7 @@ fn collect(shared: &Shared, principal: Option<&Principal>) -> Result<String, Htt
         context.process.metrics.webhook_failures.get() as f64,
     );
     mail(context, &mut families);
+    timers(context, &mut families);
     process::collect(context, &mut families);
     if let (Some(database), Some(principal)) = (context.backend.database(), principal) {
         let reader = Reader::new(database.catalog.state(), principal);

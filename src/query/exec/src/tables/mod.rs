@@ -44,7 +44,9 @@ pub(crate) use feed::{DocumentsFeed, FeedStages, FollowedInput, TableFeed};
 pub(crate) use moment::{Moment, Undone};
 pub(crate) use observed::{ObservedRead, ReadObserver};
 pub use shapes::PlannedShape;
-pub use statement::{AccessError, FileReader, RowMemory, StatementTable, StatementTables, StatementWriter};
+pub use statement::{
+    AccessError, FileReader, RowEdit, RowMemory, StatementTable, StatementTables, StatementWriter,
+};
 
 /// The documents of all tables. Its own methods only return metadata, which needs no permission.
 #[derive(Clone)]

@@ -5,6 +5,7 @@ pub(crate) mod calendar;
 pub(crate) mod construction;
 pub(crate) mod extraction;
 pub(crate) mod rounding;
+pub(crate) mod schedule;
 
 use std::sync::LazyLock;
 

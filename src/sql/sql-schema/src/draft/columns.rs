@@ -413,6 +413,9 @@ impl Draft<'_> {
         users.extend(old.write_hook.iter().map(|hook| ("write hook".to_owned(), hook.query.to_string())));
         users.extend(old.sync.merge.fields().map(|field| ("merge".to_owned(), field.to_string())));
         users.extend(old.expiry.iter().map(|expiry| ("ttl".to_owned(), expiry.ttl.field.to_string())));
+        if let Some(rule) = old.timers.rule.as_ref().filter(|rule| rule.reads(field)) {
+            users.push((format!("setting {}", rule.describe().0), field.to_owned()));
+        }
         let relations = old.graphql.iter().flat_map(|settings| &settings.relations);
         users.extend(relations.map(|(name, it)| (format!("GraphQL relation {name}"), it.field.to_string())));
 

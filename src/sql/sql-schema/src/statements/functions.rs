@@ -218,6 +218,12 @@ pub(super) fn alter(change: &mut Change<'_>, signature: &Signature, edit: &Funct
             routine.body = body;
         }
         FunctionChange::Rename(new) => {
+            // It moves to another table, and its schedule would be lost with this one.
+            if table.timers.rule.is_some() {
+                let message = format!("function {} has a schedule", routine.place.name);
+                return Err(Error::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message)
+                    .with_hint("Remove that in ReQL first, and set it again for the new name."));
+            }
             let target = new
                 .schema
                 .as_deref()

@@ -1,4 +1,4 @@
-//! Finding the stored documents that a new unique index or a new `ttl` could not handle.
+//! Finding the stored documents that a new unique index or a new `ttl` or `due` could not handle.
 //!
 //! Builds cannot refuse these documents: they also renew indexes that are older than that rule.
 
@@ -11,10 +11,10 @@ use crate::error::{RowError, TableError};
 use crate::function::Flow;
 use crate::local::LocalShards;
 use crate::local::entry::entries_of;
-use crate::local::expiry::unfit_time;
 use crate::local::unique::shown;
 use crate::raised_limits::for_stored;
 use crate::read::{Budget, ReadOp};
+use crate::timers::unfit_time;
 
 /// Stands for the primary key in entries that are never stored.
 const ANY_KEY: &[u8] = &[0];
@@ -37,13 +37,16 @@ impl LocalShards {
         })
     }
 
-    /// See [`Tables::verify_expiry`](crate::Tables::verify_expiry).
-    pub(crate) fn find_unfit_for_expiry(
+    /// See [`Tables::verify_times`](crate::Tables::verify_times).
+    pub(crate) fn find_unfit_time(
         &self,
         id: TableId,
+        setting: &str,
         field: &Text,
     ) -> Result<Option<RowError>, TableError> {
-        self.find_unfit(id, |document| Ok(document.get(field).and_then(|value| unfit_time(field, &value))))
+        self.find_unfit(id, |document| {
+            Ok(document.get(field).and_then(|value| unfit_time(setting, field, &value)))
+        })
     }
 
     fn find_unfit(

@@ -12,6 +12,9 @@ use super::{document::Document, type_names::Types};
 #[cfg(not(feature = "sql"))]
 use crate::error::Mistake;
 
+/// Begins the line with the schedule, whose last word is the time zone.
+pub(super) const SCHEDULE_COMMENT: &str = "-- schedule:";
+
 #[cfg(not(feature = "sql"))]
 pub(super) fn read(path: &str, _text: &str, _types: &Types) -> Result<(String, Document), Mistake> {
     Err(Mistake::new(path, 1, "This program was built without SQL, so it cannot read a function."))

@@ -1,6 +1,6 @@
 //! Reads the statements of a function's file into the note that they would make on a server.
 
-use photondb_catalog::{ADMIN, FUNCTION_TABLE_PREFIX};
+use photondb_catalog::{ADMIN, FUNCTION_TABLE_PREFIX, SCHEDULE};
 use photondb_datum::Datum;
 use photondb_datum::json::{self, ParseLimits};
 use photondb_sql_functions::name_parts;
@@ -11,6 +11,7 @@ use photondb_sql_plan::{
 };
 use photondb_sql_value::{Kind, Type};
 
+use super::SCHEDULE_COMMENT;
 use crate::error::Mistake;
 use crate::files::document::{Document, Source, normalized};
 use crate::files::short::KIND;
@@ -58,8 +59,37 @@ pub(in crate::files) fn read(path: &str, text: &str, types: &Types) -> Result<(S
     let functions = json::parse(&bytes, ParseLimits::default())
         .map_err(|error| Mistake::new(path, 1, error.to_string()))?;
     let notes = portable(&Datum::object([("functions", functions)]));
-    let root = Datum::object([(KIND, "function".into()), ("sql", notes)]);
+    let schedule = schedule(path, &text)?.map(|(line, schedule)| {
+        source.set_line(SCHEDULE, line);
+        (SCHEDULE, schedule)
+    });
+    let root = Datum::object([(KIND, "function".into()), ("sql", notes)].into_iter().chain(schedule));
     Ok((format!("{FUNCTION_TABLE_PREFIX}{name}"), Document { root, source }))
+}
+
+/// The setting `schedule` with its line. SQL has no statement for it, so it is among the comments that begin the file.
+fn schedule(path: &str, text: &str) -> Result<Option<(usize, Datum)>, Mistake> {
+    let mut found = None;
+    let mut is_at_start = true;
+    for (index, line) in text.lines().map(str::trim).enumerate() {
+        is_at_start &= line.is_empty() || line.starts_with("--");
+        let Some(rest) = line.strip_prefix(SCHEDULE_COMMENT) else { continue };
+        match rest.trim().rsplit_once(' ') {
+            Some((cron, zone)) if is_at_start && found.is_none() => {
+                found =
+                    Some((index + 1, Datum::object([("cron", cron.trim().into()), ("zone", zone.into())])));
+            }
+            _ => {
+                let example = format!("`{SCHEDULE_COMMENT} 0 3 * * * Europe/Berlin`");
+                return Err(Mistake::new(
+                    path,
+                    index + 1,
+                    format!("Expected one line like {example}, before all statements."),
+                ));
+            }
+        }
+    }
+    Ok(found)
 }
 
 /// The number of characters in the empty lines and comments with which a statement begins.

@@ -98,6 +98,9 @@ pub fn restore(
     let (_, elapsed) = progress.finish();
     let histories = set.histories();
     print_alternatives(&set, &histories, &plan);
+    for (database, table) in photondb_server::backups::pause_timers(data, keys)? {
+        eprintln!("warning: {}", printable(&photondb_restore::paused_timers(&database, &table)));
+    }
     if restored.records > 0 {
         check_has_partitions(data, keys)?;
     }

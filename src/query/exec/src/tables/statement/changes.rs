@@ -74,6 +74,7 @@ impl StatementTable {
             warnings: Mutex::default(),
             triggers: OnceLock::new(),
             erased_user: OnceLock::new(),
+            is_timer: false.into(),
         };
         Ok((stream, StatementTables(Arc::new(before))))
     }

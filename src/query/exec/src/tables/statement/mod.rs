@@ -7,10 +7,12 @@ mod horizon;
 mod mutation;
 mod reads;
 mod retention;
+mod timer;
 mod truncation;
 mod typed;
 mod writes;
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock, Weak};
 
 use parking_lot::Mutex;
@@ -20,6 +22,7 @@ use photondb_reql::{Ast, ReqlError};
 use photondb_table::{Acknowledgement, ReadSnapshot, RefusedRow, TableError, Transaction, Triggers};
 
 pub use self::files::FileReader;
+pub use self::timer::RowEdit;
 pub use self::writes::StatementWriter;
 use super::{AccessMode, TableHandle};
 use crate::environment::{Environment, EvaluationOptions, QueryServices};
@@ -81,6 +84,7 @@ struct Statement {
     triggers: OnceLock<Weak<dyn Triggers>>,
     /// The `uid` whose rows the statement erases.
     erased_user: OnceLock<photondb_datum::Text>,
+    is_timer: AtomicBool,
 }
 
 /// A table of a statement. Each method checks the permission that it needs.
@@ -130,6 +134,7 @@ impl StatementTables {
             warnings: Mutex::default(),
             triggers: OnceLock::new(),
             erased_user: OnceLock::new(),
+            is_timer: AtomicBool::new(false),
         }))
     }
 

@@ -174,7 +174,7 @@ impl<'a> Frame<'a> {
             return Ok(());
         }
         let message = format!(
-            "function {} of user \"{}\" cannot run within a SECURITY DEFINER function of \"{}\"",
+            "function {} of user \"{}\" cannot run within a SECURITY DEFINER function or a timer of \"{}\"",
             routine.place.name,
             routine.owner,
             principal.user()

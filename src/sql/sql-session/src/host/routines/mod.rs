@@ -60,7 +60,7 @@ pub(super) struct Nesting {
     writes: Writes,
     /// The number of functions around it.
     depth: usize,
-    /// Whether one of them has `SECURITY DEFINER`.
+    /// Whether one of them has `SECURITY DEFINER`, or a timer runs them.
     has_owner_rights: bool,
     /// Whether it is a part of the erasure of a user.
     is_erasure: bool,
@@ -92,7 +92,7 @@ impl StatementEnvironment {
             handle: handle.clone(),
             writes,
             depth: 0,
-            has_owner_rights: false,
+            has_owner_rights: handle.is_timer(),
             is_erasure: handle.erased_user().is_some(),
             author: Mutex::new(handle.erased_user().map(|_| Author::Unknown)),
             triggers_around: 0,
